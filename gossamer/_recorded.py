@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
-import math
+import threading
 import zlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
+from itertools import islice
 from pathlib import Path
 from typing import Any, Final, overload
 
@@ -17,11 +18,11 @@ import orjson
 from numpy.typing import NDArray
 
 from gossamer import __version__
+from gossamer._columns import Columns, with_nan
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Experiment, load_experiment, told_apart
 from gossamer.formats import check_format
 from gossamer.place import Row
-from gossamer.spec.constants import PHASES
 from gossamer.table import Table
 
 FORMAT: Final = 1
@@ -42,7 +43,6 @@ _NEEDED: Final[dict[str, type | tuple[type, ...]]] = {  # of run.json
 }
 _AGAIN: Final = "delete the file: what needs it then computes it again"
 _TAIL_BYTES: Final = 4096  # of what was read, by which a reader knows that it is still there
-_FLOATS: Final = frozenset({"train_loss", "val_loss", "test_loss", "lr"})
 
 
 @dataclass(frozen=True)
@@ -93,9 +93,13 @@ class Run:
     @cached_property
     def accuracy(self) -> NDArray[np.float64]:
         """Return the share of test samples predicted right, [R, N]; NaN where there was no evaluation."""
-        count = self.columns["test_count"]
+        return self.accuracy_at(slice(None))
+
+    def accuracy_at(self, index: Any) -> NDArray[np.float64]:
+        """Return `accuracy[index]` without computing the rest."""
+        count = self.columns["test_count"][index]
         with np.errstate(invalid="ignore", divide="ignore"):
-            return np.where(count > 0, self.columns["test_correct"] / count, np.nan)
+            return np.where(count > 0, self.columns["test_correct"][index] / count, np.nan)
 
     @property
     def final_accuracy(self) -> NDArray[np.float64]:
@@ -209,83 +213,83 @@ def read_run(folder: Path) -> Run:
 class RunReader:
     """Read a run again and again while it grows; what was read before is not read anew.
 
+    The runs that it returns share one `experiment` object for as long as each only adds rounds to the one before.
+
     Raises: RunError if the folder holds no run, or not one of this version.
     """
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
+        self._turn = threading.Lock()  # a run's thread gives rounds, a page's reads
         self._begin(read_info(folder))
 
     def _begin(self, info: Mapping[str, Any]) -> None:
         self._experiment = read_recorded_experiment(self.folder, info)
-        self._rounds, self._at = 0, 0  # whole rounds read, bytes
-        self._known: dict[str, NDArray[Any]] = {}  # by a row's names; with room for more rounds
-        self._mark = self._mark_now()
+        head = self._experiment.experiment
+        self._columns = Columns(head.nodes, len(self._experiment.network.tensors), head.rounds)
+        self._at, self._tail = 0, b""  # where the whole rounds end in the file, and with what
+        self._text = _bytes_of(self.folder / EXPERIMENT)
 
     def read(self) -> Run:
         """Return the run with the whole rounds that it has now. Raises RunError."""
-        info = read_info(self.folder)
-        if self._mark_now() != self._mark:  # begun anew, or resumed from an earlier round
-            self._begin(info)
-        path = self.folder / METRICS
-        ends = round_ends(path, self._experiment.experiment.nodes, start=self._at)
-        for name, new in self._parse(path, len(ends) - 1).items():
-            self._known[name] = _extended(self._known[name], self._rounds, new) if self._rounds else new
-        self._rounds, self._at = self._rounds + len(ends) - 1, ends[-1]
-        self._mark = self._mark_now()
-        columns = {name: array[: self._rounds] for name, array in self._known.items()}
-        crcs, ticks, at_s = (columns.pop(name) for name in ("tensor_crcs", "ticks", "at_s"))
-        return Run(self.folder, self._experiment, info, columns, crcs, ticks, at_s)
+        with self._turn:
+            info = read_info(self.folder)
+            if _bytes_of(self.folder / EXPERIMENT) != self._text or not self._has_tail():
+                self._begin(info)  # begun anew, or resumed from an earlier round
+            nodes = self._experiment.experiment.nodes
+            with suppress(FileNotFoundError), (self.folder / METRICS).open("rb") as file:
+                file.seek(self._at)
+                while len(lines := list(islice(file, nodes))) == nodes:
+                    if not lines[-1].endswith(b"\n") or not (lines[-1].endswith(b"}\n") or file.peek(1)):
+                        break  # a torn end
+                    self._add(self._parse(lines), b"".join(lines))
+            columns = self._columns.arrays()
+            crcs, ticks, at_s = (columns.pop(name) for name in ("tensor_crcs", "ticks", "at_s"))
+            return Run(self.folder, self._experiment, info, columns, crcs, ticks, at_s)
 
-    def _mark_now(self) -> list[bytes]:
-        """Return the experiment's text and the last rows that were read, as the files have them now."""
-        found = []
-        with suppress(OSError):
-            found.append((self.folder / EXPERIMENT).read_bytes())
-            with (self.folder / METRICS).open("rb") as file:
-                found.append(file.read(self._at - file.seek(max(0, self._at - _TAIL_BYTES))))
-        return found
+    def offer(self, rows: Sequence[Row], text: bytes, at: int) -> None:
+        """Take a round that was just written as `text` at this offset, if it is the next: that spares parsing it."""
+        with self._turn:
+            if at == self._at and len(rows) == self._experiment.experiment.nodes and self._has_tail():
+                with suppress(ValueError):  # `read` names the line
+                    self._add(self._columns.pack(rows), text)
 
-    def _parse(self, path: Path, rounds: int) -> dict[str, NDArray[Any]]:
-        """Return what the next rounds hold."""
-        nodes = self._experiment.experiment.nodes
-        names = [name for name in Row.__annotations__ if name not in {"node", "tensor_crcs", "ticks", "at_s"}]
-        values: dict[str, list[Any]] = {name: [] for name in names}
-        crcs: list[list[int]] = []
-        ticks: list[list[int]] = []
-        reported_s: list[float] = []
-        first = self._rounds * nodes
-        for number, row in enumerate(_read_rows(path, rounds * nodes, self._at, first), first):
-            try:
-                if (row["round"], row["node"]) != divmod(number, nodes):
+    def _add(self, packed: bytes, text: bytes) -> None:
+        self._columns.add(packed)
+        self._at, self._tail = self._at + len(text), text[-_TAIL_BYTES:]
+
+    def _has_tail(self) -> bool:
+        """Tell whether the file still has the last rows that were read."""
+        return _bytes_of(self.folder / METRICS, self._at - len(self._tail), len(self._tail)) == self._tail
+
+    def _parse(self, lines: Sequence[bytes]) -> bytes:
+        """Pack the lines of the next round."""
+        round_, node = self._columns.rounds, 0
+
+        def rows() -> Iterator[dict[str, Any]]:
+            nonlocal node
+            for node, line in enumerate(lines):
+                row = orjson.loads(line)
+                if row["round"] != round_ or row["node"] != node:
                     raise KeyError("round")
-                for name in names:
-                    values[name].append(row[name])
-                crcs.append(row["tensor_crcs"])
-                ticks.append(row.get("ticks", [0] * len(PHASES)))  # rows of wire version 1 have none
-                reported_s.append(row.get("at_s", 0.0))
-            except (KeyError, TypeError) as error:
-                raise RunError(f"no row of this version: {error}", f"{path}:{number + 1}") from error
+                yield with_nan(row)
+
         try:
-            return {
-                **{name: _column(name, column).reshape(rounds, nodes) for name, column in values.items()},
-                "tensor_crcs": np.array(crcs, np.int64).reshape(rounds, nodes, len(self._experiment.network.tensors)),
-                "ticks": np.array(ticks, np.int64).reshape(rounds, nodes, len(PHASES)),
-                "at_s": np.array(reported_s, np.float64).reshape(rounds, nodes),
-            }
-        except (TypeError, ValueError, OverflowError) as error:
-            raise RunError(f"damaged rows: {error}", str(path), "run it again") from error
+            return self._columns.pack(rows())
+        except ValueError as error:
+            what = "damaged row" if isinstance(error, orjson.JSONDecodeError) else "no row of this version"
+            where = f"{self.folder / METRICS}:{round_ * len(lines) + node + 1}"
+            raise RunError(f"{what}: {error}", where, "run it again") from error
 
 
-def _extended(array: NDArray[Any], used: int, new: NDArray[Any]) -> NDArray[Any]:
-    """Put rounds behind the `used` ones; a full array gives way to one with twice the room."""
-    end = used + len(new)
-    if end > len(array):
-        larger = np.empty((2 * end, *array.shape[1:]), array.dtype)
-        larger[:used] = array[:used]
-        array = larger
-    array[used:end] = new
-    return array
+def _bytes_of(path: Path, start: int = 0, count: int = -1) -> bytes:
+    """Return a part of a file; nothing of one that is gone."""
+    try:
+        with path.open("rb", buffering=0) as file:
+            file.seek(start)
+            return file.read(count)
+    except OSError:
+        return b""
 
 
 def recorded_reading(folder: Path) -> int:
@@ -310,25 +314,6 @@ def different_keys(a: Experiment, b: Experiment) -> dict[str, tuple[Any, Any]]:
     ]
     keys = sorted(flat[0].keys() | flat[1].keys())
     return {key: (flat[0].get(key), flat[1].get(key)) for key in keys if flat[0].get(key) != flat[1].get(key)}
-
-
-def _column(name: str, values: list[Any]) -> NDArray[Any]:
-    if name in _FLOATS:
-        return np.array([math.nan if value is None else value for value in values], np.float64)
-    return np.array(values, np.bool_ if name == "present" else np.int64)
-
-
-def _read_rows(path: Path, count: int, start: int, first: int) -> Iterator[dict[str, Any]]:
-    """Yield so many rows from an offset on, where row `first` begins."""
-    if not count:
-        return
-    with path.open("rb") as file:
-        file.seek(start)
-        for number, line in zip(range(first, first + count), file, strict=False):
-            try:
-                yield orjson.loads(line)
-            except ValueError as error:
-                raise RunError(f"damaged row: {error}", f"{path}:{number + 1}", "run it again") from error
 
 
 def round_ends(path: Path, nodes: int, check: bool = False, start: int = 0) -> list[int]:

@@ -92,6 +92,7 @@ class Recorder:
         self._started_s = time.monotonic()
         self._seconds_before = float(info["seconds"])
         self._lock = lock
+        self._reader: RunReader | None = None
         with _writing(folder / METRICS):
             self._metrics = (folder / METRICS).open("ab")
 
@@ -188,14 +189,23 @@ class Recorder:
 
     def append(self, rows: Iterable[Row]) -> None:
         """Commit the rows of the next round, one a node in id order."""
+        rows = list(rows)
         lines = [
             orjson.dumps({"round": self.committed, "node": row["node"], **row}, option=orjson.OPT_APPEND_NEWLINE)
             for row in rows
         ]
+        text = b"".join(lines)
         with _writing(self.folder / METRICS):
-            self._metrics.write(b"".join(lines))
+            self._metrics.write(text)
             self._metrics.flush()
         self.committed += 1
+        if self._reader is not None:
+            self._reader.offer(rows, text, self._metrics.tell() - len(text))
+
+    def reader(self) -> RunReader:
+        """Return a reader of this run that gets new rounds from memory, several times faster than from their text."""
+        self._reader = self._reader or RunReader(self.folder)
+        return self._reader
 
     def sync(self) -> None:
         """Wait until all rows are on the disk itself; note how long the run has taken so far."""

@@ -56,6 +56,35 @@ def test_a_run_recorded_without_ticks_is_read(tmp_path: Path, experiment: Experi
     assert run.rounds == 4 and run.ticks.shape == (4, 6, 7) and not run.ticks.any()
 
 
+def test_a_recorders_reader_has_what_the_file_has_without_parsing_it(
+    tmp_path: Path, experiment: Experiment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delattr("orjson.loads")
+    monkeypatch.setattr("gossamer._columns._RESERVED_ROWS", 6)  # the arrays have to grow
+    with Recorder.create(tmp_path, experiment, "sim", "numpy") as recorder:
+        reader, place = recorder.reader(), FakePlace(experiment, tmp_path)
+        for r in range(4):
+            recorder.append({**row, "test_loss": math.inf, "at_s": r / 3} for row in place.round(r))
+            run = reader.read()
+    rows = [json.loads(line) for line in (tmp_path / "metrics.jsonl").read_text().splitlines()]
+    found = {**run.columns, "tensor_crcs": run.tensor_crcs, "ticks": run.ticks, "at_s": run.at_s}
+    for name in rows[0].keys() - {"round", "node"}:
+        np.testing.assert_array_equal(found[name].ravel(), np.array([row[name] for row in rows], float).ravel(), name)
+
+
+def test_a_recorders_reader_forgets_rounds_that_are_written_again(tmp_path: Path, experiment: Experiment) -> None:
+    record_rounds(tmp_path, experiment, 3)
+    place = FakePlace(experiment, tmp_path)
+    rounds = [place.round(r) for r in range(4)]
+    with Recorder.resume(tmp_path, experiment, "sim", "numpy") as recorder:
+        before = recorder.reader().read()
+        recorder.truncate(2)
+        for rows in rounds[2:]:
+            recorder.append({**row, "frames_lost": 2} for row in rows)  # lines as long as before
+        assert recorder.reader().read().columns["frames_lost"][:, 0].tolist() == [1, 1, 2, 2]
+    assert before.columns["frames_lost"][:, 0].tolist() == [1, 1, 1]
+
+
 def test_every_line_is_plain_json(tmp_path: Path, experiment: Experiment) -> None:
     record_run(tmp_path / "a", experiment)
 

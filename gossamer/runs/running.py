@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from gossamer.errors import GossamerError
 from gossamer.experiment import READING, Experiment
 from gossamer.place import Tell
-from gossamer.record import Recorder, Run, RunReader, is_run, read_events, recorded_engine, recorded_reading
+from gossamer.record import Recorder, Run, is_run, read_events, recorded_engine, recorded_reading
 from gossamer.report import accuracy_text, write_report
 from gossamer.runs.driving import Stop, drive
 from gossamer.runs.jobs import load, prepare
@@ -62,7 +62,7 @@ def run_experiment(request: RunRequest, watcher: Watcher) -> Ending:
     weights = None
     with Stop(watcher.say) as stop:
         with ExitStack() as showing, start(folder, experiment, request.on, engine) as recorder:
-            reader = RunReader(folder)  # what it reads for the live page is not read again for the report
+            reader = recorder.reader()  # for the live page and the report
             if request.live:
                 from gossamer.live import LiveRun, LiveServer
 

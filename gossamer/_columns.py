@@ -1,0 +1,82 @@
+"""Turn the rows of a run into arrays, a round at a time."""
+
+from __future__ import annotations
+
+import math
+import struct
+from collections import deque
+from collections.abc import Iterable, Mapping
+from operator import itemgetter
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.place import Row
+from gossamer.spec.constants import PHASES
+
+_FLOATS: Final = ("train_loss", "val_loss", "test_loss", "lr")
+_NUMBERS: Final = {  # by the letters of `struct` and numpy
+    name: "d" if name in _FLOATS else "?" if name == "present" else "q"
+    for name in Row.__annotations__
+    if name not in {"node", "tensor_crcs", "ticks", "at_s"}
+}
+_NO_TICKS: Final = (0,) * len(PHASES)  # rows of wire version 1 have none
+_RESERVED_ROWS: Final = 500_000  # take memory only once they are filled
+_AT_ONCE_BYTES: Final = 1 << 19  # so many rows stay in the cache while they are taken apart
+
+
+class Columns:
+    """Hold every number of whole rounds. A round is only packed when it is added: a run waits for that."""
+
+    def __init__(self, nodes: int, tensors: int, planned_rounds: int) -> None:
+        self.rounds = 0
+        self._row = struct.Struct(f"={''.join(_NUMBERS.values())}{tensors + len(PHASES)}qd")
+        kinds = {"d": np.float64, "?": np.bool_, "q": np.int64}
+        fields: dict[str, Any] = {name: kinds[letter] for name, letter in _NUMBERS.items()}
+        fields |= {"tensor_crcs": (np.int64, (tensors,)), "ticks": (np.int64, (len(PHASES),)), "at_s": np.float64}
+        self._kind = np.dtype(list(fields.items()))
+        self._packed: deque[bytes] = deque()  # the newest rounds
+        room = min(planned_rounds, _RESERVED_ROWS // nodes)
+        self._arrays = {name: np.empty((room, nodes), kind) for name, kind in fields.items()}
+
+    def pack(self, rows: Iterable[Mapping[str, Any]]) -> bytes:
+        """Return rows as `add` takes them. Raises ValueError: a number is missing, or is none."""
+        pack, numbers = self._row.pack, itemgetter(*_NUMBERS)
+        try:
+            return b"".join(
+                [pack(*numbers(r), *r["tensor_crcs"], *r.get("ticks", _NO_TICKS), r.get("at_s", 0.0)) for r in rows]
+            )
+        except (KeyError, TypeError, struct.error) as error:
+            raise ValueError(str(error)) from error
+
+    def add(self, packed: bytes) -> None:
+        """Put a round behind the others."""
+        self._packed.append(packed)
+        self.rounds += 1
+
+    def arrays(self) -> dict[str, NDArray[Any]]:
+        """Return [rounds, nodes, ...] by a row's names; later rounds leave them as they are."""
+        done = self.rounds - len(self._packed)
+        for name, array in self._arrays.items():
+            if self.rounds > len(array):
+                self._arrays[name] = np.empty((max(self.rounds, 2 * done), *array.shape[1:]), array.dtype)
+                self._arrays[name][:done] = array[:done]
+        while self._packed:
+            count = min(len(self._packed), 1 + _AT_ONCE_BYTES // len(self._packed[0]))
+            rows = np.frombuffer(b"".join(self._packed.popleft() for _ in range(count)), self._kind)
+            for name, array in self._arrays.items():
+                new = array[done : done + count]
+                new[:] = rows[name].reshape(new.shape)
+                if name in _FLOATS:
+                    new[np.isinf(new)] = np.nan  # the record has null for both
+            done += count
+        return {name: array[:done] for name, array in self._arrays.items()}
+
+
+def with_nan(row: dict[str, Any]) -> dict[str, Any]:
+    """Give a row of JSON its NaNs back. Raises KeyError."""
+    for name in _FLOATS:
+        if row[name] is None:
+            row[name] = math.nan
+    return row
