@@ -1,9 +1,9 @@
 """Measure what the live page costs a run of many nodes, and how late it shows a round.
 
-Run: python benchmarks/live.py [--nodes 1000] [--rounds 100] [--tries 3]
+Run: python benchmarks/live.py [--nodes 1000] [--rounds 100] [--tries 9]
 
 `gossamer run` runs with and without --live in turns; this process asks for the page as a browser does, and draws
-nothing. A round has ended when the record has grown by it.
+nothing. A round has ended when the record has grown by it; a run's speed is that of its rounds.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def watch_page(address: str) -> Growth:
             with urlopen(f"{address}newer?{number}") as answer:
                 page = orjson.loads(answer.read())
             number = page["number"]
-            shown.append((int(re.findall(r"(\d+) of \d+ rounds", page["body"])[0]), time.monotonic()))
+            shown.append((int(re.search(r"(\d+) of \d+ rounds", page["body"])[1]), time.monotonic()))
     return shown
 
 
@@ -48,9 +48,9 @@ def reached_s(growth: Growth, amounts: list[int]) -> np.ndarray:
 
 
 def measure(command: list[str], nodes: int, live: bool) -> tuple[float, list[float]]:
-    """Return the seconds of the whole command, and how late the page showed each round."""
+    """Return the seconds of all rounds but the first, and how late the page showed each round."""
     with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(1) as browser:
-        record, written, begun_s = Path(folder, "metrics.jsonl"), [], time.monotonic()
+        record, written = Path(folder, "metrics.jsonl"), []
         whole = [*command, "--out", folder, *["--live"] * live]
         with subprocess.Popen(whole, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as run:
             if live:
@@ -61,17 +61,15 @@ def measure(command: list[str], nodes: int, live: bool) -> tuple[float, list[flo
                 time.sleep(0.02)
             if run.returncode:
                 sys.exit(run.stderr.read())
-        seconds = time.monotonic() - begun_s
-        if not live:
-            return seconds, []
-        ends = round_ends(record, nodes)[1:]
-        return seconds, (reached_s(shown.result(), [*range(1, len(ends) + 1)]) - reached_s(written, ends)).tolist()
+        ended_s = reached_s(written, round_ends(record, nodes)[1:])
+        late_s = reached_s(shown.result(), [*range(1, len(ended_s) + 1)]) - ended_s if live else []
+        return ended_s[-1] - ended_s[0], list(late_s)
 
 
 def main() -> None:
-    """Print the ratio of the best times, and the delays."""
+    """Print the ratios of runs that followed each other, and the delays."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    for name, default in (("--nodes", 1000), ("--rounds", 100), ("--tries", 3)):
+    for name, default in (("--nodes", 1000), ("--rounds", 100), ("--tries", 9)):
         parser.add_argument(name, type=int, default=default)
     asked = parser.parse_args()
     random, count = np.random.default_rng(0), asked.nodes * SAMPLES + TEST_SAMPLES
@@ -84,9 +82,11 @@ def main() -> None:
         sizes = ["--set", f"experiment.nodes={asked.nodes}", "--set", f"experiment.rounds={asked.rounds}"]
         command = [sys.executable, "-m", "gossamer.cli", "run", str(file), *sizes]
         tries = [measure(command, asked.nodes, live) for _ in range(asked.tries) for live in (False, True)]
-    without_s, with_s = (min(seconds for seconds, _ in tries[live::2]) for live in (0, 1))
+    without_s, with_s = np.array([seconds for seconds, _ in tries]).reshape(-1, 2).T
+    low, middle, high = np.percentile(with_s / without_s, [25, 50, 75])
     late_s = [delay for _, delays in tries for delay in delays]
-    print(f"without the page {without_s:.1f} s, with it {with_s:.1f} s: {with_s / without_s:.3f} times as long")
+    print(f"without the page {np.median(without_s):.2f} s, with it {np.median(with_s):.2f} s (medians)")
+    print(f"{middle:.3f} times as long (median of the pairs; quartiles {low:.3f} and {high:.3f})")
     print(f"a round is shown after {np.median(late_s):.2f} s (median), {max(late_s):.2f} s at most")
 
 

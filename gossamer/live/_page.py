@@ -13,7 +13,7 @@ const main = document.querySelector('main'), state = document.querySelector('#li
 const say = text => { if (state.textContent !== text) state.textContent = text; };  // each change is read aloud
 // Show a newer body; what was open, scrolled, pointed at or focused stays so.
 const replace = body => {
-  const kinds = ['details', 'summary', '.chart svg', '.scroll'];
+  const kinds = ['details', 'summary', '.plot svg', '.scroll'];
   const all = () => kinds.map(kind => [...main.querySelectorAll(kind)]);
   const before = all().map(kind => kind.map(one => (
     {open: one.open, at: one.dataset.at, left: one.scrollLeft, focused: one === document.activeElement})));

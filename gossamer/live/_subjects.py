@@ -27,6 +27,7 @@ class LiveRun:
 
     def __init__(self, reader: RunReader) -> None:
         self._reader = reader
+        self._page = report.Growing()
 
     def state(self) -> object:
         """Return length and time of its files."""
@@ -36,7 +37,7 @@ class LiveRun:
 
     def body(self) -> str:
         """Return its report so far."""
-        return report.body([self._reader.read()])
+        return self._page.body(self._reader.read())
 
 
 class LiveStudy:

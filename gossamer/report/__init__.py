@@ -15,13 +15,14 @@ from gossamer.report._assets import COLORS, SCRIPT
 from gossamer.report._chart import ACCURACY_NOTE, Series, chart, ticks
 from gossamer.report._holdings import holdings_page
 from gossamer.report._numbers import percent, size
-from gossamer.report._page import body, document, page
+from gossamer.report._page import Growing, body, document, page
 from gossamer.report._words import accuracy_text, describe, figures_table
 
 __all__ = [
     "ACCURACY_NOTE",
     "COLORS",
     "SCRIPT",
+    "Growing",
     "Series",
     "accuracy_text",
     "body",

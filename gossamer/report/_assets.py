@@ -47,8 +47,11 @@ circle{fill:currentColor}
 .tip{position:absolute;top:6px;pointer-events:none;background:var(--card);border:1px solid var(--line);
 border-radius:7px;padding:7px 10px;font-size:12.5px;line-height:1.45;box-shadow:0 4px 16px #0002;white-space:nowrap}
 .c0{color:var(--c0)}.c1{color:var(--c1)}.c2{color:var(--c2)}.c3{color:var(--c3)}.c4{color:var(--c4)}.c5{color:var(--c5)}
-.graph{max-width:340px;margin:0 auto}.graph path{stroke:currentColor;opacity:.28;fill:none}
-.graph .away{fill:var(--card);stroke:var(--bad);stroke-width:1.5}
+.graph svg{max-width:400px;margin:0 auto 8px}.graph path{stroke:var(--c0);fill:none}
+.graph .links,.graph .sent{opacity:.3}.graph .dot{stroke-linecap:round}
+.graph .lost,.graph .odd{stroke:var(--bad)}.graph .away{stroke:var(--card)}
+.graph .cursor{stroke:var(--c1);stroke-width:10;stroke-dasharray:none}
+.graph text{font-size:56px;text-anchor:middle;dominant-baseline:central}
 .share{width:50%}.share svg{height:8px}.share rect{fill:var(--c0)}
 .curve{width:100px;margin-left:auto;fill:none;stroke:var(--c0);stroke-width:1.5}
 .level td:first-child{font-weight:600}
@@ -72,48 +75,75 @@ footer{color:var(--soft);font-size:12.5px;margin-top:36px}
 @media print{body{background:#fff}.card{break-inside:avoid}}
 """
 
-SCRIPT: Final = """
-for (const figure of document.querySelectorAll('.chart')) {
-  const data = JSON.parse(figure.querySelector('script').textContent);
-  const svg = figure.querySelector('svg'), tip = figure.querySelector('.tip'), cursor = svg.querySelector('.cursor');
-  const scale = (data.right - data.left) / (data.last - data.first);
-  const nearest = (xs, x) => xs.reduce((best, v, i) => Math.abs(v - x) < Math.abs(xs[best] - x) ? i : best, 0);
-  const longest = data.series.reduce((a, b) => b.x.length > a.x.length ? b : a);
+SCRIPT: Final = """{
+const nearest = (xs, x) => xs.reduce((best, v, i) => Math.abs(v - x) < Math.abs(xs[best] - x) ? i : best, 0);
+const made = (tag, ...inside) => { const one = document.createElement(tag); one.append(...inside); return one; };
+// Let pointer and keys choose among the stops of a plot. `stop` gives the one at a point of the picture; `tell`
+// moves the cursor, and returns the tip's lines and the x beside which it stands.
+const explore = (plot, {stops, start, stop, tell}) => {
+  const svg = plot.querySelector('svg'), tip = plot.querySelector('.tip'), cursor = svg.querySelector('.cursor');
   const show = wanted => {
-    const box = svg.getBoundingClientRect(), unit = svg.viewBox.baseVal.width / box.width;
-    const round = longest.x[nearest(longest.x, wanted)], place = data.left + (round - data.first) * scale;
-    cursor.setAttribute('x1', place); cursor.setAttribute('x2', place); cursor.style.visibility = 'visible';
-    svg.dataset.at = round;
-    tip.replaceChildren();
-    const head = document.createElement('b'), at = longest.at;
-    head.textContent = data.axis + ' ' + (at ? at[longest.x.indexOf(round)] : round);
-    tip.append(head);
-    for (const s of data.series) {
-      const row = document.createElement('div'), mark = document.createElement('i');
-      const i = nearest(s.x, round);
-      mark.className = 'c' + s.color;
-      row.append(mark, s.text[i] + (data.series.length > 1 ? '  ' + s.name : ''));
-      if (s.x[i] === round || s.at) tip.append(row);
-    }
+    const at = stops[nearest(stops, wanted)], {lines, x} = tell(at, cursor), box = plot.getBoundingClientRect();
+    svg.dataset.at = at;
+    cursor.style.visibility = 'visible';
+    tip.replaceChildren(...lines);
     tip.hidden = false;
-    const left = place / unit;
+    const left = new DOMPoint(x, 0).matrixTransform(svg.getScreenCTM()).x - box.left;
     tip.style.left = Math.max(0, left + (left > box.width / 2 ? -tip.offsetWidth - 12 : 12)) + 'px';
   };
   const hide = () => { tip.hidden = true; cursor.style.visibility = 'hidden'; delete svg.dataset.at; };
-  const shown = () => Number(svg.dataset.at ?? data.last);
+  const shown = () => Number(svg.dataset.at ?? start);
   svg.addEventListener('pointermove', event => {
-    const box = svg.getBoundingClientRect(), unit = svg.viewBox.baseVal.width / box.width;
-    show(data.first + ((event.clientX - box.left) * unit - data.left) / scale);
+    show(stop(new DOMPoint(event.clientX, event.clientY).matrixTransform(svg.getScreenCTM().inverse())));
   });
   svg.addEventListener('keydown', event => {
-    const step = {ArrowLeft: -1, ArrowRight: 1, Home: -Infinity, End: Infinity}[event.key];
-    if (!step || event.altKey) return;
+    const step = {ArrowLeft: -1, ArrowRight: 1, PageUp: -25, PageDown: 25, Home: -Infinity, End: Infinity}[event.key];
+    if (!step || event.altKey || event.ctrlKey) return;
     event.preventDefault();
-    show(longest.x[Math.max(0, Math.min(nearest(longest.x, shown()) + step, longest.x.length - 1))]);
+    show(stops[Math.max(0, Math.min(nearest(stops, shown()) + step, stops.length - 1))]);
   });
   svg.addEventListener('focus', () => show(shown()));
   svg.addEventListener('pointerleave', hide);
   svg.addEventListener('blur', hide);
   if (svg.dataset.at) show(shown());
+};
+for (const figure of document.querySelectorAll('.chart')) {
+  const data = JSON.parse(figure.querySelector('script').textContent);
+  const scale = (data.right - data.left) / (data.last - data.first);
+  const longest = data.series.reduce((a, b) => b.x.length > a.x.length ? b : a);
+  const tell = (round, cursor) => {
+    const x = data.left + (round - data.first) * scale;
+    cursor.setAttribute('x1', x); cursor.setAttribute('x2', x);
+    const lines = [made('b', data.axis + ' ' + (longest.at ? longest.at[longest.x.indexOf(round)] : round))];
+    for (const s of data.series) {
+      const mark = made('i'), i = nearest(s.x, round);
+      mark.className = 'c' + s.color;
+      if (s.x[i] === round || s.at) lines.push(made('div', mark, s.text[i] + (data.series[1] ? '  ' + s.name : '')));
+    }
+    return {lines, x};
+  };
+  const stop = point => data.first + (point.x - data.left) / scale;
+  explore(figure.querySelector('.plot'), {stops: longest.x, start: data.last, stop, tell});
 }
-"""
+for (const plot of document.querySelectorAll('.graph')) {
+  const data = JSON.parse(plot.querySelector('script').textContent);
+  const count = data.sent.length, turn = 2 * Math.PI / count;
+  const place = node => [data.radius * Math.sin(node * turn), -data.radius * Math.cos(node * turn)];
+  const tell = (node, cursor) => {
+    const peers = data.links.filter((_, end) => data.links[end ^ 1] === node).sort((a, b) => a - b);
+    const ring = `M${place(node)}m-50 0a50 50 0 0 0 100 0a50 50 0 0 0-100 0`;
+    cursor.setAttribute('d', ring + peers.map(peer => `M${place(node)} ${place(peer)}`).join(''));
+    const facts = [
+      data.permille[node] >= 0 && `${data.permille[node] / 10} % right`,
+      `${data.sent[node].toLocaleString('en')} bytes sent`,
+      data.lost[node] && `frames lost: ${data.lost[node].toLocaleString('en')}`,
+      peers.length && `linked to ${peers.slice(0, 6).join(', ')}${peers[6] ? ` and ${peers.length - 6} more` : ''}`,
+    ];
+    const head = made('b', `node ${node}${data.away.includes(node) ? ', away' : ''}`);
+    const x = (place(node)[0] < 0 ? 1.6 : -1.6) * data.radius;
+    return {lines: [head, ...facts.filter(Boolean).map(fact => made('div', fact))], x};
+  };
+  const stop = point => (Math.round(Math.atan2(point.x, -point.y) / turn) + count) % count;
+  explore(plot, {stops: [...data.sent.keys()], start: 0, stop, tell});
+}
+}"""

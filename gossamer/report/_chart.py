@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-import json
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from html import escape
-from itertools import pairwise
+from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
+from numpy.typing import ArrayLike, NDArray
 
+from gossamer.report._markup import for_script, points
+
+SPREAD = 5  # numbers that sum up the nodes of a round
 _WIDTH, _HEIGHT = 560, 280
 _LEFT, _RIGHT, _TOP, _BOTTOM = 58, 14, 12, 34
 ACCURACY_NOTE = "share of test samples predicted right; the scale is wider near 100 %"
@@ -41,34 +43,40 @@ class Series:
     @classmethod
     def of(cls, name: str, color: int, values: NDArray[np.float64], points: int) -> Series:
         """Sum up values [rounds, nodes] over the nodes, at most at `points` rounds; NaN is what was not measured."""
-        measured = np.nonzero(~np.isnan(values).all(axis=1))[0]
-        places = np.linspace(0, max(0, len(measured) - 1), points).round().astype(np.int64)
-        keep = np.unique(places)[: len(measured)]
-        x = measured[keep]
-        rows = values[x]
-        if not len(x):
-            none = np.zeros(0)
-            return cls(name, color, x, none, none, none, none, none)
-        least, greatest, low, high = _quantiles(rows, (0.0, 1.0, 0.1, 0.9))
-        return cls(name, color, x, np.nanmean(rows, axis=1), least, greatest, low, high)
+        return cls.of_spread(name, color, spread(values), points)
+
+    @classmethod
+    def of_spread(cls, name: str, color: int, spreads: NDArray[np.float64], points: int) -> Series:
+        """Keep at most `points` rounds of what `spread` returned."""
+        x = measured_rounds(spreads, points)
+        return cls(name, color, x, *spreads[x].T)
 
 
-def _quantiles(rows: NDArray[np.float64], shares: Sequence[float]) -> NDArray[np.float64]:
-    """Return `np.nanquantile` of each row, [shares, rows], without its loop over the rows in Python."""
-    ordered, each = np.sort(rows, axis=1), np.arange(len(rows))  # NaN comes last
-    places = np.outer(shares, (~np.isnan(rows)).sum(axis=1) - 1)
+def spread(values: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Sum up values [rounds, nodes] as [rounds, SPREAD], in the order of `Series`; NaN is what was not measured."""
+    ordered, each = np.sort(values, axis=1), np.arange(len(values))  # NaN comes last
+    counts = (~np.isnan(values)).sum(axis=1)
+    places = np.outer((0.0, 1.0, 0.1, 0.9), np.maximum(counts - 1, 0))  # np.nanquantile loops over rows in Python
     below, above = ordered[each, np.floor(places).astype(int)], ordered[each, np.ceil(places).astype(int)]
-    found: NDArray[np.float64] = below + (above - below) * (places % 1)
-    return found
+    mean = np.nansum(values, axis=1) / np.where(counts, counts, np.nan)
+    return np.vstack([mean, below + (above - below) * (places % 1)]).T
 
 
-def _plain(value: float) -> float:
-    return value
+def measured_rounds(spreads: NDArray[np.float64], most: int) -> NDArray[np.int64]:
+    """Return rounds that have a value, evenly from the first to the last."""
+    measured = np.flatnonzero(~np.isnan(spreads[:, 0]))
+    if len(measured) <= most:
+        return measured
+    return measured[np.linspace(0, len(measured) - 1, most).round().astype(np.int64)]
 
 
-def _by_errors(share: float) -> float:
+def _plain(values: Any) -> Any:
+    return values
+
+
+def _by_errors(shares: Any) -> Any:
     """Spread shares by what they lack to 1: 0.94 and 0.95 are as far apart as 0.4 and 0.5."""
-    return -math.log(max(1 - share, _LEAST_ERROR))
+    return -np.log(np.maximum(1 - shares, _LEAST_ERROR))
 
 
 @dataclass(frozen=True)
@@ -80,12 +88,17 @@ class Axis:
     at_first: float
     at_last: float
     ticks: tuple[float, ...]
-    bend: Callable[[float], float] = _plain
+    bend: Callable[[Any], Any] = _plain  # of a number or an array
 
-    def __call__(self, value: float) -> float:
+    def __call__(self, values: ArrayLike) -> NDArray[np.float64]:
         first, last = self.bend(self.first), self.bend(self.last)
-        value = self.bend(value if self.bend is _plain else max(value, self.first))
-        return self.at_first + (value - first) / (last - first) * (self.at_last - self.at_first)
+        bent = np.asarray(values) if self.bend is _plain else self.bend(np.maximum(values, self.first))
+        places: NDArray[np.float64] = self.at_first + (bent - first) * ((self.at_last - self.at_first) / (last - first))
+        return places
+
+    def marks(self) -> Iterator[tuple[float, float]]:
+        """Yield each tick and its place."""
+        return zip(self.ticks, self(self.ticks).tolist(), strict=True)
 
 
 def chart(
@@ -123,13 +136,12 @@ def chart(
         "axis": axis,
         "series": [_pointer_data(s, show, show_x) for s in drawn],
     }
-    numbers = json.dumps(data, separators=(",", ":")).replace("<", "\\u003c")  # a name must not end the script
     label = "; ".join([title, *(f"{s.name}: from {show(s.mean[0])} to {show(s.mean[-1])}" for s in drawn)])
     return (
         f'<figure class="card chart">{head}<div class="plot">'
         f'<svg viewBox="0 0 {_WIDTH} {_HEIGHT}" role="img" tabindex="0" aria-label="{escape(label)}">'
         f'{"".join(parts)}{cursor}</svg><div class="tip" role="status" hidden></div></div>'
-        f'<script type="application/json">{numbers}</script></figure>'
+        f"{for_script(data)}</figure>"
     )
 
 
@@ -155,7 +167,7 @@ def _y_axis(series: Sequence[Series], log: bool) -> Axis:
     if log and least > 0 and greatest / least >= _LOG_SPAN:
         decades = range(math.floor(math.log10(least) + 1e-9), math.ceil(math.log10(greatest) - 1e-9) + 1)
         marks = tuple(10.0**d for d in decades)
-        return Axis(marks[0], marks[-1], bottom, top, marks, math.log)
+        return Axis(marks[0], marks[-1], bottom, top, marks, np.log)
     marks = ticks(min(least, 0.0) if least < 0.5 * greatest else least, greatest)
     return Axis(marks[0], marks[-1], bottom, top, marks)
 
@@ -165,37 +177,33 @@ def _share_axis(series: Sequence[Series]) -> Axis:
     least, greatest = min(float(s.least.min()) for s in series), max(float(s.greatest.max()) for s in series)
     first = max(0.0, math.floor(10 * least + 1e-9) / 10) if least < 0.9 else min(0.99, least - (1 - least) / 10)
     last = min(1.0, greatest + (1 - greatest) / 10)
-    axis = Axis(first, max(last, first + 1e-3), _HEIGHT - _BOTTOM, _TOP, (), _by_errors)
-    marks: list[float] = []
-    for mark in _SHARES:
-        if axis.first <= mark <= axis.last and all(abs(axis(mark) - axis(other)) >= _MARKS_APART for other in marks):
-            marks.append(mark)
+    axis = Axis(first, max(last, first + 1e-3), _HEIGHT - _BOTTOM, _TOP, _SHARES, _by_errors)
+    marks: dict[float, float] = {}
+    for mark, at in axis.marks():
+        if axis.first <= mark <= axis.last and all(abs(at - other) >= _MARKS_APART for other in marks.values()):
+            marks[mark] = at
     return replace(axis, ticks=tuple(sorted(marks)))
 
 
 def _grid(x: Axis, y: Axis, show: Callable[[float], str], axis: str, show_x: Callable[[float], str]) -> str:
     rows = [
-        f'<line x1="{_LEFT}" x2="{_WIDTH - _RIGHT}" y1="{y(t):.1f}" y2="{y(t):.1f}"/>'
-        f'<text class="y" x="{_LEFT - 8}" y="{y(t) + 3.5:.1f}">{escape(show(t))}</text>'
-        for t in y.ticks
+        f'<line x1="{_LEFT}" x2="{_WIDTH - _RIGHT}" y1="{at:.1f}" y2="{at:.1f}"/>'
+        f'<text class="y" x="{_LEFT - 8}" y="{at + 3.5:.1f}">{escape(show(t))}</text>'
+        for t, at in y.marks()
     ]
     columns = [
-        f'<text class="x" x="{x(t):.1f}" y="{_HEIGHT - _BOTTOM + 18}">{escape(show_x(t))}</text>' for t in x.ticks
+        f'<text class="x" x="{at:.1f}" y="{_HEIGHT - _BOTTOM + 18}">{escape(show_x(t))}</text>' for t, at in x.marks()
     ]
     name = f'<text class="x name" x="{_WIDTH - _RIGHT}" y="{_HEIGHT - 2}">{escape(_AXES.get(axis, axis))}</text>'
     return f'<g class="grid">{"".join(rows)}{"".join(columns)}{name}</g>'
 
 
-def _points(s: Series, values: NDArray[np.float64], x: Axis, y: Axis) -> list[str]:
-    return [f"{x(a):.1f},{y(b):.1f}" for a, b in zip(s.x.tolist(), values.tolist(), strict=True)]
-
-
 def _band(s: Series, x: Axis, y: Axis) -> str:
     if np.allclose(s.least, s.greatest):
         return ""
-    shapes = []
+    shapes, there_and_back = [], x(np.concatenate([s.x, s.x[::-1]]))
     for name, low, high in (("outer", s.least, s.greatest), ("inner", s.low, s.high)):
-        outline = " ".join(_points(s, high, x, y) + _points(s, low, x, y)[::-1])
+        outline = points(there_and_back, y(np.concatenate([high, low[::-1]])))
         shapes.append(f'<polygon class="band {name} c{s.color}" points="{outline}"/>')
     return "".join(shapes)
 
@@ -203,13 +211,11 @@ def _band(s: Series, x: Axis, y: Axis) -> str:
 def _line(s: Series, number: int, x: Axis, y: Axis, steps: bool) -> str:
     """Draw the mean; later runs are dashed, so that an equal one beneath still shows."""
     dash = f' stroke-dasharray="6 {6 * number}"' if number else ""
-    points = _points(s, s.mean, x, y)
-    end_x, end_y = points[-1].split(",")
+    across, up = x(s.x), y(s.mean)
     if steps:
-        corners = [f"{after.split(',')[0]},{before.split(',')[1]}" for before, after in pairwise(points)]
-        points = [point for pair in zip(points, [*corners, points[-1]], strict=True) for point in pair]
-    line = f'<polyline class="mean c{s.color}"{dash} points="{" ".join(points)}"/>'
-    return f'{line}<circle class="c{s.color}" cx="{end_x}" cy="{end_y}" r="3"/>'
+        across, up = across.repeat(2)[1:], up.repeat(2)[:-1]
+    line = f'<polyline class="mean c{s.color}"{dash} points="{points(across, up)}"/>'
+    return f'{line}<circle class="c{s.color}" cx="{across[-1]:.1f}" cy="{up[-1]:.1f}" r="3"/>'
 
 
 def _pointer_data(s: Series, show: Callable[[float], str], show_x: Callable[[float], str] | None) -> dict[str, object]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from functools import lru_cache
 from html import escape
 from itertools import groupby
 
@@ -15,8 +16,10 @@ from gossamer.report._assets import COLORS, SCRIPT, STYLE
 from gossamer.report._chart import ACCURACY_NOTE, Series, chart
 from gossamer.report._nodes import nodes_section
 from gossamer.report._numbers import compact, percent, size
+from gossamer.report._tally import Tally
 
 _POINTS_PAGE, _POINTS_LEAST = 360, 60  # points of all lines of a chart, and of one: a page stays below 200 kB
+_percent, _compact, _size = map(lru_cache(8192), (percent, compact, size))  # a live page repeats most of its points
 
 
 def page(runs: Sequence[Run], comparisons: Sequence[Comparison]) -> str:
@@ -26,6 +29,27 @@ def page(runs: Sequence[Run], comparisons: Sequence[Comparison]) -> str:
 
 def body(runs: Sequence[Run], comparisons: Sequence[Comparison] = ()) -> str:
     """Return what the page shows."""
+    return _body([Tally(run) for run in runs], comparisons, _options(runs[0]))
+
+
+class Growing:
+    """Draw a run again and again, at a cost that does not grow with the rounds that were drawn before."""
+
+    def __init__(self) -> None:
+        self._tally: Tally | None = None
+        self._options = ""
+
+    def body(self, run: Run) -> str:
+        """Return `body([run])` of what one `RunReader` read."""
+        if self._tally is not None and self._tally.run.experiment is run.experiment:
+            self._tally.grow(run)
+        else:
+            self._tally, self._options = Tally(run), _options(run)
+        return _body([self._tally], (), self._options)
+
+
+def _body(tallies: Sequence[Tally], comparisons: Sequence[Comparison], options: str) -> str:
+    runs = [tally.run for tally in tallies]
     first = runs[0]
     name = escape(first.experiment.experiment.name)
     parts = [
@@ -33,13 +57,13 @@ def body(runs: Sequence[Run], comparisons: Sequence[Comparison] = ()) -> str:
         f'<p class="lead">{escape(_lead(first))}{f"<br>figures of {escape(_label(first))}" if comparisons else ""}</p>',
         _differing_options(runs, comparisons),
         *map(_verdict, comparisons),
-        _tiles(first),
+        _tiles(tallies[0]),
         _legend(runs),
-        _charts(runs),
+        _charts(tallies),
         _agreement([c for c in comparisons if c.free is None and not c.keys]),
-        _figures(runs, comparisons),
-        "" if comparisons else nodes_section(first),
-        _options(first),
+        _figures(tallies, comparisons),
+        "" if comparisons else nodes_section(tallies[0]),
+        options,
         f"<footer>{escape(_footer(first))}</footer>",
     ]
     return "".join(parts)
@@ -104,23 +128,23 @@ def _beside(comparison: Comparison) -> str:
     return f"beside {_label(first)}, after {rounds} rounds: {', '.join(words)}".replace("+nan points", "not measured")
 
 
-def _tiles(run: Run) -> str:
-    final = run.final_accuracy
+def _tiles(tally: Tally) -> str:
+    run, final = tally.run, tally.accuracy
     least, greatest = (percent(float(f(final))) if not math.isnan(mean(final)) else "-" for f in (np.nanmin, np.nanmax))
     tiles = {
         "final accuracy, mean": percent(mean(final)),
         "its range over the nodes": f"{least.removesuffix(' %')} .. {greatest}",
-        "sent by a node": size(run.bytes_sent / run.nodes),
-        "frames lost": _lost(run),
+        "sent by a node": size(tally.total("bytes_sent") / run.nodes),
+        "frames lost": _lost(tally),
         "time": f"{run.info['seconds']:.1f} s",
     }
     cells = [f'<div class="card tile"><span>{k}</span><strong>{escape(v)}</strong></div>' for k, v in tiles.items()]
     return f'<div class="tiles">{"".join(cells)}</div>'
 
 
-def _lost(run: Run) -> str:
-    sent = int(run.columns["frames_sent"].sum())
-    return percent(int(run.columns["frames_lost"].sum()) / sent) if sent and not run.of_fleet else "-"
+def _lost(tally: Tally) -> str:
+    sent = tally.total("frames_sent")
+    return percent(tally.total("frames_lost") / sent) if sent and not tally.run.of_fleet else "-"
 
 
 def _label(run: Run) -> str:
@@ -133,29 +157,20 @@ def _legend(runs: Sequence[Run]) -> str:
     return f'<div class="legend">{"".join(names)}{band}</div>'
 
 
-def _charts(runs: Sequence[Run]) -> str:
-    points = max(_POINTS_LEAST, _POINTS_PAGE // len(runs))
+def _charts(tallies: Sequence[Tally]) -> str:
+    points = max(_POINTS_LEAST, _POINTS_PAGE // len(tallies))
+    labels = [_label(tally.run) for tally in tallies]
 
     def series(name: str) -> list[Series]:
-        return [Series.of(_label(run), i % COLORS, _values(run, name), points) for i, run in enumerate(runs)]
+        return [Series.of_spread(labels[i], i % COLORS, t.spreads[name], points) for i, t in enumerate(tallies)]
 
     charts = [
-        chart("Accuracy", ACCURACY_NOTE, series("accuracy"), percent, share=True),
-        chart("Training loss", "cross-entropy, mean over a round's steps", series("train_loss"), compact),
-        chart("Bytes sent", "by a node since the start, frame headers included", series("bytes_sent"), size),
-        chart("Learning rate", "used in the round", series("lr"), compact, log=True, steps=True),
+        chart("Accuracy", ACCURACY_NOTE, series("accuracy"), _percent, share=True),
+        chart("Training loss", "cross-entropy, mean over a round's steps", series("train_loss"), _compact),
+        chart("Bytes sent", "by a node since the start, frame headers included", series("bytes_sent"), _size),
+        chart("Learning rate", "used in the round", series("lr"), _compact, log=True, steps=True),
     ]
     return f'<div class="charts">{"".join(charts)}</div>'
-
-
-def _values(run: Run, name: str) -> np.ndarray:
-    """Return what a chart shows, [rounds, nodes]; an absent node has no loss and no rate."""
-    if name == "accuracy":
-        return run.accuracy
-    values = run.columns[name].astype(np.float64)
-    if name == "bytes_sent":
-        return values.cumsum(axis=0)
-    return np.where(run.columns["present"] & np.isfinite(values), values, np.nan)
 
 
 def _agreement(comparisons: Sequence[Comparison]) -> str:
@@ -186,15 +201,15 @@ def _agreement(comparisons: Sequence[Comparison]) -> str:
     )
 
 
-def _figures(runs: Sequence[Run], comparisons: Sequence[Comparison]) -> str:
+def _figures(tallies: Sequence[Tally], comparisons: Sequence[Comparison]) -> str:
     names = ["rounds", "equal", "accuracy", "worst node", "best node", "sent", "merged", "rejected", "lost", "seconds"]
     same = [comparison.free is None and not comparison.keys for comparison in comparisons]
     if not any(same):
         names.remove("equal")
     head = "".join(f'<th class="n">{name}</th>' for name in names)
     rows = []
-    for number, run in enumerate(runs):
-        final = run.final_accuracy
+    for number, tally in enumerate(tallies):
+        run, final = tally.run, tally.accuracy
         known = final[~np.isnan(final)]
         cells = {
             "rounds": f"{run.rounds}",
@@ -202,10 +217,10 @@ def _figures(runs: Sequence[Run], comparisons: Sequence[Comparison]) -> str:
             "accuracy": percent(mean(final)),
             "worst node": percent(float(known.min())) if known.size else "-",
             "best node": percent(float(known.max())) if known.size else "-",
-            "sent": size(run.bytes_sent),
-            "merged": f"{int(run.columns['messages_merged'].sum()):,}",
-            "rejected": f"{int(run.columns['messages_rejected'].sum()):,}",
-            "lost": f"{int(run.columns['frames_lost'].sum()):,}",
+            "sent": size(tally.total("bytes_sent")),
+            "merged": f"{tally.total('messages_merged'):,}",
+            "rejected": f"{tally.total('messages_rejected'):,}",
+            "lost": f"{tally.total('frames_lost'):,}",
             "seconds": f"{run.info['seconds']:.1f}",
         }
         rows.append(

@@ -11,7 +11,6 @@ from pathlib import Path
 
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
 from gossamer.experiment import Experiment
-from gossamer.live import LiveServer, LiveStudy
 from gossamer.place import tell_nobody
 from gossamer.processors import processors
 from gossamer.report import write_page
@@ -127,6 +126,8 @@ def _run(
         _make(out)
         cache.make()
         if request.live:
+            from gossamer.live import LiveServer, LiveStudy
+
             watcher.say(f"live: {showing.enter_context(LiveServer(LiveStudy(study, cache))).address}")
         begun_s = time.monotonic()
         for done, (number, result) in enumerate(_results(study, missing, workers), 1):

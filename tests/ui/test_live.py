@@ -18,8 +18,8 @@ import pytest
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.live import LiveRun, LiveServer, LiveStudy
-from gossamer.record import Run, RunReader
-from gossamer.report import Series
+from gossamer.record import Run, RunReader, read_run
+from gossamer.report import Series, body
 from gossamer.runs.studying import StudyRequest, run_study
 from gossamer.runs.watching import Watcher
 from gossamer.trials import Cache
@@ -156,6 +156,36 @@ def test_a_reader_follows_a_run_that_grows_and_goes_back(run: Run) -> None:
         path.write_bytes(b"".join(lines[: 16 * rounds]))
         written = [json.loads(line)["tensor_crcs"] for line in lines[: 16 * rounds]]
         assert reader.read().tensor_crcs.reshape(-1, 4).tolist() == written
+
+
+def test_a_page_that_grew_is_the_report_of_the_same_rounds(run: Run) -> None:
+    path, live = run.folder / "metrics.jsonl", LiveRun(RunReader(run.folder))
+    lines = path.read_bytes().splitlines(keepends=True)
+    for rounds in (0, 1, 2, 2, 17, 5, 30):
+        path.write_bytes(b"".join(lines[: 16 * rounds]))
+        assert live.body() == body([read_run(run.folder)])
+    assert "<td class=n>87 kB</td><td class=n>30</td><td class=n>1</td>" in live.body()  # node 0 was away once
+
+
+@needs_browser
+def test_the_graph_tells_about_a_node_by_pointer_and_by_keys(tmp_path: Path) -> None:
+    run = record_run(tmp_path / "run", load_experiment(EXAMPLE, ["topology.kind=ring"]))
+    rest = cut(run, 2)
+    with open_tab() as tab, serve(run) as server:
+        tab.goto(server.address)
+        picture, tip = tab.get_by_role("img", name=re.compile("^16 nodes")), tab.locator(".graph .tip")
+        picture.focus()
+        told = ["node 0, away", "13.1 % right", "3,000 bytes sent", "frames lost: 2", "linked to 1, 15"]
+        assert tip.inner_text().splitlines() == told
+        tab.keyboard.press("End")
+        with (run.folder / "metrics.jsonl").open("ab") as file:
+            file.write(rest)
+        tab.get_by_text("30 of 30 rounds").wait_for()
+        assert tip.inner_text().splitlines()[::2] == ["node 15", "95,850 bytes sent", "linked to 0, 14"]
+        picture.get_by_text("11", exact=True).hover()
+        assert tip.locator("b").inner_text() == "node 11"
+        curves = tab.locator(".curve polyline").evaluate_all("all => all.map(line => line.points.length)")
+        assert curves == [23] + [24] * 15
 
 
 def test_bands_are_numpys_percentiles_of_the_nodes_that_were_there() -> None:

@@ -1,0 +1,82 @@
+"""Draw who talks to whom: nodes on a circle, their links inside, and what they sent and lost outside.
+
+Marks of one kind are one path, so thousands of nodes are a few elements. The page's script tells about single nodes.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection
+from html import escape
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.record import Run
+from gossamer.report._chart import ticks
+from gossamer.report._markup import card, for_script, lines
+from gossamer.report._numbers import size
+from gossamer.report._tally import Tally
+
+_LINKS_DRAWN, _LINKS_TOLD = 1000, 10_000  # at most: all at once, and to the script
+_NAMED: Final = 40  # nodes at most
+_RADIUS, _BARS, _LONGEST, _NAMES, _EDGE = 660, 720, 150, 930, 990  # from the middle; a pixel is about 5
+_UNLINKED: Final = {"fedavg": "with the server alone", "local": "with nobody", "epidemic": "with any other node"}
+
+
+def graph(tally: Tally, standing_out: Collection[int]) -> str:
+    """Return the card with the last round's graph."""
+    run, sums = tally.run, tally.sums
+    links, about = _links(run)
+    away = np.flatnonzero(~run.columns["present"][-1])
+    angle = np.arange(run.nodes) * (2 * math.pi / run.nodes)
+    outward = np.column_stack([np.sin(angle), -np.cos(angle)])
+    at, foot = _RADIUS * outward, _BARS * outward
+    most = int(sums["bytes_sent"].max())
+    bar = outward * (_LONGEST * sums["bytes_sent"] / max(most, 1))[:, None]
+    lost = np.minimum(sums["frames_lost"] / np.maximum(sums["frames_sent"], 1), 1)
+    losing, odd = np.flatnonzero(lost), list(standing_out)
+    drawn = links[np.linspace(0, len(links) - 1, min(len(links), _LINKS_DRAWN), dtype=np.int64)]
+    width = min(80, 3200 / run.nodes)
+    marks = [
+        ("links", 5 if len(drawn) < _LINKS_DRAWN / 4 else 2, at[drawn[:, 0]], at[drawn[:, 1]]),
+        ("sent", width, foot, foot + bar),
+        ("lost", max(width, 5), foot[losing], foot[losing] + bar[losing] * lost[losing, None]),
+        ("dot", max(width, 14), at, at),
+        ("dot odd", max(width, 36), at[odd], at[odd]),
+        ("dot away", max(width, 36) - 16, at[away], at[away]),
+    ]
+    paths = "".join(f'<path class="{kind}" stroke-width="{w:.3g}" d="{lines(a, b)}"/>' for kind, w, a, b in marks)
+    data = {
+        "radius": _RADIUS,
+        "permille": np.nan_to_num(1000 * tally.accuracy, nan=-1).round().astype(np.int64),
+        "sent": sums["bytes_sent"],
+        "lost": sums["frames_lost"],
+        "away": away,
+        "links": links.ravel() if len(links) <= _LINKS_TOLD else [],
+    }
+    label = f"{run.nodes} nodes, {len(away)} of them away; {about}"
+    key = f"bars: bytes sent, up to {size(most)}, and in red the share lost; red nodes stand out, hollow ones are away"
+    inside = (
+        f'<div class="plot graph"><svg viewBox="{-_EDGE} {-_EDGE} {2 * _EDGE} {2 * _EDGE}" role="img" tabindex="0" '
+        f'aria-label="{escape(label)}">{paths}{_names(outward)}<path class="cursor"/></svg>'
+        f'<div class="tip" role="status" hidden></div>{for_script(data)}</div><p class="note">{key}</p>'
+    )
+    return card("Who talks to whom", label, inside)
+
+
+def _links(run: Run) -> tuple[NDArray[np.int64], str]:
+    """Return the links of the last round, [links, 2], and words about them."""
+    if how := _UNLINKED.get(run.experiment.policy.name):
+        return np.empty((0, 2), np.int64), f"each node talks {how}"
+    links = np.asarray(run.experiment.plan().links(run.rounds - 1), np.int64)
+    return links, f"{len(links):,} links" + (f", {_LINKS_DRAWN:,} of them drawn" if len(links) > _LINKS_DRAWN else "")
+
+
+def _names(outward: NDArray[np.float64]) -> str:
+    """Number all nodes, or those at round numbers."""
+    nodes = len(outward)
+    named = range(nodes) if nodes <= _NAMED else [int(node) for node in ticks(0, nodes, 12) if node < 0.97 * nodes]
+    places = (_NAMES * outward[named]).tolist()
+    return "".join(f'<text x="{x:.0f}" y="{y:.0f}">{node}</text>' for node, (x, y) in zip(named, places, strict=True))

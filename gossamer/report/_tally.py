@@ -1,0 +1,53 @@
+"""Sum a run up for its page; of a run that grows, only the new rounds are looked at."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import numpy as np
+
+from gossamer.record import Run
+from gossamer.report._chart import SPREAD, spread
+from gossamer.spec.constants import PHASES
+
+_SUMMED: Final = (
+    *("present", "diverged", "bytes_sent", "frames_sent", "frames_lost"),
+    *("messages_merged", "messages_rejected"),
+)
+_CHARTED: Final = ("accuracy", "train_loss", "bytes_sent", "lr")
+
+
+class Tally:
+    """Hold a run of R rounds and N nodes, its sums by node, and its spreads by round."""
+
+    def __init__(self, run: Run) -> None:
+        self.run = run
+        self.sums = {name: np.zeros(run.nodes, np.int64) for name in _SUMMED}  # [N]
+        self.ticks = np.zeros((run.nodes, len(PHASES)), np.int64)
+        self.accuracy = np.full(run.nodes, np.nan)  # the last that was measured
+        self.spreads = {name: np.empty((0, SPREAD)) for name in _CHARTED}  # [R, SPREAD]
+        self._add(0)
+
+    def grow(self, run: Run) -> None:
+        """Go on with the same run, which may have more rounds by now."""
+        known, self.run = self.run.rounds, run
+        self._add(known)
+
+    def total(self, name: str) -> int:
+        """Sum a column over all nodes and rounds."""
+        return int(self.sums[name].sum())
+
+    def _add(self, first: int) -> None:
+        """Count the rounds from this one on."""
+        columns = {name: column[first:] for name, column in self.run.columns.items()}
+        charted = {"accuracy": self.run.accuracy_at(slice(first, None))}
+        charted["bytes_sent"] = self.sums["bytes_sent"] + columns["bytes_sent"].cumsum(axis=0, dtype=np.float64)
+        for name in ("train_loss", "lr"):  # an absent node has neither
+            charted[name] = np.where(columns["present"] & np.isfinite(columns[name]), columns[name], np.nan)
+        for name, values in charted.items():
+            self.spreads[name] = np.concatenate([self.spreads[name], spread(values)])
+        for name, sums in self.sums.items():
+            sums += columns[name].sum(axis=0)
+        self.ticks += self.run.ticks[first:].sum(axis=0)
+        for measured in charted["accuracy"]:
+            np.copyto(self.accuracy, measured, where=~np.isnan(measured))
