@@ -10,7 +10,7 @@ import math
 import secrets
 from collections.abc import Sequence
 from types import TracebackType
-from typing import Any, Final, Self
+from typing import Any, Final, Protocol, Self
 
 import numpy as np
 from numpy.typing import NDArray
@@ -32,6 +32,14 @@ _PATIENCE: Final = Patience(1e9)  # nobody is silent here
 _LEFT: Final = "it left, and does not return"
 _TRAINING: Final = [PHASES.index(name) for name in ("train", "validate", "share")]
 _MERGING: Final = [PHASES.index(name) for name in ("merge", "evaluate")]
+
+
+class Pace(Protocol):
+    """Tell how long nodes take."""
+
+    def work_s(self, node: int, type_: int, round_: int) -> float:
+        """Return how long a node works at a message; infinity: it leaves instead."""
+        ...
 
 
 class Speeds:
@@ -64,7 +72,7 @@ class Speeds:
 class VirtualTime:
     """Carry frames to and from nodes of this process (`gossamer.link.Transport`); own the clock."""
 
-    def __init__(self, nodes: NativeNodes, speeds: Speeds, timetable: Timetable) -> None:
+    def __init__(self, nodes: NativeNodes, speeds: Pace, timetable: Timetable) -> None:
         self.now_s = 0.0
         self._nodes = nodes
         self._speeds = speeds
@@ -82,6 +90,9 @@ class VirtualTime:
         for frame in frames:
             head = Header.of(frame)
             work_s = self._speeds.work_s(node, head.type, head.round)
+            if work_s == math.inf:
+                self._events.put(self.now_s, (node, None))
+                return
             when_s, done = self._timetable.works_until(node, self.now_s, work_s) if work_s else (self.now_s, True)
             for said in self._nodes.run(node, [frame]):
                 self._events.put(when_s, (node, said if done else None))
@@ -110,14 +121,14 @@ class VirtualTime:
 
 
 class EventPlace:
-    """Simulate free nodes with the firmware core (`gossamer.place.Place`)."""
+    """Simulate free nodes with the firmware core (`gossamer.place.Place`); without a `pace`, at the time model's."""
 
-    def __init__(self, job: Job, tell: Tell = tell_nobody) -> None:
+    def __init__(self, job: Job, tell: Tell = tell_nobody, pace: Pace | None = None) -> None:
         self._job = job
         self._tell = tell
         key, timetable = secrets.token_bytes(KEY_BYTES), Timetable(job.experiment)
         self._nodes = NativeNodes(job, key, threads=1)
-        self._time = VirtualTime(self._nodes, Speeds(job), timetable)
+        self._time = VirtualTime(self._nodes, pace or Speeds(job), timetable)
         self._medium = medium_of(job, timetable)
         self._coordinator = FreeCoordinator(
             job, self._time, key, _PATIENCE, self._time.clock_s, self._on_lost, self._medium

@@ -80,7 +80,7 @@ class _Replayer(Coordinator):
                     what = f"names a frame that node {values[0]} does not send here"
                     raise RunError(what, f"{path}:{line}", "use the journal and the experiment of one run")
                 dialogue.deliver(node, [copies.pop()])
-            else:
+            elif kind != "took":
                 dialogue.send_of(node, values[0], MessageType[kind.upper()])
                 for _, type_, round_, message in dialogue.hear(0.0):
                     if type_ == MessageType.METRICS:

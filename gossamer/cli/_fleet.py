@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer.air.shaping import LinkModel
+from gossamer.cli._columns import print_table
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet.boards import Air, Event, build_board
@@ -127,13 +128,6 @@ def _print_scores(traces: Sequence[Trace], scores: Sequence[Score], has_events: 
         rows.append(row)
     print("\nin the second half of the time:")
     print_table(rows)
-
-
-def print_table(rows: Sequence[Sequence[str]]) -> None:
-    """Print cells in columns, flush right."""
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row in rows:
-        print("  ".join(cell.rjust(width) for cell, width in zip(row, widths, strict=True)))
 
 
 def build_partitions(file: Path, overrides: Sequence[str], boards: int, out: Path, flash_mb: int) -> None:

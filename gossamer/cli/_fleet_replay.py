@@ -3,20 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import astuple
 from pathlib import Path
 
-import numpy as np
-from numpy.typing import NDArray
-
-from gossamer.cli._fleet import print_table
-from gossamer.experiment import Fleet
+from gossamer.cli._otherwise import print_otherwise
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet.otherwise import History, check_overrides
 from gossamer.fleet.replay import Replayed, replay
 
-_SEEDS, _GAPS_NAMED = 10, 5
-_FIGURES = (("accuracy, %", 100, ".1f"), ("loss", 1, ".4f"), ("kB sent a board", 0.001, ",.1f"))  # of an Outcome
+_GAPS_NAMED = 5
 
 
 def replay_fleets(paths: Sequence[Path], overrides: Sequence[str], seeds: int | None) -> bool:
@@ -36,7 +30,10 @@ def replay_fleets(paths: Sequence[Path], overrides: Sequence[str], seeds: int | 
         rounds, nodes = sum(board.rounds for board in boards), sum(board.rounds > 0 for board in boards)
         print(f"{path}: {rounds:,} rounds of {nodes} of {folder.boards} nodes: the same bits")
         if overrides or seeds:
-            _print_otherwise(folder, boards, other, seeds or _SEEDS)
+            history = History(folder)
+            was = history.as_it_was([board.weights for board in boards if board.weights is not None])
+            samples = f"{len(history.labels)} held-out samples of all boards"
+            print_otherwise(was, history.run, folder.fleet, other, seeds, samples=samples, member="board")
     return same
 
 
@@ -58,25 +55,3 @@ def _describe(board: Replayed) -> str:
     words += ["its end is torn"] if board.is_torn else []
     words += [f"differs in round {board.difference.round}, {board.difference.what}"] if board.difference else []
     return "; ".join(words)
-
-
-def _print_otherwise(folder: FleetFolder, boards: Sequence[Replayed], other: Fleet | None, seeds: int) -> None:
-    history = History(folder)
-    cases = {"what was": np.array([astuple(history.as_it_was([b.weights for b in boards if b.weights is not None]))])}
-    for name, fleet in (("as it is", folder.fleet), ("with --set", other)):
-        if fleet is not None:
-            cases[name] = np.array([astuple(history.run(fleet, seed)) for seed in range(1, seeds + 1)])
-    if other is not None:
-        cases["difference"] = cases["with --set"] - cases["as it is"]
-    rows = [["", *(name for name, _, _ in _FIGURES)]]
-    for name, values in cases.items():
-        rows.append([name, *(_cell(values[:, at] * unit, form) for at, (_, unit, form) in enumerate(_FIGURES))])
-    print(f"\nat the end, on the {len(history.labels)} held-out samples of all boards; {seeds} seeds, 95 % intervals:")
-    print_table(rows)
-
-
-def _cell(values: NDArray[np.float64], form: str) -> str:
-    from gossamer.statistics import one_interval  # what it needs takes long to import
-
-    found = one_interval(values.tolist())
-    return f"{found.mean:{form}}" + (f" ± {found.half:{form}}" if len(values) > 1 else "")

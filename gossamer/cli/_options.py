@@ -112,6 +112,10 @@ Overrides = Annotated[
     list[str] | None,
     typer.Option("--set", metavar="KEY=VALUE", help="Change an option, such as train.lr=0.1; may be repeated."),
 ]
+Seeds = Annotated[
+    int | None,
+    typer.Option(min=1, max=10_000, help="Runs of what would have been [default: 10, with --set].", show_default=False),
+]
 Virtual = Annotated[
     int | None, typer.Option(min=1, max=1000, help="hil: so many emulated boards, behind ptys.", show_default=False)
 ]

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 
 from gossamer.cli._check import prepare
+from gossamer.cli._otherwise import print_otherwise
 from gossamer.cli._run import Printer
 from gossamer.errors import RunError
 from gossamer.record import read_run, recorded_reading
 from gossamer.runs.running import build_core
+from gossamer.twin_sim.otherwise import History, check_overrides
 from gossamer.twin_sim.replay import replay
 
 
-def replay_run(folder: Path) -> bool:
-    """Print how far a run's journal leads to its bits; return whether it does to the end."""
+def replay_run(folder: Path, overrides: Sequence[str] = (), seeds: int | None = None) -> bool:
+    """Print how far a run's journal leads to its bits, and what would have been; return whether it does to the end."""
     run = read_run(folder)
     if run.of_fleet:
         raise RunError("is a fleet's", str(folder), "give it to `gossamer fleet replay`")
@@ -22,8 +25,12 @@ def replay_run(folder: Path) -> bool:
         raise RunError("needs no replay: its experiment gives the same bits every time", str(folder), mend)
     if not run.rounds:
         raise RunError("no round was recorded", str(folder), "run it again")
+    check_overrides(overrides)
+    file, reading = folder / "experiment.toml", recorded_reading(folder)
+    job = prepare(file, [], quiet=bool(overrides), reading=reading)
+    other = prepare(file, overrides, reading=reading) if overrides else None
     build_core("sim", Printer())
-    found = replay(run, prepare(folder / "experiment.toml", [], reading=recorded_reading(folder)))
+    found = replay(run, job)
     so_far = f"{found.equal} of {found.recorded} node-rounds with the same bits"
     if found.parting is not None:
         print(f"first difference: {found.parting}, after {so_far}")
@@ -31,4 +38,7 @@ def replay_run(folder: Path) -> bool:
         print(f"the journal ends early, after {so_far}")
     else:
         print(f"{run.rounds} rounds of {run.nodes} nodes on {run.place}: the same bits")
+        if overrides or seeds:
+            history, samples = History(run), f"{len(job.test_y):,} test samples"
+            print_otherwise(history.as_it_was(), history.run, job, other, seeds, samples=samples, member="node")
     return found.weights is not None

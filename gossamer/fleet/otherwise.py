@@ -9,7 +9,6 @@ import heapq
 import struct
 from collections import Counter, deque
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from typing import Final
 
 import numpy as np
@@ -20,6 +19,7 @@ from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import F32, FEATURE_OFFSET, FEATURE_SCALE, build_node_image, image_crc
 from gossamer.fleet.journal import CHAPTER, Entry, read_journal
 from gossamer.fleet.twin import Twin
+from gossamer.outcome import Outcome
 from gossamer.spec.constants import Note
 from gossamer.spec.messages import Metrics
 from gossamer.spec.nn import Network, forward
@@ -27,15 +27,6 @@ from gossamer.spec.wire import Header
 
 _FLIGHT_MS: Final = 100  # of a frame
 _SAMPLE: Final = struct.Struct("<HBB")  # place, label, held out; the features follow
-
-
-@dataclass(frozen=True)
-class Outcome:
-    """Hold how a fleet ended: the means over its boards, each asked for the held-out samples of all."""
-
-    accuracy: float
-    loss: float
-    bytes_sent: float
 
 
 def check_overrides(overrides: Sequence[str]) -> None:

@@ -77,6 +77,8 @@ class FreeCoordinator(Coordinator):
         self._done = [0] * nodes  # rounds that each has reported
         self._lost_frames = np.zeros((nodes, self._rounds), np.int64)  # by source and round
         self._heard_s = [0.0] * nodes
+        self._asked_s = [0.0] * nodes  # when each was given the work that it is at
+        self._training_s = [0.0] * nodes  # how long that took in its present round
         self._looked_s = 0.0
         self._begun_s: float | None = None
 
@@ -152,6 +154,8 @@ class FreeCoordinator(Coordinator):
         for frame in self._dialogue.data:
             self._medium.offer(frame, self._now_s())
         self._dialogue.data.clear()
+        for node in done:
+            self._training_s[node] = self._now_s() - self._asked_s[node]
         self._sharing.update(done)
         self._let_merge(node for node in done if not self._medium.holds(node))
         self._carry()
@@ -162,6 +166,7 @@ class FreeCoordinator(Coordinator):
         """Let nodes merge that are done, and whose frames are all sent."""
         for node in nodes:
             if node in self._sharing and node not in self._dialogue.gone:
+                self._asked_s[node] = self._now_s()
                 self._dialogue.send_of(node, self._done[node], MessageType.COMMIT)
                 self._keep(Entry("commit", node, (self._done[node],)))
                 self._held.setdefault(node, [])
@@ -173,7 +178,10 @@ class FreeCoordinator(Coordinator):
         except MalformedError:
             self._dialogue.dropped["malformed"] += 1
             return
-        self._reports[node][number] = report, self._now_s()
+        now_s = self._now_s()
+        self._reports[node][number] = report, now_s
+        merging_s, self._asked_s[node] = now_s - self._asked_s[node], now_s
+        self._keep(Entry("took", node, (number, round(1e6 * self._training_s[node]), round(1e6 * merging_s))))
         self._done[node] = number + 1
         self._release(node)
         if number + 1 < self._rounds:

@@ -1,12 +1,13 @@
 """Keep the order in which free nodes were given their messages: all that real time decides of their weights.
 
-The file has one JSON value a line: `{"format": 1}`, then `[number, kind, node, *values]`, numbered from 1.
+The file has one JSON value a line: `{"format": 2}`, then `[number, kind, node, *values]`, numbered from 1.
 
 kind      values
 peers     the node's peers from now on
 round     the round that it begins
 data      source and sequence number of a frame; the source computes its bytes again
 commit    the round that it ends
+took      a round that it reported, and the microseconds of its training and of its merging; not in format 1
 """
 
 from __future__ import annotations
@@ -20,14 +21,14 @@ from gossamer.errors import RunError
 from gossamer.formats import check_format
 
 JOURNAL: Final = Path("state/journal.jsonl")  # in a run's folder
-_FORMAT: Final = 1
+_FORMAT: Final = 2
 _RESTORE: Final = "restore the file from a copy of the run"
 
 
 class Entry(NamedTuple):
-    """Hold one message to a node."""
+    """Hold one message to a node, or how long it worked."""
 
-    kind: Literal["peers", "round", "data", "commit"]
+    kind: Literal["peers", "round", "data", "commit", "took"]
     node: int
     values: tuple[int, ...]
 
@@ -83,6 +84,8 @@ def _entry(found: Any, due: int, nodes: int, where: str) -> Entry:
             return Entry("data", node, (source, seq))
         case [_, "round" | "commit" as kind, node, round_] if _below(nodes, node) and _below(1 << 32, round_):
             return Entry(kind, node, (round_,))
+        case [_, "took", node, *values] if _below(nodes, node) and len(values) == 3 and _below(1 << 48, *values):
+            return Entry("took", node, tuple(values))
     raise RunError("is damaged", where, _RESTORE)
 
 

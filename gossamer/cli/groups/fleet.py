@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Commands, Json, Overrides
+from gossamer.cli._options import PARTED_EXIT, Commands, Json, Overrides, Seeds
 
 app = typer.Typer(
     cls=Commands, help="Boards that learn from their own sensors, and teach each other.", rich_markup_mode=None
@@ -91,12 +91,7 @@ def replay_boards(
         typer.Argument(metavar="FOLDER...", help="Of `fleet try`, `watch --record` or `build`.", show_default=False),
     ],
     set_: Overrides = None,
-    seeds: Annotated[
-        int | None,
-        typer.Option(
-            min=1, max=10_000, help="Runs of what would have been [default: 10, with --set].", show_default=False
-        ),
-    ] = None,
+    seeds: Seeds = None,
 ) -> None:
     """Compute what boards did again from their journals; exit with 1 when a bit differs."""
     from gossamer.cli._fleet_replay import replay_fleets

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Folders, Json, Tracked, Workers
+from gossamer.cli._options import PARTED_EXIT, Folders, Json, Overrides, Seeds, Tracked, Workers
 
 StudyOut = Annotated[
     Path | None,
@@ -47,11 +47,13 @@ def compare(
 
 def replay(
     run: Annotated[Path, typer.Argument(metavar="RUN", help="Folder of a recorded run.", show_default=False)],
+    set_: Overrides = None,
+    seeds: Seeds = None,
 ) -> None:
     """Compute a free run of host, emu or hil again; exit with 1 when the bits differ."""
     from gossamer.cli._replay import replay_run
 
-    if not replay_run(run):
+    if not replay_run(run, set_ or [], seeds):
         raise typer.Exit(PARTED_EXIT)
 
 

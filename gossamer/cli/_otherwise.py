@@ -1,0 +1,50 @@
+"""Print what would have been beside what was: `--set` and `--seeds` of `gossamer replay` and `fleet replay`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import astuple
+from typing import Final, TypeVar
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.cli._columns import print_table
+from gossamer.outcome import Outcome
+
+_Settings = TypeVar("_Settings")
+_SEEDS: Final = 10
+_FORMS: Final = ((100, "z.1f"), (1, "z.4f"), (0.001, "z,.1f"))  # factor and format of each figure of an Outcome
+
+
+def print_otherwise(
+    was: Outcome,
+    run: Callable[[_Settings, int], Outcome],
+    same: _Settings,
+    other: _Settings | None,
+    seeds: int | None,
+    *,
+    samples: str,
+    member: str,
+) -> None:
+    """Run both settings with seeds 1, 2, ...; `samples` names what they are tested on, `member` a node."""
+    seeds = seeds or _SEEDS
+    how = f"{seeds} seeds, 95 % intervals" if seeds > 1 else "1 seed"
+    print(f"\nat the end, on the {samples}; {how}:", flush=True)
+    cases = {"what was": np.array([astuple(was)])}
+    for name, settings in (("as it is", same), ("with --set", other)):
+        if settings is not None:
+            cases[name] = np.array([astuple(run(settings, seed)) for seed in range(1, seeds + 1)])
+    if other is not None:
+        cases["difference"] = cases["with --set"] - cases["as it is"]
+    rows = [["", "accuracy, %", "loss", f"kB sent a {member}"]]
+    for name, values in cases.items():
+        rows.append([name, *(_cell(values[:, at] * factor, form) for at, (factor, form) in enumerate(_FORMS))])
+    print_table(rows)
+
+
+def _cell(values: NDArray[np.float64], form: str) -> str:
+    from gossamer.statistics import one_interval  # what it needs takes long to import
+
+    found = one_interval(values.tolist())
+    return f"{found.mean:{form}}" + (f" ± {found.half:{form}}" if len(values) > 1 else "")
