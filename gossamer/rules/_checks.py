@@ -97,13 +97,19 @@ class _Checks:
                     others = [other for other, entry in ENTRIES.items() if use in entry.may]
                     able = " and ".join(filter(None, (", ".join(others[:-1]), others[-1])))
                     what = {"a field": f"{name} cannot change fields", "set rate": f"{name} cannot set the rate"}
-                    method = next(method for method in self._read.methods if method.name == where)
-                    self.wrong(method, at, what.get(use, f"{name} cannot use `{use}`"), f"{able} can")
+                    self.wrong(self._method(where), at, what.get(use, f"{name} cannot use `{use}`"), f"{able} can")
         uses = {use: place for summary in self._summaries.values() for use, place in summary.uses.items()}
         self._not_both(uses, ("next",), ("draw",), "two uses of one number give the same; number all draws, or none")
         if one_coding:
             mend = "pack_units(0, 0, self.parameters, weight) packs all after rank()"
             self._not_both(uses, ("pack_units",), ("pack", "pack_part"), mend)
+        reached = {use: place for name in self._read.entries for use, place in self._summaries[name].uses.items()}
+        if "send" in reached and not self.problems and reached.keys().isdisjoint(("pack", "pack_part", "pack_units")):
+            where, at = reached["send"]
+            self.wrong(self._method(where), at, "sends, but nothing is ever packed", "call self.pack(weight) first")
+
+    def _method(self, name: str) -> tree.Method:
+        return next(method for method in self._read.methods if method.name == name)
 
     def _not_both(
         self, uses: dict[str, tuple[str, ast.AST]], one: Sequence[str], others: Sequence[str], mend: str
@@ -112,8 +118,7 @@ class _Checks:
         second = next((name for name in others if name in uses), None)
         if first and second:
             where, at = uses[second]
-            method = next(method for method in self._read.methods if method.name == where)
-            self.wrong(method, at, f"the class uses both `{first}` and `{second}`", mend)
+            self.wrong(self._method(where), at, f"the class uses both `{first}` and `{second}`", mend)
 
     # --- the order of calls -------------------------------------------------------------------------------------------
 

@@ -419,6 +419,8 @@ class MethodReader:
                 return self._deed(n, name)
         called, text = self._called(n.func), text_of(n.func)
         arguments = [self._expr(argument) for argument in n.args]
+        if called is NOTHING and text in VERBS:
+            return self.wrong(n.func, f"`{text}` is something that the node does", f"write {self._self}.{text}(...)")
         if as_statement:
             self.wrong(n, "changes nothing", "assign what it gives to a name")
         if called in (u32, f32) and len(arguments) == 1:

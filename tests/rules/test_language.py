@@ -137,8 +137,11 @@ def test_what_is_kept_outlives_the_round_and_what_is_scratch_does_not(tmp_path: 
     [
         ("self.few[self.count] = 1", "mine.py:7: the index is beyond the array"),
         ("x = self.few[self.long()]", "mine.py:9: the loops take too many steps"),
-        ("self.send(3)", "mine.py:7: there is no such peer"),
-        ("self.send(0)", "mine.py:7: sends what is no longer packed; send a part before the next is packed"),
+        ("self.send(3); self.pack(1.0)", "mine.py:7: there is no such peer"),
+        (
+            "self.send(0); self.pack(1.0)",
+            "mine.py:7: sends what is no longer packed; send a part before the next is packed",
+        ),
         ("self.pack_part(2, 1.0)", "mine.py:7: the part's number is beyond `parts`"),
         ("self.pack_part(1, 1.0)", "mine.py:7: packs more values than largest_part says"),
         ("self.choose(3, self.two)", "mine.py:7: the index is beyond the array"),
