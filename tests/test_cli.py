@@ -23,7 +23,7 @@ from gossamer.cli import main
 from gossamer.experiment import Experiment
 from gossamer.place import Row
 from gossamer.record import read_run
-from gossamer.runs.progress import LineProgress, building, waiting
+from gossamer.runs.progress import LineProgress, building, rate_text, waiting
 from gossamer.runs.running import build_core, default_folder
 from gossamer.runs.watching import Watcher
 from tests.fakes import FakePlace, record_run
@@ -372,3 +372,8 @@ def test_what_the_data_refuse_is_named_with_its_place(
     assert main(["experiment", "check", str(path), *override]) == 2
     (line,) = [row for row in capfd.readouterr().err.splitlines() if "model.layers" in row]
     assert where in line
+
+
+@pytest.mark.parametrize(("rounds", "text"), [(10_800, "1,080"), (9_996, "1,000"), (426, "42.6"), (1, "0.1")])
+def test_a_speed_has_no_exponent(rounds: int, text: str) -> None:
+    assert rate_text(rounds, 10.0) == f"{text} rounds/s"

@@ -33,7 +33,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_run_is_held_to_limits(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([*RUN, "--out", "a", "--min-accuracy", "0.94", "--max-bytes", "6492"]) == 0
     assert main([*RUN, "--out", "b", "--equal-to", "a"]) == 0
-    capsys.readouterr()
+    assert capsys.readouterr().out.endswith("\nthe same bits as --equal-to a: 4 rounds of 3 nodes\n")
     assert main([*RUN, "--out", "c", "--min-accuracy", "0.95", "--max-bytes", "6491"]) == 4
     assert capsys.readouterr().err.splitlines()[-2:] == [
         "failed: accuracy is 0.9440, below --min-accuracy 0.95",

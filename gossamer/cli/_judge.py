@@ -52,10 +52,17 @@ def _unmet(run: Run, wanted: Wanted) -> Iterator[str]:
     if wanted.max_bytes is not None and run.bytes_sent > wanted.max_bytes:
         yield f"{run.bytes_sent:,} bytes were sent, more than --max-bytes {wanted.max_bytes}"
     if wanted.equal_to is not None:
-        (comparison,) = compare([wanted.equal_to, run])
-        if not comparison.agrees or comparison.first.rounds != comparison.second.rounds:
-            where = f": {comparison.parting}" if comparison.parting else ""
-            yield f"not the same bits as --equal-to {wanted.equal_to.folder}{where}"
+        yield from _hold_against(wanted.equal_to, run)
+
+
+def _hold_against(other: Run, run: Run) -> list[str]:
+    """Print in what a run equals another, or return in what it does not."""
+    (found,) = compare([other, run])
+    same = "the same bits" if found.free is None else "statistically the same final accuracy"
+    if found.agrees and other.rounds == run.rounds:
+        print(f"{same} as --equal-to {other.folder}: {run.rounds} rounds of {run.nodes} nodes")
+        return []
+    return [f"not {same} as --equal-to {other.folder}" + (f": {found.parting}" if found.parting else "")]
 
 
 def describe_run(run: Run) -> dict[str, Any]:

@@ -69,8 +69,8 @@ class LineProgress:
         """Print when another tenth is done, or all."""
         if done * 10 // self._rounds == (done - 1) * 10 // self._rounds:
             return
-        rate = (done - self._first) / max(time.monotonic() - self._started_s, 1e-9)
-        text = f"{done} of {self._rounds} rounds  {figures(rows)}  {rate:.3g} rounds/s"
+        rate = rate_text(done - self._first, time.monotonic() - self._started_s)
+        text = f"{done} of {self._rounds} rounds  {figures(rows)}  {rate}"
         print(text, file=sys.stderr, flush=True)
 
 
@@ -104,8 +104,14 @@ class BarProgress:
 
     def advance(self, done: int, rows: Sequence[Row]) -> None:
         """Move the bar."""
-        rate = (done - self._first) / max(time.monotonic() - self._started_s, 1e-9)
-        self._bar.update(self._task, completed=done, rate=f"{rate:.3g} rounds/s", figures=figures(rows))
+        rate = rate_text(done - self._first, time.monotonic() - self._started_s)
+        self._bar.update(self._task, completed=done, rate=rate, figures=figures(rows))
+
+
+def rate_text(rounds: int, took_s: float) -> str:
+    """Write a speed with three digits, or all that a whole number has."""
+    rate = rounds / max(took_s, 1e-9)
+    return f"{rate:{',.0f' if rate >= 100 else '.3g'}} rounds/s"
 
 
 def figures(rows: Sequence[Row]) -> str:
