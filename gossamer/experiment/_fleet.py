@@ -12,8 +12,10 @@ from pydantic import Field
 
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._explain import Finding
+from gossamer.experiment._free_checks import FREE_POLICIES
 from gossamer.experiment._load import OtherLoader, Tables
 from gossamer.experiment._model import Experiment
+from gossamer.experiment._own_rules import names_rules
 from gossamer.experiment._section import U32_MAX, Count, Section
 from gossamer.experiment._sections import FileTopology, Link
 from gossamer.experiment._words import fifo_places
@@ -106,6 +108,7 @@ def load_fleet(path: Path | str, overrides: Sequence[str] = ()) -> Fleet:
 
 class _FleetLoader(OtherLoader):
     own = {"fleet": FleetSection}
+    inner = {**OtherLoader.inner, ("fleet", "front"): list(FrontSection.model_fields)}
 
     def load_fleet(self, overrides: Sequence[str]) -> Fleet:
         tables: dict[str, Any] = dict(self._read())
@@ -119,6 +122,7 @@ class _FleetLoader(OtherLoader):
             del tables[unknown]
         fleet = self._validate_own(tables, "fleet")
         self._read_schedule(tables)
+        self._check_policy(tables)
         sections = self._validate(_complete(tables, str(name)))
         self._problems += [Problem(str(self._path), "name", "is missing", 'begin the file with name = "door"')] * (
             name is None
@@ -131,6 +135,15 @@ class _FleetLoader(OtherLoader):
         self._check_all(sections)
         assert isinstance(fleet, FleetSection)
         return Fleet(str(name), self._path, Experiment.model_validate(sections), fleet, tuple(overrides))
+
+    def _check_policy(self, tables: Tables) -> None:
+        """Refuse a policy whose nodes wait for each other: a fleet has no lockstep to choose."""
+        name = table.get("name") if isinstance(table := tables.get("policy"), dict) else None
+        if name is not None and name not in FREE_POLICIES and not names_rules(name):
+            self._note(
+                ("policy", "name"), f"is {name!r}, which fleets do not have", f"allowed {', '.join(FREE_POLICIES)}"
+            )
+            del tables["policy"]
 
     def _read_schedule(self, tables: Tables) -> None:
         """Write `plateau` as AdaLoss, whose patience is a share of all rounds; refuse what needs a last round."""

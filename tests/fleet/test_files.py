@@ -55,6 +55,10 @@ def test_mistakes_in_the_file_are_told_with_their_lines(tmp_path: Path) -> None:
         ([f"fleet.links={[[0, n] for n in range(1, 66)]}"], "gives a board 65 neighbours; allowed 64"),
         (["schedule.policy=cosine"], "allowed constant, plateau"),
         (["schedule.policy=plateau", "schedule.patience=0.3"], "allowed 1 .. 1000000 rounds"),
+        (["policy.name=fedavg"], "'fedavg', which fleets do not have; allowed gist, dpsgd, epidemic, topk, local\n"),
+        (["fleet.front.window=40"], "--set fleet.front.window=40: fleet.front.window: is 40; allowed 32"),
+        (["fleet.front.stepp=8"], "did you mean 'step'"),
+        (["fleet.keep.x=8"], "--set fleet.keep.x=8: fleet.keep.x: "),
         (["link.delay_ms=20"], "link.delay_ms: is not for fleets"),
         (["train.trainable=1"], "is not for fleets"),
     ],
@@ -67,6 +71,11 @@ def test_wrong_settings_build_nothing(
         main(["fleet", "build", str(file), "-o", str(tmp_path / "out"), *(f"--set={text}" for text in overrides)]) == 2
     )
     assert says in capfd.readouterr().err and not (tmp_path / "out").exists()
+
+
+def test_one_option_of_the_front_is_set(tmp_path: Path) -> None:
+    front = load_fleet(write_fleet(tmp_path / "fleet", 10, ()), ["fleet.front.step=8"]).own.front
+    assert (front.window, front.step) == (32, 8)
 
 
 def write(path: Path, text: str) -> Path:
