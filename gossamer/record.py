@@ -20,7 +20,7 @@ import os
 import platform
 import subprocess
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from importlib.metadata import PackageNotFoundError, version
@@ -89,7 +89,7 @@ class Recorder:
         self.experiment = experiment
         self.committed = committed  # whole rounds recorded
         self._info = info
-        self._started_s = time.monotonic()
+        self.time_by(time.monotonic)
         self._seconds_before = float(info["seconds"])
         self._lock = lock
         self._reader: RunReader | None = None
@@ -233,10 +233,14 @@ class Recorder:
         self.event("finished")
         self._save_info()
 
+    def time_by(self, clock_s: Callable[[], float]) -> None:
+        """Count the seconds of this session from now, by a clock."""
+        self._clock_s, self._started_s = clock_s, clock_s()
+
     @property
     def seconds(self) -> float:
         """Time spent on this run, in all its sessions."""
-        return self._seconds_before + time.monotonic() - self._started_s
+        return self._seconds_before + self._clock_s() - self._started_s
 
     def _save_info(self) -> None:
         self._info["seconds"] = round(self.seconds, 3)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+import sys
 import time
 from collections.abc import Sequence
 from contextlib import closing, suppress
@@ -13,6 +14,7 @@ from gossamer.errors import RunError
 from gossamer.fleet.at_broker import FleetBroker
 from gossamer.fleet.fetch import write_fetched
 from gossamer.fleet.folder import FleetFolder
+from gossamer.fleet.recall import recall
 from gossamer.fleet.watch import watching
 from gossamer.record import check_free, is_run
 
@@ -42,18 +44,26 @@ def _say(text: str) -> None:
 
 
 def fetch_boards(
-    folder: Path, broker: str, name: str | None, nodes: Sequence[int], out: Path | None, timeout_s: float
+    folder: Path, broker: str | None, name: str | None, nodes: Sequence[int], out: Path | None, timeout_s: float
 ) -> None:
-    """Write what boards have learned as a run folder; without `nodes`, all."""
+    """Write what boards have learned as a run folder; without `nodes`, all that answer, or have a journal."""
     built = FleetFolder.read(folder)
-    key, out = built.key(), out or Path("runs") / f"{built.fleet.name}-{'-'.join(map(str, nodes)) or 'all'}"
+    out = out or Path("runs") / f"{built.fleet.name}-{'-'.join(map(str, nodes)) or 'all'}"
     if max(nodes, default=0) >= built.boards:
         raise RunError(f"there is no board {max(nodes)}", str(folder), f"choose one of 0 to {built.boards - 1}")
     if is_run(out):
         raise RunError("holds a run already", str(out), "choose another --out")
     check_free(out)
-    with closing(FleetBroker(broker, name or built.fleet.name)) as met:
-        answers = met.fetch(key, set(nodes or range(built.boards)), timeout_s)
+    if broker is not None:
+        key = built.key()
+        with closing(FleetBroker(broker, name or built.fleet.name)) as met:
+            answers = met.fetch(key, set(nodes or range(built.boards)), timeout_s, None if nodes else _leave_out)
+    elif built.has_journals:
+        answers = recall(built, nodes)
+        for board in sorted(set(nodes or range(built.boards)) - answers.keys()):
+            _leave_out(f"board {board} has no journal with a whole round")
+    else:
+        raise RunError("has no journals", str(folder), "name the boards' --broker")
     write_fetched(built, answers, out)
     for board, answer in sorted(answers.items()):
         samples = ", ".join(
@@ -62,6 +72,10 @@ def fetch_boards(
         right = f"{answer.right} of {answer.held_out} held-out samples right"
         print(f"board {board}: {answer.rounds} rounds; {samples}; {right}")
     print(f"wrote {out}")
+
+
+def _leave_out(why: str) -> None:
+    print(f"note: {why}, and is left out", file=sys.stderr)
 
 
 def announce_boards(folder: Path, broker: str, name: str | None, prefix: str, about_ms: int, remove: bool) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 import tempfile
+from collections import Counter
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,7 +14,9 @@ from numpy.typing import NDArray
 from gossamer.cli._check import prepare
 from gossamer.cli._codegen import check_model, find_checkers, print_account
 from gossamer.errors import RunError
-from gossamer.fleet.fetch import read_fetched
+from gossamer.fleet.fetch import calibration, read_fetched
+from gossamer.fleet.folder import FleetFolder, is_fleet_folder
+from gossamer.fleet.recall import recall
 from gossamer.job import Job
 from gossamer.record import Run, read_run, recorded_reading
 from gossamer.spec.nn import Network
@@ -36,7 +39,7 @@ def quantize_run(folder: Path, out: Path, name: str, node: int | None, check: bo
     run = read_run(folder)
     job = None
     if run.of_fleet:
-        flat, ranges = read_fetched(run, node)
+        flat, ranges = _of_board(run, node)
         graph = quantize_by_ranges(Network(run.experiment.network), flat, ranges, name)
     else:
         job, flat = _trained(run, node or 0)
@@ -45,7 +48,7 @@ def quantize_run(folder: Path, out: Path, name: str, node: int | None, check: bo
     content = write(graph)
     settings = Settings(name=name)
     program = compile_graph(graph, settings, str(model))
-    told = "its input is a window's features, each byte minus 128; accuracy is not measured: samples stay on the board"
+    told = "its input is a window's features, each byte minus 128; accuracy is not measured: a fleet has no test set"
     if job is not None:
         before, after = accuracies(job, flat, program)  # of the portable C, whose bits all targets have
         told = f"accuracy on {len(job.test_y):,} test samples: float {before:.2%}, int8 {after:.2%}"
@@ -57,6 +60,15 @@ def quantize_run(folder: Path, out: Path, name: str, node: int | None, check: bo
     print_account(out, program)
     print(told)
     return not check or check_model(model, settings)
+
+
+def _of_board(run: Run, node: int | None) -> tuple[NDArray[np.float32], NDArray[np.float32]]:
+    """Return weights and ranges of a fleet's board: as they were fetched, or by its journal. Raises RunError."""
+    if not is_fleet_folder(run.folder) or not (folder := FleetFolder.read(run.folder)).has_journals:
+        return read_fetched(run, node)
+    node, learned = min(recall(folder, [] if node is None else [node]).items())
+    print(f"{run.folder}: board {node} after {learned.rounds} rounds, computed from its journal")
+    return learned.weights, calibration(run, node, Counter(learned.labels).values(), learned.ranges)
 
 
 def _trained(run: Run, node: int) -> tuple[Job, NDArray[np.float32]]:

@@ -50,8 +50,13 @@ class FleetBroker:
                 away = not away
                 say("the broker is away; waiting for it" if away else "the broker is back")
 
-    def fetch(self, key: bytes, boards: Collection[int], timeout_s: float) -> dict[int, Learned]:
-        """Return what boards have learned. Raises RunError: one does not answer in time."""
+    def fetch(
+        self, key: bytes, boards: Collection[int], timeout_s: float, missed: Callable[[str], None] | None = None
+    ) -> dict[int, Learned]:
+        """Return what boards have learned; `missed` is told of each that does not answer in time.
+
+        Raises RunError: none does; without `missed`, one does not.
+        """
         fetcher, end_s = Fetcher(key, boards), time.monotonic() + timeout_s
         others = set(self._carry(fetcher, lambda: len(fetcher.answers) == len(boards) or time.monotonic() > end_s))
         for board in sorted(set(boards) - fetcher.answers.keys()):
@@ -64,7 +69,9 @@ class FleetBroker:
                 what, mend = _STRANGER, "name the folder that it was flashed from"
             else:
                 what, mend = "is not there", "switch it on, name others with --node, or give its `run` as --name"
-            raise RunError(f"board {board} {what}", f"{self._client.address}, {self._client.prefix}", mend)
+            if missed is None or not fetcher.answers:
+                raise RunError(f"board {board} {what}", f"{self._client.address}, {self._client.prefix}", mend)
+            missed(f"board {board} {what}")
         return fetcher.answers
 
     def announce(self, built: FleetFolder, prefix: str, about_ms: int, remove: bool) -> None:

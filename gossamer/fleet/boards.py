@@ -108,7 +108,7 @@ class Air:
     """Run boards side by side and carry their frames: what is sent in a step arrives at the begin of the next.
 
     `owner` gets the time in ms and each frame that is for no board in particular. `fate` tells what arrives of a
-    data frame.
+    data frame; where that is nothing, `lost` gets the board that sent it.
     """
 
     _options: tuple[str, ...] = ()  # of the program
@@ -119,6 +119,7 @@ class Air:
         self.ms = 0
         self.owner: Callable[[int, bytes], object] = lambda ms, frame: None
         self.fate: Callable[[bytes], list[bytes]] = lambda frame: [frame]
+        self.lost: Callable[[int], None] = lambda board: None
         for board in self.boards:
             board.folder.mkdir(parents=True, exist_ok=True)
             (board.folder / "experiment.bin").write_bytes(image)
@@ -172,7 +173,10 @@ class Air:
                 if kind == b"F":
                     board.sent_crc = zlib.crc32(data, board.sent_crc)
                     head = Header.of(data)
-                    for copy in self.fate(data) if head.type == MessageType.SEGMENT else [data]:
+                    copies = self.fate(data) if head.type == MessageType.SEGMENT else [data]
+                    if not copies and board is self.boards[board.number]:  # not once more for an emulated double
+                        self.lost(board.number)
+                    for copy in copies:
                         _carry(board, copy, running)
                     if head.dst == COORDINATOR:
                         owner(self.ms, data)

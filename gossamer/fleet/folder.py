@@ -82,6 +82,11 @@ class FleetFolder:
         """Return where a board's journal is."""
         return self.path / str(board) / JOURNAL
 
+    @property
+    def has_journals(self) -> bool:
+        """Tell whether any board's journal is here."""
+        return any(self.journal(board).is_file() for board in range(self.boards))
+
     def journals(self) -> dict[int, Path]:
         """Return the journals that there are, by board. Raises RunError: there is none."""
         found = {board: self.journal(board) for board in range(self.boards) if self.journal(board).is_file()}

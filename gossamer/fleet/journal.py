@@ -14,6 +14,7 @@ from gossamer.formats import check_format
 from gossamer.spec.constants import FLEET_VERSION, NONCE_BYTES, Note
 
 CHAPTER: Final = struct.Struct("<5I")  # board, image CRC, rounds, and two words for gs_replay.c
+SAMPLE: Final = struct.Struct("<HBB")  # place, label, held out; the features follow
 _PIECE: Final = struct.Struct(f"<BBBII{NONCE_BYTES}s")  # format, kind, marks, number, ms, nonce
 _FIRST, _LAST = 1, 2
 _MAGIC: Final = b"GJNL"

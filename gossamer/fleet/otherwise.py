@@ -17,7 +17,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import F32, FEATURE_OFFSET, FEATURE_SCALE, build_node_image, image_crc
-from gossamer.fleet.journal import CHAPTER, Entry, read_journal
+from gossamer.fleet.journal import CHAPTER, SAMPLE, Entry, read_journal
 from gossamer.fleet.twin import Twin
 from gossamer.outcome import Outcome
 from gossamer.spec.constants import Note
@@ -26,7 +26,6 @@ from gossamer.spec.nn import Network, forward
 from gossamer.spec.wire import Header
 
 _FLIGHT_MS: Final = 100  # of a frame
-_SAMPLE: Final = struct.Struct("<HBB")  # place, label, held out; the features follow
 
 
 def check_overrides(overrides: Sequence[str]) -> None:
@@ -55,7 +54,7 @@ class History:
             raise RunError("no board has a held-out sample to judge by", str(folder.path), "record for longer")
         rows = np.array(held_out)
         self.labels = rows[:, 2]
-        self._features = (rows[:, _SAMPLE.size :] * FEATURE_SCALE + FEATURE_OFFSET).astype(np.float32)
+        self._features = (rows[:, SAMPLE.size :] * FEATURE_SCALE + FEATURE_OFFSET).astype(np.float32)
 
     def _steps_of(self, board: int, entries: Sequence[Entry]) -> Iterator[tuple[int, int, Note, bytes]]:
         """Yield (ms, board, kind, data) of samples, peers, and the rounds that came to their merge."""
@@ -66,7 +65,7 @@ class History:
             if not is_ours:
                 continue
             if kind is Note.SAMPLE:
-                places[_SAMPLE.unpack_from(data)[0]] = data
+                places[SAMPLE.unpack_from(data)[0]] = data
             if kind in (Note.SAMPLE, Note.PEERS):
                 yield ms, board, kind, data
             elif kind is Note.MERGE and begun is not None:

@@ -43,7 +43,9 @@ class Replayed:
     frames: int = 0
     confirmed: int = 0  # frames that the twin of their sender computed, too
     difference: Difference | None = None
-    weights: F32 | None = None  # after the last of those rounds
+    weights: F32 | None = None  # after the last of those rounds; so the next two
+    report: Metrics | None = None
+    samples: tuple[bytes, ...] = ()  # their notes
 
 
 def replay(folder: FleetFolder) -> list[Replayed]:
@@ -71,6 +73,7 @@ class _Life:
         self._made: list[bytes] = []
         self._twin = Twin(folder.image, self._model, self._made)
         self._taken: list[tuple[int, int, Header, int]] = []  # ms, round, head, CRC
+        self._samples: dict[bytes, bytes] = {}  # by place
         self._round: int | None = None  # None: until the next chapter nothing can be computed
         journal = read_journal(folder.journal(board))
         self.found = Replayed(board, journal.is_torn)
@@ -100,6 +103,8 @@ class _Life:
             self.found.gaps.append(self._round)
             self._round = None
             return None
+        if kind is Note.SAMPLE:
+            self._samples[data[:2]] = data
         try:
             if kind is Note.REPORT:
                 return self._compare(Metrics.parse(data))
@@ -115,6 +120,7 @@ class _Life:
         """Return the round that it begins with; None: the board had another image then, or another number."""
         board, crc, rounds, *_ = CHAPTER.unpack_from(data.ljust(CHAPTER.size))
         self._made.clear()
+        self._samples.clear()
         if (board, crc) == (self.found.node, image_crc(self._folder.image)):
             return int(rounds)
         self.found.foreign += 1
@@ -131,5 +137,5 @@ class _Life:
         self._made.clear()
         self._round = report.words["round"] + 1
         self.found.rounds += 1
-        self.found.weights = weights
+        self.found.weights, self.found.report, self.found.samples = weights, report, tuple(self._samples.values())
         return None

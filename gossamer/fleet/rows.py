@@ -8,6 +8,7 @@ from __future__ import annotations
 import math
 import struct
 import zlib
+from collections import Counter
 from collections.abc import Mapping, Set
 from itertools import combinations
 from pathlib import Path
@@ -61,6 +62,11 @@ class Rows:
         }
         self._last = [unknown] * recorder.experiment.experiment.nodes
         self._new: dict[int, dict[str, Any]] = {}
+        self._lost: Counter[int] = Counter()  # frames, by board, since its last report
+
+    def count_lost(self, board: int) -> None:
+        """Note that a frame of a board's present round was lost."""
+        self._lost[board] += 1
 
     def add(self, board: int, report: Metrics, at_s: float) -> None:
         """Take a board's report, so long after this began to watch."""
@@ -68,6 +74,7 @@ class Rows:
         if board in self._new:
             self.flush()
         self._new[board] = known = {**report.words, "tensor_crcs": list(report.tensor_crcs), "at_s": at_s}
+        known["frames_lost"] = self._lost.pop(board, 0)
         self._last[board] = {name: known[name] for name in (*_LASTING, "at_s")}
         if self._there <= self._new.keys():
             self.flush()

@@ -29,7 +29,7 @@ class Watcher:
         self.records = False  # the journals that boards send
         self.there: dict[int, Here] = {}
         self.rows = Rows(recorder, self.there.keys())
-        self._folder, self._recorder, self._owner = folder, recorder, Owner(key)
+        self._folder, self.recorder, self._owner = folder, recorder, Owner(key)
         self._crc = image_crc(folder.image)
         self._begun_ms: int | None = None
         self._heard_ms: dict[int, int] = {}
@@ -87,7 +87,7 @@ class Watcher:
     def finish(self) -> None:
         """Note that the boards have ended for good."""
         self.rows.flush()
-        self._recorder.finish()
+        self.recorder.finish()
 
     def _hear_here(self, board: int, here: Here) -> None:
         before, self.there[board] = self.there.get(board), here
@@ -112,7 +112,7 @@ class Watcher:
                 self._tell(board, "a part of its journal was lost on the way")
 
     def _tell(self, board: int, text: str) -> None:
-        self._recorder.event(f"board {board} {text}")
+        self.recorder.event(f"board {board} {text}")
         self.say(board, text)
 
 

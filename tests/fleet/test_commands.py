@@ -25,6 +25,11 @@ def has_emulator() -> bool:
         return False
 
 
+needs_emulator = pytest.mark.skipif(
+    not has_emulator(), reason="no Xtensa compiler or emulator: gossamer toolchain install"
+)
+
+
 def test_try_tells_how_well_boards_answer(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     file = write_fleet(tmp_path / "fleet", 80, labelled=(0,))
     words = ["fleet", "try", str(file), "--app", str(file.parent / "main.c"), "-o", str(tmp_path / "boards")]
@@ -57,6 +62,39 @@ def test_links_of_try_lose_frames(tmp_path: Path, capfd: pytest.CaptureFixture[s
     assert "for this there is `gossamer fleet try`" in capfd.readouterr().err
 
 
+def tried(folder: Path, *words: str) -> Path:
+    file, out = write_fleet(folder / "fleet", 80, labelled=(0,)), folder / "boards"
+    assert main(["fleet", "try", str(file), "--app", str(file.parent / "main.c"), "-o", str(out), *words]) == 0
+    return out
+
+
+@pytest.mark.parametrize("on", ["here", pytest.param("emu", marks=[pytest.mark.long, needs_emulator])])
+def test_the_record_of_try_has_lost_frames_and_the_boards_time(on: str, tmp_path: Path) -> None:
+    out = tried(tmp_path, "--set=link.loss=0.5", "--set=fleet.round_every_s=5", "--seconds=58", "--on", on)
+    run = read_run(out)
+    sent, lost = (run.columns[name][:, 0].sum() for name in ("frames_sent", "frames_lost"))
+    assert 0 < lost == sent - len(notes_of(out / "1", Note.FRAME)) < sent
+    assert run.info["seconds"] == 58
+
+
+def test_what_tried_boards_learned_is_fetched_and_quantized(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    out, fetched = tried(tmp_path), tmp_path / "fetched"
+    assert main(["fleet", "fetch", str(out), "-o", str(fetched)]) == 0
+    assert read_run(fetched).tensor_crcs[0].tolist() == read_run(out).tensor_crcs[-1].tolist()
+    for run in (out, fetched):
+        assert main(["quantize-run", str(run), "-o", str(run / "int8")]) == 0
+    assert (out / "int8/model.tflite").read_bytes() == (fetched / "int8/model.tflite").read_bytes()
+    for node, says in [("1", "less than two classes"), ("2", "no journal has a whole round of board 2")]:
+        assert main(["quantize-run", str(out), "-o", str(out / "none"), "--node", node]) == 2
+        assert says in capfd.readouterr().err
+    (out / "1/journal.bin").unlink()
+    assert main(["fleet", "fetch", str(out), "-o", str(tmp_path / "one")]) == 0
+    assert "board 1 has no journal with a whole round, and is left out" in capfd.readouterr().err
+    (out / "0/journal.bin").unlink()
+    assert main(["fleet", "fetch", str(out), "-o", str(tmp_path / "none")]) == 2
+    assert "has no journals; name the boards' --broker" in capfd.readouterr().err
+
+
 @pytest.mark.parametrize(
     ("text", "says"),
     [
@@ -76,7 +114,7 @@ def test_applications_that_cannot_run_are_told(
 
 
 @pytest.mark.long
-@pytest.mark.skipif(not has_emulator(), reason="no Xtensa compiler or emulator: gossamer toolchain install")
+@needs_emulator
 def test_emulated_boards_teach_each_other_through_a_power_cut(tmp_path: Path) -> None:
     """The air raises as soon as a bit differs from those of the boards on this PC."""
     file = write_fleet(tmp_path / "fleet", 70, labelled=(0,))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -14,12 +15,15 @@ from gossamer.codegen.quantize import of_bytes, quantize_network
 from gossamer.codegen.write import write
 from gossamer.errors import RunError
 from gossamer.experiment import load_fleet
+from gossamer.fleet import at_broker
+from gossamer.fleet.at_broker import FleetBroker
 from gossamer.fleet.boards import Air
 from gossamer.fleet.fetch import Fetcher, write_fetched
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.home import discovery
 from gossamer.fleet.image import data_key
 from gossamer.fleet.owner import Owner
+from gossamer.fleet.recall import recall
 from gossamer.fleet.replay import replay
 from gossamer.fleet.watch import Watcher, watching
 from gossamer.record import read_events, read_run
@@ -65,6 +69,7 @@ def test_what_is_fetched_is_quantized_as_with_the_samples(
         carry(air, fetcher, 122_000, lambda frame: frame[1] == OwnerType.TELL and frame[23] == Note.LABELS)
         assert fetcher.there and not fetcher.answers
         carry(air, fetcher, 127_000)
+    np.testing.assert_equal(vars(recall(built)[1]), vars(fetcher.answers[1]), "its journal says what the board says")
     out = tmp_path / "fetched"
     write_fetched(built, fetcher.answers, out)
     run = read_run(out)
@@ -81,6 +86,25 @@ def test_what_is_fetched_is_quantized_as_with_the_samples(
     assert (tmp_path / "model/shake.tflite").read_bytes() == write(wanted)
     assert main(["quantize-run", str(out), "-o", str(tmp_path / "model"), "--node", "0"]) == 2
     assert "node 0 was not fetched; choose --node 1" in capfd.readouterr().err
+
+
+def test_a_board_that_is_off_is_left_out_unless_it_is_named(
+    file: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
+    """The air stands in for the broker."""
+    client = SimpleNamespace(address="the air", prefix="shaker", close=lambda: None)
+    monkeypatch.setattr(at_broker, "Client", lambda *given, **named: client)
+    monkeypatch.setattr(at_broker, "require_client", lambda broker: None)
+    monkeypatch.setattr(FleetBroker, "_carry", lambda _, owner, is_done: carry(air, owner, air.ms + 70_000) or ())
+    monkeypatch.setattr(FleetFolder, "key", lambda built: data_key(built.image, KEY))
+    words = ["fleet", "fetch", str(tmp_path), "--broker", "mqtt://air.invalid", "-o", str(tmp_path / "fetched")]
+    with open_air(file, tmp_path) as air:
+        air.stop(air.boards[0])
+        assert main([*words, "--node", "0", "--node", "1"]) == 2
+        assert "board 0 is not there; switch it on" in capfd.readouterr().err
+        assert main(words) == 0
+    assert capfd.readouterr().err == "note: board 0 is not there, and is left out\n"
+    assert read_run(tmp_path / "fetched").columns["present"].tolist() == [[False, True]]
 
 
 def test_a_board_answers_its_owner_once_and_keeps_its_samples(file: Path, tmp_path: Path) -> None:

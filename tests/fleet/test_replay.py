@@ -74,6 +74,8 @@ def test_a_difference_is_named_by_node_round_and_tensor(copy: Path, capfd: Said)
     edit(copy / "0", Note.REPORT, -1, flip(HEAD + 4 * len(METRIC_WORDS)))
     assert main(["fleet", "replay", str(copy)]) == 1
     assert "the first difference: node 2, round 5, layer 2 bias" in capfd.readouterr().out
+    assert main(["fleet", "fetch", str(copy), "-o", str(copy / "fetched")]) == 2
+    assert "other bits than its board had: node 2, round 5" in capfd.readouterr().err
 
 
 def test_another_sample_gives_other_weights_on_its_board_alone(copy: Path) -> None:
@@ -106,6 +108,7 @@ def test_damage_is_a_gap_and_a_torn_end_is_told(copy: Path) -> None:
     first, last = replay(FleetFolder.read(copy))
     assert (len(first.gaps), first.is_torn, first.difference, first.confirmed) == (1, True, None, 0)
     assert (last.difference, last.skipped) == (None, 0)
+    assert main(["fleet", "replay", str(copy), "--seeds", "1"]) == 0
 
 
 @pytest.mark.parametrize(

@@ -75,11 +75,12 @@ def try_fleet(
     json_: Json = False,
 ) -> None:
     """Run an application on this PC, a process a board, with sensor and buttons from traces."""
-    from gossamer.cli._fleet import TryRequest, try_boards
+    from gossamer.cli._fleet import print_tried
     from gossamer.cli._judge import aside, print_object
+    from gossamer.runs.trying import TryRequest
 
     with aside(json_):
-        found = try_boards(TryRequest(fleet, set_ or [], app_, trace, speed, seconds, out, sure, on is Machine.EMU))
+        found = print_tried(TryRequest(fleet, set_ or [], app_, trace, speed, seconds, out, sure, on is Machine.EMU))
     if json_:
         print_object(found)
 
@@ -139,10 +140,18 @@ def watch_fleet(
 
 @app.command("fetch")
 def fetch_fleet(
-    built: Built,
-    broker: Broker,
+    built: Annotated[
+        Path, typer.Argument(metavar="FOLDER", help="Of `fleet build`, `try` or `watch --record`.", show_default=False)
+    ],
+    broker: Annotated[
+        str | None,
+        typer.Option(
+            metavar="URI", help="The boards' broker [default: none; replay the journals].", show_default=False
+        ),
+    ] = None,
     node: Annotated[
-        list[int] | None, typer.Option(min=0, help="A board; may be repeated [default: all].", show_default=False)
+        list[int] | None,
+        typer.Option(min=0, help="A board; may be repeated [default: all that answer].", show_default=False),
     ] = None,
     name: Name = None,
     out: RunFolder = None,

@@ -1,0 +1,43 @@
+"""Compute what boards have learned from their journals, where there is no board to ask."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+import numpy as np
+
+from gossamer.errors import RunError
+from gossamer.fleet.fetch import Learned
+from gossamer.fleet.folder import FleetFolder
+from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
+from gossamer.fleet.journal import SAMPLE
+from gossamer.fleet.replay import Replayed, replay
+from gossamer.spec.nn import Network, activations
+
+
+def recall(folder: FleetFolder, boards: Collection[int] = ()) -> dict[int, Learned]:
+    """Return what boards would have answered after the last round that can be computed; if none is named, all that can.
+
+    Raises RunError: a bit differs, or a board that is named has no such round.
+    """
+    found = [board for board in replay(folder) if not boards or board.node in boards]
+    if differences := [board.difference for board in found if board.difference]:
+        what = f"a journal leads to other bits than its board had: {min(differences)}"
+        raise RunError(what, str(folder.path), "ask the board with `gossamer fleet fetch --broker`")
+    network = Network(folder.fleet.rules.network)
+    learned = {board.node: _learned(network, board) for board in found if board.rounds}
+    if missing := set(boards) - learned.keys():
+        what = f"no journal has a whole round of board {min(missing)}"
+        raise RunError(what, str(folder.path), "choose another --node; `gossamer fleet replay` lists them")
+    return learned
+
+
+def _learned(network: Network, board: Replayed) -> Learned:
+    assert board.weights is not None and board.report is not None
+    ranges = np.zeros((len(network.model.layers), 2), np.float32)
+    if board.samples:
+        features = np.array([list(data[SAMPLE.size :]) for data in board.samples]) * FEATURE_SCALE + FEATURE_OFFSET
+        _, *outputs = activations(network, board.weights[:, None], features.astype(np.float32).T[:, :, None])
+        ranges[:] = [(values.min(initial=0), values.max(initial=0)) for values in outputs]
+    words, labels = board.report.words, bytes(SAMPLE.unpack_from(data)[1] for data in board.samples)
+    return Learned(words["round"] + 1, words["test_correct"], words["test_count"], ranges, labels, board.weights)
