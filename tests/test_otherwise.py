@@ -20,13 +20,18 @@ from tests.test_replay import EXAMPLES, change_lines
 STORED = Path(__file__).with_name("stored")
 FILE = EXAMPLES / "digits_free.toml"
 SMALL = ["experiment.nodes=6", "experiment.rounds=6", "link.loss=0.2"]
-UNTOLD = ["time.slowest=1.0", "time.spread=4.0", "churn.absent=[{node=2, leaves_s=0.2}]"]  # only the journal knows
+UNTOLD = ["time.slowest=1.0", "time.spread=4.0"]  # only the journal knows
 RADIO = ["radio.range_m=80.0", "link.delay_ms=0.0", "link.jitter_ms=0.0", "link.bandwidth_kbps=[1000,1000]"]
 
 
 def simulate(folder, *sets):
     main(["run", str(FILE), "-o", str(folder), *(f"--set={text}" for text in (*SMALL, *UNTOLD, *sets))])
     return read_run(folder)
+
+
+def leaving(folder, *sets):
+    """Return the setting by which node 2 leaves after three rounds."""
+    return f"churn.absent=[{{node=2, leaves_s={simulate(folder, *sets).at_s[2, 2] + 0.001}}}]"
 
 
 def figures(run):
@@ -40,16 +45,18 @@ def figures(run):
     ("medium", "other"), [([], "train.lr=0.1"), ([], "link.bandwidth_kbps=[50,50]"), (RADIO, "train.lr=0.1")]
 )
 def test_it_is_what_nodes_of_that_pace_do_with_those_settings(medium, other, tmp_path, monkeypatch):
+    leaves = leaving(tmp_path / "whole", *medium)
     with monkeypatch.context() as patch:
         patch.setattr(events, "FreeCoordinator", partial(FreeCoordinator, journal=Journal(tmp_path / "journal")))
-        was = simulate(tmp_path / "was", *medium)
+        was = simulate(tmp_path / "was", leaves, *medium)
     (tmp_path / "journal").rename(was.folder / JOURNAL)
-    assert 0 < was.columns["present"][:, 2].sum() < 6 and was.columns["frames_lost"].any()
+    assert was.columns["present"][:, 2].sum() == 3 and was.columns["frames_lost"].any()
     history, same = History(was), prepare(FILE, [*SMALL, *medium], print)
     assert astuple(history.as_it_was()) == astuple(history.run(same, 1)) == figures(was)
     assert astuple(history.run(same, 2)) != figures(was)
+    leaves = leaving(tmp_path / "other-whole", *medium, other)
     found = astuple(history.run(prepare(FILE, [*SMALL, *medium, other], print), 1))
-    assert figures(was) != found == figures(simulate(tmp_path / "other", *medium, other))
+    assert figures(was) != found == figures(simulate(tmp_path / "other", leaves, *medium, other))
 
 
 def unpack(name, folder):
