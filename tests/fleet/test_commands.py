@@ -70,11 +70,11 @@ def tried(folder: Path, *words: str) -> Path:
 
 @pytest.mark.parametrize("on", ["here", pytest.param("emu", marks=[pytest.mark.long, needs_emulator])])
 def test_the_record_of_try_has_lost_frames_and_the_boards_time(on: str, tmp_path: Path) -> None:
-    out = tried(tmp_path, "--set=link.loss=0.5", "--set=fleet.round_every_s=5", "--seconds=58", "--on", on)
+    out = tried(tmp_path, "--set=link.loss=0.5", "--set=fleet.round_every_s=5", "--seconds=59", "--on", on)
     run = read_run(out)
     sent, lost = (run.columns[name][:, 0].sum() for name in ("frames_sent", "frames_lost"))
     assert 0 < lost == sent - len(notes_of(out / "1", Note.FRAME)) < sent
-    assert run.info["seconds"] == 58
+    assert run.info["seconds"] == 59
 
 
 def test_what_tried_boards_learned_is_fetched_and_quantized(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
