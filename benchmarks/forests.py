@@ -98,7 +98,7 @@ def measure(source: str, call: str, dtype: str, x: np.ndarray, y: np.ndarray, fo
     # As large as it takes, and with the compiler's arithmetic of doubles.
     script = (PORT / "link.ld").read_text()
     for name, (begin, size) in MEMORY.items():
-        script = re.sub(rf"( {name} *: ORIGIN) = \w+, LENGTH = \w+", rf"\1 = {begin:#x}, LENGTH = {size:#x}", script)
+        script = re.sub(rf"( {name} *: ORIGIN) = .+", rf"\1 = {begin:#x}, LENGTH = {size:#x}", script)
     found = toolchain.find()
     library = subprocess.run([found.tool("gcc"), "-print-libgcc-file-name"], capture_output=True, text=True, check=True)
     (folder / "link.ld").write_text(f"{script}\nINPUT({library.stdout.strip()})\n")
