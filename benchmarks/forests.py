@@ -1,6 +1,6 @@
 """Compare forests in C with emlearn, m2cgen and micromlgen: flash, instructions and cache lines of a prediction.
 
-Run: python benchmarks/forests.py FOLDER [--samples 50] [--sizes 10x5 30x8]
+Run: python benchmarks/forests.py FOLDER [--samples 50] [--sizes 10x5 30x8] [--only REGEX] [--input float32]
 
 FOLDER has an environment for each rival, named after it; one that is missing is left out. Make them so:
 
@@ -39,7 +39,7 @@ from gossamer.toolchain import BARE, MACHINE, build_image
 from gossamer.twin_emu.firmware import PORT, RUN_TIME
 
 HERE = Path(__file__).parent
-SIZES = ((10, 5), (30, 8), (100, 8), (100, 12))
+SIZES = tuple(product((10, 30, 100), (5, 8, 12)))
 MEMORY = {"unit": (0x70_0000, 0x2_0000), "code": (0x72_0000, 0x40_0000), "flash": (0xC0_0000, 0x80_0000)}
 CTYPES = {"float32": "float", "int16": "int16_t", "float64": "double"}
 # Name, environment, what it is told, type of its features, how its function is called.
@@ -83,7 +83,6 @@ def datasets() -> dict[str, tuple[np.ndarray, np.ndarray]]:
 
 def measure(source: str, call: str, dtype: str, x: np.ndarray, y: np.ndarray, folder: Path, include: Path) -> Row:
     """Compile C that predicts, run it over samples and count."""
-    folder.mkdir()
     declared = f"int job_predict(const {CTYPES[dtype]} x[JOB_FEATURES]);"
     rows = ",\n".join("{" + ", ".join(map(str, row)) + "}" for row in x.astype(int).tolist())
     (folder / "job.h").write_text(
@@ -143,14 +142,15 @@ def main() -> None:
     """Print one row for each forest and generator."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("folder", type=Path)
-    parser.add_argument("--samples", type=int, default=50)
+    parser.add_argument("--samples", type=int, help="of the held-out quarter of the data; default: all")
+    parser.add_argument("--only", default="", metavar="REGEX", help="the generators whose names match")
+    parser.add_argument("--input", type=Input, choices=(Input.INT16, Input.FLOAT32), default=Input.INT16, help="ours")
     parser.add_argument("--sizes", nargs="+", default=SIZES, type=size, metavar="TREESxDEPTH")
     options = parser.parse_args()
     print(f"{'forest':<20}{'generator':<22}{'flash':>10}{'instructions':>14}{'lines':>8}{'wrong':>7}")
-    for name, (x, y) in datasets().items():
-        for trees, depth in options.sizes:
-            with tempfile.TemporaryDirectory() as folder:
-                compare(f"{name} {trees} x {depth}", x, y, (trees, depth), options, Path(folder))
+    with tempfile.TemporaryDirectory() as folder:  # one for all, so that the run time is compiled once
+        for (trees, depth), (name, (x, y)) in product(options.sizes, datasets().items()):
+            compare(f"{name} {trees} x {depth}", x, y, (trees, depth), options, Path(folder))
 
 
 def compare(
@@ -162,7 +162,7 @@ def compare(
     joblib.dump(model, scratch / "model.joblib")
     samples = x[held][: options.samples]
     classes = model.predict(samples)
-    empty = measure("", "0", "int16", samples, classes, scratch / "empty", scratch)
+    empty = measure("", "0", "int16", samples, classes, scratch, scratch)
 
     def show(generator: str, row: Row) -> None:
         flash = row.flash_bytes - empty.flash_bytes
@@ -172,22 +172,24 @@ def compare(
         )
 
     forest = read_forest(open_source(model))
-    for input_, layout in product((Input.INT16, Input.FLOAT32), (Layout.TABLE, Layout.CODE)):
-        files = emit_forest(compile_forest(forest, ForestSettings("model", input_, layout=layout)))
+    for layout in Layout:
+        if not re.search(options.only, f"ours, {layout}"):
+            continue
+        files = emit_forest(compile_forest(forest, ForestSettings("model", options.input, layout=layout)))
         source = files["model.c"].replace('#include "model.h"', files["model.h"])
-        name = f"{input_} {layout}"
-        show(
-            f"ours, {name}",
-            measure(source, "model_predict(x)", input_.value, samples, classes, scratch / name, scratch),
-        )
+        show(f"ours, {layout}", measure(source, "model_predict(x)", options.input, samples, classes, scratch, scratch))
     for generator, environment, told, dtype, call in RIVALS:
+        if not re.search(options.only, generator):
+            continue
         if not (options.folder / environment).exists():
             print(f"{label:<20}{generator:<22}  no environment {options.folder / environment}", file=sys.stderr)
             continue
         source = rival_source(options.folder, environment, told, scratch / "model.joblib", scratch)
         include = next((options.folder / environment).glob("lib/*/site-packages"))
-        row = measure(source, call, dtype, samples, classes, scratch / generator, include / "emlearn")
-        show(generator, row)
+        try:
+            show(generator, measure(source, call, dtype, samples, classes, scratch, include / "emlearn"))
+        except toolchain.ToolchainError as error:
+            print(f"{label:<20}{generator:<22}  does not build: {error.what.strip().splitlines()[-1]}", flush=True)
 
 
 if __name__ == "__main__":

@@ -6,13 +6,14 @@ preparation. But code takes two to three times the flash of a table, and is read
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 
 from gossamer.codegen.forests.c_text import CTYPES, real
 from gossamer.codegen.forests.layout import Numbered
+from gossamer.codegen.forests.mixing import Mixed
 from gossamer.codegen.forests.splits import Input, Splits
 from gossamer.codegen.forests.sums import Sums
-from gossamer.codegen.forests.trees import LEAF, Missing
+from gossamer.codegen.forests.trees import Missing
 
 _DEEPEST = 100  # compilers need not take more than 127 blocks in each other
 
@@ -23,30 +24,49 @@ def can_branch(splits: Splits) -> bool:
     return is_plain and max(tree.depth for tree in splits.trees) <= _DEEPEST
 
 
-def write_branches(sums: Sums, splits: Splits) -> Iterator[str]:
+def write_branches(sums: Sums, splits: Splits, mixed: Mixed | None = None) -> Iterator[str]:
     """Write tree_0, tree_1, ..., each from a sample to what `values` or the sums need."""
-    for number, tree in enumerate(sums.trees):
+    for number, tree in enumerate(sums.trees[: len(mixed.exits)] if mixed else sums.trees):
+        places = mixed.exits[number] if mixed else {}
+        first = min(places.values(), default=0)  # small numbers take less code
         yield f"static int32_t tree_{number}(const {CTYPES[splits.input]} *x)"
         yield "{"
-        yield from _branch(tree, 0, "    ", sums, splits)
+        if places:
+            yield "    unsigned at;"
+        elif not tree.tree.splits:
+            yield "    (void)x;"
+        results = tree.leaf if sums.class_bits else sums.values[tree.leaf]
+        ends = {node: [f"return {results[node]};"] for node in tree.tree.leaves.tolist()}
+        ends |= {node: [f"at = {place - first};", "goto table;"] for node, place in places.items()}
+        # For a single sum the likelier side first costs more flash than it saves instructions.
+        yield from write_comparisons(tree, splits, ends, likelier_first=bool(sums.class_bits))
+        if places:
+            yield "table:"
+            leaf = f"walk(nodes + {first} + at, x)"
+            yield f"    return {leaf if sums.class_bits else f'values[{leaf}]'};"
         yield "}"
         yield ""
 
 
-def _branch(tree: Numbered, node: int, indent: str, sums: Sums, splits: Splits) -> Iterator[str]:
+def write_comparisons(
+    tree: Numbered, splits: Splits, ends: Mapping[int, Sequence[str]], *, likelier_first: bool
+) -> Iterator[str]:
+    """Write the splits of a tree down to the nodes that have statements in `ends`; these must jump away."""
     nodes = tree.tree
-    if nodes.feature[node] == LEAF:
-        number = int(tree.leaf[node])
-        yield f"{indent}return {number if sums.class_bits else int(sums.values[number])};"
-        return
-    condition, first, second = _condition(tree, node, splits), int(nodes.left[node]), int(nodes.right[node])
-    # The likelier side follows without a jump. For a single sum that costs more flash than it saves instructions.
-    if sums.class_bits and nodes.cover[second] > nodes.cover[first]:
-        condition, first, second = f"!({condition})", second, first
-    yield f"{indent}if ({condition}) {{"
-    yield from _branch(tree, first, indent + "    ", sums, splits)
-    yield f"{indent}}}"
-    yield from _branch(tree, second, indent, sums, splits)
+
+    def branch(node: int, indent: str) -> Iterator[str]:
+        if node in ends:
+            yield from (indent + line for line in ends[node])
+            return
+        condition, first, second = _condition(tree, node, splits), int(nodes.left[node]), int(nodes.right[node])
+        if likelier_first and nodes.cover[second] > nodes.cover[first]:
+            condition, first, second = f"!({condition})", second, first
+        yield f"{indent}if ({condition}) {{"
+        yield from branch(first, indent + "    ")
+        yield f"{indent}}}"
+        yield from branch(second, indent)
+
+    return branch(0, "    ")
 
 
 def _condition(tree: Numbered, node: int, splits: Splits) -> str:
@@ -55,5 +75,5 @@ def _condition(tree: Numbered, node: int, splits: Splits) -> str:
     if splits.input is not Input.FLOAT32:
         return f"x[{slot.feature}] <= {limit - (128 if splits.input is Input.INT8 else 0)}"
     threshold = float(slot.thresholds[limit])
-    is_left = slot.missing is Missing.LEFT or (slot.missing is Missing.AS_ZERO and threshold >= 0)
+    is_left = tree.tree.missing_goes_left[node]
     return f"!(x[{slot.feature}] > {real(threshold)})" if is_left else f"x[{slot.feature}] <= {real(threshold)}"

@@ -10,11 +10,12 @@ import numpy as np
 import gossamer
 from gossamer.codegen.emit import comment, decimal
 from gossamer.codegen.forests.adding import write_adding
-from gossamer.codegen.forests.c_text import CTYPES, string
+from gossamer.codegen.forests.c_text import CTYPES, small, string
 from gossamer.codegen.forests.program import ForestProgram, Layout
 from gossamer.codegen.forests.splits import Input
+from gossamer.codegen.forests.tally import write_tally
 from gossamer.codegen.forests.trees import Link
-from gossamer.codegen.forests.walks import write_walks
+from gossamer.codegen.forests.walks import write_rare_walks, write_walks
 
 
 def emit_forest(program: ForestProgram) -> dict[str, str]:
@@ -121,13 +122,38 @@ def _source(program: ForestProgram) -> Iterator[str]:
     if labels:
         yield f"{labels[0]} = {{{labels[1]}}};"
         yield ""
-    if program.sums.class_bits:
-        yield f"typedef uint{16 if len(program.sums.values) < 65536 else 32}_t leaf_t;"
-        yield ""
     if program.laid:
         yield from write_walks(program.laid, program.splits)
+    if program.mixed:
+        yield from write_rare_walks(program.mixed, program.settings.input)
     yield from write_adding(program)
     yield from _answers(program)
+
+
+def _prediction(program: ForestProgram, unit: str) -> Iterator[str]:
+    forest = program.forest
+    if not forest.classes:
+        value = f"(float)add_up(x) * {unit}"
+        if forest.link is Link.SIGMOID:
+            value = f"1.0f / (1.0f + expf(-({value})))"
+        yield f"    return {f'expf({value})' if forest.link is Link.EXP else value};"
+        return
+    if forest.outputs == 1:
+        yield f"    return add_up(x, 1) >{'=' if forest.zero_is_second else ''} 0;"
+        return
+    yield f"    int32_t sums[{forest.outputs}];"
+    if program.has_tally:
+        yield "    const int rough = tally(x), winner = rough >= 0 ? rough : add_up(x, sums, 1);"
+    else:
+        yield "    const int winner = add_up(x, sums, 1);"
+    yield "    if (winner >= 0) {"
+    yield "        return winner;"
+    yield "    }"
+    yield "    int best = 0;"
+    yield f"    for (int i = 1; i < {forest.outputs}; ++i) {{"
+    yield "        best = sums[i] > sums[best] ? i : best;"
+    yield "    }"
+    yield "    return best;"
 
 
 def _answers(program: ForestProgram) -> Iterator[str]:
@@ -137,29 +163,10 @@ def _answers(program: ForestProgram) -> Iterator[str]:
     trees = len(forest.trees) if forest.link is Link.MEAN else 1
     unit = decimal(np.float32(1 / program.sums.scale / trees))
     outputs, classes = forest.outputs, forest.classes
-    yield prototypes[0]
-    yield "{"
+    predict = [prototypes[0], "{", *_prediction(program, unit), "}"]
+    yield from small([*write_tally(program.sums, program.splits), *predict]) if program.has_tally else predict
     if not classes:
-        value = f"(float)add_up(x) * {unit}"
-        if forest.link is Link.SIGMOID:
-            value = f"1.0f / (1.0f + expf(-({value})))"
-        yield f"    return {f'expf({value})' if forest.link is Link.EXP else value};"
-        yield "}"
         return
-    if outputs == 1:
-        yield f"    return add_up(x, 1) >{'=' if forest.zero_is_second else ''} 0;"
-    else:
-        yield f"    int32_t sums[{outputs}];"
-        yield "    const int winner = add_up(x, sums, 1);"
-        yield "    if (winner >= 0) {"
-        yield "        return winner;"
-        yield "    }"
-        yield "    int best = 0;"
-        yield f"    for (int i = 1; i < {outputs}; ++i) {{"
-        yield "        best = sums[i] > sums[best] ? i : best;"
-        yield "    }"
-        yield "    return best;"
-    yield "}"
     yield ""
     if forest.link is Link.MEAN:
         yield prototypes[1]

@@ -11,14 +11,14 @@ All is placed from the end to the start: what a node leads to has its place alre
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen.forests.trees import LEAF, Tree
+from gossamer.codegen.forests.trees import LEAF, Tree, renumbered
 
 LINE_BYTES: Final = 32  # of the ESP32-S3's flash cache
 _FAR_MOST: Final = 0x7FFE
@@ -72,6 +72,14 @@ class Numbered:
     at_most: NDArray[np.int32]
     leaf: NDArray[np.int32]  # of each node; -1 for splits
 
+    def below(self, root: int) -> Numbered:
+        """Return the nodes to which a way leads from one, as a tree."""
+        numbers = np.arange(len(self.leaf), dtype=np.float64)[:, None]  # carried along, to find the nodes again
+        kept = renumbered(replace(self.tree, values=numbers), root)
+        nodes = kept.values[:, 0].astype(int)
+        tree = replace(kept, values=self.tree.values[nodes])
+        return Numbered(tree, self.slot[nodes], self.at_most[nodes], self.leaf[nodes])
+
 
 @dataclass(frozen=True, eq=False)
 class Laid:
@@ -82,10 +90,11 @@ class Laid:
     roots: Sequence[int]  # bytes from the start
     places: Sequence[NDArray[np.int64]]  # of each node of each tree
     pages: int  # slots that stand for leaves
-    far: bool  # there are far jumps, whose slot is number `pages`
+    far: bool  # there are far jumps, whose slot follows the pages
     mirrored: bool
 
     trees: Sequence[Tree]
+    leaf_slot: int = 0  # where the pages begin
 
     def blocks(self) -> float:
         """Return how many cache lines the nodes of one prediction touch, on average of the training data."""
@@ -102,21 +111,32 @@ def first_slot(pages: int) -> int:
     return -(-(pages + 1) // 4) * 4
 
 
-def lay_out(trees: Sequence[Numbered], format_: Format, slots: int, top: Sequence[int] | None) -> Laid:
+def lay_out(
+    trees: Sequence[Numbered], format_: Format, slots: int, top: Sequence[int] | None, *, leaves_last: bool = False
+) -> Laid:
     """Place all trees; `top` has what each slot's mirrored value is counted from, None without mirrored slots.
 
-    Raises DoesNotFitError.
+    With `leaves_last` the slots of splits count from 0, and those of leaves follow. Raises DoesNotFitError.
     """
     pages = (max(int(tree.leaf.max()) for tree in trees) >> format_.page_bits) + 1
     if first_slot(pages) + slots * (2 if top else 1) > (0xFF if format_.slot == 1 else _FAR_MOST):
         raise DoesNotFitError  # a greater slot, read as a threshold behind a leaf, would be above what ends the loop
-    builder = _Builder(format_, pages, slots, top)
+    split_slot, leaf_slot = (0, slots) if leaves_last else (first_slot(pages), 0)
+    builder = _Builder(format_, pages, slots, top, split_slot, leaf_slot)
     heights = [builder.place(tree) for tree in reversed(trees)][::-1]
     size = builder.height
     places = [size - builder.heights[id(tree)] for tree in trees]
     data = b"".join(reversed(builder.parts))
     return Laid(
-        format_, data, [size - h for h in heights], places, pages, builder.far, top is not None, [t.tree for t in trees]
+        format_,
+        data,
+        [size - h for h in heights],
+        places,
+        pages,
+        builder.far,
+        top is not None,
+        [t.tree for t in trees],
+        leaf_slot,
     )
 
 
@@ -128,6 +148,8 @@ class _Builder:
     pages: int
     slots: int
     top: Sequence[int] | None
+    split_slot: int  # the first one
+    leaf_slot: int
     parts: list[bytes] = field(default_factory=lambda: [b"\0\0"])  # the loop reads a threshold behind the last leaf
     height: int = 2
     far: bool = False
@@ -159,7 +181,7 @@ class _Builder:
                 assert self.top is not None
                 at_most = self.top[slot] - 1 - at_most
                 slot += self.slots
-            fields = self._field(first_slot(self.pages) + slot) + self._field(skip // self.format.unit)
+            fields = self._field(self.split_slot + slot) + self._field(skip // self.format.unit)
             self._put(fields + self._limit(at_most))
             assert len(self.parts[-1]) == size
             heights[node] = self.height
@@ -219,14 +241,14 @@ class _Builder:
             raise DoesNotFitError
         self.far = True
         jump = offset.to_bytes(2, "little")
-        self._put(self._field(self.pages) + (jump if self.format.threshold == 1 else b"\0" + jump))
+        self._put(self._field(self.leaf_slot + self.pages) + (jump if self.format.threshold == 1 else b"\0" + jump))
 
     def _leaf(self, number: int) -> None:
         """Place a leaf, unless the very same one comes next anyway."""
         if self.leaves.get(number) == self.height:
             return
         bits = self.format.page_bits
-        self._put(self._field(number >> bits) + self._field(number & ((1 << bits) - 1)))
+        self._put(self._field(self.leaf_slot + (number >> bits)) + self._field(number & ((1 << bits) - 1)))
         self.leaves[number] = self.height
 
     def _put(self, part: bytes) -> None:
@@ -242,15 +264,8 @@ class _Builder:
 
 def spared_turns(tree: Tree) -> float:
     """Return how many steps aside a path has fewer where the greater child may always follow its parent."""
-    spared, shares = 0.0, np.zeros(len(tree.feature))
-    shares[0] = 1
-    for node in np.flatnonzero(tree.feature != LEAF):  # children come later
-        left, right = tree.left[node], tree.right[node]
-        both = float(tree.cover[left] + tree.cover[right])
-        part = float(tree.cover[right]) / both if both > 0 else 0.5
-        shares[left], shares[right] = shares[node] * (1 - part), shares[node] * part
-        spared += float(shares[node]) * max(0.0, 2 * part - 1)
-    return spared
+    shares, inner = tree.visits(), tree.feature != LEAF
+    return float(np.maximum(0, shares[tree.right[inner]] - shares[tree.left[inner]]).sum())
 
 
 def _lines(tree: Tree, places: NDArray[np.int64], laid: Laid) -> float:

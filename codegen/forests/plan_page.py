@@ -17,11 +17,14 @@ def forest_page(program: ForestProgram) -> str:
     parts = [*program.tables(), *([("code, about", program.code_bytes)] if program.code_bytes else [])]
     whole = sum(size for _, size in parts)
     rows = [(name, f"{size:,}", f"{size / whole:.1%}") for name, size in parts]
-    body = (
+    body = [
         f'<h1>{escape(title)}</h1><p class="lead"><code>{escape(program.file)}</code></p>',
         table("Flash", ("owner", "bytes", "share"), rows, ("together", f"{whole:,}", "")),
         _trees(program.laid) if program.laid else _code(program),
-    )
+    ]
+    if program.mixed and not program.has_tally:
+        blocks = f"{program.mixed.blocks:.1f} blocks of {LINE_BYTES} bytes"
+        body.append(f"<p>Rare paths are nodes. A prediction that asks all trees touches {blocks} of them.</p>")
     return document(title, "".join(body), style=STYLE)
 
 
@@ -38,7 +41,7 @@ def _trees(laid: Laid) -> str:
 
 
 def _code(program: ForestProgram) -> str:
-    trees = [tree.tree for tree in program.sums.trees]
+    trees = program.splits.trees
     rows = [(str(number), f"{tree.splits:,}", str(tree.depth)) for number, tree in enumerate(trees)]
     return table(
         "Trees, as code", ("tree", "splits", "depth"), rows, ("together", f"{sum(t.splits for t in trees):,}", "")

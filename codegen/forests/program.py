@@ -8,16 +8,19 @@ from enum import StrEnum
 from typing import Final
 
 from gossamer.codegen.forests.branches import can_branch
+from gossamer.codegen.forests.coarse import Coarse, coarsen
 from gossamer.codegen.forests.layout import BYTES, HALVES, WIDE, DoesNotFitError, Format, Laid, lay_out, spared_turns
+from gossamer.codegen.forests.mixing import Mixed, all_walked, mix
 from gossamer.codegen.forests.splits import Input, Splits, split
 from gossamer.codegen.forests.sums import Sums, add_up
-from gossamer.codegen.forests.trees import Forest, ForestError, Tree
+from gossamer.codegen.forests.tally import tally_bytes, tally_pays
+from gossamer.codegen.forests.trees import Forest, ForestError, Link, Tree
 
 
 class Layout(StrEnum):
     """How a forest lies in flash."""
 
-    AUTO = "auto"  # by its size
+    AUTO = "auto"  # of a random forest the frequent paths as code, the rest as table; else by its size
     TABLE = "table"  # nodes, in blocks of a cache line; the smallest
     CODE = "code"  # comparisons; the fastest where the cache holds them
 
@@ -25,6 +28,7 @@ class Layout(StrEnum):
 # Bytes of a comparison in code for the ESP32-S3, with its share of leaves.
 _SPLIT_BYTES: Final = {Input.FLOAT32: 24, Input.INT16: 17, Input.INT8: 11, Input.UINT8: 11}
 _CODE_BYTES_MOST: Final = 16 << 10  # as much as the chip's cache for instructions holds
+_JUMP_BYTES: Final = 112 << 10  # of one function: a jump reaches 128 KB
 
 
 @dataclass(frozen=True)
@@ -47,31 +51,44 @@ class ForestProgram:
     splits: Splits
     sums: Sums
     laid: Laid | None  # None: as code
+    mixed: Mixed | None = None  # what the code leaves to a table
+    coarse: Coarse | None = None  # written in place of the sums' values
+    has_tally: bool = False  # code with rough sums comes first; `mixed` has all trees again, for the exact ones
 
     def tables(self) -> list[tuple[str, int]]:
         """List the constant tables: what is in them, and their bytes."""
+        values = "leaf values", _value_bytes(self.sums, self.coarse)
+        trees = "trees", (6 if self.has_bounds else 2) * (len(self.forest.trees) - self.coded_trees)
+        if self.mixed:
+            rows = [("nodes", len(self.mixed.laid.data)), values, ("thresholds", self.mixed.thresholds.nbytes), trees]
+            return [row for row in rows if row[1]]
         if not self.laid:
-            return [("leaf values", 4 * len(self.sums.values))] if self.sums.class_bits else []
+            return [values] if self.sums.class_bits else []
         features = [(slot.feature, slot.most) for slot in self.splits.slots]
         thresholds = 4 * sum(dict(features).values())
         slots = 8 * len(features) if thresholds else len(features)
-        rows = [
-            ("nodes", len(self.laid.data)),
-            ("leaf values", 4 * len(self.sums.values)),
-            ("thresholds", thresholds),
-            ("features", slots),
-            ("trees", (6 if self.has_bounds else 2) * len(self.forest.trees)),
-        ]
+        rows = [("nodes", len(self.laid.data)), values, ("thresholds", thresholds), ("features", slots), trees]
         return [row for row in rows if row[1]]
+
+    @property
+    def coded_trees(self) -> int:
+        """Count the trees that begin as code; they come first."""
+        if self.mixed:
+            return len(self.mixed.exits)
+        return 0 if self.laid else len(self.forest.trees)
 
     @property
     def has_bounds(self) -> bool:
         """Tell whether a table says how much the trees that are left can change."""
-        return self.laid is not None and bool(self.forest.classes) and not self.sums.class_bits
+        return self.coded_trees < len(self.forest.trees) and bool(self.forest.classes) and not self.sums.class_bits
 
     @property
     def code_bytes(self) -> int:
         """Estimate the code of comparisons, on the ESP32-S3."""
+        if self.has_tally:
+            return _code_bytes(self.sums, self.splits) + tally_bytes(self.sums)
+        if self.mixed:
+            return self.mixed.code_bytes
         return 0 if self.laid else _code_bytes(self.sums, self.splits)
 
     @property
@@ -86,14 +103,37 @@ def compile_forest(forest: Forest, settings: ForestSettings | None = None, file:
     forest = replace(forest, trees=_in_turns(forest, file))
     splits = split(forest, settings.input, file)
     sums = add_up(forest, splits)
-    laid = None if _is_code(settings.layout, sums, splits, file) else _smallest(sums, splits, file)
-    program = ForestProgram(forest, settings, file, splits, sums, laid)
+    program = _arranged(ForestProgram(forest, settings, file, splits, sums, None, coarse=coarsen(sums)))
     limit = settings.flash_limit_bytes
     if limit is not None and program.flash_bytes > limit:
         parts = ", ".join(f"{name} {size:,}" for name, size in program.tables())
         what = f"the constants take {program.flash_bytes:,} bytes of flash, the limit is {limit:,}: {parts}"
         raise ForestError(what, file, "raise --flash-limit, or train fewer or shallower trees")
     return program
+
+
+def _arranged(plain: ForestProgram) -> ForestProgram:
+    """Decide what of a forest is code and what is table. Raises ForestError."""
+    forest, splits, layout = plain.forest, plain.splits, plain.settings.layout
+    limit = plain.settings.flash_limit_bytes
+    code = plain
+    # Only of trees that vote on a class so many splits are seldom met that a table of them costs little time.
+    if forest.link is Link.MEAN and forest.classes and len(forest.trees) > 1 and can_branch(splits):
+        both = code = replace(plain, sums=plain.sums.cheapest_first())
+        most = {Layout.AUTO: _CODE_BYTES_MOST, Layout.CODE: _JUMP_BYTES, Layout.TABLE: 0}[layout]
+        if tally_pays(code.sums) and code.code_bytes < most and code.code_bytes + tally_bytes(code.sums) <= most:
+            both = replace(code, mixed=all_walked(code.sums, splits), has_tally=True)
+        elif layout is Layout.AUTO:
+            both = replace(code, mixed=mix(code.sums, splits, _value_bytes(code.sums, code.coarse)))
+        if both.mixed and (limit is None or both.flash_bytes + both.code_bytes <= limit):
+            return both
+    if _is_code(layout, plain.sums, splits, plain.file):
+        return code
+    return replace(plain, laid=_smallest(plain.sums, splits, plain.file))
+
+
+def _value_bytes(sums: Sums, coarse: Coarse | None) -> int:
+    return (2 if coarse else 4) * len(sums.values)
 
 
 def _is_code(layout: Layout, sums: Sums, splits: Splits, file: str) -> bool:

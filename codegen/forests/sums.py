@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from gossamer.codegen.forests.layout import Numbered
 from gossamer.codegen.forests.splits import Splits
-from gossamer.codegen.forests.trees import LEAF, Forest, Tree, renumbered
+from gossamer.codegen.forests.trees import LEAF, Forest, Tree
 
 _SUM_BITS: Final = 30
 
@@ -51,6 +51,20 @@ class Sums:
         """Return by how much a sum can differ from the exact one."""
         return (len(self.trees) + 1) / 2 / self.scale
 
+    def shares(self, leaf: int) -> NDArray[np.int64]:
+        """Return what a row of entries adds to each class."""
+        found = np.zeros_like(self.base)
+        for entry in self.values[leaf:]:
+            found[entry & (1 << self.class_bits) - 1] = entry >> self.class_bits + 1
+            if entry >> self.class_bits & 1:
+                break
+        return found
+
+    def cheapest_first(self) -> Sums:
+        """Order trees that vote by what they tell for a comparison: the last ones are seldom asked."""
+        order = np.argsort([-one.tree.certainty() / one.tree.visits().sum() for one in self.trees], kind="stable")
+        return replace(self, trees=[self.trees[place] for place in order], swing=self.swing[order])
+
 
 def add_up(forest: Forest, splits: Splits) -> Sums:
     """Number the leaves of a forest."""
@@ -65,10 +79,11 @@ def add_up(forest: Forest, splits: Splits) -> Sums:
     base = np.rint(forest.base * 2.0**shift).astype(np.int64)
     fixed = [np.rint(tree.values * 2.0**shift).astype(np.int64) for tree in splits.trees]
     rows = np.concatenate([values[nodes] for values, nodes in zip(fixed, leaves, strict=True)])
-    different, number = np.unique(rows, axis=0, return_inverse=True)
+    different, number, uses = np.unique(rows, axis=0, return_inverse=True, return_counts=True)
     if class_bits:
-        table, starts = _entries(different, class_bits)
-        number = starts[number.reshape(-1)]
+        order = np.argsort(-uses, kind="stable")  # small numbers take less code
+        table, starts = _entries(different[order], class_bits)
+        number = starts[np.argsort(order)][number.reshape(-1)]
     else:
         table = different[:, 0]
     trees, begin = [], 0
@@ -117,8 +132,4 @@ def _merged(numbered: Numbered) -> Numbered:
             feature[node], leaf[node] = LEAF, leaf[tree.left[node]]
     if np.array_equal(feature, tree.feature):
         return numbered
-    numbers = np.arange(len(feature), dtype=np.float64)[:, None]  # carried along, to find the nodes again
-    kept = renumbered(replace(tree, feature=feature, values=numbers))
-    nodes = kept.values[:, 0].astype(int)
-    tree = replace(kept, values=tree.values[nodes])
-    return Numbered(tree, numbered.slot[nodes], numbered.at_most[nodes], leaf[nodes])
+    return replace(numbered, tree=replace(tree, feature=feature), leaf=leaf).below(0)

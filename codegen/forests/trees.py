@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum
+from functools import cached_property
 from typing import Any, Final
 
 import numpy as np
@@ -75,6 +76,30 @@ class Tree:
             depths[[self.left[node], self.right[node]]] = depths[node] + 1
         return int(depths.max())
 
+    @cached_property
+    def missing_goes_left(self) -> NDArray[np.bool_]:
+        """Tell for each node whether NaN goes left."""
+        return np.array(
+            [
+                missing in (Missing.LEFT, Missing.ZERO_LEFT) or (missing is Missing.AS_ZERO and threshold >= 0)
+                for missing, threshold in zip(self.missing, self.threshold, strict=True)
+            ]
+        )
+
+    def visits(self) -> NDArray[np.float64]:
+        """Return the share of the training data that came by each node."""
+        shares = np.ones(len(self.feature))
+        for node in np.flatnonzero(self.feature != LEAF):  # children come later
+            left, right = self.left[node], self.right[node]
+            both = float(self.cover[left] + self.cover[right])
+            part = float(self.cover[right]) / both if both > 0 else 0.5
+            shares[left], shares[right] = shares[node] * (1 - part), shares[node] * part
+        return shares
+
+    def certainty(self) -> float:
+        """Return the greatest value of a leaf, without its sign, on average of the training data."""
+        return float(self.visits()[self.leaves] @ np.abs(self.values[self.leaves]).max(axis=1))
+
 
 @dataclass(frozen=True, eq=False)
 class Forest:
@@ -133,10 +158,10 @@ def check_tree(tree: Tree, features: int, where: str) -> None:
         raise ForestError("a leaf or a threshold is no finite number", where, "train the model again")
 
 
-def renumbered(tree: Tree) -> Tree:
+def renumbered(tree: Tree, root: int = 0) -> Tree:
     """Return the tree with its nodes in an order in which children come later; nodes without a way to them go."""
     order: list[int] = []
-    waiting = [0]
+    waiting = [root]
     while waiting and len(order) <= len(tree.feature):
         node = waiting.pop()
         order.append(node)

@@ -28,3 +28,12 @@ def test_same_as_here(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
         "gossamer.twin_emu.forest_check.run_forest", lambda *_: Answers(np.zeros(0), 2 - model.predict(x))
     )
     assert not check_on_chip(program, x).equal
+
+
+@pytest.mark.parametrize("depth", [4, 9])
+def test_code_with_a_table(depth: int) -> None:
+    x, y = datasets.load_digits(return_X_y=True)
+    model = ensemble.RandomForestClassifier(6, max_depth=depth, random_state=0).fit(x[20:], y[20:])
+    program = compile_source(open_source(model), ForestSettings())
+    assert program.mixed and program.has_tally == (depth == 4)
+    assert check_on_chip(program, x).equal

@@ -5,6 +5,7 @@ from __future__ import annotations
 import subprocess
 import sys
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +21,8 @@ from gossamer.cli import main
 from gossamer.codegen.forests import check
 from gossamer.codegen.forests.branches import can_branch
 from gossamer.codegen.forests.export import compile_source, export_forest
-from gossamer.codegen.forests.layout import BYTES, HALVES, WIDE
+from gossamer.codegen.forests.layout import BYTES, HALVES, WIDE, Format
+from gossamer.codegen.forests.plan_page import forest_page
 from gossamer.codegen.forests.program import ForestProgram, ForestSettings, Layout
 from gossamer.codegen.forests.read import open_source
 from gossamer.codegen.forests.splits import Input
@@ -37,11 +39,13 @@ def compiled(model: Any, **settings: Any) -> ForestProgram:
 
 
 def outcome(model: Any, x: np.ndarray, **settings: Any) -> tuple[bool, tuple[str, ...]]:
-    """Compare a model on samples and on the thresholds themselves, as a table and, if it is small, as code."""
+    """Compare a model on samples and on the thresholds themselves, as a table, mixed and, if it is small, as code."""
     program = compiled(model, layout=Layout.TABLE, **settings)
     programs = [program]
     if sum(tree.splits for tree in program.forest.trees) < 2000 and can_branch(program.splits):
         programs.append(compiled(model, layout=Layout.CODE, **settings))
+    if (auto := compiled(model, **settings)).mixed:
+        programs.append(auto)
     library = check.find_library(open_source(model))
     drawn = check.draw_features(program, 300)
     x = np.concatenate([x.astype(drawn.dtype), drawn])
@@ -118,6 +122,57 @@ def test_every_format_of_nodes_is_met() -> None:
     assert far and far.far
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("input_", "scale", "copies", "format_"),
+    [
+        (Input.INT8, -7, 1, BYTES),
+        (Input.INT16, -900, 1, HALVES),
+        (Input.UINT8, 15, 5, WIDE),
+        (Input.FLOAT32, 1, 1, BYTES),
+    ],
+)
+def test_rare_paths_are_a_table(input_: Input, scale: int, copies: int, format_: Format) -> None:
+    x, y = np.tile(DIGITS[0], copies) * scale, DIGITS[1]
+    model = ensemble.RandomForestClassifier(8, max_depth=9, random_state=0).fit(x[::2], y[::2])
+    program = compiled(model, input=input_)
+    assert program.mixed and any(program.mixed.exits) and program.mixed.laid.format == format_
+    assert "Rare paths are nodes" in forest_page(program)
+    equal, lines = outcome(model, x, input=input_)
+    assert equal, lines
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("layout", [Layout.TABLE, Layout.CODE])
+def test_rounded_shares_change_nothing(layout: Layout) -> None:
+    """Trees that learned noise leave leads narrower than the rounding, which the exact shares must settle."""
+    draw = np.random.default_rng(3)
+    x, y = draw.integers(0, 99, (20_000, 8)), draw.integers(0, 9, 1500)
+    model = ensemble.RandomForestClassifier(6, max_depth=4, random_state=0).fit(x[:1500], y)
+    shares = np.sort(model.predict_proba(x))
+    lead = shares[:, -1] - shares[:, -2]
+    assert (lead < 1e-4).sum() > 10 and lead.min() > 1e-7
+    program = compiled(model, input=Input.UINT8, layout=layout)
+    assert program.coarse and program.has_tally == (layout is Layout.CODE)
+    ours = check.run_forest(program, x)
+    assert np.array_equal(ours.classes, model.predict(x))
+    assert np.array_equal(ours.numbers, check.run_forest(replace(program, coarse=None), x).numbers)
+
+
+def test_weighted_shares_stay_long() -> None:
+    x, y = DIGITS
+    weights = np.random.default_rng(0).random(len(x))
+    model = ensemble.ExtraTreesClassifier(5, max_depth=4, random_state=0).fit(x, y, weights)
+    assert compiled(model).coarse is None
+    equal, lines = outcome(model, x)
+    assert equal, lines
+
+
+def test_a_limit_of_flash_leaves_the_code_out() -> None:
+    model = ensemble.RandomForestClassifier(6, random_state=0).fit(*DIGITS)
+    assert compiled(model).mixed and compiled(model, flash_limit_bytes=10_000).laid
+
+
 @pytest.mark.parametrize("path", sorted(SAMPLES.glob("*.npz")), ids=lambda path: path.stem)
 def test_files_of_other_libraries(path: Path) -> None:
     """Their predictions lie beside the files (make_samples.py), so neither library is needed."""
@@ -191,6 +246,8 @@ def test_compiles_without_warnings(compiler: list[str], tmp_path: Path) -> None:
             ("two classes", Input.INT16, Layout.CODE),
             ("ten classes", Input.FLOAT32, Layout.TABLE),
             ("ten classes", Input.FLOAT32, Layout.CODE),
+            ("two classes", Input.FLOAT32, Layout.AUTO),
+            ("wide", Input.INT8, Layout.AUTO),
             ("boosted, ten classes", Input.INT8, Layout.TABLE),
             ("histograms, counts", Input.FLOAT32, Layout.TABLE),
         )
