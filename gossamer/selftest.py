@@ -93,6 +93,18 @@ def _quantize(a: Words, b: Words, c: Words) -> Words:
     return np.array(results, np.uint32)
 
 
+def _matrices(a: Words, b: Words, c: Words) -> Words:
+    results = []
+    for x, y, z in zip(a.tolist(), b.tolist(), c.tolist(), strict=True):
+        values = _near(rng.draws(_SEED, _STREAM, y, z, np.arange(61)))
+        sums, left, right = values[:28].reshape(7, 4), values[28:49].reshape(7, 3), values[49:].reshape(3, 4)
+        columns = 1 + x % 4
+        for term in range(3):
+            sums[:, :columns] += np.outer(left[:, term], right[term, :columns])
+        results.append(zlib.crc32(sums.astype("<f4").tobytes()))
+    return np.array(results, np.uint32)
+
+
 # Group -> what the firmware assumes of the chip, and how the results come. The order is that of firmware/selftest.
 GROUPS: Final[dict[str, tuple[str, Compute]]] = {
     "philox": ("32-bit products and exclusive or: the random numbers", lambda a, b, c: a ^ b ^ c),
@@ -128,6 +140,7 @@ GROUPS: Final[dict[str, tuple[str, Compute]]] = {
     "hmac": ("HMAC-SHA-256", _of_messages(lambda message: _first(hmac.digest(message[:32], message, "sha256")))),
     "frames": ("frames: encoding and decoding of COBS", _of_messages(_frame)),
     "quantize": ("packed values of 16 to 1 bits", _quantize),
+    "matrices": ("products of matrices: hardware loops, ee.ldf.128 and lsxp", _matrices),
 }
 
 

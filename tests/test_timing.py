@@ -44,35 +44,31 @@ def job_of(*overrides: str) -> Job:
 # --- layers -----------------------------------------------------------------------------------------------------------
 
 
-def test_a_product_is_made_of_blocks_of_eight_and_of_rests() -> None:
-    # 9 rows of 2 columns: two blocks of 4 x 2, one row. 11 rows of 1: one block of 8, one of 2, one of 1.
-    assert product(9, 5, 2) == {
-        "product.wide": 10, "product.wide_pair": 0, "product.wide_rest": 5, "product.wide_block": 2,
-        "product.rest_block": 1, "product.call": 1,
+def test_a_product_is_made_of_blocks_and_of_rests() -> None:
+    # 9 rows of 3 columns: four blocks of 2 x 4, one row. 11 rows of 1: two blocks of 4, a pair, a row; in two lines.
+    assert product(9, 5, 3) == {
+        "panel.2x4": 20, "panel.2x4_block": 4, "panel.1x4": 5, "panel.1x4_block": 1, "panel.line": 0, "panel.call": 1,
     }  # fmt: skip
-    assert product(11, 5, 1) == {
-        "product.narrow": 5, "product.narrow_pair": 5, "product.narrow_rest": 5, "product.narrow_block": 1,
-        "product.rest_block": 2, "product.call": 1,
+    assert product(11, 5, 1, lines=2) == {
+        "panel.4x1": 20, "panel.4x1_block": 2, "panel.2x4": 10, "panel.2x4_block": 1, "panel.1x4": 10,
+        "panel.1x4_block": 1, "panel.line": 4, "panel.call": 1,
     }  # fmt: skip
 
 
 def test_a_perceptron_forward_by_hand() -> None:
-    # Samples two by two, features 32 by 32: 3 samples make panels of 2 and 1, 40 features strips of 32 and 8.
-    work = forward(Model.dense((40, 4, 2)), 3, FeatureType.U8)
-    assert work["input.u8"] == 3 * 40
-    assert work["product.wide"] == 32 + 8  # of 4 outputs; the second layer has no block of 4
-    assert work["product.wide_pair"] == 4 and work["product.wide_rest"] == 0
-    assert work["product.narrow"] == 0
-    assert work["product.narrow_pair"] == 2 * 32 + 2 * 8 + 1 * 4  # 4 outputs are 2 pairs, 2 outputs are 1
-    assert work["product.call"] == 2 * 2 + 2 * 1
-    assert work["dense.turn"] == 3 * 40  # of the first layer alone
-    assert work["dense.out"] == 3 * 4 + 3 * 2
+    # Samples four by four, features 32 by 32: 6 samples make panels of 4 and 2, 40 features strips of 32 and 8.
+    work = forward(Model.dense((40, 4, 2)), 6, FeatureType.U8)
+    assert work["input.column_u8"] == 6 * 40
+    assert work["panel.4x2"] == 40  # of 4 outputs; the second layer has no block of 4
+    assert work["panel.2x4"] == 2 * 40 + 2 * 4
+    assert work["panel.call"] == 2 * 2 + 2 * 1
+    assert work["panel.row"] == 2 * 4  # of the second layer alone
+    assert work["dense.out"] == 6 * 4 + 6 * 2
 
 
 def macs(work: Work) -> float:
-    """Multiply-accumulates of products whose columns are even: nothing is padded."""
-    assert not work["product.narrow"] and not work["product.narrow_pair"]
-    return 8 * work["product.wide"] + 4 * work["product.wide_pair"] + 2 * work["product.wide_rest"]
+    """Multiply-accumulates of products whose columns are multiples of four: not those of a dense layer's one sample."""
+    return 8 * work["panel.2x4"] + 4 * work["panel.1x4"]
 
 
 @pytest.mark.parametrize("stride", [1, 2])
@@ -80,16 +76,16 @@ def macs(work: Work) -> float:
 @pytest.mark.parametrize("groups", [1, 2])
 def test_convolutions_multiply_what_the_windows_read(stride: int, padding: Padding, groups: int) -> None:
     layer = Layer(LayerKind.CONV, outputs=8, kernel=(3, 2), stride=(stride, 1), padding=padding, groups=groups)
-    dense = Layer(LayerKind.DENSE, outputs=3)
+    dense = Layer(LayerKind.DENSE, outputs=4)
     model = Model(
-        Shape(6, 5, 4), (Layer(LayerKind.CONV, outputs=4, kernel=(1, 1), stride=(1, 1), groups=1), layer, dense)
+        Shape(6, 5, 4), (Layer(LayerKind.CONV, outputs=8, kernel=(1, 1), stride=(1, 1), groups=1), layer, dense)
     )
-    out, (top, left) = layer.output(Shape(6, 5, 4)), layer.before(Shape(6, 5, 4))
+    out, (top, left) = layer.output(Shape(6, 5, 8)), layer.before(Shape(6, 5, 8))
     read = sum(
         0 <= y * stride + k_y - top < 6 and 0 <= x + k_x - left < 5
         for y, x, k_y, k_x in itertools.product(range(out.height), range(out.width), range(3), range(2))
     )
-    once, below = read * 8 * 4 // groups, 6 * 5 * 4 * 4
+    once, below = read * 8 * 8 // groups, 6 * 5 * 4 * 8
     both = forward(model, 1, FeatureType.U8)
     assert macs(both) == once + below
     # Backward: the gradients by W of both, and by the input of the second.
@@ -97,11 +93,11 @@ def test_convolutions_multiply_what_the_windows_read(stride: int, padding: Paddi
 
 
 def test_what_is_frozen_needs_no_gradient() -> None:
-    frozen = Layer(LayerKind.CONV, outputs=2, kernel=(1, 1), stride=(1, 1), groups=1, frozen=True)
-    model = Model(Shape(2, 2, 2), (frozen, Layer(LayerKind.DENSE, outputs=3)))
+    frozen = Layer(LayerKind.CONV, outputs=4, kernel=(1, 1), stride=(1, 1), groups=1, frozen=True)
+    model = Model(Shape(2, 2, 2), (frozen, Layer(LayerKind.DENSE, outputs=4)))
     work, plain = gradient(model, 4, FeatureType.F32), forward(model, 4, FeatureType.F32)
-    assert macs(work) == macs(plain) == 4 * 4 * 2 * 2
-    assert work["dense.gradient"] == 4 * 8 * 3 and not work["dense.below"]
+    assert macs(work) == macs(plain) == 4 * 4 * 2 * 4
+    assert work["dense.gradient"] == 4 * 16 * 4 and not work["dense.below"]
 
 
 # --- fitting ----------------------------------------------------------------------------------------------------------

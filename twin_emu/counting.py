@@ -18,14 +18,14 @@ from gossamer.twin_emu.firmware import node_image
 from gossamer.twin_emu.place import EmuPlace
 
 
-def count_phases(job: Job, rounds: int) -> NDArray[np.int64]:
+def count_phases(job: Job, rounds: int, *, wide_loads: bool = False) -> NDArray[np.int64]:
     """Run the first rounds of a job; return the instructions of every phase, [rounds, N, PHASES].
 
-    Raises RunError, CoreError, ToolchainError.
+    For `wide_loads` see `node_image`. Raises RunError, CoreError, ToolchainError.
     """
     with (
         tempfile.TemporaryDirectory(prefix="gossamer-") as folder,
-        EmuPlace(job, Path(folder), counted=True) as place,
+        EmuPlace(job, Path(folder), counted=True, wide_loads=wide_loads) as place,
     ):
         place.start(0)
         return np.array([[row["ticks"] for row in place.round(number)] for number in range(rounds)], np.int64)

@@ -29,7 +29,7 @@ class EmuPlace(RoutedPlace):
     """Run every node on an emulated processor of its own (`gossamer.place.Place`).
 
     The rows' ticks are instructions if they are `counted`, the same in every run but for a few of interrupts; else
-    QEMU's time, which is that of the machine it runs on.
+    QEMU's time, which is that of the machine it runs on. For `wide_loads` see `node_image`.
     """
 
     def __init__(
@@ -40,11 +40,12 @@ class EmuPlace(RoutedPlace):
         tell: Tell = tell_nobody,
         *,
         counted: bool = False,
+        wide_loads: bool = False,
     ) -> None:
         super().__init__(job, run_dir, job.experiment.emu, patience, tell)
         self.revives = job.experiment.emu.on_loss == "revive"
         self._counted = counted
-        self._firmware = node_image(rules_sources(job))
+        self._firmware = node_image(rules_sources(job), wide_loads=wide_loads)
         self._emulators = self._open_emulators()
         self.starters = self._emulators.starters
         self._monitors: dict[int, Monitor] = {}

@@ -23,7 +23,9 @@ _WORDS: Final = 5  # lines of an emulator that failed, in the error
 def on_qemu() -> str:
     """Return what it prints there. Raises ToolchainError."""
     sources = [SELFTEST, *RUN_TIME, *core_sources()]
-    image = toolchain.build_cached(toolchain.find(), sources, PORT / "link.ld", "gossamer-selftest.elf", include=[BARE])
+    image = toolchain.build_cached(
+        toolchain.find(), sources, PORT / "link.ld", "gossamer-selftest.elf", include=[BARE], flags=toolchain.WIDE_LOADS
+    )
     return toolchain.run_image(image, timeout_s=_TIMEOUT_S).decode("latin-1")
 
 

@@ -2,12 +2,12 @@
 
 #include <string.h>
 
-#include "gs_product.h"
+#include "gs_panel.h"
 
 #if GS_LANES == 1 /* else gs_conv_lanes.c */
 
-/* All three products are made row by row of the picture and for a few channels at a time, side by side as the columns of two
-   panels: one of the filters' taps, one of the row. */
+/* All three products are made for a few channels of one group at a time, side by side as the columns of a panel. Each takes
+   only the positions where its taps read something, so nothing is added for padding. */
 
 static uint32_t group_inputs(const gs_layer_t *layer)
 {
@@ -24,111 +24,103 @@ static uint32_t taps(const gs_layer_t *layer)
     return layer->y.kernel * layer->x.kernel;
 }
 
-static size_t greater(size_t a, size_t b)
+/* Numbers of W for one output channel. */
+static uint32_t filter_floats(const gs_layer_t *layer)
 {
-    return a > b ? a : b;
+    return taps(layer) * group_inputs(layer);
 }
 
-size_t gs_conv_scratch_floats(const gs_layer_t *layer)
+/* How many channels from `first` on are the next columns, where a group has `count`. */
+static uint32_t next_columns(uint32_t count, uint32_t first)
 {
-    const size_t by_outputs = (size_t)taps(layer) * group_inputs(layer) + layer->x.out;
-    const size_t by_inputs = (size_t)taps(layer) * group_outputs(layer) + layer->x.in;
-    return GS_PANEL_COLUMNS * greater(by_outputs, by_inputs);
+    return gs_panel_next(count, first % count, GS_PANEL_WIDTH);
 }
 
-/* Output channels first, ..., all of one group, as columns. */
+/* The input position that a tap reads at an output position. */
+static size_t read_by(const gs_axis_t *axis, uint32_t out, uint32_t tap)
+{
+    return out * axis->stride + tap - axis->before;
+}
+
+static uint32_t length(gs_range_t range)
+{
+    return range.end - range.first;
+}
+
+/* What two ranges share; its length may be 0. */
+static gs_range_t common(gs_range_t a, gs_range_t b)
+{
+    const uint32_t first = a.first > b.first ? a.first : b.first;
+    const uint32_t end = a.end < b.end ? a.end : b.end;
+    return (gs_range_t){first, end > first ? end : first};
+}
+
+/* The first output position where a tap reads input position `in` or a later one; axis->out if there is none. */
+static uint32_t first_reader(const gs_axis_t *axis, uint32_t tap, uint32_t in)
+{
+    const uint32_t at = in + axis->before;
+    const uint32_t out = at > tap ? (at - tap - 1) / axis->stride + 1 : 0;
+    return out < axis->out ? out : axis->out;
+}
+
+/* Output positions where a tap reads input positions first to end - 1. */
+static gs_range_t readers(const gs_axis_t *axis, uint32_t tap, uint32_t first, uint32_t end)
+{
+    return (gs_range_t){first_reader(axis, tap, first), first_reader(axis, tap, end)};
+}
+
+/* Positions of a picture that follow each other: whole rows, or a part of one. */
 typedef struct {
-    uint32_t group;
+    gs_range_t ys;
+    gs_range_t xs;
     uint32_t first;
-    uint32_t columns;
-    uint32_t width; /* with padding */
-    float *taps;    /* [k_y][k_x][inputs of the group][width]: the filters, or the gradients by them */
-    float *row;     /* [x][width]: outputs, or the gradients by them */
-} outputs_t;
+    uint32_t count;
+} piece_t;
 
-/* Take the next output channels; `outputs` starts as zeros but for the panels. Returns false at the end. */
-static bool next_outputs(const gs_layer_t *layer, outputs_t *outputs, float *scratch)
+/* Take the next piece of up to `most` positions; it starts as zeros. Returns false at the end. */
+static bool next_piece(piece_t *piece, uint32_t height, uint32_t width, uint32_t most)
 {
-    const uint32_t count = group_outputs(layer);
-    outputs->first += outputs->columns;
-    if (outputs->first == layer->outputs) {
-        return false;
-    }
-    outputs->group = outputs->first / count;
-    outputs->columns = gs_panel_columns((outputs->group + 1) * count, outputs->first);
-    outputs->width = gs_panel_width(outputs->columns);
-    outputs->taps = scratch;
-    outputs->row = scratch + (size_t)taps(layer) * group_inputs(layer) * outputs->width;
-    return true;
+    piece->first += piece->count;
+    const uint32_t y = piece->first / width;
+    const uint32_t x = piece->first % width;
+    piece->ys = (gs_range_t){y, y + gs_panel_next(height, y, width < most ? most / width : 1)};
+    piece->xs = (gs_range_t){x, x + gs_panel_next(width, x, most)};
+    piece->count = length(piece->ys) * length(piece->xs);
+    return piece->count > 0;
 }
 
-/* Copy the channels' numbers of W, or of its gradient, to columns. */
-static void load_filters(const gs_layer_t *layer, const outputs_t *outputs, const float *w)
-{
-    const uint32_t size = taps(layer) * group_inputs(layer);
-    const uint32_t width = outputs->width;
-    if (outputs->columns < width) {
-        memset(outputs->taps, 0, (size_t)size * width * sizeof(float));
-    }
-    for (uint32_t o = 0; o < outputs->columns; ++o) {
-        const float *filter = w + (size_t)(outputs->first + o) * size;
-        for (uint32_t i = 0; i < size; ++i) {
-            outputs->taps[(size_t)i * width + o] = filter[i];
-        }
-    }
-}
+/* --- forward ---------------------------------------------------------------------------------------------------- */
 
-static void store_filters(const gs_layer_t *layer, const outputs_t *outputs, float *w)
-{
-    const uint32_t size = taps(layer) * group_inputs(layer);
-    for (uint32_t o = 0; o < outputs->columns; ++o) {
-        float *filter = w + (size_t)(outputs->first + o) * size;
-        for (uint32_t i = 0; i < size; ++i) {
-            filter[i] = outputs->taps[(size_t)i * outputs->width + o];
-        }
-    }
-}
-
-/* Positions from `out` on whose windows have the same taps inside. */
-static uint32_t alike(const gs_axis_t *axis, uint32_t out, gs_range_t inside)
-{
-    const bool whole = inside.first == 0 && inside.end == axis->kernel;
-    return whole ? gs_axis_outputs(axis, axis->kernel - 1).end - out : 1;
-}
-
-/* Multiply what row y of the outputs reads with the filters, adding to the row; or, for the gradient, with the row, adding to
-   the filters' panel. */
-static void multiply_row(const gs_layer_t *layer, const outputs_t *outputs, const float *in, uint32_t y, bool gradient)
+/* Add what row k_y of some filters makes of their group's inputs. The product's rows are positions one below the other. */
+static void add_filter_row(const gs_layer_t *layer, gs_panel_product_t *product, uint32_t k_y, const float *filters,
+                           const float *in, float *z, gs_panel_row_t *panel)
 {
     const gs_axis_t *axis = &layer->x;
     const uint32_t inputs = group_inputs(layer);
-    const size_t width = outputs->width;
-    const gs_range_t k_ys = gs_axis_taps(&layer->y, y);
-    for (uint32_t k_y = k_ys.first; k_y < k_ys.end; ++k_y) {
-        const uint32_t y_in = y * layer->y.stride + k_y - layer->y.before;
-        const float *line = in + (size_t)y_in * axis->in * layer->channels + outputs->group * inputs;
-        uint32_t count;
-        for (uint32_t x = 0; x < axis->out; x += count) {
-            const gs_range_t k_xs = gs_axis_taps(axis, x);
-            count = alike(axis, x, k_xs);
-            /* With one group, the inputs of neighbouring taps are neighbours, too. */
-            const uint32_t step = layer->option == 1 ? k_xs.end - k_xs.first : 1;
-            for (uint32_t k_x = k_xs.first; k_x < k_xs.end; k_x += step) {
-                float *row = outputs->row + x * width;
-                float *filters = outputs->taps + ((size_t)k_y * axis->kernel + k_x) * inputs * width;
-                const size_t next = (size_t)axis->stride * layer->channels;
-                gs_product_add(&(gs_product_t){
-                    .c = gradient ? filters : row,
-                    .a = line + (size_t)(x * axis->stride + k_x - axis->before) * layer->channels,
-                    .b = gradient ? row : filters,
-                    .a_k = gradient ? next : 1,
-                    .a_r = gradient ? 1 : next,
-                    .b_k = width,
-                    .c_r = width,
-                    .rows = gradient ? step * inputs : count,
-                    .terms = gradient ? count : step * inputs,
-                    .width = outputs->width,
-                });
+    const uint32_t floats = axis->kernel * inputs;
+    const uint32_t run = layer->option == 1 ? floats : inputs; /* numbers of W whose inputs are neighbours, too */
+    const gs_range_t ys = readers(&layer->y, k_y, 0, layer->y.in);
+    product->rows = length(ys);
+    if (product->rows == 0) {
+        return;
+    }
+    in += read_by(&layer->y, ys.first, k_y) * axis->in * layer->channels;
+    z += ys.first * product->c_r;
+    /* Places are those in a row of the input with its padding. */
+    const gs_range_t inside = {axis->before * layer->channels, (axis->before + axis->in) * layer->channels};
+    const uint32_t step = axis->stride * layer->channels;
+    for (uint32_t k = 0, count; k < floats; k += count) {
+        uint32_t place = k / inputs * layer->channels + k % inputs;
+        count = gs_panel_next(run, k % run, GS_PANEL_TERMS);
+        gs_panel_fill(panel, filters + (size_t)k_y * floats + k, 1, filter_floats(layer), count, product->columns);
+        for (uint32_t x = 0; x < axis->out; ++x, place += step) {
+            const gs_range_t read = common(inside, (gs_range_t){place, place + count});
+            product->terms = length(read);
+            if (product->terms > 0) {
+                product->c = z + (size_t)x * layer->outputs;
+                product->a = in + (read.first - inside.first);
+                product->b = panel + (read.first - place);
+                gs_panel_add(product);
             }
         }
     }
@@ -136,114 +128,139 @@ static void multiply_row(const gs_layer_t *layer, const outputs_t *outputs, cons
 
 void gs_conv_forward(const gs_layer_t *layer, const float *w, const float *x, float *z, float *scratch)
 {
-    const uint32_t positions = layer->x.out;
-    for (outputs_t outputs = {0}; next_outputs(layer, &outputs, scratch);) {
-        const float *bias = w + layer->weights + outputs.first;
-        load_filters(layer, &outputs, w);
-        for (uint32_t y = 0; y < layer->y.out; ++y) {
-            float *to = z + (size_t)y * positions * layer->outputs + outputs.first;
-            for (uint32_t p = 0; p < positions; ++p) {
-                for (uint32_t o = 0; o < outputs.width; ++o) {
-                    outputs.row[(size_t)p * outputs.width + o] = o < outputs.columns ? bias[o] : 0.0f;
-                }
-            }
-            multiply_row(layer, &outputs, x, y, false);
-            for (uint32_t p = 0; p < positions; ++p) {
-                memcpy(to + (size_t)p * layer->outputs, outputs.row + (size_t)p * outputs.width,
-                       outputs.columns * sizeof *to);
-            }
-        }
-    }
-}
-
-/* Add a sample's share to the gradient by W and b. */
-static void add_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g, float *scratch)
-{
-    const uint32_t positions = layer->x.out;
-    for (outputs_t outputs = {0}; next_outputs(layer, &outputs, scratch);) {
-        load_filters(layer, &outputs, g);
-        memset(outputs.row, 0, (size_t)positions * outputs.width * sizeof(float));
-        for (uint32_t y = 0; y < layer->y.out; ++y) {
-            const float *from = dz + (size_t)y * positions * layer->outputs + outputs.first;
-            for (uint32_t p = 0; p < positions; ++p) {
-                memcpy(outputs.row + (size_t)p * outputs.width, from + (size_t)p * layer->outputs,
-                       outputs.columns * sizeof *from);
-            }
-            multiply_row(layer, &outputs, x, y, true);
-        }
-        store_filters(layer, &outputs, g);
-    }
-    float *g_bias = g + layer->weights;
-    for (uint32_t p = 0; p < layer->y.out * positions; ++p) {
-        for (uint32_t o = 0; o < layer->outputs; ++o) {
-            g_bias[o] = g_bias[o] + dz[(size_t)p * layer->outputs + o];
-        }
-    }
-}
-
-/* Copy the numbers of W that multiply input channels first, ... of a group to filters[k_y][k_x][outputs of the group][width]. */
-static void load_inputs(const gs_layer_t *layer, const float *w, uint32_t group, uint32_t first, uint32_t columns,
-                        float *filters)
-{
-    const uint32_t inputs = group_inputs(layer);
-    const uint32_t outputs = group_outputs(layer);
-    const uint32_t width = gs_panel_width(columns);
+    const uint32_t outputs = layer->outputs;
+    const uint32_t floats = gs_layer_outputs(layer);
+    gs_panel_product_t product = {.c_r = (size_t)layer->x.out * outputs,
+                                  .c_i = 1,
+                                  .a_r = (size_t)layer->y.stride * layer->x.in * layer->channels,
+                                  .a_k = 1};
+    gs_panel_row_t panel[GS_PANEL_TERMS];
+    (void)scratch;
     for (uint32_t o = 0; o < outputs; ++o) {
-        const float *filter = w + (size_t)(group * outputs + o) * taps(layer) * inputs + first;
-        for (uint32_t k = 0; k < taps(layer); ++k) {
-            float *to = filters + ((size_t)k * outputs + o) * width;
-            memcpy(to, filter + (size_t)k * inputs, columns * sizeof *to);
-            memset(to + columns, 0, (width - columns) * sizeof *to);
+        const float bias = w[layer->weights + o];
+        for (size_t i = o; i < floats; i += outputs) {
+            z[i] = bias;
+        }
+    }
+    for (uint32_t o = 0; o < outputs; o += product.columns) {
+        const float *in = x + o / group_outputs(layer) * group_inputs(layer);
+        product.columns = next_columns(group_outputs(layer), o);
+        for (uint32_t k_y = 0; k_y < layer->y.kernel; ++k_y) {
+            add_filter_row(layer, &product, k_y, w + (size_t)o * filter_floats(layer), in, z + o, panel);
         }
     }
 }
 
-/* Sum the gradients by row y_in of some input channels: over the outputs that read it, in their order (y, x, o). For one
-   input, x ascends as the tap descends. */
-static void gather_row(const gs_layer_t *layer, const float *dz, uint32_t group, uint32_t y_in, const float *filters,
-                       float *row, uint32_t width)
+/* --- the gradient by W and b ------------------------------------------------------------------------------------ */
+
+/* Add the share of a piece of dz, which is in the panel, to some filters. The product's rows are the inputs of a tap. */
+static void add_piece(const gs_layer_t *layer, gs_panel_product_t *product, const piece_t *piece,
+                      const gs_panel_row_t *panel, const float *in, float *filters)
 {
-    const gs_axis_t *axis = &layer->x;
-    const uint32_t outputs = group_outputs(layer);
-    const gs_range_t ys = gs_axis_readers(&layer->y, y_in);
-    memset(row, 0, (size_t)axis->in * width * sizeof *row);
-    for (uint32_t y = ys.first; y < ys.end; ++y) {
-        const uint32_t k_y = y_in + layer->y.before - y * layer->y.stride;
-        for (uint32_t k_x = axis->kernel; k_x-- > 0;) {
-            const gs_range_t xs = gs_axis_outputs(axis, k_x);
-            if (xs.first < xs.end) {
-                gs_product_add(&(gs_product_t){
-                    .c = row + (size_t)(xs.first * axis->stride + k_x - axis->before) * width,
-                    .a = dz + ((size_t)y * axis->out + xs.first) * layer->outputs + group * outputs,
-                    .b = filters + ((size_t)k_y * axis->kernel + k_x) * outputs * width,
-                    .a_k = 1,
-                    .a_r = layer->outputs,
-                    .b_k = width,
-                    .c_r = (size_t)axis->stride * width,
-                    .rows = xs.end - xs.first,
-                    .terms = outputs,
-                    .width = width,
-                });
+    product->b_line = length(piece->xs);
+    for (uint32_t k_y = 0; k_y < layer->y.kernel; ++k_y) {
+        const gs_range_t ys = common(piece->ys, readers(&layer->y, k_y, 0, layer->y.in));
+        for (uint32_t k_x = 0; length(ys) > 0 && k_x < layer->x.kernel; ++k_x) {
+            const gs_range_t xs = common(piece->xs, readers(&layer->x, k_x, 0, layer->x.in));
+            if (length(xs) > 0) {
+                const size_t at = read_by(&layer->y, ys.first, k_y) * layer->x.in + read_by(&layer->x, xs.first, k_x);
+                product->c = filters + ((size_t)k_y * layer->x.kernel + k_x) * product->rows;
+                product->a = in + at * layer->channels;
+                product->b = panel + (ys.first * layer->x.out + xs.first - piece->first);
+                product->terms = length(xs);
+                product->more_lines = length(ys) - 1;
+                gs_panel_add(product);
             }
         }
     }
 }
 
-static void pass_down(const gs_layer_t *layer, const float *w, const float *dz, const gs_below_t *below, float *scratch)
+static void add_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g, gs_panel_row_t *panel)
+{
+    const uint32_t outputs = layer->outputs;
+    const uint32_t floats = gs_layer_outputs(layer);
+    gs_panel_product_t product = {.c_r = 1,
+                                  .c_i = filter_floats(layer),
+                                  .a_r = 1,
+                                  .a_k = (size_t)layer->x.stride * layer->channels,
+                                  .a_line = (size_t)layer->y.stride * layer->x.in * layer->channels,
+                                  .rows = group_inputs(layer)};
+    for (uint32_t o = 0; o < outputs; o += product.columns) {
+        const float *in = x + o / group_outputs(layer) * group_inputs(layer);
+        product.columns = next_columns(group_outputs(layer), o);
+        for (piece_t piece = {0}; next_piece(&piece, layer->y.out, layer->x.out, GS_PANEL_TERMS);) {
+            gs_panel_fill(panel, dz + (size_t)piece.first * outputs + o, outputs, 1, piece.count, product.columns);
+            add_piece(layer, &product, &piece, panel, in, g + o * product.c_i);
+        }
+    }
+    for (uint32_t o = 0; o < outputs; ++o) {
+        float sum = g[layer->weights + o];
+        for (size_t i = o; i < floats; i += outputs) {
+            sum = sum + dz[i];
+        }
+        g[layer->weights + o] = sum;
+    }
+}
+
+/* --- the gradient by the input ---------------------------------------------------------------------------------- */
+
+/* Input positions whose gradients are summed at a time, in the scratch. W is copied once for each such piece: so the more of
+   it a channel has, the larger they may be. */
+static uint32_t summed_positions(const gs_layer_t *layer)
+{
+    return gs_panel_next(layer->y.in * layer->x.in, 0, (taps(layer) * group_outputs(layer) + layer->x.in) / 2);
+}
+
+size_t gs_conv_scratch_floats(const gs_layer_t *layer)
+{
+    return (size_t)GS_PANEL_WIDTH * summed_positions(layer);
+}
+
+/* Add to the sums of a piece what comes through a tap, from a group's dz. The product's rows are positions side by side. */
+static void gather_tap(const gs_layer_t *layer, gs_panel_product_t *product, const piece_t *piece, uint32_t tap,
+                       const float *filters, const float *dz, float *sums, gs_panel_row_t *panel)
+{
+    const uint32_t k_y = tap / layer->x.kernel;
+    const uint32_t k_x = tap % layer->x.kernel;
+    const gs_range_t ys = readers(&layer->y, k_y, piece->ys.first, piece->ys.end);
+    const gs_range_t xs = readers(&layer->x, k_x, piece->xs.first, piece->xs.end);
+    const size_t size = filter_floats(layer);
+    product->rows = length(xs);
+    if (length(ys) == 0 || length(xs) == 0) {
+        return;
+    }
+    filters += (size_t)tap * group_inputs(layer);
+    for (uint32_t o = 0; o < group_outputs(layer); o += GS_PANEL_TERMS) {
+        product->terms = gs_panel_next(group_outputs(layer), o, GS_PANEL_TERMS);
+        gs_panel_fill(panel, filters + o * size, size, 1, product->terms, product->columns);
+        for (uint32_t y = ys.first; y < ys.end; ++y) {
+            const size_t at = read_by(&layer->y, y, k_y) * layer->x.in + read_by(&layer->x, xs.first, k_x);
+            product->c = sums + (at - piece->first) * GS_PANEL_WIDTH;
+            product->a = dz + ((size_t)y * layer->x.out + xs.first) * layer->outputs + o;
+            gs_panel_add(product);
+        }
+    }
+}
+
+/* An input's gradient is a sum over the outputs that read it, in their order (y, x, o): y and x ascend as the tap descends. */
+static void pass_down(const gs_layer_t *layer, const float *w, const float *dz, const gs_below_t *below, float *sums,
+                      gs_panel_row_t *panel)
 {
     const uint32_t inputs = group_inputs(layer);
-    uint32_t columns;
-    for (uint32_t c = 0; c < layer->channels; c += columns) {
-        const uint32_t group = c / inputs;
-        columns = gs_panel_columns((group + 1) * inputs, c);
-        const uint32_t width = gs_panel_width(columns);
-        float *row = scratch + (size_t)taps(layer) * group_outputs(layer) * width;
-        load_inputs(layer, w, group, c - group * inputs, columns, scratch);
-        for (uint32_t y = 0; y < layer->y.in; ++y) {
-            gather_row(layer, dz, group, y, scratch, row, width);
-            for (uint32_t x = 0; x < layer->x.in; ++x) {
-                gs_below_take(below, ((size_t)y * layer->x.in + x) * layer->channels + c, row + (size_t)x * width,
-                              columns);
+    gs_panel_product_t product = {
+        .b = panel, .c_r = (size_t)layer->x.stride * GS_PANEL_WIDTH, .c_i = 1, .a_r = layer->outputs, .a_k = 1};
+    for (uint32_t c = 0; c < layer->channels; c += product.columns) {
+        const size_t o = c / inputs * group_outputs(layer);
+        const float *filters = w + o * filter_floats(layer) + c % inputs;
+        product.columns = next_columns(inputs, c);
+        for (piece_t piece = {0}; next_piece(&piece, layer->y.in, layer->x.in, summed_positions(layer));) {
+            memset(sums, 0, (size_t)piece.count * GS_PANEL_WIDTH * sizeof *sums);
+            for (uint32_t tap = taps(layer); tap-- > 0;) {
+                gather_tap(layer, &product, &piece, tap, filters, dz + o, sums, panel);
+            }
+            for (size_t p = 0; p < piece.count; ++p) {
+                gs_below_take(below, (piece.first + p) * layer->channels + c, sums + p * GS_PANEL_WIDTH,
+                              product.columns);
             }
         }
     }
@@ -252,11 +269,12 @@ static void pass_down(const gs_layer_t *layer, const float *w, const float *dz, 
 void gs_conv_backward(const gs_layer_t *layer, const float *w, const float *dz, const float *x, float *g,
                       const gs_below_t *below, float *scratch)
 {
+    gs_panel_row_t panel[GS_PANEL_TERMS];
     if (g) {
-        add_gradient(layer, dz, x, g, scratch);
+        add_gradient(layer, dz, x, g, panel);
     }
     if (below) {
-        pass_down(layer, w, dz, below, scratch);
+        pass_down(layer, w, dz, below, scratch, panel);
     }
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "gs_panel.h"
 #include "gs_turn.h"
 
 #define COLUMNS 32u /* inputs whose gradients are summed side by side */
@@ -38,35 +39,13 @@ void gs_dense_forward(const gs_layer_t *layer, const float *w, const float *x, f
 
 #else
 
-#define ROWS 8u /* outputs that are summed side by side */
-
-/* z of `rows` outputs, rows a constant. */
-static inline void sum_rows(const float *w, const float *bias, const float *x, uint32_t inputs, const uint32_t rows,
-                            float *z)
-{
-    float sum[ROWS];
-    for (uint32_t r = 0; r < rows; ++r) {
-        sum[r] = bias[r];
-    }
-    for (uint32_t i = 0; i < inputs; ++i) {
-        for (uint32_t r = 0; r < rows; ++r) {
-            sum[r] = sum[r] + w[(size_t)r * inputs + i] * x[i];
-        }
-    }
-    memcpy(z, sum, rows * sizeof *z);
-}
-
 void gs_dense_forward(const gs_layer_t *layer, const float *w, const float *x, float *z)
 {
     const uint32_t inputs = gs_layer_inputs(layer);
-    const float *bias = w + layer->weights;
-    uint32_t o = 0;
-    for (; o + ROWS <= layer->outputs; o += ROWS) {
-        sum_rows(w + (size_t)o * inputs, bias + o, x, inputs, ROWS, z + o);
-    }
-    for (; o < layer->outputs; ++o) {
-        sum_rows(w + (size_t)o * inputs, bias + o, x, inputs, 1, z + o);
-    }
+    gs_panel_row_t panel[GS_PANEL_TERMS];
+    gs_panel_product_t product = {.c = z, .c_r = 1, .a_r = inputs, .a_k = 1, .rows = layer->outputs, .columns = 1};
+    memcpy(z, w + layer->weights, layer->outputs * sizeof *z);
+    gs_panel_add_strips(&product, w, x, 1, 0, inputs, panel);
 }
 
 #endif
@@ -76,11 +55,12 @@ void gs_dense_backward(const gs_layer_t *layer, const float *w, const float *dz,
 {
     const uint32_t inputs = gs_layer_inputs(layer);
     for (uint32_t o = 0; g && o < layer->outputs; ++o) {
+        const float slope = dz[o];
         float *row = g + (size_t)o * inputs;
         for (uint32_t i = 0; i < inputs; ++i) {
-            row[i] = row[i] + dz[o] * x[i];
+            row[i] = row[i] + slope * x[i];
         }
-        g[layer->weights + o] = g[layer->weights + o] + dz[o];
+        g[layer->weights + o] = g[layer->weights + o] + slope;
     }
     for (uint32_t from = 0; below && from < inputs; from += COLUMNS) {
         const uint32_t columns = inputs - from < COLUMNS ? inputs - from : COLUMNS;

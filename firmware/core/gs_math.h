@@ -98,23 +98,24 @@ static inline float gs_sqrt(float x)
        Newton's for 1 / sqrt (no division) leave at most a few units of error; what counts is decided in integers:
        (root + 1/2)^2 = root^2 + root + 1/4 is no integer, so there is no tie. */
     const int32_t shift = (exponent & 1) ? 23 : 24;
-    const uint64_t square = (uint64_t)mantissa << shift;
+    const uint32_t square = mantissa << shift;                                     /* its low bits */
     const float approximate = (float)mantissa * (shift == 23 ? 0x1p23f : 0x1p24f); /* exact */
     const float half = 0.5f * approximate;
     float inverse = gs_float_of(0x5f3759dfu - (gs_bits_of(approximate) >> 1));
     for (int step = 0; step < 3; ++step) {
         inverse = inverse * (1.5f - half * inverse * inverse);
     }
-    uint64_t root = (uint64_t)(approximate * inverse);
-    while (square > root * root + root) {
+    uint32_t root = (uint32_t)(approximate * inverse);
+    /* The differences are far below 2^31, so their low 32 bits tell their signs. */
+    while ((root * root + root - square) >> 31) {
         ++root;
     }
-    while (square <= root * root - root) {
+    while (!((root * root - root - square) >> 31)) {
         --root;
     }
     const int32_t result_exponent = (exponent - shift) / 2 + 127 + 23;
     /* Adding instead of or-ing carries a root of 2^24 into the exponent. */
-    return gs_float_of(((uint32_t)(result_exponent - 1) << 23) + (uint32_t)root);
+    return gs_float_of(((uint32_t)(result_exponent - 1) << 23) + root);
 }
 
 #endif

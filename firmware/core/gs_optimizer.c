@@ -30,6 +30,12 @@ static void step_sgd(const gs_optimizer_t *optimizer, uint32_t parameters, float
 {
     const float momentum = optimizer->momentum;
     const float weight_decay = optimizer->weight_decay;
+    if (momentum == 0.0f && weight_decay == 0.0f) { /* at -O2 no compiler takes the choices out of the loop */
+        for (uint32_t p = 0; p < parameters; ++p) {
+            w[p] = w[p] - lr * g[p];
+        }
+        return;
+    }
     for (uint32_t p = 0; p < parameters; ++p) {
         float step = g[p];
         if (weight_decay != 0.0f) {

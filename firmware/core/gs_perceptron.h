@@ -23,7 +23,7 @@ static inline uint32_t gs_perceptron_rows(const gs_model_t *model, uint32_t coun
     return rows;
 }
 
-/* Floats of scratch for batches of up to `count`: the activations of all layers, and two panels (gs_product.h). Input
+/* Floats of scratch for batches of up to `count`: the activations of all layers, and room for products. Input
    features are converted on the way and never held as floats. */
 size_t gs_perceptron_scratch_floats(const gs_model_t *model, uint32_t count);
 

@@ -151,8 +151,14 @@ static void pool(const gs_layer_t *layer, const float *x, uint32_t v, uint32_t u
     for (uint32_t k_y = k_ys.first; k_y < k_ys.end; ++k_y) {
         for (uint32_t k_x = k_xs.first; k_x < k_xs.end; ++k_x) {
             const float *in = input_of(layer, x, v, u, k_y, k_x);
-            for (uint32_t c = 0; c < channels; ++c) {
-                z[c] = !is_max ? z[c] + in[c] : in[c] > z[c] ? in[c] : z[c];
+            if (!is_max) {
+                for (uint32_t c = 0; c < channels; ++c) {
+                    z[c] = z[c] + in[c];
+                }
+            } else if (k_y > k_ys.first || k_x > k_xs.first) {
+                for (uint32_t c = 0; c < channels; ++c) {
+                    z[c] = in[c] > z[c] ? in[c] : z[c];
+                }
             }
         }
     }
@@ -211,6 +217,45 @@ static void prepare(const gs_layer_t *layer, float *dz, const float *x, float *r
     }
 }
 
+/* Whether every input position is in one window, and every window is whole. */
+static bool is_tiled(const gs_axis_t *axis)
+{
+    return axis->kernel == axis->stride && axis->out * axis->stride == axis->in;
+}
+
+/* Turn one channel of a whole window of POOL_MAX, which nothing else reads, into its gradients. */
+static void pass_to_maximum(const gs_layer_t *layer, float *window, float dz, bool relu)
+{
+    const size_t line = (size_t)layer->x.in * layer->channels;
+    const size_t width = (size_t)layer->x.kernel * layer->channels;
+    float *best = window;
+    float greatest = *window;
+    for (size_t first = 0; first < layer->y.kernel * line; first += line) {
+        for (size_t at = first; at < first + width; at += layer->channels) {
+            if (window[at] > greatest) {
+                greatest = window[at];
+                best = window + at;
+            }
+            window[at] = 0.0f;
+        }
+    }
+    if (!relu || greatest > 0.0f) {
+        *best = 0.0f + dz; /* a sum of one term: -0 becomes 0 */
+    }
+}
+
+static void pass_to_maxima(const gs_layer_t *layer, const float *dz, const gs_below_t *below)
+{
+    for (size_t y = 0; y < layer->y.in; y += layer->y.stride) {
+        for (size_t x = 0; x < layer->x.in; x += layer->x.stride) {
+            float *window = below->values + (y * layer->x.in + x) * layer->channels;
+            for (uint32_t c = 0; c < layer->channels; ++c) {
+                pass_to_maximum(layer, window + c, *dz++, below->relu);
+            }
+        }
+    }
+}
+
 void gs_pool_backward(const gs_layer_t *layer, float *dz, const float *x, const gs_below_t *below, float *scratch)
 {
     const uint32_t channels = layer->channels;
@@ -218,6 +263,10 @@ void gs_pool_backward(const gs_layer_t *layer, float *dz, const float *x, const 
     float *row = scratch;
     uint32_t *found = (uint32_t *)(void *)(scratch + channels);
     if (!below) {
+        return;
+    }
+    if (is_max && !below->others && is_tiled(&layer->y) && is_tiled(&layer->x)) {
+        pass_to_maxima(layer, dz, below);
         return;
     }
     prepare(layer, dz, x, row, found);

@@ -1,5 +1,5 @@
 /* Matrix products in the order of SPEC.md, and the panels that make them fast: rows of GS_PANEL_COLUMNS or half as many
-   columns, the last of which may be padding. Columns are independent sums side by side, in vectors where there are any;
+   columns, the last of which may be padding. Columns are independent sums side by side, in vectors (without: gs_panel.h);
    each adds its own terms in order. So how many there are changes speed, never results. */
 #ifndef GS_PRODUCT_H
 #define GS_PRODUCT_H
@@ -46,12 +46,10 @@ typedef struct {
     size_t c_r;
     uint32_t rows;
     uint32_t terms;
-    uint32_t width; /* GS_LANES or GS_PANEL_COLUMNS */
-#if GS_LANES > 1
+    uint32_t width;         /* GS_LANES or GS_PANEL_COLUMNS */
     bool fresh;             /* c is taken for 0 */
     const uint32_t *a_rows; /* where rows of a begin, instead of r * a_r; or NULL */
     const uint32_t *b_rows; /* where rows of b begin, instead of k * b_k; or NULL */
-#endif
 } gs_product_t;
 
 void gs_product_add(const gs_product_t *product);

@@ -7,6 +7,7 @@
 #include "gs_cobs.h"
 #include "gs_crc.h"
 #include "gs_math.h"
+#include "gs_panel.h"
 #include "gs_quant.h"
 #include "gs_rng.h"
 #include "gs_sha256.h"
@@ -17,6 +18,8 @@
 #define RESULTS 64u /* in a block */
 #define MESSAGE_BYTES 64u
 #define VALUES 16u
+#define ROWS 7u /* blocks of four, two and one */
+#define TERMS 3u
 
 typedef struct {
     uint32_t a, b, c;
@@ -233,6 +236,23 @@ static uint32_t quantize(vector_t v)
     return gs_crc32(gs_crc32(0, packed, gs_quant_bytes(VALUES, bits)), read, sizeof read);
 }
 
+/* c + a b for the first 1 to 4 columns, as training computes it. */
+static uint32_t matrices(vector_t v)
+{
+    enum { C = ROWS * GS_PANEL_WIDTH, A = ROWS * TERMS, B = TERMS * GS_PANEL_WIDTH };
+    float values[C + A + B];
+    gs_panel_row_t panel[GS_PANEL_TERMS];
+    gs_panel_product_t product = {
+        .c = values, .c_r = GS_PANEL_WIDTH, .c_i = 1, .a_r = TERMS, .a_k = 1, .rows = ROWS, .columns = 1 + v.a % 4};
+    gs_rng_t rng;
+    gs_rng_init(&rng, seed, STREAM, v.b, v.c);
+    for (uint32_t i = 0; i < C + A + B; ++i) {
+        values[i] = near(gs_rng_at(&rng, i));
+    }
+    gs_panel_add_strips(&product, values + C, values + C + A, GS_PANEL_WIDTH, 1, TERMS, panel);
+    return gs_crc32(0, (const uint8_t *)values, C * sizeof *values);
+}
+
 static const struct {
     const char *name;
     uint32_t (*compute)(vector_t v);
@@ -261,6 +281,7 @@ static const struct {
     {"hmac", hmac},
     {"frames", frames},
     {"quantize", quantize},
+    {"matrices", matrices},
 };
 
 /* --- telling ---------------------------------------------------------------------------------------------------- */

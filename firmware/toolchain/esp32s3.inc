@@ -91,6 +91,7 @@ gs_define3 movt, 13, 3
 .endif
 
 gs_define3 lsx, 0, 8
+gs_define3 lsxp, 1, 8
 gs_define3 ssx, 4, 8
 
 gs_define3 add.s, 0, 10

@@ -6,6 +6,8 @@ stands in the table (`gossamer.timing.Table`). The loops are those of firmware/c
 
 from __future__ import annotations
 
+import itertools
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final
@@ -13,9 +15,8 @@ from typing import Final
 from gossamer.spec.constants import FeatureType, LayerKind
 from gossamer.spec.nn import Layer, Model, Shape
 
-_PANEL: Final = 2  # columns side by side (gs_product.h)
-_STRIP: Final = 32  # features turned into columns at a time (gs_perceptron.c)
-_ROWS: Final = 8  # outputs summed side by side (gs_dense.c)
+_WIDTH: Final = 4  # columns of a panel (gs_panel.h)
+_TERMS: Final = 32  # its rows
 
 
 class Work(dict[str, float]):
@@ -75,71 +76,72 @@ def gradient(model: Model, samples: int, features: FeatureType) -> Work:
     return work
 
 
-# --- products (gs_product.c) ------------------------------------------------------------------------------------------
+# --- products (gs_panel.c) --------------------------------------------------------------------------------------------
 
 
-def product(rows: int, terms: int, width: int) -> Work:
-    """Count c[rows][width] += a[rows][terms] b[terms][width]: blocks of eight outputs, and what is left over."""
-    block = 4 if width == _PANEL else 8
-    full, rest = divmod(rows, block)
-    name = "wide" if width == _PANEL else "narrow"
-    pairs, singles = divmod(rest, 2)
-    return Work(
-        {
-            f"product.{name}": full * terms,
-            f"product.{name}_pair": pairs * terms,
-            f"product.{name}_rest": singles * terms,
-            f"product.{name}_block": full,
-            "product.rest_block": pairs + singles,
-            "product.call": 1,
-        }
-    )
+def product(rows: int, terms: int, columns: int, lines: int = 1) -> Work:
+    """Count c[rows][columns] += a[rows][terms] b[terms][columns], for each of some lines, by the shapes of blocks."""
+    work = Work()
+    if not rows * terms * lines:
+        return work
+    narrow, rest = divmod(rows, 4) if columns <= 2 else (0, rows)
+    for shape, blocks in (f"4x{columns}", narrow), ("2x4", rest // 2), ("1x4", rest % 2):
+        if blocks:
+            work[f"panel.{shape}"] = blocks * terms * lines
+            work[f"panel.{shape}_block"] = blocks
+            work["panel.line"] += blocks * (lines - 1)
+    work["panel.call"] = 1
+    return work
 
 
-def _panels(count: int) -> Iterator[tuple[int, int]]:
-    """Yield width and how many panels of it `count` columns make."""
-    if count >= _PANEL:
-        yield _PANEL, count // _PANEL
-    if count % _PANEL:
-        yield 1, 1
+def _parts(count: int, most: int) -> Iterator[tuple[int, int]]:
+    """Yield a size and how many parts have it, where `count` is cut into parts of `most`."""
+    if count >= most:
+        yield most, count // most
+    if count % most:
+        yield count % most, 1
+
+
+def _cuts(count: int, most: int) -> list[range]:
+    return [range(first, min(first + most, count)) for first in range(0, count, most)]
+
+
+def _strips(rows: int, terms: int, columns: int, filled: bool = True) -> Work:
+    """Count a product of any size; `filled`: also the copies to the panel."""
+    work = Work()
+    for width, panels in _parts(columns, _WIDTH):
+        for length, strips in _parts(terms, _TERMS):
+            work.add(product(rows, length, width), panels * strips)
+            work.add(_fill(length), filled * panels * strips)
+    return work
+
+
+def _fill(terms: int) -> Work:
+    return Work({"panel.fill": 1, "panel.row": terms})
 
 
 # --- batches of perceptrons (gs_perceptron.c) -------------------------------------------------------------------------
 
 
 def _perceptron_forward(model: Model, samples: int, features: FeatureType) -> Work:
-    work = Work()
-    fan_in = model.input.numbers
-    work[f"input.{features.name.lower()}"] += samples * fan_in
+    work = Work({f"input.column_{features.name.lower()}": samples * model.input.numbers})
     for number, layer in enumerate(model.layers):
-        for width, panels in _panels(samples):
-            whole, rest = (1, 0) if number else divmod(fan_in, _STRIP)
-            work.add(product(layer.outputs, fan_in if number else _STRIP, width), panels * whole)
-            if rest:
-                work.add(product(layer.outputs, rest, width), panels)
-            if not number:
-                work["dense.turn"] += panels * width * fan_in
+        work.add(_strips(layer.outputs, model.shapes[number].numbers, samples, filled=number > 0))
         work["dense.out"] += samples * layer.outputs
         work["relu"] += samples * layer.outputs * layer.relu
-        fan_in = layer.outputs
     return work
 
 
 def _perceptron_backward(model: Model, samples: int, features: FeatureType) -> Work:
-    work = Work()
+    work = Work({f"input.row_{features.name.lower()}": samples * model.input.numbers})
     for number, layer in enumerate(model.layers):
         fan_in = model.shapes[number].numbers
-        for width, panels in _panels(fan_in):
-            work.add(product(layer.outputs, samples, width), panels)
-            if number:
-                work["dense.turn"] += panels * width * samples
-            else:
-                work[f"input.pair_{features.name.lower()}"] += panels * samples
+        work.add(_strips(layer.outputs, samples, fan_in, filled=number > 0))
         work["gradient.clear"] += layer.outputs * fan_in
         work["dense.bias"] += samples * layer.outputs
-        for width, panels in _panels(samples) if number else ():
-            work.add(product(fan_in, layer.outputs, width), panels)
-            work["dense.row_below"] += panels * width * fan_in
+        if number:
+            work.add(_strips(fan_in, layer.outputs, samples))
+            work["dense.row_below"] += samples * fan_in
     return work
 
 
@@ -169,16 +171,23 @@ class _Place:
     def depthwise(self) -> bool:
         return self.layer.kind is LayerKind.CONV and self.layer.groups == self.size.channels == self.layer.outputs
 
+    @property
+    def tiled(self) -> bool:
+        """Tell whether each input is in one whole window, and no ADD reads it (gs_pool.c)."""
+        stride = self.layer.stride
+        added = any(layer.kind is LayerKind.ADD and layer.source == self.number - 1 for layer in self.model.layers)
+        covered = all(self.out[axis] * stride[axis] == self.size[axis] for axis in (0, 1))
+        return self.layer.kernel == stride and covered and not added
+
     def forward(self) -> Work:
         layer, size, out = self.layer, self.size, self.out
         match layer.kind:
             case LayerKind.DENSE:
-                blocks, rest = divmod(layer.outputs, _ROWS)
-                return Work({"dense.rows": blocks * size.numbers, "dense.row": rest * size.numbers})
+                return _strips(layer.outputs, size.numbers, 1)
             case LayerKind.CONV if self.depthwise:
                 return self._depthwise(loads=1)
             case LayerKind.CONV:
-                return self._conv_rows(gradient=False)
+                return self._conv_forward()
             case LayerKind.NORM:
                 return Work({"norm.forward": size.numbers, "norm.channel": size.channels, "norm.group": layer.groups})
             case LayerKind.POOL_MAX | LayerKind.POOL_AVERAGE:
@@ -208,7 +217,7 @@ class _Place:
                     work["depthwise.load"] += self._axis_taps(0) * layer.kernel[1] * size.channels
             case LayerKind.CONV:
                 if learns:
-                    work.add(self._conv_rows(gradient=True))
+                    work.add(self._conv_gradient())
                     work["conv.bias"] += self.out.numbers
                 if below:
                     work.add(self._conv_below())
@@ -218,6 +227,8 @@ class _Place:
                 work["norm.below"] += below * size.numbers
                 work["norm.channel"] += 2 * size.channels
                 work["norm.group"] += layer.groups
+            case LayerKind.POOL_MAX if below and self.tiled:
+                return Work({"pool_max.tile": self.out.numbers, "pool_max.tile_tap": size.numbers})
             case LayerKind.POOL_MAX | LayerKind.POOL_AVERAGE if below:
                 taps = self._taps()
                 work[f"{layer.kind.name.lower()}.backward"] += taps * size.channels
@@ -252,36 +263,62 @@ class _Place:
         filters = loads * self.layer.kernel[0] * self.layer.kernel[1] * self.size.channels
         return Work({"depthwise": taps * self.size.channels, "depthwise.tap": taps, "depthwise.load": filters})
 
-    def _conv_rows(self, gradient: bool) -> Work:
-        """Count forward, or the gradient by W: row by row, positions with the same taps at once (gs_conv.c)."""
-        layer, reads = self.layer, self._reads(1)
+    # --- convolutions (gs_conv.c) ---
+
+    def _readers(self, axis: int, outs: range | None = None, ins: range | None = None) -> list[int]:
+        """Count, by tap of an axis, the output positions among `outs` that read one of `ins`; all, if not given."""
+        stride, before = self.layer.stride[axis], self.layer.before(self.size)[axis]
+        outs, ins = outs or range(self.out[axis]), ins or range(self.size[axis])
+        return [sum(at * stride + tap - before in ins for at in outs) for tap in range(self.layer.kernel[axis])]
+
+    def _panels(self, channels: int) -> list[tuple[int, int]]:
+        """List the widths of the panels that all groups of some channels make, and how many have each."""
+        groups = self.layer.groups
+        return [(width, panels * groups) for width, panels in _parts(channels // groups, _WIDTH)]
+
+    def _conv_forward(self) -> Work:
+        layer = self.layer
         inputs = self.size.channels // layer.groups
-        whole = range(layer.kernel[1])
-        runs = [(1, taps) for taps in reads if taps != whole]
-        if whole in reads:
-            runs.append((reads.count(whole), whole))
-        filters = layer.kernel[0] * layer.kernel[1] * inputs
+        floats = layer.kernel[1] * inputs
+        runs = _cuts(floats, floats if layer.groups == 1 else inputs)
+        strips = [run[cut.start : cut.stop] for run in runs for cut in _cuts(len(run), _TERMS)]
+        read = Counter(sum(k // inputs in taps for k in strip) for strip in strips for taps in self._reads(1))
+        work = Work({"conv.start": self.out.numbers})
+        for width, panels in self._panels(layer.outputs):
+            for rows in filter(None, self._readers(0)):
+                for strip in strips:
+                    work.add(_fill(len(strip)), panels)
+                for terms, count in read.items():
+                    work.add(product(rows, terms, width), panels * count)
+        return work
+
+    def _conv_gradient(self) -> Work:
+        inputs = self.size.channels // self.layer.groups
         work = Work()
-        for width, panels in _panels(layer.outputs // layer.groups):
-            panels *= layer.groups
-            for count, taps in runs:
-                step = len(taps) if layer.groups == 1 else 1
-                shape = (step * inputs, count) if gradient else (count, step * inputs)
-                calls = panels * self._axis_taps(0) * (len(taps) // step)
-                work.add(product(*shape, width), calls)
-            work["conv.filter"] += panels * width * filters * (1 + gradient)
-            work["conv.position"] += panels * self.out.height * self.out.width * (1 if gradient else 2)
+        for width, panels in self._panels(self.layer.outputs):
+            for ys, xs in _pieces(self.out, _TERMS):
+                work.add(_fill(len(ys) * len(xs)), panels)
+                for lines, terms in itertools.product(self._readers(0, outs=ys), self._readers(1, outs=xs)):
+                    work.add(product(inputs, terms, width, lines), panels)
+                    work["conv.tap"] += panels
         return work
 
     def _conv_below(self) -> Work:
-        layer = self.layer
-        taps, outputs = layer.kernel[0] * layer.kernel[1], layer.outputs // layer.groups
-        by_tap = [sum(tap in reads for reads in self._reads(1)) for tap in range(layer.kernel[1])]
+        layer, size = self.layer, self.size
+        outputs = layer.outputs // layer.groups
+        most = (layer.kernel[0] * layer.kernel[1] * outputs + size.width) // 2
         work = Work()
-        for width, panels in _panels(self.size.channels // layer.groups):
-            panels *= layer.groups
-            for count in filter(None, by_tap):
-                work.add(product(count, outputs, width), panels * self._axis_taps(0))
-            work["conv.load"] += panels * outputs * taps
-            work["conv.position"] += panels * self.size.height * self.size.width
+        for width, panels in self._panels(size.channels):
+            work["conv.sums"] += panels * size.height * size.width
+            for ys, xs in _pieces(size, most):
+                for lines, rows in itertools.product(self._readers(0, ins=ys), self._readers(1, ins=xs)):
+                    work["conv.tap"] += panels
+                    for terms, strips in _parts(outputs, _TERMS) if lines * rows else ():
+                        work.add(_fill(terms), panels * strips)
+                        work.add(product(rows, terms, width), panels * strips * lines)
         return work
+
+
+def _pieces(picture: Shape, most: int) -> Iterator[tuple[range, range]]:
+    """Cut a picture into whole rows, or parts of one, of up to `most` positions."""
+    return itertools.product(_cuts(picture.height, max(1, most // picture.width)), _cuts(picture.width, most))

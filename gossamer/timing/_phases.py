@@ -137,6 +137,8 @@ class Costs:
         step["adam" if settings.optimizer is Optimizer.ADAM else "sgd"] += self._parameters
         if settings.optimizer is Optimizer.SGD and settings.momentum:
             step["sgd.momentum"] += self._parameters
+        if settings.optimizer is Optimizer.SGD and (settings.momentum or settings.weight_decay):
+            step["sgd.choices"] += self._parameters
         if settings.weight_decay:
             step["decay"] += self._parameters
         if settings.keeps_average:

@@ -30,16 +30,23 @@ CASES: Final[Mapping[str, tuple[str, ...]]] = {
     "dense deep": ("model.layers=[64, 48, 24, 10]",),
     "dense odd": ("model.layers=[64, 17, 13, 10]", "train.batch=5"),
     "dense one": ("model.layers=[64, 10]", "train.batch=1", "train.local_steps=9"),
+    "dense two": ("model.layers=[64, 22, 10]", "train.batch=2"),
     "dense batch": ("model.layers=[64, 12, 10]", "train.batch=24"),
     "dense float": ('data.set="breast_cancer"', "model.layers=[30, 9, 2]"),
     "dense float odd": ('data.set="breast_cancer"', "model.layers=[30, 21, 2]", "train.batch=13"),
     "momentum": ("train.momentum=0.9",),
     "decay": ("train.weight_decay=0.01", "model.layers=[64, 20, 10]"),
+    "momentum and decay": ("train.momentum=0.9", "train.weight_decay=0.01", "train.batch=3"),
     "adam": ('train.optimizer="adam"', "train.lr=0.01"),
     "adam wide": ('train.optimizer="adam"', "train.lr=0.01", "model.layers=[64, 40, 10]", "train.batch=2"),
     "rare test": ("experiment.eval_every=2",),
     # Layers, sample by sample.
     "flat": _picture('kind="flatten"', 'kind="dense", width=19, activation="relu"'),
+    "flat float": (
+        'data.set="breast_cancer"',
+        "model.input=[1, 1, 30]",
+        'model.layers=[{kind="flatten"}, {kind="dense", width=2}]',
+    ),
     "flat wide": _picture('kind="flatten"', 'kind="dense", width=40, activation="relu"', 'kind="dense", width=11'),
     "conv": _picture(_CONV),
     "conv deep": _picture(_CONV, 'kind="conv", filters=6, kernel=3'),
@@ -64,6 +71,7 @@ CASES: Final[Mapping[str, tuple[str, ...]]] = {
         'kind="group_norm", groups=1', 'kind="conv", filters=12, kernel=2, stride=2', 'kind="group_norm", groups=12'
     ),
     "max pool": _picture(_CONV, 'kind="max_pool", size=2'),
+    "max pool large": _picture(_CONV, 'kind="max_pool", size=4'),
     "max pool wide": _picture(
         'kind="max_pool", size=3, stride=1', _CONV, 'kind="max_pool", size=3, stride=2, padding="same"'
     ),

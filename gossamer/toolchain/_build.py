@@ -33,6 +33,8 @@ FLAGS: Final = (
     *("-ffunction-sections", "-fdata-sections", "-fno-common", "-fno-math-errno", "-fno-trapping-math"),
     *("-Wall", "-Wextra", "-Werror"),
 )
+# Lets training use ee.ldf.128 (firmware/core/gs_panel_xtensa.h). QEMU's processor traps there, and a handler steps in.
+WIDE_LOADS: Final = ("-DGS_WIDE_LOADS",)
 # A trap's code must have no hardware loop: the processor does not go back while PS.EXCM is set.
 _WITHOUT_LOOPS: Final = ("-fno-branch-count-reg",)
 # --no-relax: the linker must not take bytes out of code over which a macro counted the distance of a branch.
@@ -114,6 +116,7 @@ def build_cached(
     *,
     target: Target = Target.QEMU,
     include: Sequence[Path] = (),
+    flags: Sequence[str] = (),
     symbols: Mapping[str, int] = MappingProxyType({}),
 ) -> Image:
     """Build a program into the cache, under a hash of everything that decides its bytes. Raises ToolchainError."""
@@ -124,6 +127,7 @@ def build_cached(
         toolchain.version(),
         target,
         *FLAGS,
+        *flags,
         *_WITHOUT_LOOPS,
         *_LINK_FLAGS,
         repr(sorted(symbols.items())),
@@ -134,7 +138,7 @@ def build_cached(
     if reuse(kept):
         return _image(toolchain, kept)
     with whole_file(kept) as partial:
-        build_image(toolchain, sources, script, partial, target=target, include=include, symbols=symbols)
+        build_image(toolchain, sources, script, partial, target=target, include=include, flags=flags, symbols=symbols)
     forget_unused(kept.parent)
     forget_unused(kept.parent.with_name("objects"))
     return _image(toolchain, kept)

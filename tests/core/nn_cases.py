@@ -80,6 +80,23 @@ OTHERS: dict[str, tuple[Shape, list[Layer], int, int]] = {
         2, FLOAT,
     ),
     "conv wide kernel": ((2, 3, 4), [conv(3, (5, 7), padding=SAME), conv(2, (2, 3))], 3, U8),
+    # Rows, filters and groups that are longer than a panel (gs_panel.h), and pictures of several pieces.
+    "conv of long rows": ((2, 37, 1), [conv(2, 1), conv(3, (2, 3), padding=SAME), dense(2, False)], 1, FLOAT),
+    "conv of one row": (
+        (1, 21, 2),
+        [conv(12, (1, 5), padding=SAME), conv(6, (1, 4), stride=(1, 2), padding=SAME), conv(4, 3, groups=2, padding=SAME)],
+        1, FLOAT,
+    ),
+    "conv of many rows": (
+        (13, 11, 1),
+        [conv(3, 3, padding=SAME), conv(2, 3, stride=(2, 2), padding=SAME), dense(2, False)],
+        1, U8,
+    ),
+    "conv of large groups": (
+        (1, 2, 1),
+        [conv(66, 1), conv(68, (1, 2), groups=2, padding=SAME), dense(2, False)],
+        1, FLOAT,
+    ),
     "depthwise": (
         (5, 4, 20),
         [conv(20, 3, groups=20, padding=SAME), conv(20, (2, 3), groups=20, stride=(2, 1)), dense(3, False)],
@@ -92,6 +109,17 @@ OTHERS: dict[str, tuple[Shape, list[Layer], int, int]] = {
     ),
     "pointwise": ((2, 3, 17), [conv(33, 1), conv(4, 1, relu=False), pool(AVERAGE, (2, 3), (1, 1))], 2, U8),
     "max": ((5, 6, 3), [conv(4, 2, relu=False), pool(MAX, (2, 2), (2, 2)), dense(3, False)], 2, FLOAT),
+    "max of tiles": (
+        (4, 6, 2),
+        [conv(3, 1), pool(MAX, (2, 3), (2, 3)), conv(3, 1, relu=False), pool(MAX, (2, 1), (2, 1)), dense(3, False)],
+        3, FLOAT,
+    ),
+    "max of tiles with ties": (
+        (4, 4, 1),
+        [conv(1, 1), conv(3, 1, relu=False), dropout(0.5), pool(MAX, (2, 2), (2, 2)), dense(3, False)],
+        3, FLOAT,
+    ),
+    "max of what is added": ((2, 2, 2), [conv(3, 1), pool(MAX, (1, 1), (1, 1)), plus(0), dense(3, False)], 2, FLOAT),
     "max that overlaps": (
         (5, 5, 2),
         [conv(9, 3, padding=SAME), pool(MAX, (3, 2), (1, 2), SAME), dense(3, False)],

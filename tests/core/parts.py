@@ -17,7 +17,7 @@ from gossamer.native import CHECKED, DIGESTS, FAST, FIRMWARE, find_compiler, sha
 from gossamer.spec.constants import CONFIG_WORDS
 
 LAYERS = (
-    *("model", "product", "perceptron", "perceptron_lanes", "dense", "conv", "conv_lanes", "conv_product"),
+    *("model", "product", "panel", "perceptron", "perceptron_lanes", "dense", "conv", "conv_lanes", "conv_product"),
     *("depthwise", "pool", "norm", "nn", "loss", "optimizer"),
 )
 MODULES = ("cobs", "crc", "index", "math", "quant", "rng", "sha256", *LAYERS)
@@ -135,6 +135,7 @@ BUILDS = {
     "clang-O2": Build("clang", ("-O2",)),
     "clang-fast": Build("clang", (*FAST, *DIGESTS)),
     "gcc-checked": Build("gcc", CHECKED, checked=True),
+    "gcc-one-lane-checked": Build("gcc", (*CHECKED, "-DGS_LANES=1"), checked=True),
     "clang-checked": Build("clang", (*CHECKED, "-shared-libasan"), checked=True),
 }
 

@@ -25,7 +25,7 @@ parts.lib.gs_cobs_encode(b"abc", 3, parts.room(4))
 """
 
 
-def run_checked(compiler: str, *arguments: str) -> subprocess.CompletedProcess[str]:
+def run_checked(compiler: str, *arguments: str, build: str = "checked") -> subprocess.CompletedProcess[str]:
     """Run Python with the sanitizer's run time, or skip where there is none."""
     if not shutil.which(compiler):
         pytest.skip(f"no {compiler} here")
@@ -34,7 +34,7 @@ def run_checked(compiler: str, *arguments: str) -> subprocess.CompletedProcess[s
     if not os.path.isabs(run_time):
         pytest.skip(f"{compiler} has no {RUN_TIMES[compiler]} here")
     environment = os.environ | {
-        "GOSSAMER_PARTS": f"{compiler}-checked",
+        "GOSSAMER_PARTS": f"{compiler}-{build}",
         "LD_PRELOAD": run_time,
         "PYTHONMALLOC": "malloc",  # or the sanitizer cannot see where an array ends
         "ASAN_OPTIONS": "detect_leaks=0",  # the interpreter's own
@@ -47,6 +47,12 @@ def run_checked(compiler: str, *arguments: str) -> subprocess.CompletedProcess[s
 def test_no_sanitizer_objects(compiler: str) -> None:
     files = [str(HERE / f"test_{name}.py") for name in AGAIN]
     done = run_checked(compiler, "-m", "pytest", "-q", "-x", "-p", "no:cacheprovider", *files)
+    assert done.returncode == 0, (done.stdout + done.stderr)[-4000:]
+
+
+def test_no_sanitizer_objects_to_the_layers_of_boards() -> None:
+    tests = str(HERE / "test_nn_core.py")
+    done = run_checked("gcc", "-m", "pytest", "-q", "-x", "-p", "no:cacheprovider", tests, build="one-lane-checked")
     assert done.returncode == 0, (done.stdout + done.stderr)[-4000:]
 
 

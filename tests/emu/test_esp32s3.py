@@ -16,7 +16,7 @@ from gossamer.cli import main
 from gossamer.job import Job
 from gossamer.link import Coordinator, Patience
 from gossamer.spec.wire import CobsStream, cobs_encode
-from gossamer.toolchain import Toolchain, esp32s3, pack_identity
+from gossamer.toolchain import Image, Toolchain, esp32s3, pack_identity
 from tests.link_fakes import KEY, FakeLine, FakeNode, small_job
 
 pytestmark = pytest.mark.long
@@ -78,12 +78,12 @@ def test_it_boots_and_says_what_it_is(chain: Toolchain, clock_mhz: int, divider:
 class OneBoard(FakeLine):
     """Carry frames to nodes that only speak, and to one on an emulated ESP32-S3, whose RAM is filled as if by JTAG."""
 
-    def __init__(self, job: Job, node: int, board: Any) -> None:
+    def __init__(self, job: Job, node: int, board: Any, image: Image) -> None:
         super().__init__([FakeNode(number, job, lambda node, round_: []) for number in range(len(job.shards))])
         self.mute = {node}
         self._node, self._board = node, board
         self._frames = CobsStream(4096)
-        symbols = {name: address for name, (address, _) in esp32s3.build_node().symbols.items()}
+        symbols = {name: address for name, (address, _) in image.symbols.items()}
         image_at = (symbols["gs_memory_end"] - len(job.image)) // 16 * 16
         self._write(symbols["gs_identity"], pack_identity(node, len(job.image), KEY))
         self._write(image_at, job.image)
@@ -114,8 +114,9 @@ class OneBoard(FakeLine):
 def test_a_round_in_an_emulator_of_the_chip_has_the_simulations_bits(chain: Toolchain, tmp_path: Path) -> None:
     labwired = pytest.importorskip("labwired", reason="labwired is not installed")
     job = small_job(tmp_path, nodes=40, rounds=1, policy={"name": "local"}, link={"mtu_bytes": 256})
-    with labwired.Sim(str(esp32s3.build_node().elf), chip="esp32s3") as board:
-        coordinator = Coordinator(job, OneBoard(job, 3, board), KEY, Patience(300.0), time.monotonic)
+    image = esp32s3.build_node(wide_loads=False)  # labwired lacks ee.ldf.128
+    with labwired.Sim(str(image.elf), chip="esp32s3") as board:
+        coordinator = Coordinator(job, OneBoard(job, 3, board, image), KEY, Patience(300.0), time.monotonic)
         coordinator.start(0)
         found = coordinator.round(0)[3]
     with twin_sim.open_place(job, "sim", "numpy", tmp_path) as place:

@@ -160,7 +160,7 @@ def test_the_self_test_runs_there(
     monkeypatch.setenv("STAND_IN_SAYS", str(said))
     said.write_text(on_qemu())
     assert main(["selftest", "--machine", "esp32s3"]) == 0
-    assert "emulated chip: 24 groups of arithmetic are as SPEC.md has them" in capsys.readouterr().out
+    assert "emulated chip: 25 groups of arithmetic are as SPEC.md has them" in capsys.readouterr().out
     monkeypatch.setenv("STAND_IN_CHIPS", "esp32c3")
     assert main(["selftest", "--machine", "esp32s3"]) == 2
     assert re.search("ended with status 2: .*'esp32s3'.*; esp-emu 1.3 has all", capsys.readouterr().err)
@@ -186,7 +186,7 @@ def test_the_check_of_boards_runs_there(
     found = dict(re.findall(r"(.*\S)  +(.*)", out))
     assert out.count("FAULT") == 1 and found["clock, 240 MHz"] == "FAULT: it runs at 80,002 kHz", out
     assert found["chip"] == "ESP32-S3 of esp-emu 1.3.0" and found["the emulator said"] == "esp-emu: the chip runs"
-    assert found["arithmetic, 240 MHz"] == found["arithmetic, 160 MHz"] == "24 groups are as SPEC.md has them"
+    assert found["arithmetic, 240 MHz"] == found["arithmetic, 160 MHz"] == "25 groups are as SPEC.md has them"
     assert found["checkpoints"] == "2 resets while one was written: the last whole ones are there"
     assert not list(emulator.parent.glob("g*-*"))
     monkeypatch.setenv("STAND_IN_CHIPS", "esp32c3")

@@ -76,7 +76,8 @@ def test_the_chip_in_an_emulator_passes(chain: Toolchain) -> None:
     from gossamer.toolchain import esp32s3
 
     said = b""
-    with labwired.Sim(str(esp32s3.build_selftest().elf), chip="esp32s3") as board:
+    image = esp32s3.build_selftest(wide_loads=False)  # labwired lacks ee.ldf.128
+    with labwired.Sim(str(image.elf), chip="esp32s3") as board:
         board.send_bytes(b"\n")  # chooses the UART
         for _ in range(200):
             try:

@@ -50,6 +50,9 @@ target_compile_options(${COMPONENT_LIB} PRIVATE
     -O3 -ffp-contract=off -fno-fast-math -fno-math-errno -fno-trapping-math -Wall -Wextra)
 # The core is strict C11: names that GNU C has built in are its own there.
 set_source_files_properties(${core} ${rules} PROPERTIES COMPILE_OPTIONS "-std=c11")
+if(CONFIG_IDF_TARGET_ESP32S3)
+    target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_WIDE_LOADS) # training with ee.ldf.128
+endif()
 if(rules)
     target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_HAS_RULES)
 endif()
