@@ -41,7 +41,7 @@ def forward(model: Model, samples: int, features: FeatureType) -> Work:
     """Count from the stored features to the logits."""
     if is_perceptron(model):
         return _perceptron_forward(model, samples, features)
-    one = Work({f"input.{features.name.lower()}": model.input.numbers})
+    one = Work({f"input.{features.name.lower()}": model.input.numbers, "layer": len(model.layers)})
     for number, layer in enumerate(model.layers):
         one.add(_Place(model, number).forward())
         if layer.relu:
@@ -127,6 +127,7 @@ def _perceptron_forward(model: Model, samples: int, features: FeatureType) -> Wo
     work = Work({f"input.column_{features.name.lower()}": samples * model.input.numbers})
     for number, layer in enumerate(model.layers):
         work.add(_strips(layer.outputs, model.shapes[number].numbers, samples, filled=number > 0))
+        work["dense.output"] += layer.outputs
         work["dense.out"] += samples * layer.outputs
         work["relu"] += samples * layer.outputs * layer.relu
     return work
@@ -194,6 +195,7 @@ class _Place:
                 taps = self._taps()
                 work = Work({f"{layer.kind.name.lower()}.forward": taps * size.channels, "pool.tap": taps})
                 work["pool.window"] += out.height * out.width
+                work[f"{layer.kind.name.lower()}.out"] += out.numbers
                 return work
             case LayerKind.ADD:
                 return Work({"add": size.numbers})
@@ -233,7 +235,8 @@ class _Place:
                 taps = self._taps()
                 work[f"{layer.kind.name.lower()}.backward"] += taps * size.channels
                 work["pool.tap"] += 2 * taps
-                work["pool.window"] += self.out.height * self.out.width + size.height * size.width
+                work["pool.window"] += self.out.height * self.out.width
+                work["pool.position"] += size.height * size.width
             case LayerKind.ADD:
                 work["add"] += size.numbers
                 work["below"] += below * size.numbers
