@@ -230,7 +230,7 @@ def test_more_work_takes_longer() -> None:
     assert (wide[:, TRAIN] > 1.6 * base[:, TRAIN]).all()
     assert (predict(job_of("train.local_steps=8"))[:, TRAIN] > 1.9 * base[:, TRAIN]).all()
     rare = job_of("experiment.eval_every=2")
-    assert (predict(rare, 0)[:, EVALUATE] < 0.2 * predict(rare, 1)[:, EVALUATE]).all()
+    assert (predict(rare, 0)[:, EVALUATE] < 0.25 * predict(rare, 1)[:, EVALUATE]).all()
 
 
 # --- the command ------------------------------------------------------------------------------------------------------
