@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+import subprocess
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
@@ -13,11 +14,12 @@ import pytest
 from gossamer.fleet.boards import Air, Event
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import data_key
+from gossamer.fleet.replay import replay
 from gossamer.fleet.rows import links_of
 from gossamer.spec.constants import COORDINATOR, MessageType, Note
 from gossamer.spec.messages import Metrics
 from gossamer.spec.wire import Frame, Header, pack_frame, parse_frame
-from tests.fleet.sensors import KEY, notes_of, open_air, write_fleet
+from tests.fleet.sensors import KEY, notes_of, open_air, parts_of, write_fleet
 
 pytestmark = pytest.mark.long
 
@@ -188,3 +190,15 @@ def test_plateau_halves_the_rate_when_patience_ends(file: Path, tmp_path: Path) 
         if bad > 2:
             rate, bad = max(0.005, rate / 2), 0
     assert rate == 0.005
+
+
+def test_boards_go_on_from_the_flash_of_an_earlier_version(tmp_path: Path) -> None:
+    """They send what that version sent from there on, to the bit, and their journals go on, too."""
+    subprocess.run(["tar", "-xf", Path(__file__).parents[1] / "stored/fleet-flash.tar.gz", "-C", tmp_path], check=True)
+    stored = FleetFolder.read(tmp_path / "flash")
+    program, _, key, traces, _ = parts_of(write_fleet(tmp_path / "fleet", 100, (0, 1)), tmp_path / "new")
+    with Air(program, stored.image, key, traces, tmp_path / "flash") as air:
+        rounds = [event.values[0] for event in air.run(45_000) if (event.board, event.kind) == (0, "R")]
+    assert rounds == [5, 6, 7]
+    assert [board.sent_crc for board in air.boards] == [999209647, 2870780909]
+    assert [(board.rounds > 3, board.difference) for board in replay(stored)] == [(True, None)] * 2
