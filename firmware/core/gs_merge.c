@@ -147,8 +147,7 @@ static void add_values(const gs_segment_t *segment, uint32_t from, uint32_t bits
     }
 }
 
-/* The same where every message has all coordinates, so that all have one denominator. */
-static void average_whole(gs_node_t *node, float own)
+void gs_merge_whole(gs_node_t *node, float own)
 {
     const gs_config_t *config = &node->config;
     const uint32_t parameters = config->model.parameters;
@@ -189,8 +188,8 @@ static void average(gs_node_t *node, float others)
     const float own =
         node->listens ? 0.0f : gs_policy_get(config->policy)->own_weight(node, others) * config->own_weight;
     float *numerator = node->start;
-    if (GS_LANES > 1 && node->facts.coding == GS_CODING_RANGE && node->facts.parts == 1) {
-        average_whole(node, own);
+    if ((GS_LANES > 1 || node->lean) && node->facts.coding == GS_CODING_RANGE && node->facts.parts == 1) {
+        (GS_LANES > 1 ? gs_merge_whole : node->lean->merge_whole)(node, own);
         return;
     }
     float *denominator = node->gradient;

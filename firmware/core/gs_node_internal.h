@@ -34,6 +34,19 @@ struct gs_state {
     gs_window_t coordinator;
 };
 
+/* What a lean node does otherwise (gs_lean.h). */
+struct gs_lean {
+    bool (*descends)(const gs_config_t *config); /* then it has no room for a gradient */
+    /* Move the weights by a batch and add to train_loss; returns whether all of them are surely finite. */
+    bool (*descend)(gs_node_t *node, const gs_batch_t *batch);
+    void (*merge_whole)(gs_node_t *node, float own);
+};
+
+/* gs_node_init and gs_node_arena_bytes; `lean` may be NULL. */
+gs_err_t gs_node_start(gs_node_t *node, uint16_t id, const uint8_t key[GS_KEY_BYTES], const gs_port_t *port,
+                       const uint8_t *image, size_t image_len, void *arena, size_t arena_len, const gs_lean_t *lean);
+size_t gs_memory_bytes(const gs_config_t *config, const gs_lean_t *lean, gs_arena_part_t *parts, size_t *n_parts);
+
 /* Room for gs_units_sort, until the next message is encoded. */
 static inline uint32_t *gs_policy_room(const gs_node_t *node)
 {
@@ -50,6 +63,9 @@ static inline gs_rng_t gs_policy_stream(const gs_node_t *node)
 
 /* Merge what waits, if it is enough (SPEC.md 6.9). */
 void gs_merge_commit(gs_node_t *node);
+
+/* Write the weighted mean to node->start, where every message has all coordinates, so that all have one denominator. */
+void gs_merge_whole(gs_node_t *node, float own);
 
 /* Place a node's parts in its arena. */
 void gs_memory_lay_out(gs_node_t *node);

@@ -2,6 +2,7 @@
    through a round, whoever asks for it. */
 #include "gs_fleet_internal.h"
 #include "gs_front.h"
+#include "gs_lean.h"
 #include "gs_nn.h"
 
 #define ALIGNMENT 16u
@@ -111,7 +112,7 @@ static size_t greater(size_t a, size_t b)
 static size_t list_parts(const gs_config_t *config, const gs_fleet_config_t *fleet, size_t parts[PARTS])
 {
     size_t sum = 0;
-    parts[NODE] = gs_node_arena_bytes(config, NULL, NULL);
+    parts[NODE] = gs_lean_arena_bytes(config);
     parts[LEARNED] = gs_answers_copy_bytes(config);
     parts[KEEP] = gs_keep_bytes(config);
     parts[READINGS] = (size_t)fleet->window * fleet->channels * sizeof(int16_t);
@@ -213,7 +214,7 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
                                  .kv_get = keeps ? on_kv_get : NULL,
                                  .log = port->log ? on_log : NULL,
                                  .nonce = fleet->port.nonce};
-    err = gs_node_init(&fleet->node, id, data_key, &node_port, image, image_len, at[NODE], parts[NODE]);
+    err = gs_lean_init(&fleet->node, id, data_key, &node_port, image, image_len, at[NODE], parts[NODE]);
     if (err) {
         return err;
     }

@@ -63,7 +63,10 @@ def _program() -> Path:
 def parts_of(file: Path, folder: Path, *overrides: str) -> tuple[Path, bytes, bytes, list[Trace], Path]:
     """Write the folder of a fleet; return what an `Air` is made of."""
     fleet = load_fleet(file, overrides)
-    traces = {path: read_trace(path, 1, fleet.own.classes) for path in find_traces(file.parent / "traces")}
+    traces = {
+        path: read_trace(path, fleet.own.front.channels, fleet.own.classes)
+        for path in find_traces(file.parent / "traces")
+    }
     folder.mkdir(exist_ok=True)
     image = FleetFolder.write(folder, fleet, build_fleet_image(fleet, traces), len(traces)).image
     return _program(), image, KEY, list(traces.values()), folder
