@@ -32,7 +32,7 @@ def program() -> Path:
         "model.layers=[17,2] train.batch=1",
         "model.layers=[17,9,1,6,2] train.batch=7",
         "model.layers=[17,65,2] train.batch=65",
-        'model.input=[17] model.layers=[{kind="dense",width=5},{kind="dense",width=2}]',  # no ReLU
+        'model.input=[1,1,17] model.layers=[{kind="dense",width=5},{kind="dense",width=2}]',  # no ReLU
         DIVERGES,
         # These keep the gradient.
         "train.momentum=0.9",
