@@ -10,7 +10,7 @@ idf_component_register(
     INCLUDE_DIRS "${firmware}/fleet/include"
     PRIV_INCLUDE_DIRS
         "${here}/src" "${firmware}/fleet" "${firmware}/core" "${firmware}/port/bare" "${node}/src" "${node}/portable"
-    PRIV_REQUIRES gossamer_node esp_event esp_timer mqtt)
+    PRIV_REQUIRES gossamer_node bootloader_support esp_event esp_timer mqtt)
 
 # Every result is decided by SPEC.md, to the bit: no contraction to fused products, none of -ffast-math.
 target_compile_options(${COMPONENT_LIB} PRIVATE

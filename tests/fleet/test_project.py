@@ -1,0 +1,43 @@
+"""What ESP-IDF's build asks of the component for fleets, and of a project with it."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from gossamer.fleet.partitions import table_of
+from tests.hil.idf.project import FLEET, PROJECT, fleet_sources
+from tests.hil.idf.test_project import needs_cmake, registered
+
+pytestmark = needs_cmake
+
+# Where ESP-IDF 5.3 to 6 have their headers; the stubs have all in one folder.
+HOMES = {"bootloader_random.h": "bootloader_support", "esp_timer.h": "esp_timer"}
+FOR_ALL = ("esp_heap_caps.h", "esp_log.h", "esp_random.h", "freertos/")
+
+
+def test_the_component_requires_those_whose_headers_it_includes() -> None:
+    said = registered(FLEET, {})
+    assert set(said["SRCS"]) == set(map(str, fleet_sources()))
+    headers = {name for path in fleet_sources() for name in re.findall(r'#include "(.+)"', path.read_text("utf-8"))}
+    needed = {HOMES[name] for name in headers if not name.startswith(("gs_", "gossamer", *FOR_ALL))}
+    assert needed <= set(said["PRIV_REQUIRES"])
+
+
+@pytest.mark.parametrize("flash_mb", [4, 8])
+def test_settings_fit_the_partitions_and_a_project_has_the_last_word(flash_mb: int, tmp_path: Path) -> None:
+    (tmp_path / "ask.cmake").write_text(f'include("{PROJECT}/fleet.cmake")\nmessage("${{SDKCONFIG_DEFAULTS}}")')
+    (tmp_path / "sdkconfig.defaults").write_text("CONFIG_FREERTOS_HZ=250\n")
+
+    def ask() -> str:
+        return subprocess.run(["cmake", "-P", "ask.cmake"], cwd=tmp_path, capture_output=True, text=True).stderr
+
+    assert "partitions.csv is missing" in ask()
+    shutil.copy(table_of(flash_mb), tmp_path / "partitions.csv")
+    settings = "".join(Path(name).read_text("utf-8") for name in ask().strip().split(";"))
+    assert 'CONFIG_IDF_TARGET="esp32s3"' in settings and settings.endswith("HZ=250\n")
+    assert re.findall(r"FLASHSIZE_(\d+)MB=y", settings)[-1] == str(flash_mb)
