@@ -1,5 +1,5 @@
 /* An application without a sensor, on a board of the stubs for ESP-IDF: it has features of its own. Where TEACHES is set it
-   gives samples of both classes, and wherever it runs it asks what they are. */
+   gives samples of both classes, and wherever it runs it asks what they are. With DEAD_SENSOR it has one that does not open. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,11 +20,25 @@ static void make(uint32_t number, uint8_t features[FEATURES])
     }
 }
 
+static bool open_dead(void *ctx)
+{
+    (void)ctx;
+    return false;
+}
+
+static bool read_dead(void *ctx, int16_t *channels)
+{
+    (void)ctx;
+    (void)channels;
+    abort(); /* it was never open */
+}
+
 void app_main(void)
 {
     static const gossamer_app_t app = {0};
+    static const gossamer_app_t dead = {.open = open_dead, .read = read_dead};
     uint8_t features[FEATURES];
-    gossamer_start(&app);
+    gossamer_start(getenv("DEAD_SENSOR") ? &dead : &app);
     for (uint32_t number = 0; getenv("TEACHES") && number < SAMPLES;) {
         make(number, features);
         if (gossamer_add(features, (uint8_t)(number % 2)) == GOSSAMER_OK) {

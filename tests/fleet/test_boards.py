@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import struct
 import subprocess
 from collections.abc import Iterable
 from dataclasses import replace
@@ -143,13 +142,16 @@ def test_a_sensor_full_of_gaps_is_told(tmp_path: Path, file: Path) -> None:
     assert "full of gaps" in event.values[0] and event.ms > 60_000
 
 
-def test_a_neighbour_whose_weights_are_no_numbers_is_told_and_ignored(file: Path, tmp_path: Path) -> None:
+@pytest.mark.parametrize("last", [[np.nan], [1e30], []], ids=["no number", "huge", "missing"])
+def test_a_neighbour_whose_last_weight_is_nonsense_is_told_and_ignored(
+    last: list[float], file: Path, tmp_path: Path
+) -> None:
     with open_air(file, tmp_path, "policy.name=dpsgd", "policy.bits=32") as air:
         key, events = data_key(FleetFolder.read(tmp_path).image, KEY), list(air.run(70_000))
         while air.ms < 130_000:
             for at, data in enumerate(air.boards[1].coming):
                 if (frame := parse_frame(data, key)).type == MessageType.SEGMENT:
-                    spoiled = bytes(frame.payload[:-4]) + struct.pack("<f", np.nan)
+                    spoiled = bytes(frame.payload[:-4]) + np.array(last, "<f4").tobytes()
                     air.boards[1].coming[at] = pack_frame(replace(frame, payload=spoiled), key)
             events += air.run(air.ms + 250)
     assert {event.board for event in events if "a neighbour sends nonsense" in str(event.values)} == {1}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import signal
 import subprocess
 from contextlib import ExitStack, closing
@@ -80,6 +81,8 @@ def test_boards_teach_each_other_at_a_broker_where_their_owner_meets_them(
         until(lambda: "learns alone" in pupil.said, 30)
         said = len(pupil.said)
         until(lambda: KNOWS in pupil.said[said:], 30)
+        broker.revive()
+        assert main(["fleet", "fetch", *meet, "--node", "1", "--timeout", "120", "-o", str(tmp_path / "back")]) == 0
     begin, length = places_of(table_of(4))["journal"]
     for board in home.boards:  # as esptool would read them, had the ring begun in its last sector
         ring = (board.folder / "flash.bin").read_bytes()[begin : begin + length]
@@ -134,3 +137,13 @@ def test_boards_teach_each_other_by_esp_now(tmp_path: Path) -> None:
     (tmp_path / "air").mkdir()
     with ExitStack() as stack:
         Home(tmp_path, {**SERIAL, **RADIO}, stack).start(STUB_AIR=str(tmp_path / "air"))
+
+
+def test_a_board_without_room_in_flash_or_a_sensor_says_so_and_learns(tmp_path: Path) -> None:
+    table = tmp_path / "small.csv"
+    table.write_text(re.sub(r"(?m)^((?:samples|journal|checkpoints),.*) \w+,$", r"\1 0x1000,", table_of(4).read_text()))
+    with ExitStack() as stack:
+        board, _ = Home(tmp_path, SERIAL, stack).boards
+        board.start({"TEACHES": "1", "DEAD_SENSOR": "1", "STUB_PARTITIONS": str(table)})
+        until(lambda: KNOWS in board.said and "look at its wires" in board.said, 90)
+    assert sorted(re.findall(r"look at the partition (\w+)", board.said)) == ["checkpoints", "journal", "samples"]
