@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 import numpy as np
@@ -13,9 +13,10 @@ from gossamer.codegen.ir import Array, DType, Operator, OperatorError, SignalOpt
 from gossamer.codegen.lower._calls import Call, Field, Lowered, Struct, Table, lowers_plain
 from gossamer.codegen.lower._signal import chosen_type, state, typed
 
-_FFT_LENGTHS: Final = [1 << bits for bits in range(2, 17)]
+_FFT_LENGTHS: Final = range(4, 65537, 2)
 _GAINS: Final = 125  # of gs_signal_pcan_t
 _WEIGHTS_MOST: Final = 1 << 20  # of a filter bank
+_PIECE_MOST: Final = 65535  # the sum of the weights of a piece
 
 
 @lowers_plain("SignalWindow")
@@ -38,14 +39,15 @@ def _fft(operator: Operator) -> Lowered:
     dtype = chosen_type(operator, DType.INT16, DType.INT32, DType.FLOAT32)
     ends = typed(operator, [dtype], [dtype])
     length = operator.options_as(SignalOptions)["fft_length"]
-    if length not in _FFT_LENGTHS:
-        mend = f"let fft_length be a power of 2 from {_FFT_LENGTHS[0]} to {_FFT_LENGTHS[-1]}"
-        raise OperatorError(operator, f"a transform of {length} samples is not supported", mend)
     is_inverse, points = operator.kind == "SignalIrfft", length // 2
+    if length not in _FFT_LENGTHS or math.prod(_radices(points)) != points:  # at other factors tflite-micro crashes
+        mend = f"let fft_length be even, from {_FFT_LENGTHS[0]} to {_FFT_LENGTHS[-1]}, with no prime factor above 5"
+        raise OperatorError(operator, f"a transform of {length} samples is not supported", mend)
+    turns = 3 * points // 4 if points % 5 else 4 * points // 5
     samples, half_turn = (operator.output, math.pi) if is_inverse else (operator.input(0), -math.pi)
     fields: dict[str, Field] = {
         "places": Table(_places(points).astype(np.uint16), "places"),
-        "turns": _turns((2 * half_turn * k / points for k in range(3 * points // 4)), dtype),
+        "turns": _turns((2 * half_turn * k / points for k in range(turns)), dtype),
         "split_turns": _turns((half_turn * (k / points + 0.5) for k in range(1, points // 2 + 1)), dtype),
         "frames": math.prod(samples.shape[:-1]),
         "size": samples.shape[-1],
@@ -55,10 +57,19 @@ def _fft(operator: Operator) -> Lowered:
     return Call(operator, kernel, Struct("gs_signal_fft_t", fields), *ends)
 
 
+def _radices(points: int) -> list[int]:
+    """List how many points each pass combines, from the last to the first."""
+    found = []
+    for radix in (4, 2, 3, 5):
+        while points % radix == 0:
+            found.append(radix)
+            points //= radix
+    return found
+
+
 def _places(points: int) -> Array:
-    """Reverse the digits of each index, in base 4; a single bit that is left over is its highest."""
-    fours, twos = divmod(points.bit_length() - 1, 2)
-    return np.arange(points).reshape([4] * fours + [2] * twos).T.reshape(-1)
+    """Reverse the digits of each index, of which every pass has one."""
+    return np.arange(points).reshape(_radices(points)).T.reshape(-1)
 
 
 def _turns(angles: Iterable[float], dtype: DType) -> Table:
@@ -80,12 +91,36 @@ def _energy(operator: Operator) -> Lowered:
 def _filters(operator: Operator) -> Lowered:
     inputs, outputs = typed(operator, [DType.UINT32, *[DType.INT16] * 5], [DType.UINT64])
     slopes = list(_slopes(operator))[1:-1]  # the first band ends no filter, the last begins none
+    if all(weights.min(initial=0) >= 0 for _, weights in slopes):
+        return Call(operator, "gs_signal_pieces", _in_pieces(slopes), inputs[:1], outputs)
     fields: dict[str, Field] = {
         "runs": Table(np.array([(first, len(weights)) for first, weights in slopes], np.uint16), "runs"),
         "weights": Table(np.concatenate([weights for _, weights in slopes]), "weights"),
         "channels": operator.output.size,
     }
     return Call(operator, "gs_signal_filters", Struct("gs_signal_filters_t", fields), inputs[:1], outputs)
+
+
+def _in_pieces(slopes: Sequence[tuple[int, Array]]) -> Struct:
+    """Join the two slopes of each filter where they meet, and cut them where their sums would leave 32 bits."""
+    pieces: list[tuple[int, int, bool]] = []
+    every: list[int] = []
+    for pair in zip(slopes[::2], slopes[1::2], strict=True):
+        terms = [term for first, weights in pair for term in enumerate(weights.tolist(), first)] or [(0, 0)]
+        first, count, total = terms[0][0], 0, 0
+        for at, weight in terms:
+            if at != first + count or total + weight > _PIECE_MOST:
+                pieces.append((first, count, False))
+                first, count, total = at, 0, 0
+            count, total = count + 1, total + weight
+            every.append(weight)
+        pieces.append((first, count, True))
+    fields: dict[str, Field] = {
+        "pieces": Table(np.array(pieces, np.uint16), "pieces"),
+        "weights": Table(np.array(every, np.uint16), "weights"),
+        "count": len(pieces),
+    }
+    return Struct("gs_signal_pieces_t", fields)
 
 
 def _slopes(operator: Operator) -> Iterator[tuple[int, Array]]:

@@ -31,7 +31,7 @@ class Routine:
     """Collect the instructions of one function; its name is put in when the model's file is written."""
 
     def __init__(self, ctype: str) -> None:
-        self.ctype = ctype  # of the function, as firmware/q8 declares it
+        self.ctype = ctype  # of the function, as its room of kernels declares it
         self.lines: list[str] = []
         self._labels = 0
         self._free = [f"a{number}" for number in (0, 15, 14, 13, 12, 11, 10, 9, 8)]

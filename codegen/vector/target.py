@@ -8,13 +8,21 @@ from dataclasses import dataclass
 
 from gossamer.codegen.ir import DType, Graph, Operator
 from gossamer.codegen.lower import Alias, Call, Lowered
-from gossamer.codegen.vector import layers, packed, pooling, streaming, transposed, values
+from gossamer.codegen.vector import layers, packed, pooling, spectra, streaming, transposed, values
 from gossamer.codegen.vector.assembly import NoKernelError
 from gossamer.codegen.vector.places import Ends, Sized
 
 Lowering = Callable[[Call, Ends], Sized]
 
 _KINDS = ("CONV_2D", "DEPTHWISE_CONV_2D", "FULLY_CONNECTED", "TRANSPOSE_CONV")
+_SIGNAL_KINDS: Mapping[str, Lowering] = {
+    "SignalWindow": spectra.lower_window,
+    "SignalFftAutoScale": spectra.lower_auto_scale,
+    "SignalRfft": spectra.lower_transform,
+    "SignalIrfft": spectra.lower_transform,
+    "SignalEnergy": spectra.lower_energy,
+    "SignalFilterBank": spectra.lower_filters,
+}
 _BY_KERNEL: Mapping[str, Lowering] = {
     "gs_q8_max_pool": pooling.lower_greatest,
     "gs_q8_average_pool": pooling.lower_average,
@@ -75,7 +83,7 @@ def _lowering(call: Call) -> Lowering | None:
     """Return what writes the routines of a layer that the vector unit may take over."""
     if call.operator.kind in _KINDS:
         return _multiplying
-    return _BY_KERNEL.get(call.kernel)
+    return _SIGNAL_KINDS.get(call.operator.kind) or _BY_KERNEL.get(call.kernel)
 
 
 def _multiplying(call: Call, ends: Ends) -> Sized:

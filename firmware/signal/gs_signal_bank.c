@@ -1,7 +1,9 @@
 #include "gs_signal_bank.h"
 
+#include <stdbool.h>
 #include <string.h>
 
+#include "gs_inline.h"
 #include "gs_signal.h"
 
 #define LN_2 45426u /* times 2^16 */
@@ -32,6 +34,27 @@ void gs_signal_filters(const gs_signal_filters_t *p, const uint32_t *in, uint64_
             }
         }
         out[channel] = ((uint64_t)high << 16) + (uint64_t)low;
+    }
+}
+
+void gs_signal_pieces(const gs_signal_pieces_t *p, const uint32_t *in, uint64_t *out)
+{
+    const uint16_t *weight = p->weights;
+    uint64_t sum = 0;
+    for (const uint16_t *piece = p->pieces; piece < p->pieces + 3 * p->count; piece += 3) {
+        const uint32_t *bin = in + piece[0];
+        const uint32_t *const end = bin + piece[1];
+        uint32_t high = 0;    /* of the bins' upper halves */
+        uint32_t wrapped = 0; /* of whole bins: less `high`, that of their lower halves */
+        do {
+            high += (*bin >> 16) * *weight;
+            wrapped += *bin * *weight++;
+        } while (++bin != end);
+        sum += ((uint64_t)high << 16) + (uint32_t)(wrapped - (high << 16));
+        if (piece[2]) {
+            *out++ = sum;
+            sum = 0;
+        }
     }
 }
 
@@ -71,16 +94,27 @@ void gs_signal_root(const gs_signal_root_t *p, const uint64_t *in, const int32_t
     }
 }
 
+/* (x * a + y * b) >> bits. Narrow is a + b <= 2^16 and bits <= 16: then halves of x and y give sums of 32 bits. */
+GS_INLINE uint32_t mixed(uint32_t x, uint32_t a, uint32_t y, uint32_t b, uint32_t bits, bool is_narrow)
+{
+    if (!is_narrow) {
+        return (uint32_t)(((uint64_t)x * a + (uint64_t)y * b) >> bits);
+    }
+    return (((x >> 16) * a + (y >> 16) * b) << (16 - bits)) + (((x & 0xffffu) * a + (y & 0xffffu) * b) >> bits);
+}
+
 void gs_signal_denoise(const gs_signal_denoise_t *p, const uint32_t *in, uint32_t *out, uint32_t *noise,
                        uint32_t *state)
 {
+    const uint32_t bits = p->share_bits;
+    const bool is_narrow = bits <= 16 && (p->take[0] | p->take[1] | p->keep[0] | p->keep[1] | p->floor) < 0x8000u;
     for (uint32_t channel = 0; channel < p->channels; ++channel) {
         const uint32_t heard = in[channel] << p->noise_bits;
-        const uint64_t mixed = (uint64_t)heard * p->take[channel % 2] + (uint64_t)state[channel] * p->keep[channel % 2];
-        const uint32_t level = (uint32_t)(mixed >> p->share_bits);
+        const uint32_t side = channel % 2;
+        const uint32_t level = mixed(heard, p->take[side], state[channel], p->keep[side], bits, is_narrow);
+        const uint32_t least = mixed(in[channel], p->floor, 0, 0, bits, is_narrow);
         const uint32_t taken = level < heard ? level : heard;
         const uint32_t rest = (heard - taken) >> p->noise_bits;
-        const uint32_t least = (uint32_t)((uint64_t)in[channel] * p->floor >> p->share_bits);
         out[channel] = rest < least ? least : rest;
         noise[channel] = state[channel] = p->is_clamping ? taken : level;
     }
@@ -115,7 +149,7 @@ void gs_signal_pcan(const gs_signal_pcan_t *p, const uint32_t *in, const uint32_
 {
     for (uint32_t channel = 0; channel < p->channels; ++channel) {
         const uint32_t gain = (uint32_t)gain_of(p->gains, noise[channel]);
-        const uint32_t x = (uint32_t)((uint64_t)in[channel] * gain >> p->shift);
+        const uint32_t x = mixed(in[channel], gain, 0, 0, p->shift, gain <= 0xffffu && p->shift <= 16);
         /* x^2 / 4 below 2, then x - 1; from 12 bits behind the point to 6. */
         out[channel] = x < 0x2000u ? x * x >> 20 : (x - 0x1000u) >> 6;
     }

@@ -17,6 +17,13 @@ typedef struct {
     uint32_t channels;
 } gs_signal_filters_t;
 
+/* Filters without negative weights, in pieces: runs of at least one bin, whose weights add up to less than 2^16. */
+typedef struct {
+    const uint16_t *pieces;  /* [count][3]: the first bin, how many, and 1 if it ends a filter, else 0 */
+    const uint16_t *weights; /* of all pieces, one after the other */
+    uint32_t count;
+} gs_signal_pieces_t;
+
 typedef struct {
     uint32_t channels;
 } gs_signal_root_t;
@@ -49,6 +56,7 @@ typedef struct {
 void gs_signal_energy(const gs_signal_energy_t *p, const int16_t *in, uint32_t *out);
 
 void gs_signal_filters(const gs_signal_filters_t *p, const uint32_t *in, uint64_t *out);
+void gs_signal_pieces(const gs_signal_pieces_t *p, const uint32_t *in, uint64_t *out);
 
 /* Square roots, to the nearest, then shifted right by *bits modulo 32. That of a number of 32 bits saturates at 16. */
 void gs_signal_root(const gs_signal_root_t *p, const uint64_t *in, const int32_t *bits, uint32_t *out);

@@ -10,11 +10,11 @@
 /* Turns are complex numbers of the samples' type, whose greatest integer stands for 1; of the inverse, their conjugates. */
 typedef struct {
     const uint16_t *places;  /* [points]: where a point stands before the first pass, its digits reversed */
-    const void *turns;       /* exp(-2 pi i k / points), for k below 3/4 of the points */
+    const void *turns;       /* exp(-2 pi i k / points), for k below 3/4 of the points; 4/5 if 5 divides them */
     const void *split_turns; /* exp(-pi i (k / points + 1/2)), for k from 1 to half the points */
     uint32_t frames;
     uint32_t size;   /* samples of a frame; the forward transform pads fewer than 2 * points with zeros */
-    uint32_t points; /* a power of 2, at least 2 */
+    uint32_t points; /* at least 2, with no prime factor above 5 */
 } gs_signal_fft_t;
 
 #endif

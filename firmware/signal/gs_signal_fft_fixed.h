@@ -28,6 +28,11 @@ GS_INLINE value_t rounded(product_t x)
     return (value_t)((x + ONE / 2) >> FRACTION_BITS);
 }
 
+GS_INLINE value_t times(value_t a, value_t b)
+{
+    return rounded((product_t)a * b);
+}
+
 GS_INLINE value_t dot(value_t a, value_t b, value_t c, value_t d)
 {
     return rounded((product_t)a * b + (product_t)c * d);
@@ -40,7 +45,7 @@ GS_INLINE value_t cross(value_t a, value_t b, value_t c, value_t d)
 
 GS_INLINE value_t share(value_t x, int32_t terms)
 {
-    return rounded(x * ((ONE - 1) / terms));
+    return rounded((product_t)x * ((value_t)(ONE - 1) / terms));
 }
 
 GS_INLINE value_t halved(value_t x)

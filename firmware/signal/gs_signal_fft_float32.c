@@ -24,6 +24,11 @@ GS_INLINE float minus(float a, float b)
     return a - b;
 }
 
+GS_INLINE float times(float a, float b)
+{
+    return a * b;
+}
+
 GS_INLINE float dot(float a, float b, float c, float d)
 {
     return a * b + c * d;
@@ -55,8 +60,10 @@ void gs_signal_rfft_float32(const gs_signal_fft_t *p, const float *in, float *ou
 void gs_signal_irfft_float32(const gs_signal_fft_t *p, const float *in, float *out)
 {
     transform_back(p, in, out);
-    const float factor = 1.0f / (float)p->size; /* exact: a power of 2 */
+    const float size = (float)p->size;
+    const float factor = 1.0f / size;
+    const bool is_exact = (p->size & (p->size - 1)) == 0;
     for (uint32_t i = 0; i < p->frames * p->size; ++i) {
-        out[i] *= factor;
+        out[i] = is_exact ? out[i] * factor : out[i] / size;
     }
 }

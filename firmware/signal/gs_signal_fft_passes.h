@@ -1,9 +1,11 @@
 /* The transforms of gs_signal_fft.h, for any type: pairs of samples are complex points, which are decimated in time, in
-   place, four at a time. What is rounded when follows KISS FFT, since TensorFlow Lite Micro's bits are those.
+   place: five, three, two, then four at a time. What is rounded when follows KISS FFT, since TensorFlow Lite Micro's
+   bits are those.
 
    A file defines its arithmetic, then includes this one:
      sample_t, value_t       a number in memory, and in a register
      plus, minus             of integers they wrap
+     times(a, b)             a * b, where b is part of a turn
      dot, cross (a, b, c, d) a * b + c * d and a * b - c * d, where b and d are parts of a turn
      share(x, n)             what x gives to a sum of n terms
      halved(x)
@@ -75,23 +77,98 @@ GS_INLINE void combine(sample_t *at, uint32_t apart, const sample_t *turns, uint
     put(at + (is_inverse ? 1 : 3) * apart, (point_t){minus(along.re, across.im), plus(along.im, across.re)});
 }
 
+GS_INLINE point_t scaled(point_t z, value_t factor)
+{
+    return (point_t){times(z.re, factor), times(z.im, factor)};
+}
+
+/* `third` is the turn by a third of the circle. */
+GS_INLINE void combine_three(sample_t *at, uint32_t apart, const point_t *z, const sample_t *third)
+{
+    const point_t both = sum_of(z[1], z[2]);
+    const point_t along = difference_of(z[0], (point_t){halved(both.re), halved(both.im)});
+    const point_t across = scaled(difference_of(z[1], z[2]), third[1]);
+    put(at, sum_of(z[0], both));
+    put(at + apart, (point_t){minus(along.re, across.im), plus(along.im, across.re)});
+    put(at + 2 * apart, (point_t){plus(along.re, across.im), minus(along.im, across.re)});
+}
+
+/* turns[fifth] is the turn by a fifth of the circle. */
+GS_INLINE void combine_five(sample_t *at, uint32_t apart, const point_t *z, const sample_t *turns, uint32_t fifth)
+{
+    const point_t outer = sum_of(z[1], z[4]);
+    const point_t inner = sum_of(z[2], z[3]);
+    put(at, sum_of(z[0], sum_of(outer, inner)));
+    for (uint32_t n = 1; n <= 2; ++n) {
+        const sample_t *own = turns + n * fifth;
+        const sample_t *other = turns + (3 - n) * fifth;
+        const point_t along = sum_of(sum_of(z[0], scaled(outer, own[0])), scaled(inner, other[0]));
+        const point_t a = scaled(difference_of(z[1], z[4]), own[1]);
+        const point_t b = scaled(difference_of(z[2], z[3]), other[1]);
+        /* The order of negations decides the signs of zeros. */
+        const point_t across = n == 1 ? (point_t){negated(plus(a.im, b.im)), negated(minus(negated(a.re), b.re))}
+                                      : (point_t){minus(b.im, a.im), minus(a.re, b.re)};
+        put(at + n * apart, sum_of(along, across));
+        put(at + (5 - n) * apart, difference_of(along, across));
+    }
+}
+
+/* A pass that combines 2, 3 or 5 points, in either direction. */
+static void run_prime_pass(const gs_signal_fft_t *p, sample_t *samples, uint32_t apart, uint32_t terms)
+{
+    const sample_t *turns = p->turns;
+    const uint32_t part = 2 * p->points / terms;
+    const uint32_t step = 2 * part / apart;
+    point_t z[5] = {{0, 0}};
+    for (sample_t *block = samples; block < samples + 2 * p->points; block += terms * apart) {
+        for (uint32_t k = 0; k < apart / 2; ++k) {
+            sample_t *at = block + 2 * k;
+            for (uint32_t n = 0; n < terms; ++n) {
+                const point_t x = share_at(at + n * apart, (int32_t)terms);
+                z[n] = n > 0 ? turned(x, turns + n * k * step) : x;
+            }
+            if (terms == 5) {
+                combine_five(at, apart, z, turns, part);
+            } else if (terms == 3) {
+                combine_three(at, apart, z, turns + part);
+            } else {
+                put(at, sum_of(z[0], z[1]));
+                put(at + apart, difference_of(z[0], z[1]));
+            }
+        }
+    }
+}
+
+/* Run passes until a power of 4 is left; returns how far apart the points of the next one lie. */
+static uint32_t run_first_passes(const gs_signal_fft_t *p, sample_t *samples)
+{
+    uint32_t apart = 2;
+    uint32_t left = p->points;
+    while ((left & (left - 1)) != 0 || (left & 0x55555555u) == 0) {
+        const uint32_t terms = left % 5 == 0 ? 5 : left % 3 == 0 ? 3 : 2;
+        if (terms == 2 && apart == 2) { /* of a power of 2: no turn but the first */
+            for (sample_t *at = samples; at < samples + 2 * left; at += 4) {
+                const point_t a = share_at(at, 2);
+                const point_t b = TURNS_BY_ONE ? turned(share_at(at + 2, 2), p->turns) : share_at(at + 2, 2);
+                put(at, sum_of(a, b));
+                put(at + 2, difference_of(a, b));
+            }
+        } else {
+            run_prime_pass(p, samples, apart, terms);
+        }
+        apart *= terms;
+        left /= terms;
+    }
+    return apart;
+}
+
 /* Transform points that stand in their places. */
 GS_INLINE void run_passes(const gs_signal_fft_t *p, sample_t *samples, bool is_inverse)
 {
     const sample_t *turns = p->turns;
     const uint32_t count = 2 * p->points;
-    uint32_t apart = 2;
-    uint32_t step = count / 4;
-    if ((p->points & 0x55555555u) == 0) { /* no power of 4: pairs first */
-        for (sample_t *at = samples; at < samples + count; at += 4) {
-            const point_t a = share_at(at, 2);
-            const point_t b = TURNS_BY_ONE ? turned(share_at(at + 2, 2), turns) : share_at(at + 2, 2);
-            put(at, sum_of(a, b));
-            put(at + 2, difference_of(a, b));
-        }
-        apart *= 2;
-        step /= 2;
-    }
+    uint32_t apart = run_first_passes(p, samples);
+    uint32_t step = p->points / apart;
     for (; apart < count; apart *= 4, step /= 4) {
         for (sample_t *block = samples; block < samples + count; block += 4 * apart) {
             combine(block, apart, turns, 0, TURNS_BY_ONE, is_inverse);

@@ -5,14 +5,14 @@ from __future__ import annotations
 import re
 import tempfile
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import numpy as np
 
 from gossamer.codegen import oracle
 from gossamer.codegen.emit import emit
-from gossamer.codegen.ir import Graph
+from gossamer.codegen.ir import Array, Graph
 from gossamer.codegen.kernels import sources_of
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
 from gossamer.codegen.write import write
@@ -67,19 +67,21 @@ def agree(
     is_windowed: bool = False,
     judged: Sequence[Graph] = (),
     count: int = INPUTS,
+    draw: Callable[[Graph], list[list[Array]]] | None = None,
 ) -> Counter[str]:
     """Fail unless every element is tflite-micro's; return why layers stayed portable, "" for those that did not.
 
-    `judged` are the same models in a form that tflite-micro takes, where it does not take theirs.
+    `judged` are the same models in a form that tflite-micro takes, where it does not take theirs. `draw` gives a
+    model its inputs, in place of `count` random ones.
     """
     programs = [
         compile_graph(graph, Settings(f"layer_{number}", target=Target.ESP32S3)) for number, graph in enumerate(graphs)
     ]
-    inputs = [random_inputs(graph, count, seed) for seed, graph in enumerate(graphs)]
+    inputs = [draw(graph) if draw else random_inputs(graph, count, seed) for seed, graph in enumerate(graphs)]
     answers = oracle.run_many([(write(graph), sets) for graph, sets in zip(judged or graphs, inputs, strict=True)])
     rows = [
         np.concatenate([x.reshape(-1).view(np.int8) for sets in inputs for x in sets[number]])
-        for number in range(count)
+        for number in range(len(inputs[0]))
     ]
     found = run_together(programs, np.stack(rows), offset, is_windowed)
     place = 0

@@ -56,6 +56,18 @@ def filters(draw: Drawn, size: int, least: int = -32768) -> Graph:
     return signal("FilterBank", [plain("x", [33], U32), *slopes, *bands], plain("y", [size], U64), num_channels=size)
 
 
+def bank(bins: int, edges: ArrayLike, falling: ArrayLike, rising: ArrayLike) -> Graph:
+    """Make filters whose bands follow each other, given both weights of every bin."""
+    firsts, widths = np.asarray(edges)[:-1], np.diff(edges)
+    given = [plain("x", [bins], U32), *map(table, "wufsn", (falling, rising, firsts, firsts, widths))]
+    return signal("FilterBank", given, plain("y", [len(widths) - 1], U64), num_channels=len(widths) - 1)
+
+
+def heavy_filters() -> list[Graph]:
+    """Make filters whose weights add up to 2^16 - 1, to a little more, and to many times that."""
+    return [bank(41, [1, 2, 4, 6, 41], [weight] * 41, [weight] * 41) for weight in (16384, 21845, 21846, 32767)]
+
+
 def root(draw: Drawn, size: int) -> Graph:
     given = [plain("x", [size], U64), int32("bits", draw.number(0, 15))]
     return signal("FilterBankSquareRoot", given, plain("y", [size], U32))
@@ -177,6 +189,20 @@ def inputs_of(graph: Graph) -> list[list[Array]]:
     sets = [[_loud(tensor, random, eighth) for tensor in graph.inputs] for eighth in [*range(8)] * 2]
     sets += [[random.choice(_ends(tensor.dtype.numpy), tensor.shape) for tensor in graph.inputs] for _ in range(8)]
     return [*sets, [np.zeros(tensor.shape, tensor.dtype.numpy) for tensor in graph.inputs]]
+
+
+def extremes_of(graph: Graph) -> list[list[Array]]:
+    """Add to `inputs_of`, for one input of integers: square waves of full scale, and single peaks at powers of 2."""
+    (x,) = graph.inputs
+    limits, at = np.iinfo(x.dtype.numpy), np.arange(x.size).reshape(x.shape)
+    waves = [np.full(x.shape, end) for end in (limits.min, limits.max)]
+    for period in (3, 4, 7, 16, 32, 64, 128, 256):  # pairs of samples go round the corners: the transform overflows
+        angle = 2 * np.pi * (at // 2 + 0.5) / period - at % 2 * np.pi / 2
+        waves.append(np.where(np.cos(angle) > 0, limits.max, limits.min))
+        waves.append(np.where(at % period < period / 2, limits.max, limits.min))
+    peaks = (1, -1, 255, -255, 256, -256, -16384, -32767, -32768)
+    waves += [np.where(at == (-1 - n) % x.size, peak, 0) for n, peak in enumerate(peaks)]
+    return [*inputs_of(graph), *([wave.astype(x.dtype.numpy)] for wave in waves)]
 
 
 def _loud(tensor: Tensor, random: np.random.Generator, eighth: int) -> Array:

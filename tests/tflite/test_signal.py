@@ -61,6 +61,27 @@ def test_transforms_agree(compared: Compared) -> None:
     agree(graphs, inputs_of, compared, "signal operators")
 
 
+EVERY_LENGTH = [length for length in range(4, 2049, 2) if 30**11 % length == 0]
+
+
+@pytest.mark.parametrize("lengths", [[10, 240], pytest.param(EVERY_LENGTH, marks=pytest.mark.slow)], ids=len)
+def test_transforms_of_other_lengths_agree(lengths: list[int], compared: Compared) -> None:
+    """Up to 2,048 samples tflite-micro's Python writes any even length; it runs those of the factors 2, 3 and 5."""
+    graphs = [signals.rfft(dtype, length, 2, length) for dtype in (I16, I32, F32) for length in lengths]
+    graphs += [signals.irfft(dtype, length, 2) for dtype in (I16, I32, F32) for length in lengths]
+    agree(graphs, inputs_of, compared, "signal operators")
+
+
+def test_shortcuts_agree_on_both_sides_of_their_limits(compared: Compared) -> None:
+    graphs = [signals.filters(Drawn(0), 40, least=0), *signals.heavy_filters(), signals.auto_scale(Drawn(0), 9)]
+    for bits, share in ((16, 32767), (17, 32767), (16, 40000)):
+        shares = {"smoothing": share, "one_minus_smoothing": share}
+        graphs.append(having(signals.denoise(Drawn(0), 9), spectral_subtraction_bits=bits, **shares))
+    agree(graphs, signals.extremes_of, compared, "signal operators")
+    gains = [having(signals.pcan(Drawn(0), 40), snr_shift=shift) for shift in (16, 17)]
+    agree(gains, inputs_of, compared, "signal operators")
+
+
 def test_frames_agree_where_they_are_valid() -> None:
     """Into the others tflite-micro writes nothing."""
     graphs = [family(Drawn(size), size) for family in signals.WAITING for size in SIZES]
@@ -148,7 +169,8 @@ def test_check_leaves_out_frames_that_are_not_valid(tmp_path: Path) -> None:
 
 
 REFUSED: dict[str, Callable[[Drawn], Graph]] = {
-    "400 samples is not supported; let fft_length be a power of 2": lambda _: signals.rfft(I16, 400, 400),
+    "112 samples is not supported; .* no prime factor above 5": lambda _: signals.rfft(I16, 112, 112),
+    "75 samples is not supported; let fft_length be even": lambda _: signals.rfft(I16, 75, 75),
     "a transform of 16 for frames of 17": lambda _: signals.rfft(I16, 16, 17),
     "takes 18 numbers, not 10": lambda _: having(signals.irfft(I16, 8), fft_length=16),
     "no form for INT8": lambda _: signals.rfft(DType.INT8, 8, 8),
