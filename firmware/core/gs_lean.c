@@ -1,92 +1,83 @@
 #include "gs_lean.h"
 
-#include "gs_inline.h"
 #include "gs_loss.h"
 #include "gs_node_internal.h"
+#include "gs_panel.h"
 #include "gs_perceptron.h"
 
-/* A layer on the way back. The panels have up to GS_PANEL_COLUMNS of its inputs side by side. */
+#if GS_LANES == 1
+
+/* A layer on the way back; up to GS_PANEL_WIDTH of its inputs are the columns of products. */
 typedef struct {
     const gs_batch_t *batch;
     float lr;
-    float *by_sample; /* a panel: the inputs, then the gradient by them */
-    float *by_output; /* a panel: the gradient by the weights; zeros between its uses */
-    size_t row;       /* gs_perceptron_row */
+    float *g;   /* [columns][outputs]: the gradient by their weights; zeros between its uses */
+    size_t row; /* gs_perceptron_row */
     const gs_layer_t *layer;
     float *w;
     const float *dz; /* [outputs][row] */
     float *x;        /* [inputs][row], which give way to the gradient by them; NULL: the batch is read */
 } pass_t;
 
-GS_INLINE void read_inputs(const pass_t *pass, uint32_t from, const uint32_t columns)
+static void add_gradient(const pass_t *pass, uint32_t from, uint32_t columns, gs_panel_row_t *panel)
 {
-    const gs_batch_t batch = *pass->batch;
-    const gs_samples_t samples = *batch.samples;
-    const size_t inputs = pass->layer->channels;
-    float *to = pass->by_sample;
-    for (uint32_t s = 0; s < batch.count; ++s, to += columns) {
-        if (!pass->x) {
-            gs_samples_read(&samples, gs_batch_row(&batch, s) * inputs + from, columns, to);
-            continue;
+    const gs_batch_t *batch = pass->batch;
+    const gs_layer_t *layer = pass->layer;
+    gs_panel_product_t product = {.c = pass->g,
+                                  .b = panel,
+                                  .c_r = 1,
+                                  .c_i = layer->outputs,
+                                  .a_r = pass->row,
+                                  .a_k = 1,
+                                  .rows = layer->outputs,
+                                  .columns = columns};
+    if (pass->x) {
+        gs_panel_add_strips(&product, pass->dz, pass->x + from * pass->row, 1, pass->row, batch->count, panel);
+        return;
+    }
+    for (uint32_t first = 0; first < batch->count; first += GS_PANEL_TERMS) {
+        product.a = pass->dz + first;
+        product.terms = gs_panel_next(batch->count, first, GS_PANEL_TERMS);
+        for (uint32_t s = 0; s < product.terms; ++s) {
+            const size_t row = gs_batch_row(batch, first + s);
+            gs_samples_read(batch->samples, row * layer->channels + from, columns, panel[s].column);
         }
-        for (uint32_t i = 0; i < columns; ++i) {
-            to[i] = pass->x[(from + i) * pass->row + s];
-        }
+        gs_panel_add(&product);
     }
 }
 
 /* Turn some inputs into the gradient by what came before their ReLU; their weights have not moved yet. */
-static void pass_down(const pass_t *pass, uint32_t from, uint32_t columns)
+static void pass_down(const pass_t *pass, uint32_t from, uint32_t columns, gs_panel_row_t *panel)
 {
-    const uint32_t samples = pass->batch->count;
-    const bool relu = pass->layer[-1].relu;
-    memset(pass->by_sample, 0, (size_t)samples * columns * sizeof(float));
-    gs_product_add(&(gs_product_t){.c = pass->by_sample,
-                                   .a = pass->dz,
-                                   .b = pass->w + from,
-                                   .a_k = pass->row,
-                                   .a_r = 1,
-                                   .b_k = pass->layer->channels,
-                                   .c_r = columns,
-                                   .rows = samples,
-                                   .terms = pass->layer->outputs,
-                                   .width = columns});
-    for (uint32_t i = 0; i < columns; ++i) {
-        float *x = pass->x + (from + i) * pass->row;
-        for (uint32_t s = 0; s < samples; ++s) {
-            x[s] = !relu || x[s] > 0.0f ? pass->by_sample[s * columns + i] : 0.0f;
+    const gs_layer_t *layer = pass->layer;
+    const bool relu = layer[-1].relu;
+    float sums[GS_PANEL_TERMS * GS_PANEL_WIDTH];
+    gs_panel_product_t product = {.c = sums, .c_r = columns, .c_i = 1, .a_r = 1, .a_k = pass->row, .columns = columns};
+    for (uint32_t first = 0; first < pass->batch->count; first += GS_PANEL_TERMS) {
+        product.rows = gs_panel_next(pass->batch->count, first, GS_PANEL_TERMS);
+        memset(sums, 0, (size_t)product.rows * columns * sizeof *sums);
+        gs_panel_add_strips(&product, pass->dz + first, pass->w + from, layer->channels, 1, layer->outputs, panel);
+        for (uint32_t i = 0; i < columns; ++i) {
+            float *x = pass->x + (from + i) * pass->row + first;
+            for (uint32_t s = 0; s < product.rows; ++s) {
+                x[s] = !relu || x[s] > 0.0f ? sums[s * columns + i] : 0.0f;
+            }
         }
     }
 }
 
 /* Move the weights of some inputs; returns their sum. */
-GS_INLINE float move_columns(const pass_t *pass, uint32_t from, const uint32_t columns)
+static float move_columns(const pass_t *pass, uint32_t from, uint32_t columns)
 {
-    const gs_layer_t *layer = pass->layer;
-    read_inputs(pass, from, columns);
-    gs_product_add(&(gs_product_t){.c = pass->by_output,
-                                   .a = pass->dz,
-                                   .b = pass->by_sample,
-                                   .a_k = 1,
-                                   .a_r = pass->row,
-                                   .b_k = columns,
-                                   .c_r = columns,
-                                   .rows = layer->outputs,
-                                   .terms = pass->batch->count,
-                                   .width = columns});
-    if (pass->x) {
-        pass_down(pass, from, columns);
-    }
     const float lr = pass->lr;
+    float *g = pass->g;
     float sum = 0.0f;
-    for (size_t o = 0; o < layer->outputs; ++o) {
-        float *w = pass->w + o * layer->channels + from;
-        float *g = pass->by_output + o * columns;
-        GS_UNROLL for (uint32_t i = 0; i < columns; ++i)
-        {
-            w[i] = w[i] - lr * g[i];
-            sum = sum + w[i];
-            g[i] = 0.0f;
+    for (size_t i = from; i < from + columns; ++i) {
+        for (size_t o = 0; o < pass->layer->outputs; ++o, ++g) {
+            float *w = pass->w + o * pass->layer->channels + i;
+            *w = *w - lr * *g;
+            sum = sum + *w;
+            *g = 0.0f;
         }
     }
     return sum;
@@ -96,15 +87,17 @@ GS_INLINE float move_columns(const pass_t *pass, uint32_t from, const uint32_t c
 static float move_layer(const pass_t *pass)
 {
     const gs_layer_t *layer = pass->layer;
+    gs_panel_row_t panel[GS_PANEL_TERMS] = {0}; /* columns that no feature fills are read, too */
     float *bias = pass->w + layer->weights;
-    uint32_t from = 0;
     float sum = 0.0f;
-    memset(pass->by_output, 0, (size_t)layer->outputs * GS_PANEL_COLUMNS * sizeof(float));
-    for (; from + GS_PANEL_COLUMNS <= layer->channels; from += GS_PANEL_COLUMNS) {
-        sum = sum + move_columns(pass, from, GS_PANEL_COLUMNS);
-    }
-    for (; from < layer->channels; ++from) {
-        sum = sum + move_columns(pass, from, 1);
+    memset(pass->g, 0, (size_t)layer->outputs * GS_PANEL_WIDTH * sizeof(float));
+    for (uint32_t from = 0; from < layer->channels; from += GS_PANEL_WIDTH) {
+        const uint32_t columns = gs_panel_next(layer->channels, from, GS_PANEL_WIDTH);
+        add_gradient(pass, from, columns, panel);
+        if (pass->x) {
+            pass_down(pass, from, columns, panel);
+        }
+        sum = sum + move_columns(pass, from, columns);
     }
     for (uint32_t o = 0; o < layer->outputs; ++o) {
         float g = 0.0f;
@@ -132,12 +125,11 @@ static bool descend(gs_node_t *node, const gs_batch_t *batch)
     }
     node->train_loss = node->train_loss + loss / (float)batch->count;
     float sum = 0.0f;
-    float *panels = z + model->classes * row; /* behind the outputs of all layers */
+    float *g = z + model->classes * row; /* behind the outputs of all layers */
     for (uint32_t l = model->layers; l-- > 0;) {
         const gs_layer_t *layer = &model->layer[l];
         float *x = l ? z - layer->channels * row : NULL;
-        sum = sum + move_layer(&(pass_t){batch, lr, panels, panels + GS_PANEL_COLUMNS * row, row, layer,
-                                         node->w + layer->at, z, x});
+        sum = sum + move_layer(&(pass_t){batch, lr, g, row, layer, node->w + layer->at, z, x});
         z = x;
     }
     return gs_is_finite(sum);
@@ -147,20 +139,24 @@ static bool descend(gs_node_t *node, const gs_batch_t *batch)
 static bool descends(const gs_config_t *config)
 {
     const gs_optimizer_t *optimizer = &config->optimizer;
-    return GS_LANES == 1 && gs_model_is_perceptron(&config->model) && optimizer->kind == GS_OPTIMIZER_SGD &&
+    return gs_model_is_perceptron(&config->model) && optimizer->kind == GS_OPTIMIZER_SGD &&
            optimizer->momentum == 0.0f && optimizer->weight_decay == 0.0f && config->policy == GS_POLICY_DPSGD &&
            config->robust == GS_ROBUST_NONE;
 }
 
 static const gs_lean_t lean = {descends, descend, gs_merge_whole};
+#define LEAN (&lean)
+#else
+#define LEAN NULL
+#endif
 
 size_t gs_lean_arena_bytes(const gs_config_t *config)
 {
-    return gs_memory_bytes(config, &lean, NULL, NULL);
+    return gs_memory_bytes(config, LEAN, NULL, NULL);
 }
 
 gs_err_t gs_lean_init(gs_node_t *node, uint16_t id, const uint8_t key[GS_KEY_BYTES], const gs_port_t *port,
                       const uint8_t *image, size_t image_len, void *arena, size_t arena_len)
 {
-    return gs_node_start(node, id, key, port, image, image_len, arena, arena_len, &lean);
+    return gs_node_start(node, id, key, port, image, image_len, arena, arena_len, LEAN);
 }

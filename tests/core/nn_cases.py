@@ -84,7 +84,8 @@ OTHERS: dict[str, tuple[Shape, list[Layer], int, int]] = {
     "conv of long rows": ((2, 37, 1), [conv(2, 1), conv(3, (2, 3), padding=SAME), dense(2, False)], 1, FLOAT),
     "conv of one row": (
         (1, 21, 2),
-        [conv(12, (1, 5), padding=SAME), conv(6, (1, 4), stride=(1, 2), padding=SAME), conv(4, 3, groups=2, padding=SAME)],
+        [conv(12, (1, 5), padding=SAME), conv(6, (1, 4), stride=(1, 2), padding=SAME),
+         conv(4, 3, groups=2, padding=SAME)],
         1, FLOAT,
     ),
     "conv of many rows": (
