@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import tflite
+from flatbuffers.number_types import Int32Flags
 
 from gossamer.codegen import _schema
 from gossamer.codegen._read_tensor import read_tensor
@@ -33,6 +34,7 @@ from gossamer.codegen.ir import (
 from gossamer.codegen.model_file import model_bytes
 
 _TABLES_MOST: Final = 1 << 12  # operators, tensors or buffers
+_BUILTIN_CODE_SLOT: Final = 10
 _LINKS_MOST: Final = 1 << 9  # inputs or outputs of one operator, or of the graph
 _DAMAGED_MEND: Final = "the file is damaged: convert the model again"
 
@@ -98,7 +100,8 @@ class _Model:
 
     def _kind(self, code: Any) -> str:
         """Name a kind of operator; one that is not supported is so only where it is used."""
-        number = max(code.DeprecatedBuiltinCode(), code.BuiltinCode())
+        # `BuiltinCode()` gives the older field for small numbers, which tools that edit models leave at 0, ADD.
+        number = max(code.DeprecatedBuiltinCode(), code._tab.GetSlot(_BUILTIN_CODE_SLOT, 0, Int32Flags))
         if number == tflite.BuiltinOperator.CUSTOM:
             name = self.vectors.text(code.CustomCode(), "the name of a custom operator")
             return name if name in SIGNAL_KINDS else f"CUSTOM {name}".rstrip()

@@ -592,6 +592,12 @@ def test_sources_and_pointers_without_a_model(name: str, text: str, message: str
     assert str(caught.value).startswith(f"{path}: ") and message in str(caught.value)
 
 
+@pytest.mark.parametrize("unset", ["builtinCode", "deprecatedBuiltinCode"])
+def test_either_field_may_name_an_operator(unset: str) -> None:
+    data = changed(lambda model: [set_(code, **{unset: 0}) for code in model.operatorCodes])
+    assert [operator.kind for operator in parse_model(data, "m").operators] == ["CONV_2D", "RESHAPE", "ADD"]
+
+
 def test_random_damage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)  # where a file that fails would be left
     assert fuzz_reader.run_plain(fuzz_reader.read, seed=1, count=3000) == 3000
