@@ -4,10 +4,9 @@
 
 void gs_signal_window(const gs_signal_window_t *p, const int16_t *in, const int16_t *weights, int16_t *out)
 {
-    const gs_signal_window_t window = *p;
-    for (uint32_t frame = 0; frame < window.frames; ++frame, in += window.size, out += window.size) {
-        for (uint32_t i = 0; i < window.size; ++i) {
-            out[i] = gs_signal_saturate(in[i] * weights[i] >> window.shift);
+    for (uint32_t frame = 0; frame < p->frames; ++frame) {
+        for (uint32_t i = 0; i < p->size; ++i) {
+            *out++ = gs_signal_saturate(*in++ * weights[i] >> p->shift);
         }
     }
 }

@@ -39,7 +39,7 @@ def test_depthwise_layers_of_one_pixel_take_sixteen_channels_at_once() -> None:
     assert agree(graphs, offset=1) == {"": 5}
 
 
-@pytest.mark.parametrize(("name", "instructions"), [("wake_hey_jarvis", 19_500), ("audio_features_int8", 97_000)])
+@pytest.mark.parametrize(("name", "instructions"), [("wake_hey_jarvis", 19_500), ("audio_features_int8", 31_000)])
 def test_public_models_keep_their_bits_and_their_speed(name: str, instructions: int) -> None:
     path = FOLDER / f"{name}.tflite"
     if not path.exists():

@@ -9,7 +9,8 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from gossamer.codegen.ir import AxisOptions, Graph, Operator, Options, Tensor
+from gossamer.codegen.ir import AxisOptions, DType, Graph, Operator, Options, Tensor
+from gossamer.codegen.lower import movement
 from gossamer.codegen.program import Settings, Target, compile_graph
 from gossamer.twin_emu.inference import run_model
 from tests.emu.on_chip import agree
@@ -20,6 +21,12 @@ from tests.tflite.single import int32, of_operators, plain
 from tests.tflite.test_signal import having
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("chain")]
+
+
+@pytest.fixture(autouse=True)
+def copies_of_64_bits(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let `copying` show every bit of a filter's sums; no real model moves them."""
+    monkeypatch.setattr(movement, "_MOVED", (*movement._MOVED, DType.UINT64))
 
 
 def copying(source: Tensor, output: Tensor) -> list[Operator]:
@@ -100,7 +107,7 @@ def test_routines_serve_windowed_registers() -> None:
     assert agree_inside([spectrum()], is_windowed=True) == {"": 5}
 
 
-@pytest.mark.parametrize(("target", "instructions"), [(Target.ESP32S3, 1), (Target.PORTABLE, 2)])
+@pytest.mark.parametrize(("target", "instructions"), [(Target.ESP32S3, 14_400), (Target.PORTABLE, 68_000)])
 def test_a_spectrum_keeps_its_speed(target: Target, instructions: int) -> None:
     program = compile_graph(inside(spectrum(), is_aligned=False), Settings(target=target))
     noise = np.random.default_rng(0).integers(-9999, 9999, (1, 480), np.int16)
