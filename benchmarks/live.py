@@ -1,9 +1,10 @@
 """Measure what the live page costs a run of many nodes, and how late it shows a round.
 
-Run: python benchmarks/live.py [--nodes 1000] [--rounds 100] [--tries 9]
+Run: python benchmarks/live.py [--nodes 1000] [--rounds 1500]
 
-`gossamer run` runs with and without --live in turns; this process asks for the page as a browser does, and draws
-nothing. A round has ended when the record has grown by it; a run's speed is that of its rounds.
+While one `gossamer run --live` goes on, this process looks at the page and looks away in turns, so that a machine whose
+speed drifts slows both alike. It asks as a browser does, and draws nothing. A round has ended when the record has grown
+by it.
 """
 
 from __future__ import annotations
@@ -14,9 +15,11 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from http.client import HTTPException
+from itertools import pairwise
 from pathlib import Path
 from urllib.request import urlopen
 
@@ -27,49 +30,71 @@ from engines import EXPERIMENT, SAMPLES, TEST_SAMPLES
 from gossamer.record import round_ends
 
 Growth = list[tuple[int, float]]  # how much there was, and when
+PAGES, AWAY_S = 3, 0.8  # of a turn, and between two
 
 
-def watch_page(address: str) -> Growth:
-    """Ask for every newer page until the run ends; return how many rounds each one had."""
-    shown, number = [], 0
+def watch_page(address: str) -> list[Growth]:
+    """Ask for newer pages in turns until the run ends; return how many rounds each page of each turn had."""
+    turns, number = [], 0
     with suppress(OSError, HTTPException):
         while True:
-            with urlopen(f"{address}newer?{number}") as answer:
-                page = orjson.loads(answer.read())
-            number = page["number"]
-            shown.append((int(re.search(r"(\d+) of \d+ rounds", page["body"])[1]), time.monotonic()))
-    return shown
+            time.sleep(AWAY_S)
+            shown = []
+            for _ in range(PAGES):
+                with urlopen(f"{address}newer?{number}") as answer:
+                    page = orjson.loads(answer.read())
+                number = page["number"]
+                shown.append((int(re.search(r"(\d+) of \d+ rounds", page["body"])[1]), time.monotonic()))
+            turns.append(shown)
+    return [turn for turn in turns[:-2] if turn[0][0]]  # without the run's start and end
 
 
-def reached_s(growth: Growth, amounts: list[int]) -> np.ndarray:
+def reached_s(growth: Growth, amounts: Sequence[int]) -> np.ndarray:
     """Return when each amount was first there."""
     found, times_s = np.array(growth).T
     return times_s[np.searchsorted(found, amounts)]
 
 
-def measure(command: list[str], nodes: int, live: bool) -> tuple[float, list[float]]:
-    """Return the seconds of all rounds but the first, and how late the page showed each round."""
+def measure(command: list[str], nodes: int) -> tuple[np.ndarray, list[Growth]]:
+    """Return when the record had 0, 1, ... rounds, and what the page showed."""
     with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(1) as browser:
         record, written = Path(folder, "metrics.jsonl"), []
-        whole = [*command, "--out", folder, *["--live"] * live]
+        whole = [*command, "--out", folder, "--live"]
         with subprocess.Popen(whole, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as run:
-            if live:
-                address = next(line.split()[1] for line in run.stderr if line.startswith("live: "))
-                shown = browser.submit(watch_page, address)
+            address = next(line.split()[1] for line in run.stderr if line.startswith("live: "))
+            turns = browser.submit(watch_page, address)
             while run.poll() is None:
-                written.append((record.stat().st_size if record.exists() else 0, time.monotonic()))
-                time.sleep(0.02)
+                written.append((record.stat().st_size, time.monotonic()))
+                time.sleep(0.01)
             if run.returncode:
                 sys.exit(run.stderr.read())
-        ended_s = reached_s(written, round_ends(record, nodes)[1:])
-        late_s = reached_s(shown.result(), [*range(1, len(ended_s) + 1)]) - ended_s if live else []
-        return ended_s[-1] - ended_s[0], list(late_s)
+        return reached_s(written, round_ends(record, nodes)), turns.result()
+
+
+def tell(ended_s: np.ndarray, turns: list[Growth]) -> None:
+    """Print how long watched rounds took beside those before and after them, and the delays."""
+
+    def round_s(first: int, last: int) -> float:
+        return (ended_s[last] - ended_s[first]) / (last - first)
+
+    # A page slows the round behind those that it shows. A turn's first page catches up, and counts for neither.
+    watched_s = np.array([round_s(turn[0][0] + 1, turn[-1][0] + 1) for turn in turns[1:-1]])
+    alone_s = np.array([round_s(before[-1][0] + 1, after[0][0]) for before, after in pairwise(turns)])
+    around_s = (alone_s[:-1] + alone_s[1:]) / 2
+    error = np.std(watched_s - around_s, ddof=1) / np.sqrt(len(watched_s)) / around_s.mean()
+    print(f"a round takes {1000 * around_s.mean():.1f} ms, and {1000 * watched_s.mean():.1f} ms while it is watched")
+    print(f"{watched_s.mean() / around_s.mean():.3f} ± {error:.3f} times as long (standard error)")
+    late_s = []
+    for turn in turns:
+        rounds = range(turn[0][0] + 1, turn[-1][0] + 1)
+        late_s.extend(reached_s(turn, rounds) - ended_s[rounds])
+    print(f"a round is shown after {np.median(late_s):.2f} s (median), {max(late_s):.2f} s at most")
 
 
 def main() -> None:
-    """Print the ratios of runs that followed each other, and the delays."""
+    """Measure the digits experiment on made-up samples."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    for name, default in (("--nodes", 1000), ("--rounds", 100), ("--tries", 9)):
+    for name, default in (("--nodes", 1000), ("--rounds", 1500)):
         parser.add_argument(name, type=int, default=default)
     asked = parser.parse_args()
     random, count = np.random.default_rng(0), asked.nodes * SAMPLES + TEST_SAMPLES
@@ -81,13 +106,7 @@ def main() -> None:
         file.write_text(re.sub(r"\[data\].*?\n\n", data, EXPERIMENT.read_text(), count=1, flags=re.DOTALL))
         sizes = ["--set", f"experiment.nodes={asked.nodes}", "--set", f"experiment.rounds={asked.rounds}"]
         command = [sys.executable, "-m", "gossamer.cli", "run", str(file), *sizes]
-        tries = [measure(command, asked.nodes, live) for _ in range(asked.tries) for live in (False, True)]
-    without_s, with_s = np.array([seconds for seconds, _ in tries]).reshape(-1, 2).T
-    low, middle, high = np.percentile(with_s / without_s, [25, 50, 75])
-    late_s = [delay for _, delays in tries for delay in delays]
-    print(f"without the page {np.median(without_s):.2f} s, with it {np.median(with_s):.2f} s (medians)")
-    print(f"{middle:.3f} times as long (median of the pairs; quartiles {low:.3f} and {high:.3f})")
-    print(f"a round is shown after {np.median(late_s):.2f} s (median), {max(late_s):.2f} s at most")
+        tell(*measure(command, asked.nodes))
 
 
 if __name__ == "__main__":

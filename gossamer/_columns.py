@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import struct
-from collections import deque
 from collections.abc import Iterable, Mapping
 from operator import itemgetter
 from typing import Any, Final
@@ -22,12 +21,12 @@ _NUMBERS: Final = {  # by the letters of `struct` and numpy
     if name not in {"node", "tensor_crcs", "ticks", "at_s"}
 }
 _NO_TICKS: Final = (0,) * len(PHASES)  # rows of wire version 1 have none
-_RESERVED_ROWS: Final = 500_000  # take memory only once they are filled
-_AT_ONCE_BYTES: Final = 1 << 19  # so many rows stay in the cache while they are taken apart
+_RESERVED_ROWS: Final = 10_000_000  # at most; they take memory once they are filled, and spare the pauses of growing
+_AT_ONCE_BYTES: Final = 1 << 18  # smaller rounds are taken apart together
 
 
 class Columns:
-    """Hold every number of whole rounds. A round is only packed when it is added: a run waits for that."""
+    """Hold every number of whole rounds."""
 
     def __init__(self, nodes: int, tensors: int, planned_rounds: int) -> None:
         self.rounds = 0
@@ -36,8 +35,8 @@ class Columns:
         fields: dict[str, Any] = {name: kinds[letter] for name, letter in _NUMBERS.items()}
         fields |= {"tensor_crcs": (np.int64, (tensors,)), "ticks": (np.int64, (len(PHASES),)), "at_s": np.float64}
         self._kind = np.dtype(list(fields.items()))
-        self._packed: deque[bytes] = deque()  # the newest rounds
-        room = min(planned_rounds, _RESERVED_ROWS // nodes)
+        self._packed: list[bytes] = []  # the newest rounds
+        room = planned_rounds if planned_rounds * nodes <= _RESERVED_ROWS else 0
         self._arrays = {name: np.empty((room, nodes), kind) for name, kind in fields.items()}
 
     def pack(self, rows: Iterable[Mapping[str, Any]]) -> bytes:
@@ -54,24 +53,27 @@ class Columns:
         """Put a round behind the others."""
         self._packed.append(packed)
         self.rounds += 1
+        if len(self._packed) * len(packed) >= _AT_ONCE_BYTES:
+            self._unpack()
 
     def arrays(self) -> dict[str, NDArray[Any]]:
         """Return [rounds, nodes, ...] by a row's names; later rounds leave them as they are."""
+        if self._packed:
+            self._unpack()
+        return {name: array[: self.rounds] for name, array in self._arrays.items()}
+
+    def _unpack(self) -> None:
         done = self.rounds - len(self._packed)
+        rows = np.frombuffer(b"".join(self._packed), self._kind).reshape(len(self._packed), -1)
+        self._packed.clear()
         for name, array in self._arrays.items():
             if self.rounds > len(array):
-                self._arrays[name] = np.empty((max(self.rounds, 2 * done), *array.shape[1:]), array.dtype)
+                self._arrays[name] = np.empty((2 * self.rounds, *array.shape[1:]), array.dtype)
                 self._arrays[name][:done] = array[:done]
-        while self._packed:
-            count = min(len(self._packed), 1 + _AT_ONCE_BYTES // len(self._packed[0]))
-            rows = np.frombuffer(b"".join(self._packed.popleft() for _ in range(count)), self._kind)
-            for name, array in self._arrays.items():
-                new = array[done : done + count]
-                new[:] = rows[name].reshape(new.shape)
-                if name in _FLOATS:
-                    new[np.isinf(new)] = np.nan  # the record has null for both
-            done += count
-        return {name: array[:done] for name, array in self._arrays.items()}
+            new = self._arrays[name][done : self.rounds]
+            new[:] = rows[name]
+            if name in _FLOATS:
+                new[np.isinf(new)] = np.nan  # the record has null for both
 
 
 def with_nan(row: dict[str, Any]) -> dict[str, Any]:

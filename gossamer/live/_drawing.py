@@ -11,7 +11,7 @@ from typing import Final
 from gossamer.errors import GossamerError
 from gossamer.live._subjects import Subject
 
-_EVERY_S: Final = 0.38  # between two drawings, so that a round shows within half a second
+_EVERY_S: Final = 0.42  # between two drawings, so that a round shows within half a second
 _SHARE: Final = 0.25  # of the time that drawing takes at most: a very large page comes later
 _LOOK_S: Final = 0.1  # between two looks for a change
 _HELD_S: Final = 20.0  # an answer waits so long for something new

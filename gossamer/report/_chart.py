@@ -67,7 +67,8 @@ def measured_rounds(spreads: NDArray[np.float64], most: int) -> NDArray[np.int64
     measured = np.flatnonzero(~np.isnan(spreads[:, 0]))
     if len(measured) <= most:
         return measured
-    return measured[np.linspace(0, len(measured) - 1, most).round().astype(np.int64)]
+    step = math.ceil((len(measured) - 1) / max(most - 1, 1))  # whole, so that points stay while a run grows
+    return np.append(measured[:-1:step], measured[-1])[:most]
 
 
 def _plain(values: Any) -> Any:

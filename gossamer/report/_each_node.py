@@ -14,7 +14,7 @@ from gossamer.report._tally import Tally
 from gossamer.spec.constants import PHASES
 
 _LISTED: Final = 50
-_POINTS: Final = 24  # of a node's curve
+_POINTS: Final = 32  # of a node's curve
 
 
 def each_node(tally: Tally, first: Iterable[int]) -> str:
@@ -47,6 +47,6 @@ def _curves(tally: Tally, nodes: list[int]) -> Iterator[str]:
     """Draw each node's accuracies of 0 to 1 over the rounds, as high as a line of text."""
     rounds = measured_rounds(tally.spreads["accuracy"], _POINTS)
     across = 100 * rounds / max(tally.run.rounds - 1, 1)
-    heights = 20 - 20 * tally.run.accuracy_at(np.ix_(rounds, nodes)).T
+    heights = 20 - 20 * tally.run.accuracy_at((rounds[:, None], nodes)).T
     for points in points_of_each(across, heights):
         yield f'<svg class="curve" viewBox="0 0 100 20" aria-hidden="true"><polyline points="{points}"/></svg>'

@@ -144,7 +144,8 @@ def _tiles(tally: Tally) -> str:
 
 def _lost(tally: Tally) -> str:
     sent = tally.total("frames_sent")
-    return percent(tally.total("frames_lost") / sent) if sent and not tally.run.of_fleet else "-"
+    counted = not tally.run.of_fleet or tally.run.info["facts"].get("counts_lost")
+    return percent(tally.total("frames_lost") / sent) if sent and counted else "-"
 
 
 def _label(run: Run) -> str:

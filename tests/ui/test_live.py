@@ -185,7 +185,7 @@ def test_the_graph_tells_about_a_node_by_pointer_and_by_keys(tmp_path: Path) -> 
         picture.get_by_text("11", exact=True).hover()
         assert tip.locator("b").inner_text() == "node 11"
         curves = tab.locator(".curve polyline").evaluate_all("all => all.map(line => line.points.length)")
-        assert curves == [23] + [24] * 15
+        assert curves == [29] + [30] * 15
 
 
 def test_bands_are_numpys_percentiles_of_the_nodes_that_were_there() -> None:
