@@ -19,7 +19,6 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from http.client import HTTPException
-from itertools import pairwise
 from pathlib import Path
 from urllib.request import urlopen
 
@@ -30,7 +29,8 @@ from engines import EXPERIMENT, SAMPLES, TEST_SAMPLES
 from gossamer.record import round_ends
 
 Growth = list[tuple[int, float]]  # how much there was, and when
-PAGES, AWAY_S = 3, 0.8  # of a turn, and between two
+PAGES = 3  # of a turn
+AWAY_S, ALONE_S = 1.0, 0.8  # between two turns, and the part of it that is timed
 
 
 def watch_page(address: str) -> list[Growth]:
@@ -72,22 +72,19 @@ def measure(command: list[str], nodes: int) -> tuple[np.ndarray, list[Growth]]:
 
 
 def tell(ended_s: np.ndarray, turns: list[Growth]) -> None:
-    """Print how long watched rounds took beside those before and after them, and the delays."""
-
-    def round_s(first: int, last: int) -> float:
-        return (ended_s[last] - ended_s[first]) / (last - first)
-
-    # A page slows the round behind those that it shows. A turn's first page catches up, and counts for neither.
-    watched_s = np.array([round_s(turn[0][0] + 1, turn[-1][0] + 1) for turn in turns[1:-1]])
-    alone_s = np.array([round_s(before[-1][0] + 1, after[0][0]) for before, after in pairwise(turns)])
-    around_s = (alone_s[:-1] + alone_s[1:]) / 2
-    error = np.std(watched_s - around_s, ddof=1) / np.sqrt(len(watched_s)) / around_s.mean()
-    print(f"a round takes {1000 * around_s.mean():.1f} ms, and {1000 * watched_s.mean():.1f} ms while it is watched")
-    print(f"{watched_s.mean() / around_s.mean():.3f} ± {error:.3f} times as long (standard error)")
+    """Print how long watched rounds took beside those after them, and the delays."""
+    # A turn's first page catches up, and counts for neither. Both stretches end with the round that is under way at
+    # some moment: that is more often a long one, and leaving it out of one stretch would favour that stretch.
+    marks = np.searchsorted(ended_s, [(turn[0][1], turn[-1][1], turn[-1][1] + ALONE_S) for turn in turns])
+    seconds, rounds = np.diff(ended_s[marks]), np.diff(marks)  # [turns, (watched, alone)]
+    watched_s, alone_s = round_s = seconds.sum(axis=0) / rounds.sum(axis=0)
+    error = np.std(np.diff((seconds - rounds * round_s) / seconds.mean(axis=0)), ddof=1) / np.sqrt(len(turns))
+    print(f"a round takes {1000 * alone_s:.1f} ms, and {1000 * watched_s:.1f} ms while it is watched")
+    print(f"{watched_s / alone_s:.3f} ± {error:.3f} times as long (standard error)")
     late_s = []
     for turn in turns:
-        rounds = range(turn[0][0] + 1, turn[-1][0] + 1)
-        late_s.extend(reached_s(turn, rounds) - ended_s[rounds])
+        shown = range(turn[0][0] + 1, turn[-1][0] + 1)
+        late_s.extend(reached_s(turn, shown) - ended_s[shown])
     print(f"a round is shown after {np.median(late_s):.2f} s (median), {max(late_s):.2f} s at most")
 
 

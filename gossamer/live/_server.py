@@ -9,11 +9,12 @@ from http import HTTPStatus
 from types import TracebackType
 from typing import Final, Self
 
+import orjson
 import uvicorn
 from starlette.applications import Starlette
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
-from starlette.responses import HTMLResponse, JSONResponse, Response
+from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
 from gossamer.live._drawing import Drawing
@@ -71,7 +72,7 @@ class LiveServer:
         if not known.isdigit() or len(known) > 9:
             raise HTTPException(HTTPStatus.NOT_FOUND)
         number, body = await self._drawing.newer_than(int(known))
-        return JSONResponse({"number": number, "body": body}, headers=_HEADERS)
+        return Response(orjson.dumps({"number": number, "body": body}), media_type="application/json", headers=_HEADERS)
 
     def _admit(self, request: Request) -> None:
         token, host = request.path_params["token"], request.headers.get("Host", "").partition(":")[0]
