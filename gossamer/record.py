@@ -302,6 +302,8 @@ def _writing(path: Path) -> Iterator[None]:
         room = error.errno in (errno.ENOSPC, errno.EDQUOT)
         mend = "make room" if room else "make it writable, or go on in a copy of the folder"
         mend = f"whole rounds are safe: {mend} and continue with --resume"
+        if error.errno == errno.ENOENT:
+            mend = "the run's folder was deleted or moved: start anew, or give its new place to --out and --resume"
         raise RunError(f"cannot be written: {error.strerror or error}", str(path), mend) from error
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import shutil
 from pathlib import Path
 
 import numpy as np
@@ -83,6 +84,11 @@ def test_a_recorders_reader_forgets_rounds_that_are_written_again(tmp_path: Path
             recorder.append({**row, "frames_lost": 2} for row in rows)  # lines as long as before
         assert recorder.reader().read().columns["frames_lost"][:, 0].tolist() == [1, 1, 2, 2]
     assert before.columns["frames_lost"][:, 0].tolist() == [1, 1, 1]
+
+
+def test_a_deleted_run_is_not_called_safe(tmp_path: Path, experiment: Experiment) -> None:
+    with pytest.raises(RunError, match="deleted or moved"), Recorder.create(tmp_path / "a", experiment, "sim", "numpy"):
+        shutil.rmtree(tmp_path / "a")
 
 
 def test_every_line_is_plain_json(tmp_path: Path, experiment: Experiment) -> None:

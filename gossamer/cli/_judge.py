@@ -16,7 +16,7 @@ import numpy as np
 from gossamer.cli._options import INTERRUPTED_EXIT, LOST_EXIT, UNMET_EXIT
 from gossamer.cli._run import Ending
 from gossamer.comparison import Comparison, compare, mean
-from gossamer.record import Run, read_run
+from gossamer.record import Run
 from gossamer.runs.running import missing_nodes
 
 _FORMAT: Final = 1  # of the objects; later ones may have more keys
@@ -33,7 +33,7 @@ class Wanted:
 
 def judge(ending: Ending, wanted: Wanted) -> tuple[int, dict[str, Any]]:
     """Say what a run lacks; return its exit code and what programs are told of it."""
-    run = read_run(ending.folder)
+    run = ending.read()
     missing, words = missing_nodes(ending, run)
     unmet = list(_unmet(run, wanted)) if ending.finished else []
     if missing:

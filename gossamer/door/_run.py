@@ -58,7 +58,7 @@ def run(
     with placed(experiment, set, request) as whole:
         watcher = choose(show)
         ending = run_experiment(whole, watcher)
-    found = read_run(ending.folder)
+    found = ending.read()
     if not ending.finished:
         rounds = f"{found.rounds} of {found.experiment.experiment.rounds} rounds"
         raise KeyboardInterrupt(f"interrupted after {rounds}; the same call with resume=True goes on: {ending.folder}")

@@ -71,7 +71,8 @@ def _links(run: Run) -> tuple[NDArray[np.int64], str]:
     if how := _UNLINKED.get(run.experiment.policy.name):
         return np.empty((0, 2), np.int64), f"each node talks {how}"
     links = np.asarray(run.experiment.plan().links(run.rounds - 1), np.int64)
-    return links, f"{len(links):,} links" + (f", {_LINKS_DRAWN:,} of them drawn" if len(links) > _LINKS_DRAWN else "")
+    words = "1 link" if len(links) == 1 else f"{len(links):,} links"
+    return links, words + (f", {_LINKS_DRAWN:,} of them drawn" if len(links) > _LINKS_DRAWN else "")
 
 
 def _names(outward: NDArray[np.float64]) -> str:

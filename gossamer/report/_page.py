@@ -132,7 +132,7 @@ def _tiles(tally: Tally) -> str:
     run, final = tally.run, tally.accuracy
     least, greatest = (percent(float(f(final))) if not math.isnan(mean(final)) else "-" for f in (np.nanmin, np.nanmax))
     tiles = {
-        "final accuracy, mean": percent(mean(final)),
+        f"{'final' if run.info.get('finished') else 'latest'} accuracy, mean": percent(mean(final)),
         "its range over the nodes": f"{least.removesuffix(' %')} .. {greatest}",
         "sent by a node": size(tally.total("bytes_sent") / run.nodes),
         "frames lost": _lost(tally),

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import shlex
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from gossamer.errors import GossamerError
 from gossamer.experiment import READING, Experiment
 from gossamer.place import Tell
-from gossamer.record import Recorder, Run, is_run, read_events, recorded_engine, recorded_reading
+from gossamer.record import Recorder, Run, is_run, read_events, read_run, recorded_engine, recorded_reading
 from gossamer.report import accuracy_text, write_report
 from gossamer.runs.driving import Stop, drive
 from gossamer.runs.jobs import load, prepare
@@ -46,6 +46,11 @@ class Ending:
     folder: Path
     finished: bool  # else interrupted, and saved
     may_lose: bool  # the experiment says that it may end without some of its nodes
+    run: Run | None = field(default=None, compare=False, repr=False)  # if it has been read
+
+    def read(self) -> Run:
+        """Return the record. Raises RunError."""
+        return self.run or read_run(self.folder)
 
 
 def run_experiment(request: RunRequest, watcher: Watcher) -> Ending:
@@ -85,7 +90,8 @@ def run_experiment(request: RunRequest, watcher: Watcher) -> Ending:
     if tracker is not None:
         watcher.conclude(f"tracked: {tracker.run(run)} at {tracker.uri}")
     route = experiment.hil if request.on == "hil" else experiment.emu
-    return Ending(folder, finished=True, may_lose=route.on_loss == "continue" and "on_loss" in route.model_fields_set)
+    may_lose = route.on_loss == "continue" and "on_loss" in route.model_fields_set
+    return Ending(folder, finished=True, may_lose=may_lose, run=run)
 
 
 def missing_nodes(ending: Ending, run: Run) -> tuple[list[int], str]:
