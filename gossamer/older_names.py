@@ -28,7 +28,7 @@ _MOVED: Final = {
 
 def stand_in(name: str) -> None:
     """Put gossamer's package in the place of the one that is being imported by its older name."""
-    sys.modules[name] = importlib.import_module(f"gossamer.{name}")
+    sys.modules[name] = _import_as(name, f"gossamer.{name}")
     find_moved()
 
 
@@ -49,6 +49,18 @@ def find_moved() -> None:
     """Let modules be found by their older names from now on."""
     if _OLDER not in sys.meta_path:
         sys.meta_path.insert(0, _OLDER)
+
+
+def _import_as(older: str, newer: str) -> ModuleType:
+    """Import a module, and give the loaded modules within it their older names at once.
+
+    A first import of `models.prepare` would bind that module in its package, over the function `prepare`.
+    """
+    module = importlib.import_module(newer)
+    for name, within in sys.modules.copy().items():
+        if name.startswith(f"{newer}."):
+            sys.modules.setdefault(older + name.removeprefix(newer), within)
+    return module
 
 
 def _newer(name: str) -> str | None:
@@ -75,7 +87,7 @@ class _Older(MetaPathFinder, InspectLoader):
     def create_module(self, spec: ModuleSpec) -> ModuleType:
         newer = _newer(spec.name)
         assert newer is not None
-        module = importlib.import_module(newer)
+        module = _import_as(spec.name, newer)
         spec.loader_state = module.__spec__  # which the import system replaces
         return module
 

@@ -82,3 +82,9 @@ def test_a_users_package_is_imported_beside_ours(tmp_path: Path) -> None:
 def test_a_module_that_moved_is_found_by_its_older_name(older: str, newer: str, names: list[str]) -> None:
     taken = f"from {older} import {', '.join(names)}; import {older}, {newer}, sys"
     python(Path.cwd(), "-c", f"{taken}; assert sys.modules['{older}'] is {newer} is {older}")
+
+
+@pytest.mark.parametrize("first", ["import gossamer.models", "import models", "pass"])
+def test_an_older_name_of_a_module_hides_no_function_of_that_name(tmp_path: Path, first: str) -> None:
+    taken = "from models.prepare import prepare; import models, gossamer.models"
+    python(tmp_path, "-c", f"{first}; {taken}; assert models.prepare is gossamer.models.prepare is prepare")
