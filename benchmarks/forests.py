@@ -20,6 +20,7 @@ import re
 import subprocess
 import sys
 import tempfile
+from copy import deepcopy
 from dataclasses import dataclass
 from itertools import product
 from pathlib import Path
@@ -34,6 +35,7 @@ from gossamer.codegen.forests.emit import emit_forest
 from gossamer.codegen.forests.program import ForestSettings, Layout, compile_forest
 from gossamer.codegen.forests.read import open_source, read_forest
 from gossamer.codegen.forests.splits import Input
+from gossamer.codegen.program import Target
 from gossamer.native import shared_object
 from gossamer.toolchain import BARE, MACHINE, build_image
 from gossamer.twin_emu.firmware import PORT, RUN_TIME
@@ -119,6 +121,20 @@ def measure(source: str, call: str, dtype: str, x: np.ndarray, y: np.ndarray, fo
     return Row(flash, instructions, lines, int((np.frombuffer(done.stdout, np.uint8) != y).sum()))
 
 
+def with_whole_votes(model: RandomForestClassifier) -> RandomForestClassifier:
+    """Let each leaf vote for its greatest class alone, as those of emlearn and micromlgen do."""
+    model = deepcopy(model)
+    for tree in model.estimators_:
+        tree.tree_.value[:] = np.eye(model.n_classes_)[tree.tree_.value.argmax(axis=2)]
+    return model
+
+
+def our_source(model: RandomForestClassifier, settings: ForestSettings) -> str:
+    """Return our C as one file."""
+    files = emit_forest(compile_forest(read_forest(open_source(model)), settings))
+    return files["model.c"].replace('#include "model.h"', files["model.h"])
+
+
 def rival_source(folder: Path, environment: str, told: str, model: Path, scratch: Path) -> str:
     """Return the C that a rival writes."""
     python, written = folder / environment / "bin" / "python", scratch / f"{told}.c"
@@ -145,6 +161,7 @@ def main() -> None:
     parser.add_argument("--samples", type=int, help="of the held-out quarter of the data; default: all")
     parser.add_argument("--only", default="", metavar="REGEX", help="the generators whose names match")
     parser.add_argument("--input", type=Input, choices=(Input.INT16, Input.FLOAT32), default=Input.INT16, help="ours")
+    parser.add_argument("--target", type=Target, choices=Target, default=Target.ESP32S3, help="ours")
     parser.add_argument("--sizes", nargs="+", default=SIZES, type=size, metavar="TREESxDEPTH")
     options = parser.parse_args()
     print(f"{'forest':<20}{'generator':<22}{'flash':>10}{'instructions':>14}{'lines':>8}{'wrong':>7}")
@@ -171,13 +188,11 @@ def compare(
             flush=True,
         )
 
-    forest = read_forest(open_source(model))
-    for layout in Layout:
-        if not re.search(options.only, f"ours, {layout}"):
-            continue
-        files = emit_forest(compile_forest(forest, ForestSettings("model", options.input, layout=layout)))
-        source = files["model.c"].replace('#include "model.h"', files["model.h"])
-        show(f"ours, {layout}", measure(source, "model_predict(x)", options.input, samples, classes, scratch, scratch))
+    ours = [(f"ours, {layout}", model, layout) for layout in (Layout.AUTO, Layout.TABLE, Layout.CODE)]
+    for generator, estimator, layout in *ours, ("ours, whole votes", with_whole_votes(model), Layout.AUTO):
+        if re.search(options.only, generator):
+            source = our_source(estimator, ForestSettings("model", options.input, None, layout, options.target))
+            show(generator, measure(source, "model_predict(x)", options.input, samples, classes, scratch, scratch))
     for generator, environment, told, dtype, call in RIVALS:
         if not re.search(options.only, generator):
             continue

@@ -22,6 +22,7 @@ from gossamer.toolchain import BARE, INSTRUCTIONS_A_CYCLE, Image, ToolchainError
 from gossamer.twin_emu.firmware import PORT, RUN_TIME
 
 _INFER: Final = FIRMWARE / "port" / "xtensa_infer"
+_FLASH_CODE_BYTES: Final = 288 << 10  # calls of the stand-in for the vector unit reach no farther
 _TIMEOUT_S: Final = 900.0  # for each input: an image model has millions of vector instructions, of microseconds each
 
 
@@ -73,9 +74,19 @@ def _wrapped(program: Program) -> str:
 
 
 def run_sources(
-    folder: Path, sources: Sequence[Path], invoke: str, inputs: NDArray[Any], output_bytes: int, offset: int = 0
+    folder: Path,
+    sources: Sequence[Path],
+    invoke: str,
+    inputs: NDArray[Any],
+    output_bytes: int,
+    offset: int = 0,
+    *,
+    from_flash: bool = False,
 ) -> Inference:
-    """Run C files; `invoke` defines JOB_INVOKE and JOB_ARENA_BYTES (firmware/port/xtensa_infer/main.c)."""
+    """Run C files; `invoke` defines JOB_INVOKE and JOB_ARENA_BYTES (firmware/port/xtensa_infer/main.c).
+
+    Code must fit the chip's own memory, unless it runs `from_flash`.
+    """
     flat = np.ascontiguousarray(inputs, np.int8).reshape(len(inputs), -1)
     rows = ",\n".join("{" + ", ".join(map(str, row)) + "}" for row in flat.tolist())
     (folder / "job.h").write_text(
@@ -85,10 +96,11 @@ def run_sources(
     )
     image = build_image(
         toolchain.find(),
-        [*sources, _INFER / "main.c", *RUN_TIME],
+        [*RUN_TIME, _INFER / "main.c", *sources],  # last: no jump leads over 128 KB of them
         PORT / "link.ld",
         folder / "infer.elf",
         include=[BARE, folder],
+        symbols={"GS_CODE_BYTES": _FLASH_CODE_BYTES} if from_flash else {},
     )
     written = run_image(image, timeout_s=_TIMEOUT_S * len(flat), counted=True)
     if len(written) != len(flat) * (4 + output_bytes):

@@ -1,4 +1,4 @@
-"""Write the function that adds up the trees, in either layout; it may stop as soon as the class is certain."""
+"""Write the function that adds up the trees, in any layout; it may stop as soon as the class is certain."""
 
 from __future__ import annotations
 
@@ -9,8 +9,10 @@ import numpy as np
 from gossamer.codegen.forests.branches import write_branches
 from gossamer.codegen.forests.c_text import CTYPES, small, table
 from gossamer.codegen.forests.program import ForestProgram
+from gossamer.codegen.forests.scans import write_scans
 from gossamer.codegen.forests.votes import write_votes
 from gossamer.codegen.forests.walks import begin_walks
+from gossamer.codegen.program import Target
 
 _CHECKS = 8  # in code, where each one takes flash
 
@@ -18,6 +20,12 @@ _CHECKS = 8  # in code, where each one takes flash
 def write_adding(program: ForestProgram) -> Iterator[str]:
     """Write add_up; where the trees are code, them too."""
     sums, outputs = program.sums, program.forest.outputs
+    if program.index:
+        has_vectors = program.settings.target is Target.ESP32S3
+        yield from write_scans(program.index, program.splits, program.settings.input, has_vectors=has_vectors)
+        unused = ["    (void)class_only;"] * bool(program.forest.classes)
+        yield from _add_up(program, [*unused, f"    scan(x, {'&sum' if outputs == 1 else 'sums'});"])
+        return
     if sums.class_bits:
         yield from write_votes(program)
         return
@@ -38,16 +46,16 @@ def write_adding(program: ForestProgram) -> Iterator[str]:
 
 
 def _add_up(program: ForestProgram, body: Iterable[str]) -> Iterator[str]:
-    forest, sums, ctype = program.forest, program.sums, CTYPES[program.settings.input]
+    forest, base, ctype = program.forest, (program.index or program.sums).base, CTYPES[program.settings.input]
     if forest.outputs == 1:
         yield f"static int32_t add_up(const {ctype} *x{', int class_only' if forest.classes else ''})"
         yield "{"
-        yield f"    int32_t sum = {sums.base[0]};"
+        yield f"    int32_t sum = {base[0]};"
     else:
         yield "/* Return the class, or -1 for that of the greatest sum. */"
         yield f"static int add_up(const {ctype} *x, int32_t *sums, int class_only)"
         yield "{"
-        yield from (f"    sums[{kind}] = {value};" for kind, value in enumerate(sums.base.tolist()))
+        yield from (f"    sums[{kind}] = {value};" for kind, value in enumerate(base))
     yield from body
     yield f"    return {'sum' if forest.outputs == 1 else -1};"
     yield "}"

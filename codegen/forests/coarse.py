@@ -42,7 +42,7 @@ def coarsen(sums: Sums) -> Coarse | None:
         total = _denominator(exact, sums.one, one)
         if total is None:
             return None
-        rounded = _scaled(_scaled(exact, total, sums.one), one, total)
+        rounded = scaled(scaled(exact, total, sums.one), one, total)
         rounded[-1] += one - rounded.sum()
         if rounded[-1] < 0:  # stopping early counts on sums that only grow
             return None
@@ -56,9 +56,10 @@ def _denominator(shares: NDArray[np.int64], one: int, most: int) -> int | None:
     """Find the greatest total whose counts give these parts of `one`: a lone share is then its own denominator."""
     totals = np.arange(most, 0, -1)
     for share in shares:
-        totals = totals[_scaled(_scaled(share, totals, one), one, totals) == share]
-    return next((total for total in map(int, totals) if _scaled(shares, total, one).sum() == total), None)
+        totals = totals[scaled(scaled(share, totals, one), one, totals) == share]
+    return next((total for total in map(int, totals) if scaled(shares, total, one).sum() == total), None)
 
 
-def _scaled(value: NDArray[np.int64], by: NDArray[np.int64] | int, over: NDArray[np.int64] | int) -> NDArray[np.int64]:
+def scaled(value: NDArray[np.int64], by: NDArray[np.int64] | int, over: NDArray[np.int64] | int) -> NDArray[np.int64]:
+    """Return value * by / over, rounded as the C does."""
     return (value * by + over // 2) // over

@@ -10,12 +10,15 @@ import numpy as np
 import gossamer
 from gossamer.codegen.emit import comment, decimal
 from gossamer.codegen.forests.adding import write_adding
-from gossamer.codegen.forests.c_text import CTYPES, small, string
+from gossamer.codegen.forests.c_text import CTYPES, on_chip, small, string
 from gossamer.codegen.forests.program import ForestProgram, Layout
 from gossamer.codegen.forests.splits import Input
 from gossamer.codegen.forests.tally import write_tally
 from gossamer.codegen.forests.trees import Link
 from gossamer.codegen.forests.walks import write_rare_walks, write_walks
+from gossamer.codegen.forests.xtensa.many import write_many
+from gossamer.codegen.forests.xtensa.two import write_two
+from gossamer.codegen.program import Target
 
 
 def emit_forest(program: ForestProgram) -> dict[str, str]:
@@ -33,6 +36,7 @@ def _front_matter(program: ForestProgram) -> Iterator[str]:
     yield f"   Model: {file}, {comment(program.forest.kind)} of {len(program.forest.trees)} trees"
     option = "" if settings.input is Input.FLOAT32 else f" --input {settings.input}"
     option += "" if settings.layout is Layout.AUTO else f" --layout {settings.layout}"
+    option += "" if settings.target is Target.PORTABLE else f" --target {settings.target}"
     yield f"   Command: gossamer codegen {file} -o DIR --name {settings.name}{option} */"
 
 
@@ -122,12 +126,20 @@ def _source(program: ForestProgram) -> Iterator[str]:
     if labels:
         yield f"{labels[0]} = {{{labels[1]}}};"
         yield ""
+    if program.paths:
+        write = write_many if program.sums.class_bits else write_two
+        yield from on_chip(write(program.paths, program.sums), _trees(program))
+    else:
+        yield from _trees(program)
+    yield from _answers(program)
+
+
+def _trees(program: ForestProgram) -> Iterator[str]:
     if program.laid:
         yield from write_walks(program.laid, program.splits)
     if program.mixed:
         yield from write_rare_walks(program.mixed, program.settings.input)
     yield from write_adding(program)
-    yield from _answers(program)
 
 
 def _prediction(program: ForestProgram, unit: str) -> Iterator[str]:

@@ -103,7 +103,11 @@ class Laid:
     @cached_property
     def lines(self) -> Sequence[float]:
         """List the same for each tree."""
-        return [_lines(tree, places, self) for tree, places in zip(self.trees, self.places, strict=True)]
+        found = []
+        for tree, first in zip(self.trees, self.places, strict=True):
+            last = first + np.where(tree.feature == LEAF, self.format.leaf_bytes, self.format.node_bytes) - 1
+            found.append(lines_touched(tree, np.column_stack([first, last]).tolist()))
+        return found
 
 
 def first_slot(pages: int) -> int:
@@ -268,21 +272,10 @@ def spared_turns(tree: Tree) -> float:
     return float(np.maximum(0, shares[tree.right[inner]] - shares[tree.left[inner]]).sum())
 
 
-def _lines(tree: Tree, places: NDArray[np.int64], laid: Laid) -> float:
-    """Return the mean number of cache lines on a way from the root, weighted by the training data."""
-    total, size = 0.0, laid.format.node_bytes
-    waiting: list[tuple[int, float, frozenset[int]]] = [(0, 1.0, frozenset())]
-    while waiting:
-        node, share, seen = waiting.pop()
-        is_leaf = tree.feature[node] == LEAF
-        first = int(places[node])
-        last = first + (laid.format.leaf_bytes if is_leaf else size) - 1
-        seen = seen | {first // LINE_BYTES, last // LINE_BYTES}
-        if is_leaf:
-            total += share * len(seen)
-            continue
-        left, right = int(tree.left[node]), int(tree.right[node])
-        both = float(tree.cover[left] + tree.cover[right])
-        part = float(tree.cover[left]) / both if both > 0 else 0.5
-        waiting += [(left, share * part, seen), (right, share * (1 - part), seen)]
-    return total
+def lines_touched(tree: Tree, read: Sequence[Sequence[int]]) -> float:
+    """Return the cache lines on a way from the root, on average of the training data; nodes read these addresses."""
+    seen = [{address // LINE_BYTES for address in addresses} for addresses in read]
+    for node in np.flatnonzero(tree.feature != LEAF):  # children come later
+        seen[tree.left[node]] |= seen[node]
+        seen[tree.right[node]] |= seen[node]
+    return float(tree.visits()[tree.leaves] @ [len(seen[leaf]) for leaf in tree.leaves])

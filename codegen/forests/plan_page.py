@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from html import escape
 from itertools import pairwise
 
-from gossamer.codegen.forests.layout import LINE_BYTES, Laid
+from gossamer.codegen.forests.layout import LINE_BYTES
 from gossamer.codegen.forests.program import ForestProgram
+from gossamer.codegen.forests.trees import Tree
 from gossamer.codegen.plan_page import STYLE, table
 from gossamer.report import document
 
@@ -20,22 +22,32 @@ def forest_page(program: ForestProgram) -> str:
     body = [
         f'<h1>{escape(title)}</h1><p class="lead"><code>{escape(program.file)}</code></p>',
         table("Flash", ("owner", "bytes", "share"), rows, ("together", f"{whole:,}", "")),
-        _trees(program.laid) if program.laid else _code(program),
+        _touched(program),
     ]
-    if program.mixed and not program.has_tally:
+    if program.mixed and not (program.has_tally or program.paths):
         blocks = f"{program.mixed.blocks:.1f} blocks of {LINE_BYTES} bytes"
         body.append(f"<p>Rare paths are nodes. A prediction that asks all trees touches {blocks} of them.</p>")
     return document(title, "".join(body), style=STYLE)
 
 
-def _trees(laid: Laid) -> str:
-    sizes = [end - begin for begin, end in pairwise([*laid.roots, len(laid.data)])]
+def _touched(program: ForestProgram) -> str:
+    if paths := program.paths:
+        return _trees(paths.trees, paths.tree_bytes, paths.blocks)
+    if index := program.index:
+        what = f"The index has {index.block_count:,} times 16 boxes, with {index.rows:,} rows of bounds."
+        return f"<p>{what} A prediction touches all of it: {program.blocks:,.0f} blocks of {LINE_BYTES} bytes.</p>"
+    if laid := program.laid:
+        return _trees(laid.trees, [end - begin for begin, end in pairwise([*laid.roots, len(laid.data)])], laid.lines)
+    return _code(program)
+
+
+def _trees(trees: Sequence[Tree], sizes: Sequence[int], blocks: Sequence[float]) -> str:
     rows = [
         (str(number), f"{tree.splits:,}", str(tree.depth), f"{size:,}", f"{lines:.1f}")
-        for number, (tree, size, lines) in enumerate(zip(laid.trees, sizes, laid.lines, strict=True))
+        for number, (tree, size, lines) in enumerate(zip(trees, sizes, blocks, strict=True))
     ]
-    splits = sum(tree.splits for tree in laid.trees)
-    foot = "together", f"{splits:,}", "", f"{sum(sizes):,}", f"{laid.blocks():.1f}"
+    splits = sum(tree.splits for tree in trees)
+    foot = "together", f"{splits:,}", "", f"{sum(sizes):,}", f"{sum(blocks):.1f}"
     title = f"Trees, and the blocks of {LINE_BYTES} bytes that a prediction touches"
     return table(title, ("tree", "splits", "depth", "bytes", "blocks"), rows, foot)
 

@@ -17,7 +17,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen.forests.trees import LEAF, Forest, ForestError, Missing, Tree
+from gossamer.codegen.forests.trees import LEAF, Forest, ForestError, Missing, Tree, renumbered
 
 _BYTE_RANKS: Final = 255  # of a feature that fits bytes: ranks 0 to 255, thresholds 0 to 254
 _MOST_RANKS: Final = 32_766
@@ -132,10 +132,28 @@ def _as_integers(forest: Forest, input_: Input, where: str) -> Splits:
     )
 
 
+def lost_leaves(forest: Forest, input_: Input) -> int:
+    """Count the leaves that no sample of a type comes to; the training data did, so it had other numbers."""
+    if input_ is Input.FLOAT32:
+        return 0
+    limits, reached = np.iinfo(np.dtype(input_.value)), 0
+    waiting = [(tree, 0, dict[int, tuple[float, float]]()) for tree in forest.trees]
+    while waiting:
+        tree, node, ranges = waiting.pop()
+        feature, at_most = int(tree.feature[node]), float(np.floor(tree.threshold[node]))
+        if feature == LEAF:
+            reached += 1
+            continue
+        low, high = ranges.get(feature, (limits.min, limits.max))
+        if low <= at_most:
+            waiting.append((tree, tree.left[node], ranges | {feature: (low, min(high, at_most))}))
+        if at_most < high:
+            waiting.append((tree, tree.right[node], ranges | {feature: (max(low, at_most + 1), high)}))
+    return sum(len(tree.leaves) for tree in forest.trees) - reached
+
+
 def _without_certain(tree: Tree, least: int, greatest: int) -> Tree:
     """Drop the splits that send every whole number from `least` to `greatest` the same way."""
-    from gossamer.codegen.forests.trees import renumbered
-
     left, right = tree.left.copy(), tree.right.copy()
     goes = np.arange(len(tree.feature))
     for node in range(len(goes) - 1, -1, -1):

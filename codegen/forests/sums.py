@@ -70,6 +70,8 @@ def add_up(forest: Forest, splits: Splits) -> Sums:
     """Number the leaves of a forest."""
     width = splits.trees[0].values.shape[1]
     most = [float(np.abs(tree.values[tree.leaves]).max()) for tree in splits.trees]
+    if forest.votes:  # the sums of all classes together must fit, too
+        most = [1.0] * len(most)
     class_bits = (width - 1).bit_length() if width > 1 else 0
     shift = _SUM_BITS - frexp(sum(most) + float(np.abs(forest.base).max()))[1]
     if class_bits:

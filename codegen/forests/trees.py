@@ -96,6 +96,13 @@ class Tree:
             shares[left], shares[right] = shares[node] * (1 - part), shares[node] * part
         return shares
 
+    def summed(self, each: NDArray[Any]) -> NDArray[Any]:
+        """Add to each node's number those of all nodes below it."""
+        found = each.copy()
+        for node in np.flatnonzero(self.feature != LEAF)[::-1]:
+            found[node] += found[self.left[node]] + found[self.right[node]]
+        return found
+
     def certainty(self) -> float:
         """Return the greatest value of a leaf, without its sign, on average of the training data."""
         return float(self.visits()[self.leaves] @ np.abs(self.values[self.leaves]).max(axis=1))
@@ -123,6 +130,11 @@ class Forest:
     def outputs(self) -> int:
         """Count the sums."""
         return len(self.base)
+
+    @property
+    def votes(self) -> bool:
+        """Tell whether each tree shares one vote among the classes."""
+        return self.link is Link.MEAN and bool(self.classes)
 
 
 def at_most(thresholds: NDArray[np.float64]) -> NDArray[np.float32]:

@@ -32,7 +32,7 @@ def write_votes(program: ForestProgram) -> Iterator[str]:
     yield f"#define SLACK {slack} /* by how much rounding can move one sum against another */"
     yield f"enum {{ TREES = {trees}, CLASSES = {program.forest.outputs} }};"
     yield ""
-    yield from _leader(program.forest.outputs)
+    yield from write_leader(program.forest.outputs)
     if coarse:
         yield from _exactly(sums.one)
     yield from _settle(program)
@@ -43,7 +43,8 @@ def write_votes(program: ForestProgram) -> Iterator[str]:
         yield from small([*branches, *_add_up(program, _by_branches(program))])
 
 
-def _leader(classes: int) -> Iterator[str]:
+def write_leader(classes: int) -> Iterator[str]:
+    """Write leader, which needs TREES, CLASSES, ONE and SLACK."""
     yield "/* Return the class that leads by more than is not given yet; else what it lacks, negated. */"
     yield "static int32_t leader(const int32_t *sums)"
     yield "{"

@@ -6,13 +6,12 @@ from collections.abc import Iterator
 from typing import Final
 
 import numpy as np
-from numpy.typing import NDArray
 
 from gossamer.codegen.forests.c_text import CTYPES, real, table
 from gossamer.codegen.forests.layout import Laid, first_slot
 from gossamer.codegen.forests.mixing import Mixed
+from gossamer.codegen.forests.slots import are_features, each_slot, write_slots
 from gossamer.codegen.forests.splits import Input, Splits
-from gossamer.codegen.forests.trees import NEARLY_ZERO, Missing
 
 # Slot, skip, threshold, and the offset of a far jump.
 _FIELDS: Final = {
@@ -91,20 +90,16 @@ def _reader(laid: Laid, splits: Splits) -> Iterator[str]:
     first, end = first_slot(laid.pages), 255 if is_byte else 32767
     yield f"enum {{ PAGES = {laid.pages}, FIRST = {first}, SLOTS = {count}, END = {end} }};"
     yield ""
-    features = [slot.feature for slot in splits.slots]
-    is_all = features == list(range(count))
-    if splits.input is Input.FLOAT32:
-        yield from _ranks(splits)
-    elif not is_all:
-        yield "/* The features that are used. */"
-        yield from table(f"uint{8 if max(features) < 256 else 16}_t features", features)
+    yield from write_slots(splits)
     yield f"static void read_sample(const {CTYPES[splits.input]} *x, value_t *v)"
     yield "{"
     yield "    for (int i = 0; i < FIRST; ++i) {"
     yield "        v[i] = END;"
     yield "    }"
     yield "    v += FIRST;"
-    if is_all and splits.input is (Input.UINT8 if is_byte else Input.INT16):  # a value is what a feature is
+    if are_features(splits) and splits.input is (
+        Input.UINT8 if is_byte else Input.INT16
+    ):  # a value is what a feature is
         yield "    memcpy(v, x, SLOTS * sizeof *v);"
         if laid.mirrored:
             yield "    for (int i = 0; i < SLOTS; ++i) {"
@@ -113,75 +108,10 @@ def _reader(laid: Laid, splits: Splits) -> Iterator[str]:
         yield "}"
         yield ""
         return
-    if splits.input is Input.FLOAT32:
-        yield "    int feature = -1, found = 0;"
-    yield "    for (int i = 0; i < SLOTS; ++i) {"
-    if splits.input is Input.FLOAT32:
-        yield "        if (slots[i].feature != feature) {"
-        yield "            feature = slots[i].feature;"
-        yield "            found = rank(&slots[i], x[feature]);"
-        yield "        }"
-        yield "        const int value = found < 0 ? slots[i].missing : found;"
-        mirrored = "slots[i].most - value"
-    else:
-        offset = " + 128" if splits.input is Input.INT8 else ""
-        yield f"        const int value = x[{'i' if is_all else 'features[i]'}]{offset};"
-        mirrored = "~value" if splits.input is Input.INT16 else "255 - value"
-    yield "        v[i] = (value_t)value;"
-    if laid.mirrored:
-        yield f"        v[SLOTS + i] = (value_t)({mirrored});"
-    yield "    }"
+    mirrored = {Input.FLOAT32: "slots[i].most - value", Input.INT16: "~value"}.get(splits.input, "255 - value")
+    yield from each_slot(splits, "v[i] = (value_t)value;", *[f"v[SLOTS + i] = (value_t)({mirrored});"] * laid.mirrored)
     yield "}"
     yield ""
-
-
-def _ranks(splits: Splits) -> Iterator[str]:
-    starts: dict[int, int] = {}
-    thresholds: list[int] = []
-    for slot in splits.slots:
-        if slot.feature not in starts:
-            starts[slot.feature] = len(thresholds)
-            thresholds += _keys(slot.thresholds).tolist()
-    yield "/* The thresholds of each feature, rising: floats as integers of the same order. */"
-    yield from table("int32_t thresholds", thresholds)
-    yield "/* A feature, how many thresholds it has and where they start, and what a missing value becomes. */"
-    yield "typedef struct {"
-    yield f"    uint{16 if len(thresholds) < 65536 else 32}_t start;"
-    yield "    uint16_t feature, most, missing;"
-    yield "} slot_t;"
-    yield f"static const slot_t slots[{len(splits.slots)}] = {{"
-    for slot in splits.slots:
-        yield f"    {{{starts[slot.feature]}, {slot.feature}, {slot.most}, {slot.missing_rank}}},"
-    yield "};"
-    yield ""
-    has_zeros = any(slot.missing in (Missing.ZERO_LEFT, Missing.ZERO_RIGHT) for slot in splits.slots)
-    zero = f" || (key & INT32_MAX) <= {int(_keys(NEARLY_ZERO)[0])}" if has_zeros else ""
-    yield "/* Count the thresholds below a value; -1 if it is missing. */"
-    yield "static inline int rank(const slot_t *slot, float value)"
-    yield "{"
-    yield "    const int32_t *first = thresholds + slot->start, *from = first;"
-    yield "    int32_t key;"
-    yield "    memcpy(&key, &value, sizeof key);"
-    yield f"    if ((key & INT32_MAX) > 0x7F800000{zero}) {{"
-    yield "        return -1;"
-    yield "    }"
-    yield "    key = key < 0 ? key ^ INT32_MAX : key;"
-    yield "    for (unsigned left = slot->most; left > 1;) {"
-    yield "        const unsigned half = left / 2;"
-    yield "        if (from[half - 1] < key) {"
-    yield "            from += half;"
-    yield "        }"
-    yield "        left -= half;"
-    yield "    }"
-    yield "    return (int)(from - first) + (*from < key);"
-    yield "}"
-    yield ""
-
-
-def _keys(values: NDArray[np.float32]) -> NDArray[np.int32]:
-    """Return integers in the order of floats."""
-    bits = values.view(np.int32)
-    return np.where(bits < 0, bits ^ np.int32(2**31 - 1), bits).astype(np.int32)
 
 
 def _walker(laid: Laid) -> Iterator[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -48,7 +49,8 @@ def export_forest(request: ForestRequest) -> bool:
     from gossamer.codegen.forests.export import compile_source, write_forest
     from gossamer.codegen.forests.program import ForestSettings, Layout
     from gossamer.codegen.forests.read import open_source
-    from gossamer.codegen.forests.splits import Input
+    from gossamer.codegen.forests.splits import Input, lost_leaves
+    from gossamer.codegen.program import Target
 
     if request.data is not None and not request.check:
         raise GossamerError("has samples for --check", str(request.data), "add --check")
@@ -59,7 +61,8 @@ def export_forest(request: ForestRequest) -> bool:
     if request.check and request.target == "esp32s3":
         toolchain.find()
         toolchain.find_emulator()
-    program = compile_source(source, ForestSettings(request.name, Input(request.input), limit, Layout(request.layout)))
+    settings = ForestSettings(request.name, Input(request.input), limit, Layout(request.layout), Target(request.target))
+    program = compile_source(source, settings)
     if request.data is None:
         x = check.draw_features(program, request.samples)
     else:
@@ -67,6 +70,9 @@ def export_forest(request: ForestRequest) -> bool:
     answers = check.ask(library, x, str(request.data or request.model)) if library else None
     write_forest(program, request.out)
     print_account(request.out, program)
+    if lost := lost_leaves(program.forest, settings.input):
+        what = f"no {settings.input} sample comes to {lost:,} of its leaves, so it learned from other numbers"
+        print(f"warning: {request.model}: {what}; leave out --input, or train on what the board has", file=sys.stderr)
     if request.plan is not None:
         _write_plan(request.plan, program)
     if answers is None:
@@ -87,16 +93,15 @@ def print_account(folder: Path, program: ForestProgram) -> None:
 
     name, trees = program.settings.name, program.forest.trees
     print(f"wrote {folder / name}.c, {folder / name}.h")
-    print(f"{'trees':<10}{len(trees):>11,} of {sum(tree.splits for tree in trees):,} splits")
+    print(f"{'trees':<10}{len(trees):>11,} with {sum(tree.splits for tree in trees):,} splits")
     if program.flash_bytes:
         parts = ", ".join(f"{part} {size:,}" for part, size in program.tables())
         print(f"{'constants':<10}{program.flash_bytes:>11,} bytes of flash, without code: {parts}")
-    if program.laid:
-        print(
-            f"{'blocks':<10}{program.laid.blocks():>11,.1f} of {LINE_BYTES} bytes that the nodes of a prediction touch"
-        )
-    else:
-        print(f"{'code':<10}{program.code_bytes:>11,} bytes, about; --layout table takes less flash, and more time")
+    if program.code_bytes:
+        kind = "an index on the vector unit" if program.index else "assembly" if program.paths else "comparisons in C"
+        print(f"{'code':<10}{program.code_bytes:>11,} bytes, about: {kind}")
+    if program.blocks is not None:
+        print(f"{'blocks':<10}{program.blocks:>11,.1f} touched when all trees are asked, {LINE_BYTES} bytes each")
 
 
 def _write_plan(path: Path, program: ForestProgram) -> None:

@@ -102,6 +102,7 @@ class ForestLayout(StrEnum):
     AUTO = "auto"
     TABLE = "table"
     CODE = "code"
+    INDEX = "index"
 
 
 ModelTarget = Annotated[

@@ -28,6 +28,7 @@ gs_call_windowed:
     mov a13, a5
     mov a14, a6
     .byte 0xe0, 0x09, 0x00      /* callx8 a9 */
+    mov a2, a10
     l32i a7, sp, 20
     wsr a7, ps
     rsync

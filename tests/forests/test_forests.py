@@ -26,6 +26,7 @@ from gossamer.codegen.forests.plan_page import forest_page
 from gossamer.codegen.forests.program import ForestProgram, ForestSettings, Layout
 from gossamer.codegen.forests.read import open_source
 from gossamer.codegen.forests.splits import Input
+from gossamer.codegen.program import Target
 from gossamer.errors import GossamerError
 
 SAMPLES = Path(__file__).parent / "samples"
@@ -39,11 +40,13 @@ def compiled(model: Any, **settings: Any) -> ForestProgram:
 
 
 def outcome(model: Any, x: np.ndarray, **settings: Any) -> tuple[bool, tuple[str, ...]]:
-    """Compare a model on samples and on the thresholds themselves, as a table, mixed and, if it is small, as code."""
+    """Compare a model on samples and on the thresholds themselves, in every layout that suits its size."""
     program = compiled(model, layout=Layout.TABLE, **settings)
     programs = [program]
     if sum(tree.splits for tree in program.forest.trees) < 2000 and can_branch(program.splits):
         programs.append(compiled(model, layout=Layout.CODE, **settings))
+    if max(tree.depth for tree in program.forest.trees) <= 6:
+        programs.append(compiled(model, layout=Layout.INDEX, **settings))
     if (auto := compiled(model, **settings)).mixed:
         programs.append(auto)
     library = check.find_library(open_source(model))
@@ -250,10 +253,11 @@ def test_compiles_without_warnings(compiler: list[str], tmp_path: Path) -> None:
             ("wide", Input.INT8, Layout.AUTO),
             ("boosted, ten classes", Input.INT8, Layout.TABLE),
             ("histograms, counts", Input.FLOAT32, Layout.TABLE),
+            ("boosted", Input.INT16, Layout.INDEX),
         )
     ):
         model, (x, y) = ESTIMATORS[name]
-        export_forest(model.fit(x, y), tmp_path, ForestSettings(f"m{number}", input_, layout=layout))
+        export_forest(model.fit(x, y), tmp_path, ForestSettings(f"m{number}", input_, None, layout, Target.ESP32S3))
         subprocess.run([*compiler, *strict, "-c", f"m{number}.c", "-o", "m.o"], cwd=tmp_path, check=True)
     (tmp_path / "use.cpp").write_text('#include "m0.h"\nint main() { return 0; }\n')
     subprocess.run(["g++", "-std=c++11", *strict, "-c", "use.cpp", "-o", "m.o"], cwd=tmp_path, check=True)
@@ -282,6 +286,32 @@ def test_command(forest: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert "1,797 samples: classes equal" in said and "blocks" in said
     assert sorted(path.name for path in Path("out").iterdir()) == ["digits.c", "digits.h"]
     assert "Trees, and the blocks of 32 bytes" in Path("plan.html").read_text()
+
+
+@pytest.mark.parametrize(("x", "lost"), [([0, 1, 2, 3], 0), ([0.1, 0.2, 0.3, 0.4], 2), ([0, 100, 200, 300], 2)])
+def test_other_numbers_are_warned_of(x: list, lost: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    joblib.dump(tree.DecisionTreeClassifier().fit(np.c_[x], range(4)), tmp_path / "tree.joblib")
+    assert main(["codegen", str(tmp_path / "tree.joblib"), "-o", str(tmp_path), "--input", "int8"]) == 0
+    said = capsys.readouterr().err
+    assert f"no int8 sample comes to {lost} of its leaves" in said if lost else not said
+
+
+def test_the_chip_gets_an_index_where_it_pays() -> None:
+    x, y = DIGITS[0][:, 26:30], DIGITS[1] % 2
+    shallow = ensemble.GradientBoostingClassifier(max_depth=2, random_state=0).fit(x, y)
+    wide = ensemble.GradientBoostingClassifier(n_estimators=20, max_depth=4, random_state=0).fit(DIGITS[0], y)
+    chip = {"input": Input.UINT8, "target": Target.ESP32S3}
+    assert "The index has" in forest_page(compiled(shallow, **chip))
+    assert not compiled(shallow, input=Input.UINT8).index and not compiled(wide, **chip).index
+    assert not compiled(shallow, flash_limit_bytes=100, **chip).index
+
+
+def test_an_index_takes_255_thresholds_a_feature() -> None:
+    x = np.c_[np.arange(257.0)]
+    program = compiled(tree.DecisionTreeRegressor().fit(x[1:], x[1:, 0]), layout=Layout.INDEX)
+    assert check.run_forest(program, x[1:]).numbers.tolist() == list(range(1, 257))
+    with pytest.raises(GossamerError, match="256 different thresholds"):
+        compiled(tree.DecisionTreeRegressor().fit(x, x[:, 0]), layout=Layout.INDEX)
 
 
 def save(model: Any) -> Callable[[], str]:
@@ -391,3 +421,12 @@ def test_reading_other_files_needs_no_library() -> None:
     )
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
     assert done.stdout == "36\n"
+
+
+def test_small_shares_of_many_trees_do_not_overflow() -> None:
+    """All votes together are several times the greatest sum of one class."""
+    draw = np.random.default_rng(1)
+    x, y = draw.integers(0, 99, (900, 4)), draw.integers(0, 8, 900)
+    model = ensemble.ExtraTreesClassifier(33, max_depth=2, min_samples_leaf=150, random_state=0)
+    equal, lines = outcome(model.fit(x, y, draw.random(900)), x)
+    assert equal, lines

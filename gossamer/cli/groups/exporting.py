@@ -66,7 +66,8 @@ def codegen(
     target: ModelTarget = Target.PORTABLE,
     input_: Annotated[Feature, typer.Option("--input", help="Trees: type of a feature.")] = Feature.FLOAT32,
     layout: Annotated[
-        ForestLayout, typer.Option(help="Trees: a table, the smallest, or code, the fastest; auto goes by size.")
+        ForestLayout,
+        typer.Option(help="Trees: a table is small, code fast, an index for shallow ones; auto goes by size."),
     ] = ForestLayout.AUTO,
     quantize: Annotated[
         Path | None,

@@ -1,0 +1,1 @@
+"""Write random forests of classes as assembly for the ESP32-S3, where features are whole numbers."""
