@@ -188,6 +188,8 @@ def _assembled(portable: ForestProgram) -> ForestProgram | None:
     forest, settings = portable.forest, portable.settings
     if not forest.votes or portable.has_tally or len(forest.trees) == 1:
         return None
+    if forest.outputs == 1 and settings.layout is not Layout.AUTO:  # the C's table is smaller, its code faster
+        return None
     limit = {Layout.TABLE: 0, Layout.AUTO: settings.flash_limit_bytes or inf, Layout.CODE: None}[settings.layout]
     paths = assemble(portable.sums.cheapest_first(), portable.splits, limit)
     return replace(portable, paths=paths) if paths else None

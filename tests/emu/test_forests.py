@@ -68,8 +68,8 @@ def votes_as_the_library(model: ensemble.RandomForestClassifier, program: Forest
     ("classes", "input_", "layout", "options"),
     [
         (2, Input.INT16, Layout.AUTO, {"max_depth": 7}),
-        (2, Input.INT8, Layout.TABLE, {"max_depth": 7}),
-        (2, Input.UINT8, Layout.CODE, {}),
+        (2, Input.INT8, Layout.AUTO, {"max_depth": 7}),
+        (2, Input.UINT8, Layout.AUTO, {}),
         (3, Input.INT8, Layout.AUTO, {"max_depth": 8, "class_weight": "balanced_subsample"}),
         (4, Input.UINT8, Layout.AUTO, {"min_samples_split": 3, "bootstrap": False}),  # shares of a half
         (10, Input.INT16, Layout.TABLE, {"max_depth": 3}),
@@ -95,7 +95,7 @@ def test_assembly_ends_where_a_byte_does(features: int) -> None:
 
 
 def test_check_finds_a_wrong_table_of_the_assembly() -> None:
-    program = for_chip(ensemble.RandomForestClassifier(9, random_state=0).fit(X, Y % 2), Input.UINT8, Layout.TABLE)
+    program = for_chip(ensemble.RandomForestClassifier(9, random_state=0).fit(X, Y), Input.UINT8, Layout.TABLE)
     assert check_on_chip(program, X).equal
     program.paths.table[2] += 100  # a limit of one split
     assert not all(check_on_chip(program, X[start:]).equal for start in range(0, len(X), 500))
