@@ -1,4 +1,4 @@
-"""Programs written against a released commit go on working: its public Python names and their arguments are there."""
+"""Programs written against a released commit go on working: its Python can be called, its C files link."""
 
 from __future__ import annotations
 
@@ -13,20 +13,25 @@ from pathlib import Path
 
 import pytest
 
+from gossamer.native import find_compiler
+
 RELEASED = ("24c00dd", "f7ac800")
 PACKAGES = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil")
 ROOT = Path(__file__).parent.parent
 
 
-def modules_of(commit: str) -> dict[str, ast.Module]:
-    """Return the commit's modules by name."""
+def archive_of(commit: str, *patterns: str) -> tarfile.TarFile:
     if not (ROOT / ".git").exists():
         pytest.skip("this is no clone")
-    sources = [f"{package}/*.py" for package in PACKAGES]
-    done = subprocess.run(["git", "archive", commit, *sources], cwd=ROOT, capture_output=True, check=False)
+    done = subprocess.run(["git", "archive", commit, *patterns], cwd=ROOT, capture_output=True, check=False)
     if done.returncode:
         pytest.skip(f"this clone lacks {commit}")
-    with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
+    return tarfile.open(fileobj=io.BytesIO(done.stdout))
+
+
+def modules_of(commit: str) -> dict[str, ast.Module]:
+    """Return the commit's modules by name."""
+    with archive_of(commit, *(f"{package}/*.py" for package in PACKAGES)) as archive:
         return {
             file.name[:-3].removesuffix("/__init__").replace("/", "."): ast.parse(archive.extractfile(file).read())
             for file in archive
@@ -104,3 +109,18 @@ def test_what_was_released_can_be_called_as_it_was(commit: str) -> None:
             if error.name.partition(".")[0] in PACKAGES:  # else an extra that is not installed
                 found.append(f"{name} is gone")
     assert not found, "\n".join(found)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("lanes", [1, 4])
+def test_a_build_that_lists_the_released_sources_links(lanes: int, tmp_path: Path) -> None:
+    """A board of a fleet on a PC, with all of the core and the signal kernels; one lane is the chip's code."""
+    rooms = [f"firmware/{room}" for room in ("core", "signal", "fleet", "port/pc")]
+    bare, idf = "firmware/port/bare", "firmware/port/esp_idf/components/gossamer_node/portable"
+    with archive_of("f7ac800", *rooms) as archive:
+        sources = [name for name in archive.getnames() if name.endswith(".c")]
+    (tmp_path / "app.c").write_text("void app_main(void) {}\n")
+    sources += [f"{bare}/gs_flash.c", f"{idf}/gs_identity.c", str(tmp_path / "app.c")]
+    flags = ["-std=c11", "-D_DEFAULT_SOURCE", "-pthread", f"-DGS_LANES={lanes}"]
+    flags += [f"-I{room}{inner}" for room in (*rooms, bare, idf) for inner in ("", "/include")]
+    subprocess.run([*find_compiler().command, *flags, *sources, "-o", tmp_path / "board"], cwd=ROOT, check=True)

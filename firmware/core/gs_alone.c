@@ -1,5 +1,17 @@
-/* What a node needs that learns without a PC: samples of its own, and answers (gs_node.h). */
+/* What a node needs that learns without a PC: little memory, samples of its own, and answers (gs_node.h). */
+#include "gs_lean.h"
 #include "gs_node_internal.h"
+
+size_t gs_lean_arena_bytes(const gs_config_t *config)
+{
+    return gs_memory_bytes(config, GS_LEAN, NULL, NULL);
+}
+
+gs_err_t gs_lean_init(gs_node_t *node, uint16_t id, const uint8_t key[GS_KEY_BYTES], const gs_port_t *port,
+                      const uint8_t *image, size_t image_len, void *arena, size_t arena_len)
+{
+    return gs_node_start(node, id, key, port, image, image_len, arena, arena_len, GS_LEAN);
+}
 
 /* Whether the samples that are left to train on are of two classes at least. */
 static bool is_enough(const uint8_t *labels, const uint16_t *training, uint32_t count)

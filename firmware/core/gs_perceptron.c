@@ -95,20 +95,10 @@ static void gradient_of_layer(const gs_layer_t *layer, const float *dz, const gs
     for (uint32_t from = 0; from < fan_in; from += GS_PANEL_WIDTH) {
         product.c = g + from;
         product.columns = gs_panel_next(fan_in, from, GS_PANEL_WIDTH);
-        if (x) {
-            gs_panel_add_strips(&product, dz, x + (size_t)from * samples, 1, samples, samples, panel);
-            continue;
+        if (!x) {
+            pad(panel, samples, product.columns);
         }
-        pad(panel, samples, product.columns);
-        for (uint32_t first = 0; first < samples; first += GS_PANEL_TERMS) {
-            product.a = dz + first;
-            product.terms = gs_panel_next(samples, first, GS_PANEL_TERMS);
-            for (uint32_t s = 0; s < product.terms; ++s) {
-                const size_t row = gs_batch_row(batch, first + s);
-                gs_samples_read(batch->samples, row * fan_in + from, product.columns, panel[s].column);
-            }
-            gs_panel_add(&product);
-        }
+        gs_perceptron_add_gradient(&product, dz, batch, x, fan_in, from, panel);
     }
     for (uint32_t o = 0; o < layer->outputs; ++o) {
         float sum = 0.0f;

@@ -3,8 +3,9 @@
 #ifndef GS_PERCEPTRON_H
 #define GS_PERCEPTRON_H
 
+#include "gs_inline.h"
 #include "gs_model.h"
-#include "gs_product.h"
+#include "gs_panel.h"
 #include "gs_samples.h"
 
 /* Floats of a row with room for `count` numbers, and for whole vectors. */
@@ -32,5 +33,29 @@ float *gs_perceptron_forward(const gs_model_t *model, const float *w, const gs_b
 
 /* Write the gradient g[P] from the one by the logits, which stands in their place (SPEC.md 3.6). */
 void gs_perceptron_backward(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *g, float *scratch);
+
+#if GS_LANES == 1
+/* Add the gradient by a layer's weights to a product whose b is the panel and whose columns are inputs, from number `from`
+   on; of dz[outputs][samples] and x[fan_in][samples]. Where x is NULL the batch is read, and the panel's other columns must
+   have a value. */
+GS_INLINE void gs_perceptron_add_gradient(gs_panel_product_t *product, const float *dz, const gs_batch_t *batch,
+                                          const float *x, uint32_t fan_in, uint32_t from, gs_panel_row_t *panel)
+{
+    const uint32_t samples = batch->count;
+    if (x) {
+        gs_panel_add_strips(product, dz, x + (size_t)from * samples, 1, samples, samples, panel);
+        return;
+    }
+    for (uint32_t first = 0; first < samples; first += GS_PANEL_TERMS) {
+        product->a = dz + first;
+        product->terms = gs_panel_next(samples, first, GS_PANEL_TERMS);
+        for (uint32_t s = 0; s < product->terms; ++s) {
+            const size_t row = gs_batch_row(batch, first + s);
+            gs_samples_read(batch->samples, row * fan_in + from, product->columns, panel[s].column);
+        }
+        gs_panel_add(product);
+    }
+}
+#endif
 
 #endif

@@ -2,7 +2,6 @@
    through a round, whoever asks for it. */
 #include "gs_fleet_internal.h"
 #include "gs_front.h"
-#include "gs_lean.h"
 #include "gs_nn.h"
 
 #define ALIGNMENT 16u

@@ -76,7 +76,7 @@ def gradient(model: Model, samples: int, features: FeatureType) -> Work:
     return work
 
 
-# --- products (gs_panel.c) --------------------------------------------------------------------------------------------
+# --- products (gs_panel.h) --------------------------------------------------------------------------------------------
 
 
 def product(rows: int, terms: int, columns: int, lines: int = 1) -> Work:
