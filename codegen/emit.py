@@ -18,7 +18,8 @@ from gossamer.codegen.kernels import header_of, sources_of
 from gossamer.codegen.lower import Call, Struct, Table
 from gossamer.codegen.program import Program, Target
 from gossamer.codegen.storage import Region, Storage
-from gossamer.codegen.vector.assembly import HEADER, Routine
+from gossamer.codegen.vector.assembly import HEADER, Routine, in_c
+from gossamer.codegen.vector.words import WordRoutine
 
 Q8_VERSION = 1  # of the kernels' parameters; firmware/q8/gs_q8.h has the other half
 F32_VERSION = 1  # and firmware/f32/gs_f32.h
@@ -57,11 +58,14 @@ _CTYPES = {
 
 
 def emit(program: Program) -> dict[str, str]:
-    """Return file name -> text: `<name>.h`, `<name>.c`, and `<name>_vector.S` where layers have own routines."""
+    """Return file name -> text: `<name>.h`, `<name>.c`, and `<name>_vector.S` where layers have own routines.
+
+    Those of signal operators stand in the C file, since builds of a front end compile no other.
+    """
     name, source = program.settings.name, _Source(program)
     files = {f"{name}.h": "\n".join(_header(program)) + "\n", f"{name}.c": "\n".join(source.lines()) + "\n"}
-    if source.routines:
-        files[f"{name}_vector.S"] = "\n".join(_assembly(program, source.routines)) + "\n"
+    if apart := {text: label for text, label in source.routines.items() if text not in source.embedded}:
+        files[f"{name}_vector.S"] = "\n".join(_assembly(program, apart)) + "\n"
     return files
 
 
@@ -217,6 +221,7 @@ class _Source:
         self.constants: dict[int, str] = {}  # storage -> table
         self.initial: dict[int, str] = {}  # storage of a variable -> table of its initial value
         self.routines: dict[str, str] = {}  # text -> name
+        self.embedded: list[str] = []  # texts of those that stand in this file
 
     def lines(self) -> Iterator[str]:
         program, name = self.program, self.name
@@ -257,6 +262,10 @@ class _Source:
         if program.layout.state_bytes:
             yield ""
             yield from self._reset()
+        if self.embedded:
+            yield ""
+            yield "/* The inner loops of its signal operators, for the ESP32-S3's vector unit. */"
+            yield from in_c(text.replace("@", self.routines[text]) for text in self.embedded)
 
     def _struct(self, struct: Struct, label: str, call: Call) -> Iterator[str]:
         tables: list[str] = []
@@ -301,6 +310,8 @@ class _Source:
         if text not in self.routines:
             name = f"{self.name}_{member}{len(self.routines)}"
             self.routines[text] = name
+            if isinstance(routine, WordRoutine):
+                self.embedded.append(text)
             lines.append(f"{routine.ctype} {name};")
         return self.routines[text]
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
@@ -129,6 +129,17 @@ class Routine:
     def text(self) -> str:
         """Return the function, with @ for its name."""
         return "\n".join(["    .global @", "    .align 4", "@:", "    BEGIN", *self.lines, "    END", ""])
+
+
+def in_c(texts: Iterable[str]) -> Iterator[str]:
+    """Yield the lines that define named routines at the end of a C file."""
+    yield HEADER
+    yield "#define GS_QUOTED(...) #__VA_ARGS__"
+    yield '#define GS_LINE(...) GS_QUOTED(__VA_ARGS__) "\\n"'
+    yield "__asm__("
+    for line in map(str.strip, [".pushsection .text", *"".join(texts).splitlines(), ".popsection"]):
+        yield f"    GS_LINE({line})" if line in ("BEGIN", "END") else f'    "{line}\\n"'
+    yield ");"
 
 
 def copy() -> Routine:

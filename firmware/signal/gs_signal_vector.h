@@ -5,6 +5,12 @@
 #define GS_SIGNAL_VECTOR_H
 
 #include <stdint.h>
+#include <string.h>
+
+/* The kernels that routines stand in for: an export has the same sources for every target. */
+#include "gs_signal_bank.h"
+#include "gs_signal_fft_int16.h"
+#include "gs_signal_frame.h"
 
 typedef void gs_signal_vector_fn(const int16_t *constants, const int16_t *table, const void *in, void *out);
 
@@ -33,12 +39,34 @@ typedef struct {
 } gs_signal_vector_rfft_t;
 
 /* What a routine does alone: gs_signal_window, gs_signal_energy or gs_signal_pieces. */
-void gs_signal_vector_run(const gs_signal_vector_run_t *p, const void *in, void *out);
+static inline void gs_signal_vector_run(const gs_signal_vector_run_t *p, const void *in, void *out)
+{
+    p->compute(p->constants, p->table, in, out);
+}
 
 /* As gs_signal_auto_scale. */
-void gs_signal_vector_scale(const gs_signal_vector_scale_t *p, const int16_t *in, int16_t *out, int32_t *bits);
+static inline void gs_signal_vector_scale(const gs_signal_vector_scale_t *p, const int16_t *in, int16_t *out,
+                                          int32_t *bits)
+{
+    p->compute(p->constants, bits, in, out);
+    if (*bits < 0) {
+        gs_signal_auto_scale(&(gs_signal_auto_scale_t){p->size}, in, out, bits);
+    }
+}
 
-/* As gs_signal_rfft_int16. */
-void gs_signal_vector_rfft(const gs_signal_vector_rfft_t *p, const int16_t *in, int16_t *out);
+/* As gs_signal_rfft_int16. The last frame first: each is computed at the aligned address before its place, where nothing
+   stands yet. */
+static inline void gs_signal_vector_rfft(const gs_signal_vector_rfft_t *p, const int16_t *in, int16_t *out)
+{
+    const uint32_t count = 2 * p->points + 2;
+    for (uint32_t frame = p->frames; frame-- > 0;) {
+        int16_t *bins = out + frame * count;
+        const uint32_t early = frame * count % 8u; /* words of a vector */
+        p->compute(p->constants, p->table, in + frame * p->size, bins - early);
+        if (early > 0) {
+            memmove(bins, bins - early, count * sizeof *bins);
+        }
+    }
+}
 
 #endif

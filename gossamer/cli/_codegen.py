@@ -144,7 +144,7 @@ def number_of_bytes(text: str | None, option: str) -> int | None:
 def print_account(folder: Path, program: Program) -> None:
     """Print what was written and what memory it takes."""
     name = program.settings.name
-    has_routines = any(not choice.reason for choice in program.choices)
+    has_routines = any(not (one.reason or one.operator.kind.startswith("Signal")) for one in program.choices)
     print(f"wrote {folder / name}.c, {folder / name}.h{f', {folder / name}_vector.S' if has_routines else ''}")
     print(f"{'arena':<10}{program.arena.peak_bytes:>11,} bytes{_with_ends(program)}")
     if program.settings.psram:

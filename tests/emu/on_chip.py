@@ -27,10 +27,11 @@ INPUTS = 3
 def windowed(text: str) -> str:
     """Assemble routines as for ESP-IDF; behind their names stands what calls such functions from our code."""
     names = re.findall(r"\.global (\w+)", text)
-    text = re.sub(r"^(\w+):$", r"\1_windowed:", text, flags=re.MULTILINE)
+    text = re.sub(r'^( *"|)(\w+):', r"\1\2_windowed:", text, flags=re.MULTILINE)
     text = text.replace("entry a1, 96;", ".byte 0x36, 0xc1, 0;").replace("; retw", "; .byte 0x90, 0, 0")
-    stubs = [f"    .align 4\n{name}:\n    movi a9, {name}_windowed\n    j gs_call_windowed\n" for name in names]
-    return "\n".join(["#undef __XTENSA_CALL0_ABI__", text, *stubs])
+    stubs = "".join(f".align 4; {name}: movi a9, {name}_windowed; j gs_call_windowed; " for name in names)
+    text = text.replace(".popsection", f"{stubs}.popsection") if "__asm__" in text else f"{text}\n{stubs}\n"
+    return f"#undef __XTENSA_CALL0_ABI__\n{text}"
 
 
 def run_together(programs: Sequence[Program], rows: np.ndarray, offset: int, is_windowed: bool) -> np.ndarray:
@@ -55,7 +56,7 @@ def run_together(programs: Sequence[Program], rows: np.ndarray, offset: int, is_
         files = {file: text for program in programs for file, text in emit(program).items()}
         files["every.c"] = f"{''.join(headers)}{every};\n{every}\n{{\n{' '.join(calls)}\n}}\n"
         for file, text in files.items():
-            (folder / file).write_text(windowed(text) if is_windowed and file.endswith(".S") else text)
+            (folder / file).write_text(windowed(text) if is_windowed and ".global" in text else text)
         sources = [folder / file for file in files if not file.endswith(".h")] + [HERE / "windowed.S"] * is_windowed
         sources += sources_of({call.kernel for program in programs for call in program.calls})
         return run_sources(folder, sources, invoke, rows, written, offset).outputs

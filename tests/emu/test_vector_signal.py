@@ -5,14 +5,16 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
+from pathlib import Path
 
 import numpy as np
 import pytest
 
+from gossamer.codegen.export import write_program
 from gossamer.codegen.ir import AxisOptions, DType, Graph, Operator, Options, Tensor
 from gossamer.codegen.lower import movement
 from gossamer.codegen.program import Settings, Target, compile_graph
-from gossamer.twin_emu.inference import run_model
+from gossamer.twin_emu.inference import run_model, run_sources
 from tests.emu.on_chip import agree
 from tests.tflite import signals
 from tests.tflite.reals import Drawn
@@ -112,3 +114,17 @@ def test_a_spectrum_keeps_its_speed(target: Target, instructions: int) -> None:
     program = compile_graph(inside(spectrum(), is_aligned=False), Settings(target=target))
     noise = np.random.default_rng(0).integers(-9999, 9999, (1, 480), np.int16)
     assert run_model(program, noise.view(np.int8)).instructions < instructions
+
+
+def test_a_front_end_builds_from_the_files_that_f7ac800_wrote(tmp_path: Path) -> None:
+    program = compile_graph(spectrum(), Settings("front", target=Target.ESP32S3))
+    assert [choice.reason for choice in program.choices].count("") == 4
+    write_program(program, tmp_path, with_core=True)
+    sources = [tmp_path / f"{name}.c" for name in ("front", "gs_signal_bank", "gs_signal_fft_int16", "gs_signal_frame")]
+    assert sorted(tmp_path.glob("*.[cS]")) == sources
+    job = """#include "front.h"
+#define JOB_INVOKE(in, out, arena) front_invoke((const void *)(in), (void *)(out), arena)
+#define JOB_ARENA_BYTES FRONT_ARENA_BYTES
+"""
+    noise = np.random.default_rng(0).integers(-9999, 9999, (1, 480), np.int16)
+    assert run_sources(tmp_path, sources, job, noise.view(np.int8), 40 * 8).outputs.any()
