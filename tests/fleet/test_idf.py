@@ -40,6 +40,13 @@ def test_examples_are_whole_and_compile_with_the_names_of_esp_idf(name: str, tmp
     subprocess.run([*words, EXAMPLES / name / "main/main.c"], check=True, timeout=60)
 
 
+def test_a_pause_is_rounded_up_to_whole_ticks(tmp_path: Path) -> None:
+    words = command(tmp_path, {}, "gcc", "-ffunction-sections", "-fdata-sections", "-Wl,--gc-sections")
+    words += FLEET_FOLDERS
+    subprocess.run([*words, Path(__file__).with_name("pauses.c"), "-o", tmp_path / "pauses"], check=True, timeout=60)
+    subprocess.run([tmp_path / "pauses"], check=True, timeout=60)
+
+
 class Home:
     """Hold a board that teaches and one that is told nothing; both ask what they know five times a second."""
 

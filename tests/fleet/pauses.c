@@ -1,0 +1,49 @@
+/* The pauses of gs_os_idf.c where a tick has 10 ms, ESP-IDF's default; the clock moves only when it is told to. */
+#include "sdkconfig.h"
+#undef CONFIG_FREERTOS_HZ
+#define CONFIG_FREERTOS_HZ 100
+
+#include "../check.h"
+#include "gs_os_idf.c"
+
+static int64_t clock_us;
+static TickType_t slept;
+
+int64_t esp_timer_get_time(void)
+{
+    return clock_us;
+}
+
+void vTaskDelay(const TickType_t ticks)
+{
+    slept = ticks;
+    clock_us += 10000 * (int64_t)ticks;
+}
+
+static TickType_t ticks_of_sleep(int64_t us)
+{
+    slept = 0;
+    gs_os_sleep_until_us((uint64_t)(clock_us + us));
+    return slept;
+}
+
+static TickType_t ticks_of_rest(int64_t worked_us, bool is_busy)
+{
+    slept = 0;
+    clock_us += worked_us;
+    gs_os_rest(is_busy);
+    return slept;
+}
+
+int main(void)
+{
+    CHECK(ticks_of_rest(800, true) == 1);
+    CHECK(ticks_of_rest(25000, true) == 3);
+    CHECK(ticks_of_rest(900000, true) == 5);
+    CHECK(ticks_of_rest(800, false) == 5);
+    CHECK(ticks_of_sleep(-1) == 0);
+    CHECK(ticks_of_sleep(1) == 1);
+    CHECK(ticks_of_sleep(10000) == 1);
+    CHECK(ticks_of_sleep(10001) == 2);
+    return 0;
+}
