@@ -22,6 +22,7 @@ from gossamer._columns import Columns, with_nan
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Experiment, load_experiment, told_apart
 from gossamer.formats import check_format
+from gossamer.outcome import last_tested
 from gossamer.place import Row
 from gossamer.table import Table
 
@@ -108,12 +109,7 @@ class Run:
 
     def accuracy_after(self, rounds: int) -> NDArray[np.float64]:
         """Return the last accuracy measured of every node in so many rounds, [N]; NaN where there was none."""
-        measured = ~np.isnan(self.accuracy[:rounds])
-        if not len(measured):
-            return np.full(self.nodes, np.nan)
-        last = len(measured) - 1 - np.argmax(measured[::-1], axis=0)
-        final: NDArray[np.float64] = self.accuracy[last, np.arange(self.nodes)]
-        return final
+        return last_tested(self.accuracy[:rounds], self.columns["test_count"][:rounds])
 
     @property
     def metrics(self) -> Table:

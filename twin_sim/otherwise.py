@@ -17,14 +17,15 @@ from numpy.typing import NDArray
 from gossamer.errors import RunError
 from gossamer.job import Job
 from gossamer.link.journal import JOURNAL, read_journal
-from gossamer.outcome import Outcome
+from gossamer.outcome import Outcome, last_tested
 from gossamer.record import Run
 from gossamer.spec.constants import MessageType
 from gossamer.spec.image import build_image
 from gossamer.twin_sim.events import EventPlace
 
 _SECTIONS: Final = ("model", "train", "schedule", "policy", "topology", "link", "radio")  # that can change
-_JUDGED: Final = ("test_correct", "test_count", "test_loss", "bytes_sent")
+_TESTED: Final = ("test_correct", "test_count", "test_loss")
+_JUDGED: Final = (*_TESTED, "bytes_sent")
 
 
 def check_overrides(overrides: Sequence[str]) -> None:
@@ -79,11 +80,6 @@ class History:
 
 def _judge(columns: Mapping[str, NDArray[Any]]) -> Outcome:
     """Take each node's last test from columns [R, N]."""
-    tested = columns["test_count"] > 0
-    nodes = np.flatnonzero(tested.any(axis=0))
-    last = len(tested) - 1 - tested[::-1, nodes].argmax(axis=0), nodes
-    return Outcome(
-        float(np.mean(columns["test_correct"][last] / columns["test_count"][last])),
-        float(columns["test_loss"][last].mean()),
-        float(columns["bytes_sent"].sum(axis=0).mean()),
-    )
+    correct, count, loss = (last_tested(columns[name], columns["test_count"]) for name in _TESTED)
+    tested, sent = count > 0, columns["bytes_sent"].sum(axis=0)
+    return Outcome(float((correct / count)[tested].mean()), float(loss[tested].mean()), float(sent.mean()))
