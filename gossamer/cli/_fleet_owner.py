@@ -17,6 +17,7 @@ from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.recall import recall
 from gossamer.fleet.watch import watching
 from gossamer.record import check_free, is_run
+from gossamer.words import counted
 
 _REBUILD = "under [fleet], then build and flash again"
 
@@ -46,7 +47,10 @@ def _say(text: str) -> None:
 def fetch_boards(
     folder: Path, broker: str | None, name: str | None, nodes: Sequence[int], out: Path | None, timeout_s: float
 ) -> None:
-    """Write what boards have learned as a run folder; without `nodes`, all that answer, or have a journal."""
+    """Write what boards have learned as a run folder; without `nodes`, all that answer, or have a journal.
+
+    Raises RunError, also when the others are written but a board is left out.
+    """
     built = FleetFolder.read(folder)
     out = out or Path("runs") / f"{built.fleet.name}-{'-'.join(map(str, nodes)) or 'all'}"
     if max(nodes, default=0) >= built.boards:
@@ -54,13 +58,14 @@ def fetch_boards(
     if is_run(out):
         raise RunError("holds a run already", str(out), "choose another --out")
     check_free(out)
+    wanted = set(nodes or range(built.boards))
     if broker is not None:
         key = built.key()
         with closing(FleetBroker(broker, name or built.fleet.name)) as met:
-            answers = met.fetch(key, set(nodes or range(built.boards)), timeout_s, None if nodes else _leave_out)
+            answers = met.fetch(key, wanted, timeout_s, None if nodes else _leave_out)
     elif built.has_journals:
         answers = recall(built, nodes)
-        for board in sorted(set(nodes or range(built.boards)) - answers.keys()):
+        for board in sorted(wanted - answers.keys()):
             _leave_out(f"board {board} has no journal with a whole round")
     else:
         raise RunError("has no journals", str(folder), "name the boards' --broker")
@@ -70,8 +75,11 @@ def fetch_boards(
             f"{answer.labels.count(label)} {text}" for label, text in enumerate(built.fleet.own.classes)
         )
         right = f"{answer.right} of {answer.held_out} held-out samples right"
-        print(f"board {board}: {answer.rounds} rounds; {samples}; {right}")
+        print(f"board {board}: {counted(answer.rounds, 'round')}; {samples}; {right}")
     print(f"wrote {out}")
+    if len(answers) < len(wanted):
+        what = f"has only {len(answers)} of {len(wanted)} boards"
+        raise RunError(what, str(out), "if these are enough, name them with --node")
 
 
 def _leave_out(why: str) -> None:

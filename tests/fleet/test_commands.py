@@ -88,7 +88,7 @@ def test_what_tried_boards_learned_is_fetched_and_quantized(tmp_path: Path, capf
         assert main(["quantize-run", str(out), "-o", str(out / "none"), "--node", node]) == 2
         assert says in capfd.readouterr().err
     (out / "1/journal.bin").unlink()
-    assert main(["fleet", "fetch", str(out), "-o", str(tmp_path / "one")]) == 0
+    assert main(["fleet", "fetch", str(out), "-o", str(tmp_path / "one")]) == 2
     assert "board 1 has no journal with a whole round, and is left out" in capfd.readouterr().err
     (out / "0/journal.bin").unlink()
     assert main(["fleet", "fetch", str(out), "-o", str(tmp_path / "none")]) == 2

@@ -102,8 +102,9 @@ def test_a_board_that_is_off_is_left_out_unless_it_is_named(
         air.stop(air.boards[0])
         assert main([*words, "--node", "0", "--node", "1"]) == 2
         assert "board 0 is not there; switch it on" in capfd.readouterr().err
-        assert main(words) == 0
-    assert capfd.readouterr().err == "note: board 0 is not there, and is left out\n"
+        assert main(words) == 2
+    note, error = capfd.readouterr().err.splitlines()
+    assert note == "note: board 0 is not there, and is left out" and "fetched: has only 1 of 2 boards" in error
     assert read_run(tmp_path / "fetched").columns["present"].tolist() == [[False, True]]
 
 
