@@ -259,7 +259,9 @@ def test_progress_prints_about_ten_lines(rounds: int, capsys: pytest.CaptureFixt
     for done in range(1, rounds + 1):
         progress.advance(done, [])
     lines = capsys.readouterr().err.splitlines()
-    assert len(lines) == min(rounds, 10) and lines[-1].startswith(f"{rounds} of {rounds} rounds  loss -")
+    assert len(lines) == min(rounds, 10) and lines[-1].startswith(
+        f"{rounds} of {rounds} round{'s' * (rounds > 1)}  loss -"
+    )
 
 
 def test_only_what_takes_long_is_told(capsys: pytest.CaptureFixture[str]) -> None:
@@ -377,3 +379,14 @@ def test_what_the_data_refuse_is_named_with_its_place(
 @pytest.mark.parametrize(("rounds", "text"), [(10_800, "1,080"), (9_996, "1,000"), (426, "42.6"), (1, "0.1")])
 def test_a_speed_has_no_exponent(rounds: int, text: str) -> None:
     assert rate_text(rounds, 10.0) == f"{text} rounds/s"
+
+
+def test_a_port_for_the_live_page_is_sent_to_its_command(places: Places, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["run", str(EXAMPLE), "--live", "--port", "8123"]) == 2
+    assert "`gossamer live FOLDER --port 8123`" in capsys.readouterr().err and not places.opened
+
+
+def test_one_round_is_no_plural(places: Places, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["run", str(EXAMPLE), *SMALL, "--set", "experiment.rounds=1"]) == 0
+    out, err = capsys.readouterr()
+    assert "1 round of 6 nodes" in out and "1 of 1 round " in err

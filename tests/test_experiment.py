@@ -150,6 +150,11 @@ def test_an_override_of_the_old_policy_is_still_refused() -> None:
     assert problem.startswith("--set policy.sends=3: policy.sends: unknown key; allowed name, bits")
 
 
+@pytest.mark.parametrize(("text", "meant"), [("lr=0.3", "train.lr=0.3"), ("rounds=7", "experiment.rounds=7")])
+def test_an_override_without_its_section_is_told_which(text: str, meant: str) -> None:
+    assert problems(EXAMPLE, text) == [f"--set {text}: not an override; write {meant}"]
+
+
 def test_overrides_are_named_in_problems() -> None:
     found = problems(EXAMPLE, "train.lr=fast", "nonsense", "foo.bar=1")
     assert "--set train.lr=fast: train.lr: is 'fast'; allowed a number" in found

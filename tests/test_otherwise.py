@@ -6,11 +6,13 @@ from dataclasses import astuple
 from functools import partial
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from gossamer.cli import main
 from gossamer.link.free import FreeCoordinator
 from gossamer.link.journal import JOURNAL, Journal
+from gossamer.outcome import last_tested
 from gossamer.record import read_run
 from gossamer.runs.jobs import prepare
 from gossamer.twin_sim import events
@@ -115,3 +117,15 @@ def test_a_journal_of_format_1_is_replayed_but_has_no_times(tmp_path, capsys):
     assert main(["replay", str(run)]) == 0
     assert main(["replay", str(run), "--seeds=2"]) == 2
     assert "has no times, which --set and --seeds need; run it again" in capsys.readouterr().err
+
+
+def test_a_policy_that_waits_is_sent_to_a_new_run(run, capsys):
+    assert main(["replay", str(run), "--set=policy.name=fedavg"]) == 2
+    said = capsys.readouterr().err
+    assert "or make a new run in lockstep" in said and "experiment.pace" not in said
+
+
+def test_a_node_is_judged_by_its_last_test():
+    values, counts = np.arange(9.0).reshape(3, 3), np.array([[5, 5, 0], [0, 5, 0], [5, 0, 0]])
+    np.testing.assert_equal(last_tested(values, counts), [6, 4, np.nan])
+    np.testing.assert_equal(last_tested(values[:0], counts[:0]), [np.nan] * 3)

@@ -14,6 +14,7 @@ from gossamer.fleet.partitions import write_partitions
 from gossamer.fleet.score import Score
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.twin_emu.fleet import Costs
+from gossamer.words import counted
 
 _INSTRUCTIONS_A_MS: Final = 240_000
 
@@ -34,7 +35,7 @@ def print_tried(request: TryRequest) -> dict[str, Any]:
 
 def _print_costs(board: int, rounds: int, costs: Costs) -> None:
     name, longest = max(costs.instructions.items(), key=lambda piece: piece[1], default=("none", 0))
-    told = f"{rounds} rounds with the same bits, {costs.memory_bytes:,} bytes of memory"
+    told = f"{counted(rounds, 'round')} with the same bits, {costs.memory_bytes:,} bytes of memory"
     pause = f"{longest:,} instructions ({name}), {longest / _INSTRUCTIONS_A_MS:.1f} ms at 240 MHz and one a cycle"
     print(f"board {board}, emulated: {told}; longest pause {pause}")
 

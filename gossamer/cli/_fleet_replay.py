@@ -9,6 +9,7 @@ from gossamer.cli._otherwise import print_otherwise
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet.otherwise import History, check_overrides
 from gossamer.fleet.replay import Replayed, replay
+from gossamer.words import counted
 
 _GAPS_NAMED = 5
 
@@ -28,7 +29,7 @@ def replay_fleets(paths: Sequence[Path], overrides: Sequence[str], seeds: int | 
             print(f"{path}: the first difference: {min(differences)}")
             continue
         rounds, nodes = sum(board.rounds for board in boards), sum(board.rounds > 0 for board in boards)
-        print(f"{path}: {rounds:,} rounds of {nodes} of {folder.boards} nodes: the same bits")
+        print(f"{path}: {counted(rounds, 'round', ',')} of {nodes} of {folder.boards} nodes: the same bits")
         if overrides or seeds:
             history = History(folder)
             was = history.as_it_was([board.weights for board in boards if board.weights is not None])
@@ -42,9 +43,8 @@ def _fleet_of(path: Path) -> Path:
 
 
 def _describe(board: Replayed) -> str:
-    words = [
-        f"node {board.node}: {board.rounds:,} rounds, {board.frames:,} frames ({board.confirmed:,} computed again)"
-    ]
+    rounds = counted(board.rounds, "round", ",")
+    words = [f"node {board.node}: {rounds}, {board.frames:,} frames ({board.confirmed:,} computed again)"]
     words += [f"a gap in round {number}" for number in board.gaps[:_GAPS_NAMED]]
     for count, text in (
         (len(board.gaps[_GAPS_NAMED:]), "more gaps"),

@@ -18,6 +18,7 @@ from gossamer.cli._run import Ending
 from gossamer.comparison import Comparison, compare, mean
 from gossamer.record import Run
 from gossamer.runs.running import missing_nodes
+from gossamer.words import counted
 
 _FORMAT: Final = 1  # of the objects; later ones may have more keys
 
@@ -60,7 +61,7 @@ def _hold_against(other: Run, run: Run) -> list[str]:
     (found,) = compare([other, run])
     same = "the same bits" if found.free is None else "statistically the same final accuracy"
     if found.agrees and other.rounds == run.rounds:
-        print(f"{same} as --equal-to {other.folder}: {run.rounds} rounds of {run.nodes} nodes")
+        print(f"{same} as --equal-to {other.folder}: {counted(run.rounds, 'round')} of {run.nodes} nodes")
         return []
     return [f"not {same} as --equal-to {other.folder}" + (f": {found.parting}" if found.parting else "")]
 

@@ -22,6 +22,7 @@ from gossamer.record import Run, read_run, recorded_reading
 from gossamer.spec.nn import Network
 from gossamer.twin_sim import open_place
 from gossamer.twin_sim.replay import replay
+from gossamer.words import counted
 
 
 def quantize_run(folder: Path, out: Path, name: str, node: int | None, check: bool, target: str = "portable") -> bool:
@@ -67,7 +68,7 @@ def _of_board(run: Run, node: int | None) -> tuple[NDArray[np.float32], NDArray[
     if not is_fleet_folder(run.folder) or not (folder := FleetFolder.read(run.folder)).has_journals:
         return read_fetched(run, node)
     node, learned = min(recall(folder, [] if node is None else [node]).items())
-    print(f"{run.folder}: board {node} after {learned.rounds} rounds, computed from its journal")
+    print(f"{run.folder}: board {node} after {counted(learned.rounds, 'round')}, computed from its journal")
     return learned.weights, calibration(run, node, Counter(learned.labels).values(), learned.ranges)
 
 
@@ -86,7 +87,7 @@ def _trained(run: Run, node: int) -> tuple[Job, NDArray[np.float32]]:
 def _warn_of_divergence(run: Run, node: int) -> None:
     rounds = int(run.columns["diverged"][:, node].sum())
     if rounds:
-        what = f"node {node} diverged in {rounds} of {run.rounds} rounds, and learned nothing in them"
+        what = f"node {node} diverged in {rounds} of {counted(run.rounds, 'round')}, and learned nothing in them"
         print(f"note: {what}: choose another --node, or run it again with a lower train.lr", file=sys.stderr)
 
 
@@ -99,7 +100,7 @@ def last_weights(run: Run, job: Job) -> NDArray[np.float32]:
     kept = run.weights()
     if kept is not None:
         return kept
-    print(f"{run.folder}: computing {run.rounds} rounds again to learn the weights")
+    print(f"{run.folder}: computing {counted(run.rounds, 'round')} again to learn the weights")
     weights = replay(run, job).weights if run.in_real_time else _simulated(job, run.rounds)
     if weights is None or not run.is_last(weights):
         mend = "gossamer replay names the first difference" if run.in_real_time else "compare it with a run on sim"

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from gossamer.cli._check import prepare
 from gossamer.cli._otherwise import print_otherwise
 from gossamer.cli._run import Printer
-from gossamer.errors import RunError
+from gossamer.errors import ExperimentError, RunError
+from gossamer.job import Job
 from gossamer.record import read_run, recorded_reading
 from gossamer.runs.running import build_core
 from gossamer.twin_sim.otherwise import History, check_overrides
 from gossamer.twin_sim.replay import replay
+from gossamer.words import counted
 
 
 def replay_run(folder: Path, overrides: Sequence[str] = (), seeds: int | None = None) -> bool:
@@ -28,7 +31,7 @@ def replay_run(folder: Path, overrides: Sequence[str] = (), seeds: int | None = 
     check_overrides(overrides)
     file, reading = folder / "experiment.toml", recorded_reading(folder)
     job = prepare(file, [], quiet=bool(overrides), reading=reading)
-    other = prepare(file, overrides, reading=reading) if overrides else None
+    other = _prepare_other(file, overrides, reading) if overrides else None
     build_core("sim", Printer())
     found = replay(run, job)
     so_far = f"{found.equal} of {found.recorded} node-rounds with the same bits"
@@ -37,8 +40,18 @@ def replay_run(folder: Path, overrides: Sequence[str] = (), seeds: int | None = 
     elif found.weights is None:
         print(f"the journal ends early, after {so_far}")
     else:
-        print(f"{run.rounds} rounds of {run.nodes} nodes on {run.place}: the same bits")
+        print(f"{counted(run.rounds, 'round')} of {run.nodes} nodes on {run.place}: the same bits")
         if overrides or seeds:
             history, samples = History(run), f"{len(job.test_y):,} test samples"
             print_otherwise(history.as_it_was(), history.run, job, other, seeds, samples=samples, member="node")
     return found.weights is not None
+
+
+def _prepare_other(file: Path, overrides: Sequence[str], reading: int) -> Job:
+    """Load the other settings; no mend asks for another pace, which a replay refuses. Raises ExperimentError."""
+    try:
+        return prepare(file, overrides, reading=reading)
+    except ExperimentError as error:
+        pace, anew = 'choose experiment.pace = "lockstep"', "make a new run in lockstep, with `gossamer run`"
+        problems = [replace(one, mend=one.mend and one.mend.replace(pace, anew)) for one in error.problems]
+        raise ExperimentError(problems) from error

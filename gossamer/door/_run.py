@@ -14,6 +14,7 @@ from gossamer.runs.bench import BenchRequest
 from gossamer.runs.jobs import prepare
 from gossamer.runs.running import RunRequest, missing_nodes, run_experiment
 from gossamer.runs.watching import Terminal
+from gossamer.words import counted
 
 
 def run(
@@ -60,7 +61,7 @@ def run(
         ending = run_experiment(whole, watcher)
     found = ending.read()
     if not ending.finished:
-        rounds = f"{found.rounds} of {found.experiment.experiment.rounds} rounds"
+        rounds = f"{found.rounds} of {counted(found.experiment.experiment.rounds, 'round')}"
         raise KeyboardInterrupt(f"interrupted after {rounds}; the same call with resume=True goes on: {ending.folder}")
     missing, words = missing_nodes(ending, found)
     if missing:

@@ -13,6 +13,7 @@ from gossamer.place import Row
 from gossamer.runs.driving import Progress
 from gossamer.runs.progress import figures
 from gossamer.runs.watching import Terminal, Watcher
+from gossamer.words import counted
 
 _EVERY_S: Final = 0.25
 _WIDTH, _HEIGHT, _POINTS = 320, 90, 300
@@ -81,7 +82,7 @@ class Curves:
     def _repr_html_(self) -> str:
         bar = f'<progress value="{self._done}" max="{self._rounds}" style="width:{_WIDTH}px"></progress>'
         curves = _curve("loss", self._loss, self._rounds) + _curve("accuracy", self._accuracy, self._rounds)
-        return f"<div>{bar} {self._done} of {self._rounds} rounds  {self._says}</div><div>{curves}</div>"
+        return f"<div>{bar} {self._done} of {counted(self._rounds, 'round')}  {self._says}</div><div>{curves}</div>"
 
 
 def _curve(name: str, points: Sequence[tuple[int, float]], rounds: int) -> str:

@@ -16,6 +16,7 @@ from gossamer.fleet.rows import Rows, open_record
 from gossamer.record import Recorder, is_run, recorded_engine
 from gossamer.spec.constants import Ask, Note, Trouble
 from gossamer.spec.messages import Metrics
+from gossamer.words import counted
 
 _GONE_MS: Final = 300_000  # of silence, as boards have it
 _ASK_AGAIN_MS: Final = 60_000  # a chapter is written to flash, too
@@ -93,7 +94,7 @@ class Watcher:
         before, self.there[board] = self.there.get(board), here
         if before is None or (before.nonce != here.nonce and not here.trouble & Trouble.TWIN):
             what = "is there" if before is None else "started again"
-            self._tell(board, f"{what}: {here.rounds} rounds, {here.samples} samples")
+            self._tell(board, f"{what}: {counted(here.rounds, 'round')}, {here.samples} samples")
             self._asked_ms.pop(board, None)
         if here.image_crc != self._crc:
             self.warn(board, "has another image than was built last; flash experiment.bin again")

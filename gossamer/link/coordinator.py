@@ -36,6 +36,7 @@ from gossamer.spec.messages import Ack, Done, Hello, Metrics, Peers, Provision
 from gossamer.spec.plan import Absence
 from gossamer.spec.settings import Settings
 from gossamer.spec.wire import Header
+from gossamer.words import counted
 
 FOREVER: Final = 1 << 32  # as the end of an absence
 Revive = Callable[[int, NodeLostError, int], bool]
@@ -144,7 +145,7 @@ class Coordinator:
         held = {0, hello.newest_rounds, hello.older_rounds}
         if rounds not in held:
             kept = ", ".join(map(str, sorted(held - {0}))) or "none"
-            what = f"it started again without its checkpoint of {rounds} rounds; it has: {kept}"
+            what = f"it started again without its checkpoint of {counted(rounds, 'round')}; it has: {kept}"
             mend = "--resume continues from the newest round that all nodes hold"
             self._dialogue.lose(NodeLostError([node], what, f"node {node}, round {committed}", mend))
             return

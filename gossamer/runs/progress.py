@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Self
 
 from gossamer.place import Row
 from gossamer.runs.driving import Progress
+from gossamer.words import counted
 
 if TYPE_CHECKING:
     from gossamer.hil import Port
@@ -70,7 +71,7 @@ class LineProgress:
         if done * 10 // self._rounds == (done - 1) * 10 // self._rounds:
             return
         rate = rate_text(done - self._first, time.monotonic() - self._started_s)
-        text = f"{done} of {self._rounds} rounds  {figures(rows)}  {rate}"
+        text = f"{done} of {counted(self._rounds, 'round')}  {figures(rows)}  {rate}"
         print(text, file=sys.stderr, flush=True)
 
 

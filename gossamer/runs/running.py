@@ -18,6 +18,7 @@ from gossamer.runs.jobs import load, prepare
 from gossamer.runs.places import check_boards, check_place, open_place
 from gossamer.runs.watching import Watcher, in_words
 from gossamer.track import reach
+from gossamer.words import counted
 
 if TYPE_CHECKING:
     from gossamer.runs.bench import BenchRequest
@@ -197,14 +198,16 @@ def resume_command(request: RunRequest, folder: Path) -> str:
 
 
 def _rounds(recorder: Recorder) -> str:
-    return f"{recorder.committed} of {recorder.experiment.experiment.rounds} rounds"
+    return f"{recorder.committed} of {counted(recorder.experiment.experiment.rounds, 'round')}"
 
 
 def _conclude(run: Run, watcher: Watcher) -> None:
     """Write the report and tell what came out."""
     folder = run.folder
     write_report([run], folder / "report.html")
-    watcher.conclude(f"{run.rounds} rounds of {run.nodes} nodes in {run.info['seconds']:.1f} s on {run.place}")
+    watcher.conclude(
+        f"{counted(run.rounds, 'round')} of {run.nodes} nodes in {run.info['seconds']:.1f} s on {run.place}"
+    )
     for event in read_events(folder):
         if event.get("event") in ("lost", "back", "given up", "returned", "broker lost", "broker returned"):
             watcher.conclude(in_words(event["round"], event["event"], event))

@@ -90,6 +90,9 @@ def run(
     from gossamer.cli._run import RunRequest, run_experiment
     from gossamer.record import read_run
 
+    if live and on is not Where.HIL and port and port[0].isdigit():
+        mend = f"leave it out, or show the run with `gossamer live FOLDER --port {port[0]}`"
+        raise typer.BadParameter(f"--port names a board, and --live takes a free port: {mend}")
     bench = _bench_request(on, virtual, port, boards, no_flash)
     sets = tuple(set_ or ())
     request = RunRequest(experiment, sets, on.value, engine.value, out, resume, threads, bench, track, live)
