@@ -46,12 +46,12 @@ def _describe(board: Replayed) -> str:
     rounds = counted(board.rounds, "round", ",")
     words = [f"node {board.node}: {rounds}, {board.frames:,} frames ({board.confirmed:,} computed again)"]
     words += [f"a gap in round {number}" for number in board.gaps[:_GAPS_NAMED]]
-    for count, text in (
-        (len(board.gaps[_GAPS_NAMED:]), "more gaps"),
-        (board.foreign, "chapters of another image or board"),
-        (board.skipped, "rounds cannot be computed"),
+    for count, noun, rest in (
+        (len(board.gaps[_GAPS_NAMED:]), "more gap", ""),
+        (board.foreign, "chapter", " of another image or board"),
+        (board.skipped, "round", " cannot be computed"),
     ):
-        words += [f"{count:,} {text}"] if count else []
+        words += [counted(count, noun, ",") + rest] if count else []
     words += ["its end is torn"] if board.is_torn else []
     words += [f"differs in round {board.difference.round}, {board.difference.what}"] if board.difference else []
     return "; ".join(words)
