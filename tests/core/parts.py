@@ -17,7 +17,7 @@ from gossamer.native import CHECKED, DIGESTS, FAST, FIRMWARE, find_compiler, sha
 from gossamer.spec.constants import CONFIG_WORDS
 
 LAYERS = (
-    *("model", "product", "panel", "perceptron", "perceptron_lanes", "dense", "conv", "conv_lanes", "conv_product"),
+    *("model", "product", "perceptron", "perceptron_lanes", "dense", "conv", "conv_lanes", "conv_product"),
     *("depthwise", "pool", "norm", "nn", "loss", "optimizer"),
 )
 MODULES = ("cobs", "crc", "index", "math", "quant", "rng", "sha256", *LAYERS)
