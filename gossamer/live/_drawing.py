@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
+from concurrent.futures import Future
+from functools import cached_property
 from html import escape
 from typing import Final
 
@@ -26,27 +28,31 @@ class Drawing:
         self._seen: object = None
         self._number, self._body = 0, ""
         self._next_s = 0.0
-        self._ended = False
+        self._ended: Future[None] = Future()
         self._told_end = threading.Event()
 
     async def newer_than(self, number: int) -> tuple[int, str]:
         """Return the page's number and body, as soon as there is a newer one, or when waiting gets long."""
         end_s = time.monotonic() + _HELD_S
-        while not self._ended:
+        while not self._ended.done():
             if time.monotonic() >= self._next_s:
                 self._look()
             if self._number > number or time.monotonic() > end_s:
                 return self._number, self._body
-            await asyncio.sleep(min(self._next_s - time.monotonic(), _LOOK_S))
+            await asyncio.wait([self._woken], timeout=self._next_s - time.monotonic())
         self._look()
         self._told_end.set()
         return self._number, self._body
 
     def end(self) -> None:
         """Let nobody wait any longer; a browser that is between two questions gets time to ask for the last page."""
-        self._ended = True
+        self._ended.set_result(None)
         if self._number:
             self._told_end.wait(_BACK_S)
+
+    @cached_property
+    def _woken(self) -> asyncio.Future[None]:
+        return asyncio.wrap_future(self._ended)
 
     def _look(self) -> None:
         """Draw again if something has changed."""

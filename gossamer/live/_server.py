@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import secrets
 import socket
 import threading
+from concurrent.futures import Future
 from http import HTTPStatus
 from types import TracebackType
 from typing import Final, Self
@@ -26,6 +28,17 @@ _HEADERS: Final = {"Cache-Control": "no-store", "Referrer-Policy": "no-referrer"
 _LAST_S: Final = 5  # for a browser that does not read its last answer
 
 
+class _QuietServer(uvicorn.Server):
+    """Sleep until `ended`: uvicorn's own loop takes the interpreter from the run ten times a second."""
+
+    def __init__(self, config: uvicorn.Config) -> None:
+        super().__init__(config)
+        self.ended: Future[None] = Future()
+
+    async def main_loop(self) -> None:
+        await asyncio.wrap_future(self.ended)
+
+
 class LiveServer:
     """Draw a page when somebody looks; a context manager. Raises OSError if the port is taken.
 
@@ -41,7 +54,7 @@ class LiveServer:
         config = uvicorn.Config(
             app, ws="none", lifespan="off", log_config=None, access_log=False, timeout_graceful_shutdown=_LAST_S
         )
-        self._server = uvicorn.Server(config)
+        self._server = _QuietServer(config)
         self._thread = threading.Thread(target=self._server.run, args=([listener],), daemon=True)
 
     @property
@@ -59,7 +72,7 @@ class LiveServer:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         self._drawing.end()
-        self._server.should_exit = True
+        self._server.ended.set_result(None)
         self._thread.join()
 
     async def _page(self, request: Request) -> Response:

@@ -27,13 +27,12 @@ class LiveRun:
 
     def __init__(self, reader: RunReader) -> None:
         self._reader = reader
+        self._files = [reader.folder / name for name in ("metrics.jsonl", "events.jsonl", "run.json")]
         self._page = report.Growing()
 
     def state(self) -> object:
         """Return length and time of its files."""
-        folder = self._reader.folder
-        files = [folder / name for name in ("metrics.jsonl", "events.jsonl", "run.json")]
-        return [_stamp(path) for path in (*files, *log_files(folder).values())]
+        return [_stamp(path) for path in (*self._files, *log_files(self._reader.folder).values())]
 
     def body(self) -> str:
         """Return its report so far."""
