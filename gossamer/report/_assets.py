@@ -40,7 +40,7 @@ svg{display:block;width:100%;height:auto;overflow:visible}
 .grid line{stroke:var(--line)}
 text{fill:var(--soft);font-size:11.5px}
 text.y{text-anchor:end}text.x{text-anchor:middle}text.name{text-anchor:end}
-.mean{fill:none;stroke:currentColor;stroke-width:2;stroke-linejoin:round}
+.mean{fill:none;stroke:currentColor;stroke-width:20;stroke-linejoin:round}
 .band{fill:currentColor;stroke:none}.outer{opacity:.1}.inner{opacity:.14}
 circle{fill:currentColor}
 .cursor{stroke:var(--soft);stroke-dasharray:2 3;visibility:hidden}
@@ -53,7 +53,7 @@ border-radius:7px;padding:7px 10px;font-size:12.5px;line-height:1.45;box-shadow:
 .graph .cursor{stroke:var(--c1);stroke-width:10;stroke-dasharray:none}
 .graph text{font-size:56px;text-anchor:middle;dominant-baseline:central}
 .share{width:50%}.share svg{height:8px}.share rect{fill:var(--c0)}
-.curve{width:100px;margin-left:auto;fill:none;stroke:var(--c0);stroke-width:1.5}
+.curve{width:100px;margin-left:auto;fill:none;stroke:var(--c0);stroke-width:15}
 .level td:first-child{font-weight:600}
 .strip{display:grid;grid-template-columns:max-content 1fr;gap:8px 16px;align-items:center;font-size:13px}
 .strip svg{height:18px}
@@ -116,9 +116,9 @@ for (const figure of document.querySelectorAll('.chart')) {
     cursor.setAttribute('x1', x); cursor.setAttribute('x2', x);
     const lines = [made('b', data.axis + ' ' + (longest.at ? longest.at[longest.x.indexOf(round)] : round))];
     for (const s of data.series) {
-      const mark = made('i'), i = nearest(s.x, round);
+      const mark = made('i'), i = nearest(s.x, round), text = s.text.split('\\t')[i];
       mark.className = 'c' + s.color;
-      if (s.x[i] === round || s.at) lines.push(made('div', mark, s.text[i] + (data.series[1] ? '  ' + s.name : '')));
+      if (s.x[i] === round || s.at) lines.push(made('div', mark, text + (data.series[1] ? '  ' + s.name : '')));
     }
     return {lines, x};
   };

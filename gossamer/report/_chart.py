@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import math
+import struct
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from html import escape
 from typing import Any
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from gossamer.report._markup import for_script, points
+from gossamer.report._markup import for_script, points, tenths
+from gossamer.report._numbers import compact, percent, size
 
 SPREAD = 5  # numbers that sum up the nodes of a round
+_QUANTILES = np.array([[0.0], [1.0], [0.1], [0.9]])
 _WIDTH, _HEIGHT = 560, 280
 _LEFT, _RIGHT, _TOP, _BOTTOM = 58, 14, 12, 34
 ACCURACY_NOTE = "share of test samples predicted right; the scale is wider near 100 %"
@@ -24,6 +28,8 @@ _SHARES = (
     *(0.94, 0.96, 0.92, 0.97, 0.93, 0.91, 0.85, 0.985, 0.998, 0.999),
 )
 _AXES = {"round": "round, the first is 0"}
+_POINT = struct.Struct("3d")  # mean, least, greatest
+_PIECE_BYTES = 8 * _POINT.size
 _LOG_SPAN = 20.0  # a log axis where the greatest is this many times the least
 
 
@@ -49,26 +55,28 @@ class Series:
     def of_spread(cls, name: str, color: int, spreads: NDArray[np.float64], points: int) -> Series:
         """Keep at most `points` rounds of what `spread` returned."""
         x = measured_rounds(spreads, points)
-        return cls(name, color, x, *spreads[x].T)
+        return cls(name, color, x, *spreads.T.take(x, axis=1))
 
 
 def spread(values: NDArray[np.float64]) -> NDArray[np.float64]:
     """Sum up values [rounds, nodes] as [rounds, SPREAD], in the order of `Series`; NaN is what was not measured."""
     ordered, each = np.sort(values, axis=1), np.arange(len(values))  # NaN comes last
-    counts = (~np.isnan(values)).sum(axis=1)
-    places = np.outer((0.0, 1.0, 0.1, 0.9), np.maximum(counts - 1, 0))  # np.nanquantile loops over rows in Python
-    below, above = ordered[each, np.floor(places).astype(int)], ordered[each, np.ceil(places).astype(int)]
-    mean = np.nansum(values, axis=1) / np.where(counts, counts, np.nan)
-    return np.vstack([mean, below + (above - below) * (places % 1)]).T
+    known = ~np.isnan(values)
+    counts = known.sum(axis=1)
+    places = _QUANTILES * np.maximum(counts - 1, 0)  # np.nanquantile loops over rows in Python
+    whole = places.astype(int)
+    below, above = ordered[each, whole], ordered[each, whole + (places > whole)]
+    mean = np.where(known, values, 0).sum(axis=1) / np.where(counts, counts, np.nan)
+    return np.concatenate([mean[None], below + (above - below) * (places - whole)]).T
 
 
 def measured_rounds(spreads: NDArray[np.float64], most: int) -> NDArray[np.int64]:
     """Return rounds that have a value, evenly from the first to the last."""
-    measured = np.flatnonzero(~np.isnan(spreads[:, 0]))
+    measured = (~np.isnan(spreads[:, 0])).nonzero()[0]
     if len(measured) <= most:
         return measured
     step = math.ceil((len(measured) - 1) / max(most - 1, 1))  # whole, so that points stay while a run grows
-    return np.append(measured[:-1:step], measured[-1])[:most]
+    return np.concatenate([measured[:-1:step], measured[-1:]])[:most]
 
 
 def _plain(values: Any) -> Any:
@@ -123,11 +131,15 @@ def chart(
     head = f'<h3>{escape(title)}</h3><p class="note">{escape(note)}</p>'
     if not drawn:
         return f'<figure class="card">{head}<p class="empty">not measured in this run</p></figure>'
-    x = _x_axis(drawn, whole=show_x is None)
-    y = _share_axis(drawn) if share else _y_axis(drawn, log)
-    parts = [_grid(x, y, show, axis, show_x or (lambda value: str(int(value))))]
-    parts += [_band(s, x, y) for s in drawn]
-    parts += [_line(s, number, x, y, steps) for number, s in enumerate(drawn)]
+    x = _x_axis(min(s.x[0].item() for s in drawn), max(s.x[-1].item() for s in drawn), whole=show_x is None)
+    least, greatest = min(float(s.least.min()) for s in drawn), max(float(s.greatest.max()) for s in drawn)
+    y = _share_axis(least, greatest) if share else _y_axis(least, greatest, log)
+    grid = _grid(x, y, show, axis, show_x or (lambda value: str(int(value))))
+    bands, means = "", ""
+    for number, s in enumerate(drawn):
+        places = tenths(x(s.x), y([s.mean, s.least, s.greatest, s.low, s.high]))
+        means += _line(s.color, number, places[0], steps)
+        bands += _band(s.color, "outer", places[1], places[2]) + _band(s.color, "inner", places[3], places[4])
     cursor = f'<line class="cursor" y1="{_TOP}" y2="{_HEIGHT - _BOTTOM}"/>'
     data = {
         "left": _LEFT,
@@ -141,7 +153,8 @@ def chart(
     return (
         f'<figure class="card chart">{head}<div class="plot">'
         f'<svg viewBox="0 0 {_WIDTH} {_HEIGHT}" role="img" tabindex="0" aria-label="{escape(label)}">'
-        f'{"".join(parts)}{cursor}</svg><div class="tip" role="status" hidden></div></div>'
+        f'{grid}<g transform="scale(.1)">{bands}{means}</g>{cursor}</svg>'
+        '<div class="tip" role="status" hidden></div></div>'
         f"{for_script(data)}</figure>"
     )
 
@@ -155,15 +168,14 @@ def ticks(least: float, greatest: float, about: int = 5) -> tuple[float, ...]:
     return tuple(step * i for i in range(first, max(last, first + 1) + 1))
 
 
-def _x_axis(series: Sequence[Series], *, whole: bool) -> Axis:
-    first, last = min(s.x[0].item() for s in series), max(s.x[-1].item() for s in series)
+@lru_cache(8, typed=True)
+def _x_axis(first: float, last: float, *, whole: bool) -> Axis:
     last = max(last, first + 1)
     marks = tuple(t for t in ticks(first, last, 6) if first <= t <= last and (not whole or t == int(t)))
     return Axis(first, last, _LEFT, _WIDTH - _RIGHT, marks)
 
 
-def _y_axis(series: Sequence[Series], log: bool) -> Axis:
-    least, greatest = min(float(s.least.min()) for s in series), max(float(s.greatest.max()) for s in series)
+def _y_axis(least: float, greatest: float, log: bool) -> Axis:
     top, bottom = _TOP, _HEIGHT - _BOTTOM
     if log and least > 0 and greatest / least >= _LOG_SPAN:
         decades = range(math.floor(math.log10(least) + 1e-9), math.ceil(math.log10(greatest) - 1e-9) + 1)
@@ -173,9 +185,9 @@ def _y_axis(series: Sequence[Series], log: bool) -> Axis:
     return Axis(marks[0], marks[-1], bottom, top, marks)
 
 
-def _share_axis(series: Sequence[Series]) -> Axis:
+@lru_cache(8)
+def _share_axis(least: float, greatest: float) -> Axis:
     """Span shares of 0 to 1; marks are the roundest numbers that there is room for."""
-    least, greatest = min(float(s.least.min()) for s in series), max(float(s.greatest.max()) for s in series)
     first = max(0.0, math.floor(10 * least + 1e-9) / 10) if least < 0.9 else min(0.99, least - (1 - least) / 10)
     last = min(1.0, greatest + (1 - greatest) / 10)
     axis = Axis(first, max(last, first + 1e-3), _HEIGHT - _BOTTOM, _TOP, _SHARES, _by_errors)
@@ -187,43 +199,53 @@ def _share_axis(series: Sequence[Series]) -> Axis:
 
 
 def _grid(x: Axis, y: Axis, show: Callable[[float], str], axis: str, show_x: Callable[[float], str]) -> str:
-    rows = [
-        f'<line x1="{_LEFT}" x2="{_WIDTH - _RIGHT}" y1="{at:.1f}" y2="{at:.1f}"/>'
-        f'<text class="y" x="{_LEFT - 8}" y="{at + 3.5:.1f}">{escape(show(t))}</text>'
-        for t, at in y.marks()
-    ]
-    columns = [
-        f'<text class="x" x="{at:.1f}" y="{_HEIGHT - _BOTTOM + 18}">{escape(show_x(t))}</text>' for t, at in x.marks()
-    ]
+    rows = _rows(y).format(*[escape(show(tick)) for tick in y.ticks])
+    columns = _columns(x).format(*[escape(show_x(tick)) for tick in x.ticks])
     name = f'<text class="x name" x="{_WIDTH - _RIGHT}" y="{_HEIGHT - 2}">{escape(_AXES.get(axis, axis))}</text>'
-    return f'<g class="grid">{"".join(rows)}{"".join(columns)}{name}</g>'
+    return f'<g class="grid">{rows}{columns}{name}</g>'
 
 
-def _band(s: Series, x: Axis, y: Axis) -> str:
-    if np.allclose(s.least, s.greatest):
+@lru_cache(8)
+def _rows(y: Axis) -> str:
+    return "".join(
+        f'<line x1="{_LEFT}" x2="{_WIDTH - _RIGHT}" y1="{at:.1f}" y2="{at:.1f}"/>'
+        f'<text class="y" x="{_LEFT - 8}" y="{at + 3.5:.1f}">{{}}</text>'
+        for _, at in y.marks()
+    )
+
+
+@lru_cache(8)
+def _columns(x: Axis) -> str:
+    return "".join(f'<text class="x" x="{at:.1f}" y="{_HEIGHT - _BOTTOM + 18}">{{}}</text>' for _, at in x.marks())
+
+
+def _band(color: int, name: str, low: NDArray[np.int32], high: NDArray[np.int32]) -> str:
+    if low.tobytes() == high.tobytes():
         return ""
-    shapes, there_and_back = [], x(np.concatenate([s.x, s.x[::-1]]))
-    for name, low, high in (("outer", s.least, s.greatest), ("inner", s.low, s.high)):
-        outline = points(there_and_back, y(np.concatenate([high, low[::-1]])))
-        shapes.append(f'<polygon class="band {name} c{s.color}" points="{outline}"/>')
-    return "".join(shapes)
+    return f'<polygon class="band {name} c{color}" points="{points(high)},{points(low[::-1])}"/>'
 
 
-def _line(s: Series, number: int, x: Axis, y: Axis, steps: bool) -> str:
+def _line(color: int, number: int, places: NDArray[np.int32], steps: bool) -> str:
     """Draw the mean; later runs are dashed, so that an equal one beneath still shows."""
-    dash = f' stroke-dasharray="6 {6 * number}"' if number else ""
-    across, up = x(s.x), y(s.mean)
+    dash = f' stroke-dasharray="60 {60 * number}"' if number else ""
     if steps:
-        across, up = across.repeat(2)[1:], up.repeat(2)[:-1]
-    line = f'<polyline class="mean c{s.color}"{dash} points="{points(across, up)}"/>'
-    return f'{line}<circle class="c{s.color}" cx="{across[-1]:.1f}" cy="{up[-1]:.1f}" r="3"/>'
+        places = places.repeat(2, axis=0)
+        places[:-1, 0] = places[1:, 0]
+    line = f'<polyline class="mean c{color}"{dash} points="{points(places)}"/>'
+    return f'{line}<circle class="c{color}" cx="{places[-1, 0]}" cy="{places[-1, 1]}" r="30"/>'
+
+
+@lru_cache(256)
+def _texts(piece: bytes, show: Callable[[float], str]) -> str:
+    """Write points, with tabs between them. Of a live page's pieces only the last is new."""
+    numbers = _POINT.iter_unpack(piece)
+    return "\t".join([show(m) if a == b else f"{show(m)} ({show(a)} .. {show(b)})" for m, a, b in numbers])
 
 
 def _pointer_data(s: Series, show: Callable[[float], str], show_x: Callable[[float], str] | None) -> dict[str, object]:
-    text = [
-        show(m) if a == b else f"{show(m)} ({show(a)} .. {show(b)})"
-        for m, a, b in zip(s.mean.tolist(), s.least.tolist(), s.greatest.tolist(), strict=True)
-    ]
+    texts = _texts if show in (percent, compact, size) else _texts.__wrapped__  # a caller's own may have a state
+    packed = np.array([s.mean, s.least, s.greatest], np.float64).T.tobytes()
+    text = "\t".join([texts(packed[at : at + _PIECE_BYTES], show) for at in range(0, len(packed), _PIECE_BYTES)])
     data: dict[str, object] = {"name": s.name, "color": s.color, "x": s.x.tolist(), "text": text}
     if show_x is not None:
         data["at"] = list(map(show_x, s.x.tolist()))

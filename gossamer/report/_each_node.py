@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from operator import getitem
 from typing import Final
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gossamer.report._chart import measured_rounds
-from gossamer.report._markup import points_of_each
+from gossamer.report._markup import points, tenths
 from gossamer.report._numbers import percent, size
 from gossamer.report._tally import Tally
 from gossamer.spec.constants import PHASES
@@ -20,8 +22,10 @@ _POINTS: Final = 32  # of a node's curve
 def each_node(tally: Tally, first: Iterable[int]) -> str:
     """Return a table of the nodes; where there are too many, of these `first`, then of those that do worst."""
     run = tally.run
-    worst = np.argsort(tally.accuracy, kind="stable")[:_LISTED].tolist()
-    listed = sorted(list(dict.fromkeys([*first, *worst]))[:_LISTED])
+    limit = tally.ranked[:_LISTED][-1]  # spares sorting all
+    among = (~(tally.accuracy > limit)).nonzero()[0]
+    worst = among[tally.accuracy[among].argsort(kind="stable")[:_LISTED]].tolist()
+    listed = np.sort(list(dict.fromkeys([*first, *worst]))[:_LISTED])
     columns: dict[str, Iterable[object]] = {
         "accuracy": map(percent, tally.accuracy[listed].tolist()),
         "by round": _curves(tally, listed),
@@ -32,9 +36,8 @@ def each_node(tally: Tally, first: Iterable[int]) -> str:
     if (took := tally.ticks[listed]).any():
         shares = 100 * took.T / np.maximum(took.sum(axis=1), 1)
         columns |= {phase: map("{:.0f} %".format, own) for phase, own in zip(PHASES, shares.tolist(), strict=True)}
-    rows = map(
-        f"<tr><th scope=row>{{}}</th>{'<td class=n>{}</td>' * len(columns)}</tr>".format, listed, *columns.values()
-    )
+    row = f"<tr><th scope=row>%d</th>{'<td class=n>%s</td>' * len(columns)}</tr>"
+    rows = [row % cells for cells in zip(listed.tolist(), *columns.values(), strict=True)]
     title = "Node by node" + (f": the {_LISTED} that stand out or do worst" if run.nodes > _LISTED else "")
     head = "".join(f"<th class=n>{name}</th>" for name in columns)
     return (
@@ -43,10 +46,12 @@ def each_node(tally: Tally, first: Iterable[int]) -> str:
     )
 
 
-def _curves(tally: Tally, nodes: list[int]) -> Iterator[str]:
+def _curves(tally: Tally, nodes: NDArray[np.int64]) -> Iterator[str]:
     """Draw each node's accuracies of 0 to 1 over the rounds, as high as a line of text."""
     rounds = measured_rounds(tally.spreads["accuracy"], _POINTS)
     across = 100 * rounds / max(tally.run.rounds - 1, 1)
     heights = 20 - 20 * tally.run.accuracy_at((rounds[:, None], nodes)).T
-    for points in points_of_each(across, heights):
-        yield f'<svg class="curve" viewBox="0 0 100 20" aria-hidden="true"><polyline points="{points}"/></svg>'
+    measured = ~np.isnan(heights)
+    places = tenths(across, np.where(measured, heights, 0))
+    for own in places if measured.all() else map(getitem, places, measured):
+        yield f'<svg class="curve" viewBox="0 0 1000 200" aria-hidden="true"><polyline points="{points(own)}"/></svg>'

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection
+from functools import lru_cache
 from html import escape
 from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.record import Run
 from gossamer.report._chart import ticks
 from gossamer.report._markup import card, for_script, lines
 from gossamer.report._numbers import size
@@ -28,29 +28,27 @@ _UNLINKED: Final = {"fedavg": "with the server alone", "local": "with nobody", "
 def graph(tally: Tally, standing_out: Collection[int]) -> str:
     """Return the card with the last round's graph."""
     run, sums = tally.run, tally.sums
-    links, about = _links(run)
+    links, about = _links(tally)
     away = np.flatnonzero(~run.columns["present"][-1])
-    angle = np.arange(run.nodes) * (2 * math.pi / run.nodes)
-    outward = np.column_stack([np.sin(angle), -np.cos(angle)])
+    outward, between, dots, names = _circle(run.nodes, links.tobytes())
     at, foot = _RADIUS * outward, _BARS * outward
     most = int(sums["bytes_sent"].max())
     bar = outward * (_LONGEST * sums["bytes_sent"] / max(most, 1))[:, None]
     lost = np.minimum(sums["frames_lost"] / np.maximum(sums["frames_sent"], 1), 1)
     losing, odd = np.flatnonzero(lost), list(standing_out)
-    drawn = links[np.linspace(0, len(links) - 1, min(len(links), _LINKS_DRAWN), dtype=np.int64)]
     width = min(80, 3200 / run.nodes)
     marks = [
-        ("links", 5 if len(drawn) < _LINKS_DRAWN / 4 else 2, at[drawn[:, 0]], at[drawn[:, 1]]),
-        ("sent", width, foot, foot + bar),
-        ("lost", max(width, 5), foot[losing], foot[losing] + bar[losing] * lost[losing, None]),
-        ("dot", max(width, 14), at, at),
-        ("dot odd", max(width, 36), at[odd], at[odd]),
-        ("dot away", max(width, 36) - 16, at[away], at[away]),
+        ("links", 5 if len(links) < _LINKS_DRAWN / 4 else 2, between),
+        ("sent", width, lines(foot, foot + bar)),
+        ("lost", max(width, 5), lines(foot[losing], foot[losing] + bar[losing] * lost[losing, None])),
+        ("dot", max(width, 14), dots),
+        ("dot odd", max(width, 36), lines(at[odd], at[odd])),
+        ("dot away", max(width, 36) - 16, lines(at[away], at[away])),
     ]
-    paths = "".join(f'<path class="{kind}" stroke-width="{w:.3g}" d="{lines(a, b)}"/>' for kind, w, a, b in marks)
+    paths = "".join(f'<path class="{kind}" stroke-width="{w:.3g}" d="{d}"/>' for kind, w, d in marks)
     data = {
         "radius": _RADIUS,
-        "permille": np.nan_to_num(1000 * tally.accuracy, nan=-1).round().astype(np.int64),
+        "permille": np.rint(np.fmax(1000 * tally.accuracy, -1)).astype(np.int64),
         "sent": sums["bytes_sent"],
         "lost": sums["frames_lost"],
         "away": away,
@@ -60,19 +58,29 @@ def graph(tally: Tally, standing_out: Collection[int]) -> str:
     key = f"bars: bytes sent, up to {size(most)}, and in red the share lost; red nodes stand out, hollow ones are away"
     inside = (
         f'<div class="plot graph"><svg viewBox="{-_EDGE} {-_EDGE} {2 * _EDGE} {2 * _EDGE}" role="img" tabindex="0" '
-        f'aria-label="{escape(label)}">{paths}{_names(outward)}<path class="cursor"/></svg>'
+        f'aria-label="{escape(label)}">{paths}{names}<path class="cursor"/></svg>'
         f'<div class="tip" role="status" hidden></div>{for_script(data)}</div><p class="note">{key}</p>'
     )
     return card("Who talks to whom", label, inside)
 
 
-def _links(run: Run) -> tuple[NDArray[np.int64], str]:
+def _links(tally: Tally) -> tuple[NDArray[np.int64], str]:
     """Return the links of the last round, [links, 2], and words about them."""
-    if how := _UNLINKED.get(run.experiment.policy.name):
+    if how := _UNLINKED.get(tally.run.experiment.policy.name):
         return np.empty((0, 2), np.int64), f"each node talks {how}"
-    links = np.asarray(run.experiment.plan().links(run.rounds - 1), np.int64)
+    links = np.asarray(tally.plan.links(tally.run.rounds - 1), np.int64)
     words = "1 link" if len(links) == 1 else f"{len(links):,} links"
     return links, words + (f", {_LINKS_DRAWN:,} of them drawn" if len(links) > _LINKS_DRAWN else "")
+
+
+@lru_cache(1)
+def _circle(nodes: int, packed_links: bytes) -> tuple[NDArray[np.float64], str, str, str]:
+    """Return what stays from round to round: the nodes' directions, the lines of links and of dots, and the names."""
+    angle = np.arange(nodes) * (2 * math.pi / nodes)
+    outward = np.column_stack([np.sin(angle), -np.cos(angle)])
+    at, links = _RADIUS * outward, np.frombuffer(packed_links, np.int64).reshape(-1, 2)
+    drawn = links[np.linspace(0, len(links) - 1, min(len(links), _LINKS_DRAWN), dtype=np.int64)]
+    return outward, lines(at[drawn[:, 0]], at[drawn[:, 1]]), lines(at, at), _names(outward)
 
 
 def _names(outward: NDArray[np.float64]) -> str:

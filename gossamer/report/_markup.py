@@ -15,23 +15,27 @@ def card(title: str, note: str, inside: str) -> str:
     return f'<div class="card"><h3>{title}</h3><p class="note">{escape(note)}</p>{inside}</div>'
 
 
-def points(x: NDArray[Any], y: NDArray[Any]) -> str:
-    """Return the `points` of a polyline or polygon, to a tenth."""
-    return points_of_each(x, y[None])[0]
+def tenths(x: NDArray[Any], y: NDArray[Any]) -> NDArray[np.int32]:
+    """Return places [..., 2] in whole tenths, which are written several times faster than fractions."""
+    places = np.empty((*y.shape, 2), np.int32)
+    places[..., 0], places[..., 1] = np.rint(10 * x), np.rint(10 * y)
+    return places
 
 
-def points_of_each(x: NDArray[Any], ys: NDArray[Any]) -> list[str]:
-    """Return `points` of every row of `ys`; a point whose y is NaN is left out."""
-    numbers = np.empty((len(ys), 2 * len(x)))
-    numbers[:, 0::2], numbers[:, 1::2] = np.where(np.isnan(ys), np.nan, x), ys
-    rows = _json(numbers.round(1))[2:-2].split("],[")
-    return [row.replace("null,", "").removesuffix("null").removesuffix(",") for row in rows]
+def points(places: NDArray[np.int32]) -> str:
+    """Return the `points` of a polyline or polygon."""
+    return _json(places.ravel())[1:-1]
 
 
 def lines(starts: NDArray[np.float64], ends: NDArray[np.float64]) -> str:
     """Return the `d` of a path of straight lines between places [lines, 2], in whole numbers."""
-    numbers = np.hstack([starts, ends]).round().astype(np.int32, order="C")
-    return "M" + _json(numbers)[2:-2].replace("],[", "M") if len(numbers) else ""
+    if not len(starts):
+        return ""
+    text = np.frombuffer(
+        bytearray(points(np.rint(np.concatenate([starts, ends], axis=1)).astype(np.int32)), "ascii"), np.uint8
+    )
+    text[np.flatnonzero(text == ord(","))[3::4]] = ord("M")
+    return "M" + text.tobytes().decode()
 
 
 def for_script(data: object) -> str:

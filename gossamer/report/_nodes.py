@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from html import escape
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -44,14 +44,18 @@ def _reasons(tally: Tally) -> dict[int, list[str]]:
     run, final = tally.run, tally.accuracy
     mark(~run.columns["present"][-1], "away")
     mark(tally.sums["diverged"] > 0, "diverged")
-    if not np.isnan(final).all():
-        middle = np.nanmedian(final)
-        far = max(_FAR * float(np.nanmedian(np.abs(final - middle))), _LEAST)
-        mark(final < middle - far, f"behind the others, who have {100 * middle:.1f} %")
-    took = run.ticks[-1].sum(axis=1)
-    if took.any():
-        mark(took > 2 * np.median(took[took > 0]), "takes more than twice as long as most")
+    middle = _median(tally.ranked)
+    far = max(_FAR * _median(np.abs(tally.ranked - middle)), _LEAST)
+    mark(final < middle - far, f"behind the others, who have {100 * middle:.1f} %")
+    if run.ticks[-1].any():
+        took = run.ticks[-1].sum(axis=1)
+        mark(took > 2 * _median(took[took > 0]), "takes more than twice as long as most")
     return reasons
+
+
+def _median(values: NDArray[Any]) -> float:
+    ordered = np.sort(values)  # several times faster than np.median
+    return float(ordered[len(values) // 2] + ordered[(len(values) - 1) // 2]) / 2
 
 
 def _standing_out(tally: Tally, reasons: dict[int, list[str]]) -> str:
@@ -69,9 +73,9 @@ def _standing_out(tally: Tally, reasons: dict[int, list[str]]) -> str:
 
 def _time(tally: Tally) -> str:
     """Show what nodes spend their time on, where they have clocks."""
-    took = tally.ticks.sum(axis=0).astype(np.float64)
-    if not took.any():
+    if not tally.ticks.any():
         return ""
+    took = tally.ticks.sum(axis=0).astype(np.float64)
     shares = took / took.sum()
     rows = [
         f'<tr><td>{phase}</td><td class=n>{100 * share:.1f} %</td><td class="share">'

@@ -7,7 +7,9 @@ import math
 
 def percent(value: float) -> str:
     """Write a share: 0.9123 as 91.2 %."""
-    return "-" if math.isnan(value) else f"{value * 100:.{4 if 0.995 <= value < 1 else 3}g} %"
+    if math.isnan(value):
+        return "-"
+    return f"{value * 100:.4g} %" if 0.995 <= value < 1 else f"{value * 100:.3g} %"
 
 
 def compact(value: float) -> str:

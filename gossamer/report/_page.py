@@ -2,24 +2,19 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
-from functools import lru_cache
 from html import escape
 from itertools import groupby
 
-import numpy as np
-
-from gossamer.comparison import Comparison, mean
+from gossamer.comparison import Comparison
 from gossamer.record import Run
 from gossamer.report._assets import COLORS, SCRIPT, STYLE
 from gossamer.report._chart import ACCURACY_NOTE, Series, chart
 from gossamer.report._nodes import nodes_section
 from gossamer.report._numbers import compact, percent, size
-from gossamer.report._tally import Tally
+from gossamer.report._tally import Tally, label
 
 _POINTS_PAGE, _POINTS_LEAST = 360, 60  # points of all lines of a chart, and of one: a page stays below 200 kB
-_percent, _compact, _size = map(lru_cache(8192), (percent, compact, size))  # a live page repeats most of its points
 
 
 def page(runs: Sequence[Run], comparisons: Sequence[Comparison]) -> str:
@@ -54,11 +49,11 @@ def _body(tallies: Sequence[Tally], comparisons: Sequence[Comparison], options: 
     name = escape(first.experiment.experiment.name)
     parts = [
         f"<h1>{name}</h1>",
-        f'<p class="lead">{escape(_lead(first))}{f"<br>figures of {escape(_label(first))}" if comparisons else ""}</p>',
+        f'<p class="lead">{_lead(first)}{f"<br>figures of {escape(label(first))}" if comparisons else ""}</p>',
         _differing_options(runs, comparisons),
         *map(_verdict, comparisons),
         _tiles(tallies[0]),
-        _legend(runs),
+        _legend(tallies),
         _charts(tallies),
         _agreement([c for c in comparisons if c.free is None and not c.keys]),
         _figures(tallies, comparisons),
@@ -90,11 +85,11 @@ def _lead(run: Run) -> str:
         "each tested on its own held-out samples" if run.of_fleet else f"data {e.data.called}, {e.data.partition}",
         f"seed {e.experiment.seed}",
     ]
-    return "  ·  ".join(words)
+    return "  &middot;  ".join(map(escape, words))  # a page of ASCII is sent without being encoded
 
 
 def _verdict(comparison: Comparison) -> str:
-    first, second = _label(comparison.first), _label(comparison.second)
+    first, second = label(comparison.first), label(comparison.second)
     if (free := comparison.free) is not None:
         verdict, kind = ("They agree", "") if free.agrees else ("They differ", " parts")
         what = (
@@ -121,18 +116,17 @@ def _beside(comparison: Comparison) -> str:
     """Say how a run with other settings did, beside the first."""
     first, rounds = comparison.first, comparison.rounds
     if not rounds:
-        return f"has no rounds, or not the same nodes and layers, to compare with {_label(first)}"
+        return f"has no rounds, or not the same nodes and layers, to compare with {label(first)}"
     words = [f"final accuracy {100 * comparison.accuracy_difference:+.2f} points"]
     if sent := first.columns["bytes_sent"][:rounds].sum():
         words.append(f"bytes sent {100 * comparison.bytes_difference / sent:+.3g} %")
-    return f"beside {_label(first)}, after {rounds} rounds: {', '.join(words)}".replace("+nan points", "not measured")
+    return f"beside {label(first)}, after {rounds} rounds: {', '.join(words)}".replace("+nan points", "not measured")
 
 
 def _tiles(tally: Tally) -> str:
-    run, final = tally.run, tally.accuracy
-    least, greatest = (percent(float(f(final))) if not math.isnan(mean(final)) else "-" for f in (np.nanmin, np.nanmax))
+    run, least, greatest = tally.run, percent(tally.ranked[0]), percent(tally.ranked[-1])
     tiles = {
-        f"{'final' if run.info.get('finished') else 'latest'} accuracy, mean": percent(mean(final)),
+        f"{'final' if run.info.get('finished') else 'latest'} accuracy, mean": percent(tally.mean),
         "its range over the nodes": f"{least.removesuffix(' %')} .. {greatest}",
         "sent by a node": size(tally.total("bytes_sent") / run.nodes),
         "frames lost": _lost(tally),
@@ -148,28 +142,23 @@ def _lost(tally: Tally) -> str:
     return percent(tally.total("frames_lost") / sent) if sent and counted else "-"
 
 
-def _label(run: Run) -> str:
-    return f"{run.folder.resolve().name}, {run.place}"
-
-
-def _legend(runs: Sequence[Run]) -> str:
-    names = [f'<span class="c{i % COLORS}"><i></i><b>{escape(_label(run))}</b></span>' for i, run in enumerate(runs)]
+def _legend(tallies: Sequence[Tally]) -> str:
+    names = [f'<span class="c{i % COLORS}"><i></i><b>{escape(t.label)}</b></span>' for i, t in enumerate(tallies)]
     band = "<span>line: mean over the nodes; bands: 10 % to 90 % of the nodes, and all</span>"
     return f'<div class="legend">{"".join(names)}{band}</div>'
 
 
 def _charts(tallies: Sequence[Tally]) -> str:
     points = max(_POINTS_LEAST, _POINTS_PAGE // len(tallies))
-    labels = [_label(tally.run) for tally in tallies]
 
     def series(name: str) -> list[Series]:
-        return [Series.of_spread(labels[i], i % COLORS, t.spreads[name], points) for i, t in enumerate(tallies)]
+        return [Series.of_spread(t.label, i % COLORS, t.spreads[name], points) for i, t in enumerate(tallies)]
 
     charts = [
-        chart("Accuracy", ACCURACY_NOTE, series("accuracy"), _percent, share=True),
-        chart("Training loss", "cross-entropy, mean over a round's steps", series("train_loss"), _compact),
-        chart("Bytes sent", "by a node since the start, frame headers included", series("bytes_sent"), _size),
-        chart("Learning rate", "used in the round", series("lr"), _compact, log=True, steps=True),
+        chart("Accuracy", ACCURACY_NOTE, series("accuracy"), percent, share=True),
+        chart("Training loss", "cross-entropy, mean over a round's steps", series("train_loss"), compact),
+        chart("Bytes sent", "by a node since the start, frame headers included", series("bytes_sent"), size),
+        chart("Learning rate", "used in the round", series("lr"), compact, log=True, steps=True),
     ]
     return f'<div class="charts">{"".join(charts)}</div>'
 
@@ -180,7 +169,7 @@ def _agreement(comparisons: Sequence[Comparison]) -> str:
         return ""
     first = comparisons[0].first
     rounds = max(first.rounds, *(comparison.second.rounds for comparison in comparisons))
-    rows = [f"<span>{escape(_label(first))}</span><span>the reference</span>"]
+    rows = [f"<span>{escape(label(first))}</span><span>the reference</span>"]
     for comparison in comparisons:
         cells = []
         start = 0
@@ -194,7 +183,7 @@ def _agreement(comparisons: Sequence[Comparison]) -> str:
             f'<svg viewBox="0 0 {rounds} 1" preserveAspectRatio="none" role="img" aria-label="equal in '
             f'{comparison.equal_rounds} of {comparison.rounds} rounds">{"".join(cells)}</svg>'
         )
-        rows.append(f"<span>{escape(_label(comparison.second))}</span>{bar}")
+        rows.append(f"<span>{escape(label(comparison.second))}</span>{bar}")
     scale = f'<span></span><span class="scale"><span>round 0</span><span>{rounds - 1}</span></span>'
     return (
         '<h2>Agreement</h2><div class="card"><p class="note">a round is green when every weight of every node '
@@ -210,14 +199,13 @@ def _figures(tallies: Sequence[Tally], comparisons: Sequence[Comparison]) -> str
     head = "".join(f'<th class="n">{name}</th>' for name in names)
     rows = []
     for number, tally in enumerate(tallies):
-        run, final = tally.run, tally.accuracy
-        known = final[~np.isnan(final)]
+        run = tally.run
         cells = {
             "rounds": f"{run.rounds}",
             "equal": f"{comparisons[number - 1].equal_rounds}" if number and same[number - 1] else "-",
-            "accuracy": percent(mean(final)),
-            "worst node": percent(float(known.min())) if known.size else "-",
-            "best node": percent(float(known.max())) if known.size else "-",
+            "accuracy": percent(tally.mean),
+            "worst node": percent(tally.ranked[0]),
+            "best node": percent(tally.ranked[-1]),
             "sent": size(tally.total("bytes_sent")),
             "merged": f"{tally.total('messages_merged'):,}",
             "rejected": f"{tally.total('messages_rejected'):,}",
@@ -225,7 +213,7 @@ def _figures(tallies: Sequence[Tally], comparisons: Sequence[Comparison]) -> str
             "seconds": f"{run.info['seconds']:.1f}",
         }
         rows.append(
-            f"<tr><td>{_mark(run, number)}</td>{''.join(f'<td class=n>{cells[name]}</td>' for name in names)}</tr>"
+            f"<tr><td>{_mark(tally.label, number)}</td>{''.join(f'<td class=n>{cells[name]}</td>' for name in names)}</tr>"
         )
     return (
         f'<h2>Final figures</h2><div class="card scroll"><table><thead><tr><th>run</th>{head}</tr></thead>'
@@ -243,16 +231,16 @@ def _differing_options(runs: Sequence[Run], comparisons: Sequence[Comparison]) -
         values = [own, *(comparison.keys.get(key, (own, own))[1] for comparison in comparisons)]
         cells = "".join(f"<td>{escape(_shown(value))}</td>" for value in values)
         rows.append(f"<tr><td><code>{escape(key)}</code></td>{cells}</tr>")
-    names = "".join(f"<th>{_mark(run, number)}</th>" for number, run in enumerate(runs))
+    names = "".join(f"<th>{_mark(label(run), number)}</th>" for number, run in enumerate(runs))
     return (
         f'<div class="card scroll settings"><table><thead><tr><th>they differ in</th>{names}</tr></thead>'
         f"<tbody>{''.join(rows)}</tbody></table></div>"
     )
 
 
-def _mark(run: Run, number: int) -> str:
+def _mark(name: str, number: int) -> str:
     """Name a run behind the colour of its lines."""
-    return f'<span class="c{number % COLORS}">■</span> {escape(_label(run))}'
+    return f'<span class="c{number % COLORS}">&#9632;</span> {escape(name)}'
 
 
 def _options(run: Run) -> str:

@@ -2,19 +2,27 @@
 
 from __future__ import annotations
 
+from functools import cached_property
 from typing import Final
 
 import numpy as np
 
+from gossamer.comparison import mean
 from gossamer.record import Run
 from gossamer.report._chart import SPREAD, spread
 from gossamer.spec.constants import PHASES
+from gossamer.spec.plan import Plan
 
 _SUMMED: Final = (
     *("present", "diverged", "bytes_sent", "frames_sent", "frames_lost"),
     *("messages_merged", "messages_rejected"),
 )
 _CHARTED: Final = ("accuracy", "train_loss", "bytes_sent", "lr")
+
+
+def label(run: Run) -> str:
+    """Name a run by its folder and place."""
+    return f"{run.folder.resolve().name}, {run.place}"
 
 
 class Tally:
@@ -26,6 +34,7 @@ class Tally:
         self.ticks = np.zeros((run.nodes, len(PHASES)), np.int64)
         self.accuracy = np.full(run.nodes, np.nan)  # the last that was measured
         self.spreads = {name: np.empty((0, SPREAD)) for name in _CHARTED}  # [R, SPREAD]
+        self.label = label(run)
         self._add(0)
 
     def grow(self, run: Run) -> None:
@@ -33,21 +42,30 @@ class Tally:
         known, self.run = self.run.rounds, run
         self._add(known)
 
+    @cached_property
+    def plan(self) -> Plan:
+        """Return who is linked to whom in every round."""
+        return self.run.experiment.plan()
+
     def total(self, name: str) -> int:
         """Sum a column over all nodes and rounds."""
         return int(self.sums[name].sum())
 
     def _add(self, first: int) -> None:
         """Count the rounds from this one on."""
-        columns = {name: column[first:] for name, column in self.run.columns.items()}
+        columns = {name: self.run.columns[name][first:] for name in (*_SUMMED, "train_loss", "lr")}
         charted = {"accuracy": self.run.accuracy_at(slice(first, None))}
         charted["bytes_sent"] = self.sums["bytes_sent"] + columns["bytes_sent"].cumsum(axis=0, dtype=np.float64)
         for name in ("train_loss", "lr"):  # an absent node has neither
             charted[name] = np.where(columns["present"] & np.isfinite(columns[name]), columns[name], np.nan)
-        for name, values in charted.items():
-            self.spreads[name] = np.concatenate([self.spreads[name], spread(values)])
+        spreads = spread(np.concatenate(list(charted.values()))).reshape(len(charted), -1, SPREAD)
+        for name, new in zip(charted, spreads, strict=True):
+            self.spreads[name] = np.concatenate([self.spreads[name], new])
         for name, sums in self.sums.items():
             sums += columns[name].sum(axis=0)
         self.ticks += self.run.ticks[first:].sum(axis=0)
         for measured in charted["accuracy"]:
             np.copyto(self.accuracy, measured, where=~np.isnan(measured))
+        known = self.accuracy[~np.isnan(self.accuracy)]
+        self.ranked = np.sort(known) if len(known) else np.array([np.nan])  # the worst first
+        self.mean = mean(known)

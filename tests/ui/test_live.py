@@ -146,7 +146,7 @@ def test_a_longer_run_in_the_same_folder_is_not_taken_for_more_of_the_first(run:
         ask(server, "")
         shutil.rmtree(run.folder)
         record_run(run.folder, load_experiment(EXAMPLE, ["experiment.nodes=20"]))
-        assert "20 nodes  ·  30 of 30 rounds" in json.loads(ask(server, "newer?1"))["body"]
+        assert "20 nodes  &middot;  30 of 30 rounds" in json.loads(ask(server, "newer?1"))["body"]
 
 
 def test_a_reader_follows_a_run_that_grows_and_goes_back(run: Run) -> None:
