@@ -139,7 +139,7 @@ for (const plot of document.querySelectorAll('.graph')) {
       data.lost[node] && `frames lost: ${data.lost[node].toLocaleString('en')}`,
       peers.length && `linked to ${peers.slice(0, 6).join(', ')}${peers[6] ? ` and ${peers.length - 6} more` : ''}`,
     ];
-    const head = made('b', `node ${node}${data.away.includes(node) ? ', away' : ''}`);
+    const head = made('b', `node ${node}${data.away.includes(node) ? ', ' + data.absent : ''}`);
     const x = (place(node)[0] < 0 ? 1.6 : -1.6) * data.radius;
     return {lines: [head, ...facts.filter(Boolean).map(fact => made('div', fact))], x};
   };

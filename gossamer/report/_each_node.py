@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from operator import getitem
 from typing import Final
 
 import numpy as np
@@ -33,6 +32,8 @@ def each_node(tally: Tally, first: Iterable[int]) -> str:
         "frames lost": tally.sums["frames_lost"][listed].tolist(),
         "rounds away": (run.rounds - tally.sums["present"][listed]).tolist(),
     }
+    if tally.fetched:
+        columns["fetched"] = ["no" if missing else "yes" for missing in columns.pop("rounds away")]
     if (took := tally.ticks[listed]).any():
         shares = 100 * took.T / np.maximum(took.sum(axis=1), 1)
         columns |= {phase: map("{:.0f} %".format, own) for phase, own in zip(PHASES, shares.tolist(), strict=True)}
@@ -53,5 +54,5 @@ def _curves(tally: Tally, nodes: NDArray[np.int64]) -> Iterator[str]:
     heights = 20 - 20 * tally.run.accuracy_at((rounds[:, None], nodes)).T
     measured = ~np.isnan(heights)
     places = tenths(across, np.where(measured, heights, 0))
-    for own in places if measured.all() else map(getitem, places, measured):
+    for own in places if measured.all() else [row[known] for row, known in zip(places, measured, strict=True)]:
         yield f'<svg class="curve" viewBox="0 0 1000 200" aria-hidden="true"><polyline points="{points(own)}"/></svg>'

@@ -30,6 +30,7 @@ def graph(tally: Tally, standing_out: Collection[int]) -> str:
     run, sums = tally.run, tally.sums
     links, about = _links(tally)
     away = np.flatnonzero(~run.columns["present"][-1])
+    absent = "not fetched" if tally.fetched else "away"
     outward, between, dots, names = _circle(run.nodes, links.tobytes())
     at, foot = _RADIUS * outward, _BARS * outward
     most = int(sums["bytes_sent"].max())
@@ -52,10 +53,12 @@ def graph(tally: Tally, standing_out: Collection[int]) -> str:
         "sent": sums["bytes_sent"],
         "lost": sums["frames_lost"],
         "away": away,
+        "absent": absent,
         "links": links.ravel() if len(links) <= _LINKS_TOLD else [],
     }
-    label = f"{run.nodes} nodes, {len(away)} of them away; {about}"
-    key = f"bars: bytes sent, up to {size(most)}, and in red the share lost; red nodes stand out, hollow ones are away"
+    label = f"{run.nodes} nodes, {len(away)} of them {absent}; {about}"
+    key = f"bars: bytes sent, up to {size(most)}, and in red the share lost; "
+    key += f"red nodes stand out, hollow ones are {absent}"
     inside = (
         f'<div class="plot graph"><svg viewBox="{-_EDGE} {-_EDGE} {2 * _EDGE} {2 * _EDGE}" role="img" tabindex="0" '
         f'aria-label="{escape(label)}">{paths}{names}<path class="cursor"/></svg>'

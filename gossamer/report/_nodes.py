@@ -42,7 +42,8 @@ def _reasons(tally: Tally) -> dict[int, list[str]]:
             reasons.setdefault(node, []).append(words)
 
     run, final = tally.run, tally.accuracy
-    mark(~run.columns["present"][-1], "away")
+    if not tally.fetched:
+        mark(~run.columns["present"][-1], "away")
     mark(tally.sums["diverged"] > 0, "diverged")
     middle = _median(tally.ranked)
     far = max(_FAR * _median(np.abs(tally.ranked - middle)), _LEAST)

@@ -212,9 +212,8 @@ def _figures(tallies: Sequence[Tally], comparisons: Sequence[Comparison]) -> str
             "lost": f"{tally.total('frames_lost'):,}",
             "seconds": f"{run.info['seconds']:.1f}",
         }
-        rows.append(
-            f"<tr><td>{_mark(tally.label, number)}</td>{''.join(f'<td class=n>{cells[name]}</td>' for name in names)}</tr>"
-        )
+        figures = "".join(f"<td class=n>{cells[name]}</td>" for name in names)
+        rows.append(f"<tr><td>{_mark(tally.label, number)}</td>{figures}</tr>")
     return (
         f'<h2>Final figures</h2><div class="card scroll"><table><thead><tr><th>run</th>{head}</tr></thead>'
         f"<tbody>{''.join(rows)}</tbody></table></div>"
