@@ -19,7 +19,7 @@ from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.live import LiveRun, LiveServer, LiveStudy
 from gossamer.record import Run, RunReader, read_run
-from gossamer.report import Series, body
+from gossamer.report import SCRIPT, Series, body, chart, document, size
 from gossamer.runs.studying import StudyRequest, run_study
 from gossamer.runs.watching import Watcher
 from gossamer.trials import Cache
@@ -186,6 +186,21 @@ def test_the_graph_tells_about_a_node_by_pointer_and_by_keys(tmp_path: Path) -> 
         assert tip.locator("b").inner_text() == "node 11"
         curves = tab.locator(".curve polyline").evaluate_all("all => all.map(line => line.points.length)")
         assert curves == [29] + [30] * 15
+
+
+@needs_browser
+def test_a_chart_that_grows_tells_each_round_and_ends_on_its_scale() -> None:
+    with open_tab() as tab:
+        for rounds in (11, 21):
+            values = np.arange(rounds)[:, None] + np.array([-1.0, 1.0])
+            tab.set_content(document("", chart("", "", [Series.of("", 0, values, 99)], size), script=SCRIPT))
+            for n in range(rounds):
+                tab.locator("svg").press("ArrowRight" if n else "Home")
+                assert tab.locator(".tip div").inner_text() == f"{n} B ({n - 1} B .. {n + 1} B)"
+            dot = tab.locator("circle").bounding_box()
+            row = tab.locator(f"//*[text()='{rounds - 1} B']/preceding-sibling::*[1]").bounding_box()
+            middle = dot["x"] + dot["width"] / 2, dot["y"] + dot["height"] / 2
+            assert middle == pytest.approx((row["x"] + row["width"], row["y"]), abs=2)
 
 
 def test_bands_are_numpys_percentiles_of_the_nodes_that_were_there() -> None:
