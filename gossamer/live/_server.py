@@ -6,6 +6,7 @@ import asyncio
 import secrets
 import socket
 import threading
+import time
 from concurrent.futures import Future
 from http import HTTPStatus
 from types import TracebackType
@@ -42,7 +43,8 @@ class _QuietServer(uvicorn.Server):
 class LiveServer:
     """Draw a page when somebody looks; a context manager. Raises OSError if the port is taken.
 
-    GET /TOKEN/ gives the page, and /TOKEN/newer?NUMBER its next body, once there is one.
+    GET /TOKEN/ gives the page, and /TOKEN/newer?NUMBER its next body, once there is one, with the processor time
+    that serving has taken so far.
     """
 
     def __init__(self, subject: Subject, port: int = 0) -> None:
@@ -85,7 +87,8 @@ class LiveServer:
         if not known.isdigit() or len(known) > 9:
             raise HTTPException(HTTPStatus.NOT_FOUND)
         number, body = await self._drawing.newer_than(int(known))
-        return Response(orjson.dumps({"number": number, "body": body}), media_type="application/json", headers=_HEADERS)
+        page = {"number": number, "body": body, "processor_s": time.thread_time()}
+        return Response(orjson.dumps(page), media_type="application/json", headers=_HEADERS)
 
     def _admit(self, request: Request) -> None:
         token, host = request.path_params["token"], request.headers.get("Host", "").partition(":")[0]
