@@ -35,7 +35,7 @@ def write_adding(program: ForestProgram) -> Iterator[str]:
     if program.has_bounds:
         yield "/* How much the trees behind each one can still change. */"
         yield from table("int32_t bounds", open_after(program)[program.coded_trees :])
-    if outputs > 1:
+    if outputs > 1 and (program.laid or _checks(program)):
         yield from _leading(outputs)
     if program.laid:
         yield from _add_up(program, _by_walks(program))
@@ -91,6 +91,8 @@ def _by_branches(program: ForestProgram) -> Iterator[str]:
     outputs, left = program.forest.outputs, open_after(program)
     lead = "lead_of(sums)" if outputs > 1 else "(sum < 0 ? -sum : sum)"
     checks = _checks(program) if program.forest.classes else ()
+    if program.forest.classes and not checks:
+        yield "    (void)class_only;"
     for number in range(program.coded_trees):
         yield f"    sum{f's[{number % outputs}]' if outputs > 1 else ''} += tree_{number}(x);"
         if number in checks:

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 from typing import Final
 
 import numpy as np
@@ -21,6 +22,7 @@ from gossamer.codegen.forests.sums import Sums
 
 LANES: Final = 16
 GROUP: Final = 4  # blocks whose values are added together, as many as vector registers are left
+STEP_MOST: Final = 127  # of ee.vldbc.8.ip and addi
 OPEN: Final = 255  # the bound that every rank meets
 
 # Sides with their bounds. Side 2i has the rank of slot i, side 2i + 1 has 255 less it; each must be at most its bound.
@@ -56,7 +58,8 @@ class Index:
     @property
     def code_bytes(self) -> int:
         """Estimate the code for the vector unit."""
-        return 10 * self.rows + 7 * self.block_count + 400
+        steps = (b - a for blocks in self.blocks for block in blocks for a, b in pairwise([0, *block.sides]))
+        return 10 * self.rows + 7 * self.block_count + 6 * sum(step > STEP_MOST for step in steps) + 400
 
     @property
     def instructions(self) -> int:

@@ -13,13 +13,12 @@ from typing import Final
 
 import numpy as np
 
-from gossamer.codegen.forests.boxes import GROUP, LANES, Block, Index
+from gossamer.codegen.forests.boxes import GROUP, LANES, STEP_MOST, Block, Index
 from gossamer.codegen.forests.c_text import CTYPES, assembly, on_chip, table
 from gossamer.codegen.forests.slots import each_slot, write_slots
 from gossamer.codegen.forests.splits import Input, Splits
 
 _DIGITS: Final = 4
-_STEP_MOST: Final = 127  # of ee.vldbc.8.ip and addi
 
 
 def write_scans(index: Index, splits: Splits, input_: Input, *, has_vectors: bool) -> Iterator[str]:
@@ -122,18 +121,17 @@ def _instructions(index: Index) -> Iterator[str]:
 def _compare(sides: Sequence[int], inside: str) -> Iterator[str]:
     if not sides:  # it has no values either
         return
-    yield from _point(sides[0])
+    yield _point(sides[0])
     for number, (side, following) in enumerate(pairwise([*sides, sides[-1]])):
-        if following - side <= _STEP_MOST:
+        if following - side <= STEP_MOST:
             yield f"ee.vldbc.8.ip q5, %[side], {following - side}"
         else:
-            yield from ("ee.vldbc.8 q5, %[side]", *_point(following))
+            yield from ("ee.vldbc.8 q5, %[side]", _point(following))
         yield "ee.vadds.s8.ld.incp q4, %[row], q5, q5, q4"
         yield f"ee.vmax.s8 {inside}, {inside if number else 'q7'}, q5"
     yield f"ee.vmin.s8 {inside}, {inside}, q6"
 
 
-def _point(side: int) -> tuple[str, ...]:
-    if side <= _STEP_MOST:
-        return (f"addi %[side], %[v], {side}",)
-    return f"movi %[side], {side}", "add %[side], %[side], %[v]"
+def _point(side: int) -> str:
+    """The assembler adds an addmi where the number needs one: a movi would load a constant, which may lie too far."""
+    return f"addi %[side], %[v], {side}"

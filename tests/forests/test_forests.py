@@ -253,6 +253,7 @@ def test_compiles_without_warnings(compiler: list[str], tmp_path: Path) -> None:
             ("wide", Input.INT8, Layout.AUTO),
             ("boosted, ten classes", Input.INT8, Layout.TABLE),
             ("histograms, counts", Input.FLOAT32, Layout.TABLE),
+            ("one tree", Input.FLOAT32, Layout.CODE),
             ("boosted", Input.INT16, Layout.INDEX),
         )
     ):
