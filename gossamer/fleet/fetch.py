@@ -75,7 +75,7 @@ class Fetcher:
 
 
 def write_fetched(built: FleetFolder, answers: Mapping[int, Learned], path: Path) -> None:
-    """Write a run in which the other boards are away, with weights of 0. Raises RunError."""
+    """Write a run in which the other boards have no figures, and weights of 0. Raises RunError."""
     model, classes = built.fleet.rules.network, built.fleet.own.classes
     with open_record(path, built.fleet, built.boards, "fetch") as recorder:
         weights = np.zeros((recorder.experiment.experiment.nodes, model.parameters), np.float32)

@@ -74,6 +74,7 @@ class LiveServer:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         self._drawing.end()
+        self._server.should_exit = True  # for a uvicorn that does not call main_loop
         self._server.ended.set_result(None)
         self._thread.join()
 

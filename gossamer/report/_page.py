@@ -13,6 +13,7 @@ from gossamer.report._chart import ACCURACY_NOTE, Series, chart
 from gossamer.report._nodes import nodes_section
 from gossamer.report._numbers import compact, percent, size
 from gossamer.report._tally import Tally, label
+from gossamer.words import counted
 
 _POINTS_PAGE, _POINTS_LEAST = 360, 60  # points of all lines of a chart, and of one: a page stays below 200 kB
 
@@ -78,14 +79,14 @@ def _lead(run: Run) -> str:
     e = run.experiment
     words = [
         f"{e.experiment.nodes} nodes",
-        f"{run.progress()} rounds",
+        counted(run.rounds, "round") if run.of_fleet else f"{run.progress()} rounds",
         f"policy {e.policy.name}",
-        "a fleet" if run.of_fleet else f"topology {e.topology.kind}",
+        "a fleet" if run.of_fleet else "" if e.policy.name in ("fedavg", "local") else f"topology {e.topology.kind}",
         f"{e.policy.bits}-bit values",
         "each tested on its own held-out samples" if run.of_fleet else f"data {e.data.called}, {e.data.partition}",
         f"seed {e.experiment.seed}",
     ]
-    return "  &middot;  ".join(map(escape, words))  # a page of ASCII is sent without being encoded
+    return "  &middot;  ".join(escape(word) for word in words if word)  # ASCII is sent without being encoded
 
 
 def _verdict(comparison: Comparison) -> str:
@@ -102,8 +103,8 @@ def _verdict(comparison: Comparison) -> str:
         what = f"{second} {_beside(comparison)}."
         return f'<p class="card verdict other"><b>Other settings</b><span>{escape(what)}</span></p>'
     if comparison.agrees:
-        nodes, rounds = comparison.second.nodes, comparison.rounds
-        what = f"{second} holds the same bits as {first} in every weight of all {nodes} nodes, after {rounds} rounds."
+        nodes, rounds = comparison.second.nodes, counted(comparison.rounds, "round")
+        what = f"{second} holds the same bits as {first} in every weight of all {nodes} nodes, after {rounds}."
         return f'<p class="card verdict"><b>Bit for bit</b><span>{escape(what)}</span></p>'
     if comparison.parting is None:
         what = f"{second} has no rounds, or not the same nodes and layers, to compare with {first}."

@@ -79,7 +79,7 @@ def test_what_is_fetched_is_quantized_as_with_the_samples(
     assert run.final_accuracy[1] == report.words["test_correct"] / report.words["test_count"]
     assert main(["report", str(out)]) == main(["compare", str(out), str(out)]) == 0
     page = (out / "report.html").read_text("utf-8")
-    assert "  1 rounds  " in page  # of no number: a fleet has no last round
+    assert "  1 round  " in page  # of no number: a fleet has no last round
     assert f"{built.boards - 1} of them not fetched" in page and page.count("<td class=n>yes</td>") == 1
     assert "<td>away" not in page and "rounds away" not in page
     assert main(["quantize-run", str(out), "-o", str(tmp_path / "model"), "--name", "shake"]) == 0
