@@ -46,7 +46,8 @@ def check_on_chip(program: ForestProgram, x: NDArray[Any]) -> Outcome:
     """Compare the first samples' predictions and count instructions. Raises ForestError, ToolchainError."""
     forest = program.forest
     if not forest.classes and forest.link in (Link.EXP, Link.SIGMOID):
-        raise ForestError("the emulated chip has no exp, which it ends with", program.file, "leave out --target")
+        what = "its prediction needs expf, which the emulated chip lacks"
+        raise ForestError(what, program.file, "give --check and --target one at a time")
     x = x[: _SAMPLE_BYTES_MOST // (4 * forest.features)][:_SAMPLES_MOST]
     run, here = run_on_chip(program, x), run_forest(program, x)
     differs = run.outputs[:, 0] != (here.numbers if here.classes is None else here.classes)

@@ -51,10 +51,14 @@ def read_features(path: Path, program: ForestProgram) -> Array:
             x = np.asarray(stored["x"])
     except KeyError:
         raise ForestError("has no x", str(path), mend) from None
-    except (OSError, ValueError, EOFError, zipfile.BadZipFile, AttributeError) as error:
+    except TypeError:  # a bare array
+        raise ForestError("is no .npz", str(path), mend) from None
+    except (OSError, ValueError, EOFError, zipfile.BadZipFile) as error:
         raise ForestError(f"cannot be read: {error}", str(path), mend) from None
     wanted, count = program.settings.input, program.forest.features
-    if x.dtype.kind not in "biuf" or not len(x) or x.reshape(len(x), -1).shape[1] != count:
+    if not x.ndim or not len(x):
+        raise ForestError("x has no samples", str(path), mend)
+    if x.dtype.kind not in "biuf" or x.reshape(len(x), -1).shape[1] != count:
         raise ForestError(f"x is {x.dtype} of {x.shape}, the model takes {count} numbers a sample", str(path), mend)
     x = x.reshape(len(x), -1)
     with np.errstate(invalid="ignore", over="ignore"):
@@ -163,7 +167,7 @@ def ask(library: Library, x: Array, where: str) -> Answers:
             warnings.simplefilter("ignore", UserWarning)  # that the features have no names here
             return library(x.astype(np.float32))
     except ValueError as error:
-        said = str(error).partition("\n")[0]
+        said = str(error).partition("\n")[0].rstrip(".")
         raise ForestError(f"the library refuses these samples: {said}", where, "leave such samples out") from None
 
 

@@ -23,7 +23,7 @@ def read_estimator(estimator: Any, where: str) -> Forest:
     name = type(estimator).__name__
     stem = name.removesuffix("Classifier").removesuffix("Regressor")
     if stem not in (*_SINGLE, *_FORESTS, "GradientBoosting", "HistGradientBoosting") or stem == name:
-        raise ForestError(f"this is a {name}", where, _READ)
+        raise ForestError(f"this is {'an' if name[0] in 'AEIO' else 'a'} {name}", where, _READ)
     if not hasattr(estimator, "n_features_in_"):
         raise ForestError(f"this {name} is not fitted", where, "call its fit() and save it again")
     if stem == "HistGradientBoosting":
@@ -101,7 +101,7 @@ def _of_loss(estimator: Any, trees: Sequence[Tree], base: Any, where: str, *, ze
         "MultinomialLogit": Link.SOFTMAX,
     }
     if link not in links:
-        raise ForestError(f"its loss has a {link}", where, "train with the default loss")
+        raise ForestError(f"its loss is {estimator.loss!r}", where, "train with the default loss")
     kind, features = type(estimator).__name__, estimator.n_features_in_
     classes = 0 if labels is None else len(labels)
     missing = _takes_missing(estimator)

@@ -48,6 +48,16 @@ def read_xgboost(text: bytes | str, where: str, *, of_estimator: bool = False) -
         raise ForestError(f"this is no XGBoost model ({type(error).__name__}: {error})", where, _DAMAGED) from None
 
 
+def check_missing(forest: Forest, missing: float | None, where: str) -> None:
+    """Refuse a number that stands for missing values, unless it goes their way by itself. Raises ForestError."""
+    if missing is None or np.isnan(missing):
+        return
+    for tree in forest.trees:
+        if ((np.float32(missing) <= tree.threshold) != tree.missing_goes_left)[tree.feature != LEAF].any():
+            mend = f"call its set_params(missing=numpy.nan), and give the C NaN in place of {missing}"
+            raise ForestError(f"it takes {missing} for a missing value", where, mend)
+
+
 def _read(learner: Mapping[str, Any], where: str, of_estimator: bool) -> Forest:
     booster, about = learner["gradient_booster"], learner["learner_model_param"]
     objective = learner["objective"]["name"]

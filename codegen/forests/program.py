@@ -60,6 +60,14 @@ class ForestSettings:
     layout: Layout = Layout.AUTO
     target: Target = Target.PORTABLE
 
+    def __post_init__(self) -> None:
+        """Take the command line's words, too. Raises ForestError."""
+        for field, kind in ("input", Input), ("layout", Layout), ("target", Target):
+            given = getattr(self, field)
+            if given not in list(kind):
+                raise ForestError(f"there is no {field} {given!r}", "ForestSettings", f"choose of {', '.join(kind)}")
+            object.__setattr__(self, field, kind(given))
+
 
 @dataclass(frozen=True, eq=False)
 class ForestProgram:
@@ -166,7 +174,7 @@ def compile_forest(forest: Forest, settings: ForestSettings | None = None, file:
 def _arranged(plain: ForestProgram) -> ForestProgram:
     """Decide what of a forest is code and what is table. Raises ForestError."""
     forest, splits, layout = plain.forest, plain.splits, plain.settings.layout
-    limit = plain.settings.flash_limit_bytes
+    limit = inf if plain.settings.flash_limit_bytes is None else plain.settings.flash_limit_bytes
     code = plain
     # Only of trees that vote on a class so many splits are seldom met that a table of them costs little time.
     if forest.votes and len(forest.trees) > 1 and can_branch(splits):
@@ -176,11 +184,13 @@ def _arranged(plain: ForestProgram) -> ForestProgram:
             both = replace(code, mixed=all_walked(code.sums, splits), has_tally=True)
         elif layout is Layout.AUTO:
             both = replace(code, mixed=mix(code.sums, splits, _value_bytes(code.sums, code.coarse)))
-        if both.mixed and (limit is None or both.flash_bytes + both.code_bytes <= limit):
+        if both.mixed and both.flash_bytes + both.code_bytes <= limit:
             return both
-    if _is_code(layout, plain.sums, splits, plain.file):
+    is_code = _is_code(layout, plain.sums, splits, plain.file)
+    if is_code and (layout is Layout.CODE or code.flash_bytes + code.code_bytes <= limit):
         return code
-    return replace(plain, laid=_smallest(plain.sums, splits, plain.file))
+    table = replace(plain, laid=_smallest(plain.sums, splits, plain.file))
+    return code if is_code and table.flash_bytes > limit else table  # the limit refuses only constants
 
 
 def _assembled(portable: ForestProgram) -> ForestProgram | None:
@@ -240,7 +250,7 @@ def _is_code(layout: Layout, sums: Sums, splits: Splits, file: str) -> bool:
     """Tell whether a forest is written as comparisons. Raises ForestError: it was asked for, and cannot be."""
     is_possible = can_branch(splits)
     if layout is Layout.CODE and not is_possible:
-        raise ForestError("its splits are no single comparisons, or too deep", file, "leave out --layout")
+        raise ForestError("it takes 0 for a missing value, or is too deep for code", file, "leave out --layout")
     if layout is not Layout.AUTO:
         return layout is Layout.CODE
     return is_possible and _code_bytes(sums, splits) <= _CODE_BYTES_MOST

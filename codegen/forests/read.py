@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from gossamer.codegen.forests.from_lightgbm import read_lightgbm
 from gossamer.codegen.forests.from_sklearn import read_estimator
-from gossamer.codegen.forests.from_xgboost import read_xgboost
+from gossamer.codegen.forests.from_xgboost import check_missing, read_xgboost
 from gossamer.codegen.forests.scaling import SCALERS, can_unscale, unscaled
 from gossamer.codegen.forests.trees import Forest, ForestError, check_tree, renumbered
 from gossamer.codegen.model_file import plain_bytes
@@ -62,7 +62,9 @@ def _of_estimator(estimator: Any, where: str) -> Forest:
     if package == "xgboost":
         is_wrapped = hasattr(estimator, "get_booster")
         booster = estimator.get_booster() if is_wrapped else estimator
-        return read_xgboost(bytes(booster.save_raw("json")), where, of_estimator=is_wrapped)
+        forest = read_xgboost(bytes(booster.save_raw("json")), where, of_estimator=is_wrapped)
+        check_missing(forest, getattr(estimator, "missing", None), where)
+        return forest
     if package == "lightgbm":
         booster = getattr(estimator, "booster_", estimator)
         return read_lightgbm(booster.model_to_string(), where, _labels(estimator))

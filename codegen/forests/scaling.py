@@ -5,6 +5,7 @@ Each scaler is asked itself, float32 by float32, so that its own rounding is in 
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final
@@ -33,7 +34,8 @@ def unscaled(forest: Forest, transform: Callable[[NDArray[np.float32]], Any]) ->
         wanted[: len(thresholds), feature] = thresholds
 
     def goes_left(keys: NDArray[np.int64]) -> NDArray[np.bool_]:
-        with np.errstate(over="ignore", invalid="ignore"):
+        with np.errstate(over="ignore", invalid="ignore"), warnings.catch_warnings():
+            warnings.simplefilter("ignore", UserWarning)  # that the features have no names here
             return np.asarray(transform(_floats(keys)), np.float32) <= wanted
 
     low, high = np.full((2, *wanted.shape), ~_GREATEST, np.int64)

@@ -70,6 +70,10 @@ def export_forest(request: ForestRequest) -> bool:
     answers = check.ask(library, x, str(request.data or request.model)) if library else None
     write_forest(program, request.out)
     print_account(request.out, program)
+    if limit is not None and (whole := program.flash_bytes + program.code_bytes) > limit:
+        print(
+            f"warning: with its code, which --flash-limit leaves out, it takes about {whole:,} bytes", file=sys.stderr
+        )
     if lost := lost_leaves(program.forest, settings.input):
         what = f"no {settings.input} sample comes to {lost:,} of its leaves, so it learned from other numbers"
         print(f"warning: {request.model}: {what}; leave out --input, or train on what the board has", file=sys.stderr)

@@ -174,6 +174,23 @@ def test_weighted_shares_stay_long() -> None:
 def test_a_limit_of_flash_leaves_the_code_out() -> None:
     model = ensemble.RandomForestClassifier(6, random_state=0).fit(*DIGITS)
     assert compiled(model).mixed and compiled(model, flash_limit_bytes=10_000).laid
+    small = SAMPLES / "xgboost_three.json"
+    assert not compiled(small).laid and compiled(small, flash_limit_bytes=compiled(small).code_bytes - 1).laid
+
+
+def test_settings_may_be_text() -> None:
+    assert compiled(SAMPLES / "xgboost_three.json", input="int8", layout="index", target="esp32s3").index
+    with pytest.raises(GossamerError, match="no target 'esp32'"):
+        ForestSettings(target="esp32")
+
+
+def test_another_missing_value_is_refused() -> None:
+    x, y = DIGITS[0], DIGITS[1] % 2
+    model = pytest.importorskip("xgboost").XGBClassifier(n_estimators=5, missing=0, n_jobs=1).fit(x, y)
+    with pytest.raises(GossamerError, match="takes 0 for a missing value"):
+        compiled(model)
+    theirs, advised = model.predict_proba(x), compiled(model.set_params(missing=np.nan))
+    assert np.allclose(check.run_forest(advised, np.where(x == 0, np.nan, x)).numbers, theirs, atol=1e-6)
 
 
 @pytest.mark.parametrize("path", sorted(SAMPLES.glob("*.npz")), ids=lambda path: path.stem)
@@ -384,6 +401,7 @@ def test_refusals(name: str, forest: Path, capsys: pytest.CaptureFixture[str]) -
         (["--flash-limit", "1k"], "the limit is 1,024"),
         (["--input", "int8", "--check", "large.npz"], "int8 does not hold"),
         (["--check", "few.npz"], "takes 64 numbers"),
+        (["--check", "bare.npy"], "is no .npz"),
         (["digits.npz"], "add --check"),
         (["--check", "infinite.npz"], "infinite.npz: the library refuses these samples"),
         (["--name", "printf("], "cannot name functions"),
@@ -391,6 +409,7 @@ def test_refusals(name: str, forest: Path, capsys: pytest.CaptureFixture[str]) -
 )
 def test_refused_options(options: list[str], words: str, forest: Path, capsys: pytest.CaptureFixture[str]) -> None:
     np.savez("large.npz", x=DIGITS[0] * 100)
+    np.save("bare.npy", DIGITS[0])
     np.savez("few.npz", x=DIGITS[0][:, :5])
     np.savez("infinite.npz", x=np.full((2, 64), np.inf))
     assert main(["codegen", str(forest), "-o", "out", *options]) == 2
