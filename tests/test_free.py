@@ -58,6 +58,21 @@ def test_slow_nodes_are_later_in_proportion(tmp_path: Path) -> None:
     assert at_s[-1] / at_s[-1, 0] == pytest.approx([1.0, 2.0, 3.0, 4.0], rel=0.05)  # shards differ by a sample
 
 
+def slow(node: int, first: int, end: int, **more: float) -> list[dict[str, Any]]:
+    begins = {"at": f"round {first}", "do": "slow", "nodes": [node], **more}
+    return [begins, {"at": f"round {end}", "do": "heal", "nodes": [node]}]
+
+
+def test_slowed_nodes_rest_after_their_rounds_until_they_are_healed(tmp_path: Path) -> None:
+    events = [*slow(1, 1, 3), *slow(2, 0, 1, factor=2.5)]
+    plain, slowed = (
+        np.diff(column(rows_of(open_place(job, "sim", "native", tmp_path), 5), "at_s"), axis=0, prepend=0)
+        for job in (free_job(tmp_path), free_job(tmp_path, faults={"event": events}))
+    )
+    longer = [[1, 1, 1, 1, 1], [1, 1, 4, 4, 1], [1, 2.5, 1, 1, 1], [1, 1, 1, 1, 1]]
+    assert (slowed / plain).T == pytest.approx(np.array(longer), rel=0.02)
+
+
 def test_time_is_that_of_the_clock(tmp_path: Path) -> None:
     slow, fast = (
         column(rows_of(open_place(free_job(tmp_path, time={"clock_mhz": mhz}), "sim", "native", tmp_path), 3), "at_s")
@@ -214,6 +229,18 @@ def test_a_silent_node_is_lost_when_patience_ends(tmp_path: Path, tolerant: bool
     assert [error.nodes for error in lost] == [(2,)]
 
 
+def test_a_rest_that_outlasts_patience_loses_no_node(tmp_path: Path) -> None:
+    class Sluggish(Wire):
+        def receive(self, timeout_s: float) -> Sequence[tuple[int, bytes]]:
+            self.now_s += 0.5
+            return super().receive(timeout_s)
+
+    job = free_job(tmp_path, rounds=3, faults={"event": slow(2, 0, 1, factor=100.0)})
+    found = coordinator(job, Sluggish(job), None)
+    at_s = column([found.round(number) for number in range(3)], "at_s")
+    assert at_s[1, 2] == pytest.approx(100 * at_s[0, 2], rel=0.05) and at_s[1, 2] > 50 > at_s[2, 1]
+
+
 def test_a_node_that_ends_is_lost_and_the_others_go_on(tmp_path: Path) -> None:
     job = free_job(tmp_path, rounds=3)
     wire, lost = Wire(job), []
@@ -276,6 +303,9 @@ def test_a_loss_that_comes_to_light_late_is_in_a_later_row(tmp_path: Path) -> No
         (["experiment.pace=lockstep"], "time.slowest: has no use in lockstep"),
         (["experiment.pace=loose"], "experiment.pace: is 'loose'; allowed lockstep, free"),
         (['faults.event=[{at="round 1", do="kill", nodes=[1]}]'], "is 'kill', ahead of a round that all nodes share"),
+        (['faults.event=[{at="round 1", do="slow", nodes=[1], factor=0.5}]'], "factor: is 0.5"),
+        (['faults.event=[{at="round 1", do="partition", nodes=[1], factor=2.0}]'], "partition has no such option"),
+        (['faults.event=[{at="round 1", do="slow", nodes=[1]}]', "experiment.pace=lockstep"], "all nodes wait"),
     ],
 )
 def test_what_is_refused(sets: list[str], says: str) -> None:

@@ -15,7 +15,7 @@ import pytest
 
 from gossamer.native import find_compiler
 
-RELEASED = ("24c00dd", "f7ac800")
+RELEASED = ("24c00dd", "f7ac800", "b407847")
 PACKAGES = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil")
 ROOT = Path(__file__).parent.parent
 

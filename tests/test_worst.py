@@ -3,6 +3,7 @@ from __future__ import annotations
 import contextlib
 import json
 import re
+import tomllib
 from random import Random
 from types import SimpleNamespace
 
@@ -58,13 +59,13 @@ def test_the_search_finds_what_does_harm_and_leaves_out_what_does_not(tmp_path, 
     def run_trial(experiment, where):
         cuts = effects(experiment.faults, 30).partitions
         lost = sum(0.01 for cut in cuts if 6 in cut.nodes for round_ in range(cut.first, cut.end) if 10 <= round_ < 15)
-        return SimpleNamespace(mean_accuracy=np.array([0.9 - lost]))
+        return SimpleNamespace(mean_accuracy=np.array([0.9 - lost])), None
 
     class Here:
         def map(self, function, calls):
             yield from ((number, function(*call)) for number, call in enumerate(calls))
 
-    monkeypatch.setattr(worst, "run_trial", run_trial)
+    monkeypatch.setattr(worst, "run_timed_trial", run_trial)
     monkeypatch.setattr(worst, "on_this_machine", lambda *_: contextlib.nullcontext(Here()))
     request = worst.WorstRequest(EXAMPLE, (), 1000, 3, "accuracy", 1, None, tmp_path / "it.toml")
     found = worst.find_worst(request, Watcher())
@@ -82,13 +83,35 @@ def test_the_file_replays_to_what_was_found(tmp_path, capsys):
     found = json.loads(told)
     assert found["runs"] <= 40 and found["events"]
     assert re.search(r"^round \d: ", said, re.MULTILINE) and f"{100 * found['harm']:.2f} points less" in said
+    printed = tomllib.loads(said[said.index("[faults]") : said.index("accuracy without")])
+    assert printed["faults"]["event"] == tomllib.loads(file.read_text())["faults"]["event"]
     assert main(["run", str(file), "--on", "sim", "--out", str(tmp_path / "run")]) == 0
     assert read_run(tmp_path / "run").final_accuracy.mean() == pytest.approx(found["untroubled"] - found["harm"])
+
+
+def test_seconds_are_those_until_the_last_reports_are_good_enough():
+    accuracy = np.array([[0.5, np.nan, np.nan], [0.9, 0.6, np.nan], [0.7, 1.0, np.nan]])  # the third is a liar
+    at_s = np.array([[1.0, 2.0, 1.0], [3.0, 4.0, 2.0], [5.0, 9.0, 30.0]])
+    # The mean of the two is 0.25 from 1 s on, 0.45 from 3, 0.75 from 4, 0.65 from 5 and 0.85 from 9.
+    found = [worst.seconds_until(target, accuracy, at_s) for target in (0.2, 0.3, 0.7, 0.8, 0.9)]
+    assert found == [1.0, 3.0, 4.0, 9.0, 9.0]
+
+
+@pytest.mark.long
+def test_free_nodes_lose_most_seconds_when_they_are_slowed(tmp_path, capsys):
+    file, sets = tmp_path / "it.toml", [*SMALL, "--hurt", "seconds", "--budget", "40", "--faults", "1"]
+    assert main(["worst", "examples/digits_free.toml", *sets, "-o", str(file), "--json"]) == 0
+    found = json.loads(capsys.readouterr().out)
+    assert [event["do"] for event in found["events"]] == ["slow", "heal"]
+    assert found["harm"] > max(2 * found["random_harm"], found["untroubled"] / 2)
+    assert main(["run", str(file), "--on", "host", "--out", str(tmp_path / "run")]) == 0
+    assert main(["replay", str(tmp_path / "run")]) == 0
 
 
 @pytest.mark.parametrize(
     ("options", "what"),
     [
+        (["--hurt", "seconds"], "error: --hurt: is seconds, but nodes in lockstep have no clock; use --hurt time"),
         (["--reach", "25"], "error: --reach: is 25; use a share above 0, at most 1"),
         (["--only", "loss"], "error: --only: is 'loss'; this experiment can have kill, pause, partition, corrupt_link"),
         (["--budget", "12"], "error: --budget: is 12; use at least 40"),

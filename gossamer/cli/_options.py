@@ -20,6 +20,7 @@ class Hurt(StrEnum):
 
     ACCURACY = "accuracy"
     TIME = "time"
+    SECONDS = "seconds"
 
 
 class Where(StrEnum):

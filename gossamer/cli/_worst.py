@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from gossamer.cli._run import Printer
+from gossamer.experiment import dump
 from gossamer.runs.troubles import Schedule, Trouble
 from gossamer.runs.worst import Worst, WorstRequest, find_worst
 
@@ -24,8 +25,12 @@ def search_worst(request: WorstRequest) -> dict[str, Any]:
         "harm": worst.harm,
         "random_harm": worst.random,
         "runs": worst.runs,
-        "events": [event.model_dump(exclude_none=True) for event in worst.experiment.faults.event],
+        "events": _events(worst),
     }
+
+
+def _events(worst: Worst) -> list[dict[str, Any]]:
+    return [event.model_dump(exclude_none=True) for event in worst.experiment.faults.event]
 
 
 def _lines(worst: Worst, hurt: str) -> list[str]:
@@ -35,12 +40,13 @@ def _lines(worst: Worst, hurt: str) -> list[str]:
             f"accuracy without faults {untroubled} %; with these {harm} points less, with random ones {random} (median)"
         )
     else:
-        harm, random = f"{worst.harm:.0f}", f"{worst.random:.0f}"
-        what = (
-            f"{worst.untroubled:.0f} rounds without faults; with these {harm} more, with random ones {random} (median)"
-        )
+        unit, digits = ("seconds", 2) if hurt == "seconds" else ("rounds", 0)
+        untroubled, harm, random = (f"{value:.{digits}f}" for value in (worst.untroubled, worst.harm, worst.random))
+        what = f"{untroubled} {unit} without faults; with these {harm} more, with random ones {random} (median)"
     return [
         *_troubles(worst.schedule),
+        "",
+        dump({"faults": {"event": _events(worst)}}),
         f"{what}; {worst.runs} runs",
         f"experiment: {worst.file}\nsee it happen: gossamer run {worst.file}",
     ]
@@ -49,7 +55,9 @@ def _lines(worst: Worst, hurt: str) -> list[str]:
 def _troubles(schedule: Schedule) -> list[str]:
     return [
         f"{_rounds(trouble)}: {trouble.do} node{'s' if len(trouble.nodes) > 1 else ''} "
-        f"{', '.join(map(str, trouble.nodes))}" + ("" if trouble.rate is None else f", rate {trouble.rate}")
+        f"{', '.join(map(str, trouble.nodes))}"
+        + ("" if trouble.rate is None else f", rate {trouble.rate}")
+        + ("" if trouble.factor is None else f", factor {trouble.factor:g}")
         for trouble in schedule
     ]
 

@@ -1,6 +1,7 @@
 """Read an experiment file into frozen, typed sections."""
 
 from gossamer.experiment._data import READING, DataSection
+from gossamer.experiment._dump import dump
 from gossamer.experiment._faults import Fault
 from gossamer.experiment._fleet import Fleet, FleetSection, FrontSection, load_fleet
 from gossamer.experiment._load import load_data, load_experiment, place_problems
@@ -22,6 +23,7 @@ __all__ = [
     "RadioSection",
     "RouteSection",
     "TimedAbsence",
+    "dump",
     "load_data",
     "load_experiment",
     "load_fleet",

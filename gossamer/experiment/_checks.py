@@ -284,8 +284,11 @@ def _faults(faults: FaultsSection, experiment: ExperimentSection, link: LinkSect
             yield (*at, "nodes"), "is missing", f"name the nodes to {event.do}, by number or group"
         if event.do == "corrupt_link" and not link.auth:
             yield (*at, "do"), "would go unnoticed: frames have no tags", "set link.auth = true"
-        if event.do != "corrupt_link" and event.rate is not None:
-            yield (*at, "rate"), f"{event.do} has no such option", "remove it"
+        if event.do == "slow" and experiment.pace == "lockstep":
+            yield (*at, "do"), "is 'slow', but in lockstep all nodes wait", 'choose experiment.pace = "free"'
+        for option, owner in (("rate", "corrupt_link"), ("factor", "slow")):
+            if event.do != owner and getattr(event, option) is not None:
+                yield (*at, option), f"{event.do} has no such option", "remove it"
     if complete:
         for number, what, mend in effects(faults, experiment.rounds).problems:
             yield ("faults", "event", number), what, mend

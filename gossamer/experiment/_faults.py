@@ -1,4 +1,4 @@
-"""Turn the faults of an experiment into what the plan knows: absences, partitions and noise (SPEC.md 7)."""
+"""Turn the faults of an experiment into absences, partitions and noise (SPEC.md 7), and slow rounds."""
 
 from __future__ import annotations
 
@@ -13,6 +13,8 @@ if TYPE_CHECKING:
     from gossamer.experiment._sections import FaultEvent, FaultsSection
 
 RATE: Final = 0.5  # of spoiling a frame of a corrupted link
+FACTOR: Final = 4.0  # by which a slow node's rounds are longer
+HEALED: Final = ("partition", "corrupt_link", "slow")  # what lasts until heal, and needs no round that all nodes share
 _ENDS: Final = {"kill": "restart", "pause": "resume"}
 
 
@@ -25,6 +27,16 @@ class Fault:
     nodes: tuple[int, ...]
 
 
+@dataclass(frozen=True)
+class Slowdown:
+    """Let rounds first <= r < end of free nodes take `factor` times as long."""
+
+    nodes: tuple[int, ...]
+    first: int
+    end: int
+    factor: float
+
+
 @dataclass
 class Effects:
     """Collect what the faults of a run amount to, in rounds first <= r < end."""
@@ -32,6 +44,7 @@ class Effects:
     absences: list[Absence] = field(default_factory=list)
     partitions: list[Partition] = field(default_factory=list)
     noises: list[Noise] = field(default_factory=list)
+    slowdowns: list[Slowdown] = field(default_factory=list)
     problems: list[tuple[int, str, str]] = field(default_factory=list)  # the event's place in the file, what, the mend
 
 
@@ -53,16 +66,18 @@ def effects(section: FaultsSection, rounds: int) -> Effects:
     """Follow the faults through a run of so many rounds."""
     result = Effects()
     away: dict[int, tuple[str, int]] = {}  # node -> by what, since which round
-    cuts: list[tuple[int, tuple[int, ...], FaultEvent]] = []  # open partitions and noise: since when, whose
+    cuts: list[tuple[int, tuple[int, ...], FaultEvent]] = []  # what is not healed yet: since when, whose
     numbered = sorted(enumerate(section.event), key=lambda item: item[1].round)
     for number, event in numbered:
         nodes = nodes_of(event.nodes, section.groups)
-        if event.do in ("partition", "corrupt_link"):
+        if event.do in HEALED:
             cuts.append((event.round, nodes, event))
         elif event.do == "heal":
             healed = [cut for cut in cuts if not nodes or set(nodes) & set(cut[1])]
             if not healed:
-                result.problems.append((number, "nothing to heal", "partition or corrupt_link these nodes before"))
+                result.problems.append(
+                    (number, "nothing to heal", "partition or corrupt_link these nodes, or slow them, before")
+                )
             cuts = [cut for cut in cuts if cut not in healed]
             _close(healed, event.round, result)
         else:
@@ -97,6 +112,8 @@ def _close(cuts: Sequence[tuple[int, tuple[int, ...], FaultEvent]], end: int, re
             continue
         if event.do == "partition":
             result.partitions.append(Partition(nodes, first, end))
+        elif event.do == "slow":
+            result.slowdowns.append(Slowdown(nodes, first, end, event.factor or FACTOR))
         else:
             rate = RATE if event.rate is None else event.rate
             result.noises.append(Noise(nodes, first, end, rng.probability24(rate)))

@@ -8,6 +8,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer.air.agenda import Agenda
 from gossamer.air.medium import AlwaysThere, Links, Medium, Presence
 from gossamer.air.radio import Radio
 from gossamer.air.shaping import LinkModel
@@ -72,6 +73,8 @@ class FreeCoordinator(Coordinator):
         self._hears = bool(job.experiment.own_classes)  # an author's rules may share by what they heard
         self._listed = job.plan.peers(0)  # of all rounds
         self._sharing: set[int] = set()  # nodes that are done, but for frames which are not sent yet
+        self._slowdowns = job.experiment.slowdowns()
+        self._resting: Agenda[int] = Agenda()  # slow nodes, until their next round
         self._given = 0  # rounds whose rows were given out
         self._reports: list[dict[int, tuple[Metrics, float]]] = [{} for _ in range(nodes)]  # by node: of each round
         self._done = [0] * nodes  # rounds that each has reported
@@ -139,9 +142,9 @@ class FreeCoordinator(Coordinator):
     def _pump(self) -> None:
         """Carry what there is, waiting for the first of it."""
         self._carry()
-        until_s = min(self._medium.next_s - self._now_s(), self._poll_s)
+        until_s = min(self._medium.next_s, self._resting.next_s) - self._now_s()
         done: list[int] = []
-        for node, type_, round_, message in self._dialogue.hear(max(0.0, until_s)):
+        for node, type_, round_, message in self._dialogue.hear(max(0.0, min(until_s, self._poll_s))):
             self._heard_s[node] = self._clock_s()
             at = self._done[node]
             if round_ != at:
@@ -159,6 +162,8 @@ class FreeCoordinator(Coordinator):
         self._sharing.update(done)
         self._let_merge(node for node in done if not self._medium.holds(node))
         self._carry()
+        for node in self._resting.due(self._now_s()):
+            self._end_rest(node)
         if self._clock_s() - self._looked_s >= self._poll_s:
             self._look_for_silence()
 
@@ -184,8 +189,20 @@ class FreeCoordinator(Coordinator):
         self._keep(Entry("took", node, (number, round(1e6 * self._training_s[node]), round(1e6 * merging_s))))
         self._done[node] = number + 1
         self._release(node)
-        if number + 1 < self._rounds:
+        if number + 1 == self._rounds:
+            return
+        factors = [slow.factor for slow in self._slowdowns if node in slow.nodes and slow.first <= number < slow.end]
+        if factors:
+            rest_s = (max(factors) - 1) * (self._training_s[node] + merging_s)
+            self._resting.put(now_s + rest_s, node)
+            self._heard_s[node] += rest_s  # it is not silent meanwhile
+        else:
             self._ask_round(node, number + 1)
+
+    def _end_rest(self, node: int) -> None:
+        if node not in self._dialogue.gone:
+            self._asked_s[node] = self._now_s()
+            self._ask_round(node, self._done[node])
 
     def _look_for_silence(self) -> None:
         self._looked_s = now_s = self._clock_s()

@@ -9,6 +9,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+import numpy as np
+from numpy.typing import NDArray
+
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
 from gossamer.experiment import Experiment
 from gossamer.place import tell_nobody
@@ -160,6 +163,12 @@ def _results(study: Study, missing: Sequence[int], workers: Workers) -> Iterator
 
 def run_trial(experiment: Experiment, where: str) -> Outcome | str:
     """Run a trial; of an error, return its words. Runs in a process of its own, which may be elsewhere."""
+    found = run_timed_trial(experiment, where)
+    return found if isinstance(found, str) else found[0]
+
+
+def run_timed_trial(experiment: Experiment, where: str) -> tuple[Outcome, NDArray[np.float64]] | str:
+    """Do as `run_trial`; also return when free nodes reported their rounds, in seconds, [R, N]."""
     from gossamer import models, native
     from gossamer.spec.robust import liars
     from gossamer.spec.settings import Settings
@@ -172,10 +181,11 @@ def run_trial(experiment: Experiment, where: str) -> Outcome | str:
             open_place(job, where, engine, Path(folder), tell_nobody, threads=1) as place,
         ):
             place.start(0)
-            rounds = (place.round(number) for number in range(experiment.experiment.rounds))
-            return Outcome.of(rounds, liars(Settings.from_words(job.config)))
+            rounds = [place.round(number) for number in range(experiment.experiment.rounds)]
     except GossamerError as error:
         return str(error)
+    at_s = np.array([[row.get("at_s", 0.0) for row in rows] for rows in rounds])
+    return Outcome.of(rounds, liars(Settings.from_words(job.config))), at_s
 
 
 def find_problems(experiment: Experiment) -> tuple[list[Problem], tuple[str, ...]]:

@@ -9,8 +9,10 @@ from typing import Any, Final
 
 from gossamer.experiment import Experiment, FaultEvent
 
-KINDS: Final = {"kill": "restart", "pause": "resume", "partition": "heal", "corrupt_link": "heal"}  # and what ends each
+# What may befall nodes, and what ends it.
+KINDS: Final = {"kill": "restart", "pause": "resume", "partition": "heal", "corrupt_link": "heal", "slow": "heal"}
 RATES: Final = (0.1, 0.25, 0.5, 0.9)  # of corrupt_link
+FACTORS: Final = (2.0, 4.0, 10.0)  # of slow
 REACH: Final = 0.25  # of the nodes and of the rounds, by one trouble
 _TRIES: Final = 200  # at drawing a trouble that fits beside others
 
@@ -24,6 +26,7 @@ class Trouble:
     do: str  # one of KINDS
     nodes: tuple[int, ...]  # ascending
     rate: float | None = None
+    factor: float | None = None
 
     @property
     def node_rounds(self) -> int:
@@ -81,7 +84,8 @@ class Limits:
 
     def _of_kind(self, random: Random, trouble: Trouble) -> Trouble:
         do = random.choice(self.kinds)
-        return replace(trouble, do=do, rate=random.choice(RATES) if do == "corrupt_link" else None)
+        rate = random.choice(RATES) if do == "corrupt_link" else None
+        return replace(trouble, do=do, rate=rate, factor=random.choice(FACTORS) if do == "slow" else None)
 
     def _nudge(self, random: Random, trouble: Trouble) -> Trouble:
         """Return it with other nodes, at another time, or of another kind."""
@@ -102,8 +106,8 @@ class Limits:
 def limits_of(experiment: Experiment, troubles: int, reach: float = REACH) -> Limits:
     """Return what may befall the nodes of an experiment: the share `reach` of them, for that share of the rounds."""
     head = experiment.experiment
-    free = head.pace == "free"  # nodes that come and go there have their own times
-    allowed = {"partition", *(() if free else ("kill", "pause")), *(("corrupt_link",) if experiment.link.auth else ())}
+    of_pace = ("slow",) if head.pace == "free" else ("kill", "pause")  # free nodes come and go by their own times
+    allowed = {"partition", *of_pace, *(("corrupt_link",) if experiment.link.auth else ())}
     kinds = tuple(kind for kind in KINDS if kind in allowed)
     nodes, length = (max(min(int(reach * all_), all_ - 1), 1) for all_ in (head.nodes, head.rounds))
     return Limits(kinds, troubles, nodes, length, head.nodes, head.rounds)
@@ -139,7 +143,8 @@ def events(schedule: Schedule) -> tuple[FaultEvent, ...]:
     """Return the schedule as [[faults.event]] has it: what ends comes ahead of what begins."""
     found: list[tuple[int, int, dict[str, Any]]] = []
     for trouble in schedule:
-        begins = {"at": f"round {trouble.first}", "do": trouble.do, "nodes": trouble.nodes, "rate": trouble.rate}
+        begins = {"at": f"round {trouble.first}", "do": trouble.do, "nodes": trouble.nodes}
+        begins |= {"rate": trouble.rate, "factor": trouble.factor}
         ends = {"at": f"round {trouble.end}", "do": KINDS[trouble.do], "nodes": trouble.nodes}
         found += [(trouble.first, 1, begins), (trouble.end, 0, ends)]
     return tuple(FaultEvent.model_validate(event) for *_, event in sorted(found, key=lambda item: item[:2]))

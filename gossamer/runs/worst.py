@@ -10,12 +10,15 @@ from random import Random
 from statistics import median
 from typing import Final
 
+import numpy as np
+from numpy.typing import NDArray
+
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Experiment
 from gossamer.files import write_whole
 from gossamer.runs.cores import Workers
 from gossamer.runs.jobs import prepare
-from gossamer.runs.studying import on_this_machine, run_trial
+from gossamer.runs.studying import on_this_machine, run_timed_trial
 from gossamer.runs.troubles import REACH, Limits, Schedule, limits_of, size, smaller, with_troubles
 from gossamer.runs.watching import Watcher
 from gossamer.trials import Outcome
@@ -26,7 +29,7 @@ _PARENTS: Final = 10
 _BATCH: Final = 20  # of schedules between two looks at the results: the search is the same for any number of cores
 _SHRINKING: Final = 5  # one in so many runs is kept for making the schedule smaller
 _KEPT: Final = 0.9  # of the harm, by a smaller schedule that still does it
-_REACHED: Final = 0.95  # of the accuracy without faults: what "time" waits for
+_REACHED: Final = 0.95  # of the accuracy without faults: what "time" and "seconds" wait for
 
 
 @dataclass(frozen=True)
@@ -37,7 +40,7 @@ class WorstRequest:
     overrides: tuple[str, ...]
     budget: int  # simulations
     troubles: int
-    hurt: str  # accuracy, time
+    hurt: str  # accuracy, time (in rounds), seconds (of free nodes)
     seed: int
     jobs: int | None
     out: Path | None
@@ -47,12 +50,12 @@ class WorstRequest:
 
 @dataclass(frozen=True)
 class Worst:
-    """Hold what a search found; harm is lost accuracy (0 to 1), or rounds."""
+    """Hold what a search found; harm is lost accuracy (0 to 1), rounds, or seconds."""
 
     experiment: Experiment  # with the smallest schedule that does the harm
     schedule: Schedule
     file: Path
-    untroubled: float  # accuracy, or rounds, without faults
+    untroubled: float  # accuracy, rounds or seconds without faults
     harm: float
     random: float  # the median harm of schedules drawn blindly
     runs: int
@@ -71,6 +74,9 @@ def find_worst(request: WorstRequest, watcher: Watcher) -> Worst:
         raise GossamerError("too short to be troubled", str(request.experiment), "use at least 4 rounds and 2 nodes")
     if request.budget < LEAST_BUDGET:
         raise GossamerError(f"is {request.budget}", "--budget", f"use at least {LEAST_BUDGET}")
+    if request.hurt == "seconds" and head.pace != "free":
+        mend = 'use --hurt time, which counts rounds, or experiment.pace = "free"'
+        raise GossamerError("is seconds, but nodes in lockstep have no clock", "--hurt", mend)
     limits = _limits(experiment, request)
     file = request.out or Path("runs") / f"{head.name}-worst.toml"
     if file.exists():
@@ -101,6 +107,18 @@ def _limits(experiment: Experiment, request: WorstRequest) -> Limits:
     return replace(limits, kinds=request.kinds or limits.kinds)
 
 
+def seconds_until(target: float, accuracy: NDArray[np.float64], at_s: NDArray[np.float64]) -> float:
+    """Return when the mean of what nodes last reported, [R, N], reaches a target; else the end of the run.
+
+    A node counts as 0 until it is first tested; one that never is does not count.
+    """
+    tested = ~np.isnan(accuracy[-1])
+    gains = np.diff(np.nan_to_num(accuracy[:, tested]), axis=0, prepend=0).ravel() / tested.sum()
+    moments_s, which = np.unique(at_s[:, tested].ravel(), return_inverse=True)
+    reached = np.bincount(which, gains).cumsum() >= target
+    return float(moments_s[reached.argmax() if reached.any() else -1])
+
+
 class _Search:
     """Know the harm of every schedule tried so far."""
 
@@ -112,11 +130,11 @@ class _Search:
         self._experiment, self._request, self._workers, self._watcher = experiment, request, workers, watcher
         self._draws = Random(request.seed)
         self._limits = limits
-        outcome = run_trial(with_troubles(experiment, ()), "sim")
-        if isinstance(outcome, str):
-            raise RunError(outcome)
-        self._target = _REACHED * float(outcome.mean_accuracy[-1])
-        self.untroubled = self._measure(outcome)
+        found = run_timed_trial(with_troubles(experiment, ()), "sim")
+        if isinstance(found, str):
+            raise RunError(found)
+        self._target = _REACHED * float(found[0].mean_accuracy[-1])
+        self.untroubled = self._measure(*found)
 
     def search(self) -> Schedule:
         """Breed schedules, the worst of them most; return the worst."""
@@ -159,15 +177,17 @@ class _Search:
     def _try(self, schedules: Iterable[Schedule]) -> None:
         new: Sequence[Schedule] = list(schedules)
         calls = [(with_troubles(self._experiment, schedule), "sim") for schedule in new]
-        for number, outcome in self._workers.map(run_trial, calls):
-            if isinstance(outcome, str):
-                raise RunError(outcome)
-            harm = self._measure(outcome) - self.untroubled
+        for number, found in self._workers.map(run_timed_trial, calls):
+            if isinstance(found, str):
+                raise RunError(found)
+            harm = self._measure(*found) - self.untroubled
             self.known[new[number]] = -harm if self._request.hurt == "accuracy" else harm
 
-    def _measure(self, outcome: Outcome) -> float:
-        """Return the last accuracy, or the number of rounds until nearly the untroubled one is reached."""
+    def _measure(self, outcome: Outcome, at_s: NDArray[np.float64]) -> float:
+        """Return the last accuracy, or the rounds or seconds until nearly the untroubled one is reached."""
         if self._request.hurt == "accuracy":
             return float(outcome.mean_accuracy[-1])
+        if self._request.hurt == "seconds":
+            return seconds_until(self._target, outcome.accuracy, at_s)
         reached = (outcome.mean_accuracy >= self._target).nonzero()[0]
         return float(reached[0] + 1 if len(reached) else len(outcome.mean_accuracy) + 1)

@@ -111,11 +111,13 @@ def worst(
     reach: Annotated[float, typer.Option(metavar="SHARE", help="Of nodes and rounds that one fault may take.")] = 0.25,
     only: Annotated[
         list[str] | None,
-        typer.Option(metavar="KIND", help="kill, pause, partition or corrupt_link; may be repeated [default: all]."),
+        typer.Option(
+            metavar="KIND", help="kill, pause, partition, corrupt_link or slow; may be repeated [default: all]."
+        ),
     ] = None,
-    hurt: Annotated[Hurt, typer.Option(help="What to harm: the last accuracy, or the rounds it takes.")] = (
-        Hurt.ACCURACY
-    ),
+    hurt: Annotated[
+        Hurt, typer.Option(help="The last accuracy, the rounds (time) to 95 % of it, or free nodes' seconds.")
+    ] = (Hurt.ACCURACY),
     seed: Annotated[int, typer.Option(help="Of the search: the same one finds the same.")] = 1,
     jobs: Annotated[
         int | None, typer.Option(min=1, help="Runs at once [default: one a core].", show_default=False)
