@@ -143,8 +143,8 @@ def events(schedule: Schedule) -> tuple[FaultEvent, ...]:
     """Return the schedule as [[faults.event]] has it: what ends comes ahead of what begins."""
     found: list[tuple[int, int, dict[str, Any]]] = []
     for trouble in schedule:
-        begins = {"at": f"round {trouble.first}", "do": trouble.do, "nodes": trouble.nodes}
-        begins |= {"rate": trouble.rate, "factor": trouble.factor}
+        options = {"rate": trouble.rate, "factor": trouble.factor}
+        begins = {"at": f"round {trouble.first}", "do": trouble.do, "nodes": trouble.nodes, **options}
         ends = {"at": f"round {trouble.end}", "do": KINDS[trouble.do], "nodes": trouble.nodes}
         found += [(trouble.first, 1, begins), (trouble.end, 0, ends)]
     return tuple(FaultEvent.model_validate(event) for *_, event in sorted(found, key=lambda item: item[:2]))
