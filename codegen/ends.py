@@ -7,10 +7,10 @@ without them stays as small as it was.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from gossamer.codegen.ir import Graph, Tensor
-from gossamer.codegen.memory import Buffer, Plan, join, load, pack
+from gossamer.codegen.memory import Buffer, Plan, join, load, lowered, pack
 from gossamer.codegen.storage import Layout, Region
 
 
@@ -32,17 +32,20 @@ def place_ends(graph: Graph, layout: Layout, buffers: Sequence[Buffer], plan: Pl
     bound = sum(buffer.room_bytes for buffer in buffers if buffer.pinned) + load(
         [buffer for buffer in everything if not buffer.pinned]
     )
-    found = join(buffers, plan.offsets, ends)
-    size_bytes = _end(everything, (*plan.offsets, *found))
-    proved = size_bytes == bound
-    if not proved:
+    offsets = [*plan.offsets, *join(buffers, plan.offsets, ends)]
+    least_bytes = bound
+    if (size_bytes := _end(everything, offsets)) > bound:
         whole = pack(everything)
+        if whole.proved_optimal:
+            least_bytes = whole.peak_bytes
         if whole.peak_bytes < size_bytes and _end(buffers, whole.offsets) <= plan.peak_bytes:
-            plan = Plan(whole.offsets[: len(buffers)], plan.peak_bytes, plan.lower_bound_bytes, plan.proved_optimal)
-            found, size_bytes = list(whole.offsets[len(buffers) :]), whole.peak_bytes
-        proved = whole.proved_optimal and size_bytes == whole.peak_bytes
-    count = len(graph.inputs)
-    return plan, Ends(tuple(found[:count]), tuple(found[count:]), size_bytes, bound, proved)
+            offsets = list(whole.offsets)
+        elif size_bytes > least_bytes:
+            offsets = lowered(everything, offsets, [plan.peak_bytes] * len(buffers) + [size_bytes] * len(ends))
+        size_bytes = _end(everything, offsets)
+    own, found, count = offsets[: len(buffers)], offsets[len(buffers) :], len(graph.inputs)
+    placed = Ends(tuple(found[:count]), tuple(found[count:]), size_bytes, bound, size_bytes == least_bytes)
+    return replace(plan, offsets=tuple(own)), placed
 
 
 def _end(buffers: Sequence[Buffer], offsets: Sequence[int]) -> int:

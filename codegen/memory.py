@@ -15,7 +15,7 @@ from gossamer.codegen._buffers import Buffer, live_bytes, load, meetings, round_
 from gossamer.codegen._memory_search import search
 from gossamer.codegen._memory_split import Splitter
 
-__all__ = ["Buffer", "Plan", "Split", "join", "live_bytes", "load", "pack", "split"]
+__all__ = ["Buffer", "Plan", "Split", "join", "live_bytes", "load", "lowered", "pack", "split"]
 
 _PACK_STEPS: Final = 400_000  # of the search, each a look at one buffer at one call: half a second in all
 _SEARCHED: Final = 400  # buffers; more are left to first fit
@@ -51,7 +51,8 @@ def pack(buffers: Sequence[Buffer]) -> Plan:
     """Place every buffer so that those alive at once do not overlap, with the lowest peak that is found.
 
     Pinned buffers come first, in their order; as they are alive always, that costs nothing. Then several orders of
-    first fit; if the best of them misses the lower bound, a search for something lower.
+    first fit; if the best of them misses the lower bound, a search for something lower, and where that does not
+    end, `lowered`.
     """
     return _pack(buffers, _PACK_STEPS)
 
@@ -64,6 +65,19 @@ def join(buffers: Sequence[Buffer], offsets: Sequence[int], more: Sequence[Buffe
     for number in sorted(range(start, len(everything)), key=lambda number: -everything[number].room_bytes):
         placed[number] = _lowest(everything, meets[number], number, placed)
     return [placed[number] for number in range(start, len(everything))]
+
+
+def lowered(buffers: Sequence[Buffer], offsets: Sequence[int], ceilings: Sequence[int]) -> list[int]:
+    """Look for offsets with a lower peak than these, at which no buffer ends above its ceiling; else return these."""
+    plans = [list(offsets)]
+    if len(buffers) <= _SEARCHED:
+        meets = meetings(buffers)
+        for order in _orders(buffers):
+            order.sort(key=lambda number: (not buffers[number].pinned, ceilings[number]))
+            found = _floor_up(buffers, meets, order)
+            if all(found[number] + buffers[number].room_bytes <= ceilings[number] for number in order):
+                plans.append(found)
+    return min(plans, key=partial(_peak, buffers))
 
 
 def split(buffers: Sequence[Buffer], accesses: Sequence[int], ram_limit_bytes: int) -> Split:
@@ -113,8 +127,10 @@ def _pack_moving(buffers: Sequence[Buffer], steps: int) -> tuple[list[int], int,
         return offsets, peak, peak == bound
     better, complete = search(buffers, meets, bound, peak, steps)
     offsets = better or offsets
+    if not complete:
+        offsets = lowered(buffers, offsets, [peak] * len(buffers))
     peak = _peak(buffers, offsets)
-    return offsets, peak, complete
+    return offsets, peak, complete or peak == bound
 
 
 def _first_fit(buffers: Sequence[Buffer], meets: Sequence[frozenset[int]], order: Iterable[int]) -> list[int]:
@@ -123,6 +139,18 @@ def _first_fit(buffers: Sequence[Buffer], meets: Sequence[frozenset[int]], order
     for number in order:
         offsets[number] = _lowest(buffers, meets[number], number, offsets)
     return [offsets[number] for number in range(len(buffers))]
+
+
+def _floor_up(buffers: Sequence[Buffer], meets: Sequence[frozenset[int]], order: Iterable[int]) -> list[int]:
+    """Always place the buffer that comes to rest lowest on those placed, the first of equals; return the offsets."""
+    lows, offsets = dict.fromkeys(order, 0), [0] * len(buffers)
+    while lows:
+        number = min(lows, key=lows.__getitem__)
+        offsets[number] = lows.pop(number)
+        top = offsets[number] + buffers[number].room_bytes
+        for other in meets[number] & lows.keys():
+            lows[other] = max(lows[other], round_up(top, buffers[other].align))
+    return offsets
 
 
 def _lowest(buffers: Sequence[Buffer], meets: frozenset[int], number: int, offsets: Mapping[int, int]) -> int:

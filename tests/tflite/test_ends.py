@@ -33,6 +33,15 @@ def test_results_are_the_same_inside() -> None:
                 assert expected.tobytes() == found.tobytes()
 
 
+@pytest.mark.parametrize("seed", [3, 94, 132])
+def test_tensors_move_aside_for_the_ends_within_the_smallest_arena(seed: int) -> None:
+    """Models in which ends fit badly between the tensors, and the best plan for all needs more without the ends."""
+    program = compile_graph(random_graph(seed, supported()))
+    assert program.ends is not None and program.ends.size_bytes == program.ends.lower_bound_bytes
+    ends = [place.offset + place.size_bytes for place in program.layout.in_arena]
+    assert max(ends) <= program.arena.peak_bytes == program.arena.lower_bound_bytes
+
+
 def test_buffers_join_without_moving_others() -> None:
     """Two stand at 0 and 64, with 32 bytes between; what is alive with both fits there, what is longer goes above."""
     there = [Buffer("a", 32, 0, 1), Buffer("b", 32, 1, 2)]

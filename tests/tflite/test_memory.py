@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Sequence
-from itertools import combinations, count, permutations, product
+from itertools import accumulate, combinations, count, permutations, product
 
 import pytest
 from hypothesis import given
@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from gossamer.codegen._names import short_names
 from gossamer.codegen.ir import DType, ModelError, Operator, Tensor
 from gossamer.codegen.limits import check_flash, check_ram
-from gossamer.codegen.memory import Buffer, Plan, Split, live_bytes, pack, split
+from gossamer.codegen.memory import Buffer, Plan, Split, live_bytes, lowered, pack, split
 
 UNIT = 16
 
@@ -135,6 +135,31 @@ def test_models_of_usual_size_are_packed_as_tightly_as_possible(seed: int) -> No
     plan = pack(buffers)
     check_plan(buffers, plan)
     assert plan.proved_optimal
+
+
+def test_a_network_in_stripes_is_packed_to_its_lower_bound() -> None:
+    """Each stripe waits for its turn, goes through five layers, and leaves a result; first fit fragments this."""
+    draw, stripes, layers = random.Random(7), 10, 5
+    buffers = []
+    for stripe in range(stripes):
+        first = stripes + stripe * (layers + 1)
+        buffers.append(Buffer("waiting", 100 * draw.randint(14, 19), stripe, first))
+        buffers += [Buffer("layer", 100 * draw.randint(45, 75), n, n + 1) for n in range(first, first + layers)]
+        buffers.append(Buffer("result", 100 * draw.randint(11, 14), first + layers, stripes * (layers + 2)))
+    plan = pack(buffers)
+    check_plan(buffers, plan)
+    assert plan.ratio == 1
+
+
+@given(buffers_of(20, 12, 10, pinned=True), st.integers(0, 20))
+def test_lowering_keeps_ceilings(buffers: list[Buffer], count: int) -> None:
+    """All are stacked, the pinned ones first; the lowest `count` may not leave the part that they have."""
+    buffers.sort(key=lambda buffer: not buffer.pinned)
+    tops = [0, *accumulate(units(buffer) * UNIT for buffer in buffers)]
+    ceilings = [tops[min(count, len(buffers))] if n < count else tops[-1] for n in range(len(buffers))]
+    offsets = lowered(buffers, tops[:-1], ceilings) if buffers else []
+    assert not overlaps(buffers, offsets)
+    assert all(at + buffer.size_bytes <= most for at, buffer, most in zip(offsets, buffers, ceilings, strict=True))
 
 
 def test_a_large_model_is_packed_within_its_budget() -> None:
