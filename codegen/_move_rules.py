@@ -56,6 +56,14 @@ def _transpose(operator: Operator) -> Sequence[Shape]:
     return [tuple(shape[place] for place in places)]
 
 
+@rule("REVERSE_V2")
+def _reverse(operator: Operator) -> Sequence[Shape]:
+    shape = operator.input(0).shape
+    axes = [axis_of(operator, axis, len(shape)) for axis in integers(operator, 1)]
+    require(operator, len(set(axes)) == len(axes), "it names an axis twice")
+    return [shape]
+
+
 @rule("SLICE STRIDED_SLICE")
 def _cut(operator: Operator) -> Sequence[Shape]:
     _, shape = cuts_of(operator)

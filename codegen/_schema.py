@@ -115,6 +115,10 @@ KINDS: Final[dict[str, Kind]] = {
             ),
         ),
     ),
+    "BATCH_MATMUL": Kind(
+        "BatchMatMulOptions", ir.MatmulOptions, (Field("AdjX", "transposed", 0), Field("AdjY", "transposed", 1))
+    ),
+    "L2_NORMALIZATION": Kind("L2NormOptions", ir.FusedOptions, (_ACTIVATION,), optional=True),
     "AVERAGE_POOL_2D": _POOL,
     "MAX_POOL_2D": _POOL,
     **dict.fromkeys(("MEAN", "SUM", "REDUCE_MAX", "REDUCE_MIN", "REDUCE_PROD"), _REDUCE),
@@ -175,10 +179,10 @@ KINDS: Final[dict[str, Kind]] = {
     # Without options, or with a table that has no members.
     **dict.fromkeys(
         """
-                ABS BATCH_TO_SPACE_ND BROADCAST_ARGS BROADCAST_TO CEIL DEQUANTIZE ELU EXP EXPAND_DIMS FILL FLOOR
-        FLOOR_DIV         FLOOR_MOD HARD_SWISH LOG LOG_SOFTMAX LOGISTIC MAXIMUM MINIMUM NEG PAD PADV2 PRELU QUANTIZE
-        RANGE RANK RELU RELU6         RELU_0_TO_1 RELU_N1_TO_1 ROUND RSQRT SLICE SPACE_TO_BATCH_ND SQRT SQUARE
-        SQUARED_DIFFERENCE TANH TILE TRANSPOSE ZEROS_LIKE
+        ABS BATCH_TO_SPACE_ND BROADCAST_ARGS BROADCAST_TO CEIL DEQUANTIZE ELU EXP EXPAND_DIMS FILL FLOOR FLOOR_DIV
+        FLOOR_MOD HARD_SWISH LOG LOG_SOFTMAX LOGISTIC MAXIMUM MINIMUM NEG PAD PADV2 PRELU QUANTIZE RANGE RANK RELU RELU6
+        RELU_0_TO_1 RELU_N1_TO_1 REVERSE_V2 ROUND RSQRT SLICE SPACE_TO_BATCH_ND SQRT SQUARE SQUARED_DIFFERENCE TANH TILE
+        TRANSPOSE ZEROS_LIKE
         """.split(),
         Kind(optional=True),
     ),

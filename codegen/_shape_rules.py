@@ -226,7 +226,23 @@ def _fully_connected(operator: Operator) -> Sequence[Shape]:
     return [(given.size // depth, units)]
 
 
+@rule("BATCH_MATMUL")
+def _matmul(operator: Operator) -> Sequence[Shape]:
+    x, y = (ranked(operator, position, 2, 3, 4, 5).shape for position in (0, 1))
+    (rows, terms), (depth, columns) = (
+        shape[:-3:-1] if transposed else shape[-2:]
+        for shape, transposed in zip((x, y), operator.options_as(ir.MatmulOptions).transposed, strict=True)
+    )
+    require(operator, terms == depth, f"it multiplies matrices of {rows}x{terms} and {depth}x{columns}")
+    return [(*broadcast(operator, x[:-2], y[:-2]), rows, columns)]
+
+
 # Reductions.
+
+
+@rule("L2_NORMALIZATION")
+def _unit(operator: Operator) -> Sequence[Shape]:
+    return [ranked(operator, 0, 1, 2, 3, 4).shape]
 
 
 @rule("MEAN SUM REDUCE_MAX REDUCE_MIN REDUCE_PROD")

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from gossamer.codegen import host, oracle
 from gossamer.codegen.export import compile_file
-from gossamer.codegen.ir import DType, Graph, Operator, Tensor
+from gossamer.codegen.ir import AxisOptions, DType, Graph, Operator, Tensor
 from gossamer.codegen.model_file import model_bytes
 from gossamer.codegen.program import Program, Settings
 from gossamer.codegen.read import parse_model, read_model
@@ -22,6 +22,7 @@ from gossamer.native import FAST
 Array = NDArray[Any]
 _Pair = tuple[Operator | None, Tensor, Array, Array]  # ours, then tflite-micro's
 _SEED: Final = 20_240
+_KEEPING: Final = ("CAST", "EXPAND_DIMS", "RESHAPE", "SLICE", "SQUEEZE", "STRIDED_SLICE")  # the values of indices
 _FLOAT_REACH: Final = 4.0  # standard deviations of random float inputs are a quarter of it
 
 # What tflite-micro takes from the C library, and the flags with which the kernels do so, too.
@@ -154,9 +155,31 @@ def _equal(ours: Array, theirs: Array) -> bool:
 
 
 def random_inputs(graph: Graph, samples: int, seed: int = _SEED) -> list[list[Array]]:
-    """Draw inputs for a graph; the first few are its extremes and its zeros."""
-    draw = np.random.default_rng(seed)
-    return [[_random_input(tensor, number, draw) for tensor in graph.inputs] for number in range(samples)]
+    """Draw inputs for a graph; the first few are its extremes and its zeros. Indices stay within what they index."""
+    draw, lengths = np.random.default_rng(seed), _indexed(graph)
+    return [
+        [
+            draw.integers(0, lengths[tensor], tensor.shape).astype(tensor.dtype.numpy)
+            if tensor in lengths
+            else _random_input(tensor, number, draw)
+            for tensor in graph.inputs
+        ]
+        for number in range(samples)
+    ]
+
+
+def _indexed(graph: Graph) -> dict[Tensor, int]:
+    """Return the tensors whose elements become indices of a GATHER, and how many places they may name."""
+    lengths: dict[Tensor, int] = {}
+    for operator in reversed(graph.operators):
+        if operator.kind == "GATHER":
+            tensor, length = operator.input(1), operator.input(0).shape[operator.options_as(AxisOptions).axis]
+        elif operator.kind in _KEEPING and operator.output in lengths:
+            tensor, length = operator.input(0), lengths[operator.output]
+        else:
+            continue
+        lengths[tensor] = min(length, lengths.get(tensor, length))
+    return lengths
 
 
 def _random_input(tensor: Tensor, number: int, draw: np.random.Generator) -> Array:

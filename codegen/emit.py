@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
@@ -408,6 +409,8 @@ def _integer(value: int) -> str:
 
 
 def _float(value: float) -> str:
+    if not math.isfinite(value):  # as a quotient: a build for a board may have no <math.h>
+        return f"({'0' if math.isnan(value) else '1' if value > 0 else '-1'}.0f / 0.0f)"
     text = float(np.float32(value)).hex()
     return re.sub(r"\.?0*p", "p", text) + "f"
 

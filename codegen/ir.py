@@ -128,7 +128,7 @@ class Options:
 
 @dataclass(frozen=True)
 class FusedOptions(Options):
-    """ADD, SUB, MUL."""
+    """ADD, SUB, MUL, DIV, L2_NORMALIZATION."""
 
     activation: Activation = Activation.NONE
 
@@ -151,6 +151,13 @@ class DenseOptions(Options):
     activation: Activation = Activation.NONE
     keep_dims: bool = False
     shuffled: bool = False  # weights_format SHUFFLED4x16INT8
+
+
+@dataclass(frozen=True)
+class MatmulOptions(Options):
+    """BATCH_MATMUL."""
+
+    transposed: tuple[bool, bool] = (False, False)  # whether the last two axes of each input change places first
 
 
 @dataclass(frozen=True)

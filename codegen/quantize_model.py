@@ -32,12 +32,13 @@ _LAYERS: Final = {
 _KEEPING: Final = frozenset(
     """
     AVERAGE_POOL_2D BROADCAST_TO DEPTH_TO_SPACE EXPAND_DIMS GATHER MAX_POOL_2D MIRROR_PAD PAD REDUCE_MAX REDUCE_MIN
-    RELU6 RESHAPE RESIZE_BILINEAR RESIZE_NEAREST_NEIGHBOR SLICE SPACE_TO_DEPTH SQUEEZE STRIDED_SLICE TILE TRANSPOSE
+    RELU6 RESHAPE RESIZE_BILINEAR RESIZE_NEAREST_NEIGHBOR REVERSE_V2 SLICE SPACE_TO_DEPTH SQUEEZE STRIDED_SLICE TILE
+    TRANSPOSE
     """.split()
 )
 # All inputs have the output's scale.
 _JOINING: Final = frozenset({"CONCATENATION", "MAXIMUM", "MINIMUM", "PACK"})
-_OWN: Final = frozenset("ABS ADD ELU HARD_SWISH LEAKY_RELU MEAN MUL PRELU RELU SUB SUM".split())
+_OWN: Final = frozenset("ABS ADD BATCH_MATMUL ELU HARD_SWISH LEAKY_RELU MEAN MUL PRELU RELU SUB SUM".split())
 _FIXED: Final = {"LOGISTIC": (1 / 256, -128), "SOFTMAX": (1 / 256, -128), "TANH": (1 / 128, 0)}
 _SEARCHING: Final = frozenset({"ARG_MAX", "ARG_MIN"})
 
@@ -150,7 +151,7 @@ class _Quantizer:
     def _take(self, operator: Operator) -> None:
         kind, x = operator.kind, operator.optional(0)
         if operator.output.dtype is not DType.FLOAT32 and kind not in _SEARCHING:
-            self._append(operator, list(operator.inputs), operator.output)
+            self._append(operator, [t and self._real(t) for t in operator.inputs], operator.output)
         elif kind in _LAYERS:
             self._layer(operator)
         elif kind in _SEARCHING:

@@ -20,6 +20,7 @@ _FAMILIES = (
     "movement",
     "plain",
     "pooling",
+    "products",
     "real_functions",
     "real_layers",
     "recurrent",

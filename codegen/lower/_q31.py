@@ -1,9 +1,9 @@
-"""Compute exp, tanh and the logistic function in 32-bit fixed point, to the bit as TensorFlow Lite Micro does.
+"""Compute exp, tanh, the logistic function and 1 / sqrt in fixed point, to the bit as TensorFlow Lite Micro does.
 
-Numbers are integers; `Qm` means units of 2^(m - 31), so that m bits stand before the binary point.
+Numbers are integers of 32 bits; `Qm` means units of 2^(m - 31), so that m bits stand before the binary point.
 
 Source: the scheme is gemmlowp's fixedpoint.h: a Taylor polynomial about -1/8 with a barrel shifter over the constants
-exp(-2^k), and Newton's division.
+exp(-2^k), and Newton's division and root.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ ONE: Final = (1 << 31) - 1  # in Q0, as near as can be
 _LEAST: Final = -(1 << 31)
 
 _EXP_OF_MINUS_EIGHTH: Final = 1895147668
+_ROOT_OF_HALF: Final = 1518500250
 _THIRD: Final = 715827883
 _EXP_OF_MINUS_POWERS: Final = (  # (k, exp(-2^k)) in Q0
     (-2, 1672461947),
@@ -58,6 +59,24 @@ def tanh(x: int) -> int:
     # The number of Q4 for x is the number of Q5 for 2x.
     positive = _one_minus_over_one_plus(exp(-abs(x), 5))
     return positive if x > 0 else -positive
+
+
+def inverse_root(n: int) -> tuple[int, int]:
+    """Return the multiplier and the shift of 1 / sqrt(n), 0 < n < 2^31.
+
+    Powers of 4 bring n into [2^27, 2^29), and its half, as Q3, into [1/4, 1); five steps x = 3/2 x - n/2 x^3 from 1
+    follow. The result stays below 2, so nothing saturates.
+    """
+    if n == 1:
+        return ONE, 0
+    pairs = (n.bit_length() - 28) // 2
+    n = n >> 2 * pairs if pairs > 0 else n << -2 * pairs
+    half, x = round_shift(n >> 1, 1), 1 << 28
+    for _ in range(5):
+        cube = 64 * high_mul(high_mul(x, x), x)
+        x = 8 * (high_mul(3 << 27, x) - high_mul(half, cube))
+    x, shift = high_mul(x, _ROOT_OF_HALF), -11 - pairs
+    return (x << shift, 0) if shift > 0 else (x, shift)
 
 
 def _exp_above_minus_quarter(x: int) -> int:

@@ -31,6 +31,7 @@ Pair = Callable[[int, int], int]
 _PRODUCT_BITS = 16  # of two differences of int8
 _ADD_SHIFT = 20  # to the left, before the terms of a sum are scaled
 _WIDE_ADD_SHIFT = 15  # of int16
+_SQUARED_SHIFT = 7  # before the terms of a squared difference are scaled; that is then below 2^30
 _NEST = 4  # loops of gs_q8_nest_t
 _SOFTMAX_BITS = 5  # before the binary point of its differences
 _SOFTMAX_DEPTH_MAX = 4095
@@ -103,14 +104,36 @@ def _add(operator: Operator) -> Lowered:
         second = rescale((q - y.zero_point) << _ADD_SHIFT, *terms[1])
         return max(least, min(greatest, rescale(first + sign * second, *terms[2]) + output.zero_point))
 
-    fields: dict[str, Field] = {"least": least, "greatest": greatest}
-    for name, tensor, (multiplier, shift) in zip(("term0", "term1", "sum"), (x, y, output), terms, strict=True):
+    fields = {"least": least, "greatest": greatest, **_term_fields((x, y, output), terms)}
+    return _call(operator, f"gs_q8_{operator.kind.lower()}", "gs_q8_add_t", fields, pair)
+
+
+@lowers("SQUARED_DIFFERENCE")
+def _squared_difference(operator: Operator) -> Lowered:
+    x, y, output = _operands(operator)
+    common = 2 * float(max(x.scale, y.scale))
+    terms = [_below_one(operator, float(tensor.scale) / common) for tensor in (x, y)]
+    terms.append(factor(operator, common * common / ((1 << 2 * _SQUARED_SHIFT) * float(output.scale)), 30))
+
+    def pair(p: int, q: int) -> int:
+        first = rescale((p - x.zero_point) << _SQUARED_SHIFT, *terms[0])
+        second = rescale((q - y.zero_point) << _SQUARED_SHIFT, *terms[1])
+        return rescale((first - second) ** 2, *terms[2]) + output.zero_point
+
+    fields = _term_fields((x, y, output), terms)
+    return _call(operator, "gs_q8_squared_difference", "gs_q8_squared_difference_t", fields, pair)
+
+
+def _term_fields(tensors: Sequence[Tensor], terms: Sequence[tuple[int, int]]) -> dict[str, Field]:
+    """Return the three members of type gs_q8_term_t."""
+    fields: dict[str, Field] = {}
+    for name, tensor, (multiplier, shift) in zip(("term0", "term1", "sum"), tensors, terms, strict=True):
         fields |= {
             f"{name}.zero_point": tensor.zero_point,
             f"{name}.multiplier": multiplier,
             f"{name}.shift": -shift,
         }
-    return _call(operator, f"gs_q8_{operator.kind.lower()}", "gs_q8_add_t", fields, pair)
+    return fields
 
 
 def _sum_factors(x: Tensor, y: Tensor, output: Tensor, left: int) -> tuple[float, float, float]:

@@ -26,6 +26,7 @@ from gossamer.codegen.ir import (
     Tensor,
 )
 from gossamer.codegen.lower._calls import Alias, Call, Field, Lowered, Struct, Table, lowers
+from gossamer.codegen.lower._quantized import axes_of
 
 _LOOPS: Final = 6  # of gs_q8_copy_t
 _POSITION_BITS: Final = 10  # of gs_q8_resize_t, after the binary point
@@ -43,7 +44,7 @@ class _Loop:
     out_step: int
 
 
-def _moved(operator: Operator, position: int = 0) -> Tensor:
+def _moved(operator: Operator, position: int = 0, *, any_scale: bool = False) -> Tensor:
     """Return an input whose elements become the output's as they are. Raises OperatorError."""
     source, output = operator.input(position), operator.output
     if source.dtype not in _MOVED or source.dtype is not output.dtype:
@@ -54,7 +55,7 @@ def _moved(operator: Operator, position: int = 0) -> Tensor:
         )
     if 0 in (source.size, output.size):
         raise OperatorError(operator, "a tensor has no elements", _CONVERT_AGAIN)
-    if not same_quantization(source, output):
+    if not (any_scale or same_quantization(source, output)):
         raise OperatorError(
             operator,
             f"{source.name} and {output.name} differ in scale or zero point, but elements are moved as they are",
@@ -121,7 +122,8 @@ def _merged(loops: Sequence[_Loop]) -> list[_Loop]:
 
 @lowers("RESHAPE", "SQUEEZE", "EXPAND_DIMS")
 def _reshape(operator: Operator) -> Lowered:
-    return Alias(operator, _moved(operator), operator.output)
+    # Some converters gave the ends of an EXPAND_DIMS scales of their own; tflite-micro keeps the integers.
+    return Alias(operator, _moved(operator, any_scale=True), operator.output)
 
 
 @lowers("SPLIT", "SPLIT_V", "UNPACK")
@@ -155,6 +157,14 @@ def _transpose(operator: Operator) -> Lowered:
         for axis, count, out_step in zip(order, output.shape, _steps(output.shape), strict=True)
     ]
     return _copy(operator, loops)
+
+
+@lowers("REVERSE_V2")
+def _reverse(operator: Operator) -> Lowered:
+    shape = operator.input(0).shape
+    axes, steps = axes_of(operator, 1, len(shape)), _steps(shape)
+    loops = [_Loop(shape[axis], -step if axis in axes else step, step) for axis, step in enumerate(steps)]
+    return _copy(operator, loops, in_start=sum((shape[axis] - 1) * steps[axis] for axis in axes))
 
 
 @lowers("PAD", "PADV2")
@@ -334,10 +344,16 @@ def _mirrored(place: int, length: int, edge: int) -> int:
 
 @lowers("GATHER")
 def _gather(operator: Operator) -> Lowered:
-    source, indices = operator.input(0), operator.constant(1)
+    source, indices = _moved(operator), operator.input(1)
     axis = operator.options_as(AxisOptions).axis % len(source.shape)
     inner = prod(source.shape[axis + 1 :])
-    rows = [int(index) * inner for index in indices.reshape(-1)]
+    if indices.data is None:
+        if indices.dtype is not DType.INT32:
+            raise OperatorError(operator, f"its indices are {indices.dtype.value}", "cast them to int32")
+        fields: dict[str, Field] = {"rows": prod(source.shape[:axis]), "length": source.shape[axis]}
+        fields |= {"count": indices.size, "run_bytes": inner * source.dtype.numpy.itemsize}
+        return Call(operator, "gs_q8_pick", Struct("gs_q8_pick_t", fields), (source, indices), (operator.output,))
+    rows = [int(index) * inner for index in indices.data.reshape(-1)]
     dense = (prod(source.shape[:axis]), len(rows), 1, inner)
     return _grid(operator, "gs_q8_gather", dense, source.shape[axis] * inner, rows, [0])
 

@@ -18,6 +18,7 @@ from gossamer.codegen.lower._quantized import DIFFERENCE_BITS, EXTREME, factor, 
 from gossamer.codegen.lower._wide import curve16, rectify16
 
 _SLOPE_MAX = 1e6
+_ROOT_BITS = 20  # behind the binary point of an inverse root
 
 
 def table_call(operator: Operator, source: Tensor, function: Callable[[int], int]) -> Lowered:
@@ -171,6 +172,22 @@ def _abs(operator: Operator) -> Lowered:
     return table_call(
         operator, source, lambda x: rescale(abs(x - source.zero_point), multiplier, shift) + output.zero_point
     )
+
+
+@lowers("RSQRT")
+def _rsqrt(operator: Operator) -> Lowered:
+    source, output = _ends(operator)
+    multiplier, shift = factor(operator, 1 / float(np.sqrt(source.scale) * output.scale), 1)
+    if shift - _ROOT_BITS < -31:
+        raise OperatorError(operator, f"the scales are {source.scale:g} and {output.scale:g}", EXTREME)
+
+    def function(x: int) -> int:
+        if x <= source.zero_point:  # below 0 tflite-micro ends with an error
+            return 127
+        inverse, places = _q31.inverse_root(x - source.zero_point)
+        return rescale(rescale(1, inverse, places + _ROOT_BITS), multiplier, shift - _ROOT_BITS) + output.zero_point
+
+    return table_call(operator, source, function)
 
 
 @lowers("ELU")

@@ -14,7 +14,7 @@ from gossamer.codegen.vector.places import Ends, Sized
 
 Lowering = Callable[[Call, Ends], Sized]
 
-_KINDS = ("CONV_2D", "DEPTHWISE_CONV_2D", "FULLY_CONNECTED", "TRANSPOSE_CONV")
+_KINDS = ("CONV_2D", "DEPTHWISE_CONV_2D", "FULLY_CONNECTED", "TRANSPOSE_CONV", "BATCH_MATMUL")
 _SIGNAL_KINDS: Mapping[str, Lowering] = {
     "SignalWindow": spectra.lower_window,
     "SignalFftAutoScale": spectra.lower_auto_scale,
@@ -90,6 +90,8 @@ def _multiplying(call: Call, ends: Ends) -> Sized:
     operator = call.operator
     if call.inputs[0].dtype is not DType.INT8:
         raise NoKernelError(f"it takes {call.inputs[0].dtype.value}")
+    if operator.kind == "BATCH_MATMUL":
+        raise NoKernelError("its routines need weights that are laid out beforehand")
     if operator.input(1).bits not in (8, packed.BITS):
         raise NoKernelError(f"its weights have {operator.input(1).bits} bits")
     if operator.kind == "TRANSPOSE_CONV":

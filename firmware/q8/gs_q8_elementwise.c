@@ -126,6 +126,14 @@ GS_INLINE int32_t sub_pair(const void *constants, int32_t x, int32_t y)
     return finish_add(add, apply_term(&add->term0, x) - apply_term(&add->term1, y));
 }
 
+GS_INLINE int32_t squared_difference_pair(const void *constants, int32_t x, int32_t y)
+{
+    const gs_q8_squared_difference_t *p = constants;
+    const int32_t d = gs_q8_rescale((x - p->term0.zero_point) * 128, p->term0.multiplier, -p->term0.shift) -
+                      gs_q8_rescale((y - p->term1.zero_point) * 128, p->term1.multiplier, -p->term1.shift);
+    return gs_q8_clamp(gs_q8_rescale(d * d, p->sum.multiplier, -p->sum.shift) + p->sum.zero_point, -128, 127);
+}
+
 GS_INLINE int32_t prelu_pair(const void *constants, int32_t x, int32_t y)
 {
     const gs_q8_prelu_t *p = constants;
@@ -151,6 +159,12 @@ void gs_q8_sub(const gs_q8_add_t *p, const int8_t *in0, const int8_t *in1, int8_
 {
     const add_t add = prepare_add(p);
     each_pair(sub_pair, &add, &p->nest, in0, in1, out);
+}
+
+void gs_q8_squared_difference(const gs_q8_squared_difference_t *p, const int8_t *in0, const int8_t *in1, int8_t *out)
+{
+    const gs_q8_squared_difference_t own = *p;
+    each_pair(squared_difference_pair, &own, &p->nest, in0, in1, out);
 }
 
 void gs_q8_mul(const gs_q8_mul_t *p, const int8_t *in0, const int8_t *in1, int8_t *out)

@@ -30,6 +30,14 @@ typedef struct {
     int32_t greatest;
 } gs_q8_add_t;
 
+/* Here the inputs are shifted by 7 bits, not 20; `sum` takes the square to the output, and its shift may be -1. */
+typedef struct {
+    gs_q8_nest_t nest;
+    gs_q8_term_t term0;
+    gs_q8_term_t term1;
+    gs_q8_term_t sum;
+} gs_q8_squared_difference_t;
+
 typedef struct {
     gs_q8_nest_t nest;
     int32_t zero_point0;
@@ -59,6 +67,7 @@ typedef struct {
 
 void gs_q8_add(const gs_q8_add_t *p, const int8_t *in0, const int8_t *in1, int8_t *out);
 void gs_q8_sub(const gs_q8_add_t *p, const int8_t *in0, const int8_t *in1, int8_t *out);
+void gs_q8_squared_difference(const gs_q8_squared_difference_t *p, const int8_t *in0, const int8_t *in1, int8_t *out);
 void gs_q8_mul(const gs_q8_mul_t *p, const int8_t *in0, const int8_t *in1, int8_t *out);
 void gs_q8_prelu(const gs_q8_prelu_t *p, const int8_t *in0, const int8_t *in1, int8_t *out);
 void gs_q8_extreme(const gs_q8_extreme_t *p, const int8_t *in0, const int8_t *in1, int8_t *out);

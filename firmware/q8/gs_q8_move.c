@@ -114,6 +114,20 @@ void gs_q8_join(const gs_q8_join_t *p, const void *in0, const void *in1, const v
     }
 }
 
+void gs_q8_pick(const gs_q8_pick_t *p, const void *in, const int32_t *indices, void *out)
+{
+    const uint8_t *from = in;
+    uint8_t *to = out;
+    for (uint32_t row = 0; row < p->rows; row++) {
+        for (uint32_t i = 0; i < p->count; i++) {
+            const uint32_t index = indices[i] < 0 ? 0 : (uint32_t)indices[i];
+            copy_run(to, from + (index < p->length ? index : p->length - 1) * p->run_bytes, p->run_bytes);
+            to += p->run_bytes;
+        }
+        from += p->length * p->run_bytes;
+    }
+}
+
 void gs_q8_shift(const gs_q8_shift_t *p, const void *old, const void *in, void *out)
 {
     memmove(out, (const uint8_t *)old + p->new_bytes, p->kept_bytes);

@@ -52,6 +52,16 @@ void gs_q8_scatter(const gs_q8_grid_t *p, const void *in, void *out);
 void gs_q8_join(const gs_q8_join_t *p, const void *in0, const void *in1, const void *in2, const void *in3, void *out);
 
 typedef struct {
+    uint32_t rows;
+    uint32_t length; /* runs in a row of the input */
+    uint32_t count;  /* indices, and runs in a row of the output */
+    uint32_t run_bytes;
+} gs_q8_pick_t;
+
+/* Take from each row the runs that the indices name; one that leads out of the row names the nearest end. */
+void gs_q8_pick(const gs_q8_pick_t *p, const void *in, const int32_t *indices, void *out);
+
+typedef struct {
     uint32_t kept_bytes;
     uint32_t new_bytes;
 } gs_q8_shift_t;

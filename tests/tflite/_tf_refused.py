@@ -78,7 +78,7 @@ OTHERS: dict[str, Callable[[Any], bytes]] = {
     "uint8_ends": _uint8_ends,
     "refused_custom": _custom,
     "refused_cumsum": lambda tf: _of_function(tf, lambda x: tf.cumsum(x, axis=1), (1, 4), select=True),
-    "refused_batch_matmul": lambda tf: _of_function(tf, lambda x: tf.matmul(x, x, transpose_b=True), (1, 3, 4)),
+    "batch_matmul": lambda tf: _of_function(tf, lambda x: tf.matmul(x, x, transpose_b=True), (1, 3, 4)),
     "refused_top_k": lambda tf: _of_function(tf, lambda x: tf.math.top_k(x, 2)[0], (1, 8)),
     "refused_open_rows": lambda tf: _of_function(tf, lambda x: tf.reduce_mean(tf.nn.relu(x), 1), (1, None, 3)),
     "refused_conv_3d": lambda tf: _of_function(

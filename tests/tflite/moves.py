@@ -85,6 +85,12 @@ def transposes() -> Iterator[Move]:
     )  # fmt: skip
 
 
+def reversals() -> Iterator[Move]:
+    for axes, dtype in itertools.product(([0], [1], [-1], [2, 1], [0, 1, 2, 3]), (DType.INT8, DType.FLOAT32)):
+        given = [int32("axes", axes)]
+        yield move("REVERSE_V2", axes, [(2, 3, 1, 4)], given, Options(), lambda x, a=axes: [np.flip(x, a)], dtype=dtype)
+
+
 def slices(draw: np.random.Generator) -> Iterator[Move]:
     for number, shape in enumerate(shapes_of(draw, 20, 1, 5)):
         begins = [int(draw.integers(length)) for length in shape]
@@ -309,5 +315,5 @@ def all_moves() -> list[Move]:
     draw = np.random.default_rng(7)
     return [
         *reshapes(), *transposes(), *slices(draw), *strided_slices(draw), *paddings(draw), *joins(draw), *splits(),
-        *gathers(), *blocks(draw),
+        *gathers(), *blocks(draw), *reversals(),
     ]  # fmt: skip

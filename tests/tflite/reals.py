@@ -114,6 +114,24 @@ def draw_pair(draw: Drawn, kind: str) -> Graph:
     return one_operator(kind, ends if draw.number(0, 1) or kind == "PRELU" else ends[::-1], real("z", shape), options)
 
 
+def draw_matmul(draw: Drawn, kind: str) -> Graph:
+    """Draw batches of matrices; either side may be transposed, repeated, or of fewer axes, the second constant."""
+    batch, (rows, terms, columns) = draw.shape(draw.number(0, 3), 3), draw.shape(3, 12)
+    transposed = bool(draw.number(0, 1)), bool(draw.number(0, 1))
+    x, y = (
+        (*(n if draw.number(0, 3) else 1 for n in batch[draw.number(0, 3) // 3 :]), *sides[:: -1 if turned else 1])
+        for sides, turned in zip(((rows, terms), (terms, columns)), transposed, strict=True)
+    )
+    z = real("z", (*np.broadcast_shapes(x[:-2], y[:-2]), rows, columns))
+    second = real("y", y) if draw.number(0, 3) else draw.constant("c", y)
+    return one_operator(kind, [real("x", x), second], z, ir.MatmulOptions(transposed))
+
+
+def draw_unit(draw: Drawn, kind: str) -> Graph:
+    shape = draw.shape(draw.number(1, 4))
+    return one_operator(kind, [real("x", shape)], real("y", shape), ir.FusedOptions())
+
+
 def draw_reduce(draw: Drawn, kind: str) -> Graph:
     shape, keep = draw.shape(draw.number(2, 4)), bool(draw.number(0, 1))
     if kind.startswith("ARG"):
@@ -150,7 +168,9 @@ def draw_svdf(draw: Drawn, kind: str) -> Graph:
 
 
 DRAW: dict[str, Callable[[Drawn, str], Graph]] = {
+    "BATCH_MATMUL": draw_matmul,
     "FULLY_CONNECTED": draw_dense,
+    "L2_NORMALIZATION": draw_unit,
     "RESIZE_BILINEAR": draw_resize,
     "SVDF": draw_svdf,
     "TRANSPOSE_CONV": draw_transpose_conv,

@@ -17,6 +17,7 @@ from gossamer.codegen.ir import Activation, DType, Graph, ModelError, Operator, 
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.codegen.write import write
 from tests.core.test_parts_checked import run_checked
+from tests.tflite.agree import agree
 from tests.tflite.conftest import Compared
 from tests.tflite.moves import Move, all_moves, beyond_tflite_micro, move, tensor
 from tests.tflite.single import int8, int32, litert, of_operators, one_operator, random_inputs, tflite_micro
@@ -184,7 +185,6 @@ def refused(graph: Graph) -> str:
 @pytest.mark.parametrize(
     ("kind", "parameters", "shape", "options"),
     [
-        ("RESHAPE", [int32("to", [6])], (6,), ir.ReshapeOptions()),
         ("PAD", [int32("around", [[0, 1], [0, 0]])], (3, 3), Options()),
         ("TRANSPOSE", [int32("order", [1, 0])], (3, 2), Options()),
     ],
@@ -196,6 +196,15 @@ def test_other_scales_are_refused(
     for scale, zero in ((0.2, 3), (0.1, 4)):
         graph = one_operator(kind, [source, *parameters], int8("y", shape, scale, zero), options)
         assert "x and y differ in scale or zero point" in refused(graph)
+
+
+def test_a_new_axis_may_have_another_scale(compared: Compared) -> None:
+    wider, y = int8("wider", (1, 2, 3), 0.07, 9), int8("y", (1, 2, 3), 0.1)
+    operators = [
+        ir.Operator("EXPAND_DIMS", [int8("x", (2, 3), 0.1, 3), int32("axis", 0)], [wider]),
+        ir.Operator("ABS", [wider], [y]),
+    ]
+    agree([of_operators(operators, [y])], lambda graph: random_inputs(graph, 20), compared, "moves")
 
 
 def test_joined_scales_must_be_one() -> None:
@@ -229,10 +238,10 @@ def test_other_types_are_refused() -> None:
     assert "int32" in refused(graph)
 
 
-def test_indices_that_are_computed_are_refused() -> None:
-    source, indices = int8("x", (2, 3)), Tensor("i", (2,), DType.INT32)
+def test_computed_indices_of_64_bits_are_refused() -> None:
+    source, indices = int8("x", (2, 3)), Tensor("i", (2,), DType.INT64)
     graph = one_operator("GATHER", [source, indices], int8("y", (2, 2)), ir.AxisOptions(1))
-    assert "computed at run time" in refused(graph)
+    assert "its indices are int64" in refused(graph)
 
 
 def test_padding_of_several_bytes_is_refused() -> None:

@@ -40,7 +40,6 @@ FLAGS = (*FAST, *FROM_C_LIBRARY)  # one is of float32
 _UNSUPPORTED = "this operator is not supported"
 # What must be refused, and what the message says.
 REFUSALS = {
-    "refused_batch_matmul": f"(BATCH_MATMUL) Identity: {_UNSUPPORTED}",
     "refused_conv_3d": f"(CONV_3D) Identity: {_UNSUPPORTED}",
     "refused_cumsum": f"(CUMSUM) Identity: {_UNSUPPORTED}",
     "refused_custom": f"(CUSTOM Betainc) Identity: {_UNSUPPORTED}",
@@ -49,8 +48,6 @@ REFUSALS = {
     "refused_open_rows": "the input x leaves more open than the batch: 1x?x3",
     "refused_while": "3 subgraphs, not one; control flow and several signatures are not supported",
 }
-# Operators of converted models that are refused wherever they stand.
-REFUSED_KINDS = ("RSQRT",)
 UNRUN_KINDS = {"TILE"}  # that tflite-micro does not know
 # Of these LiteRT has newer versions, other roundings or other padding than tflite-micro.
 OTHERWISE_IN_LITERT = {"DEPTH_TO_SPACE", "RELU6", "SPACE_TO_BATCH_ND", "SUM", "UNIDIRECTIONAL_SEQUENCE_LSTM"}
@@ -162,12 +159,10 @@ def test_only_what_is_listed_or_kills_tflite_micro_is_refused() -> None:
     refused = {name: str(error) for name, error in exported().items() if isinstance(error, GossamerError)}
     for name in REFUSALS.keys() & corpus().keys():
         assert REFUSALS[name] in refused.pop(name)
-    known = [f"({kind}) " for kind in REFUSED_KINDS]
-    left = {name: text for name, text in refused.items() if not any(kind in text for kind in known)}
-    graphs = {name: shapes.infer(parse_model(corpus()[name], name)) for name in left}
+    graphs = {name: shapes.infer(parse_model(corpus()[name], name)) for name in refused}
     answers = oracle.run_many([(write(graph), random_inputs(graph, SAMPLES)) for graph in graphs.values()])
-    died = {name for name, answer in zip(left, answers, strict=True) if isinstance(answer, oracle.OracleError)}
-    assert {name: text for name, text in left.items() if name not in died} == {}  # scales that it ends the process for
+    died = {name for name, answer in zip(refused, answers, strict=True) if isinstance(answer, oracle.OracleError)}
+    assert {name: refused[name] for name in refused.keys() - died} == {}  # scales that it ends the process for
 
 
 def test_equal_to_tflite_micro(capsys: pytest.CaptureFixture[str]) -> None:

@@ -52,6 +52,8 @@ OPTIONS: list[tuple[str, ir.Options, dict[str, Any]]] = [
         ir.DenseOptions(ir.Activation.RELU, keep_dims=True, shuffled=True),
         dict(fusedActivationFunction=RELU, keepNumDims=True, weightsFormat=1),
     ),
+    ("BATCH_MATMUL", ir.MatmulOptions((False, True)), dict(adjX=False, adjY=True)),
+    ("L2_NORMALIZATION", ir.FusedOptions(ir.Activation.RELU), dict(fusedActivationFunction=RELU)),
     (
         "MAX_POOL_2D",
         ir.PoolOptions(ir.Padding.VALID, (2, 3), (4, 5), ir.Activation.RELU),
@@ -247,6 +249,8 @@ def options(draw: st.DrawFn, kind: str) -> ir.Options:
             if isinstance(default, float)
             else st.lists(st.integers(-9, 9), max_size=3).map(tuple)
             if field.name == "shape"
+            else st.tuples(st.booleans(), st.booleans())
+            if field.name == "transposed"
             else st.tuples(st.integers(1, 9), st.integers(1, 9))
             if isinstance(default, tuple)
             else st.integers(1, 99)
