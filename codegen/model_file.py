@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import re
-from functools import cache
 from pathlib import Path
 from typing import Final
 
 from gossamer.codegen import _schema
+from gossamer.codegen._keras import converted
 from gossamer.codegen.ir import ModelError
 
 _FILE_BYTES_MOST: Final = 1 << 26
 _SOURCES: Final = frozenset({".c", ".cc", ".cpp", ".h", ".hpp"})
 _KERAS: Final = frozenset({".h5", ".keras"})
 _POINTER: Final = b"version https://git-lfs.github.com/spec/"
-_COMMENTS: Final = re.compile(rb"//[^\n]*|/\*.*?(?:\*/|\Z)", re.DOTALL)
+_NO_DATA: Final = re.compile(rb"(?://|#)[^\n]*|/\*.*?(?:\*/|\Z)", re.DOTALL)  # comments, and the preprocessor's lines
 _ARRAYS: Final = re.compile(rb"\{([\s0-9a-fA-FxX,]+)\}")
 
 
@@ -25,27 +25,8 @@ def model_bytes(path: Path) -> bytes:
     """
     data = plain_bytes(path, "a .tflite file")
     if path.suffix.lower() in _KERAS:
-        return _converted(path.resolve(), path.stat().st_mtime_ns)
+        return converted(path.resolve(), path.stat().st_mtime_ns)
     return _in_source(data, str(path)) if path.suffix.lower() in _SOURCES else data
-
-
-@cache
-def _converted(path: Path, changed_ns: int) -> bytes:
-    """Convert a model of Keras to float32, once for each state of its file."""
-    from gossamer.models._tensorflow import tensorflow
-
-    tf = tensorflow()
-    try:
-        model = tf.keras.models.load_model(path, compile=False)
-        content: bytes = tf.lite.TFLiteConverter.from_keras_model(model).convert()
-    except Exception as error:  # of any kind: layers of one's own, another version's file, what has no operator
-        said = (str(error).strip().splitlines() or [type(error).__name__])[0]
-        raise ModelError(
-            f"TensorFlow {tf.__version__} does not convert it: {said[:300]}",
-            str(path),
-            "convert it to .tflite yourself",
-        ) from error
-    return content
 
 
 def plain_bytes(path: Path, wanted: str) -> bytes:
@@ -68,7 +49,7 @@ def plain_bytes(path: Path, wanted: str) -> bytes:
 
 def _in_source(text: bytes, name: str) -> bytes:
     """Return the one array that is a model."""
-    arrays = (_values(found[1]) for found in _ARRAYS.finditer(_COMMENTS.sub(b" ", text)))
+    arrays = (_values(found[1]) for found in _ARRAYS.finditer(_NO_DATA.sub(b" ", text)))
     models = [data for data in arrays if data[4:8] == _schema.IDENTIFIER]
     if len(models) != 1:
         what = f"{len(models)} arrays in it are .tflite models" if models else "no array in it is a .tflite model"

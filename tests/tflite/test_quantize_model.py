@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib.util
 import math
 import re
 import sys
@@ -143,7 +142,8 @@ def test_a_model_of_keras(model: Path, tmp_path: Path, monkeypatch: pytest.Monke
 
     class TensorFlow:
         __version__ = "2.21.0"
-        keras = lite = models = TFLiteConverter = property(lambda self: self)
+        keras = lite = layers = models = TFLiteConverter = property(lambda self: self)
+        RNN = ()
 
         def load_model(self, path: Path, compile: bool) -> Path:
             if path.stem == "bad":
@@ -168,21 +168,6 @@ def test_keras_without_tensorflow(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     (tmp_path / "m.keras").write_bytes(b"of Keras")
     with pytest.raises(GossamerError, match=r"gossamer-twin\[tf\]"):
         read_model(tmp_path / "m.keras")
-
-
-@pytest.mark.skipif(importlib.util.find_spec("tensorflow") is None, reason="TensorFlow is not installed")
-def test_keras_itself(tmp_path: Path) -> None:
-    """A trained-like network saved by Keras becomes C that computes what Keras does."""
-    import tensorflow as tf
-
-    layers = tf.keras.layers
-    network = tf.keras.Sequential([layers.Input((8, 8, 1)), layers.Conv2D(4, 3, activation="relu"), layers.Flatten()])
-    network.add(layers.Dense(3, activation="softmax"))
-    network.save(tmp_path / "net.keras")
-    program = compile_graph(read_model(tmp_path / "net.keras"))
-    x = np.random.default_rng(0).normal(0, 1, (1, 8, 8, 1)).astype(np.float32)
-    (built,) = host.build([program])
-    np.testing.assert_allclose(built.invoke([x])[0], network(x).numpy(), atol=1e-6)
 
 
 def test_several_inputs_and_real_labels(tmp_path: Path) -> None:

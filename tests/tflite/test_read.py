@@ -569,6 +569,13 @@ def test_a_model_in_a_source(ending: str, tmp_path: Path) -> None:
             export(path, tmp_path, Settings("model_data"))
 
 
+def test_the_preprocessor_may_choose_how_an_array_is_declared(tmp_path: Path) -> None:
+    numbers = ", ".join(map(hex, write(small())))
+    either = '#if IN_RAM\nchar model[] __attribute__((section(".ram"))) = {\n#else\nconst char model[] = {\n#endif\n'
+    (tmp_path / "model.h").write_text(f"{either}{numbers}\n}};\n")
+    assert read_model(tmp_path / "model.h").sha256 == hashlib.sha256(write(small())).hexdigest()
+
+
 @pytest.mark.parametrize(
     ("name", "text", "message"),
     [

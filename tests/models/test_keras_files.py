@@ -1,0 +1,60 @@
+"""Files that Keras saved become C that computes what Keras does."""
+
+from __future__ import annotations
+
+import importlib.util
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+
+from gossamer.codegen import host
+from gossamer.codegen.check import check
+from gossamer.codegen.export import compile_file
+from gossamer.codegen.program import Settings
+from gossamer.models._tensorflow import tensorflow
+
+pytestmark = pytest.mark.skipif(
+    importlib.util.find_spec("tensorflow") is None, reason="TensorFlow is missing (scripts/setup tf makes .venv-tf)"
+)
+
+
+def network(kind: str) -> Any:
+    keras = tensorflow().keras
+    keras.utils.set_random_seed(1)
+    layers, x = keras.layers, keras.Input((6, 4))
+    match kind:
+        case "convolution":
+            y = layers.Conv1D(4, 3, activation="relu")(x)
+        case "recurrent":
+            inner = keras.Sequential([layers.Bidirectional(layers.LSTM(3, return_sequences=True))])
+            y = layers.GRU(5)(inner(x))
+        case "attention":
+            normal = layers.LayerNormalization()(x)
+            y = layers.UnitNormalization()(x + layers.MultiHeadAttention(2, 3)(normal, normal))
+    return keras.Model(x, layers.Dense(3, activation="softmax")(layers.Flatten()(y)))
+
+
+@pytest.mark.parametrize("file", ["convolution.keras", "convolution.h5", "recurrent.keras", "attention.keras"])
+def test_the_c_computes_what_keras_does(file: str, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    model, path = network(Path(file).stem), tmp_path / file
+    model.save(path)
+    capfd.readouterr()
+    (built,) = host.build([compile_file(path, Settings())])
+    assert capfd.readouterr() == ("", "")
+    x = np.random.default_rng(0).normal(0, 1, (1, 6, 4)).astype(np.float32)
+    np.testing.assert_allclose(built.invoke([x])[0], model(x).numpy(), atol=1e-6)
+    assert check(path, Settings(), samples=5).equal
+
+
+def test_what_does_not_convert_is_one_line(tmp_path: Path) -> None:
+    keras = tensorflow().keras
+    keras.Sequential([keras.Input((None, 4)), keras.layers.LSTM(3)]).save(tmp_path / "open.keras")
+    command = [sys.executable, "-m", "gossamer.cli", "codegen", "open.keras", "-o", "out"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    (line,) = (done.stdout + done.stderr).splitlines()
+    assert done.returncode == 2 and line.startswith("error: ") and "open.keras" in line
+    assert not (tmp_path / "out").exists()
