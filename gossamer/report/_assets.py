@@ -63,7 +63,8 @@ border-radius:7px;padding:7px 10px;font-size:12.5px;line-height:1.45;box-shadow:
 table{border-collapse:collapse;width:100%;font-size:14px}
 th{font-weight:500;color:var(--soft);font-size:13px;text-align:left}
 th,td{padding:7px 14px 7px 0;border-bottom:1px solid var(--line);white-space:nowrap}
-tr:last-child td{border-bottom:0}
+tbody tr:last-child>*{border-bottom:0}
+.said td:last-child{width:100%;white-space:normal;overflow-wrap:anywhere}
 .n{text-align:right}
 details.card{margin-top:14px}summary{cursor:pointer;font-weight:600}
 .options{columns:3 280px;column-gap:32px;margin-top:14px;font-size:13px}

@@ -15,6 +15,7 @@ from gossamer.report._each_node import each_node
 from gossamer.report._graph import graph
 from gossamer.report._markup import card
 from gossamer.report._tally import Tally
+from gossamer.report._words import event_words
 from gossamer.spec.constants import PHASES
 
 _LISTED, _EVENTS_LISTED = 10, 20
@@ -69,7 +70,7 @@ def _standing_out(tally: Tally, reasons: dict[int, list[str]]) -> str:
         for node, words in sorted(reasons.items())[:_LISTED]
     ]
     note = f"{len(reasons)} of {run.nodes}" + (f", the first {_LISTED}" if len(reasons) > _LISTED else "")
-    return card("Nodes that stand out", note, f'<div class="scroll"><table>{"".join(rows)}</table></div>')
+    return card("Nodes that stand out", note, f'<table class="said">{"".join(rows)}</table>')
 
 
 def _time(tally: Tally) -> str:
@@ -91,19 +92,19 @@ def _events(run: Run) -> str:
     events = read_events(run.folder)
     if not events:
         return ""
-    rows = []
-    for event in events[-_EVENTS_LISTED:]:
-        details = ", ".join(f"{key} {value}" for key, value in event.items() if key not in ("time", "round", "event"))
-        words = f"{event.get('event', '')}{': ' if details else ''}{details}"
-        rows.append(f"<tr><td>round {escape(str(event.get('round', '')))}</td><td>{escape(words[:200])}</td></tr>")
-    note = f"the last {len(rows)} of {len(events)}" if len(events) > len(rows) else "all"
-    return card("Events", note, f'<div class="scroll"><table>{"".join(rows)}</table></div>')
+    lines = [(f"round {event.get('round', '')}", event_words(event)) for event in events[-_EVENTS_LISTED:]]
+    note = f"the last {len(lines)} of {len(events)}" if len(events) > len(lines) else "all"
+    return card("Events", note, _said(lines))
 
 
 def _logs(run: Run) -> str:
     entries = last_words(run.folder, _LISTED)
     if not entries:
         return ""
-    rows = [f"<tr><td>{entry.who}</td><td>{escape(entry.text[:200])}</td></tr>" for entry in entries]
     note = "the last lines; gossamer logs prints all"
-    return card("What nodes say", note, f'<div class="scroll"><table>{"".join(rows)}</table></div>')
+    return card("What nodes say", note, _said([(entry.who, entry.text) for entry in entries]))
+
+
+def _said(lines: list[tuple[str, str]]) -> str:
+    rows = [f"<tr><td>{escape(head)}</td><td>{escape(text[:200])}</td></tr>" for head, text in lines]
+    return f'<table class="said">{"".join(rows)}</table>'

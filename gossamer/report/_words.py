@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 import numpy as np
 
@@ -21,6 +22,15 @@ def accuracy_text(run: Run) -> str:
     if math.isnan(average):
         return "not measured"
     return f"{average:.4f} ({np.nanmin(final):.4f} .. {np.nanmax(final):.4f})"
+
+
+def event_words(event: Mapping[str, Any]) -> str:
+    """Say an event of a record: `lost node 3: it was ended by SIGKILL`."""
+    nodes = event.get("nodes", [])
+    whom = f" node{'s' if len(nodes) > 1 else ''} {', '.join(map(str, nodes))}" if nodes else ""
+    what = f"{event['do']}{whom or ' all'}" if "do" in event else f"{event.get('event', '')}{whom}"
+    why = event.get("why") or event.get("error")
+    return f"{what}: {why}" if why else what
 
 
 def figures_table(runs: Sequence[Run], comparisons: Sequence[Comparison]) -> str:

@@ -51,6 +51,11 @@ def cut(run: Run, rounds: int) -> bytes:
     return b"".join(lines)[len(kept) :]
 
 
+def tell(run: Run, *events: dict[str, object]) -> None:
+    with (run.folder / "events.jsonl").open("a") as file:
+        file.writelines(json.dumps({"round": 3, **event}) + "\n" for event in events)
+
+
 def serve(run: Run) -> LiveServer:
     return LiveServer(LiveRun(RunReader(run.folder)))
 
@@ -106,8 +111,7 @@ def test_nobody_without_the_token_sees_anything(run: Run) -> None:
 
 
 def test_what_nodes_say_stays_text(run: Run) -> None:
-    with (run.folder / "events.jsonl").open("a") as file:
-        file.write(json.dumps({"event": "lost", "round": 3, "why": "<script>no</script>"}) + "\n")
+    tell(run, {"event": "lost", "why": "<script>no</script>"})
     (run.folder / "nodes").mkdir()
     (run.folder / "nodes/node-00002.log").write_text("the first line\n" + "noise\n" * 1000 + "<i>the last</i>\n")
     with serve(run) as server:
@@ -242,3 +246,26 @@ def test_what_is_no_run_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture
     (tmp_path / "trials").mkdir()
     assert main(["live", str(tmp_path)]) == 2
     assert "holds a study; give the study's file" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("event", "words"),
+    [
+        ({"event": "fault", "do": "heal", "nodes": []}, "heal all"),
+        ({"event": "fault", "do": "partition", "nodes": [0, 1]}, "partition nodes 0, 1"),
+        ({"event": "lost", "nodes": [3], "why": "it left"}, "lost node 3: it left"),
+        ({"event": "failed", "error": "OSError: no room"}, "failed: OSError: no room"),
+    ],
+)
+def test_events_are_told_in_words(event: dict[str, object], words: str, run: Run) -> None:
+    tell(run, event)
+    assert f"<td>round 3</td><td>{words}</td>" in body([run])
+
+
+@needs_browser
+def test_a_long_event_is_read_without_scrolling(run: Run) -> None:
+    tell(run, {"event": "lost", "nodes": [3], "why": "it is far away, " * 9 + "x" * 30})
+    with open_tab() as tab:
+        tab.set_content(document("", body([run])))
+        cell = tab.get_by_role("cell", name="far away")
+        assert cell.evaluate("e => e.getBoundingClientRect().right <= e.closest('.card').getBoundingClientRect().right")
