@@ -159,7 +159,7 @@ def test_names_cannot_break_the_page(tmp_path: Path, experiment: Experiment) -> 
 def test_a_run_without_rounds_has_a_page(tmp_path: Path, experiment: Experiment) -> None:
     with Recorder.create(tmp_path / "a", experiment, "sim", "numpy"):
         pass
-    assert render([read_run(tmp_path / "a")]).count("not measured in this run") == 4
+    assert "No round has ended" in render([read_run(tmp_path / "a")])
 
 
 def free(*options: str) -> Experiment:

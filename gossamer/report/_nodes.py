@@ -24,10 +24,10 @@ _LEAST: Final = 0.05  # of accuracy: nearer ones do not stand out
 
 
 def nodes_section(tally: Tally) -> str:
-    """Return the part of the page about the last round's nodes; nothing before the first round ended."""
+    """Return the part of the page about the last round's nodes; before the first has ended, what they have told."""
     run = tally.run
     if not run.rounds:
-        return ""
+        return f'<h2>No round has ended</h2><div class="charts">{_events(run)}{_logs(run)}</div>'
     reasons = _reasons(tally)
     cards = [graph(tally, reasons), _standing_out(tally, reasons), _time(tally), _events(run), _logs(run)]
     head = f"<h2>Nodes after round {run.rounds - 1}</h2>"

@@ -53,16 +53,17 @@ def _body(tallies: Sequence[Tally], comparisons: Sequence[Comparison], options: 
         f'<p class="lead">{_lead(first)}{f"<br>figures of {escape(label(first))}" if comparisons else ""}</p>',
         _differing_options(runs, comparisons),
         *map(_verdict, comparisons),
-        _tiles(tallies[0]),
-        _legend(tallies),
-        _charts(tallies),
-        _agreement([c for c in comparisons if c.free is None and not c.keys]),
-        _figures(tallies, comparisons),
+        _results(tallies, comparisons) if any(run.rounds for run in runs) else "",
         "" if comparisons else nodes_section(tallies[0]),
         options,
         f"<footer>{escape(_footer(first))}</footer>",
     ]
     return "".join(parts)
+
+
+def _results(tallies: Sequence[Tally], comparisons: Sequence[Comparison]) -> str:
+    agreement = _agreement([c for c in comparisons if c.free is None and not c.keys])
+    return _tiles(tallies[0]) + _legend(tallies) + _charts(tallies) + agreement + _figures(tallies, comparisons)
 
 
 def document(title: str, body: str, *, style: str = "", script: str = "") -> str:

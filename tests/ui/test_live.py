@@ -269,3 +269,12 @@ def test_a_long_event_is_read_without_scrolling(run: Run) -> None:
         tab.set_content(document("", body([run])))
         cell = tab.get_by_role("cell", name="far away")
         assert cell.evaluate("e => e.getBoundingClientRect().right <= e.closest('.card').getBoundingClientRect().right")
+
+
+def test_what_happens_before_the_first_round_is_shown(run: Run) -> None:
+    cut(run, 0)
+    tell(run, {"event": "failed", "error": "node 2 does not boot"})
+    (run.folder / "nodes").mkdir()
+    (run.folder / "nodes/node-00002.log").write_text("Guru Meditation\n")
+    page = body([read_run(run.folder)])
+    assert "node 2 does not boot" in page and "Guru Meditation" in page and "not measured" not in page
