@@ -35,7 +35,10 @@ def nodes_section(tally: Tally) -> str:
 
 
 def _reasons(tally: Tally) -> dict[int, list[str]]:
-    """Return the nodes that are away, diverged, slow, or far behind the others, and which of these."""
+    """Return the nodes that are away, diverged, slow, or far behind the others, and which of these.
+
+    The gravest come first: where nodes come and go, those that are away would fill every list.
+    """
     reasons: dict[int, list[str]] = {}
 
     def mark(nodes: NDArray[np.bool_], words: str) -> None:
@@ -43,15 +46,15 @@ def _reasons(tally: Tally) -> dict[int, list[str]]:
             reasons.setdefault(node, []).append(words)
 
     run, final = tally.run, tally.accuracy
-    if not tally.fetched:
-        mark(~run.columns["present"][-1], "away")
     mark(tally.sums["diverged"] > 0, "diverged")
-    middle = _median(tally.ranked)
-    far = max(_FAR * _median(np.abs(tally.ranked - middle)), _LEAST)
-    mark(final < middle - far, f"behind the others, who have {100 * middle:.1f} %")
     if run.ticks[-1].any():
         took = run.ticks[-1].sum(axis=1)
         mark(took > 2 * _median(took[took > 0]), "takes more than twice as long as most")
+    middle = _median(tally.ranked)
+    far = max(_FAR * _median(np.abs(tally.ranked - middle)), _LEAST)
+    mark(final < middle - far, f"behind the others, who have {100 * middle:.1f} %")
+    if not tally.fetched:
+        mark(~run.columns["present"][-1], "away")
     return reasons
 
 
@@ -67,9 +70,9 @@ def _standing_out(tally: Tally, reasons: dict[int, list[str]]) -> str:
     rows = [
         f"<tr><td>node {node}</td><td class=n>{'-' if math.isnan(final[node]) else f'{100 * final[node]:.1f} %'}</td>"
         f"<td>{escape('; '.join(words))}</td></tr>"
-        for node, words in sorted(reasons.items())[:_LISTED]
+        for node, words in list(reasons.items())[:_LISTED]
     ]
-    note = f"{len(reasons)} of {run.nodes}" + (f", the first {_LISTED}" if len(reasons) > _LISTED else "")
+    note = f"{len(reasons)} of {run.nodes}" + (f", the gravest {_LISTED}" if len(reasons) > _LISTED else "")
     return card("Nodes that stand out", note, f'<table class="said">{"".join(rows)}</table>')
 
 

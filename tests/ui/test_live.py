@@ -278,3 +278,13 @@ def test_what_happens_before_the_first_round_is_shown(run: Run) -> None:
     (run.folder / "nodes/node-00002.log").write_text("Guru Meditation\n")
     page = body([read_run(run.folder)])
     assert "node 2 does not boot" in page and "Guru Meditation" in page and "not measured" not in page
+
+
+def test_a_broken_node_is_listed_ahead_of_the_many_that_are_away(run: Run) -> None:
+    path = run.folder / "metrics.jsonl"
+    rows = [json.loads(line) for line in path.read_text().splitlines()]
+    for row in rows[-16:]:
+        row |= {"present": row["node"] > 11, "diverged": int(row["node"] == 15)}
+    path.write_text("".join(json.dumps(row) + "\n" for row in rows))
+    listed = re.findall(r"<td>node (\d+)</td><td class=n>[^<]*</td><td>(\w+)", body([read_run(run.folder)]))
+    assert listed[:2] == [("15", "diverged"), ("0", "away")]
