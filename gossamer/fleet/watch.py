@@ -113,7 +113,10 @@ class Watcher:
                 self._tell(board, "a part of its journal was lost on the way")
 
     def _tell(self, board: int, text: str) -> None:
-        self.recorder.event(f"board {board} {text}")
+        """Note an event, with how the board is by now: its next round may be far off."""
+        here = self.there.get(board)
+        troubles = [words for trouble, words in TROUBLES.items() if here is not None and trouble & here.trouble]
+        self.recorder.event(f"board {board} {text}", board=board, there=here is not None, troubles=troubles)
         self.say(board, text)
 
 

@@ -25,11 +25,11 @@ _RADIUS, _BARS, _LONGEST, _NAMES, _EDGE = 660, 720, 150, 930, 990  # from the mi
 _UNLINKED: Final = {"fedavg": "with the server alone", "local": "with nobody", "epidemic": "with any other node"}
 
 
-def graph(tally: Tally, standing_out: Collection[int]) -> str:
+def graph(tally: Tally, is_away: NDArray[np.bool_], standing_out: Collection[int]) -> str:
     """Return the card with the last round's graph."""
     run, sums = tally.run, tally.sums
     links, about = _links(tally)
-    away = np.flatnonzero(~run.columns["present"][-1])
+    away = np.flatnonzero(is_away)
     absent = "not fetched" if tally.fetched else "away"
     outward, between, dots, names = _circle(run.nodes, links.tobytes())
     at, foot = _RADIUS * outward, _BARS * outward

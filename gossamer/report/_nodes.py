@@ -26,20 +26,33 @@ _LEAST: Final = 0.05  # of accuracy: nearer ones do not stand out
 def nodes_section(tally: Tally) -> str:
     """Return the part of the page about the last round's nodes; before the first has ended, what they have told."""
     run = tally.run
+    events = read_events(run.folder)
+    told = _events(events) + _logs(run)
     if not run.rounds:
-        return f'<h2>No round has ended</h2><div class="charts">{_events(run)}{_logs(run)}</div>'
-    reasons = _reasons(tally)
-    cards = [graph(tally, reasons), _standing_out(tally, reasons), _time(tally), _events(run), _logs(run)]
+        return f'<h2>No round has ended</h2><div class="charts">{told}</div>'
+    away, troubles = _condition(run, events)
+    reasons = _reasons(tally, away, troubles)
+    cards = [graph(tally, away, reasons), _standing_out(tally, reasons), _time(tally), told]
     head = f"<h2>Nodes after round {run.rounds - 1}</h2>"
     return f'{head}<div class="charts">{"".join(cards)}</div>{each_node(tally, reasons)}'
 
 
-def _reasons(tally: Tally) -> dict[int, list[str]]:
-    """Return the nodes that are away, diverged, slow, or far behind the others, and which of these.
+def _condition(run: Run, events: list[dict[str, Any]]) -> tuple[NDArray[np.bool_], dict[int, list[str]]]:
+    """Return which nodes are away [N], and the troubles of a fleet's boards; these come and go between rounds, too."""
+    away = ~run.columns["present"][-1]
+    last = {event["board"]: event for event in events if event.get("board", run.nodes) < run.nodes}
+    for board, event in last.items():
+        if event["round"] >= run.rounds:
+            away[board] = not event["there"]
+    return away, {board: event["troubles"] for board, event in last.items() if event["troubles"]}
+
+
+def _reasons(tally: Tally, away: NDArray[np.bool_], troubles: dict[int, list[str]]) -> dict[int, list[str]]:
+    """Return the nodes that are in trouble, diverged, slow, far behind the others or away, and which of these.
 
     The gravest come first: where nodes come and go, those that are away would fill every list.
     """
-    reasons: dict[int, list[str]] = {}
+    reasons = {board: list(words) for board, words in sorted(troubles.items())}
 
     def mark(nodes: NDArray[np.bool_], words: str) -> None:
         for node in np.nonzero(nodes)[0].tolist():
@@ -54,7 +67,7 @@ def _reasons(tally: Tally) -> dict[int, list[str]]:
     far = max(_FAR * _median(np.abs(tally.ranked - middle)), _LEAST)
     mark(final < middle - far, f"behind the others, who have {100 * middle:.1f} %")
     if not tally.fetched:
-        mark(~run.columns["present"][-1], "away")
+        mark(away, "away")
     return reasons
 
 
@@ -66,7 +79,7 @@ def _median(values: NDArray[Any]) -> float:
 def _standing_out(tally: Tally, reasons: dict[int, list[str]]) -> str:
     run, final = tally.run, tally.accuracy
     if not reasons:
-        return card("Nodes that stand out", "away, diverged, slow, or far behind the others", "<p>none</p>")
+        return card("Nodes that stand out", "in trouble, diverged, slow, far behind the others, or away", "<p>none</p>")
     rows = [
         f"<tr><td>node {node}</td><td class=n>{'-' if math.isnan(final[node]) else f'{100 * final[node]:.1f} %'}</td>"
         f"<td>{escape('; '.join(words))}</td></tr>"
@@ -91,8 +104,7 @@ def _time(tally: Tally) -> str:
     return card("What nodes spend their time on", "all nodes, all rounds", f"<table>{''.join(rows)}</table>")
 
 
-def _events(run: Run) -> str:
-    events = read_events(run.folder)
+def _events(events: list[dict[str, Any]]) -> str:
     if not events:
         return ""
     lines = [(f"round {event.get('round', '')}", event_words(event)) for event in events[-_EVENTS_LISTED:]]

@@ -27,6 +27,7 @@ from gossamer.fleet.recall import recall
 from gossamer.fleet.replay import replay
 from gossamer.fleet.watch import Watcher, watching
 from gossamer.record import read_events, read_run
+from gossamer.report import body
 from gossamer.spec.constants import Ask, Note, OwnerType
 from gossamer.spec.messages import Metrics
 from gossamer.spec.nn import Network
@@ -156,6 +157,20 @@ def test_a_watcher_that_was_away_goes_on_in_its_folder(file: Path, tmp_path: Pat
     assert (teacher.difference, len(teacher.gaps)) == (None, 1) and teacher.rounds > 35
     with pytest.raises(RunError, match="holds another run"), watching(built, key, out, "try"):
         pass
+
+
+def test_a_board_stands_out_as_soon_as_it_is_broken_or_gone(file: Path, tmp_path: Path) -> None:
+    def standing_out() -> list[tuple[str, str]]:
+        page = body([read_run(tmp_path / "watch")])
+        return re.findall(r"<td>node (\d)</td><td class=n>[^<]*</td><td>(silent sensor|away)", page)
+
+    with open_air(file, tmp_path) as air, watching(*built_in(tmp_path), tmp_path / "watch", "watch") as watcher:
+        carry(air, watcher, 70_000)
+        assert standing_out() == []
+        carry(air, watcher, 170_000)  # the traces end after 80 s
+        assert standing_out() == [("0", "silent sensor"), ("1", "silent sensor")]
+        watcher.lose(0)
+        assert standing_out() == [("1", "silent sensor"), ("0", "away")]
 
 
 @pytest.mark.parametrize(
