@@ -16,6 +16,7 @@ from gossamer.errors import RunError, describe_ending
 from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.journal import append_pieces
 from gossamer.fleet.trace import Trace
+from gossamer.link.lines import NodeLog
 from gossamer.native import FAST, FIRMWARE, BuildError, core_sources, executable
 from gossamer.spec.constants import COORDINATOR, MessageType
 from gossamer.spec.wire import Header
@@ -120,6 +121,8 @@ class Air:
         self.owner: Callable[[int, bytes], object] = lambda ms, frame: None
         self.fate: Callable[[bytes], list[bytes]] = lambda frame: [frame]
         self.lost: Callable[[int], None] = lambda board: None
+        self._logs = [NodeLog(folder / "nodes" / f"node-{board.number:05}.log") for board in self.boards]
+        (folder / "nodes").mkdir(parents=True, exist_ok=True)
         for board in self.boards:
             board.folder.mkdir(parents=True, exist_ok=True)
             (board.folder / "experiment.bin").write_bytes(image)
@@ -151,7 +154,10 @@ class Air:
         begun_s, begun_ms = time.monotonic(), self.ms
         while self.ms < until_ms:
             self.ms = min(self.ms + STEP_MS, until_ms)
-            yield from self._step()
+            for event in self._step():
+                if event.kind == "T":
+                    self._logs[event.board].note(f"{event.ms / 1000:.2f} s: {event.values[0]}".encode())
+                yield event
             if speed is not None:
                 time.sleep(max(0.0, begun_s + (self.ms - begun_ms) / 1000 / speed - time.monotonic()))
 

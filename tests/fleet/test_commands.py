@@ -77,6 +77,16 @@ def test_the_record_of_try_has_lost_frames_and_the_boards_time(on: str, tmp_path
     assert run.info["seconds"] == 59
 
 
+def test_what_tried_boards_say_is_in_their_logs_and_on_the_page(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    out = tried(tmp_path, "--seconds=150")  # the traces end after 80 s
+    capfd.readouterr()
+    assert main(["logs", str(out), "--node", "1"]) == 0
+    assert "sensor" in capfd.readouterr().out
+    assert "What nodes say" in read_run(out).report().read_text("utf-8")
+
+
 def test_what_tried_boards_learned_is_fetched_and_quantized(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     out, fetched = tried(tmp_path), tmp_path / "fetched"
     assert main(["fleet", "fetch", str(out), "-o", str(fetched)]) == 0
