@@ -24,3 +24,8 @@ def size(value: float) -> str:
             break
         value /= 1000
     return f"{value:.3g} {unit}"
+
+
+def with_interval(difference: float, half: float, digits: int) -> str:
+    """Write a difference, and how far its interval reaches; that of a single node has none."""
+    return f"{difference:+.{digits}f}" + ("" if math.isnan(half) else f" ± {half:.{digits}f}")

@@ -11,7 +11,7 @@ from gossamer.record import Run
 from gossamer.report._assets import COLORS, SCRIPT, STYLE
 from gossamer.report._chart import ACCURACY_NOTE, Series, chart
 from gossamer.report._nodes import nodes_section
-from gossamer.report._numbers import compact, percent, size
+from gossamer.report._numbers import compact, percent, size, with_interval
 from gossamer.report._tally import Tally, label
 from gossamer.words import counted
 
@@ -96,7 +96,7 @@ def _verdict(comparison: Comparison) -> str:
         verdict, kind = ("They agree", "") if free.agrees else ("They differ", " parts")
         what = (
             f"{second} against {first}, as statistics, since free nodes have no equal bits: final accuracy "
-            f"{100 * free.accuracy:+.2f} ± {100 * free.half:.2f} points, farthest apart in round "
+            f"{with_interval(100 * free.accuracy, 100 * free.half, 2)} points, farthest apart in round "
             f"{free.farthest_round}: {100 * free.farthest:+.2f} points."
         )
         return f'<p class="card verdict{kind}"><b>{verdict}</b><span>{escape(what)}</span></p>'
@@ -129,7 +129,7 @@ def _tiles(tally: Tally) -> str:
     run, least, greatest = tally.run, percent(tally.ranked[0]), percent(tally.ranked[-1])
     tiles = {
         f"{'final' if run.info.get('finished') else 'latest'} accuracy, mean": percent(tally.mean),
-        "its range over the nodes": f"{least.removesuffix(' %')} .. {greatest}",
+        "its range over the nodes": least if least == greatest else f"{least.removesuffix(' %')} .. {greatest}",
         "sent by a node": size(tally.total("bytes_sent") / run.nodes),
         "frames lost": _lost(tally),
         "time": f"{run.info['seconds']:.1f} s",
@@ -140,8 +140,11 @@ def _tiles(tally: Tally) -> str:
 
 def _lost(tally: Tally) -> str:
     sent = tally.total("frames_sent")
-    counted = not tally.run.of_fleet or tally.run.info["facts"].get("counts_lost")
-    return percent(tally.total("frames_lost") / sent) if sent and counted else "-"
+    return percent(tally.total("frames_lost") / sent) if sent and _counts_lost(tally.run) else "-"
+
+
+def _counts_lost(run: Run) -> bool:
+    return not run.of_fleet or bool(run.info["facts"].get("counts_lost"))
 
 
 def _legend(tallies: Sequence[Tally]) -> str:
@@ -211,13 +214,14 @@ def _figures(tallies: Sequence[Tally], comparisons: Sequence[Comparison]) -> str
             "sent": size(tally.total("bytes_sent")),
             "merged": f"{tally.total('messages_merged'):,}",
             "rejected": f"{tally.total('messages_rejected'):,}",
-            "lost": f"{tally.total('frames_lost'):,}",
+            "lost": f"{tally.total('frames_lost'):,}" if _counts_lost(run) else "-",
             "seconds": f"{run.info['seconds']:.1f}",
         }
         figures = "".join(f"<td class=n>{cells[name]}</td>" for name in names)
         rows.append(f"<tr><td>{_mark(tally.label, number)}</td>{figures}</tr>")
+    title = "Final figures" if all(tally.run.info.get("finished") for tally in tallies) else "Latest figures"
     return (
-        f'<h2>Final figures</h2><div class="card scroll"><table><thead><tr><th>run</th>{head}</tr></thead>'
+        f'<h2>{title}</h2><div class="card scroll"><table><thead><tr><th>run</th>{head}</tr></thead>'
         f"<tbody>{''.join(rows)}</tbody></table></div>"
     )
 

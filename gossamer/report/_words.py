@@ -10,6 +10,8 @@ import numpy as np
 
 from gossamer.comparison import Comparison, FreeDifference, mean
 from gossamer.record import Run
+from gossamer.report._numbers import with_interval
+from gossamer.words import counted
 
 _KEYS_SHOWN = 12
 _DIFFERENCES_SHOWN = 4
@@ -92,9 +94,11 @@ def _describe_free(comparison: Comparison, found: FreeDifference) -> list[str]:
     if math.isnan(found.accuracy):
         return [f"{first} and {second} cannot be told apart or alike: no accuracy was measured in a round both have"]
     verdict = "agree" if found.agrees else "differ"
+    nodes, rounds = comparison.second.nodes, counted(comparison.rounds, "round")
+    basis = "of one node" if math.isnan(found.half) else "95 %"
     lines = [
-        f"{first} and {second} {verdict}, as statistics of {comparison.second.nodes} nodes, {comparison.rounds} rounds",
-        f"  final accuracy {found.accuracy:+.4f} ± {found.half:.4f} (95 %)",
+        f"{first} and {second} {verdict}, as statistics of {nodes} nodes, {rounds}",
+        f"  final accuracy {with_interval(found.accuracy, found.half, 4)} ({basis})",
         f"  farthest apart in round {found.farthest_round}: {found.farthest:+.4f}",
         f"  bytes {comparison.bytes_difference:+,}",
     ]

@@ -288,3 +288,10 @@ def test_a_broken_node_is_listed_ahead_of_the_many_that_are_away(run: Run) -> No
     path.write_text("".join(json.dumps(row) + "\n" for row in rows))
     listed = re.findall(r"<td>node (\d+)</td><td class=n>[^<]*</td><td>(\w+)", body([read_run(run.folder)]))
     assert listed[:2] == [("15", "diverged"), ("0", "away")]
+
+
+def test_figures_are_final_once_the_run_has_ended(run: Run) -> None:
+    assert "Final figures" in body([run])
+    path = run.folder / "run.json"
+    path.write_text(json.dumps(json.loads(path.read_text()) | {"finished": False}))
+    assert "Latest figures" in body([read_run(run.folder)])
