@@ -47,7 +47,10 @@ const follow = async number => {
 wake();
 follow(%d);
 """
-_STYLE: Final = "#live{position:fixed;right:14px;bottom:10px;font-size:12.5px;color:var(--soft)}"
+_STYLE: Final = (
+    "#live{position:fixed;right:14px;bottom:10px;margin:0;padding:2px 10px;font-size:12.5px;color:var(--soft);"
+    "background:var(--card);border:1px solid var(--line);border-radius:7px}"
+)
 
 
 def live_page(number: int, body: str) -> str:

@@ -140,7 +140,8 @@ def test_a_browser_follows_the_run_and_keeps_the_keyboards_place(run: Run) -> No
             assert tab.get_by_role("img", name=re.compile(r"^Accuracy; .* from 13\.\d % to 88\.\d %")).count() == 1
             assert tab.get_by_role("rowheader").all_inner_texts() == [str(node) for node in range(16)]
             assert tab.evaluate("document.documentElement.scrollWidth <= innerWidth")
-        tab.get_by_text("gossamer has ended").wait_for()
+        ground = tab.get_by_text("gossamer has ended").evaluate("e => getComputedStyle(e).backgroundColor")
+        assert ground == "rgb(255, 255, 255)"  # it lies over the page's text
         assert tab.get_by_text("30 of 30 rounds").is_visible()
 
 
