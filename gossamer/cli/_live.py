@@ -8,14 +8,15 @@ from contextlib import suppress
 from pathlib import Path
 
 from gossamer.errors import RunError
+from gossamer.fleet.folder import is_fleet_folder
 from gossamer.live import LiveRun, LiveServer, LiveStudy, Subject
-from gossamer.record import RunReader
+from gossamer.record import RunReader, is_run
 from gossamer.runs.studying import kept_in
 from gossamer.trials import load_study
 
 
 def show_live(path: Path, port: int, out: Path | None, cache: Path | None) -> None:
-    """Serve the page of a run or a study until an interrupt. Raises GossamerError."""
+    """Serve the page of a run, a study or a fleet until an interrupt. Raises GossamerError."""
     subject = _subject(path, out, cache)
     try:
         server = LiveServer(subject, port)
@@ -39,4 +40,9 @@ def _subject(path: Path, out: Path | None, cache: Path | None) -> Subject:
         raise RunError("holds a study", str(path), "give the study's file, and this folder as --out")
     if out or cache:
         raise RunError("is no study's file", str(path), "leave out --out and --cache for a run")
+    if not is_run(path):
+        mend = "give a study's file, or the folder that `gossamer run`, `fleet try` or `fleet watch` wrote"
+        if is_fleet_folder(path):
+            mend = f"follow its boards with `gossamer fleet watch {path} --broker URI`, and give the folder it names"
+        raise RunError("holds no run", str(path), mend)
     return LiveRun(RunReader(path))

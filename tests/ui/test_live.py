@@ -241,7 +241,10 @@ def test_a_study_is_shown_trial_by_trial(tmp_path: Path) -> None:
 
 def test_what_is_no_run_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["live", str(tmp_path)]) == 2
-    assert "holds no run" in capsys.readouterr().err
+    assert "`fleet try` or `fleet watch`" in capsys.readouterr().err
+    (tmp_path / "fleet.json").touch()
+    assert main(["live", str(tmp_path)]) == 2
+    assert f"holds no run; follow its boards with `gossamer fleet watch {tmp_path} --broker" in capsys.readouterr().err
     assert main(["live", str(EXAMPLE)]) == 2
     assert "has no [study]; `gossamer run`" in capsys.readouterr().err
     (tmp_path / "trials").mkdir()

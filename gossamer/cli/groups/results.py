@@ -80,14 +80,16 @@ def live(
     run: Annotated[
         Path,
         typer.Argument(
-            metavar="RUN|STUDY.toml", help="A run's folder or a study's file, ended or not.", show_default=False
+            metavar="RUN|STUDY.toml|FLEET",
+            help="A run's folder, a study's file, or the folder of `fleet try` or `watch`; ended or not.",
+            show_default=False,
         ),
     ],
     port: Annotated[int, typer.Option(min=0, max=65535, help="Of the page [default: a free one].")] = 0,
     out: StudyOut = None,
     cache: StudyCache = None,
 ) -> None:
-    """Follow a run or a study in a browser on this machine; Ctrl-C ends it."""
+    """Follow a run, a study or a fleet in a browser on this machine; Ctrl-C ends it."""
     from gossamer.cli._live import show_live
 
     show_live(run, port, out, cache)
