@@ -68,6 +68,8 @@ class FleetFolder:
             boards, overrides = int(info["boards"]), [str(text) for text in info["set"]]
         except (ValueError, TypeError, KeyError) as error:
             raise RunError(f"is damaged: {error}", str(path / _INFO), "restore it") from error
+        if missing := [name for name in (_FILE, _IMAGE) if not (path / name).is_file()]:
+            raise RunError(f"has no {missing[0]}", str(path), "restore it from a copy of the folder")
         return cls(path, load_fleet(path / _FILE, overrides), (path / _IMAGE).read_bytes(), boards)
 
     def changed(self, overrides: Sequence[str]) -> Fleet:

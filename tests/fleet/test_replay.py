@@ -119,6 +119,7 @@ def test_damage_is_a_gap_and_a_torn_end_is_told(copy: Path) -> None:
         (lambda at: (at / "fleet.json").write_text("[]"), "is damaged"),
         (lambda at: (at / "fleet.json").unlink(), "is no folder of a fleet"),
         (lambda at: (at / "experiment.bin").write_text("dear"), "is no image"),
+        (lambda at: (at / "experiment.bin").unlink(), "has no experiment.bin; restore it"),
         (lambda at: (at / "1/journal.bin").write_text("dear"), "is no journal"),
         (lambda at: [shutil.rmtree(at / n) for n in "012"], "has no journals"),
         (lambda at: [(at / n / "journal.bin").write_text("") for n in "012"], "no journal has a whole round"),
