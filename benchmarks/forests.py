@@ -20,7 +20,6 @@ import re
 import subprocess
 import sys
 import tempfile
-from copy import deepcopy
 from dataclasses import dataclass
 from itertools import product
 from pathlib import Path
@@ -121,14 +120,6 @@ def measure(source: str, call: str, dtype: str, x: np.ndarray, y: np.ndarray, fo
     return Row(flash, instructions, lines, int((np.frombuffer(done.stdout, np.uint8) != y).sum()))
 
 
-def with_whole_votes(model: RandomForestClassifier) -> RandomForestClassifier:
-    """Let each leaf vote for its greatest class alone, as those of emlearn and micromlgen do."""
-    model = deepcopy(model)
-    for tree in model.estimators_:
-        tree.tree_.value[:] = np.eye(model.n_classes_)[tree.tree_.value.argmax(axis=2)]
-    return model
-
-
 def our_source(model: RandomForestClassifier, settings: ForestSettings) -> str:
     """Return our C as one file."""
     files = emit_forest(compile_forest(read_forest(open_source(model)), settings))
@@ -188,10 +179,10 @@ def compare(
             flush=True,
         )
 
-    ours = [(f"ours, {layout}", model, layout) for layout in (Layout.AUTO, Layout.TABLE, Layout.CODE)]
-    for generator, estimator, layout in *ours, ("ours, whole votes", with_whole_votes(model), Layout.AUTO):
+    ours = [(f"ours, {layout}", layout, False) for layout in (Layout.AUTO, Layout.TABLE, Layout.CODE)]
+    for generator, layout, votes in *ours, ("ours, votes", Layout.AUTO, True):
         if re.search(options.only, generator):
-            source = our_source(estimator, ForestSettings("model", options.input, None, layout, options.target))
+            source = our_source(model, ForestSettings("model", options.input, None, layout, options.target, votes))
             show(generator, measure(source, "model_predict(x)", options.input, samples, classes, scratch, scratch))
     for generator, environment, told, dtype, call in RIVALS:
         if not re.search(options.only, generator):

@@ -42,13 +42,18 @@ def run_on_chip(program: ForestProgram, x: NDArray[Any], function: str = "predic
     return replace(run, outputs=run.outputs.copy().view(np.int32 if is_class else np.float32))
 
 
-def check_on_chip(program: ForestProgram, x: NDArray[Any]) -> Outcome:
-    """Compare the first samples' predictions and count instructions. Raises ForestError, ToolchainError."""
+def refuse_expf(program: ForestProgram) -> None:
+    """Refuse a forest whose prediction the emulated chip cannot run. Raises ForestError."""
     forest = program.forest
     if not forest.classes and forest.link in (Link.EXP, Link.SIGMOID):
         what = "its prediction needs expf, which the emulated chip lacks"
         raise ForestError(what, program.file, "give --check and --target one at a time")
-    x = x[: _SAMPLE_BYTES_MOST // (4 * forest.features)][:_SAMPLES_MOST]
+
+
+def check_on_chip(program: ForestProgram, x: NDArray[Any]) -> Outcome:
+    """Compare the first samples' predictions and count instructions. Raises ForestError, ToolchainError."""
+    refuse_expf(program)
+    x = x[: _SAMPLE_BYTES_MOST // (4 * program.forest.features)][:_SAMPLES_MOST]
     run, here = run_on_chip(program, x), run_forest(program, x)
     differs = run.outputs[:, 0] != (here.numbers if here.classes is None else here.classes)
     if program.paths:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib
 import json
+import re
 import tempfile
 import warnings
 import zipfile
@@ -19,7 +20,8 @@ from numpy.typing import NDArray
 from gossamer.codegen.check import Outcome
 from gossamer.codegen.forests.emit import emit_forest
 from gossamer.codegen.forests.program import ForestProgram
-from gossamer.codegen.forests.read import Source
+from gossamer.codegen.forests.read import Source, read_file, unwrapped
+from gossamer.codegen.forests.scaling import transformed
 from gossamer.codegen.forests.splits import Input
 from gossamer.codegen.forests.trees import ForestError
 from gossamer.codegen.kernels import CORE
@@ -38,6 +40,7 @@ class Answers:
 
     numbers: Array
     classes: Array | None = None
+    usual: Array | None = None  # beside counted votes: the classes of the library's own predict
 
 
 Library = Callable[[Array], Answers]
@@ -111,17 +114,45 @@ def run_forest(program: ForestProgram, x: Array) -> Answers:
     return Answers(shares, found)
 
 
-def find_library(source: Source) -> Library:
-    """Return what predicts as the library does: from samples [n, features] to answers. Raises ForestError."""
+def find_library(source: Source, *, votes: bool = False) -> Library:
+    """Return what predicts as the library does: from samples [n, features] to answers. Raises ForestError.
+
+    With `votes` it counts what the trees of a random forest predict, each asked by itself.
+    """
+    if votes:
+        return partial(_ask_trees, source.estimator)
     if source.path is None:
-        return partial(_ask_estimator, source.estimator)
-    package = "xgboost" if source.path.suffix.lower() == ".json" else "lightgbm"
+        is_booster = type(source.estimator).__name__ == "Booster"
+        return partial(_ask_booster if is_booster else _ask_estimator, source.estimator)
+    package, data = read_file(source.path)
     try:
         library = importlib.import_module(package)
     except ImportError:
         what = f"--check asks {package}, which is not installed"
         raise ForestError(what, source.file, f"pip install {package}") from None
-    return partial(_ask_lightgbm if package == "lightgbm" else _ask_xgboost, library, source.path)
+    return partial(_ask_file, library, data, source.file)
+
+
+def _ask_file(library: Any, data: bytes, where: str, x: Array) -> Answers:
+    """Load a file no sooner than this: the libraries crash on damage that our readers refuse."""
+    try:
+        if library.__name__ == "xgboost":  # of a path it would go by the ending
+            booster = library.Booster(model_file=bytearray(data))
+        else:  # it survives neither the line ends of Windows, nor damage to the notes behind the trees
+            trees, end, _ = data.decode(errors="replace").replace("\r\n", "\n").partition("\nend of trees\n")
+            booster = library.Booster(model_str=trees + end)
+    except Exception as error:  # each has errors of its own
+        what = f"{library.__name__} {library.__version__} does not load it: {_said(error)[:200]}"
+        raise ForestError(what, where, "save it again, or install the version that saved it") from None
+    return _ask_booster(booster, x)
+
+
+def _said(error: Exception) -> str:
+    return str(error).partition("\n")[0].rstrip(".")
+
+
+def _ask_booster(booster: Any, x: Array) -> Answers:
+    return _ask_xgboost(booster, x) if hasattr(booster, "save_raw") else _ask_lightgbm(booster, x)
 
 
 def _ask_estimator(estimator: Any, x: Array) -> Answers:
@@ -129,25 +160,39 @@ def _ask_estimator(estimator: Any, x: Array) -> Answers:
         return Answers(np.asarray(estimator.predict(x)))
     labels = np.asarray(estimator.classes_)
     order = np.argsort(labels)
-    classes = order[np.searchsorted(labels, estimator.predict(x), sorter=order)]
+    found = np.asarray(estimator.predict(x.copy()))  # a scaler may work in place
+    # With multi:softprob of two classes XGBoost gives a column for each.
+    classes = found.argmax(axis=1) if found.ndim == 2 else order[np.searchsorted(labels, found, sorter=order)]
     return Answers(np.asarray(estimator.predict_proba(x)), classes)
 
 
-def _ask_lightgbm(library: Any, path: Path, x: Array) -> Answers:
-    booster = library.Booster(model_file=str(path))
-    is_class = booster.dump_model(num_iteration=1)["objective"].split()[0] in ("binary", "multiclass")
+def _ask_trees(estimator: Any, x: Array) -> Answers:
+    usual = _ask_estimator(estimator, x.copy())
+    scalers, forest = unwrapped(estimator)
+    x, counts = transformed(scalers, x), np.zeros(usual.numbers.shape)
+    trees = getattr(forest, "estimators_", [forest])
+    for tree in trees:
+        counts[np.arange(len(x)), tree.predict_proba(x).argmax(axis=1)] += 1
+    return Answers(counts / len(trees), counts.argmax(axis=1), usual.classes)
+
+
+def _ask_lightgbm(booster: Any, x: Array) -> Answers:
+    is_class = bool(
+        re.search("^objective=(binary|multiclass) ", booster.model_to_string(num_iteration=1), re.MULTILINE)
+    )
     return _answers(booster.predict(x.astype(np.float64)), is_class)
 
 
-def _ask_xgboost(library: Any, path: Path, x: Array) -> Answers:
-    booster = library.Booster(model_file=str(path))
+def _ask_xgboost(booster: Any, x: Array) -> Answers:
     last = 0  # all rounds; the scikit-learn interface stops at the best one, if it looked for it
     if booster.attr("scikit_learn") is not None and booster.attr("best_iteration") is not None:
         last = booster.best_iteration + 1
     objective = json.loads(booster.save_config())["learner"]["objective"]["name"]
-    found = booster.predict(library.DMatrix(x), iteration_range=(0, last))
+    samples = importlib.import_module("xgboost").DMatrix(x)
+    predict = partial(booster.predict, samples, iteration_range=(0, last), validate_features=False)  # x has no names
+    found = predict()
     if objective == "multi:softmax":
-        shares = booster.predict(library.DMatrix(x), iteration_range=(0, last), output_margin=True)
+        shares = predict(output_margin=True)
         shares = np.exp(shares - shares.max(axis=1, keepdims=True))
         return Answers(shares / shares.sum(axis=1, keepdims=True), found.astype(int))
     return _answers(found, objective in ("binary:logistic", "multi:softprob"))
@@ -167,8 +212,8 @@ def ask(library: Library, x: Array, where: str) -> Answers:
             warnings.simplefilter("ignore", UserWarning)  # that the features have no names here
             return library(x.astype(np.float32))
     except ValueError as error:
-        said = str(error).partition("\n")[0].rstrip(".")
-        raise ForestError(f"the library refuses these samples: {said}", where, "leave such samples out") from None
+        what = f"the library refuses these samples: {_said(error)}"
+        raise ForestError(what, where, "leave such samples out") from None
 
 
 def check_forest(program: ForestProgram, theirs: Answers, x: Array) -> Outcome:
@@ -178,7 +223,7 @@ def check_forest(program: ForestProgram, theirs: Answers, x: Array) -> Outcome:
     if ours.classes is not None and theirs.classes is not None:
         different = np.flatnonzero(ours.classes != theirs.classes)
         shares = [theirs.numbers[different, classes[different]] for classes in (ours.classes, theirs.classes)]
-        is_tie = np.abs(shares[0] - shares[1]) < _TIE
+        is_tie = (np.abs(shares[0] - shares[1]) < _TIE) & (theirs.usual is None)  # counts are not rounded
         ties, different = int(is_tie.sum()), different[~is_tie]
         if len(different):
             first = int(different[0])
@@ -192,6 +237,12 @@ def check_forest(program: ForestProgram, theirs: Answers, x: Array) -> Outcome:
         lines.append(f"{where}: a prediction is {apart.max():.3g} away from the library's")
     if lines:
         return Outcome(False, len(x), tuple(lines))
+    if theirs.usual is not None:
+        changed = np.count_nonzero(ours.classes != theirs.usual)
+        equal = (
+            f"{len(x):,} samples: classes equal, shares within {apart.max():.1g} of the votes of the library's trees"
+        )
+        return Outcome(True, len(x), (equal, f"{changed:,} of them get another class from the library's predict"))
     what = "classes equal, probabilities" if ours.classes is not None else "predictions"
     if ties:
         what = f"classes equal but for {ties:,} ties of two equally probable ones, probabilities"

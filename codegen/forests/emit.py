@@ -14,7 +14,7 @@ from gossamer.codegen.forests.c_text import CTYPES, on_chip, small, string
 from gossamer.codegen.forests.program import ForestProgram, Layout
 from gossamer.codegen.forests.splits import Input
 from gossamer.codegen.forests.tally import write_tally
-from gossamer.codegen.forests.trees import Link
+from gossamer.codegen.forests.trees import Forest, Link
 from gossamer.codegen.forests.walks import write_rare_walks, write_walks
 from gossamer.codegen.forests.xtensa.many import write_many
 from gossamer.codegen.forests.xtensa.two import write_two
@@ -37,6 +37,7 @@ def _front_matter(program: ForestProgram) -> Iterator[str]:
     option = "" if settings.input is Input.FLOAT32 else f" --input {settings.input}"
     option += "" if settings.layout is Layout.AUTO else f" --layout {settings.layout}"
     option += "" if settings.target is Target.PORTABLE else f" --target {settings.target}"
+    option += " --votes" if settings.votes else ""
     yield f"   Command: gossamer codegen {file} -o DIR --name {settings.name}{option} */"
 
 
@@ -86,7 +87,8 @@ def _functions(program: ForestProgram) -> list[tuple[str, str]]:
     if not forest.classes:
         return [(f"Return the prediction for one sample{missing}.", f"float {name}_predict({given})")]
     found = [(f"Return the class of one sample, 0 to {forest.classes - 1}{missing}.", f"int {name}_predict({given})")]
-    found.append(("Write the probability of each class.", f"void {name}_proba({given}, float out[{forest.classes}])"))
+    share = "share of the trees that vote for" if program.settings.votes else "probability of"
+    found.append((f"Write the {share} each class.", f"void {name}_proba({given}, float out[{forest.classes}])"))
     if forest.link is not Link.MEAN:
         about = "Write the sums of the trees, before they become probabilities."
         found.append((about, f"void {name}_margins({given}, float out[{forest.outputs}])"))
@@ -142,12 +144,16 @@ def _trees(program: ForestProgram) -> Iterator[str]:
     yield from write_adding(program)
 
 
+def _slope(forest: Forest) -> str:
+    return f"{decimal(np.float32(forest.slope))} * " if forest.slope != 1 else ""
+
+
 def _prediction(program: ForestProgram, unit: str) -> Iterator[str]:
     forest = program.forest
     if not forest.classes:
         value = f"(float)add_up(x) * {unit}"
         if forest.link is Link.SIGMOID:
-            value = f"1.0f / (1.0f + expf(-({value})))"
+            value = f"1.0f / (1.0f + expf(-{_slope(forest)}({value})))"
         yield f"    return {f'expf({value})' if forest.link is Link.EXP else value};"
         return
     if forest.outputs == 1:
@@ -210,10 +216,9 @@ def _answers(program: ForestProgram) -> Iterator[str]:
     yield prototypes[1]
     yield "{"
     if outputs == 1:
-        slope = f"{decimal(np.float32(forest.slope))} * " if forest.slope != 1 else ""
         yield "    float margin;"
         yield f"    {name}_margins(x, &margin);"
-        yield f"    out[1] = 1.0f / (1.0f + expf(-{slope}margin));"
+        yield f"    out[1] = 1.0f / (1.0f + expf(-{_slope(forest)}margin));"
         yield "    out[0] = 1.0f - out[1];"
     else:
         yield "    float most, sum = 0.0f;"

@@ -11,7 +11,18 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen.forests.trees import LEAF, Forest, ForestError, Link, Missing, Tree, at_most, renumbered
+from gossamer.codegen.forests.trees import (
+    LEAF,
+    NEARLY_ZERO,
+    Forest,
+    ForestError,
+    Link,
+    Missing,
+    Tree,
+    at_most,
+    below,
+    renumbered,
+)
 
 _LINKS: Final = {
     "binary": Link.SIGMOID,
@@ -52,11 +63,18 @@ def read_lightgbm(text: str, where: str, labels: Sequence[Any] | None = None) ->
     head, *parts = body.split("\nTree=")
     try:
         with np.errstate(invalid="ignore"):  # of numbers that are no integers; `check_tree` finds them
+            _check_sizes(_fields(head)["tree_sizes"], parts)
             return _read(_fields(head), [_fields(part) for part in parts], where, labels)
-    except (KeyError, ValueError, IndexError, OverflowError) as error:
+    except (KeyError, ValueError, IndexError, ArithmeticError) as error:
         raise ForestError(
             f"this is no whole LightGBM model ({type(error).__name__}: {error})", where, _DAMAGED
         ) from None
+
+
+def _check_sizes(sizes: str, parts: Sequence[str]) -> None:
+    """Notice characters that were lost or added; LightGBM finds its trees by these sizes. Raises ValueError."""
+    if [len(f"Tree={part}\n") for part in parts] != [int(size) for size in sizes.split()]:
+        raise ValueError("its trees are not as long as tree_sizes says")
 
 
 def _fields(text: str) -> dict[str, str]:
@@ -72,9 +90,9 @@ def _read(
     if words[0] not in _LINKS or "sqrt" in words:
         name = " ".join(words)
         raise ForestError(f"its objective is {name}", where, f"these are read: {', '.join(_LINKS)}")
-    if len(parts) != len(head["tree_sizes"].split()):
-        raise ValueError(f"{len(parts)} trees of {len(head['tree_sizes'].split())}")
     link, outputs = _LINKS[words[0]], int(head["num_tree_per_iteration"])
+    if outputs != int(head["num_class"]):
+        raise ValueError("num_class is not num_tree_per_iteration")
     share = outputs / max(1, len(parts)) if "average_output" in head else 1.0
     trees = [_tree(part, number % outputs, share, where) for number, part in enumerate(parts)]
     options = dict(word.split(":") for word in words[1:] if ":" in word)
@@ -109,7 +127,9 @@ def _tree(part: Mapping[str, str], output: int, share: float, where: str) -> Tre
     return renumbered(
         Tree(
             np.concatenate([_numbers(part, "split_feature", inner), np.full(leaves, LEAF)]).astype(np.int32),
-            np.concatenate([at_most(_numbers(part, "threshold", inner)), np.zeros(leaves)]).astype(np.float32),
+            np.concatenate([_around_zero(at_most(_numbers(part, "threshold", inner))), np.zeros(leaves)]).astype(
+                np.float32
+            ),
             nodes("left_child"),
             nodes("right_child"),
             [_MISSING[kind >> 2 & 3, bool(kind & 2)] for kind in kinds] + [Missing.RIGHT] * leaves,
@@ -118,6 +138,12 @@ def _tree(part: Mapping[str, str], output: int, share: float, where: str) -> Tre
             output,
         )
     )
+
+
+def _around_zero(thresholds: NDArray[np.float32]) -> NDArray[np.float32]:
+    """Move thresholds out of the numbers that LightGBM makes 0 before it compares them."""
+    edge = np.where(thresholds < 0, below(-NEARLY_ZERO), NEARLY_ZERO)
+    return np.where(np.abs(thresholds) <= NEARLY_ZERO, edge, thresholds)
 
 
 def _numbers(part: Mapping[str, str], name: str, count: int) -> NDArray[np.float64]:

@@ -22,6 +22,8 @@ def read_estimator(estimator: Any, where: str) -> Forest:
     """Return the forest of a fitted estimator. Raises ForestError."""
     name = type(estimator).__name__
     stem = name.removesuffix("Classifier").removesuffix("Regressor")
+    if isinstance(estimator, dict | list | tuple):
+        raise ForestError(f"this is a {name}", where, "save the estimator alone")
     if stem not in (*_SINGLE, *_FORESTS, "GradientBoosting", "HistGradientBoosting") or stem == name:
         raise ForestError(f"this is {'an' if name[0] in 'AEIO' else 'a'} {name}", where, _READ)
     if not hasattr(estimator, "n_features_in_"):
@@ -59,7 +61,8 @@ def _boosted(estimator: Any, where: str) -> Forest:
         for stage in estimator.estimators_
         for output, member in enumerate(stage)
     ]
-    if type(estimator.init_).__name__ not in ("DummyClassifier", "DummyRegressor", "str"):
+    is_random = getattr(estimator.init_, "strategy", None) == "stratified"
+    if is_random or type(estimator.init_).__name__ not in ("DummyClassifier", "DummyRegressor", "str"):
         raise ForestError("it begins with another estimator (init)", where, "train it without init")
     first = estimator._raw_predict_init(np.zeros((1, estimator.n_features_in_), np.float32))[0]
     return _of_loss(estimator, trees, np.asarray(first, np.float64).reshape(columns), where, zero_is_second=True)

@@ -1,4 +1,4 @@
-"""Read the JSON files that XGBoost saves, without XGBoost.
+"""Read the files that XGBoost saves, JSON and its binary form, without XGBoost.
 
 Source: XGBoost 3.2, doc/tutorials/saving_model.rst, src/tree/tree_model.cc, src/objective and
 src/predictor/predict_fn.h ("fvalue < split_cond" goes left).
@@ -14,6 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.codegen.forests.trees import LEAF, Forest, ForestError, Link, Missing, Tree, below
+from gossamer.codegen.forests.ubjson import read_ubjson
 
 _LINKS: Final = {
     "binary:logistic": Link.SIGMOID,
@@ -28,6 +29,7 @@ _LINKS: Final = {
     "reg:squaredlogerror": Link.IDENTITY,
     "reg:pseudohubererror": Link.IDENTITY,
     "reg:absoluteerror": Link.IDENTITY,
+    "reg:quantileerror": Link.IDENTITY,
     "rank:ndcg": Link.IDENTITY,
     "rank:map": Link.IDENTITY,
     "rank:pairwise": Link.IDENTITY,
@@ -36,11 +38,15 @@ _DAMAGED: Final = "save it again with save_model('model.json')"
 
 
 def read_xgboost(text: bytes | str, where: str, *, of_estimator: bool = False) -> Forest:
-    """Return the forest of a JSON model; `of_estimator`, if the scikit-learn interface has it. Raises ForestError."""
+    """Return the forest of a saved model; `of_estimator`, if the scikit-learn interface has it. Raises ForestError."""
+    binary = text if isinstance(text, bytes) and text.startswith(b"{L") else None
     try:
-        content = json.loads(text)
-    except ValueError as error:
-        raise ForestError(f"this is no whole JSON file ({error})", where, _DAMAGED) from None
+        content = read_ubjson(binary) if binary else json.loads(text)
+    except (ValueError, RecursionError) as error:
+        kind = "file of XGBoost's binary format" if binary else "JSON file"
+        raise ForestError(f"this is no whole {kind} ({error})", where, _DAMAGED) from None
+    if isinstance(content, dict) and "tree_info" in content:
+        raise ForestError("this is what LightGBM's dump_model gives", where, "save it with save_model('model.txt')")
     try:
         learner = content["learner"]
         return _read(learner, where, of_estimator or "scikit_learn" in learner.get("attributes", {}))
@@ -72,6 +78,8 @@ def _read(learner: Mapping[str, Any], where: str, of_estimator: bool) -> Forest:
     weights = booster.get("weight_drop", [1.0] * len(model["trees"]))
     outputs = max(1, int(about["num_class"]))
     last = _last_tree(learner, model, outputs) if of_estimator else len(model["trees"])
+    if not len(model["trees"]) == len(model["tree_info"]) == len(weights):
+        raise ValueError("its lists differ in length")
     trees = [
         _tree(tree, int(output), weight, where)
         for tree, output, weight in zip(model["trees"][:last], model["tree_info"], weights, strict=False)

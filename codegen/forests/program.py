@@ -27,7 +27,7 @@ from gossamer.codegen.forests.slots import slot_instructions
 from gossamer.codegen.forests.splits import Input, Splits, split
 from gossamer.codegen.forests.sums import Sums, add_up
 from gossamer.codegen.forests.tally import tally_bytes, tally_pays
-from gossamer.codegen.forests.trees import Forest, ForestError, Tree
+from gossamer.codegen.forests.trees import Forest, ForestError, Tree, one_class_a_leaf
 from gossamer.codegen.forests.xtensa.fitting import assemble
 from gossamer.codegen.forests.xtensa.paths import Paths
 from gossamer.codegen.program import Target
@@ -59,6 +59,7 @@ class ForestSettings:
     flash_limit_bytes: int | None = None
     layout: Layout = Layout.AUTO
     target: Target = Target.PORTABLE
+    votes: bool = False  # each tree of a random forest votes for one class, which is another model
 
     def __post_init__(self) -> None:
         """Take the command line's words, too. Raises ForestError."""
@@ -154,6 +155,8 @@ def compile_forest(forest: Forest, settings: ForestSettings | None = None, file:
     """Turn thresholds and leaves into integers and lay the nodes out. Raises ForestError."""
     settings = settings or ForestSettings()
     limit = settings.flash_limit_bytes
+    if settings.votes:
+        forest = one_class_a_leaf(forest, file)
     forest = replace(forest, trees=_in_turns(forest, file))
     if settings.layout is Layout.INDEX:
         program = _indexed(forest, settings, file)

@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
+from gossamer.codegen.forests.files import is_pickle, library_of
 from gossamer.codegen.forests.from_lightgbm import read_lightgbm
 from gossamer.codegen.forests.from_sklearn import read_estimator
 from gossamer.codegen.forests.from_xgboost import check_missing, read_xgboost
-from gossamer.codegen.forests.scaling import SCALERS, can_unscale, unscaled
-from gossamer.codegen.forests.trees import Forest, ForestError, check_tree, renumbered
+from gossamer.codegen.forests.scaling import SCALERS, can_unscale, transformed, unscaled
+from gossamer.codegen.forests.trees import Forest, ForestError, Link, check_tree, renumbered
 from gossamer.codegen.model_file import plain_bytes
 
-PICKLES: Final = (".joblib", ".pkl", ".pickle")
+_FEATURES_MOST: Final = 1 << 22
 
 
 @dataclass(frozen=True, eq=False)
@@ -32,7 +33,7 @@ def open_source(model: Any) -> Source:
     if not isinstance(model, str | Path):
         return Source(type(model).__name__, model)
     path = Path(model)
-    if path.suffix.lower() in PICKLES:
+    if is_pickle(path):
         return Source(str(path), _unpickled(path))
     return Source(str(path), path=path)
 
@@ -42,50 +43,74 @@ def read_forest(source: Source) -> Forest:
     where = source.file
     if source.path is None:
         return _checked(_of_estimator(source.estimator, where), where)
-    data, suffix = plain_bytes(source.path, "a .joblib, .json or .txt model"), source.path.suffix.lower()
-    if suffix == ".ubj":
-        raise ForestError("XGBoost's binary format is not read", where, "save it with save_model('model.json')")
-    if suffix == ".json":
+    package, data = read_file(source.path)
+    if package == "xgboost":
         return _checked(read_xgboost(data, where), where)
-    try:
-        return _checked(read_lightgbm(data.decode(), where), where)
-    except UnicodeDecodeError:
-        raise ForestError("this is no text", where, "save it again with save_model('model.txt')") from None
+    return _checked(read_lightgbm(data.decode(errors="replace"), where), where)
+
+
+def read_file(path: Path) -> tuple[str, bytes]:
+    """Return the package that saved a file, and its bytes. Raises ModelError, ForestError."""
+    data = plain_bytes(path, "a model of scikit-learn, XGBoost or LightGBM")
+    return library_of(data, str(path)), data
+
+
+def unwrapped(estimator: Any) -> tuple[list[Any], Any]:
+    """Return the steps before the trees and the estimator that has them, out of pipelines and searches for the best."""
+    estimator = getattr(estimator, "best_estimator_", estimator)
+    if type(estimator).__name__ != "Pipeline":
+        return [], estimator
+    *steps, last = (step for _, step in estimator.steps)
+    inner, last = unwrapped(last)
+    return [step for step in steps if step not in (None, "passthrough")] + inner, last
 
 
 def _of_estimator(estimator: Any, where: str) -> Forest:
     """Read an estimator of scikit-learn, XGBoost or LightGBM, also behind scalers or a search for the best."""
-    estimator = getattr(estimator, "best_estimator_", estimator)
-    if type(estimator).__name__ == "Pipeline":
-        return _of_pipeline(estimator, where)
+    steps, last = unwrapped(estimator)
+    for name in (type(step).__name__ for step in steps):
+        if name not in SCALERS:
+            mend = f"do it on the device, and save {type(last).__name__} alone, fitted on what comes of it"
+            raise ForestError(f"{name} stands before the trees", where, mend)
+    forest = _of_trees(last, where)
+    if not steps:
+        return forest
+    if any(getattr(step, "n_features_in_", None) != forest.features for step in steps):
+        raise ForestError("a scaler is not fitted to the features of the trees", where, "fit the whole pipeline")
+    if not can_unscale(forest):
+        raise ForestError("it takes 0 for a missing value behind a scaler", where, "train it without the scaler")
+    return unscaled(forest, partial(transformed, steps))
+
+
+def _of_trees(estimator: Any, where: str) -> Forest:
     package = type(estimator).__module__.partition(".")[0]
+    if package not in ("xgboost", "lightgbm"):
+        return read_estimator(estimator, where)
+    is_wrapped = hasattr(estimator, "__sklearn_is_fitted__")
+    if is_wrapped and not estimator.__sklearn_is_fitted__():
+        raise ForestError(f"this {type(estimator).__name__} is not fitted", where, "call its fit() and save it again")
+    if not is_wrapped and type(estimator).__name__ != "Booster":
+        raise ForestError(f"this is {package}'s {type(estimator).__name__}", where, "save one booster or estimator")
     if package == "xgboost":
-        is_wrapped = hasattr(estimator, "get_booster")
         booster = estimator.get_booster() if is_wrapped else estimator
         forest = read_xgboost(bytes(booster.save_raw("json")), where, of_estimator=is_wrapped)
         check_missing(forest, getattr(estimator, "missing", None), where)
-        return forest
-    if package == "lightgbm":
-        booster = getattr(estimator, "booster_", estimator)
-        return read_lightgbm(booster.model_to_string(), where, _labels(estimator))
-    return read_estimator(estimator, where)
+    else:
+        booster = estimator.booster_ if is_wrapped else estimator
+        forest = read_lightgbm(booster.model_to_string(), where, getattr(estimator, "classes_", None))
+    return _as_predicted(forest, estimator, where) if is_wrapped else forest
 
 
-def _of_pipeline(pipeline: Any, where: str) -> Forest:
-    names = [type(step).__name__ for _, step in pipeline.steps]
-    mend = f"do it on the device, and save {names[-1]} alone, fitted on what comes of it"
-    for name in names[:-1]:
-        if name not in SCALERS:
-            raise ForestError(f"{name} stands before the trees", where, mend)
-    forest = _of_estimator(pipeline.steps[-1][1], where)
-    if not can_unscale(forest):
-        raise ForestError("its trees take missing values for 0 behind a scaler", where, "train them without the scaler")
-    return unscaled(forest, pipeline[:-1].transform) if len(names) > 1 else forest
-
-
-def _labels(estimator: Any) -> Sequence[Any] | None:
-    labels: Sequence[Any] | None = getattr(estimator, "classes_", None)
-    return labels
+def _as_predicted(forest: Forest, estimator: Any, where: str) -> Forest:
+    """Give classes where a classifier does and numbers where a regressor does, whatever the objective."""
+    has_classes = hasattr(estimator, "predict_proba")
+    if forest.link is Link.SIGMOID:
+        return replace(forest, classes=2 * has_classes, labels=forest.labels if has_classes else None)
+    if has_classes != bool(forest.classes):
+        wanted = "classes" if has_classes else "numbers"
+        what = f"this {type(estimator).__name__} has an objective that is not for {wanted}"
+        raise ForestError(what, where, "train it with the default objective")
+    return forest
 
 
 def _unpickled(path: Path) -> Any:
@@ -108,15 +133,24 @@ def _unpickled(path: Path) -> Any:
         raise ForestError(f"it needs the package {error.name}", str(path), f"pip install {error.name}") from None
     except Exception as error:  # a damaged pickle can raise anything
         what = " ".join(str(error).split()) or type(error).__name__
-        raise ForestError(f"it cannot be loaded ({what[:200]})", str(path), "save it again with joblib.dump") from None
+        mend = (
+            "call export_forest in the program that made it" if "__main__" in what else "save it again with joblib.dump"
+        )
+        raise ForestError(f"it cannot be loaded ({what[:200]})", str(path), mend) from None
 
 
 def _checked(forest: Forest, where: str) -> Forest:
     """Refuse what could not be a forest. Raises ForestError."""
     if not forest.trees:
         raise ForestError("there are no trees in it", where, "train it before you save it")
+    if not 0 < forest.features <= _FEATURES_MOST:
+        raise ForestError(f"it has {forest.features:,} features", where, "no microcontroller holds such a sample")
     if forest.classes == 1:
         raise ForestError("it knows one class only", where, "train it on samples of two or more")
+    if forest.outputs > 1 and forest.outputs != forest.classes:
+        raise ForestError(
+            f"its objective makes no classes of its {forest.outputs} sums", where, "train with a built-in one"
+        )
     trees = [renumbered(tree) for tree in forest.trees]
     for tree in trees:
         check_tree(tree, forest.features, where)

@@ -6,7 +6,7 @@ Each scaler is asked itself, float32 by float32, so that its own rounding is in 
 from __future__ import annotations
 
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
@@ -21,8 +21,15 @@ _GREATEST: Final = 0x7F7F_FFFF  # of the finite float32s, as integers in their o
 
 
 def can_unscale(forest: Forest) -> bool:
-    """Tell whether no split compares a missing value as 0, which scaling moves."""
-    return all(missing in (Missing.LEFT, Missing.RIGHT) for tree in forest.trees for missing in tree.missing)
+    """Tell whether no split takes 0 for a missing value, which scaling moves."""
+    return all({Missing.ZERO_LEFT, Missing.ZERO_RIGHT}.isdisjoint(tree.missing) for tree in forest.trees)
+
+
+def transformed(scalers: Sequence[Any], x: NDArray[np.float32]) -> Any:
+    """Return what scalers make of samples [n, features], one after the other."""
+    for scaler in scalers:
+        x = scaler.transform(x)
+    return x
 
 
 def unscaled(forest: Forest, transform: Callable[[NDArray[np.float32]], Any]) -> Forest:
@@ -51,7 +58,8 @@ def unscaled(forest: Forest, transform: Callable[[NDArray[np.float32]], Any]) ->
         for node in np.flatnonzero(tree.feature != LEAF):
             feature = int(tree.feature[node])
             threshold[node] = moved[np.searchsorted(found[feature], tree.threshold[node]), feature]
-        trees.append(replace(tree, threshold=threshold))
+        missing = [Missing.LEFT if left else Missing.RIGHT for left in tree.missing_goes_left]  # a scaler keeps NaN
+        trees.append(replace(tree, threshold=threshold, missing=missing))
     return replace(forest, trees=trees)
 
 

@@ -7,7 +7,7 @@ thresholds of doubles become the greatest float32 that still goes left.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum
 from functools import cached_property
 from typing import Any, Final
@@ -135,6 +135,19 @@ class Forest:
     def votes(self) -> bool:
         """Tell whether each tree shares one vote among the classes."""
         return self.link is Link.MEAN and bool(self.classes)
+
+
+def one_class_a_leaf(forest: Forest, where: str) -> Forest:
+    """Give each tree's whole vote to the greatest class of its leaf; of equal ones the first. Raises ForestError."""
+    if not forest.votes:
+        raise ForestError(f"the trees of {forest.kind} do not vote on classes", where, "leave out --votes")
+
+    def whole(values: NDArray[np.float64]) -> NDArray[np.float64]:
+        if forest.outputs == 1:
+            return np.where(values > 0, 1.0, -1.0)
+        return np.where(np.arange(forest.outputs) == values.argmax(axis=1, keepdims=True), 1.0, 0.0)
+
+    return replace(forest, trees=[replace(tree, values=whole(tree.values)) for tree in forest.trees])
 
 
 def at_most(thresholds: NDArray[np.float64]) -> NDArray[np.float32]:

@@ -12,9 +12,8 @@ from gossamer.errors import GossamerError
 if TYPE_CHECKING:
     from gossamer.codegen.forests.program import ForestProgram
 
-_ENDINGS: Final = frozenset({".joblib", ".pkl", ".pickle", ".json", ".txt", ".ubj"})
 # What `codegen` passes on; its other options are for .tflite models.
-OWN: Final = frozenset({"input_", "layout", "samples_file"})  # no other model takes these
+OWN: Final = frozenset({"input_", "layout", "samples_file", "votes"})  # no other model takes these
 _SHARED: Final = ("source", "out", "name", "target", "flash_limit", "plan", "data", "check_", "samples")
 PARAMETERS: Final = OWN.union(_SHARED)
 
@@ -34,11 +33,14 @@ class ForestRequest:
     check: bool
     samples: int
     target: str
+    votes: bool = False
 
 
 def is_forest(path: Path) -> bool:
-    """Tell by a file's ending whether it holds trees."""
-    return path.suffix.lower() in _ENDINGS
+    """Tell whether a file holds trees."""
+    from gossamer.codegen.forests.files import holds_trees
+
+    return holds_trees(path)
 
 
 def export_forest(request: ForestRequest) -> bool:
@@ -57,12 +59,17 @@ def export_forest(request: ForestRequest) -> bool:
     limit = number_of_bytes(request.flash_limit, "--flash-limit")
     source = open_source(request.model)
     # Whatever a check needs is found before anything is written.
-    library = check.find_library(source) if request.check else None
+    library = check.find_library(source, votes=request.votes) if request.check else None
+    settings = ForestSettings(
+        request.name, Input(request.input), limit, Layout(request.layout), Target(request.target), request.votes
+    )
+    program = compile_source(source, settings)
     if request.check and request.target == "esp32s3":
+        from gossamer.twin_emu.forest_check import refuse_expf
+
+        refuse_expf(program)
         toolchain.find()
         toolchain.find_emulator()
-    settings = ForestSettings(request.name, Input(request.input), limit, Layout(request.layout), Target(request.target))
-    program = compile_source(source, settings)
     if request.data is None:
         x = check.draw_features(program, request.samples)
     else:

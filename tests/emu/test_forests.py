@@ -85,6 +85,14 @@ def test_assembly(classes: int, input_: Input, layout: Layout, options: dict) ->
     votes_as_the_library(model, program, x)
 
 
+@pytest.mark.parametrize("classes", [2, 10])
+def test_assembly_of_one_vote_a_tree(classes: int) -> None:
+    model = ensemble.RandomForestClassifier(8, max_depth=5, random_state=0).fit(X, Y % classes)
+    program = compile_source(open_source(model), ForestSettings(input=Input.UINT8, target=Target.ESP32S3, votes=True))
+    counts = sum(np.eye(classes)[tree.predict(X[:400]).astype(int)] for tree in model)
+    assert program.paths and np.array_equal(run_on_chip(program, X[:400]).outputs[:, 0], counts.argmax(axis=1))
+
+
 @pytest.mark.parametrize("features", [224, 225])
 def test_assembly_ends_where_a_byte_does(features: int) -> None:
     x = np.pad(X[:, :62], ((0, 0), (features - 62, 0)))

@@ -37,13 +37,14 @@ def main() -> None:
         "xgboost_binary.json": (xgboost.XGBClassifier(max_depth=3, **small), binary),
         "xgboost_three.json": (xgboost.XGBClassifier(max_depth=2, num_parallel_tree=2, **small), three),
         "xgboost_counts.json": (xgboost.XGBRegressor(max_depth=3, objective="count:poisson", **small), three),
+        "xgboost_dart.ubj": (xgboost.XGBClassifier(max_depth=2, booster="dart", rate_drop=0.3, **small), binary),
         "lightgbm_binary.txt": (lightgbm.LGBMClassifier(zero_as_missing=True, **quiet), binary),
         "lightgbm_three.txt": (lightgbm.LGBMClassifier(use_missing=False, **quiet), three),
         "lightgbm_numbers.txt": (lightgbm.LGBMRegressor(**quiet), known[:, 0] * known[:, 1]),
     }
     for name, (model, y) in models.items():
         model.fit(x, y)
-        if name.endswith(".json"):
+        if name.startswith("xgboost"):
             model.save_model(SAMPLES / name)
         else:
             model.booster_.save_model(SAMPLES / name)

@@ -14,10 +14,12 @@ import numpy as np
 import pytest
 from sklearn import datasets, ensemble, tree
 from sklearn.decomposition import PCA
+from sklearn.dummy import DummyClassifier
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import MinMaxScaler, RobustScaler, StandardScaler
 
 from gossamer.cli import main
+from gossamer.cli._forest import is_forest
 from gossamer.codegen.forests import check
 from gossamer.codegen.forests.branches import can_branch
 from gossamer.codegen.forests.export import compile_source, export_forest
@@ -80,12 +82,14 @@ def test_scikit_learn(name: str) -> None:
     assert equal, lines
 
 
-@pytest.mark.parametrize("scaler", [StandardScaler(), MinMaxScaler((-3, 5)), RobustScaler()], ids=str)
+@pytest.mark.parametrize(
+    "scaler", [StandardScaler(copy=False), MinMaxScaler((-3, 5)), RobustScaler(), "passthrough", None], ids=str
+)
 def test_scalers_are_taken_over(scaler: Any) -> None:
     """Samples on the moved thresholds and right behind them go where the scaler and the trees send them."""
     x, y = CELLS
     forest = ensemble.RandomForestClassifier(10, max_depth=5, random_state=0)
-    equal, lines = outcome(make_pipeline(scaler, forest).fit(x, y), x)
+    equal, lines = outcome(make_pipeline(scaler, forest).fit(x.copy(), y), x)
     assert equal, lines
 
 
@@ -250,6 +254,39 @@ def test_ties_are_told() -> None:
     assert found.equal and f"equal but for {ties.sum()} ties" in found.lines[0]
 
 
+def counted_votes(model: Any, x: np.ndarray) -> np.ndarray:
+    return np.array(
+        [np.bincount(row, minlength=model.n_classes_) for row in np.array([one.predict(x) for one in model], int).T]
+    )
+
+
+@pytest.mark.parametrize("layout", [Layout.AUTO, Layout.TABLE, Layout.CODE, Layout.INDEX])
+@pytest.mark.parametrize("classes", [2, 10])
+def test_one_vote_a_tree(classes: int, layout: Layout) -> None:
+    """Equal shares of a leaf, and equal counts of votes, go to the first class."""
+    x, y = DIGITS[0], DIGITS[1] % classes
+    model = ensemble.RandomForestClassifier(6, max_depth=4, min_samples_leaf=2, random_state=0).fit(x[:300], y[:300])
+    counts, ours = counted_votes(model, x), check.run_forest(compiled(model, layout=layout, votes=True), x)
+    assert (np.sort(counts)[:, -1] == np.sort(counts)[:, -2]).any()
+    assert np.array_equal(ours.classes, counts.argmax(axis=1)) and np.allclose(ours.numbers, counts / 6, atol=1e-6)
+
+
+def test_a_leaf_of_equal_shares_votes_for_the_first() -> None:
+    model = tree.DecisionTreeClassifier().fit([[0], [0], [1]], [0, 1, 1])
+    assert check.run_forest(compiled(model, votes=True), np.c_[[0, 1]]).numbers.tolist() == [[1, 0], [0, 1]]
+
+
+def test_check_of_votes_excuses_no_tie() -> None:
+    x, y = CELLS
+    model = make_pipeline(StandardScaler(), ensemble.ExtraTreesClassifier(2, max_depth=3, random_state=0))
+    program = compiled(model.fit(x, np.where(y, "ill", "well")), votes=True)
+    theirs = check.ask(check.find_library(open_source(model), votes=True), x, "x")
+    assert check.check_forest(program, theirs, x).equal
+    assert not check.check_forest(compiled(model), theirs, x).equal
+    other = replace(theirs, classes=np.where(theirs.numbers[:, 0] == 0.5, 1, theirs.classes))
+    assert not check.check_forest(program, other, x).equal
+
+
 def test_names_of_classes(tmp_path: Path) -> None:
     x, y = datasets.load_iris(return_X_y=True)
     names = np.array(['se"tosa', "versicolor", "virgínica"])[y]
@@ -304,6 +341,42 @@ def test_command(forest: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert "1,797 samples: classes equal" in said and "blocks" in said
     assert sorted(path.name for path in Path("out").iterdir()) == ["digits.c", "digits.h"]
     assert "Trees, and the blocks of 32 bytes" in Path("plan.html").read_text()
+
+
+def test_command_with_votes(forest: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    model, x = joblib.load(forest), DIGITS[0]
+    changed = (counted_votes(model, x).argmax(axis=1) != model.predict(x)).sum()
+    assert changed and main(["codegen", str(forest), "--votes", "--check", "digits.npz"]) == 0
+    assert f"\n{changed} of them get another class" in capsys.readouterr().out
+    assert "--votes" in Path("generated/model.h").read_text()
+
+
+def test_votes_of_other_models_are_refused(forest: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    numbers = save(ensemble.RandomForestRegressor(2).fit(*PATIENTS))()
+    for model in numbers, str(SAMPLES / "xgboost_three.json"), "a.tflite":
+        assert main(["codegen", model, "--votes", "--check"]) == 2
+        assert ("--votes is for trees" if model == "a.tflite" else "leave out --votes") in capsys.readouterr().err
+    assert not Path("generated").exists()
+
+
+@pytest.mark.parametrize("name", ["forest.joblib.gz", "forest.pkl.xz"])
+def test_compressed_pickles(name: str, forest: Path) -> None:
+    joblib.dump(joblib.load(forest), name)
+    assert main(["codegen", name]) == 0
+
+
+@pytest.mark.parametrize("name", ["a.model", "a.bin", "a", "a.txt", "a.json"])
+@pytest.mark.parametrize("sample", ["xgboost_dart.ubj", "xgboost_binary.json", "lightgbm_binary.txt"])
+def test_content_tells_the_library(sample: str, name: str, tmp_path: Path) -> None:
+    (tmp_path / name).write_bytes((SAMPLES / sample).read_bytes())
+    assert main(["codegen", str(tmp_path / name), "-o", str(tmp_path)]) == 0
+    assert sample.partition("_")[0] in (tmp_path / "model.h").read_text().lower()
+
+
+@pytest.mark.parametrize("name", ["a.model", "a.bin"])
+def test_a_tflite_model_may_have_such_a_name(name: str, tmp_path: Path) -> None:
+    (tmp_path / name).write_bytes(b"\x80\x04\0\0TFL3")
+    assert not is_forest(tmp_path / name)
 
 
 @pytest.mark.parametrize(("x", "lost"), [([0, 1, 2, 3], 0), ([0.1, 0.2, 0.3, 0.4], 2), ([0, 100, 200, 300], 2)])
@@ -369,6 +442,17 @@ def text(name: str, content: str) -> Callable[[], str]:
 REFUSED = {
     "a pipeline": (save(make_pipeline(PCA(2), tree.DecisionTreeClassifier()).fit(*CELLS)), "PCA stands before"),
     "not fitted": (save(ensemble.RandomForestClassifier()), "not fitted"),
+    "a scaler that is not fitted": (
+        save(make_pipeline(StandardScaler(), tree.DecisionTreeClassifier().fit(*CELLS))),
+        "fit the whole pipeline",
+    ),
+    "a random beginning": (
+        save(
+            ensemble.GradientBoostingClassifier(n_estimators=1, init=DummyClassifier(strategy="stratified")).fit(*CELLS)
+        ),
+        "without init",
+    ),
+    "a dict": (save({"model": tree.DecisionTreeClassifier()}), "save the estimator alone"),
     "one class": (save(tree.DecisionTreeClassifier().fit(CELLS[0], np.zeros(569, int))), "one class only"),
     "no trees": (save(StandardScaler()), "this is a StandardScaler"),
     "another version": (older, "saved it, and"),
@@ -378,9 +462,21 @@ REFUSED = {
     ),
     "torn XGBoost": (torn("xgboost_binary.json"), "no whole JSON file"),
     "torn LightGBM": (torn("lightgbm_binary.txt", 0.3), "ends before"),
+    "a lost digit": (
+        text("a.txt", (SAMPLES / "lightgbm_three.txt").read_text().replace("leaf_value=0.", "leaf_value=0", 1)),
+        "not as long as tree_sizes says",
+    ),
+    "features without end": (
+        text("a.json", (SAMPLES / "xgboost_binary.json").read_text().replace('feature":"5', 'feature":"5000000000')),
+        "5,000,000,000 features",
+    ),
     "other JSON": (text("a.json", "[1, 2]"), "no XGBoost model"),
     "other text": (text("a.txt", "hello"), "no LightGBM model"),
-    "binary XGBoost": (text("a.ubj", "{L"), "binary format"),
+    "torn binary XGBoost": (torn("xgboost_dart.ubj"), "binary format (it ends too soon)"),
+    "lists without end": (text("a.json", '{"a":' + "[" * 100_000), "no whole JSON file"),
+    "the format of old XGBoost": (text("a.model", "binf"), "before 2.1 as 'model.json'"),
+    "a dump of LightGBM": (text("a.json", '{"name": "tree", "tree_info": []}'), "LightGBM's dump_model"),
+    "a pickle that passes for data": (lambda: str(Path("forest.joblib").rename("a.bin")), "end in .joblib"),
     "no such file": (lambda: "none.joblib", "no such file"),
 }
 
@@ -415,6 +511,14 @@ def test_refused_options(options: list[str], words: str, forest: Path, capsys: p
     assert main(["codegen", str(forest), "-o", "out", *options]) == 2
     assert words in capsys.readouterr().err
     assert not Path("out").exists()
+
+
+def test_what_the_chip_cannot_check_is_not_written(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    joblib.dump(ensemble.HistGradientBoostingRegressor(loss="poisson", max_iter=2).fit(*PATIENTS), tmp_path / "a.pkl")
+    assert (
+        main(["codegen", str(tmp_path / "a.pkl"), "-o", str(tmp_path / "out"), "--target", "esp32s3", "--check"]) == 2
+    )
+    assert "needs expf" in capsys.readouterr().err and not (tmp_path / "out").exists()
 
 
 def test_damaged_files_are_refused_in_a_line(tmp_path: Path) -> None:

@@ -28,7 +28,8 @@ def write_statement(
     `votes` begin with a leaf of the table at n, whose first byte is in v. Leaves of the code jump to their .Lclass<k>_
     and .Lmixed. They return for the next tree, or go to .Lend.
     """
-    calls = (f"call0 .Ltree{number}_%=" for number in range(len(paths.trees)))
+    # Without the underscore, -mlongcalls makes a load and a call of many of them; all trees are within reach.
+    calls = (f"_call0 .Ltree{number}_%=" for number in range(len(paths.trees)))
     lines = [*calls, "movi %[v], -1", "j .Lend%=", *paths.lines, *_walk(paths.nodes), *votes, ".Lend%=:"]
     held = {f"k{number}": str(limit) for number, limit in enumerate(paths.held)}
     read = {"x": f"(uintptr_t)x - {paths.nodes.first_feature} * sizeof *x", **read, **held}

@@ -17,7 +17,7 @@ def codegen(
         Path | None,
         typer.Argument(
             metavar="MODEL|EXPERIMENT.toml",
-            help="What to turn into C, by its ending: .tflite; trees as .joblib, .json (XGBoost) or .txt (LightGBM).",
+            help="What to turn into C: a .tflite model; trees as .joblib, or as XGBoost or LightGBM saved them.",
             show_default=False,
         ),
     ] = None,
@@ -77,6 +77,12 @@ def codegen(
             show_default=False,
         ),
     ] = None,
+    votes: Annotated[
+        bool,
+        typer.Option(
+            "--votes", help="Random forests: each tree votes for one class; smaller and faster, but another model."
+        ),
+    ] = False,
 ) -> None:
     """Turn a TensorFlow Lite model, trees or an experiment into C; exit with 1 if a check finds a difference."""
     from gossamer.cli import _codegen, _forest
@@ -88,23 +94,22 @@ def codegen(
         raise typer.BadParameter("name a .tflite model or an experiment's .toml")
     if weights not in (8, 4, 2, 1):
         raise typer.BadParameter("--weights is 8, 4, 2 or 1")
+    is_experiment = source.suffix == ".toml"
+    if not is_experiment:
+        _refuse_given(context, {"set_"}, "an experiment's .toml")
     if _forest.is_forest(source):
         _refuse_given(context, context.params.keys() - _forest.PARAMETERS, "a .tflite model")
         types = input_.value, layout.value
         data = samples_file or data
         wanted = _forest.ForestRequest(
-            source, out, name, *types, flash_limit, plan, data, check_, samples, target.value
+            source, out, name, *types, flash_limit, plan, data, check_, samples, target.value, votes
         )
         if not _forest.export_forest(wanted):
             raise typer.Exit(PARTED_EXIT)
         return
-    is_experiment = source.suffix == ".toml"
-    _refuse_given(
-        context,
-        context.params.keys() - {"source", "out", "set_"} if is_experiment else {"set_", *_forest.OWN},
-        "a .tflite model" if is_experiment else "an experiment's .toml",
-    )
+    _refuse_given(context, _forest.OWN, "trees")
     if is_experiment:
+        _refuse_given(context, context.params.keys() - {"source", "out", "set_"}, "a .tflite model")
         _codegen.export_experiment(source, set_ or [], out)
         return
     request = _codegen.ModelRequest(

@@ -1,0 +1,59 @@
+"""Tell which files hold trees, and whose. XGBoost and LightGBM save under any name, so their content tells."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+from typing import Final
+
+from gossamer.codegen._schema import IDENTIFIER
+from gossamer.codegen.forests.trees import ForestError
+
+PICKLES: Final = (".joblib", ".pkl", ".pickle")
+_COMPRESSED: Final = (".z", ".gz", ".bz2", ".xz", ".lzma", ".lz4")  # joblib compresses by these endings
+_ENDINGS: Final = (".json", ".ubj", ".txt", ".model", ".bst", ".xgb", ".lgb")
+_HEAD_BYTES: Final = 64
+_XGBOOST: Final = re.compile(rb'\{L\0|\s*\{\s*"')
+_LIGHTGBM: Final = re.compile(rb"tree\r?\n")
+_PICKLE: Final = re.compile(rb"\x80[\x02-\x05]")
+
+
+def is_pickle(path: Path) -> bool:
+    """Tell by the ending alone: a file that passes for data must not run code."""
+    name = path.with_suffix("") if path.suffix.lower() in _COMPRESSED else path
+    return name.suffix.lower() in PICKLES
+
+
+def holds_trees(path: Path) -> bool:
+    """Tell a file of trees from what else becomes C."""
+    if path.suffix.lower() in (".tflite", ".toml"):
+        return False
+    head = _head(path)
+    if head[4:8] == IDENTIFIER:
+        return False
+    is_named = is_pickle(path) or path.suffix.lower() in _ENDINGS
+    return is_named or any(begin.match(head) for begin in (_XGBOOST, _LIGHTGBM, _PICKLE))
+
+
+def library_of(data: bytes, where: str) -> str:
+    """Return the package that saved a file's bytes. Raises ForestError."""
+    if _XGBOOST.match(data):
+        return "xgboost"
+    if _LIGHTGBM.match(data):
+        return "lightgbm"
+    if _PICKLE.match(data):
+        mend = "if you trust it, let its name end in .joblib"
+        raise ForestError("this is a pickle, which runs the code that its maker put into it", where, mend)
+    mend = "save it with save_model, not dump_model; of XGBoost before 2.1 as 'model.json'"
+    raise ForestError("this is no XGBoost model and no LightGBM model", where, mend)
+
+
+def _head(path: Path) -> bytes:
+    """Return a file's first bytes; none if it cannot be read, which its reader will report."""
+    try:
+        if path.is_file():
+            with path.open("rb") as file:
+                return file.read(_HEAD_BYTES)
+    except OSError:
+        pass
+    return b""
