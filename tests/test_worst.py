@@ -17,6 +17,7 @@ from gossamer.record import read_run
 from gossamer.runs import worst
 from gossamer.runs.troubles import Trouble, limits_of, with_troubles
 from gossamer.runs.watching import Watcher
+from gossamer.trials import TimedOutcome
 
 EXAMPLE = "examples/digits_gist.toml"
 SMALL = ["--set", "experiment.nodes=4", "--set", "experiment.rounds=6", "--set", "topology.degree=2"]
@@ -59,13 +60,13 @@ def test_the_search_finds_what_does_harm_and_leaves_out_what_does_not(tmp_path, 
     def run_trial(experiment, where):
         cuts = effects(experiment.faults, 30).partitions
         lost = sum(0.01 for cut in cuts if 6 in cut.nodes for round_ in range(cut.first, cut.end) if 10 <= round_ < 15)
-        return SimpleNamespace(mean_accuracy=np.array([0.9 - lost])), None
+        return SimpleNamespace(mean_accuracy=np.array([0.9 - lost]))
 
     class Here:
         def map(self, function, calls):
             yield from ((number, function(*call)) for number, call in enumerate(calls))
 
-    monkeypatch.setattr(worst, "run_timed_trial", run_trial)
+    monkeypatch.setattr(worst, "run_trial", run_trial)
     monkeypatch.setattr(worst, "on_this_machine", lambda *_: contextlib.nullcontext(Here()))
     request = worst.WorstRequest(EXAMPLE, (), 1000, 3, "accuracy", 1, None, tmp_path / "it.toml")
     found = worst.find_worst(request, Watcher())
@@ -90,10 +91,11 @@ def test_the_file_replays_to_what_was_found(tmp_path, capsys):
 
 
 def test_seconds_are_those_until_the_last_reports_are_good_enough():
-    accuracy = np.array([[0.5, np.nan, np.nan], [0.9, 0.6, np.nan], [0.7, 1.0, np.nan]])  # the third is a liar
+    correct = np.array([[5, 0, 0], [9, 6, 0], [7, 10, 0]])  # of 10; the second is tested late, the third never
     at_s = np.array([[1.0, 2.0, 1.0], [3.0, 4.0, 2.0], [5.0, 9.0, 30.0]])
+    outcome = TimedOutcome(correct, 10 * (correct > 0), *[None] * 4, at_s)
     # The mean of the two is 0.25 from 1 s on, 0.45 from 3, 0.75 from 4, 0.65 from 5 and 0.85 from 9.
-    found = [worst.seconds_until(target, accuracy, at_s) for target in (0.2, 0.3, 0.7, 0.8, 0.9)]
+    found = [outcome.seconds_until(target) for target in (0.2, 0.3, 0.7, 0.8, 0.9)]
     assert found == [1.0, 3.0, 4.0, 9.0, 9.0]
 
 

@@ -9,9 +9,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-import numpy as np
-from numpy.typing import NDArray
-
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
 from gossamer.experiment import Experiment
 from gossamer.place import tell_nobody
@@ -26,6 +23,7 @@ from gossamer.trials import (
     Cache,
     Outcome,
     Study,
+    TimedOutcome,
     Trial,
     curves,
     figure,
@@ -161,14 +159,8 @@ def _results(study: Study, missing: Sequence[int], workers: Workers) -> Iterator
                 yield from ((numbers[call], result) for call, result in able.map(run_trial, calls))
 
 
-def run_trial(experiment: Experiment, where: str) -> Outcome | str:
+def run_trial(experiment: Experiment, where: str) -> TimedOutcome | str:
     """Run a trial; of an error, return its words. Runs in a process of its own, which may be elsewhere."""
-    found = run_timed_trial(experiment, where)
-    return found if isinstance(found, str) else found[0]
-
-
-def run_timed_trial(experiment: Experiment, where: str) -> tuple[Outcome, NDArray[np.float64]] | str:
-    """Do as `run_trial`; also return when free nodes reported their rounds, in seconds, [R, N]."""
     from gossamer import models, native
     from gossamer.spec.robust import liars
     from gossamer.spec.settings import Settings
@@ -181,11 +173,10 @@ def run_timed_trial(experiment: Experiment, where: str) -> tuple[Outcome, NDArra
             open_place(job, where, engine, Path(folder), tell_nobody, threads=1) as place,
         ):
             place.start(0)
-            rounds = [place.round(number) for number in range(experiment.experiment.rounds)]
+            rounds = (place.round(number) for number in range(experiment.experiment.rounds))
+            return TimedOutcome.of(rounds, liars(Settings.from_words(job.config)))
     except GossamerError as error:
         return str(error)
-    at_s = np.array([[row.get("at_s", 0.0) for row in rows] for rows in rounds])
-    return Outcome.of(rounds, liars(Settings.from_words(job.config))), at_s
 
 
 def find_problems(experiment: Experiment) -> tuple[list[Problem], tuple[str, ...]]:

@@ -10,18 +10,15 @@ from random import Random
 from statistics import median
 from typing import Final
 
-import numpy as np
-from numpy.typing import NDArray
-
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Experiment
 from gossamer.files import write_whole
 from gossamer.runs.cores import Workers
 from gossamer.runs.jobs import prepare
-from gossamer.runs.studying import on_this_machine, run_timed_trial
+from gossamer.runs.studying import on_this_machine, run_trial
 from gossamer.runs.troubles import REACH, Limits, Schedule, limits_of, size, smaller, with_troubles
 from gossamer.runs.watching import Watcher
-from gossamer.trials import Outcome
+from gossamer.trials import TimedOutcome
 
 LEAST_BUDGET: Final = 40
 _DRAWN: Final = 5  # one in so many runs tries a schedule drawn blindly
@@ -107,18 +104,6 @@ def _limits(experiment: Experiment, request: WorstRequest) -> Limits:
     return replace(limits, kinds=request.kinds or limits.kinds)
 
 
-def seconds_until(target: float, accuracy: NDArray[np.float64], at_s: NDArray[np.float64]) -> float:
-    """Return when the mean of what nodes last reported, [R, N], reaches a target; else the end of the run.
-
-    A node counts as 0 until it is first tested; one that never is does not count.
-    """
-    tested = ~np.isnan(accuracy[-1])
-    gains = np.diff(np.nan_to_num(accuracy[:, tested]), axis=0, prepend=0).ravel() / tested.sum()
-    moments_s, which = np.unique(at_s[:, tested].ravel(), return_inverse=True)
-    reached = np.bincount(which, gains).cumsum() >= target
-    return float(moments_s[reached.argmax() if reached.any() else -1])
-
-
 class _Search:
     """Know the harm of every schedule tried so far."""
 
@@ -130,11 +115,11 @@ class _Search:
         self._experiment, self._request, self._workers, self._watcher = experiment, request, workers, watcher
         self._draws = Random(request.seed)
         self._limits = limits
-        found = run_timed_trial(with_troubles(experiment, ()), "sim")
-        if isinstance(found, str):
-            raise RunError(found)
-        self._target = _REACHED * float(found[0].mean_accuracy[-1])
-        self.untroubled = self._measure(*found)
+        outcome = run_trial(with_troubles(experiment, ()), "sim")
+        if isinstance(outcome, str):
+            raise RunError(outcome)
+        self._target = _REACHED * float(outcome.mean_accuracy[-1])
+        self.untroubled = self._measure(outcome)
 
     def search(self) -> Schedule:
         """Breed schedules, the worst of them most; return the worst."""
@@ -177,17 +162,17 @@ class _Search:
     def _try(self, schedules: Iterable[Schedule]) -> None:
         new: Sequence[Schedule] = list(schedules)
         calls = [(with_troubles(self._experiment, schedule), "sim") for schedule in new]
-        for number, found in self._workers.map(run_timed_trial, calls):
-            if isinstance(found, str):
-                raise RunError(found)
-            harm = self._measure(*found) - self.untroubled
+        for number, outcome in self._workers.map(run_trial, calls):
+            if isinstance(outcome, str):
+                raise RunError(outcome)
+            harm = self._measure(outcome) - self.untroubled
             self.known[new[number]] = -harm if self._request.hurt == "accuracy" else harm
 
-    def _measure(self, outcome: Outcome, at_s: NDArray[np.float64]) -> float:
+    def _measure(self, outcome: TimedOutcome) -> float:
         """Return the last accuracy, or the rounds or seconds until nearly the untroubled one is reached."""
         if self._request.hurt == "accuracy":
             return float(outcome.mean_accuracy[-1])
         if self._request.hurt == "seconds":
-            return seconds_until(self._target, outcome.accuracy, at_s)
+            return outcome.seconds_until(self._target)
         reached = (outcome.mean_accuracy >= self._target).nonzero()[0]
         return float(reached[0] + 1 if len(reached) else len(outcome.mean_accuracy) + 1)

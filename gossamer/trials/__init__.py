@@ -3,7 +3,7 @@
 from gossamer.statistics import Interval, Rank, holm, interval, one_interval, paired_p, rank
 from gossamer.trials._file import Study, Trial, load_study
 from gossamer.trials._report import body, grouped, page, ranking, write_interval, write_p
-from gossamer.trials._results import Cache, Outcome, curves, table, table_rows
+from gossamer.trials._results import Cache, Outcome, TimedOutcome, curves, table, table_rows
 from gossamer.trials._summary import figure, summary
 from gossamer.trials._text import in_line
 
@@ -13,6 +13,7 @@ __all__ = [
     "Outcome",
     "Rank",
     "Study",
+    "TimedOutcome",
     "Trial",
     "body",
     "curves",

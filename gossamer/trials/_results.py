@@ -51,7 +51,7 @@ class Outcome:
     def fits(self, experiment: Experiment) -> bool:
         """Return whether this may be what the experiment's run finds: by the arrays' shapes and types."""
         shape = (experiment.experiment.rounds, experiment.experiment.nodes)
-        own: list[NDArray[Any]] = [getattr(self, field.name) for field in fields(self)]
+        own: list[NDArray[Any]] = [getattr(self, field.name) for field in fields(Outcome)]
         return all(array.shape == shape and array.dtype == kind for array, kind in zip(own, _TYPES, strict=True))
 
     @cached_property
@@ -96,6 +96,30 @@ class Outcome:
             found["rounds_to_target"] = int(met[0]) + 1 if len(met) else float("nan")
             found["bytes_to_target"] = float(self.node_bytes[met[0]]) if len(met) else float("nan")
         return found
+
+
+@dataclass(frozen=True)
+class TimedOutcome(Outcome):
+    """Hold also when free nodes reported their rounds, which no file keeps."""
+
+    at_s: NDArray[np.float64]
+
+    @classmethod
+    def of(cls, rounds: Iterable[Sequence[Row]], liars: NDArray[np.bool_] | None = None) -> TimedOutcome:
+        """Gather the rows as `Outcome` does."""
+        rows = list(rounds)
+        return cls(**vars(Outcome.of(rows, liars)), at_s=np.array([[r.get("at_s", 0.0) for r in own] for own in rows]))
+
+    def seconds_until(self, target: float) -> float:
+        """Return when the mean accuracy that nodes last reported reaches a target; else the end of the run.
+
+        A node counts as 0 until it is first tested; one that never is does not count.
+        """
+        tested = ~np.isnan(self.accuracy[-1])
+        gains = np.diff(np.nan_to_num(self.accuracy[:, tested]), axis=0, prepend=0).ravel() / tested.sum()
+        moments_s, which = np.unique(self.at_s[:, tested].ravel(), return_inverse=True)
+        reached = np.bincount(which, gains).cumsum() >= target
+        return float(moments_s[reached.argmax() if reached.any() else -1])
 
 
 class Cache:
