@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import math
 import re
-import sys
 import time
 from collections.abc import Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 
+from gossamer.cli._run import note
 from gossamer.errors import RunError
 from gossamer.fleet.at_broker import FleetBroker
 from gossamer.fleet.fetch import write_fetched
@@ -64,7 +64,7 @@ def fetch_boards(
         with closing(FleetBroker(broker, name or built.fleet.name)) as met:
             answers = met.fetch(key, wanted, timeout_s, None if nodes else _leave_out)
     elif built.has_journals:
-        answers = recall(built, nodes)
+        answers = recall(built, nodes, note)
         for board in sorted(wanted - answers.keys()):
             _leave_out(f"board {board} has no journal with a whole round")
     else:
@@ -83,7 +83,7 @@ def fetch_boards(
 
 
 def _leave_out(why: str) -> None:
-    print(f"note: {why}, and is left out", file=sys.stderr)
+    note(f"{why}, and is left out")
 
 
 def announce_boards(folder: Path, broker: str, name: str | None, prefix: str, about_ms: int, remove: bool) -> None:

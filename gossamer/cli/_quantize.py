@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 import tempfile
 from collections import Counter
 from dataclasses import replace
@@ -13,6 +12,7 @@ from numpy.typing import NDArray
 
 from gossamer.cli._check import prepare
 from gossamer.cli._codegen import check_model, find_checkers, print_account
+from gossamer.cli._run import note
 from gossamer.errors import RunError
 from gossamer.fleet.fetch import calibration, read_fetched
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
@@ -67,7 +67,7 @@ def _of_board(run: Run, node: int | None) -> tuple[NDArray[np.float32], NDArray[
     """Return weights and ranges of a fleet's board: as they were fetched, or by its journal. Raises RunError."""
     if not is_fleet_folder(run.folder) or not (folder := FleetFolder.read(run.folder)).has_journals:
         return read_fetched(run, node)
-    node, learned = min(recall(folder, [] if node is None else [node]).items())
+    node, learned = min(recall(folder, [] if node is None else [node], note).items())
     print(f"{run.folder}: board {node} after {counted(learned.rounds, 'round')}, computed from its journal")
     return learned.weights, calibration(run, node, Counter(learned.labels).values(), learned.ranges)
 
@@ -88,7 +88,7 @@ def _warn_of_divergence(run: Run, node: int) -> None:
     rounds = int(run.columns["diverged"][:, node].sum())
     if rounds:
         what = f"node {node} diverged in {rounds} of {counted(run.rounds, 'round')}, and learned nothing in them"
-        print(f"note: {what}: choose another --node, or run it again with a lower train.lr", file=sys.stderr)
+        note(f"{what}: choose another --node, or run it again with a lower train.lr")
 
 
 def last_weights(run: Run, job: Job) -> NDArray[np.float32]:

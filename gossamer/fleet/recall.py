@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 
 import numpy as np
 
@@ -13,9 +13,12 @@ from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
 from gossamer.fleet.journal import SAMPLE
 from gossamer.fleet.replay import Replayed, replay
 from gossamer.spec.nn import Network, activations
+from gossamer.words import counted
 
 
-def recall(folder: FleetFolder, boards: Collection[int] = ()) -> dict[int, Learned]:
+def recall(
+    folder: FleetFolder, boards: Collection[int] = (), note: Callable[[str], object] = lambda text: None
+) -> dict[int, Learned]:
     """Return what boards would have answered after the last round that can be computed; if none is named, all that can.
 
     Raises RunError: a bit differs, or a board that is named has no such round.
@@ -29,6 +32,9 @@ def recall(folder: FleetFolder, boards: Collection[int] = ()) -> dict[int, Learn
     if missing := set(boards) - learned.keys():
         what = f"no journal has a whole round of board {min(missing)}"
         raise RunError(what, str(folder.path), "choose another --node; `gossamer fleet replay` lists them")
+    for board in found:
+        if board.rounds and board.skipped:
+            note(f"board {board.node} has {counted(board.skipped, 'round')} behind a gap, which cannot be computed")
     return learned
 
 

@@ -99,6 +99,8 @@ def test_behind_a_gap_it_goes_on_with_the_next_chapter(copy: Path, capfd: Said) 
     line = capfd.readouterr().out.splitlines()[2]
     assert line.startswith(f"node 2: {7 + rounds - again} rounds") and rounds > again
     assert line.endswith(f"a gap in round 7; {again - 7} rounds cannot be computed")
+    assert main(["fleet", "fetch", str(copy), "-o", str(copy / "fetched")]) == 0
+    assert capfd.readouterr().err == f"note: board 2 has {again - 7} rounds behind a gap, which cannot be computed\n"
 
 
 def test_damage_is_a_gap_and_a_torn_end_is_told(copy: Path) -> None:
