@@ -71,6 +71,11 @@ class Run:
         return self.place == FLEET
 
     @property
+    def is_fetched(self) -> bool:
+        """Tell whether its one round is how a fleet's boards were when they were asked."""
+        return self.of_fleet and self.info["engine"] == "fetch"
+
+    @property
     def rounds(self) -> int:
         """Count the whole rounds recorded."""
         return len(self.tensor_crcs)

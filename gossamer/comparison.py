@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import numpy as np
@@ -104,14 +104,20 @@ class Comparison:
 
 
 def compare(runs: Sequence[Run]) -> list[Comparison]:
-    """Compare every run after the first with the first."""
-    return [_compare(runs[0], run) for run in runs[1:]]
+    """Compare every run after the first with the first; beside what was fetched of a fleet, only last rounds count."""
+    pairs = [(runs[0], run) for run in runs[1:]]
+    return [_compare(*(map(_last_round, pair) if any(run.is_fetched for run in pair) else pair)) for pair in pairs]
 
 
 def mean(values: NDArray[np.float64]) -> float:
     """Return the mean of what is a number, else NaN."""
     known = values[~np.isnan(values)]
     return float(known.mean()) if known.size else float("nan")
+
+
+def _last_round(run: Run) -> Run:
+    columns = {name: column[-1:] for name, column in run.columns.items()}
+    return replace(run, columns=columns, tensor_crcs=run.tensor_crcs[-1:], ticks=run.ticks[-1:], at_s=run.at_s[-1:])
 
 
 def _compare(first: Run, second: Run) -> Comparison:

@@ -28,13 +28,17 @@ const replace = body => {
 };
 const wake = () => { document.title = main.querySelector('h1')?.textContent ?? document.title; react(); };
 const follow = async number => {
-  for (;;) {
+  for (let shown = new Date();;) {
     try {
       const answer = await fetch('newer?' + number);
       if (!answer.ok) throw new Error(answer.status);
       const found = await answer.json();
+      if (found.number === number) {  // a run that was killed writes no last word
+        say('nothing new since ' + shown.toLocaleTimeString());
+        continue;
+      }
       say('live');
-      if (found.number === number) continue;
+      shown = new Date();
       replace(found.body);
       wake();
       number = found.number;

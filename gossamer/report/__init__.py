@@ -16,7 +16,7 @@ from gossamer.report._chart import ACCURACY_NOTE, Series, chart, ticks
 from gossamer.report._holdings import holdings_page
 from gossamer.report._numbers import percent, size
 from gossamer.report._page import Growing, body, document, page
-from gossamer.report._words import accuracy_text, describe, figures_table
+from gossamer.report._words import accuracy_text, describe, event_words, figures_table
 
 __all__ = [
     "ACCURACY_NOTE",
@@ -29,6 +29,7 @@ __all__ = [
     "chart",
     "describe",
     "document",
+    "event_words",
     "figures_table",
     "framed",
     "holdings_page",

@@ -32,7 +32,7 @@ def each_node(tally: Tally, first: Iterable[int]) -> str:
         "frames lost": tally.sums["frames_lost"][listed].tolist(),
         "rounds away": (run.rounds - tally.sums["present"][listed]).tolist(),
     }
-    if tally.fetched:
+    if tally.run.is_fetched:
         columns["fetched"] = ["no" if missing else "yes" for missing in columns.pop("rounds away")]
     if (took := tally.ticks[listed]).any():
         shares = 100 * took.T / np.maximum(took.sum(axis=1), 1)

@@ -30,7 +30,7 @@ def graph(tally: Tally, is_away: NDArray[np.bool_], standing_out: Collection[int
     run, sums = tally.run, tally.sums
     links, about = _links(tally)
     away = np.flatnonzero(is_away)
-    absent = "not fetched" if tally.fetched else "away"
+    absent = "not fetched" if run.is_fetched else "away"
     outward, between, dots, names = _circle(run.nodes, links.tobytes())
     at, foot = _RADIUS * outward, _BARS * outward
     most = int(sums["bytes_sent"].max())

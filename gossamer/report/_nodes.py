@@ -60,15 +60,21 @@ def _reasons(tally: Tally, away: NDArray[np.bool_], troubles: dict[int, list[str
 
     run, final = tally.run, tally.accuracy
     mark(tally.sums["diverged"] > 0, "diverged")
-    if run.ticks[-1].any():
-        took = run.ticks[-1].sum(axis=1)
+    if (took := _took(run)).any():
         mark(took > 2 * _median(took[took > 0]), "takes more than twice as long as most")
     middle = _median(tally.ranked)
     far = max(_FAR * _median(np.abs(tally.ranked - middle)), _LEAST)
     mark(final < middle - far, f"behind the others, who have {100 * middle:.1f} %")
-    if not tally.fetched:
+    if not run.is_fetched:  # else who is missing need not be away
         mark(away, "away")
     return reasons
+
+
+def _took(run: Run) -> NDArray[Any]:
+    """Return how long each node's last round took, in any unit, [N]; 0 where that is not known."""
+    if run.at_s[-1].any() and not run.of_fleet:  # boards of a fleet begin rounds when they like
+        return np.asarray(np.diff(run.at_s[-2:], axis=0, prepend=0)[-1].clip(min=0))
+    return np.asarray(run.ticks[-1].sum(axis=1))
 
 
 def _median(values: NDArray[Any]) -> float:

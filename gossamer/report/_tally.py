@@ -35,7 +35,6 @@ class Tally:
         self.accuracy = np.full(run.nodes, np.nan)  # the last that was measured
         self.spreads = {name: np.empty((0, SPREAD)) for name in _CHARTED}  # [R, SPREAD]
         self.label = label(run)
-        self.fetched = run.of_fleet and run.info["engine"] == "fetch"  # who is missing need not be away
         self._add(0)
 
     def grow(self, run: Run) -> None:

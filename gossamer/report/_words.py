@@ -96,9 +96,12 @@ def _describe_free(comparison: Comparison, found: FreeDifference) -> list[str]:
     verdict = "agree" if found.agrees else "differ"
     nodes, rounds = comparison.second.nodes, counted(comparison.rounds, "round")
     basis = "of one node" if math.isnan(found.half) else "95 %"
+    accuracy = f"  final accuracy {with_interval(found.accuracy, found.half, 4)} ({basis})"
+    if comparison.first.is_fetched or comparison.second.is_fetched:
+        return [f"{first} and {second} {verdict}, as statistics of {nodes} nodes after their last rounds", accuracy]
     lines = [
         f"{first} and {second} {verdict}, as statistics of {nodes} nodes, {rounds}",
-        f"  final accuracy {with_interval(found.accuracy, found.half, 4)} ({basis})",
+        accuracy,
         f"  farthest apart in round {found.farthest_round}: {found.farthest:+.4f}",
         f"  bytes {comparison.bytes_difference:+,}",
     ]

@@ -9,6 +9,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self
 
 from gossamer.place import Row
+from gossamer.report import event_words
 from gossamer.runs.driving import Progress
 
 if TYPE_CHECKING:
@@ -88,7 +89,4 @@ class _Unseen:
 
 def in_words(number: int, kind: str, details: Mapping[str, Any]) -> str:
     """Say an event of a round in a line: `round 7: lost node 3: it was ended by SIGKILL`."""
-    nodes = details.get("nodes", [])
-    whom = f" node{'s' if len(nodes) > 1 else ''} {', '.join(map(str, nodes))}" if nodes else ""
-    what = f"{details['do']}{whom or ' all'}" if kind == "fault" else f"{kind}{whom}"
-    return f"round {number}: {what}" + (f": {details['why']}" if "why" in details else "")
+    return f"round {number}: {event_words({**details, 'event': kind})}"

@@ -91,6 +91,8 @@ def test_what_tried_boards_learned_is_fetched_and_quantized(tmp_path: Path, capf
     out, fetched = tried(tmp_path), tmp_path / "fetched"
     assert main(["fleet", "fetch", str(out), "-o", str(fetched)]) == 0
     assert read_run(fetched).tensor_crcs[0].tolist() == read_run(out).tensor_crcs[-1].tolist()
+    assert main(["compare", str(out), str(fetched)]) == 0
+    assert "after their last rounds\n  final accuracy +0.0000 " in capfd.readouterr().out
     for run in (out, fetched):
         assert main(["quantize-run", str(run), "-o", str(run / "int8")]) == 0
     assert (out / "int8/model.tflite").read_bytes() == (fetched / "int8/model.tflite").read_bytes()

@@ -120,6 +120,28 @@ def test_what_nodes_say_stays_text(run: Run) -> None:
     assert "<td>node 2</td><td>&lt;i&gt;the last" in page and "the first line" not in page
 
 
+def test_a_free_node_stands_out_while_it_is_slow(tmp_path: Path) -> None:
+    events = '[{at="round 1", do="slow", nodes=[5]}, {at="round 2", do="heal"}]'
+    for rounds, stands_out in ((3, True), (4, False)):
+        sets = [f"faults.event={events}", f"experiment.rounds={rounds}", "time.slowest=1.0"]
+        words = [word for text in sets for word in ("--set", text)]
+        assert main(["run", str(EXAMPLE.with_name("digits_free.toml")), *words, "-o", str(tmp_path / str(rounds))]) == 0
+        page = body([read_run(tmp_path / str(rounds))], [])
+        assert (
+            re.findall(r"<td>node (\d)</td><td class=n>[^<]*</td><td>takes more than twice", page) == ["5"] * stands_out
+        )
+
+
+@needs_browser
+def test_a_page_tells_when_its_run_has_fallen_silent(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("gossamer.live._drawing._HELD_S", 0.2)
+    cut(run, 7)
+    with open_tab() as tab, serve(run) as server:
+        tab.goto(server.address)
+        tab.get_by_text("nothing new since").wait_for()
+        assert re.fullmatch(r"nothing new since \d+:\d\d:\d\d.*", tab.locator("#live").inner_text())
+
+
 @needs_browser
 def test_a_browser_follows_the_run_and_keeps_the_keyboards_place(run: Run) -> None:
     rest = cut(run, 7)
