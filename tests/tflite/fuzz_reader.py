@@ -57,6 +57,7 @@ def seeds(target: Callable[[bytes], None]) -> list[bytes]:
     from tests.tflite.random_graphs import random_graph
     from tests.tflite.reals import DRAW, Drawn, draw_map, small_net
     from tests.tflite.signals import one_of_each
+    from tests.tflite.test_attention import some_of_each
 
     files = [path.read_bytes() for path in sorted(CORPUS.glob("*.tflite"))]
     count = 60 if target is compile_too else 0
@@ -64,6 +65,7 @@ def seeds(target: Callable[[bytes], None]) -> list[bytes]:
     if count:
         drawn += [DRAW.get(kind, draw_map)(Drawn(1), kind) for kind in supported_reals()]
         drawn += map(small_net, range(5))
+        drawn += some_of_each()
     return files + [write(graph) for graph in (*drawn, *one_of_each())]
 
 
@@ -80,7 +82,7 @@ def mutations(files: Sequence[bytes], seed: int) -> Iterator[bytes]:
 def _mutate(data: bytearray, draw: np.random.Generator) -> None:
     place = int(draw.integers(max(len(data) - 8, 1)))
     change = draw.integers(5)
-    if change == 0:
+    if change == 0 or len(data) < 8:
         data[place] ^= 1 << int(draw.integers(8))
     elif change == 1:
         struct.pack_into("<I", data, place // 4 * 4, _NUMBERS[draw.integers(len(_NUMBERS))])

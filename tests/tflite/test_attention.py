@@ -14,8 +14,10 @@ from gossamer.codegen.ir import DType, Graph, ModelError, Operator, Options, Ten
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.codegen.quantize_model import quantize_graph
 from gossamer.codegen.write import write
+from tests.core.test_parts_checked import run_checked
 from tests.tflite.agree import agree, drawn_scale, drawn_zero_point, ours
 from tests.tflite.conftest import Compared
+from tests.tflite.moves import reversals
 from tests.tflite.reals import Drawn, draw_matmul, draw_pair, real
 from tests.tflite.single import every_int8, int8, of_operators, one_operator, plain, random_inputs
 
@@ -59,22 +61,24 @@ def test_the_inverse_root_of_what_is_negative_is_the_greatest() -> None:
     assert found.tolist() == [127, 127, 127, 50 - 128]
 
 
-def test_rows_of_length_1_agree(compared: Compared) -> None:
-    """Rows near the zero point have the smallest sums of squares, long ones at an end the greatest."""
-
-    def inputs(graph: Graph) -> list[list[np.ndarray]]:
-        (x,) = graph.inputs
-        draw = np.random.default_rng(0)
-        near = [x.zero_point + draw.integers(-most, most + 1, x.shape) for most in (0, 1, 1, 2, 5, 20, 80, 255)]
-        return [[np.clip(values, -128, 127).astype(np.int8)] for values in (*near, np.full(x.shape, 127))]
-
+def unit_rows() -> list[Graph]:
     shapes = [(50, 1), (200, 2), (3, 40, 3), (1, 5, 7, 64), (9000,), (1, 32768)]
-    graphs = [
+    return [
         one_operator("L2_NORMALIZATION", [int8("x", shape, 0.1, zero)], int8("y", shape, 1 / 128), ir.FusedOptions())
         for shape in shapes
         for zero in (-128, 3)
     ]
-    agree(graphs, inputs, compared, "L2_NORMALIZATION")
+
+
+def near_and_far(graph: Graph) -> list[list[np.ndarray]]:
+    """Draw rows near the zero point, which have the least sums of squares, and at an end, which have the greatest."""
+    (x,), draw = graph.inputs, np.random.default_rng(0)
+    near = [x.zero_point + draw.integers(-most, most + 1, x.shape) for most in (0, 1, 1, 2, 5, 20, 80, 255)]
+    return [[np.clip(values, -128, 127).astype(np.int8)] for values in (*near, np.full(x.shape, 127))]
+
+
+def test_rows_of_length_1_agree(compared: Compared) -> None:
+    agree(unit_rows(), near_and_far, compared, "L2_NORMALIZATION")
 
 
 def embedding(table: Tensor, axis: int) -> Graph:
@@ -121,3 +125,27 @@ def test_products_that_are_refused(x: tuple[int, ...], y: tuple[int, ...], out: 
     graph = one_operator("BATCH_MATMUL", [int8("a", x), int8("b", y)], int8("y", out, 9.0), ir.MatmulOptions())
     with pytest.raises(ModelError, match=says):
         compile_graph(graph)
+
+
+def some_of_each() -> list[Graph]:
+    """List small graphs, for sanitizers and for the fuzzer."""
+    reals = [draw_matmul(Drawn(seed), "BATCH_MATMUL") for seed in range(6)]
+    pairs = [draw_pair(Drawn(seed), "SQUARED_DIFFERENCE") for seed in range(3)]
+    root = one_operator("RSQRT", [int8("x", (4,), 0.25, 10)], int8("y", (4,), 0.02, -128), Options())
+    others = [root, unit_rows()[0], embedding(int8("x", (3, 5, 2)), 1), next(reversals()).graph]
+    return [*reals, *(in_int8(graph, Drawn(1), 0.01) for graph in (*reals, *pairs)), *others]
+
+
+UNDER_SANITIZERS = """
+from gossamer.native import CHECKED
+from tests.tflite.test_attention import *
+
+ours(some_of_each(), [random_inputs(graph, 3) for graph in some_of_each()], CHECKED)
+ours(unit_rows(), [near_and_far(graph) for graph in unit_rows()], CHECKED)
+"""
+
+
+@pytest.mark.long
+def test_nothing_overflows_or_is_touched_outside() -> None:
+    done = run_checked("gcc", "-c", UNDER_SANITIZERS)
+    assert done.returncode == 0, done.stderr[-4000:]
