@@ -27,7 +27,7 @@ def nodes_section(tally: Tally) -> str:
     """Return the part of the page about the last round's nodes; before the first has ended, what they have told."""
     run = tally.run
     events = read_events(run.folder)
-    told = _events(events) + _logs(run)
+    told = _events(_with_faults(run, events)) + _logs(run)
     if not run.rounds:
         return f'<h2>No round has ended</h2><div class="charts">{told}</div>'
     away, troubles = _condition(run, events)
@@ -108,6 +108,14 @@ def _time(tally: Tally) -> str:
         for phase, share in zip(PHASES, shares, strict=True)
     ]
     return card("What nodes spend their time on", "all nodes, all rounds", f"<table>{''.join(rows)}</table>")
+
+
+def _with_faults(run: Run, events: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Add the faults that a simulation went through: it does them to nobody, so it records none."""
+    if run.info["place"] != "sim":
+        return events
+    faults = [vars(fault) for fault in run.experiment.fault_schedule() if fault.round < run.rounds]
+    return sorted([*events, *faults], key=lambda event: event.get("round", 0)) if faults else events
 
 
 def _events(events: list[dict[str, Any]]) -> str:

@@ -120,6 +120,14 @@ def test_what_nodes_say_stays_text(run: Run) -> None:
     assert "<td>node 2</td><td>&lt;i&gt;the last" in page and "the first line" not in page
 
 
+def test_a_simulation_shows_the_faults_that_it_went_through(tmp_path: Path) -> None:
+    events = '[{at="round 2", do="kill", nodes=[5, 6]}, {at="round 9", do="restart", nodes=[5]}]'
+    run = record_run(tmp_path / "run", load_experiment(EXAMPLE, [f"faults.event={events}"]))
+    assert re.search("kill nodes 5, 6.*restart node 5.*finished", body([run], []))
+    cut(run, 9)
+    assert re.findall("kill node|restart node", body([read_run(run.folder)], [])) == ["kill node"]
+
+
 def test_a_free_node_stands_out_while_it_is_slow(tmp_path: Path) -> None:
     events = '[{at="round 1", do="slow", nodes=[5]}, {at="round 2", do="heal"}]'
     for rounds, stands_out in ((3, True), (4, False)):
