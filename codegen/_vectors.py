@@ -56,7 +56,8 @@ class Vectors:
         """Return the length of a vector of tables. Raises FileError."""
         length: int = getattr(table, f"{member}Length")()
         if length > most:
-            raise FileError(f"{length} {member}; at most {most} can be read")
+            mend = "use a smaller model, such as a recurrent one of fewer steps; or the file is damaged"
+            raise FileError(f"{length} {member}; at most {most} can be read", mend)
         return length
 
     def text(self, raw: bytes | None, what: str) -> str:

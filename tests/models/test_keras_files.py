@@ -30,8 +30,8 @@ def network(kind: str) -> Any:
         case "convolution":
             y = layers.Conv1D(4, 3, activation="relu")(x)
         case "recurrent":
-            inner = keras.Sequential([layers.Bidirectional(layers.LSTM(3, return_sequences=True))])
-            y = layers.GRU(5)(inner(x))
+            inner = keras.Sequential([layers.Bidirectional(layers.LSTM(3, return_sequences=True, dropout=0.2))])
+            y = layers.GRU(5, recurrent_dropout=0.1)(inner(x))
         case "attention":
             normal = layers.LayerNormalization()(x)
             y = layers.UnitNormalization()(x + layers.MultiHeadAttention(2, 3)(normal, normal))
@@ -50,11 +50,34 @@ def test_the_c_computes_what_keras_does(file: str, tmp_path: Path, capfd: pytest
     assert check(path, Settings(), samples=5).equal
 
 
+def test_inputs_and_outputs_keep_their_order(tmp_path: Path) -> None:
+    keras = tensorflow().keras
+    inputs = [keras.Input((2,), name=name) for name in ("Accel", "gyro", "temp", "2nd")]
+    joined = keras.layers.Concatenate()(inputs)
+    model = keras.Model(inputs, [keras.layers.Dense(2)(joined) for _ in range(12)])
+    model.save(tmp_path / "many.keras")
+    (built,) = host.build([compile_file(tmp_path / "many.keras", Settings())])
+    x = list(np.random.default_rng(0).normal(0, 1, (4, 1, 2)).astype(np.float32))
+    np.testing.assert_allclose(built.invoke(x), model(x), atol=1e-6)
+
+
+@pytest.mark.parametrize("dtype", ["int32", "float32"])
+def test_words_are_looked_up(dtype: str, tmp_path: Path) -> None:
+    keras = tensorflow().keras
+    model = keras.Sequential([keras.Input((5,), dtype=dtype), keras.layers.Embedding(30, 4), keras.layers.GRU(2)])
+    model.save(tmp_path / "words.keras")
+    (built,) = host.build([compile_file(tmp_path / "words.keras", Settings())])
+    x = np.array([[0, 29, 7, 7, 12]], dtype)
+    np.testing.assert_allclose(built.invoke([x])[0], model(x), atol=1e-6)
+    assert check(tmp_path / "words.keras", Settings(), samples=5).equal
+
+
 def test_what_does_not_convert_is_one_line(tmp_path: Path) -> None:
     keras = tensorflow().keras
     keras.Sequential([keras.Input((None, 4)), keras.layers.LSTM(3)]).save(tmp_path / "open.keras")
     command = [sys.executable, "-m", "gossamer.cli", "codegen", "open.keras", "-o", "out"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     (line,) = (done.stdout + done.stderr).splitlines()
-    assert done.returncode == 2 and line.startswith("error: ") and "open.keras" in line
+    assert done.returncode == 2 and line.startswith("error: ")
+    assert line.endswith("open.keras: an input leaves more open than the batch; give it its whole shape")
     assert not (tmp_path / "out").exists()

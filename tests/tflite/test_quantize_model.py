@@ -7,6 +7,7 @@ import re
 import sys
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -143,12 +144,12 @@ def test_a_model_of_keras(model: Path, tmp_path: Path, monkeypatch: pytest.Monke
     class TensorFlow:
         __version__ = "2.21.0"
         keras = lite = layers = models = TFLiteConverter = property(lambda self: self)
-        RNN = ()
+        RNN = Embedding = ()
 
-        def load_model(self, path: Path, compile: bool) -> Path:
+        def load_model(self, path: Path, compile: bool) -> SimpleNamespace:
             if path.stem == "bad":
                 raise ValueError("Unknown layer: 'Mine'\nand more")
-            return path
+            return SimpleNamespace(inputs=[], outputs=[])
 
         from_keras_model = staticmethod(lambda path: Converter())
 
@@ -159,7 +160,7 @@ def test_a_model_of_keras(model: Path, tmp_path: Path, monkeypatch: pytest.Monke
     for name in ("good.keras", "bad.h5"):
         (tmp_path / name).write_bytes(b"of Keras")
     assert read_model(tmp_path / "good.keras").operators
-    with pytest.raises(ModelError, match=r"bad\.h5: TensorFlow 2\.21\.0 does not convert it: Unknown layer: 'Mine';"):
+    with pytest.raises(ModelError, match=r"bad\.h5: Keras 2\.21\.0 does not load it: Unknown layer: 'Mine';"):
         read_model(tmp_path / "bad.h5")
 
 
