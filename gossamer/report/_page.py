@@ -272,6 +272,8 @@ def _shown(value: object) -> str:
             return str(value).lower()
         case tuple() | list():
             text = f"[{', '.join(map(_shown, value))}]"
+        case dict():
+            text = f"{{{', '.join(f'{key} = {_shown(own)}' for key, own in value.items() if own is not None)}}}"
         case _:
             text = str(value)
     return text if len(text) <= 120 else f"{text[:117]}..."

@@ -124,6 +124,7 @@ def test_a_simulation_shows_the_faults_that_it_went_through(tmp_path: Path) -> N
     events = '[{at="round 2", do="kill", nodes=[5, 6]}, {at="round 9", do="restart", nodes=[5]}]'
     run = record_run(tmp_path / "run", load_experiment(EXAMPLE, [f"faults.event={events}"]))
     assert re.search("kill nodes 5, 6.*restart node 5.*finished", body([run], []))
+    assert "[{at = round 2, do = kill, nodes = [5, 6]}, " in body([run], [])
     cut(run, 9)
     assert re.findall("kill node|restart node", body([read_run(run.folder)], [])) == ["kill node"]
 
