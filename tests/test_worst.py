@@ -54,26 +54,38 @@ def test_schedules_are_possible_however_often_they_are_varied(reach, nodes, roun
     assert max(trouble.end - trouble.first for trouble in troubles) == rounds
 
 
-def test_the_search_finds_what_does_harm_and_leaves_out_what_does_not(tmp_path, monkeypatch):
-    """Node 6 suffers where it is cut off in rounds 10 to 14, a hundredth a round; nothing else matters."""
-
-    def run_trial(experiment, where):
-        cuts = effects(experiment.faults, 30).partitions
-        lost = sum(0.01 for cut in cuts if 6 in cut.nodes for round_ in range(cut.first, cut.end) if 10 <= round_ < 15)
-        return SimpleNamespace(mean_accuracy=np.array([0.9 - lost]))
-
+def simulate_by(monkeypatch, accuracy):
     class Here:
         def map(self, function, calls):
             yield from ((number, function(*call)) for number, call in enumerate(calls))
 
-    monkeypatch.setattr(worst, "run_trial", run_trial)
+    monkeypatch.setattr(worst, "run_trial", lambda experiment, _: SimpleNamespace(mean_accuracy=accuracy(experiment)))
     monkeypatch.setattr(worst, "on_this_machine", lambda *_: contextlib.nullcontext(Here()))
+
+
+def test_the_search_finds_what_does_harm_and_leaves_out_what_does_not(tmp_path, monkeypatch):
+    """Node 6 suffers where it is cut off in rounds 10 to 14, a hundredth a round; nothing else matters."""
+
+    def accuracy(experiment):
+        cuts = effects(experiment.faults, 30).partitions
+        lost = sum(0.01 for cut in cuts if 6 in cut.nodes for round_ in range(cut.first, cut.end) if 10 <= round_ < 15)
+        return np.array([0.9 - lost])
+
+    simulate_by(monkeypatch, accuracy)
     request = worst.WorstRequest(EXAMPLE, (), 1000, 3, "accuracy", 1, None, tmp_path / "it.toml")
     found = worst.find_worst(request, Watcher())
     assert found.harm >= 0.045 > found.random
     assert len(found.schedule) == 1 and found.schedule[0].nodes == (6,) and found.schedule[0].do == "partition"
     assert 10 <= found.schedule[0].first and found.schedule[0].end <= 15
     assert found.runs <= 1000
+
+
+def test_a_target_that_is_never_reached_is_told(tmp_path, monkeypatch, capsys):
+    curves = {False: np.array([0.5, 0.9, 0.9, 0.9]), True: np.array([0.5, 0.6, 0.7, 0.8])}
+    simulate_by(monkeypatch, lambda experiment: curves[bool(experiment.faults.event)])
+    assert main(["worst", EXAMPLE, "--hurt", "time", "--budget", "40", "-o", str(tmp_path / "it.toml")]) == 0
+    said = "2 rounds without faults until 95 % of the last accuracy; with these it is never reached"
+    assert said in capsys.readouterr().out
 
 
 @pytest.mark.long

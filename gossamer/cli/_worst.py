@@ -25,6 +25,7 @@ def search_worst(request: WorstRequest) -> dict[str, Any]:
         "harm": worst.harm,
         "random_harm": worst.random,
         "runs": worst.runs,
+        "falls_short": worst.falls_short,
         "events": _events(worst),
     }
 
@@ -42,7 +43,9 @@ def _lines(worst: Worst, hurt: str) -> list[str]:
     else:
         unit, digits = ("seconds", 2) if hurt == "seconds" else ("rounds", 0)
         untroubled, harm, random = (f"{value:.{digits}f}" for value in (worst.untroubled, worst.harm, worst.random))
-        what = f"{untroubled} {unit} without faults; with these {harm} more, with random ones {random} (median)"
+        more = f"it is never reached, and the run ends after {harm} more" if worst.falls_short else f"{harm} more"
+        what = f"{untroubled} {unit} without faults until 95 % of the last accuracy; with these {more}, "
+        what += f"with random ones {random} (median)"
     return [
         *_troubles(worst.schedule),
         "",

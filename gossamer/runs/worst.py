@@ -56,6 +56,7 @@ class Worst:
     harm: float
     random: float  # the median harm of schedules drawn blindly
     runs: int
+    falls_short: bool = False  # with these faults the run never gets there: rounds and seconds count to its end
 
     @property
     def times(self) -> float:
@@ -90,8 +91,8 @@ def find_worst(request: WorstRequest, watcher: Watcher) -> Worst:
         write_whole(file, found.dumps())
     except OSError as error:
         raise RunError(f"cannot be written: {error.strerror or error}", str(file), "name another with --out") from error
-    harm = search.known[schedule]
-    return Worst(found, schedule, file, search.untroubled, harm, search.random, len(search.known) + 1)
+    harm, short = search.known[schedule], schedule in search.short
+    return Worst(found, schedule, file, search.untroubled, harm, search.random, len(search.known) + 1, short)
 
 
 def _limits(experiment: Experiment, request: WorstRequest) -> Limits:
@@ -111,6 +112,7 @@ class _Search:
         self, experiment: Experiment, request: WorstRequest, limits: Limits, workers: Workers, watcher: Watcher
     ) -> None:
         self.known: dict[Schedule, float] = {}
+        self.short: set[Schedule] = set()  # with which the target is never reached
         self.random = 0.0
         self._experiment, self._request, self._workers, self._watcher = experiment, request, workers, watcher
         self._draws = Random(request.seed)
@@ -140,8 +142,9 @@ class _Search:
             if not children:  # few schedules are possible, and all were tried
                 break
             self._try(children)
-            worst = self._worst()[0]
-            self._watcher.say(f"{len(self.known)} schedules: harm {self.known[worst]:.4g}, random {self.random:.4g}")
+            unit = 100 if self._request.hurt == "accuracy" else 1  # points
+            harm, random = unit * self.known[self._worst()[0]], unit * self.random
+            self._watcher.say(f"{len(self.known)} schedules: harm {harm:.4g}, random {random:.4g}")
         return self._worst()[0]
 
     def shrink(self, schedule: Schedule) -> Schedule:
@@ -165,6 +168,8 @@ class _Search:
         for number, outcome in self._workers.map(run_trial, calls):
             if isinstance(outcome, str):
                 raise RunError(outcome)
+            if self._request.hurt != "accuracy" and not (outcome.mean_accuracy >= self._target).any():
+                self.short.add(new[number])
             harm = self._measure(outcome) - self.untroubled
             self.known[new[number]] = -harm if self._request.hurt == "accuracy" else harm
 
