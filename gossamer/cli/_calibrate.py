@@ -15,6 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.cli._check import prepare
+from gossamer.cli._notes import note
 from gossamer.errors import GossamerError
 from gossamer.job import Job
 from gossamer.place import tell_nobody
@@ -176,4 +177,4 @@ def _warn_of_other_firmware(table: Table) -> None:
 
     if dict(table.made_with) != made_with():
         what = "another firmware, compiler or emulator"
-        print(f"note: the table is of {what}; `gossamer calibrate --fit` makes one of this", file=sys.stderr)
+        note(f"the table is of {what}; `gossamer calibrate --fit` makes one of this")

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 
-from gossamer.cli._run import note
+from gossamer.cli._notes import note
 from gossamer.errors import RunError
 from gossamer.fleet.at_broker import FleetBroker
 from gossamer.fleet.fetch import write_fetched

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from gossamer.cli._check import prepare
 from gossamer.cli._codegen import check_model, find_checkers, print_account
-from gossamer.cli._run import note
+from gossamer.cli._notes import note
 from gossamer.errors import RunError
 from gossamer.fleet.fetch import calibration, read_fetched
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
