@@ -173,7 +173,7 @@ def _let_in(door: Door, lines: Lines, gateway: Gateway, mtu: int, logs: Path, to
         while True:
             guest = door.guests.get_nowait()
             lines.cut(guest.node)  # a node that comes again has left its old line
-            log = NodeLog(logs / f"node-{guest.node:05}.log")
+            log = NodeLog.of(logs, guest.node)
             lines.add(Line(guest.node, guest.socket, Elsewhere(), log, mtu))
             gateway.end.send(guest.node, guest.frames)
             told(f"node {guest.node} is here")

@@ -121,7 +121,7 @@ class Air:
         self.owner: Callable[[int, bytes], object] = lambda ms, frame: None
         self.fate: Callable[[bytes], list[bytes]] = lambda frame: [frame]
         self.lost: Callable[[int], None] = lambda board: None
-        self._logs = [NodeLog(folder / "nodes" / f"node-{board.number:05}.log") for board in self.boards]
+        self._logs = [NodeLog.of(folder / "nodes", board.number) for board in self.boards]
         (folder / "nodes").mkdir(parents=True, exist_ok=True)
         for board in self.boards:
             board.folder.mkdir(parents=True, exist_ok=True)

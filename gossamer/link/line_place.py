@@ -173,7 +173,7 @@ class LinePlace(ABC):
                 raise
 
     def _start(self, node: int) -> None:
-        log = NodeLog(self._folder / "nodes" / f"node-{node:05}.log")
+        log = NodeLog.of(self._folder / "nodes", node)
         try:
             self._lines.add(self.open_line(node, log))
         except OSError as error:

@@ -98,6 +98,11 @@ class NodeLog:
         self._from = path.stat().st_size if path.exists() else 0
         self._noise_bytes = 0
 
+    @classmethod
+    def of(cls, folder: Path, node: int) -> NodeLog:
+        """Return a node's log in a folder of logs, under the name by which `gossamer.logs` finds it."""
+        return cls(folder / f"node-{node:05}.log")
+
     def note(self, garbage: bytes) -> None:
         """Keep what came over the line and is no frame: a boot log, or words of the node. A flood is cut off."""
         if self._noise_bytes > _NOISE_BYTES_MAX:
