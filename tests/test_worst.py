@@ -4,6 +4,7 @@ import contextlib
 import json
 import re
 import tomllib
+from dataclasses import replace
 from random import Random
 from types import SimpleNamespace
 
@@ -86,6 +87,17 @@ def test_a_target_that_is_never_reached_is_told(tmp_path, monkeypatch, capsys):
     assert main(["worst", EXAMPLE, "--hurt", "time", "--budget", "40", "-o", str(tmp_path / "it.toml")]) == 0
     said = "2 rounds without faults until 95 % of the last accuracy; with these it is never reached"
     assert said in capsys.readouterr().out
+
+
+def test_seconds_fall_short_where_nodes_are_never_good_at_the_same_time(tmp_path, monkeypatch):
+    """Both nodes know all in round 0; but with faults one has forgotten it before the other reports."""
+    plain = TimedOutcome(np.full((2, 2), 10), np.full((2, 2), 10), *[None] * 4, np.array([[1.0, 1.0], [2.0, 2.0]]))
+    apart = replace(plain, correct=np.array([[10, 10], [0, 10]]), at_s=np.array([[1.0, 5.0], [2.0, 6.0]]))
+    simulate_by(monkeypatch, None)
+    monkeypatch.setattr(worst, "run_trial", lambda experiment, _: apart if experiment.faults.event else plain)
+    request = worst.WorstRequest("examples/digits_free.toml", (), 40, 1, "seconds", 1, None, tmp_path / "it.toml")
+    found = worst.find_worst(request, Watcher())
+    assert (found.untroubled, found.harm, found.falls_short) == (1.0, 5.0, True)
 
 
 @pytest.mark.long

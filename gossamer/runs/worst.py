@@ -168,10 +168,15 @@ class _Search:
         for number, outcome in self._workers.map(run_trial, calls):
             if isinstance(outcome, str):
                 raise RunError(outcome)
-            if self._request.hurt != "accuracy" and not (outcome.mean_accuracy >= self._target).any():
+            if self._falls_short(outcome):
                 self.short.add(new[number])
             harm = self._measure(outcome) - self.untroubled
             self.known[new[number]] = -harm if self._request.hurt == "accuracy" else harm
+
+    def _falls_short(self, outcome: TimedOutcome) -> bool:
+        """Tell whether the curve by which rounds or seconds are counted never reaches the target."""
+        curve = outcome.in_time[1] if self._request.hurt == "seconds" else outcome.mean_accuracy
+        return self._request.hurt != "accuracy" and not (curve >= self._target).any()
 
     def _measure(self, outcome: TimedOutcome) -> float:
         """Return the last accuracy, or the rounds or seconds until nearly the untroubled one is reached."""

@@ -110,15 +110,21 @@ class TimedOutcome(Outcome):
         rows = list(rounds)
         return cls(**vars(Outcome.of(rows, liars)), at_s=np.array([[r.get("at_s", 0.0) for r in own] for own in rows]))
 
-    def seconds_until(self, target: float) -> float:
-        """Return when the mean accuracy that nodes last reported reaches a target; else the end of the run.
+    @cached_property
+    def in_time(self) -> tuple[NDArray[np.float64], NDArray[np.float64]]:
+        """Return the moments of reports, ascending, and after each the mean accuracy that nodes last reported.
 
         A node counts as 0 until it is first tested; one that never is does not count.
         """
         tested = ~np.isnan(self.accuracy[-1])
         gains = np.diff(np.nan_to_num(self.accuracy[:, tested]), axis=0, prepend=0).ravel() / tested.sum()
         moments_s, which = np.unique(self.at_s[:, tested].ravel(), return_inverse=True)
-        reached = np.bincount(which, gains).cumsum() >= target
+        return moments_s, np.bincount(which, gains).cumsum(dtype=np.float64)
+
+    def seconds_until(self, target: float) -> float:
+        """Return when that mean reaches a target; else the end of the run."""
+        moments_s, means = self.in_time
+        reached = means >= target
         return float(moments_s[reached.argmax() if reached.any() else -1])
 
 
