@@ -21,6 +21,8 @@ typedef struct {
     float probability; /* what the model gives it; 0 as long as the board has learned nothing */
     float distance;    /* how unlike the window is what was learned; 0 if the learner has no such measure */
     uint32_t round;    /* the committed rounds of the weights that said so */
+    uint8_t likeliest; /* the likeliest class, also where `label` is GOSSAMER_UNKNOWN */
+    uint8_t event;     /* a class once per word or knock, shortly after its best window; otherwise GOSSAMER_UNKNOWN */
 } gossamer_guess_t;
 
 typedef struct {
