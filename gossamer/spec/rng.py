@@ -36,6 +36,11 @@ def draws(seed: int, stream: int, round_: ArrayLike, node: ArrayLike, index: Arr
     Returns: uint32 array (a numpy scalar where all arguments are scalars).
     """
     words = [np.asarray(part).astype(np.uint64) for part in (round_, node, index)]
+    if words[0].ndim == words[1].ndim == 0 and 2 * (count := int(words[2].max(initial=0)) // 4 + 1) <= words[2].size:
+        # Neighbouring draws share a block, so encrypt each block once.
+        others = (np.full(count, word, np.uint64) for word in (stream, *words[:2]))
+        table = np.stack(philox((np.arange(count, dtype=np.uint64), *others), seed), axis=1)
+        return table.astype(np.uint32).reshape(-1)[words[2].astype(np.intp)]
     rounds, nodes, indices = np.broadcast_arrays(*words)
     block = philox((indices >> np.uint64(2), np.full(indices.shape, stream, np.uint64), rounds, nodes), seed)
     return np.choose((indices & np.uint64(3)).astype(np.intp), block).astype(np.uint32)[()]

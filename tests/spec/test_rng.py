@@ -57,6 +57,12 @@ def test_every_word_has_its_place(seed: int, stream: int, round_: int, node: int
     assert rng.draws(seed, stream, round_, node, index) == expected
 
 
+def test_a_run_of_draws_equals_single_draws() -> None:
+    indices = np.arange(1, 43).reshape(6, 7)[::-1]
+    expected = [[rng.draws(5 << 33, 3, 7, 9, index) for index in row] for row in indices]
+    assert rng.draws(5 << 33, 3, 7, 9, indices).tolist() == expected
+
+
 def test_arguments_broadcast() -> None:
     grid = rng.draws(7, 3, [[0], [1]], [[4], [5]], np.arange(6))
     assert grid.shape == (2, 6) and grid.dtype == np.uint32
