@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 import numpy as np
 from numpy.typing import NDArray
-from scipy import stats
+from scipy.special import stdtr, stdtrit  # Student's t; scipy.stats takes over a second to import
 
 CONFIDENCE = 0.95
 
@@ -46,7 +46,7 @@ def interval(values: NDArray[np.float64], axis: int = 0) -> tuple[NDArray[np.flo
         mean = known.sum(axis=axis) / count
         spread = np.where(np.isnan(values), 0.0, known - np.expand_dims(mean, axis)) ** 2
         error = np.sqrt(spread.sum(axis=axis) / (count - 1) / count)
-        half = np.where(count > 1, error * stats.t.ppf((1 + CONFIDENCE) / 2, np.maximum(count - 1, 1)), np.nan)
+        half = np.where(count > 1, error * stdtrit(np.maximum(count - 1, 1), (1 + CONFIDENCE) / 2), np.nan)
     return mean, half
 
 
@@ -82,7 +82,7 @@ def paired_p(a: NDArray[np.float64], b: NDArray[np.float64]) -> float:
     error = differences.std(ddof=1) / np.sqrt(len(differences))
     if error == 0:  # the test's limit: certain, or nothing to tell
         return 0.0 if differences[0] else 1.0
-    return float(2 * stats.t.sf(abs(differences.mean() / error), len(differences) - 1))
+    return float(2 * stdtr(len(differences) - 1, -abs(differences.mean() / error)))
 
 
 def holm(ps: Sequence[float]) -> list[float]:
