@@ -4,6 +4,8 @@
 .NOTPARALLEL:
 
 export PATH := $(CURDIR)/.venv/bin:$(PATH)
+# Container images often set this; each of the hundreds of Python processes that the tests start would then compile all modules.
+unexport PYTHONDONTWRITEBYTECODE
 FIRMWARE_C = $(shell find firmware -name '*.[ch]')
 PYTEST_OPTIONS ?= -q -n auto --dist loadfile
 TF_SEED ?= $(shell date +%Y%m%d)
