@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -18,6 +18,7 @@ from gossamer.fleet._traces.columns import Reference
 from gossamer.fleet._traces.folders import Listing, is_held_out, list_recordings
 from gossamer.fleet._traces.formats import split_name
 from gossamer.fleet._traces.lessons import Clip, deal_clips
+from gossamer.fleet._traces.media import is_media, list_media, read_media
 from gossamer.fleet._traces.reading import Recording, Wanted, read_recording
 from gossamer.fleet._traces.rows import Spool, spans
 from gossamer.fleet.trace import Trace, trace_of
@@ -29,6 +30,7 @@ _LEAST_SPREAD: Final = 0.5  # what hardly changes where the traces were made may
 _WARNINGS_SHOWN: Final = 12
 _GRAVITY_ROWS, _GRAVITY_RATIO = 2000, 5
 _BATCH_NUMBERS: Final = 1 << 20
+_MEDIA_WINDOWS: Final = 512  # they give a mean to within 5 % of the spread
 
 
 class Recordings(dict[Path, Trace]):
@@ -43,19 +45,28 @@ class _Reader:
     """Read files for one fleet: the first with named columns sets the order of the channels."""
 
     def __init__(self, fleet: Fleet) -> None:
-        self._wanted = Wanted.of(fleet)
+        self._fleet, self._wanted = fleet, Wanted.of(fleet)
         self._reference: Reference | None = None
         self._gravity: tuple[Path, float] | None = None
         self.notes: list[tuple[Path, str]] = []
         self.with_labels: list[Path] = []  # files with a column for labels, the truth or a pin
 
     def listing(self, folder: Path) -> Listing:
-        found = list_recordings(folder, self._wanted.classes, self._wanted.options.files)
+        found = list_media(self._fleet, folder) or list_recordings(
+            folder, self._wanted.classes, self._wanted.options.files
+        )
         self.notes += found.notes
         return found
 
     def read(self, paths: Iterable[Path]) -> dict[Path, Trace]:
-        return {path: trace_of(split_name(path)[0], self._read(path).rows) for path in paths}
+        return {path: self._trace(path) for path in paths}
+
+    def _trace(self, path: Path) -> Trace:
+        if not is_media(path):
+            return trace_of(split_name(path)[0], self._read(path).rows)
+        trace, notes = read_media(self._fleet, path)
+        self.notes += [(path, note) for note in notes]
+        return trace
 
     def _read(self, path: Path) -> Recording:
         recording = read_recording(path, self._wanted, self._reference)
@@ -137,7 +148,7 @@ def measure_scaling(fleet: Fleet, read: Mapping[Path, Trace], say: Say = _to_std
         traces = {**traces, **reader.read(path for path in paths if path not in read)}
         reader.warn(say)
     spool = Spool(np.float32, (front.features,))
-    for windows in _batches(fleet, (traces[path] for path in sorted(traces))):
+    for windows in _batches(fleet, [traces[path] for path in sorted(traces)]):
         spool.add(front_features(front, windows))
     if not len(values := spool.array()):
         fix = "record longer ones, or lower fleet.front.window"
@@ -147,18 +158,32 @@ def measure_scaling(fleet: Fleet, read: Mapping[Path, Trace], say: Say = _to_std
     return mean.astype(np.float32), (32 / (spread + _LEAST_SPREAD)).astype(np.float32)
 
 
-def _batches(fleet: Fleet, traces: Iterable[Trace]) -> Iterator[NDArray[np.int16]]:
+def _batches(fleet: Fleet, traces: Sequence[Trace]) -> Iterator[NDArray[np.int16]]:
     """Yield all windows; those of short recordings are joined, as each call of the front end takes milliseconds."""
-    front, held, numbers = fleet.own.front, [], 0
-    for trace in traces:
-        for windows in trace.window_batches(front.rate_hz, front.window, front.step):
-            held.append(windows)
-            numbers += windows.size
-            if numbers >= _BATCH_NUMBERS // 2:
-                yield np.concatenate(held)
-                held, numbers = [], 0
+    held, numbers = [], 0
+    for windows in _windows(fleet, traces):
+        held.append(windows)
+        numbers += windows.size
+        if numbers >= _BATCH_NUMBERS // 2:
+            yield np.concatenate(held)
+            held, numbers = [], 0
     if held:
         yield np.concatenate(held)
+
+
+def _windows(fleet: Fleet, traces: Sequence[Trace]) -> Iterator[NDArray[np.int16]]:
+    """Yield all windows of tables, and an even sample of those of sound and pictures, which cost far more each."""
+    front = fleet.own.front
+    if all(trace.said_ms is None for trace in traces):
+        for trace in traces:
+            yield from trace.window_batches(front.rate_hz, front.window, front.step)
+        return
+    starts = [trace.window_starts(front.window, front.step) for trace in traces]
+    total = sum(map(len, starts))
+    chosen = np.arange(min(total, _MEDIA_WINDOWS)) * total // max(1, min(total, _MEDIA_WINDOWS))
+    for trace, own in zip(traces, starts, strict=True):
+        yield from trace.windows_at(own[chosen[(chosen >= 0) & (chosen < len(own))]], front.window)
+        chosen -= len(own)
 
 
 def _mean(values: F32, term: Callable[[NDArray[np.float64]], NDArray[np.float64]]) -> NDArray[np.float64]:

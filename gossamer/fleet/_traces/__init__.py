@@ -9,5 +9,10 @@ counts    readings in the sensor's counts
 reading   all of that for one file
 rates     the sample rate, and resampling
 lessons   the boards' traces from recordings that are sorted by class
+media     which files are traces of sound or pictures
+sounds    a trace of sound; `audio` decodes it, `tracks` reads its labels
+pictures  a trace of pictures, and their decoding
+entries   a file on disk or in a zip file
+board     the trace of one board
 rows      how a trace is stored while it is in use
 """

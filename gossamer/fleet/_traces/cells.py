@@ -69,3 +69,10 @@ def find_class(word: str, classes: Sequence[str]) -> int | None:
         return classes.index(word)
     alike = [place for place, name in enumerate(classes) if folded(name) == folded(word)]
     return alike[0] if len(alike) == 1 else None
+
+
+def need_class(word: str, classes: Sequence[str], where: str) -> int:
+    """Return the place of a class, as `find_class` does. Raises RunError if there is none."""
+    if (place := find_class(word, classes)) is None:
+        raise RunError(f"{word!r} is not in fleet.classes", where, f"allowed {', '.join(classes)}")
+    return place

@@ -64,7 +64,7 @@ def list_recordings(folder: Path, classes: Sequence[str], pattern: str | None) -
     return listing
 
 
-def _in_order(paths: Iterable[Path]) -> list[Path]:
+def in_order(paths: Iterable[Path]) -> list[Path]:
     """Sort by name, and numbers in names by value: 2.csv comes before 10.csv. Hidden files are left out."""
 
     def key(path: Path) -> tuple[str, str]:
@@ -74,12 +74,12 @@ def _in_order(paths: Iterable[Path]) -> list[Path]:
 
 
 def _folders(folder: Path) -> list[Path]:
-    return _in_order(path for path in folder.iterdir() if path.is_dir())
+    return in_order(path for path in folder.iterdir() if path.is_dir())
 
 
 def _files(folder: Path, pattern: str | None, listing: Listing) -> list[Path]:
     """Return the recordings that are directly in a folder."""
-    files = _in_order(path for path in folder.iterdir() if path.is_file())
+    files = in_order(path for path in folder.iterdir() if path.is_file())
     if pattern:
         return [path for path in files if fnmatchcase(path.name.casefold(), pattern.casefold())]
     names = {path.name for path in files}

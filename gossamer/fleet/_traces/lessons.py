@@ -16,8 +16,8 @@ from numpy.typing import NDArray
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
+from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.rows import MS_MAX, Spool, blank_rows, is_gap, spans
-from gossamer.fleet.trace import Trace, trace_of
 
 _SAID_MS: Final = 3000  # a label is about the windows that ended within this time (firmware/port/pc/main.c)
 _WINDOWS_A_LABEL: Final = 4  # a board queues eight samples, of which the background may take half

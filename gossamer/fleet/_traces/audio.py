@@ -1,0 +1,115 @@
+"""Decode an audio file, and bring it to a fleet's rate and channels."""
+
+from __future__ import annotations
+
+import io
+import math
+import re
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.errors import RunError
+from gossamer.fleet._traces.entries import Entry
+
+AUDIO: Final = (".wav", ".flac", ".ogg", ".mp3", ".aif", ".aiff")
+_FULL_SCALE: Final = 32768
+_FULL: Final = 0.99  # of full scale; the largest 8-bit sample is 127 / 128
+_CLIPPED_MAX: Final = 0.001  # of all samples
+_SILENT_COUNTS: Final = 16  # from the least sample to the greatest: 72 dB below full scale
+_FRAMES: Final = 1 << 18  # decoded at a time
+_RATE_MAX: Final = 768_000
+_UNSTATED: Final = 0x7FFF_0000  # programs that write to a pipe state a length of about 2 or 4 GB
+_CUT: Final = re.compile(r"^\s*(?:data|SSND) : (\d+) \(should be (\d+)\)", re.MULTILINE)  # in libsndfile's log
+
+Samples = NDArray[np.int16]  # [n, channels]
+
+
+@dataclass(frozen=True)
+class Audio:
+    """Hold the samples of a file at the wanted rate, what was converted, and what is wrong with it."""
+
+    samples: Samples
+    changes: list[str]
+    faults: list[str]
+    is_silent: bool
+
+
+def read_audio(entry: Entry, rate_hz: int, channels: int) -> Audio:
+    """Read a file in any format that libsndfile knows. Raises RunError."""
+    values, own_hz, subtype, faults = _decode(entry)
+    changes = [] if subtype == "PCM_16" else [f"has {_describe(subtype)} samples: converted to 16 bits"]
+    if not np.isfinite(values).all():
+        raise RunError("has samples that are not numbers", str(entry), "export it again as 16-bit WAV")
+    if (peak := float(max(values.max(), -values.min()))) > 1 and subtype in ("FLOAT", "DOUBLE"):
+        faults.append(f"its samples reach {peak:.3g} times full scale: scaled down")
+        values /= peak
+    elif np.mean((values >= _FULL) | (values <= -_FULL)) > _CLIPPED_MAX:
+        faults.append(f"is clipped (over {_CLIPPED_MAX:.1%} of its samples are at full scale); record with less gain")
+    if values.shape[1] != channels:
+        values = _mixed(values, channels, str(entry), changes)
+    if is_silent := bool(np.ptp(values, axis=0).max() * _FULL_SCALE < _SILENT_COUNTS):
+        faults.append("is silent; check the microphone and its gain")
+    if own_hz != rate_hz:
+        values = _resampled(values, own_hz, rate_hz)
+        changes.append(f"is sampled at {own_hz:,} Hz: resampled to {rate_hz:,} Hz")
+    if own_hz < rate_hz:
+        faults.append(f"has no sound above {own_hz // 2:,} Hz, which boards will hear; record at {rate_hz:,} Hz")
+    values *= _FULL_SCALE
+    samples = np.rint(values, out=values).clip(-_FULL_SCALE, _FULL_SCALE - 1, out=values).astype(np.int16)
+    return Audio(samples, changes, faults, is_silent)
+
+
+def _decode(entry: Entry) -> tuple[NDArray[np.float32], int, str, list[str]]:
+    """Return the samples [n, channels] with full scale at 1, their rate, their encoding, and warnings."""
+    import soundfile  # it loads a shared library, which only fleets that listen need
+
+    fix = "export it again as 16-bit WAV"
+    try:
+        with soundfile.SoundFile(io.BytesIO(entry.read())) as file:
+            # A damaged header may state any length, so the end is found by reading.
+            blocks = [file.read(_FRAMES, "float32", always_2d=True)]
+            while len(blocks[-1]) == _FRAMES:
+                blocks.append(file.read(_FRAMES, "float32", always_2d=True))
+            rate_hz, subtype, log = file.samplerate, file.subtype, file.extra_info
+    except soundfile.LibsndfileError as error:
+        raise RunError(f"cannot be read as audio: {error.error_string.rstrip('.')}", str(entry), fix) from error
+    values, faults = np.concatenate(blocks), []
+    if not len(values):
+        raise RunError("has no samples", str(entry), "record it again; a recorder that is cut off may leave it so")
+    if not 100 <= rate_hz <= _RATE_MAX:
+        raise RunError(f"states a rate of {rate_hz:,} Hz", str(entry), fix)
+    if (cut := _CUT.search(log)) and int(cut[2]) < int(cut[1]) < _UNSTATED:
+        faults.append(f"is truncated: it has {int(cut[2]) / int(cut[1]):.0%} of the audio that its header states")
+    return values, rate_hz, subtype, faults
+
+
+def _describe(subtype: str) -> str:
+    bits = re.fullmatch(r"PCM_[SU]?(\d+)", subtype)
+    return f"{bits[1]}-bit" if bits else "floating-point" if subtype in ("FLOAT", "DOUBLE") else "compressed"
+
+
+def _mixed(values: NDArray[np.float32], channels: int, where: str, changes: list[str]) -> NDArray[np.float32]:
+    """Return the mean of the channels, or the loudest where the others are empty or cancel it."""
+    count = values.shape[1]
+    if channels != 1:
+        raise RunError(f"has {count} channels; the fleet has {channels}", where, f"record {channels}")
+    mixed: NDArray[np.float32] = values.mean(axis=1, keepdims=True)
+    spreads = values.std(axis=0)
+    if mixed.std() < 0.55 * spreads.max():  # an I2S microphone fills one channel of two, which gives 0.5
+        loudest = int(spreads.argmax())
+        changes.append(f"has {count} channels: only channel {loudest + 1}, the loudest, is used")
+        return values[:, loudest : loudest + 1].copy()
+    changes.append(f"has {count} channels: mixed to mono")
+    return mixed
+
+
+def _resampled(values: NDArray[np.float32], from_hz: int, rate_hz: int) -> NDArray[np.float32]:
+    from scipy.signal import resample_poly  # importing takes a second, and most traces do not need it
+
+    common = math.gcd(from_hz, rate_hz)
+    padding = "mean"  # a microphone's offset would otherwise become a click at each end
+    found = resample_poly(values, rate_hz // common, from_hz // common, window=("kaiser", 7.0), padtype=padding)
+    return np.asarray(found, np.float32)

@@ -1,0 +1,120 @@
+"""Decode pictures, and read a board's folder of them with its index, pictures.csv."""
+
+from __future__ import annotations
+
+import csv
+import io
+import warnings
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.errors import RunError
+from gossamer.fleet._traces.board import Trace, trace_of
+from gossamer.fleet._traces.cells import need_class
+from gossamer.fleet._traces.entries import Entry
+from gossamer.fleet._traces.rows import MS_MAX, NOBODY, Spool, blank_rows
+
+if TYPE_CHECKING:
+    from PIL.Image import Image
+
+PICTURES: Final = (".jpg", ".jpeg", ".png", ".bmp", ".gif", ".webp", ".tif", ".tiff", ".ppm", ".pgm")
+INDEX: Final = "pictures.csv"
+COLUMNS: Final = ("ms", "file", "label", "truth")
+_FORMATS: Final = ("JPEG", "PNG", "BMP", "GIF", "WEBP", "TIFF", "PPM")
+_LABEL_MS: Final = 10  # from a picture to its label
+
+Shape = tuple[int, int, int]  # height, width, and 1 or 3 colours
+
+
+def read_picture(entry: Entry, shape: Shape, changes: list[str]) -> NDArray[np.uint8]:
+    """Return the middle of a picture, upright and scaled to `shape`; `changes` gets what was done. Raises RunError."""
+    from PIL import Image, ImageOps, UnidentifiedImageError
+
+    content, (height, width, colours) = entry.read(), shape
+    try:
+        with warnings.catch_warnings(action="ignore"):  # about damaged metadata, and about large pictures
+            opened = Image.open(io.BytesIO(content), formats=_FORMATS)
+            if opened.size != (width, height):
+                changes.append(f"has another size: its middle is scaled to {width} x {height}")
+            opened.draft(None, (4 * max(width, height),) * 2)  # a camera's JPEG decodes much faster at a smaller size
+            opened.load()
+            picture = ImageOps.exif_transpose(opened)
+    except UnidentifiedImageError as error:
+        raise RunError("is not a picture, or its header is damaged", str(entry), "replace or remove it") from error
+    except (OSError, ValueError, SyntaxError, TypeError, EOFError, Image.DecompressionBombError) as error:
+        raise RunError(f"is a damaged picture: {error}", str(entry), "replace or remove it") from error
+    picture = _opaque(_in_bytes(picture, changes), changes).convert("RGB" if colours == 3 else "L")
+    if picture.size != (width, height):
+        picture = ImageOps.fit(picture, (width, height), Image.Resampling.LANCZOS)
+    return np.asarray(picture, np.uint8).reshape(shape)
+
+
+def _in_bytes(picture: Image, changes: list[str]) -> Image:
+    """Scale deep grey levels to 8 bits; Pillow's own conversion would clip them at 255."""
+    from PIL.Image import fromarray
+
+    if picture.mode[0] not in "IF":
+        return picture
+    levels = np.nan_to_num(np.asarray(picture, np.float64))
+    white = 65535 if picture.mode != "F" else 1 if levels.max() <= 1 else 255
+    changes.append("has more than 8 bits per pixel: scaled to 8")
+    if levels.max() < white / 16:
+        changes.append(f"is almost black, as white is taken to be {white:,}; export it with 8 bits per pixel")
+    return fromarray(np.rint(levels * 255 / white).clip(0, 255).astype(np.uint8))
+
+
+def _opaque(picture: Image, changes: list[str]) -> Image:
+    """Put a transparent picture on white, as viewers show it; the hidden pixels may hold anything."""
+    from PIL.Image import alpha_composite, new
+
+    if not picture.has_transparency_data:
+        return picture
+    picture = picture.convert("RGBA")
+    if np.asarray(picture.getchannel("A")).min() < 255:
+        changes.append("has transparent parts: they become white")
+    return alpha_composite(new("RGBA", picture.size, "white"), picture)
+
+
+def read_picture_trace(folder: Path, shape: Shape, classes: Sequence[str]) -> tuple[Trace, list[str]]:
+    """Return a trace with a row per picture and one per label, and warnings. Raises RunError."""
+    spool, notes, said_ms = Spool(blank_rows(0, int(np.prod(shape))).dtype), list[str](), list[int]()
+    free_ms = 0
+    for where, cells in _index(folder / INDEX):
+        ms = int(cells["ms"]) if cells["ms"].isdecimal() else -1
+        if not free_ms <= ms < MS_MAX - _LABEL_MS:
+            fix = f"write whole milliseconds that go up by more than {_LABEL_MS} per line"
+            raise RunError(f"ms is {cells['ms']!r}", where, fix)
+        if not (folder / cells["file"]).is_file():
+            raise RunError(f"there is no file {cells['file']!r}", where, f"name a picture in {folder}")
+        said, truth = (need_class(cells[key], classes, where) if cells.get(key) else NOBODY for key in COLUMNS[2:])
+        rows = blank_rows(1 if said == NOBODY else 2, int(np.prod(shape)))
+        rows["readings"][0] = read_picture(Entry(folder / cells["file"]), shape, notes).ravel()
+        rows["ms"][0], rows["is_read"][0], rows["truth"][0] = ms, True, truth
+        rows["ms"][1:], rows["said"][1:] = ms + _LABEL_MS, said
+        spool.add(rows)
+        said_ms += [0, _LABEL_MS + 1][: len(rows)]
+        free_ms = ms + _LABEL_MS + 1
+    if not said_ms:
+        raise RunError("lists no pictures", str(folder / INDEX), f"add a line per picture: {', '.join(COLUMNS)}")
+    return trace_of(folder.name, spool.array(), said_ms=np.array(said_ms, np.uint32)), list(dict.fromkeys(notes))
+
+
+def _index(path: Path) -> Iterator[tuple[str, dict[str, str]]]:
+    """Yield the place and the cells of each line of an index. Raises RunError."""
+    lines = Entry(path).read_text().splitlines()
+    reader = csv.reader(lines, delimiter=";" if lines and ";" in lines[0] else ",")
+    try:
+        names = [name.strip().lower() for name in next(reader, [])]
+        if not set(COLUMNS[:2]) <= set(names) <= set(COLUMNS):
+            what = f"has the columns {', '.join(names) or 'none'}"
+            raise RunError(what, f"{path}:1", "allowed ms and file, and optionally label and truth")
+        for cells in reader:
+            if any(cells):
+                found = dict(zip(names, map(str.strip, cells), strict=False))
+                yield f"{path}:{reader.line_num}", dict.fromkeys(COLUMNS, "") | found
+    except csv.Error as error:
+        raise RunError(f"cannot be read: {error}", f"{path}:{reader.line_num}") from error

@@ -1,0 +1,84 @@
+"""Read a board's audio trace: NAME.wav, what is true in NAME.txt, and what the owner labels in NAME.told.txt."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.errors import RunError
+from gossamer.experiment import Fleet
+from gossamer.fleet._traces.audio import read_audio
+from gossamer.fleet._traces.board import Trace
+from gossamer.fleet._traces.cells import need_class
+from gossamer.fleet._traces.entries import Entry
+from gossamer.fleet._traces.formats import split_name
+from gossamer.fleet._traces.rows import NOBODY, RELEASED
+from gossamer.fleet._traces.tracks import Span, read_track
+
+TRUTH, TOLD = ".txt", ".told.txt"
+_ROW_MS: Final = 10
+
+
+def read_sound_trace(fleet: Fleet, path: Path) -> tuple[Trace, list[str]]:
+    """Return a trace with a block of samples per row, and warnings. Raises RunError."""
+    front, name = fleet.own.front, split_name(path)[0]
+    audio = read_audio(Entry(path), front.rate_hz, front.channels)
+    notes, duration_s = [*audio.changes, *audio.faults], len(audio.samples) / front.rate_hz
+    tracks = [path.with_name(name + ending) for ending in (TRUTH, TOLD)]
+    true, told = (read_track(Entry(track), duration_s, notes) if track.exists() else [] for track in tracks)
+    row_ms = math.lcm(_ROW_MS, 1000 // math.gcd(1000, front.rate_hz))  # whole samples, in whole milliseconds
+    block = front.rate_hz * row_ms // 1000
+    if not (count := len(audio.samples) // block):
+        raise RunError(f"lasts under {row_ms} ms", str(path), "record a longer one")
+    labels = _labels(fleet, told, row_ms)
+    rows = max(count, max(labels, default=0) + 1)  # the last label may come after the last sample
+    readings = audio.samples[: count * block].reshape(count, -1)
+    readings = np.pad(readings, ((0, rows - count), (0, 0))) if rows > count else readings
+    is_read = (np.arange(rows) < count) & ~_pauses(readings, -(-front.window // block))
+    said, said_ms, truth = np.full(rows, NOBODY, np.uint8), np.zeros(rows, np.uint32), np.full(rows, NOBODY, np.uint8)
+    for row, (label, last_ms) in labels.items():
+        said[row], said_ms[row] = label, last_ms
+    for span in true:
+        first, end = (round(1000 * seconds / row_ms) for seconds in (span.begin_s, span.end_s))
+        label = need_class(span.name, fleet.own.classes, span.where)
+        if fleet.own.labels == "event" and 0 < first < rows and truth[first - 1] == label:
+            truth[first - 1] = NOBODY  # or two events would count as one
+        truth[first : max(end, first + 1)] = label
+    ms, pins = np.arange(rows, dtype=np.uint32) * row_ms, np.full(rows, RELEASED, np.uint64)
+    return Trace(name, ms, readings, is_read, pins, said, truth, block=block, said_ms=said_ms), notes
+
+
+def _labels(fleet: Fleet, told: Sequence[Span], row_ms: int) -> dict[int, tuple[int, int]]:
+    """Return by row the class that is told then, and within how many milliseconds its windows have ended.
+
+    An event is meant by the windows whose middle is in its span, a state by those that are wholly in it.
+    """
+    front, found = fleet.own.front, dict[int, tuple[int, int]]()
+    window_ms, step_ms = (1000 * readings / front.rate_hz for readings in (front.window, front.step))
+    for span in told:
+        begin_ms, end_ms = 1000 * span.begin_s, 1000 * span.end_s
+        if fleet.own.labels == "state" and end_ms - begin_ms >= window_ms + step_ms:
+            first_ms, last_ms = begin_ms + window_ms, end_ms
+        else:
+            first_ms, last_ms = begin_ms + window_ms / 2, end_ms + window_ms / 2
+        row = math.ceil(max(last_ms, window_ms + step_ms) / row_ms)
+        while row in found:
+            row += 1
+        label = need_class(span.name, fleet.own.classes, span.where)
+        found[row] = label, math.ceil(max(row * row_ms - first_ms, step_ms + row_ms))
+    return found
+
+
+def _pauses(readings: NDArray[np.int16], margin: int) -> NDArray[np.bool_]:
+    """Tell which rows are more than `margin` rows from any sample that is not zero.
+
+    No microphone delivers digital silence, so it stands for a time in which nothing was recorded.
+    """
+    heard = np.append(0, np.cumsum(readings.any(axis=1)))
+    rows = np.arange(len(readings))
+    return np.asarray(heard[np.minimum(rows + margin + 1, len(rows))] == heard[np.maximum(rows - margin, 0)])
