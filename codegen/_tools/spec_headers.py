@@ -48,6 +48,7 @@ _ENUMS: tuple[tuple[str, type[IntEnum] | type[IntFlag]], ...] = (
     ("FRONT", constants.Front),
     ("MEANING", constants.Meaning),
     ("HOME", constants.Home),
+    ("LEARNER", constants.Learner),
     ("TROUBLE", constants.Trouble),
     ("OWNER", constants.OwnerType),
     ("ASK", constants.Ask),
@@ -75,7 +76,7 @@ def _lines() -> Iterator[str]:
         yield f"/* {(members.__doc__ or '').splitlines()[0]} */"
         for member in members.__members__.values():
             yield f"#define GS_{name}_{member.name} {member.value}u"
-        if members in (constants.Block, constants.Task, constants.Front):  # C builds its tables from these lists
+        if name in ("BLOCK", "TASK", "FRONT", "LEARNER"):  # C builds its tables from these lists
             entries = (f"X({member}, {member.lower()})" for member in members.__members__)
             yield f"#define GS_EACH_{name}(X) {' '.join(entries)}"
     yield ""
