@@ -9,6 +9,7 @@
 #include "gs_around.h"
 #include "gs_fleet_config.h"
 #include "gs_keep.h"
+#include "gs_learner.h"
 #include "gs_node.h"
 #include "gs_recent.h"
 
@@ -59,9 +60,15 @@ typedef struct {
     bool quiet;
 } gs_wish_t;
 
-typedef struct {
+struct gs_fleet {
     const gs_config_t *config; /* the node's */
+    const uint8_t *image;
+    size_t image_len;
     gs_fleet_config_t fleet;
+    gs_learning_t learning;
+    const gs_learner_t *learner;
+    void *state;       /* the learner's memory */
+    gs_hmac_key_t key; /* tags frames */
     gs_fleet_port_t port;
     uint16_t id;
 
@@ -86,8 +93,8 @@ typedef struct {
     int32_t guess; /* as gs_status_t has it */
 
     /* Of the task that learns. */
-    gs_node_t node;
-    float *copy; /* of the weights, for answers during a round; NULL: the node has one */
+    gs_node_t node; /* only a network starts it */
+    float *copy;    /* of the weights, for answers during a round; NULL: the node has one */
     gs_keep_t keep;
     gs_around_t around;
     gs_flash_t checkpoints;
@@ -119,9 +126,10 @@ typedef struct {
     uint32_t told;          /* and of what the owner is told */
     uint32_t chapter_bytes; /* behind its samples */
     uint32_t unnoted;       /* samples that the chapter still lacks */
-    int32_t percent;        /* as gs_status_t has it */
+    uint32_t samples;       /* as gs_status_t has them */
+    int32_t percent;
     gs_status_t shown;
-} gs_fleet_t;
+};
 
 /* Bytes of memory that a board needs beside its gs_fleet_t. 0: the image is of no fleet; *bad_word as gs_fleet_config_load. */
 size_t gs_fleet_bytes(const uint8_t *image, size_t image_len, uint32_t *bad_word);
@@ -137,6 +145,12 @@ bool gs_fleet_sense(gs_fleet_t *fleet, const int16_t *channels, gossamer_guess_t
 gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms);
 gossamer_err_t gs_fleet_add(gs_fleet_t *fleet, const uint8_t *features, uint8_t label);
 void gs_fleet_guess(gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess);
+gossamer_err_t gs_fleet_forget(gs_fleet_t *fleet, uint16_t board);
+gossamer_err_t gs_fleet_normal(gs_fleet_t *fleet, uint32_t for_ms);
+
+/* Behind the guard: ask the learner, and apply `unknown_below`; show the learner a window of the sensor. */
+void gs_fleet_answer(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess);
+void gs_fleet_see(gs_fleet_t *fleet, const uint8_t *features);
 
 /* Take a frame of another board, or of the owner; returns whether it is a board's of this fleet, and new. */
 bool gs_fleet_on_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);

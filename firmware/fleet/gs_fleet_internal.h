@@ -14,6 +14,41 @@ static inline uint32_t gs_fleet_now(const gs_fleet_t *fleet)
     return fleet->port.now_ms(fleet->port.ctx);
 }
 
+static inline void gs_fleet_log(const gs_fleet_t *fleet, const char *text)
+{
+    if (fleet->port.log) {
+        fleet->port.log(fleet->port.ctx, text);
+    }
+}
+
+/* Round the bytes of each part of a memory up to a multiple of 16; returns their sum. */
+static inline size_t gs_parts_align(size_t *parts, uint32_t count)
+{
+    size_t sum = 0;
+    for (uint32_t i = 0; i < count; ++i) {
+        parts[i] = (parts[i] + 15) / 16 * 16;
+        sum += parts[i];
+    }
+    return sum;
+}
+
+/* Write where each of those parts begins. */
+static inline void gs_parts_place(const size_t *parts, uint32_t count, void *memory, void **at)
+{
+    uint8_t *next = memory;
+    for (uint32_t i = 0; i < count; next += parts[i++]) {
+        at[i] = next;
+    }
+}
+
+/* --- gs_pilot.c ------------------------------------------------------------------------------------------------- */
+
+/* Read the oldest label that waits for the learner; returns whether there is one. It stays valid until it is ended. */
+bool gs_fleet_first_wish(gs_fleet_t *fleet, gs_sample_t *sample);
+void gs_fleet_end_wish(gs_fleet_t *fleet);
+
+/* --- gs_learner_network.c --------------------------------------------------------------------------------------- */
+
 /* Say something to the node as its coordinator. */
 gs_err_t gs_fleet_tell(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, uint32_t len);
 
@@ -39,6 +74,12 @@ void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, s
 /* Say that this board is there, if it is time to; returns whether it was. */
 bool gs_fleet_say_here(gs_fleet_t *fleet);
 
+/* Give a data frame to the node; returns whether it was taken. */
+bool gs_fleet_hear_data(gs_fleet_t *fleet, const uint8_t *frame, size_t len);
+
+/* Write the neighbours as they are now, ascending; returns how many. */
+uint32_t gs_fleet_neighbours(gs_fleet_t *fleet, uint16_t ids[GS_FLEET_PEERS_MAX]);
+
 /* Tell the node who its neighbours are, where that has changed. */
 void gs_fleet_update_peers(gs_fleet_t *fleet);
 
@@ -56,8 +97,13 @@ bool gs_notes_work(gs_fleet_t *fleet);
 
 /* --- gs_update.c ------------------------------------------------------------------------------------------------ */
 
-/* Open the samples, which may have been stored under another image; `memory` is as gs_keep_open takes it. */
-gs_err_t gs_update_open_samples(gs_fleet_t *fleet, const uint8_t *image, void *memory);
+/* Open the samples, which may have been stored under another image; `features` and `memory` are as gs_keep_open takes them. */
+gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memory);
+
+/* For a learner without a node: open fleet->keep, say what a new image kept, and report trouble. `memory` has
+   gs_update_store_bytes, aligned to 4. */
+size_t gs_update_store_bytes(const gs_config_t *config);
+void gs_update_open_store(gs_fleet_t *fleet, void *memory);
 
 /* After WELCOME: take over the weights of the previous image if they fit, say what was kept, and stamp the flash. */
 gs_err_t gs_update_finish(gs_fleet_t *fleet);

@@ -16,7 +16,7 @@ void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, s
                               .fragments = 1,
                               .len = (uint32_t)len,
                               .payload = payload};
-    fleet->port.send(fleet->port.ctx, bytes, gs_wire_pack(&frame, &fleet->node.key, bytes));
+    fleet->port.send(fleet->port.ctx, bytes, gs_wire_pack(&frame, &fleet->key, bytes));
 }
 
 bool gs_fleet_say_here(gs_fleet_t *fleet)
@@ -29,7 +29,7 @@ bool gs_fleet_say_here(gs_fleet_t *fleet)
     gs_store_u32(payload + 4 * FORMAT, GS_FLEET_VERSION);
     gs_store_u32(payload + 4 * IMAGE_CRC, fleet->config->image_crc);
     gs_store_u32(payload + 4 * ROUNDS, fleet->round);
-    gs_store_u32(payload + 4 * SAMPLES, fleet->keep.count);
+    gs_store_u32(payload + 4 * SAMPLES, fleet->samples);
     gs_store_u32(payload + 4 * TROUBLE, fleet->shown.trouble);
     gs_store_u32(payload + 4 * ASK_SEQ, fleet->ask_seq);
     memcpy(payload + 4 * HERE_WORDS, fleet->port.nonce, GS_NONCE_BYTES);
@@ -55,7 +55,7 @@ static void hear_here(gs_fleet_t *fleet, const gs_frame_t *here)
     }
 }
 
-static bool hear_data(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
+bool gs_fleet_hear_data(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
 {
     const uint16_t from = gs_load_u16(frame + 4);
     const uint32_t seq = gs_load_u32(frame + 12);
@@ -78,9 +78,9 @@ bool gs_fleet_on_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
 {
     gs_frame_t frame;
     if (len >= GS_HEADER_BYTES && bytes[1] >= GS_DATA_TYPE_MIN) {
-        return hear_data(fleet, bytes, len); /* nobody but this board tells its node what to do */
+        return fleet->learner->hear && fleet->learner->hear(fleet, bytes, len);
     }
-    const uint32_t refused = gs_wire_parse(&frame, bytes, len, &fleet->node.key);
+    const uint32_t refused = gs_wire_parse(&frame, bytes, len, &fleet->key);
     if (refused == GS_METRIC_DROPPED_LENGTH) {
         return false; /* not a frame at all, so not from a board of another fleet */
     }
@@ -101,13 +101,18 @@ void gs_fleet_lose(gs_fleet_t *fleet, uint16_t id)
     gs_around_lose(&fleet->around, id);
 }
 
+uint32_t gs_fleet_neighbours(gs_fleet_t *fleet, uint16_t ids[GS_FLEET_PEERS_MAX])
+{
+    gs_around_lose_silent(&fleet->around, gs_fleet_now(fleet), GS_GONE_MS);
+    return fleet->fleet.links ? gs_fleet_config_linked(&fleet->fleet, fleet->id, ids)
+                              : gs_around_choose(&fleet->around, fleet->id, fleet->fleet.peers, ids);
+}
+
 void gs_fleet_update_peers(gs_fleet_t *fleet)
 {
     uint8_t *list = (uint8_t *)fleet->peers;
     uint16_t ids[GS_FLEET_PEERS_MAX];
-    gs_around_lose_silent(&fleet->around, gs_fleet_now(fleet), GS_GONE_MS);
-    const uint32_t count = fleet->fleet.links ? gs_fleet_config_linked(&fleet->fleet, fleet->id, ids)
-                                              : gs_around_choose(&fleet->around, fleet->id, fleet->fleet.peers, ids);
+    const uint32_t count = gs_fleet_neighbours(fleet, ids);
     if (count == fleet->peers_count && memcmp(list + 2, ids, 2 * (size_t)count) == 0) {
         return;
     }

@@ -414,3 +414,23 @@ uint32_t gs_keep_put(gs_keep_t *keep, const gs_sample_t *sample, gs_err_t *err)
     *err = write_sample(keep, place);
     return place;
 }
+
+gs_err_t gs_keep_put_at(gs_keep_t *keep, uint32_t place, const gs_sample_t *sample)
+{
+    keep->numbers[place] = sample->number;
+    keep->labels[place] = sample->label;
+    keep->held_out[place] = 0;
+    keep->quiet[place] = sample->quiet;
+    memcpy(features_at(keep, place), sample->features, keep->config->row_bytes);
+    keep->count = place == keep->count ? place + 1 : keep->count;
+    keep->newest = sample->number > keep->newest ? sample->number : keep->newest;
+    return write_sample(keep, place);
+}
+
+gs_err_t gs_keep_drop_all(gs_keep_t *keep)
+{
+    gs_stamp_t stamp = keep->stored;
+    stamp.dropped_until = keep->newest;
+    keep->count = 0;
+    return put_stamp(keep, &stamp);
+}

@@ -90,6 +90,12 @@ gs_err_t gs_keep_write_stamp(gs_keep_t *keep);
 /* Keep a sample, or correct its label. Returns its place. GS_ERR_CHECKPOINT in *err: not in flash. */
 uint32_t gs_keep_put(gs_keep_t *keep, const gs_sample_t *sample, gs_err_t *err);
 
+/* Keep a sample, never held out, at a place of the caller's choice: one in use, or `count` if that is below shard_max. */
+gs_err_t gs_keep_put_at(gs_keep_t *keep, uint32_t place, const gs_sample_t *sample);
+
+/* Drop all samples, with one record. */
+gs_err_t gs_keep_drop_all(gs_keep_t *keep);
+
 /* Replace the note. */
 gs_err_t gs_keep_write_note(gs_keep_t *keep, const uint8_t *data, size_t len);
 

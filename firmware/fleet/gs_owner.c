@@ -74,7 +74,7 @@ void gs_owner_show(gs_fleet_t *fleet)
     gs_fleet_enter(fleet);
     fleet->trouble &= ~over;
     fleet->shown = (gs_status_t){fleet->trouble & GS_TROUBLE_SENSOR ? -1 : fleet->guess, fleet->percent, fleet->round,
-                                 fleet->keep.count, fleet->trouble};
+                                 fleet->samples, fleet->trouble};
     gs_fleet_leave(fleet);
     if (fleet->shown.trouble != before.trouble) {
         log_troubles(fleet, before.trouble, fleet->shown.trouble);

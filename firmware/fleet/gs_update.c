@@ -16,7 +16,7 @@ static uint32_t front_crc(const gs_fleet_config_t *fleet)
     return gs_crc32(gs_crc32(gs_crc32(0, words, sizeof words), fleet->mean, table_bytes), fleet->gain, table_bytes);
 }
 
-gs_err_t gs_update_open_samples(gs_fleet_t *fleet, const uint8_t *image, void *memory)
+gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memory)
 {
     const gs_config_t *config = fleet->config;
     size_t bytes;
@@ -28,11 +28,12 @@ gs_err_t gs_update_open_samples(gs_fleet_t *fleet, const uint8_t *image, void *m
                                            .places = config->shard_max},
                                  .names = bytes == 4 * (size_t)config->model.classes ? names : NULL};
     gs_keep_t *keep = &fleet->keep;
-    const gs_err_t err =
-        gs_keep_open_for(keep, config, fleet->id, gs_node_room(&fleet->node), memory, &fleet->port.samples, &now);
+    const gs_err_t err = gs_keep_open_for(keep, config, fleet->id, features, memory, &fleet->port.samples, &now);
+    fleet->samples = keep->count;
+    fleet->last_number = keep->newest;
     if (!keep->has_stamp && names) {
         /* Firmware that wrote no stamps ran images that end with the fleet's block. Assume this one, cut there. */
-        const uint8_t *body = image + GS_IMAGE_HEADER_BYTES;
+        const uint8_t *body = fleet->image + GS_IMAGE_HEADER_BYTES;
         const uint8_t *block = gs_config_block(config, GS_BLOCK_FLEET, &bytes);
         keep->stored.image_crc = gs_crc32(0, body, (size_t)(block - body) + bytes);
     }
@@ -87,7 +88,7 @@ static void carry_weights(gs_fleet_t *fleet, const gs_stamp_t *before)
     gs_memory_save(node);
 }
 
-static void tell_update(const gs_fleet_t *fleet, bool is_same_model)
+static void tell_samples(const gs_fleet_t *fleet, bool is_same_model)
 {
     static const struct {
         uint32_t change;
@@ -100,9 +101,6 @@ static void tell_update(const gs_fleet_t *fleet, bool is_same_model)
     };
     const gs_keep_t *keep = &fleet->keep;
     const gs_fleet_port_t *port = &fleet->port;
-    port->log(port->ctx, fleet->round    ? "new image: the weights are kept"
-                         : is_same_model ? "new image: there are no saved weights to keep"
-                                         : "new image: the weights start anew, because the model changed");
     for (size_t i = 0; i < sizeof texts / sizeof *texts; ++i) {
         if (keep->changes & texts[i].change) {
             port->log(port->ctx, texts[i].text);
@@ -125,13 +123,31 @@ gs_err_t gs_update_finish(gs_fleet_t *fleet)
         carry_weights(fleet, &keep->stored);
     }
     if (fleet->port.log && keep->has_stamp && is_other) {
-        tell_update(fleet, is_same_model);
+        gs_fleet_log(fleet, fleet->round    ? "new image: the weights are kept"
+                            : is_same_model ? "new image: there are no saved weights to keep"
+                                            : "new image: the weights start anew, because the model changed");
+        tell_samples(fleet, is_same_model);
     } else if (fleet->port.log && !keep->has_stamp && keep->newest > 0 && fleet->round == 0) {
         fleet->port.log(fleet->port.ctx,
                         "the flash is from earlier firmware and has no weights for this image; samples "
                         "that fit are kept unchecked, with classes by position");
     }
     return gs_keep_write_stamp(keep);
+}
+
+size_t gs_update_store_bytes(const gs_config_t *config)
+{
+    return gs_keep_bytes(config) + (size_t)config->shard_max * config->row_bytes;
+}
+
+void gs_update_open_store(gs_fleet_t *fleet, void *memory)
+{
+    gs_keep_t *keep = &fleet->keep;
+    const gs_err_t err = gs_update_open_samples(fleet, (uint8_t *)memory + gs_keep_bytes(fleet->config), memory);
+    if (fleet->port.log && keep->has_stamp && keep->stored.image_crc != fleet->config->image_crc) {
+        tell_samples(fleet, keep->stored.model == fleet->fleet.model);
+    }
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_write_stamp(keep) != GS_OK || err != GS_OK);
 }
 
 #endif

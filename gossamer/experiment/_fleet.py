@@ -12,6 +12,7 @@ from pydantic import TypeAdapter, ValidationError
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._explain import Key, explain_unknown
 from gossamer.experiment._fleet_config import (
+    NORMAL_CLASSES,
     POLICY_DEFAULTS,
     FleetConfig,
     FleetLink,
@@ -30,6 +31,8 @@ from gossamer.experiment._own_rules import complete, misplanned, names_rules, sh
 from gossamer.experiment._section import U32_MAX, Section
 from gossamer.experiment._sections import BuiltInPolicy, FileTopology, Link, RulesPolicy
 from gossamer.experiment._words import fifo_places
+from gossamer.spec._learners import FleetLearner
+from gossamer.spec.constants import Learner
 
 _SECTIONS: Final = [name for name in FleetConfig.model_fields if name != "name"]
 _BUILT_IN: Final = TypeAdapter[Section](BuiltInPolicy)
@@ -39,13 +42,22 @@ _FLEET_KEYS: Final[dict[Key, Key]] = {("experiment", "name"): ("name",), ("data"
 
 @dataclass(frozen=True)
 class Fleet:
-    """Hold a fleet file: `own` is its section [fleet], `rules` what the other sections make of each board's node."""
+    """Hold a fleet file: `own` is its section [fleet], `rules` what the other sections make of each board's node.
+
+    With another `kind` of learner than the network, `rules` has one dense layer from the features to the classes.
+    """
 
     name: str
     path: Path
     rules: Experiment
     own: FleetSection
     overrides: tuple[str, ...] = ()
+    kind: Learner = Learner.NETWORK
+
+    @property
+    def learner(self) -> FleetLearner:
+        """Return the learner with its options."""
+        return self.own.learner(self.kind)
 
     def experiment(self, boards: int, links: Sequence[Link]) -> Experiment:
         """Return what a record of so many boards says of them; it has two nodes at least, and cannot be run."""
@@ -98,7 +110,9 @@ class _FleetLoader(OtherLoader):
         name = tables.pop("name", None)
         _add_defaults(tables)
         self._override(tables, overrides)
+        _add_normal_defaults(tables)
         self._drop_unknown(tables)
+        self._refuse_training(tables)
         sections = {section: self._validate_own(tables, section) for section in self.own}
         sections["policy"] = self._read_policy(tables["policy"], known)
         if name is None:
@@ -107,7 +121,17 @@ class _FleetLoader(OtherLoader):
         if self._problems:
             raise ExperimentError(dict.fromkeys(self._problems))
         config = FleetConfig.model_validate({"name": str(name), **sections})
-        return Fleet(config.name, self._path, self._node_settings(config), config.fleet, tuple(overrides))
+        settings = self._node_settings(config)
+        return Fleet(config.name, self._path, settings, config.fleet, tuple(overrides), config.model.number)
+
+    def _refuse_training(self, tables: Tables) -> None:
+        """Report the sections that only a network has a use for."""
+        model = tables.get("model")
+        kind = model.get("kind") if isinstance(model, dict) else None
+        if kind in [other.name.lower() for other in Learner if other is not Learner.NETWORK]:
+            for section, defaults in ("train", {}), ("schedule", {}), ("policy", POLICY_DEFAULTS):
+                if tables[section] != defaults:
+                    self._note((section,), f"does not apply to the learner '{kind}'", "remove the section")
 
     def _node_settings(self, config: FleetConfig) -> Experiment:
         """Translate the options for a node, and run the checks that fleets share with experiments."""
@@ -201,3 +225,11 @@ def _add_defaults(tables: Tables) -> None:
         tables["policy"] = {**POLICY_DEFAULTS, **tables["policy"]}
     if isinstance(tables.get("fleet"), dict):
         tables["fleet"].setdefault("traces", {})
+
+
+def _add_normal_defaults(tables: Tables) -> None:
+    """Give a fleet that learns what is normal its classes and its learner."""
+    fleet = tables.get("fleet")
+    if isinstance(fleet, dict) and "learn_normal_s" in fleet:
+        fleet.setdefault("classes", list(NORMAL_CLASSES))
+        tables.setdefault("model", {"kind": "anomaly"})

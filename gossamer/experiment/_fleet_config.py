@@ -14,6 +14,7 @@ from pydantic import Field
 from gossamer.experiment._data import DataSection
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._fleet_front import FrontSection, check_front
+from gossamer.experiment._fleet_learner import OPTIONS, LearnerName, LearnerOptions, options_of
 from gossamer.experiment._fleet_traces import TracesSection
 from gossamer.experiment._layers import Layers
 from gossamer.experiment._section import (
@@ -39,19 +40,21 @@ from gossamer.experiment._sections import (
     ScheduleSection,
     TrainSection,
 )
-from gossamer.spec.constants import MILESTONES_MAX, MTU_MAX, MTU_MIN
+from gossamer.spec._learners import FleetLearner, learner_class
+from gossamer.spec.constants import MILESTONES_MAX, MTU_MAX, MTU_MIN, Learner
 
 NODES: Final = 65534  # the most boards that a fleet can have
 PEERS_MAX: Final = 64
 _PATIENCE_MAX: Final = 1_000_000  # rounds
 POLICY_DEFAULTS: Final = {"name": "dpsgd", "bits": 8}
+NORMAL_CLASSES: Final = ("normal", "anomaly")  # of a fleet with `learn_normal_s`
 # Samples may fill this much of the 256 KiB partition `samples`; the log needs the rest to move records (gs_log.c).
 _SAMPLES_BYTES: Final = 200_000
 _RECORD_BYTES: Final = 19
 _ROW_BYTES_MAX: Final = 1900
 
 
-class FleetSection(Section):
+class FleetSection(LearnerOptions):
     """[fleet]."""
 
     classes: Annotated[tuple[Annotated[str, Field(min_length=1)], ...], Field(min_length=2, max_length=255)]
@@ -68,6 +71,13 @@ class FleetSection(Section):
     links: Annotated[tuple[Link, ...], Field(max_length=65535)] = ()  # pairs of neighbours; none: boards find theirs
     journal: Literal["flash", "broker"] = "flash"  # broker: it is also sent, and the samples in it
     home: Literal["off", "show", "teach"] = "off"  # at the broker: nothing; how a board is; labels, too
+    unknown_below: Annotated[float, Field(ge=0, le=1)] = 0.0  # a guess with less confidence is unknown; 0: none is
+    learn_normal_s: Annotated[int, Field(ge=1, le=4_000_000)] | None = None  # selects the learner `anomaly`
+
+    def learner(self, kind: Learner) -> FleetLearner:
+        """Return a learner with these options."""
+        given = self.model_dump(include=set(options_of(kind)), exclude_none=True)
+        return learner_class(kind)(self.front.features, len(self.classes), self.keep, **given)
 
     @property
     def pairs(self) -> list[Link]:
@@ -81,11 +91,17 @@ class FleetSection(Section):
 
 
 class FleetModel(Section):
-    """[model]: boards start from random weights."""
+    """[model]: the learner, and the layers of a network, which boards start with random weights."""
 
+    kind: LearnerName = "network"
     input: tuple[Count16, Count16, Count16] | None = None
-    layers: Layers
+    layers: Layers | None = None
     init: Literal["glorot", "he"] = "glorot"
+
+    @property
+    def number(self) -> Learner:
+        """Return the kind as images name it."""
+        return Learner[self.kind.upper()]
 
 
 class FleetTrain(Section):
@@ -162,10 +178,12 @@ class FleetConfig(Section):
         fleet, which has neither bound, gets the largest values.
         """
         train = {name: getattr(self.train, name) for name in ("batch", "local_steps", "lr")} | _given(self.train)
+        model = {"layers": (self.fleet.front.features, len(self.fleet.classes))} | _given(self.model)
+        model.pop("kind", None)
         return {
             "experiment": ExperimentSection(name=self.name, seed=1, nodes=NODES, rounds=U32_MAX, pace="free"),
             "data": DataSection(set="sensors", validation=self.fleet.held_out),
-            "model": ModelSection(**_given(self.model)),
+            "model": ModelSection(**model),
             "train": TrainSection(**train),
             "schedule": self.schedule.for_node(),
             "policy": self.policy,
@@ -205,10 +223,30 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
     if fleet.keep > fits:
         what = f"is {fleet.keep} samples of {front.features} bytes; a board's flash has room for {fits}"
         found.append((("fleet", "keep"), what, "lower it, or take fewer features"))
-    layers = list(model.layers) if isinstance(model, FleetModel) else []
+    if not isinstance(model, FleetModel):
+        return found
+    found += _check_learner(fleet, model)
+    layers = list(model.layers or ()) if model.number is Learner.NETWORK else []
     if len(layers) > 1 and all(isinstance(width, int) for width in layers):
         wanted = [front.features, *layers[1:-1], classes]
         if layers != wanted:
             what = f"is {layers}, but windows have {front.features} features, and there are {classes} classes"
             found.append((("model", "layers"), what, f"write {wanted}"))
+    return found
+
+
+def _check_learner(fleet: FleetSection, model: FleetModel) -> list[Finding]:
+    learner = fleet.learner(model.number)
+    others = {*OPTIONS, "learn_normal_s"} - options_of(model.number).keys()
+    unused = [("fleet", name) for name in sorted(fleet.model_fields_set & {*others, *learner.unused})]
+    found: list[Finding] = []
+    if model.number is not Learner.NETWORK:
+        unused += [("model", name) for name in sorted(model.model_fields_set - {"kind"})]
+    elif model.layers is None:
+        found.append((("model", "layers"), "is missing", 'add it, or set kind = "examples"'))
+    found += [(key, f"does not apply to the learner '{model.kind}'", "remove it") for key in unused]
+    if fleet.learn_normal_s is not None and fleet.classes != NORMAL_CLASSES:
+        found.append((("fleet", "classes"), "does not apply to a fleet with learn_normal_s", "remove it"))
+    for name, allowed in learner.problems():
+        found.append((("fleet", name), f"is {getattr(learner, name)}", f"allowed {allowed}"))
     return found

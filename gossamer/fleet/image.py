@@ -24,6 +24,7 @@ from gossamer.spec.constants import (
     Block,
     FeatureType,
     Home,
+    Learner,
     Meaning,
 )
 from gossamer.spec.errors import MalformedError
@@ -47,9 +48,10 @@ def build_fleet_image(
     numbers = b"".join(table.astype("<f4").tobytes() for table in tables)
     model = fleet.rules.network
     shape = struct.pack("<5I", front.number, front.channels, front.rate_hz, front.window, front.step)
+    learns = str(sorted(model.words().items())) if fleet.kind is Learner.NETWORK else fleet.kind.name
     words = {
         "format": FLEET_VERSION,
-        "model": zlib.crc32("\0".join([str(sorted(model.words().items())), *own.classes]).encode() + shape + numbers),
+        "model": zlib.crc32("\0".join([learns, *own.classes]).encode() + shape + numbers),
         "front": front.number,
         "channels": front.channels,
         "rate_hz": front.rate_hz,
@@ -67,7 +69,10 @@ def build_fleet_image(
     block = _WORDS.pack(*(words[name] for name in FLEET_WORDS)) + numbers
     block += np.array(own.pairs, "<u2").tobytes()
     names = np.array([class_crc(name) for name in own.classes], "<u4").tobytes()
-    return build_node_image(fleet, behind=pack_block(Block.FLEET, block) + pack_block(Block.CLASSES, names))
+    behind = pack_block(Block.FLEET, block) + pack_block(Block.CLASSES, names)
+    if fleet.kind is not Learner.NETWORK or own.unknown_below:
+        behind += pack_block(Block.LEARNER, struct.pack("<If", fleet.kind, own.unknown_below) + fleet.learner.options())
+    return build_node_image(fleet, behind=behind)
 
 
 def build_node_image(fleet: Fleet, behind: bytes = b"", seed: int | None = None) -> bytes:

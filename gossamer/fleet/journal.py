@@ -16,6 +16,7 @@ from gossamer.spec.constants import FLEET_VERSION, NONCE_BYTES, Note
 CHAPTER: Final = struct.Struct("<5I")  # board, image CRC, rounds, and two words for gs_replay.c
 SAMPLE: Final = struct.Struct("<HBB")  # place, label, held out; the features follow
 _PIECE: Final = struct.Struct(f"<BBBII{NONCE_BYTES}s")  # format, kind, marks, number, ms, nonce
+_KINDS: Final = frozenset(Note)
 _FIRST, _LAST = 1, 2
 _MAGIC: Final = b"GJNL"
 _RECORD: Final = struct.Struct("<4sIQH")  # magic, CRC of all that follows, ms, bytes of the piece
@@ -53,7 +54,7 @@ class Joiner:
         """Return the gap ahead of a piece and the note that it ends, as far as there are such. Raises RunError."""
         if piece:
             check_format(piece[0], FLEET_VERSION, self.where)
-        if len(piece) < _PIECE.size or not 1 <= piece[1] <= len(Note):
+        if len(piece) < _PIECE.size or piece[1] not in _KINDS:
             return []
         _, kind, marks, number, _, nonce = _PIECE.unpack_from(piece)
         found = []

@@ -1,0 +1,43 @@
+/* How a board learns: one table per member of `Learner` in gossamer/spec/constants.py (SPEC.md 15.11, docs/extending.md).
+
+   The board senses, queues labels, greets its neighbours and reports its status. The learner does the rest. Every image
+   describes a model with the fleet's features as inputs and its classes as outputs; a learner without a network gets one dense
+   layer there. */
+#ifndef GS_LEARNER_H
+#define GS_LEARNER_H
+
+#include "gossamer.h"
+#include "gs_config.h"
+
+typedef struct gs_fleet gs_fleet_t;
+
+/* The block LEARNER. An image without it has the network, and no limit. */
+typedef struct {
+    uint32_t kind; /* GS_LEARNER_... */
+    float unknown_below;
+    const uint8_t *options; /* the learner's own words, in the image */
+    size_t options_bytes;
+} gs_learning_t;
+
+typedef struct {
+    /* Return the bytes of memory that the learner needs, or 0 if it refuses its options. */
+    size_t (*bytes)(const gs_config_t *config, const gs_learning_t *learning);
+    /* Start with what the flash has. fleet->state has those bytes, zeroed and aligned to 16. `key` tags the frames. */
+    gs_err_t (*open)(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES]);
+    /* In the learning task: do a bounded piece of work, and return whether there is more. Keep fleet->round, ->samples and
+       ->percent up to date. */
+    bool (*work)(gs_fleet_t *fleet);
+    /* Behind the guard: fill label, probability, distance and round, which is 0 while nothing is learned. Returns the
+       confidence that `unknown_below` applies to. */
+    float (*guess)(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess);
+
+    /* The others may be NULL. In the learning task: take an unchecked frame of a data type; return whether it is valid. */
+    bool (*hear)(gs_fleet_t *fleet, const uint8_t *frame, size_t len);
+    /* Behind the guard: see the features of each window that the sensor gives. */
+    void (*see)(gs_fleet_t *fleet, const uint8_t *features);
+    /* Behind the guard: what gossamer.h says. */
+    gossamer_err_t (*forget)(gs_fleet_t *fleet, uint16_t board);
+    gossamer_err_t (*normal)(gs_fleet_t *fleet, uint32_t for_ms);
+} gs_learner_t;
+
+#endif

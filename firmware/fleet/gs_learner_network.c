@@ -1,0 +1,326 @@
+/* The learner `network`. It speaks the coordinator's part to its own node (SPEC.md 10.5, 15.6): there is one way through a
+   round, whoever asks for it. */
+#include "gs_fleet_internal.h"
+#include "gs_nn.h"
+
+#ifdef GS_PARTS /* a part of gs_pilot.c */
+
+#define NUMBERS_AHEAD 4096u /* of data frames, reserved at once: flash lasts */
+#define SAVE_MS 600000u
+
+enum { RESTING, LEARNING, MERGING, MEASURING, ANSWERING };
+
+/* --- what outlives a restart ------------------------------------------------------------------------------------ */
+
+/* Write the reserved numbers, and those of the others' frames that came. */
+static void write_numbers(gs_fleet_t *fleet)
+{
+    uint8_t bytes[4 + GS_AROUND_NOTE_BYTES];
+    gs_store_u32(bytes, fleet->reserved);
+    const size_t len = 4 + gs_around_pack(&fleet->around, bytes + 4);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_write_note(&fleet->keep, bytes, len) != GS_OK);
+}
+
+static void read_numbers(gs_fleet_t *fleet)
+{
+    if (fleet->keep.note_bytes >= 4) {
+        fleet->reserved = gs_load_u32(fleet->keep.note);
+        gs_around_unpack(&fleet->around, fleet->keep.note + 4, fleet->keep.note_bytes - 4);
+    }
+}
+
+/* The node has a checkpoint after each round; flash takes one in ten minutes, and those after 1, 2, 4, 8, ... rounds: at first
+   each has much that is new. */
+static gs_err_t on_kv_put(void *ctx, uint32_t slot, const uint8_t *data, size_t len)
+{
+    gs_fleet_t *fleet = ctx;
+    const bool is_early = ((fleet->round + 1) & fleet->round) == 0;
+    if (len > 0 && !is_early && fleet->has_saved && gs_fleet_now(fleet) - fleet->saved_ms < SAVE_MS) {
+        return GS_OK;
+    }
+    const gs_err_t err = gs_flash_put(&fleet->checkpoints, slot, data, len);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_CHECKPOINTS, err != GS_OK);
+    if (!err && len > 0) {
+        fleet->has_saved = true;
+        fleet->saved_ms = gs_fleet_now(fleet);
+        write_numbers(fleet);
+    }
+    return err;
+}
+
+static size_t on_kv_get(void *ctx, uint32_t slot, uint8_t *data, size_t capacity)
+{
+    return gs_flash_get(&((gs_fleet_t *)ctx)->checkpoints, slot, data, capacity);
+}
+
+/* --- the node's port -------------------------------------------------------------------------------------------- */
+
+static void on_log(void *ctx, const char *text)
+{
+    const gs_fleet_t *fleet = ctx;
+    fleet->port.log(fleet->port.ctx, text);
+}
+
+/* Whether others shall hear what this board knows. */
+static bool gives(const gs_fleet_t *fleet)
+{
+    return !fleet->is_new && !(fleet->trouble & GS_TROUBLE_TWIN);
+}
+
+static void on_send(void *ctx, const uint8_t *frame, size_t len)
+{
+    gs_fleet_t *fleet = ctx;
+    const uint32_t seq = gs_load_u32(frame + 12);
+    if (frame[1] == GS_MESSAGE_HELLO) {
+        fleet->offered[0] = gs_load_u32(frame + GS_HEADER_BYTES + 8);
+        fleet->offered[1] = gs_load_u32(frame + GS_HEADER_BYTES + 12);
+    }
+    if (frame[1] < GS_DATA_TYPE_MIN || !gives(fleet)) {
+        return;
+    }
+    if (seq > fleet->reserved) {
+        fleet->reserved = seq + NUMBERS_AHEAD;
+        write_numbers(fleet); /* ahead of the frame: a number must never come again */
+    }
+    fleet->port.send(fleet->port.ctx, frame, len);
+}
+
+gs_err_t gs_fleet_tell(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, uint32_t len)
+{
+    const gs_frame_t message = {.type = type,
+                                .src = GS_COORDINATOR,
+                                .dst = fleet->id,
+                                .round = fleet->round,
+                                .seq = ++fleet->control_seq,
+                                .fragments = 1,
+                                .len = len,
+                                .payload = payload};
+    return gs_node_on_message(&fleet->node, &message);
+}
+
+/* --- starting --------------------------------------------------------------------------------------------------- */
+
+enum { NODE, COPY, KEEP, PEERS, RANGES, NETWORK_PARTS };
+
+static size_t list_network_parts(const gs_config_t *config, size_t parts[NETWORK_PARTS])
+{
+    parts[NODE] = gs_lean_arena_bytes(config);
+    parts[COPY] = gs_answers_copy_bytes(config);
+    parts[KEEP] = gs_keep_bytes(config);
+    parts[PEERS] = 2 + 2 * (size_t)config->peers_max;
+    parts[RANGES] = 2 * sizeof(float) * config->model.layers;
+    return gs_parts_align(parts, NETWORK_PARTS);
+}
+
+static size_t network_bytes(const gs_config_t *config, const gs_learning_t *learning)
+{
+    size_t parts[NETWORK_PARTS];
+    return learning->options_bytes ? 0 : list_network_parts(config, parts);
+}
+
+/* Go on from the newest checkpoint that is whole, or begin anew. */
+static void welcome(gs_fleet_t *fleet)
+{
+    uint8_t words[4 + 2 * GS_NONCE_BYTES] = {0};
+    const uint32_t from[] = {fleet->offered[0], fleet->offered[1], 0};
+    memcpy(words + 4, fleet->port.nonce, GS_NONCE_BYTES);
+    for (uint32_t i = 0; i < 3; ++i) {
+        gs_store_u32(words, from[i]);
+        if (gs_fleet_tell(fleet, GS_MESSAGE_WELCOME, words, sizeof words) == GS_OK) {
+            fleet->round = from[i];
+            return;
+        }
+    }
+}
+
+static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
+{
+    const gs_config_t *config = fleet->config;
+    const gs_fleet_port_t *port = &fleet->port;
+    size_t parts[NETWORK_PARTS];
+    void *at[NETWORK_PARTS];
+    (void)list_network_parts(config, parts);
+    gs_parts_place(parts, NETWORK_PARTS, fleet->state, at);
+    fleet->peers = at[PEERS];
+    fleet->peers_count = UINT32_MAX; /* nothing was told yet */
+    fleet->ranges = at[RANGES];
+    const size_t checkpoint_bytes = gs_node_checkpoint_bytes(config);
+    const bool keeps = gs_flash_mount(&fleet->checkpoints, &port->checkpoints, checkpoint_bytes) == GS_OK;
+    const gs_port_t node_port = {.ctx = fleet,
+                                 .send = on_send,
+                                 .kv_put = keeps ? on_kv_put : NULL,
+                                 .kv_get = keeps ? on_kv_get : NULL,
+                                 .log = port->log ? on_log : NULL,
+                                 .nonce = fleet->port.nonce,
+                                 .rules = port->rules};
+    gs_err_t err =
+        gs_lean_init(&fleet->node, fleet->id, key, &node_port, fleet->image, fleet->image_len, at[NODE], parts[NODE]);
+    if (err) {
+        return err;
+    }
+    err = gs_update_open_samples(fleet, gs_node_room(&fleet->node), at[KEEP]);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_CHECKPOINTS, !keeps);
+    read_numbers(fleet);
+    welcome(fleet);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_update_finish(fleet) != GS_OK || err != GS_OK);
+    gs_node_skip_numbers(&fleet->node, fleet->reserved);
+    gs_answers_open(fleet, parts[COPY] ? at[COPY] : NULL);
+    fleet->had = fleet->learned.rounds ? fleet->last_number : 0; /* what it has samples of it learns at once */
+    fleet->began_ms = gs_fleet_now(fleet);
+    (void)gs_notes_work(fleet);
+    return GS_OK;
+}
+
+/* --- rounds ----------------------------------------------------------------------------------------------------- */
+
+/* Take the first of what was said since; returns whether there was anything. */
+static bool take_wish(gs_fleet_t *fleet)
+{
+    gs_sample_t sample;
+    gs_err_t err;
+    if (!gs_fleet_first_wish(fleet, &sample)) {
+        return false;
+    }
+    const uint32_t place = gs_keep_put(&fleet->keep, &sample, &err);
+    fleet->samples = fleet->keep.count;
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
+    gs_notes_add_sample(fleet, place);
+    gs_fleet_end_wish(fleet);
+    return true;
+}
+
+static bool is_due(const gs_fleet_t *fleet)
+{
+    return fleet->keep.newest - fleet->had >= fleet->fleet.round_new ||
+           gs_fleet_now(fleet) - fleet->began_ms >= 1000 * fleet->fleet.round_every_s;
+}
+
+static void begin_round(gs_fleet_t *fleet)
+{
+    const gs_keep_t *keep = &fleet->keep;
+    fleet->began_ms = gs_fleet_now(fleet);
+    fleet->had = keep->newest;
+    gs_fleet_update_peers(fleet);
+    if (keep->count == 0 && fleet->node.counters[GS_METRIC_FRAMES_RECEIVED] == 0) {
+        return; /* there is nothing to learn from */
+    }
+    if (gs_node_take(&fleet->node, keep->features, keep->labels, keep->held_out, keep->count) == GS_OK) {
+        const uint32_t words[] = {fleet->round, keep->count};
+        gs_notes_add(fleet, GS_NOTE_ROUND, words, sizeof words);
+        fleet->stage = gs_fleet_tell(fleet, GS_MESSAGE_ROUND, NULL, 0) == GS_OK ? LEARNING : RESTING;
+        fleet->is_stepping = fleet->stage == LEARNING;
+    }
+    if (fleet->is_stepping) {
+        gs_answers_hold(fleet);
+    }
+}
+
+/* No frame may come between the note and the merge: a replay would not know whether it was merged. */
+static void merge(gs_fleet_t *fleet)
+{
+    gs_notes_add(fleet, GS_NOTE_MERGE, &fleet->round, sizeof fleet->round);
+    (void)gs_fleet_tell(fleet, GS_MESSAGE_COMMIT, NULL, 0);
+    gs_answers_merge(fleet);
+    fleet->is_stepping = true;
+    fleet->stage = MERGING;
+}
+
+static uint32_t reported(const gs_fleet_t *fleet, size_t word)
+{
+    return gs_load_u32(fleet->node.report + 4 * word);
+}
+
+static void end_round(gs_fleet_t *fleet)
+{
+    fleet->heard += reported(fleet, GS_METRIC_MESSAGES_MERGED);
+    ++fleet->round;
+    fleet->is_new = fleet->is_new && fleet->heard == 0 && fleet->round < GS_NEW_ROUNDS;
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE,
+                         reported(fleet, GS_METRIC_MESSAGES_REJECTED) || reported(fleet, GS_METRIC_DROPPED_MALFORMED));
+}
+
+/* --- measuring: held-out samples after a round; all of them for the owner's answer ------------------------------ */
+
+static void begin_measuring(gs_fleet_t *fleet, uint8_t stage)
+{
+    fleet->measured = fleet->asked = fleet->right = 0;
+    memset(fleet->ranges, 0, 2 * sizeof(float) * fleet->config->model.layers);
+    fleet->stage = stage;
+}
+
+/* Look at the next sample; returns whether there was one. */
+static bool measure_one(gs_fleet_t *fleet)
+{
+    const gs_keep_t *keep = &fleet->keep;
+    while (fleet->stage == MEASURING && fleet->measured < keep->count && !keep->held_out[fleet->measured]) {
+        ++fleet->measured;
+    }
+    if (fleet->measured == keep->count) {
+        return false;
+    }
+    const size_t place = fleet->measured++;
+    gs_samples_t sample = fleet->config->test;
+    sample.features = keep->features + place * fleet->config->row_bytes;
+    if (keep->held_out[place]) {
+        gossamer_guess_t guess;
+        gs_fleet_enter(fleet);
+        gs_fleet_answer(fleet, sample.features, &guess);
+        gs_fleet_leave(fleet);
+        fleet->asked += 1;
+        fleet->right += guess.likeliest == keep->labels[place];
+    }
+    if (fleet->stage == ANSWERING) {
+        gs_fleet_enter(fleet);
+        gs_nn_widen(&fleet->config->model, fleet->learned.weights, &sample, fleet->ranges, fleet->learned.scratch);
+        gs_fleet_leave(fleet);
+    }
+    return true;
+}
+
+/* --- work ------------------------------------------------------------------------------------------------------- */
+
+static bool work_between_rounds(gs_fleet_t *fleet)
+{
+    if (gs_notes_work(fleet) || take_wish(fleet)) {
+        return true;
+    }
+    if (fleet->asked_for & GS_ASK_WEIGHTS) {
+        begin_measuring(fleet, ANSWERING);
+    } else if (is_due(fleet)) {
+        begin_round(fleet);
+    }
+    return fleet->stage != RESTING;
+}
+
+static bool network_work(gs_fleet_t *fleet)
+{
+    if (fleet->is_stepping) {
+        fleet->is_stepping = gs_node_step(&fleet->node);
+    } else if (fleet->stage == RESTING) {
+        return work_between_rounds(fleet);
+    } else if (fleet->stage == LEARNING) {
+        merge(fleet);
+    } else if (fleet->stage == MERGING) {
+        end_round(fleet);
+        begin_measuring(fleet, MEASURING);
+    } else if (!measure_one(fleet)) {
+        (fleet->stage == MEASURING ? gs_owner_tell_round : gs_owner_tell_weights)(fleet);
+        fleet->stage = RESTING;
+    }
+    return true;
+}
+
+static float network_guess(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess)
+{
+    guess->round = fleet->learned.rounds;
+    guess->label = (uint8_t)gs_node_guess(&fleet->learned, features, &guess->probability);
+    return guess->probability;
+}
+
+static const gs_learner_t learner_network = {.bytes = network_bytes,
+                                             .open = network_open,
+                                             .work = network_work,
+                                             .guess = network_guess,
+                                             .hear = gs_fleet_hear_data};
+
+#endif

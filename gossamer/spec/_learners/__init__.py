@@ -1,0 +1,37 @@
+"""Define how the boards of a fleet learn (SPEC.md 15.11). Each member of `constants.Learner` has a module here."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import ClassVar
+
+from gossamer.spec._registry import implementation
+from gossamer.spec.constants import Learner
+
+
+@dataclass(frozen=True)
+class FleetLearner:
+    """Describe a `gs_learner_t` of the firmware.
+
+    The fields that a subclass adds are its options in the section [fleet] of a fleet file; each needs a default.
+    """
+
+    features: int  # of a window
+    classes: int
+    keep: int  # samples
+
+    unused: ClassVar[tuple[str, ...]] = ()  # the options of [fleet] that have no effect with this learner
+
+    def problems(self) -> Iterator[tuple[str, str]]:
+        """Yield each field that has a wrong value, with the values that are allowed."""
+        yield from ()
+
+    def options(self) -> bytes:
+        """Return what the firmware finds at `learning->options`: whole 32-bit words."""
+        return b""
+
+
+def learner_class(kind: Learner) -> type[FleetLearner]:
+    """Return the class of a learner."""
+    return implementation(FleetLearner, kind)
