@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 import textwrap
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -59,12 +59,13 @@ _CTYPES = {
 }
 
 
-def emit(program: Program) -> dict[str, str]:
+def emit(program: Program, mark: Callable[[int], str] | None = None) -> dict[str, str]:
     """Return file name -> text: `<name>.h`, `<name>.c`, and `<name>_vector.S` where layers have own routines.
 
-    Those of signal operators stand in the C file, since builds of a front end compile no other.
+    Those of signal operators stand in the C file, since builds of a front end compile no other. For measurements,
+    `mark` gives a statement to put before each call, by its number, and one after the last.
     """
-    name, source = program.settings.name, _Source(program)
+    name, source = program.settings.name, _Source(program, mark)
     files = {f"{name}.h": "\n".join(_header(program)) + "\n", f"{name}.c": "\n".join(source.lines()) + "\n"}
     if apart := {text: label for text, label in source.routines.items() if text not in source.embedded}:
         files[f"{name}_vector.S"] = "\n".join(_assembly(program, apart)) + "\n"
@@ -216,8 +217,9 @@ def _places(stem: str, program: Program, tensors: list[Tensor], offsets: Sequenc
 
 
 class _Source:
-    def __init__(self, program: Program) -> None:
+    def __init__(self, program: Program, mark: Callable[[int], str] | None) -> None:
         self.program = program
+        self.mark = mark
         self.name = program.settings.name
         self.tables: dict[tuple[str, bytes], str] = {}
         self.constants: dict[int, str] = {}  # storage -> table
@@ -348,12 +350,15 @@ class _Source:
         for label, tensor in zip(_labels("in", program.graph.inputs), program.graph.inputs, strict=True):
             if id(program.layout.of(tensor)) not in read:
                 yield f"    (void){label};"
-        for label, call, scratch in zip(structs, program.calls, program.layout.scratch, strict=True):
+        for number, (label, call) in enumerate(zip(structs, program.calls, strict=True)):
+            yield from self._marked(number)
+            scratch = program.layout.scratch[number]
             arguments = [f"&{label}"]
             arguments += [self._address(tensor) for tensor in (*call.inputs, *call.outputs, *call.state)]
             if scratch is not None:
                 arguments.append(self._at(scratch))
             yield f"    {call.kernel}({', '.join(arguments)});"
+        yield from self._marked(len(structs))
         outputs = _labels("out", program.graph.outputs)
         for copy in program.layout.copies:
             yield f"    memcpy({outputs[copy.output]}, {self._address(copy.source)}, {copy.source.bytes});"
@@ -362,6 +367,9 @@ class _Source:
             yield f"    memcpy({ends}, {variable.before.bytes});"
         yield "    return 0;"
         yield "}"
+
+    def _marked(self, number: int) -> list[str]:
+        return [f"    {self.mark(number)}"] if self.mark else []
 
     def _address(self, tensor: Tensor) -> str:
         place, graph = self.program.layout.of(tensor), self.program.graph

@@ -269,6 +269,7 @@ static vector_t filled(int32_t byte)
     EACH(b, 16, (int8_t)byte);
 }
 
+#ifndef GS_VECTOR_HOSTED
 /* Floating-point registers have numbers in the code only. */
 #define EACH_FLOAT(X) X(0) X(1) X(2) X(3) X(4) X(5) X(6) X(7) X(8) X(9) X(10) X(11) X(12) X(13) X(14) X(15)
 #define WRITE_FLOAT(n) \
@@ -295,5 +296,6 @@ static uint32_t read_float(int number)
     }
     return word;
 }
+#endif
 
 #endif

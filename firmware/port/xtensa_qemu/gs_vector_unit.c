@@ -1,13 +1,21 @@
 /* The ESP32-S3's vector unit, for QEMU's processor that has none: an instruction traps, and is carried out here
    (gs_vector_trap.S). Also mulsh, muluh and salt, which that processor lacks.
 
-   Where an instruction does two things it reads all operands first: a load comes last. */
+   Where an instruction does two things it reads all operands first: a load comes last.
+
+   The cycle model (firmware/port/cycles) includes this file on the PC, with GS_VECTOR_HOSTED and its own GUEST,
+   write_float and read_float. */
 #include "gs_board.h"
 #include "gs_vector_arithmetic.h"
 #include "gs_vector_codes.h"
 
 #define CAUSE_ILLEGAL 0u
 #define FIELDS_MOST 6
+
+/* Turns an address of the program into something that can be cast to a pointer. */
+#ifndef GS_VECTOR_HOSTED
+#define GUEST(address) (address)
+#endif
 
 /* --- decoding --------------------------------------------------------------------------------------------------- */
 
@@ -45,7 +53,7 @@ static decoded_t kept[KEPT];
 
 static uint32_t read_code(uint32_t pc)
 {
-    const uint32_t *words = (const uint32_t *)(pc & ~3u);
+    const uint32_t *words = (const uint32_t *)GUEST(pc & ~3u);
     const uint32_t shift = pc % 4 * 8;
     return shift == 0 ? words[0] : words[0] >> shift | words[1] << (32 - shift);
 }
@@ -85,20 +93,20 @@ static const decoded_t *decode(uint32_t pc)
 
 static void load(vector_t *to, uint32_t *address, uint32_t step)
 {
-    *to = *(const vector_t *)(*address & ~15u);
+    *to = *(const vector_t *)GUEST(*address & ~15u);
     *address += step;
 }
 
 static void store(const vector_t *from, uint32_t *address, uint32_t step)
 {
-    *(vector_t *)(*address & ~15u) = *from;
+    *(vector_t *)GUEST(*address & ~15u) = *from;
     *address += step;
 }
 
 /* Half a vector. */
 static void load_half(int32_t *to, uint32_t *address, uint32_t step)
 {
-    const int32_t *from = (const int32_t *)(*address & ~7u);
+    const int32_t *from = (const int32_t *)GUEST(*address & ~7u);
     to[0] = from[0];
     to[1] = from[1];
     *address += step;
@@ -106,7 +114,7 @@ static void load_half(int32_t *to, uint32_t *address, uint32_t step)
 
 static void store_half(const int32_t *from, uint32_t *address, uint32_t step)
 {
-    int32_t *to = (int32_t *)(*address & ~7u);
+    int32_t *to = (int32_t *)GUEST(*address & ~7u);
     to[0] = from[0];
     to[1] = from[1];
     *address += step;
@@ -114,7 +122,7 @@ static void store_half(const int32_t *from, uint32_t *address, uint32_t step)
 
 static void load_byte(vector_t *to, uint32_t *address, uint32_t step)
 {
-    *to = filled(*(const int8_t *)*address);
+    *to = filled(*(const int8_t *)GUEST(*address));
     *address += step;
 }
 
@@ -123,7 +131,7 @@ static void load_byte(vector_t *to, uint32_t *address, uint32_t step)
 /* Operands by place: a vector, a register of the program, a number. */
 #define Q(place) (&q[found->operands[place]])
 #define A(place) (&a[found->operands[place]])
-#define N(place) ((uint32_t)found->operands[place])
+#define N(place) ((uint32_t){(uint32_t)found->operands[place]})
 
 static bool move_data(const decoded_t *found, uint32_t *a)
 {
@@ -171,35 +179,35 @@ static bool move_data(const decoded_t *found, uint32_t *a)
         load_byte(Q(0), A(1), N(2));
         break;
     case GS_EE_LD_QACC_L_L_128_IP:
-        load_qacc((const uint8_t *)(*A(0) & ~15u), 0, 16);
+        load_qacc((const uint8_t *)GUEST(*A(0) & ~15u), 0, 16);
         *A(0) += N(1);
         break;
     case GS_EE_LD_QACC_L_H_32_IP:
-        load_qacc((const uint8_t *)(*A(0) & ~3u), 16, 4);
+        load_qacc((const uint8_t *)GUEST(*A(0) & ~3u), 16, 4);
         *A(0) += N(1);
         break;
     case GS_EE_LD_QACC_H_L_128_IP:
-        load_qacc((const uint8_t *)(*A(0) & ~15u), 20, 16);
+        load_qacc((const uint8_t *)GUEST(*A(0) & ~15u), 20, 16);
         *A(0) += N(1);
         break;
     case GS_EE_LD_QACC_H_H_32_IP:
-        load_qacc((const uint8_t *)(*A(0) & ~3u), 36, 4);
+        load_qacc((const uint8_t *)GUEST(*A(0) & ~3u), 36, 4);
         *A(0) += N(1);
         break;
     case GS_EE_ST_QACC_L_L_128_IP:
-        store_qacc((uint8_t *)(*A(0) & ~15u), 0, 16);
+        store_qacc((uint8_t *)GUEST(*A(0) & ~15u), 0, 16);
         *A(0) += N(1);
         break;
     case GS_EE_ST_QACC_L_H_32_IP:
-        store_qacc((uint8_t *)(*A(0) & ~3u), 16, 4);
+        store_qacc((uint8_t *)GUEST(*A(0) & ~3u), 16, 4);
         *A(0) += N(1);
         break;
     case GS_EE_ST_QACC_H_L_128_IP:
-        store_qacc((uint8_t *)(*A(0) & ~15u), 20, 16);
+        store_qacc((uint8_t *)GUEST(*A(0) & ~15u), 20, 16);
         *A(0) += N(1);
         break;
     case GS_EE_ST_QACC_H_H_32_IP:
-        store_qacc((uint8_t *)(*A(0) & ~3u), 36, 4);
+        store_qacc((uint8_t *)GUEST(*A(0) & ~3u), 36, 4);
         *A(0) += N(1);
         break;
     case GS_EE_LD_128_USAR_IP:
@@ -213,23 +221,23 @@ static bool move_data(const decoded_t *found, uint32_t *a)
     case GS_EE_LDF_128_IP:
     case GS_EE_LDF_128_XP:
         for (int i = 0; i < 4; ++i) { /* the last that is named comes from the lowest address */
-            write_float(found->operands[3 - i], ((const uint32_t *)(*A(4) & ~15u))[i]);
+            write_float(found->operands[3 - i], ((const uint32_t *)GUEST(*A(4) & ~15u))[i]);
         }
         *A(4) += found->number == GS_EE_LDF_128_IP ? N(5) : *A(5);
         break;
     case GS_EE_STF_128_IP:
     case GS_EE_STF_128_XP:
         for (int i = 0; i < 4; ++i) {
-            ((uint32_t *)(*A(4) & ~15u))[i] = read_float(found->operands[3 - i]);
+            ((uint32_t *)GUEST(*A(4) & ~15u))[i] = read_float(found->operands[3 - i]);
         }
         *A(4) += found->number == GS_EE_STF_128_IP ? N(5) : *A(5);
         break;
     case GS_EE_LD_ACCX_IP:
-        accx = (int64_t)(*(const uint64_t *)(*A(0) & ~7u) << 24) >> 24;
+        accx = (int64_t)(*(const uint64_t *)GUEST(*A(0) & ~7u) << 24) >> 24;
         *A(0) += N(1);
         break;
     case GS_EE_ST_ACCX_IP:
-        *(uint64_t *)(*A(0) & ~7u) = (uint64_t)accx & 0xffffffffffu;
+        *(uint64_t *)GUEST(*A(0) & ~7u) = (uint64_t)accx & 0xffffffffffu;
         *A(0) += N(1);
         break;
     default:
