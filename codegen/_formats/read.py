@@ -39,13 +39,16 @@ _LINKS_MOST: Final = 1 << 9  # inputs or outputs of one operator, or of the grap
 _DAMAGED_MEND: Final = "the file is damaged: convert the model again"
 
 
-def read_model(path: Path) -> Graph:
-    """Read a model file of any format. Raises ModelError: the file, what is wrong, the fix."""
+def read_model(path: Path, *, keep_unsupported: bool = False) -> Graph:
+    """Read a model file of any format. Raises ModelError: the file, what is wrong, the fix.
+
+    `keep_unsupported` is for a graph that will be cut: it leaves the refusal of unknown operators to `shapes.infer`.
+    """
     model = load(path)
-    return model if isinstance(model, Graph) else parse_model(model, str(path))
+    return model if isinstance(model, Graph) else parse_model(model, str(path), keep_unsupported=keep_unsupported)
 
 
-def parse_model(data: bytes, name: str) -> Graph:
+def parse_model(data: bytes, name: str, *, keep_unsupported: bool = False) -> Graph:
     """Return the graph of a .tflite file's bytes; constants may be views into them.
 
     `name` is the file's, for messages. Raises ModelError.
@@ -53,7 +56,7 @@ def parse_model(data: bytes, name: str) -> Graph:
     if data[4:8] != _schema.IDENTIFIER:
         raise ModelError(f"this is no .tflite file: bytes 4 to 7 are not {_schema.IDENTIFIER.decode()}", name)
     try:
-        return _Model(data, name).graph()
+        return _Model(data, name, keep_unsupported).graph()
     except OperatorError as refused:
         raise ModelError.of(refused, name) from None
     except FileError as damaged:
@@ -63,7 +66,8 @@ def parse_model(data: bytes, name: str) -> Graph:
 
 
 class _Model:
-    def __init__(self, data: bytes, name: str) -> None:
+    def __init__(self, data: bytes, name: str, keep_unsupported: bool) -> None:
+        self.keep_unsupported = keep_unsupported
         self.vectors = Vectors(len(data))
         self.model = tflite.Model.GetRootAs(data)
         self.name = Path(name).stem
@@ -162,7 +166,7 @@ class _Model:
                 operator.options = self._options(table, _schema.KINDS[operator.kind])
             elif operator.kind in SIGNAL_KINDS:
                 operator.options = parse_options(operator.kind, self.vectors.array(table, "CustomOptions").data)
-            else:
+            elif not self.keep_unsupported:
                 raise OperatorError(
                     operator,
                     "this operator is not supported",

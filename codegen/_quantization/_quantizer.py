@@ -22,7 +22,7 @@ F32 = NDArray[np.float32]
 _LEAST_SCALE: Final = np.float32(1e-8)  # of what is always 0
 
 # Positions of input, weights and bias, and the axis of the weights that counts the output channels.
-_LAYERS: Final = {
+LAYERS: Final = {
     "CONV_2D": (0, 1, 2, 0),
     "DEPTHWISE_CONV_2D": (0, 1, 2, 3),
     "FULLY_CONNECTED": (0, 1, 2, 0),
@@ -52,10 +52,12 @@ def to_int8(graph: Graph, activations: Mapping[Tensor, Quantization]) -> Graph:
     return _Quantizer(graph, activations).graph()
 
 
-def quantize_weights(label: str, x: Tensor, weights: F32, bias: F32, axis: int) -> tuple[Tensor, Tensor]:
+def quantize_weights(
+    label: str, x: Tensor, weights: F32, bias: F32, axis: int, least_scale: np.float32 = _LEAST_SCALE
+) -> tuple[Tensor, Tensor]:
     """Return weights of int8, one scale for each index of `axis`, and the bias [channels] for the input x."""
     others = tuple(index for index in range(weights.ndim) if index != axis)
-    scales = np.maximum(np.abs(weights).max(axis=others) / np.float32(127), _LEAST_SCALE).astype(np.float32)
+    scales = np.maximum(np.abs(weights).max(axis=others) / np.float32(127), least_scale).astype(np.float32)
     shape = [1] * weights.ndim
     shape[axis] = -1
     integers = np.clip(np.rint(weights / scales.reshape(shape)), -127, 127).astype(np.int8)
@@ -120,7 +122,7 @@ class _Quantizer:
         kind, x = operator.kind, operator.optional(0)
         if operator.output.dtype is not DType.FLOAT32 and kind not in _SEARCHING:
             self._append(operator, [t and self._real(t) for t in operator.inputs], operator.output)
-        elif kind in _LAYERS:
+        elif kind in LAYERS:
             self._layer(operator)
         elif kind in _SEARCHING:
             self._append(operator, [self._int8(operator.input(0)), *operator.inputs[1:]], operator.output)
@@ -142,7 +144,7 @@ class _Quantizer:
             self.values[id(operator.output)] = _Value(real=output)
 
     def _layer(self, operator: Operator) -> None:
-        at, weights_at, bias_at, axis = _LAYERS[operator.kind]
+        at, weights_at, bias_at, axis = LAYERS[operator.kind]
         x = self._int8(operator.input(at))
         weights = operator.constant(weights_at)
         given = operator.optional(bias_at)

@@ -1,4 +1,4 @@
-"""Make an int8 .tflite file of a float32 one, and tell what that costs."""
+"""Make an int8 .tflite file of a float32 or uint8 one, and tell what that costs."""
 
 from __future__ import annotations
 
@@ -14,11 +14,14 @@ from gossamer.codegen._formats.read import parse_model, read_model
 from gossamer.codegen._formats.write import write
 from gossamer.codegen._inspection import host
 from gossamer.codegen._inspection.accuracy import quantize, read_arrays
+from gossamer.codegen._passes import shapes
+from gossamer.codegen._quantization._unsigned import is_unsigned, real_range, to_reals, to_signed
 from gossamer.codegen._quantization.quantize_model import check_reals, quantize_graph, with_real_weights
-from gossamer.codegen.ir import Graph, ModelError, Tensor, shape_text
+from gossamer.codegen.ir import Graph, ModelError, OperatorError, Tensor, shape_text
 from gossamer.codegen.program import Settings, compile_graph
 
 Array = NDArray[Any]
+_CLIPPED_MOST: Final = 0.1  # share of the elements; more means that the samples have another unit
 _SAVE: Final = "save it as numpy.savez(FILE, x=inputs), with y=labels to compare accuracy"
 
 
@@ -31,21 +34,41 @@ class Quantized:
 
 
 def quantize_file(model: Path, data: Path) -> Quantized:
-    """Quantize a .tflite file of float32; `data` has the inputs that set the ranges.
+    """Quantize a .tflite file of float32 or uint8; `data` has the inputs that set the ranges.
 
     An .npz with x [n, ...], as the model takes them (x0, x1, ... for several inputs), and perhaps labels y [n]:
     classes, or real numbers. Raises ModelError.
     """
-    graph = read_model(model)
-    check_reals(graph, str(model))
-    whole = compile_graph(with_real_weights(graph), Settings(name="whole"), str(model))
-    inputs, labels = _read(data, whole.graph)
-    quantized = quantize_graph(graph, inputs, str(model))
-    content = write(quantized)
-    small = compile_graph(parse_model(content, str(model)), Settings(name="small"), str(model))
-    before, after = (_outputs(model, inputs) for model in host.build([whole, small]))
-    sizes = f"float32 -> int8: {whole.flash_bytes:,} -> {small.flash_bytes:,} bytes of constants"
-    return Quantized(content, (f"{sizes}; {_compared(before, after, labels, data)}",))
+    quantized, cost = quantize_on(read_model(model), data, str(model))
+    return Quantized(write(quantized), (cost,))
+
+
+def quantize_on(graph: Graph, data: Path, file: str, *, is_cut: bool = False) -> tuple[Graph, str]:
+    """Return the int8 form of a float32 or uint8 graph, and what it costs in words. Raises ModelError.
+
+    `data` is as for `quantize_file`. The outputs of a graph that `is_cut` are features, so labels are ignored.
+    """
+    if is_unsigned(graph):
+        try:
+            graph = shapes.infer(graph)
+            quantized, reals = to_signed(graph), to_reals(graph)
+        except OperatorError as refused:
+            raise ModelError.of(refused, file) from None
+        whole = compile_graph(reals, Settings(name="whole"), file)
+        inputs, labels = _read(data, graph)
+    else:
+        check_reals(graph, file)
+        whole = compile_graph(with_real_weights(graph), Settings(name="whole"), file)
+        inputs, labels = _read(data, whole.graph)
+        quantized = quantize_graph(graph, inputs, file)
+    small = compile_graph(parse_model(write(quantized), file), Settings(name="small"), file)
+    before, after = (real_outputs(model, inputs) for model in host.build([whole, small]))
+    if is_unsigned(graph):
+        sizes = f"uint8 -> int8: {small.flash_bytes:,} bytes of constants; against its weights in float32"
+    else:
+        sizes = f"float32 -> int8: {whole.flash_bytes:,} -> {small.flash_bytes:,} bytes of constants"
+    cost = _differences(before, after) if is_cut else _compared(before, after, labels, data)
+    return quantized, f"{sizes}{',' if is_unsigned(graph) else ';'} {cost}"
 
 
 def _read(path: Path, graph: Graph) -> tuple[list[list[Array]], Array | None]:
@@ -68,17 +91,24 @@ def _read(path: Path, graph: Graph) -> tuple[list[list[Array]], Array | None]:
             )
     if labels is not None and (len(labels) != count if labels.ndim else True):
         raise ModelError(f"y is {shape_text(labels.shape)} for {count:,} samples", str(path), _SAVE)
-    rows = [
-        [
-            array[row].astype(np.float32).reshape(tensor.shape)
-            for array, tensor in zip(arrays, graph.inputs, strict=True)
-        ]
-        for row in range(count)
-    ]
-    return rows, labels
+    reals = [_as_reals(*one, path) for one in zip(names, arrays, graph.inputs, strict=True)]
+    return [[array[row] for array in reals] for row in range(count)], labels
 
 
-def _outputs(model: host.HostModel, inputs: Sequence[Sequence[Array]]) -> Array:
+def _as_reals(name: str, array: Array, tensor: Tensor, path: Path) -> Array:
+    """Return the samples of one input as float32; a uint8 model may also be given its own bytes."""
+    array = array.reshape(-1, *tensor.shape)
+    if tensor.quantization is not None and array.dtype == tensor.dtype.numpy:
+        return _real(array, tensor)
+    if tensor.quantization is not None:
+        least, most = real_range(tensor)
+        if np.mean((array < least - tensor.scale) | (array > most + tensor.scale)) > _CLIPPED_MOST:
+            what = f"{name} ranges from {array.min():.3g} to {array.max():.3g}, the model's input from {least:.3g} to "
+            raise ModelError(f"{what}{most:.3g}", str(path), f"scale it, or save raw inputs as {tensor.dtype.value}")
+    return array.astype(np.float32)
+
+
+def real_outputs(model: host.HostModel, inputs: Sequence[Sequence[Array]]) -> Array:
     """Return the first output of each sample as real numbers [n, elements]."""
     graph, rows = model.program.graph, []
     for given in inputs:
@@ -101,8 +131,7 @@ def _compared(before: Array, after: Array, labels: Array | None, path: Path) -> 
         if before.shape[1] > 1:
             same = np.mean(before.argmax(axis=1) == after.argmax(axis=1))
             return f"the greatest output is the same for {same:.2%} of {count} (y=labels for accuracy)"
-        differences = np.abs(before - after)
-        return f"outputs differ by {differences.mean():.3g} on average, {differences.max():.3g} at most, over {count}"
+        return _differences(before, after)
     if np.issubdtype(labels.dtype, np.integer) or labels.dtype == np.bool_:
         if labels.size == before.size and before.shape[1] > 1:
             labels = labels.reshape(before.shape).argmax(axis=1)  # one-hot
@@ -114,6 +143,11 @@ def _compared(before: Array, after: Array, labels: Array | None, path: Path) -> 
         first, last = (np.abs(outputs - wanted).mean() for outputs in (before, after))
         return f"mean error {first:.4g} -> {last:.4g} over {count}"
     raise ModelError(f"y is {shape_text(labels.shape)}, outputs are {shape_text(before.shape)}", str(path), _SAVE)
+
+
+def _differences(before: Array, after: Array) -> str:
+    errors = np.abs(before - after)
+    return f"outputs differ by {errors.mean():.3g} on average, {errors.max():.3g} at most, over {len(before):,} samples"
 
 
 def _classes(outputs: Array) -> Array:

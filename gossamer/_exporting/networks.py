@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from gossamer._exporting.common import Listener, PlanPage, Written, number_of_bytes
-from gossamer.codegen._formats.read import parse_model
+from gossamer._exporting.rewriting import Part, Rewrite, rewrite
+from gossamer.codegen._formats.read import parse_model, read_model
 from gossamer.codegen._inspection.accuracy import compare_bits, read_samples
 from gossamer.codegen._inspection.check import check
 from gossamer.codegen._inspection.oracle import find_judge
-from gossamer.codegen._quantization.quantize_file import Quantized, quantize_file
-from gossamer.codegen.export import check_name, compile_file, write_program
+from gossamer.codegen._quantization._unsigned import is_unsigned
+from gossamer.codegen.export import check_name, write_program
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
 from gossamer.errors import GossamerError
 
@@ -36,6 +38,20 @@ class ModelRequest:
     samples: int = 100
     target: str = "portable"
     quantize: Path | None = None
+    cut: tuple[str, ...] = ()
+    split: bool = False
+    stream: bool = False
+    stream_rows: int | None = None
+
+
+@dataclass(frozen=True)
+class _Compiled:
+    """Hold a model, or one part of a split model, until it is written."""
+
+    model: Path  # the user's file, or where the rewritten one goes
+    program: Program
+    plan: PlanPage | None
+    rewritten: Part | None = None
 
 
 def export_model(request: ModelRequest, listener: Listener) -> Written:
@@ -45,25 +61,67 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
         read_samples(request.data)  # say what is wrong with it before anything is written
     if request.check or request.layers:
         find_checkers(settings.target)
-    model, quantized = request.model, None
-    if request.quantize is None:
-        program = compile_file(model, settings)
-    else:
-        model, quantized = _quantized(request, request.quantize)
-        program = compile_graph(parse_model(quantized.content, str(model)), settings, str(model))
-    plan = _plan(request.plan, program)
-    others = {model.name: quantized.content} if quantized else {}
-    files = write_program(program, request.out, with_core=request.with_core, others=others)
-    for line in (*((f"wrote {model}", *quantized.lines) if quantized else ()), *account(request.out, program)):
+    parts = _compile(request, settings, listener)
+    files = _write(parts, request)
+    equal = True
+    for part in parts:
+        equal &= _report(part, request, listener)
+        if part.plan is not None:
+            files.append(part.plan.path)
+    arena_bytes = max(part.program.arena.peak_bytes for part in parts)
+    return Written(tuple(files), arena_bytes, sum(part.program.flash_bytes for part in parts), equal)
+
+
+def _compile(request: ModelRequest, settings: Settings, listener: Listener) -> list[_Compiled]:
+    """Compile the model, after rewriting it if an option asks for that."""
+    wanted = Rewrite(request.quantize, request.cut, request.split, request.stream, request.stream_rows)
+    if wanted == Rewrite():
+        graph = read_model(request.model)
+        if is_unsigned(graph):
+            fix = "convert it to int8 with --quantize DATA.npz"
+            raise GossamerError("this is a uint8 model of TensorFlow 1", str(request.model), fix)
+        program = compile_graph(graph, settings, str(request.model))
+        return [_Compiled(request.model, program, _plan(request.plan, program))]
+    compiled = []
+    for part in rewrite(request.model, wanted, listener.note):
+        name = request.name + part.suffix
+        check_name(name)
+        model = request.out / f"{name}.tflite"
+        if model.resolve() == request.model.resolve():
+            what = f"the {'int8' if request.quantize else 'new'} model would be written over this one"
+            raise GossamerError(what, str(model), "give another --name or --out")
+        program = compile_graph(parse_model(part.content, str(model)), replace(settings, name=name), str(model))
+        plan = request.plan and request.plan.with_stem(request.plan.stem + part.suffix)
+        compiled.append(_Compiled(model, program, _plan(plan, program), part))
+    return compiled
+
+
+def _write(parts: Sequence[_Compiled], request: ModelRequest) -> list[Path]:
+    """Write the files of all parts, or none."""
+    first, *rest = parts
+    others = {part.model.name: part.rewritten.content for part in parts if part.rewritten}
+    for part in rest:
+        with TemporaryDirectory(prefix="gossamer-") as folder:
+            staged = write_program(part.program, Path(folder), with_core=request.with_core)
+            others |= {path.name: path.read_bytes() for path in staged}
+    return write_program(first.program, request.out, with_core=request.with_core, others=others)
+
+
+def _report(part: _Compiled, request: ModelRequest, listener: Listener) -> bool:
+    """Say what a part takes, write its plan and run its checks; return False if one found a difference."""
+    model, program, settings = part.model, part.program, part.program.settings
+    for line in (
+        *((f"wrote {model}", *part.rewritten.lines) if part.rewritten else ()),
+        *account(request.out, program),
+    ):
         listener.say(line)
-    if plan is not None:
-        files.append(plan.write(listener))
+    if part.plan is not None:
+        part.plan.write(listener)
     if request.weight_bits != 8:
         for line in compare_bits(model, replace(settings, target=Target.PORTABLE), request.data):  # which runs here
             listener.say(line)
     is_checked = request.check or request.layers
-    equal = not is_checked or check_model(model, settings, listener, request.samples, request.layers)
-    return Written(tuple(files), program.arena.peak_bytes, program.flash_bytes, equal)
+    return not is_checked or check_model(model, settings, listener, request.samples, request.layers)
 
 
 def _settings(request: ModelRequest) -> Settings:
@@ -84,16 +142,15 @@ def _settings(request: ModelRequest) -> Settings:
         )
     if request.data is not None and request.weight_bits == 8:
         raise GossamerError("tells what fewer bits cost", "--data", "add --weights 4, 2 or 1")
-    return settings
-
-
-def _quantized(request: ModelRequest, data: Path) -> tuple[Path, Quantized]:
-    """Quantize a float32 model; also return where its .tflite file goes."""
+    if request.data is not None and (request.cut or request.stream):
+        fix = "leave it out with --cut and --stream"
+        raise GossamerError("measures the accuracy of a whole model on whole windows", "--data", fix)
+    if request.split and not request.cut:
+        raise GossamerError("needs a place to split at", "--split", "add --cut")
+    if request.stream_rows is not None and not request.stream:
+        raise GossamerError("applies to a streaming model", "--stream-rows", "add --stream")
     check_name(request.name)
-    model = request.out / f"{request.name}.tflite"
-    if model.resolve() == request.model.resolve():
-        raise GossamerError("the int8 model would be written over this one", str(model), "give another --name or --out")
-    return model, quantize_file(request.model, data)
+    return settings
 
 
 def _plan(path: Path | None, program: Program) -> PlanPage | None:

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import sys
+from pathlib import Path
 from typing import Final
 
-from gossamer._exporting import networks
+from gossamer._exporting import networks, rewriting
 from gossamer._exporting.common import Listener
 from gossamer._exporting.networks import ModelRequest
 from gossamer.cli._notes import note
 
-__all__ = ["CONSOLE", "ModelRequest", "export_model", "print_operators"]
+__all__ = ["CONSOLE", "ModelRequest", "export_model", "print_cuts", "print_operators"]
 
 CONSOLE: Final = Listener(say=print, warn=lambda text: print(f"warning: {text}", file=sys.stderr), note=note)
 
@@ -18,6 +19,11 @@ CONSOLE: Final = Listener(say=print, warn=lambda text: print(f"warning: {text}",
 def export_model(request: ModelRequest) -> bool:
     """Export a model and print the report; return False if a check found a difference."""
     return networks.export_model(request, CONSOLE).equal
+
+
+def print_cuts(model: Path) -> None:
+    """Print where a model can be cut."""
+    print(*rewriting.list_cuts(model), sep="\n")
 
 
 def print_operators() -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from numbers import Integral
@@ -30,6 +30,10 @@ Samples = str | Path | Mapping[str, ArrayLike] | ArrayLike  # an .npz file, its 
 class _Options(TypedDict, total=False):
     weights: Literal[8, 4, 2, 1]
     quantize: Samples | None
+    cut: int | str | Sequence[int | str] | None
+    split: bool
+    stream: bool
+    stream_rows: int | None
     data: Samples | None
     ram_limit: int | str | None
     flash_limit: int | str | None
@@ -47,8 +51,9 @@ class _Options(TypedDict, total=False):
 
 _NETWORK, _TREES, _RUN, _EXPERIMENT = "a neural network", "trees", "a run", "an experiment"
 _SHARED: Final = ("name", "target", "check", "data", "flash_limit", "plan", "samples")
+_REWRITING: Final = ("cut", "split", "stream", "stream_rows")
 _TAKES: Final = {
-    _NETWORK: (*_SHARED, "weights", "quantize", "ram_limit", "psram", "with_core", "layers"),
+    _NETWORK: (*_SHARED, "weights", "quantize", "ram_limit", "psram", "with_core", "layers", *_REWRITING),
     _TREES: (*_SHARED, "input", "layout", "votes"),
     _RUN: ("name", "target", "check", "node"),
     _EXPERIMENT: ("set",),
@@ -145,6 +150,10 @@ def _given(kind: str, options: Mapping[str, Any]) -> dict[str, Any]:
             raise GossamerError(f"{value!r} is not allowed", key, f"choose one of {', '.join(map(str, choices[key]))}")
         if key == "samples" and not (isinstance(value, Integral) and 1 <= int(value) <= _SAMPLES_MOST):
             raise GossamerError(f"{value!r} is not allowed", key, f"give a whole number from 1 to {_SAMPLES_MOST:,}")
+        if key == "stream_rows" and not isinstance(value, Integral):
+            raise GossamerError(f"{value!r} is not allowed", key, "give a whole number")
+        if key in ("split", "stream") and value is not True:
+            raise GossamerError(f"{value!r} is not allowed", key, "give True or False")
         given[key] = value
     return given
 
@@ -199,6 +208,8 @@ def _as_option(key: str, value: Any, scratch: Path) -> Any:
     """Return an option as the command line has it."""
     if key in ("ram_limit", "flash_limit"):
         return str(value)
+    if key == "cut":
+        return tuple(map(str, value if isinstance(value, list | tuple) else [value]))
     if key == "plan" or (key in ("quantize", "data") and isinstance(value, str | os.PathLike)):
         return Path(value)
     if key in ("quantize", "data"):

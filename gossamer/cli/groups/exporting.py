@@ -74,7 +74,7 @@ def codegen(
         Path | None,
         typer.Option(
             metavar="FILE.npz",
-            help="Make a float32 model int8 first; inputs x set the ranges, labels y tell what it costs.",
+            help="Make a float32 or uint8 model int8 first; inputs x set the ranges, labels y tell what it costs.",
             show_default=False,
         ),
     ] = None,
@@ -84,6 +84,24 @@ def codegen(
             "--votes", help="Random forests: each tree votes for one class; smaller and faster, but another model."
         ),
     ] = False,
+    cut: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="OPERATOR|TENSOR",
+            help="End the model after this operator number or at this tensor; `--cut list` shows them. Repeatable.",
+            show_default=False,
+        ),
+    ] = None,
+    split: Annotated[
+        bool, typer.Option("--split", help="With --cut: export both parts, as NAME_head and NAME_tail.")
+    ] = False,
+    stream: Annotated[
+        bool, typer.Option("--stream", help="Take only the newest rows of a window in time, with equal outputs.")
+    ] = False,
+    stream_rows: Annotated[
+        int | None,
+        typer.Option(metavar="N", help="Rows per invocation [default: the fewest possible].", show_default=False),
+    ] = None,
 ) -> None:
     """Turn a TensorFlow Lite or Keras model, trees or an experiment into C; exit with 1 if a check fails."""
     from gossamer.cli import _codegen, _forest
@@ -115,6 +133,9 @@ def codegen(
 
         export_experiment(source, set_ or [], out, _codegen.CONSOLE)
         return
+    if cut == ["list"]:
+        _codegen.print_cuts(source)
+        return
     request = _codegen.ModelRequest(
         source,
         out,
@@ -131,6 +152,10 @@ def codegen(
         samples,
         target.value,
         quantize,
+        cut=tuple(cut or ()),
+        split=split,
+        stream=stream,
+        stream_rows=stream_rows,
     )
     if not _codegen.export_model(request):
         raise typer.Exit(PARTED_EXIT)
