@@ -17,6 +17,7 @@ import tflite
 
 from gossamer.codegen._formats._schema import IDENTIFIER
 from gossamer.codegen._formats._vectors import DAMAGE
+from gossamer.codegen._formats.write import MARK
 from gossamer.errors import GossamerError
 from gossamer.files import whole_file
 
@@ -83,6 +84,8 @@ def _is_quantized_here(data: bytes) -> bool:
     """Tell a .tflite file of our quantizer from a converter's: it has no metadata, and names its weights our way."""
     try:
         model = tflite.Model.GetRootAs(data)
+        if (model.Description() or b"").startswith(MARK.encode()) and not model.MetadataLength():
+            return True
         graph = model.Subgraphs(0)
         if model.MetadataLength() or model.SignatureDefsLength() or model.Description() == b"MLIR Converted.":
             return False
