@@ -94,15 +94,19 @@ class _Reader:
             self.notes.append((path, f"{what}; if the units differ, convert the files to one unit"))
 
     def warn(self, say: Say) -> None:
-        """Say each warning once, however many files it is about."""
-        paths = defaultdict(list)
-        for path, note in dict.fromkeys(self.notes):
-            paths[note].append(path)
-        for note, (first, *others) in list(paths.items())[:_WARNINGS_SHOWN]:
-            say(f"warning: {first}{f' and {len(others):,} more' if others else ''}: {note}")
-        if len(paths) > _WARNINGS_SHOWN:
-            say(f"warning: there are {counted(len(paths) - _WARNINGS_SHOWN, 'more warning')} about the traces")
+        say_once(self.notes, say)
         self.notes.clear()
+
+
+def say_once(notes: Iterable[tuple[Path | str, str]], say: Say, kind: str = "warning") -> None:
+    """Say each warning once, however many files it is about."""
+    paths = defaultdict(list)
+    for path, note in dict.fromkeys(notes):
+        paths[note].append(path)
+    for note, (first, *others) in list(paths.items())[:_WARNINGS_SHOWN]:
+        say(f"{kind}: {first}{f' and {len(others):,} more' if others else ''}: {note}")
+    if len(paths) > _WARNINGS_SHOWN:
+        say(f"{kind}: there are {counted(len(paths) - _WARNINGS_SHOWN, f'more {kind}')} about the traces")
 
 
 def _to_stderr(text: str) -> None:

@@ -51,7 +51,9 @@ def try_fleet(
     ] = None,
     trace: Annotated[
         Path | None,
-        typer.Option(metavar="DIR", help="A .csv a board [default: fleet.scaling of the file].", show_default=False),
+        typer.Option(
+            metavar="DIR", help="One trace per board [default: fleet.scaling of the file].", show_default=False
+        ),
     ] = None,
     speed: Annotated[
         float | None,
@@ -84,6 +86,54 @@ def try_fleet(
         found = print_tried(TryRequest(fleet, set_ or [], app_, trace, speed, seconds, out, sure, on is Machine.EMU))
     if json_:
         print_object(found)
+
+
+@app.command("traces")
+def import_traces(
+    recordings: Annotated[
+        list[Path],
+        typer.Argument(
+            metavar="RECORDINGS...",
+            help="Folders or zip files of audio, pictures or tables, sorted by class or with Audacity's labels.",
+            show_default=False,
+        ),
+    ],
+    out: Annotated[Path, typer.Option("--out", "-o", metavar="DIR", help="Folder of the traces.")] = Path("traces"),
+    fleet: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="FLEET.toml",
+            help="Gives the classes, the rate and the picture size [default: the fleet file beside DIR].",
+            show_default=False,
+        ),
+    ] = None,
+    boards: Annotated[
+        int | None,
+        typer.Option(min=1, max=1000, help="Number of boards [default: one per person, or 4].", show_default=False),
+    ] = None,
+    untaught: Annotated[
+        int | None, typer.Option(min=0, help="Boards that are never taught [default: 1].", show_default=False)
+    ] = None,
+    labels: Annotated[
+        int | None, typer.Option(min=1, help="Labels per class and taught board [default: 3].", show_default=False)
+    ] = None,
+    judged: Annotated[int, typer.Option(min=1, help="The most examples per class that a board is judged on.")] = 30,
+    class_: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--class",
+            metavar="NAME=PATTERN",
+            help="Take folders, files and labels that match as this class; may be repeated.",
+            show_default=False,
+        ),
+    ] = None,
+    set_: Overrides = None,
+) -> None:
+    """Import recordings as one trace per board, for `fleet try` and `fleet build`."""
+    from gossamer.cli._fleet_traces import print_imported
+    from gossamer.fleet._importing.command import ImportRequest
+
+    print_imported(ImportRequest(recordings, out, fleet, set_ or [], boards, untaught, labels, judged, class_ or []))
 
 
 @app.command("replay")

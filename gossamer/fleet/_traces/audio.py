@@ -20,7 +20,8 @@ _FULL: Final = 0.99  # of full scale; the largest 8-bit sample is 127 / 128
 _CLIPPED_MAX: Final = 0.001  # of all samples
 _SILENT_COUNTS: Final = 16  # from the least sample to the greatest: 72 dB below full scale
 _FRAMES: Final = 1 << 18  # decoded at a time
-_RATE_MAX: Final = 768_000
+_RATE_MAX: Final = 384_000
+_HALF_TAPS, _KAISER_BETA = 16, 7.0  # flat up to 0.43 of the lower rate, and 70 dB down from 0.57 on
 _UNSTATED: Final = 0x7FFF_0000  # programs that write to a pipe state a length of about 2 or 4 GB
 _CUT: Final = re.compile(r"^\s*(?:data|SSND) : (\d+) \(should be (\d+)\)", re.MULTILINE)  # in libsndfile's log
 
@@ -34,7 +35,6 @@ class Audio:
     samples: Samples
     changes: list[str]
     faults: list[str]
-    is_silent: bool
 
 
 def read_audio(entry: Entry, rate_hz: int, channels: int) -> Audio:
@@ -50,8 +50,6 @@ def read_audio(entry: Entry, rate_hz: int, channels: int) -> Audio:
         faults.append(f"is clipped (over {_CLIPPED_MAX:.1%} of its samples are at full scale); record with less gain")
     if values.shape[1] != channels:
         values = _mixed(values, channels, str(entry), changes)
-    if is_silent := bool(np.ptp(values, axis=0).max() * _FULL_SCALE < _SILENT_COUNTS):
-        faults.append("is silent; check the microphone and its gain")
     if own_hz != rate_hz:
         values = _resampled(values, own_hz, rate_hz)
         changes.append(f"is sampled at {own_hz:,} Hz: resampled to {rate_hz:,} Hz")
@@ -59,7 +57,14 @@ def read_audio(entry: Entry, rate_hz: int, channels: int) -> Audio:
         faults.append(f"has no sound above {own_hz // 2:,} Hz, which boards will hear; record at {rate_hz:,} Hz")
     values *= _FULL_SCALE
     samples = np.rint(values, out=values).clip(-_FULL_SCALE, _FULL_SCALE - 1, out=values).astype(np.int16)
-    return Audio(samples, changes, faults, is_silent)
+    if is_silent(samples):
+        faults.append("is silent; check the microphone and its gain")
+    return Audio(samples, changes, faults)
+
+
+def is_silent(samples: Samples) -> bool:
+    """Tell whether samples hold nothing but an offset and the noise of their last bits."""
+    return bool((samples.max(axis=0).astype(np.int32) - samples.min(axis=0)).max() < _SILENT_COUNTS)
 
 
 def _decode(entry: Entry) -> tuple[NDArray[np.float32], int, str, list[str]]:
@@ -107,9 +112,10 @@ def _mixed(values: NDArray[np.float32], channels: int, where: str, changes: list
 
 
 def _resampled(values: NDArray[np.float32], from_hz: int, rate_hz: int) -> NDArray[np.float32]:
-    from scipy.signal import resample_poly  # importing takes a second, and most traces do not need it
+    from scipy.signal import firwin, resample_poly  # importing takes a second, and most traces do not need it
 
-    common = math.gcd(from_hz, rate_hz)
-    padding = "mean"  # a microphone's offset would otherwise become a click at each end
-    found = resample_poly(values, rate_hz // common, from_hz // common, window=("kaiser", 7.0), padtype=padding)
+    up, down = (hz // math.gcd(from_hz, rate_hz) for hz in (rate_hz, from_hz))
+    taps = firwin(2 * _HALF_TAPS * max(up, down) + 1, 1 / max(up, down), window=("kaiser", _KAISER_BETA))
+    # Padding with zeros would turn a microphone's offset into a click at each end.
+    found = resample_poly(values, up, down, window=taps.astype(np.float32), padtype="mean")
     return np.asarray(found, np.float32)

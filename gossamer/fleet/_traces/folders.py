@@ -12,7 +12,7 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.fleet._traces.cells import find_class
-from gossamer.fleet._traces.formats import CAPTURES, TABLES, is_edge_impulse, split_name
+from gossamer.fleet._traces.formats import CAPTURES, TABLES, is_edge_impulse, is_imported, split_name
 
 _PARTS: Final = ("training", "testing")  # the folders of an export from Edge Impulse
 _LABELS: Final = "info.labels"
@@ -81,7 +81,8 @@ def _files(folder: Path, pattern: str | None, listing: Listing) -> list[Path]:
     """Return the recordings that are directly in a folder."""
     files = in_order(path for path in folder.iterdir() if path.is_file())
     if pattern:
-        return [path for path in files if fnmatchcase(path.name.casefold(), pattern.casefold())]
+        named = [path for path in files if fnmatchcase(path.name.casefold(), pattern.casefold())]
+        return named or [path for path in files if is_imported(path)]
     names = {path.name for path in files}
     if "Metadata.csv" in names or {"Accelerometer.csv", "Gyroscope.csv"} <= names:
         fix = 'choose the sensor, such as fleet.traces.files = "Accelerometer.csv"'
@@ -132,7 +133,7 @@ def _list_part(part: Path, classes: Sequence[str], pattern: str | None, listing:
 
 def _label_by_name(folder: Path, classes: Sequence[str], listing: Listing, is_sure: bool) -> None:
     """Take classes from Edge Impulse's info.labels, or else from names such as `wave.01.csv`."""
-    stated = _stated_labels(folder)
+    stated = stated_labels(folder)
     words = {path: stated.get(path.name, path.name.partition(".")[0]) for path in listing.files}
     found = {path: place for path, word in words.items() if (place := find_class(word, classes)) is not None}
     listing.is_by_name = not (is_sure or stated)
@@ -147,7 +148,7 @@ def _label_by_name(folder: Path, classes: Sequence[str], listing: Listing, is_su
     listing.classes = found
 
 
-def _stated_labels(folder: Path) -> dict[str, str]:
+def stated_labels(folder: Path) -> dict[str, str]:
     """Return the labels that an info.labels file states, by file name. Raises RunError, OSError."""
     info = next((path for path in (folder / _LABELS, folder.parent / _LABELS) if path.is_file()), None)
     if info is None:

@@ -20,6 +20,9 @@ from gossamer.models.files._text import find_text
 
 TABLES: Final = (".csv", ".tsv", ".parquet")
 CAPTURES: Final = (".txt", ".log")
+IMPORTED: Final = (
+    "# Written by `gossamer fleet traces`: in counts and at the fleet's rate, so [fleet.traces] does not apply.\n"
+)
 _JSON_BYTES_MAX: Final = 64 << 20  # JSON is parsed whole
 _EXPORT: Final = "JSON must be in Edge Impulse's data acquisition format; from other tools export CSV"
 
@@ -35,6 +38,15 @@ def is_edge_impulse(path: Path) -> bool:
     with open_unpacked(path) as stream:
         head = stream.read(4096).replace(b"\0", b"")
     return b'"payload"' in head or b'"interval_ms"' in head
+
+
+def is_imported(path: Path) -> bool:
+    """Tell whether a file is a table that `fleet traces` wrote."""
+    try:
+        with path.open("rb") as stream:
+            return stream.readline(len(IMPORTED) + 1).rstrip() == IMPORTED.rstrip().encode()
+    except OSError:
+        return False  # reading it as a table gives the message
 
 
 def open_table(path: Path, wanted: frozenset[str], findings: Findings) -> Table:

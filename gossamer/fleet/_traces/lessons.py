@@ -19,11 +19,11 @@ from gossamer.experiment import Fleet
 from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.rows import MS_MAX, Spool, blank_rows, is_gap, spans
 
-_SAID_MS: Final = 3000  # a label is about the windows that ended within this time (firmware/port/pc/main.c)
+SAID_MS: Final = 3000  # a label is about the windows that ended within this time (firmware/port/pc/main.c)
 _WINDOWS_A_LABEL: Final = 4  # a board queues eight samples, of which the background may take half
 _TEST_SHARE: Final = 4  # one recording in so many
 _PAUSE_PERIODS: Final = 8  # between recordings, so that no window has readings of two
-_SETTLE_MS: Final = 10_000  # between teaching and testing, for the last round to end
+SETTLE_MS: Final = 10_000  # between teaching and testing, for the last round to end
 
 Readings = NDArray[np.int16]  # [n, channels], at the fleet's rate and without a gap
 
@@ -60,7 +60,7 @@ def deal_clips(fleet: Fleet, clips: Sequence[Clip], where: str) -> tuple[list[Tr
                 player.free_ms = from_ms  # boards keep in step, so that none waits long for the test
                 player.play(lesson[2], lesson[1], is_told=True)
         from_ms = max(player.free_ms for player in players)
-    from_ms += _SETTLE_MS
+    from_ms += SETTLE_MS
     for player in players:
         player.free_ms = from_ms
         for _, label, readings in sorted(tests, key=lambda test: test[:2]):
@@ -112,7 +112,7 @@ def _runs(trace: Trace, rate_hz: int, least: int) -> list[Readings]:
 def _pieces(fleet: Fleet, readings: Readings) -> Iterator[Readings]:
     """Yield what single labels are about: all parts of a state, or the liveliest part of an event."""
     front = fleet.own.front
-    more = min(_WINDOWS_A_LABEL - 1, max(0, _SAID_MS * front.rate_hz // 1000 - 2) // front.step)
+    more = min(_WINDOWS_A_LABEL - 1, max(0, SAID_MS * front.rate_hz // 1000 - 2) // front.step)
     if _is_state(fleet):
         for first in range(0, len(readings) - front.window + 1, (more + 1) * front.step):
             yield readings[first : first + front.window + more * front.step]
@@ -134,7 +134,7 @@ class _Player:
         """Append a recording, and a row without readings that ends it and may tell its class. Raises RunError."""
         rate_hz = self._front.rate_hz
         end_ms = self.free_ms + 1000 * len(readings) // rate_hz
-        if end_ms > MS_MAX - 2 * _SETTLE_MS:
+        if end_ms > MS_MAX - 2 * SETTLE_MS:
             raise RunError("has over 49 days of recordings per board", self._where, "leave some out")
         for span in spans(readings):
             rows = blank_rows(span.stop - span.start, self._front.channels)
@@ -148,5 +148,5 @@ class _Player:
         self.rows.add(last)
         pause_ms = 1000 * _PAUSE_PERIODS // rate_hz
         if is_told:  # the next label, a window after the pause at the earliest, must not reach back to this recording
-            pause_ms += max(0, _SAID_MS - 1000 * self._front.window // rate_hz)
+            pause_ms += max(0, SAID_MS - 1000 * self._front.window // rate_hz)
         self.free_ms = -(-(end_ms + pause_ms) // 1000) * 1000

@@ -53,6 +53,13 @@ def read_picture(entry: Entry, shape: Shape, changes: list[str]) -> NDArray[np.u
     return np.asarray(picture, np.uint8).reshape(shape)
 
 
+def write_picture(path: Path, pixels: NDArray[np.uint8]) -> None:
+    """Write pixels [height, width, 3] in the format of the path's extension. Raises OSError."""
+    from PIL.Image import fromarray
+
+    fromarray(pixels).save(path)
+
+
 def _in_bytes(picture: Image, changes: list[str]) -> Image:
     """Scale deep grey levels to 8 bits; Pillow's own conversion would clip them at 255."""
     from PIL.Image import fromarray

@@ -6,7 +6,7 @@ import csv
 import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain
 from pathlib import Path
 from typing import Final
@@ -20,7 +20,7 @@ from gossamer.experiment._fleet_traces import TracesSection
 from gossamer.fleet._traces.cells import Page
 from gossamer.fleet._traces.columns import HEADER_WORDS, Layout, Reference, find_layout
 from gossamer.fleet._traces.counts import Counts
-from gossamer.fleet._traces.formats import open_table
+from gossamer.fleet._traces.formats import is_imported, open_table
 from gossamer.fleet._traces.rates import F64, Rate, measure_rate, resample
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, Rows, Spool, blank_rows, is_gap, spans
 from gossamer.fleet._traces.times import MS_PER, Clock
@@ -65,6 +65,8 @@ class Recording:
 
 def read_recording(path: Path, wanted: Wanted, reference: Reference | None = None) -> Recording:
     """Read a file; its channels are matched with those of `reference`. Raises RunError, which names the line."""
+    if is_own := is_imported(path):
+        wanted = replace(wanted, options=TracesSection())
     findings, options = Findings(str(path)), wanted.options
     with _explained(path, findings):
         table = open_table(path, HEADER_WORDS | {name.casefold() for name in options.channels}, findings)
@@ -85,7 +87,8 @@ def read_recording(path: Path, wanted: Wanted, reference: Reference | None = Non
         if wanted.window != 1:  # single readings have no rate
             rows = _at_rate(rows, times_ms, clock, options, wanted.rate_hz, findings)
         rows = _labels_after_readings(rows, wanted.rate_hz)
-    return Recording(rows, layout, findings.notes)
+    notes = [note for note in findings.notes if not (is_own and note.startswith("line 1 above"))]
+    return Recording(rows, layout, notes)
 
 
 def _note_rising(page: Page, layout: Layout, findings: Findings) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -22,6 +23,7 @@ from gossamer.fleet._traces.tracks import Span, read_track
 
 TRUTH, TOLD = ".txt", ".told.txt"
 _ROW_MS: Final = 10
+_EVENT_S: Final = 2.0  # a board remembers its windows for a few seconds only
 
 
 def read_sound_trace(fleet: Fleet, path: Path) -> tuple[Trace, list[str]]:
@@ -35,7 +37,7 @@ def read_sound_trace(fleet: Fleet, path: Path) -> tuple[Trace, list[str]]:
     block = front.rate_hz * row_ms // 1000
     if not (count := len(audio.samples) // block):
         raise RunError(f"lasts under {row_ms} ms", str(path), "record a longer one")
-    labels = _labels(fleet, told, row_ms)
+    labels = _labels(fleet, [_loudest(fleet, span, audio.samples) for span in told], row_ms)
     rows = max(count, max(labels, default=0) + 1)  # the last label may come after the last sample
     readings = audio.samples[: count * block].reshape(count, -1)
     readings = np.pad(readings, ((0, rows - count), (0, 0))) if rows > count else readings
@@ -53,24 +55,39 @@ def read_sound_trace(fleet: Fleet, path: Path) -> tuple[Trace, list[str]]:
     return Trace(name, ms, readings, is_read, pins, said, truth, block=block, said_ms=said_ms), notes
 
 
+def _loudest(fleet: Fleet, span: Span, samples: NDArray[np.int16]) -> Span:
+    """Shorten the long label of an event to the part around its loudest tenth of a second."""
+    if fleet.own.labels != "event" or fleet.own.learn_normal_s or span.end_s - span.begin_s <= _EVENT_S:
+        return span
+    rate_hz = fleet.own.front.rate_hz
+    own, frame = samples[round(span.begin_s * rate_hz) : round(span.end_s * rate_hz)], max(1, rate_hz // 10)
+    powers = own[: len(own) // frame * frame].reshape(-1, frame, own.shape[1]).var(axis=1).sum(axis=1)
+    middle_s = span.begin_s + (int(powers.argmax()) + 0.5) * frame / rate_hz
+    begin_s = min(max(span.begin_s, middle_s - _EVENT_S / 2), span.end_s - _EVENT_S)
+    return replace(span, begin_s=begin_s, end_s=begin_s + _EVENT_S)
+
+
 def _labels(fleet: Fleet, told: Sequence[Span], row_ms: int) -> dict[int, tuple[int, int]]:
     """Return by row the class that is told then, and within how many milliseconds its windows have ended.
 
-    An event is meant by the windows whose middle is in its span, a state by those that are wholly in it.
+    An event is meant by the windows whose middle is in its span, a state by those that are wholly in it. What
+    is normal is told in advance, for the time that follows.
     """
     front, found = fleet.own.front, dict[int, tuple[int, int]]()
     window_ms, step_ms = (1000 * readings / front.rate_hz for readings in (front.window, front.step))
+    is_ahead = bool(fleet.own.learn_normal_s)
     for span in told:
         begin_ms, end_ms = 1000 * span.begin_s, 1000 * span.end_s
         if fleet.own.labels == "state" and end_ms - begin_ms >= window_ms + step_ms:
             first_ms, last_ms = begin_ms + window_ms, end_ms
         else:
             first_ms, last_ms = begin_ms + window_ms / 2, end_ms + window_ms / 2
-        row = math.ceil(max(last_ms, window_ms + step_ms) / row_ms)
+        row = math.ceil((begin_ms if is_ahead else max(last_ms, window_ms + step_ms)) / row_ms)
         while row in found:
             row += 1
         label = need_class(span.name, fleet.own.classes, span.where)
-        found[row] = label, math.ceil(max(row * row_ms - first_ms, step_ms + row_ms))
+        reach_ms = end_ms - begin_ms if is_ahead else max(row * row_ms - first_ms, step_ms + row_ms)
+        found[row] = label, math.ceil(reach_ms)
     return found
 
 

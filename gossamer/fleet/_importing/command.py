@@ -1,0 +1,118 @@
+"""Import recordings as traces."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+
+from gossamer.errors import RunError
+from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._importing.cutting import Cutter
+from gossamer.fleet._importing.dealing import Lessons, Shares, deal
+from gossamer.fleet._importing.finding import Found, Namer, find_files
+from gossamer.fleet._importing.output import check_output, replacing
+from gossamer.fleet._importing.target import Sense, Target
+from gossamer.fleet._importing.writing import write_traces
+from gossamer.fleet._recordings import say_once
+from gossamer.fleet._traces.cells import need_class
+from gossamer.fleet._traces.formats import CAPTURES
+from gossamer.fleet._traces.media import listens, picture_shape
+
+
+@dataclass(frozen=True)
+class ImportRequest:
+    """Hold what is asked for; see `gossamer fleet traces --help`."""
+
+    recordings: Sequence[Path]
+    out: Path
+    fleet: Path | None = None
+    overrides: Sequence[str] = ()
+    boards: int | None = None
+    untaught: int | None = None
+    labels: int | None = None
+    judged: int = 30
+    patterns: Sequence[str] = ()
+
+
+@dataclass(frozen=True)
+class Imported:
+    """Hold what was written, and how long the longest trace lasts."""
+
+    target: Target
+    boards: list[Lessons]
+    seconds: float
+
+    @property
+    def classes(self) -> str:
+        """Return the classes that occur, as a fleet file lists them."""
+        names = (one.name for board in self.boards for one in (*board.taught, *board.judged) if one.name)
+        return json.dumps(list(dict.fromkeys(names)), ensure_ascii=False)
+
+
+def import_recordings(request: ImportRequest, say: Callable[[str], None]) -> Imported:
+    """Write a trace per board; `say` gets the warnings. Raises GossamerError, OSError."""
+    fleet, where = _find_fleet(request), ", ".join(map(str, request.recordings))
+    if any(root.resolve().is_relative_to(request.out.resolve()) for root in request.recordings):
+        raise RunError(
+            "holds the recordings, which would be replaced", str(request.out), "choose another folder with -o"
+        )
+    check_output(request.out)
+    labels = request.labels or (fleet and fleet.own.traces.labels_per_class) or 3
+    shares = Shares(request.boards, request.untaught, labels, request.judged)
+    with ExitStack() as stack:
+        files = find_files(request.recordings, stack)
+        target = _target(fleet, files, where)
+        cutter = Cutter(target, Namer(target.classes, [_pattern(text, target) for text in request.patterns]))
+        try:
+            examples = cutter.cut(files, most=(request.boards or 16) * labels + request.judged)
+            if not examples:
+                kinds = ", ".join(target.sense.value)
+                raise RunError(f"has no usable recordings of {target.sense.name.lower()}", where, f"allowed {kinds}")
+            boards = deal(examples, target, shares, where, cutter.notes)
+        finally:
+            say_once(cutter.changes, say, "note")
+            say_once(cutter.notes, say)
+    if not any(one.name for board in boards for one in board.judged):
+        raise RunError("has no example left to judge", where, "record at least two of each class")
+    with replacing(request.out) as folder:
+        seconds = write_traces(folder, [board for board in boards if board.taught or board.judged], target)
+    return Imported(target, boards, seconds)
+
+
+def _find_fleet(request: ImportRequest) -> Fleet | None:
+    """Load the fleet file that is named, or else the only one beside the traces."""
+    beside = [] if request.fleet else sorted(request.out.parent.glob("*.toml"))
+    files = [path for path in beside if re.search(rb"(?m)^\s*\[fleet[].]", path.read_bytes())]
+    if len(files) > 1:
+        what = f"has several fleet files ({', '.join(path.name for path in files)})"
+        raise RunError(what, str(request.out.parent), "choose one with --fleet")
+    if file := request.fleet or next(iter(files), None):
+        return load_fleet(file, request.overrides)
+    if request.overrides:
+        raise RunError("needs a fleet file", "--set", "name it with --fleet")
+    return None
+
+
+def _target(fleet: Fleet | None, files: Sequence[Found], where: str) -> Target:
+    counts = {sense: sum(one.kind in sense.value and one.kind not in CAPTURES for one in files) for sense in Sense}
+    if fleet is None:
+        sense = max(Sense, key=counts.__getitem__)
+        if sense is Sense.READINGS:
+            fix = "name the fleet file with --fleet, as it states the sensor's rate and channels"
+            raise RunError("has tables of readings", where, fix)
+        return Target(sense)
+    if picture_shape(fleet):
+        return Target.of(fleet, Sense.PICTURES)
+    is_sound = listens(fleet) or counts[Sense.SOUND] > counts[Sense.READINGS]
+    return Target.of(fleet, Sense.SOUND if is_sound else Sense.READINGS)
+
+
+def _pattern(text: str, target: Target) -> tuple[str, str]:
+    name, _, pattern = text.partition("=")
+    if not name or not pattern:
+        raise RunError(f"{text!r} is not NAME=PATTERN", "--class", "write, for example, --class 'anomaly=*_coin'")
+    return target.classes[need_class(name, target.classes, "--class")] if target.classes else name, pattern

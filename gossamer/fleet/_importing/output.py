@@ -1,0 +1,58 @@
+"""Replace a folder of imported traces, but never a file that somebody else wrote or changed."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import tempfile
+import zlib
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+
+from gossamer.errors import RunError
+
+MANIFEST: Final = ".imported.json"
+_LITTER: Final = (MANIFEST, ".DS_Store")
+
+
+def _checksums(folder: Path) -> dict[str, int]:
+    files = sorted(path for path in folder.rglob("*") if not path.is_dir() and path.name not in _LITTER)
+    return {path.relative_to(folder).as_posix(): zlib.crc32(path.read_bytes()) for path in files}
+
+
+def check_output(folder: Path) -> None:
+    """Raise RunError unless a folder is absent, empty, or as an import left it. Raises OSError."""
+    if not folder.exists():
+        return
+    fix = "choose another folder with -o, or remove this one"
+    if not folder.is_dir():
+        raise RunError("is a file", str(folder), fix)
+    try:
+        written = dict(json.loads((folder / MANIFEST).read_bytes()))
+    except (FileNotFoundError, ValueError, TypeError):
+        written = {}
+    for path in sorted(folder.rglob("*")):
+        name = path.relative_to(folder).as_posix()
+        if not path.is_dir() and path.name not in _LITTER:
+            if name not in written or written[name] != zlib.crc32(path.read_bytes()):
+                how = "was changed after the import" if name in written else "was not imported"
+                raise RunError(f"has {name}, which {how} and would be lost", str(folder), fix)
+
+
+@contextmanager
+def replacing(folder: Path) -> Iterator[Path]:
+    """Yield an empty folder, whose content replaces that of `folder` if all goes well. Raises RunError, OSError."""
+    folder = folder.resolve()
+    folder.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(prefix=f".{folder.name}-", dir=folder.parent) as name:
+        new = Path(name)
+        yield new
+        (new / MANIFEST).write_text(json.dumps(_checksums(new), indent=0) + "\n")
+        check_output(folder)
+        folder.mkdir(exist_ok=True)
+        for path in list(folder.iterdir()):
+            shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink()
+        for path in sorted(new.iterdir()):
+            shutil.move(path, folder)

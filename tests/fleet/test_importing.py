@@ -1,0 +1,237 @@
+"""`gossamer fleet traces`: which board gets which recordings, and what it says about wrong ones."""
+
+from __future__ import annotations
+
+import csv
+import io
+import wave
+import zipfile
+from collections import Counter
+from collections.abc import Callable, Iterable
+from pathlib import Path
+
+import numpy as np
+import pytest
+from PIL import Image
+
+from gossamer.cli import main
+from gossamer.experiment import load_fleet
+from gossamer.fleet._recordings import read_recordings
+from gossamer.fleet.trace import NOBODY, Trace
+from tests.fleet.sensors import DOOR
+from tests.fleet.test_media_traces import write_wav
+
+Import = Callable[..., tuple[int, str]]
+STATES = DOOR + 'labels = "state"\n'
+
+
+@pytest.fixture
+def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Import:
+    monkeypatch.chdir(tmp_path)
+
+    def imported(*words: str) -> tuple[int, str]:
+        code = main(["fleet", "traces", *words])
+        return code, "".join(capsys.readouterr())
+
+    return imported
+
+
+def beep(number: int) -> np.ndarray:
+    """Return a quarter of a second whose greatest sample tells its number."""
+    return np.resize([1000 + number, 0, -1000, 0], 2000)
+
+
+def write_clips(folder: str, numbers: Iterable[int]) -> None:
+    for number in numbers:
+        write_wav(Path(folder, f"{number}.wav"), beep(number), 8000)
+
+
+def beeps(board: str, track: str) -> list[tuple[int, str, float]]:
+    """Return number, class and end of the labelled beeps of a trace."""
+    with wave.open(f"traces/{board}.wav") as file:
+        assert file.getparams()[:3] == (1, 2, 8000)
+        samples = np.frombuffer(file.readframes(file.getnframes()), "<i2")
+    found = []
+    for begin, end, name in csv.reader(Path(f"traces/{board}{track}").read_text().splitlines(), delimiter="\t"):
+        own = samples[round(float(begin) * 8000) : round(float(end) * 8000)]
+        assert own.tolist() == beep(own.max() - 1000).tolist()
+        found.append((int(own.max()) - 1000, name, float(end)))
+    return found
+
+
+@pytest.mark.parametrize("count", [12, 40])  # the taught part is the longer one, or the judged part
+def test_taught_clips_come_before_the_half_and_are_never_judged(run: Import, count: int) -> None:
+    write_clips("in/on", range(count))
+    write_clips("in/off", range(100, 100 + count))
+    assert run("in")[0] == 0
+    half_s = max((path.stat().st_size - 44) / 16000 for path in Path("traces").glob("*.wav")) / 2
+    told = [beeps(board, ".told.txt") for board in "0123"]
+    assert [Counter(name for _, name, _ in own) for own in told] == [{"on": 3, "off": 3}] * 3 + [{}]
+    taught = {number for own in told for number, _, _ in own}
+    assert len(taught) == 18 and max(end_s for own in told for *_, end_s in own) < half_s - 5
+    for board, own in zip("0123", told, strict=True):
+        judged = beeps(board, ".txt")[len(own) :]
+        assert len(judged) == 2 * min(30, count - 9) and not taught & {number for number, _, _ in judged}
+        assert all(
+            end_s > half_s + 0.25 and name == ("on" if number < 100 else "off") for number, name, end_s in judged
+        )
+
+
+def test_each_labelled_recording_is_a_person_with_a_board(run: Import) -> None:
+    for person, name in enumerate(("ann", "bob", "cy")):
+        parts = [np.append(beep(100 * person + turn), np.ones(2000)) for turn in range(6)]
+        write_wav(Path(f"in/{name}.wav"), np.concatenate([*parts, np.resize([50, -50], 40000)]), 8000)
+        Path(f"in/{name}.txt").write_text("".join(f"{at / 2}\t{at / 2 + 0.25}\t{'ab'[at % 2]}\n" for at in range(6)))
+    code, said = run("in", "--labels=2", "--untaught=2")
+    assert code == 0 and "2-cy   is never taught, and is judged on 6 examples and 1 of no class" in said
+    assert sorted(number for number, _, _ in beeps("0-ann", ".told.txt")) == [0, 1, 2, 3]
+    assert [number for number, _, _ in beeps("1-bob", ".txt")] == list(range(100, 106))
+    assert not beeps("1-bob", ".told.txt")
+
+
+def test_the_owners_test_folder_is_what_is_judged(run: Import) -> None:
+    for folder, numbers in {"train/a": (0, 1), "train/b": (2, 3), "test/a": (4,), "test/b": (5,)}.items():
+        write_clips(f"in/{folder}", numbers)
+    assert run("in", "--boards=1", "--labels=2")[0] == 0
+    assert [number for number, _, _ in beeps("0", ".txt")][4:] == [4, 5]
+
+
+def test_strays_copies_and_unusable_clips_are_named_and_left_out(run: Import) -> None:
+    write_clips("in/a", (0, 1))
+    write_clips("in/b", (2, 3))
+    write_wav(Path("in/a/copy.wav"), beep(1), 8000)
+    write_wav(Path("in/a/mute.wav"), np.zeros(900), 8000)
+    for name in ("a/broken.wav", "b/notes.docx", "b/.DS_Store", "README.md"):
+        Path("in", name).write_text("text")
+    code, said = run("in")
+    warnings = dict(line.split(": ", 2)[1:] for line in said.splitlines() if line.startswith("warning"))
+    assert code == 0 and {name: what[:14] for name, what in warnings.items()} == {
+        "in/a/copy.wav": "repeats anothe",
+        "in/a/mute.wav": "is silent: lef",
+        "in/a/broken.wav": "cannot be read",
+        "in/b/notes.docx": "is not a recor",
+        "in": "has too few ex",
+    }
+
+
+def test_pictures_come_from_zip_files(run: Import) -> None:
+    for person in range(2):
+        with zipfile.ZipFile(f"{'ab'[person]}.zip", "w") as archive:
+            archive.writestr("__MACOSX/dark/._0.png", "")
+            archive.writestr("dark/cut.png", "\x89PNG")
+            for turn in range(4):
+                Image.new("L", (20, 10), 10 * person + 50 * turn).save(content := io.BytesIO(), "PNG")
+                archive.writestr(f"{'dark' if turn < 2 else 'light'}/{turn}.png", content.getvalue())
+    code, said = run("a.zip", "b.zip", "--labels=1")
+    assert code == 0 and "a.zip/dark/cut.png and 1 more: is not a picture" in said and "MACOSX" not in said
+    found = [
+        (row["label"], row["truth"], np.asarray(Image.open(f"traces/0-a/{row['file']}"))[95, 95].tolist())
+        for row in csv.DictReader(Path("traces/0-a/pictures.csv").read_text().splitlines())
+    ]
+    assert found == [
+        ("dark", "dark", [0] * 3),
+        ("light", "light", [100] * 3),
+        ("", "dark", [50] * 3),
+        ("", "light", [150] * 3),
+    ]
+
+
+def write_table(path: str, first: int, rows: int, more: Callable[[int], str] = lambda _: "", head: str = "") -> None:
+    """Write readings in quarters at 100 Hz, whose x counts up from `first`."""
+    Path(path).parent.mkdir(parents=True, exist_ok=True)
+    lines = (f"{at / 100};{(first + at) / 4};{at % 7};0.25{more(at)}\n" for at in range(rows))
+    Path(path).write_text(f"Time (s);x;y;z{head}\n" + "".join(lines))
+
+
+def played(fleet: str) -> list[Trace]:
+    return list(read_recordings(load_fleet(Path(fleet)), None, pytest.fail).values())
+
+
+def parts(traces: list[Trace]) -> tuple[set[int], set[int]]:
+    """Return the values of x that any board senses in the first half, and in the second."""
+    half_ms = max(int(trace.ms[-1]) for trace in traces) // 2
+    first, second = (
+        {x for trace in traces for x in trace.readings[trace.is_read & ((trace.ms >= half_ms) == is_late), 0].tolist()}
+        for is_late in (False, True)
+    )
+    return first, second
+
+
+def test_tables_are_converted_once_and_a_long_state_is_split(run: Import) -> None:
+    Path("door.toml").write_text(STATES + '[fleet.traces]\ncounts_per_unit = 4\nfiles = "Acc*"\ntime = "Time (s)"\n')
+    write_table("in/knock/Acc.csv", 0, 1600)
+    write_table("in/nothing/Acc.csv", 2000, 1600)
+    assert run("in")[0] == 0
+    traces = played("door.toml")
+    taught, judged = parts(traces)
+    assert judged == {*range(800, 1600), *range(2800, 3600)} and len(taught) == 18 * 80 and not taught & judged
+    assert [Counter(trace.said[trace.said != NOBODY].tolist()) for trace in traces] == [{0: 3, 1: 3}] * 3 + [{}]
+    assert all((trace.truth == (trace.readings[:, 0] < 2000))[trace.is_read].all() for trace in traces)
+
+
+def test_a_table_is_cut_by_its_truth_and_an_event_is_taught_as_one_window(run: Import) -> None:
+    Path("door.toml").write_text(DOOR + "[fleet.traces]\ncounts_per_unit = 4\n")
+    write_table("in/day.csv", 0, 800, lambda at: ";" + ("knock", "", "nothing", "")[at // 20 % 4], ";truth")
+    assert run("in", "--boards=1")[0] == 0
+    (trace,) = played("door.toml")
+    taught, judged = parts([trace])
+    assert not taught & judged and (trace.is_read & (trace.ms <= trace.ms[trace.said != NOBODY][-1])).sum() == 6 * 32
+    known = trace.is_read & (trace.truth != NOBODY)
+    assert (trace.readings[known, 0] // 20 % 4 == 2 - 2 * trace.truth[known]).all()
+
+
+def test_arrays_get_their_class_from_a_pattern(run: Import) -> None:
+    Path("door.toml").write_text(STATES)
+    counting = np.arange(8 * 40 * 3).reshape(8, 40, 3)
+    np.savez("in.npz", rap=counting, nothing_left=counting.reshape(-1, 3) + 5000)
+    assert run("in.npz", "--class=knock=r*", "--boards=1", "--labels=1")[0] == 0
+    (trace,) = played("door.toml")
+    assert (trace.truth == (trace.readings[:, 0] < 5000))[trace.is_read].all()
+    assert len(trace.windows(100, 40, 1)[:, 0, 0].tolist()) == 8 + (80 - 39) + (160 - 39)  # recordings stay apart
+
+
+@pytest.mark.parametrize(
+    ("folders", "words", "message"),
+    [
+        ("knock", (), "in: has only the class 'knock'; boards need two or more"),
+        ("up down", (), 'in: has none of fleet.classes (nothing, knock); write classes = ["down", "up"] in the fleet'),
+        (". ", (), "in: has no recording whose class is known; sort them into a folder per class"),
+        ("knock nothing", ("--untaught=4",), "--untaught: leaves none of 4 boards to be taught"),
+        ("knock nothing", ("--class=rap=*",), "--class: 'rap' is not in fleet.classes"),
+        ("knock nothing", ("--class=knock",), "--class: 'knock' is not NAME=PATTERN"),
+        ("knock nothing", ("--set=fleet.traces.counts_per_unit=[]",), "z is 0.25, but a board reads whole counts"),
+        ("knock nothing", ("-o", "in"), "in: holds the recordings"),
+        ("knock nothing", ("missing",), "missing: does not exist"),
+        ("knock nothing", ("-o", "elsewhere/traces"), "in: has tables of readings; name the fleet file with --fleet"),
+    ],
+)
+def test_what_cannot_be_imported_is_refused(run: Import, folders: str, words: tuple[str, ...], message: str) -> None:
+    Path("door.toml").write_text(STATES + "[fleet.traces]\ncounts_per_unit = 4\n")
+    for number, folder in enumerate(folders.split()):
+        write_table(f"in/{folder}/a.csv", 1000 * number, 200)
+    code, said = run("in", *words)
+    assert (code, Path("traces").exists()) == (2, False) and message in said
+
+
+def test_another_class_is_judged_as_none_and_a_misspelling_is_pointed_out(run: Import) -> None:
+    Path("door.toml").write_text(STATES.replace('"knock"]', '"knock", "steps"]').replace("8, 2]", "8, 3]"))
+    for number, folder in enumerate(("knock", "nothing", "stepps")):
+        write_table(f"in/{folder}/a.csv", 1000 * number, 200)
+    code, said = run("in", "--set=fleet.traces.counts_per_unit=4")
+    assert (
+        code == 0
+        and "'stepps' is not in fleet.classes, so its 1 example is judged as none of them; is it 'steps'?" in said
+    )
+    trace = played("door.toml")[0]
+    assert set(trace.truth[trace.readings[:, 0] >= 2000].tolist()) == {NOBODY}
+
+
+def test_only_an_untouched_import_is_replaced(run: Import) -> None:
+    write_clips("in/a", (0, 1))
+    write_clips("in/b", (2, 3))
+    assert run("in")[0] == run("in", "--boards=2")[0] == 0
+    assert sorted(path.name for path in Path("traces").glob("*.wav")) == ["0.wav", "1.wav"]
+    Path("traces/0.txt").write_text("mine")
+    assert "has 0.txt, which was changed after the import and would be lost" in run("in")[1]
+    Path("traces/0.txt").rename("traces/mine.txt")
+    assert "has mine.txt, which was not imported" in run("in")[1] and Path("traces/mine.txt").read_text() == "mine"
