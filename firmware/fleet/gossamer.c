@@ -5,19 +5,24 @@
 
 #include "gs_os.h"
 
-#define CHANNELS_MAX 64u
 #define AGAIN_US 10000000u /* between attempts to open the sensor, and between repeats of an error */
 #define FOR_GOOD_US 3600000000u
+#define UNFED_S 60u
 
 /* Where the build has no rules of an author. A linker takes nothing from a library for a weak symbol, so a build that has them
    in one defines GS_HAS_RULES. */
 #ifndef GS_HAS_RULES
 __attribute__((weak)) const gs_rules_t gs_rules = {0};
 #endif
+#ifndef GS_HAS_BACKBONE /* likewise */
+__attribute__((weak)) const gs_backbone_t gs_backbone = {0};
+#endif
 
 static gs_fleet_t fleet;
+static gs_os_board_t board;
 static const gossamer_app_t *app;
-static atomic_bool runs; /* all is open */
+static atomic_bool runs;       /* all is open */
+static _Atomic uint32_t fed_s; /* when the application last fed the board */
 
 static void on_round(void *ctx, uint32_t round, float accuracy)
 {
@@ -28,10 +33,42 @@ static void on_round(void *ctx, uint32_t round, float accuracy)
     }
 }
 
+static void on_window(const gossamer_guess_t *guess)
+{
+    gs_os_on_window(guess);
+    if (app->on_window) {
+        app->on_window(app->ctx, guess);
+    }
+}
+
+static void take(gs_os_block_t block)
+{
+    gossamer_guess_t guess;
+    if (!block.readings && gs_fleet_look(&fleet, block.pixels, &guess)) { /* with NULL it is a gap in any fleet */
+        on_window(&guess);
+    }
+    while (block.readings && block.count > 0) {
+        size_t taken = block.count;
+        if (gs_fleet_feed(&fleet, block.readings, &taken, &guess)) {
+            on_window(&guess);
+        }
+        block.readings += taken * fleet.fleet.channels;
+        block.count -= taken;
+    }
+}
+
+static void play(void *arg)
+{
+    (void)arg;
+    for (;;) {
+        take(board.play());
+    }
+}
+
 static void sense(void *arg)
 {
     const uint32_t rate_hz = fleet.fleet.rate_hz;
-    int16_t channels[CHANNELS_MAX] = {0};
+    int16_t channels[GS_FLEET_CHANNELS_MAX] = {0};
     gossamer_guess_t guess;
     (void)arg;
     while (!gs_os_open_sensor(app)) {
@@ -42,35 +79,58 @@ static void sense(void *arg)
     const uint64_t start_us = gs_os_now_us();
     for (uint64_t number = 1;; ++number) {
         if (gs_fleet_sense(&fleet, gs_os_read(app, channels) ? channels : NULL, &guess)) {
-            gs_os_on_window(&guess);
-            if (app->on_window) {
-                app->on_window(app->ctx, &guess);
-            }
+            on_window(&guess);
         }
         gs_os_sleep_until_us(start_us + number * 1000000u / rate_hz);
     }
 }
 
+/* Why a board does not start although its image is valid; NULL: there is no such reason. */
+static const char *refusal(void)
+{
+    if (!fleet.config) {
+        return NULL;
+    }
+    if (app->read && (fleet.sense.plan.is_sound || fleet.sense.plan.look)) {
+        return "`read` cannot deliver sound or pictures; leave it NULL, and call gossamer_feed or "
+               "gossamer_feed_picture";
+    }
+    return gs_front_refusal(&fleet.fleet, &gs_backbone);
+}
+
 static bool open(void)
 {
-    gs_os_board_t board = {0};
     uint32_t bad_word = 0;
     if (!gs_os_open(&board)) {
         return false;
     }
     board.port.on_round = on_round;
     board.port.rules = &gs_rules;
+    board.port.backbone = &gs_backbone;
     const size_t bytes = gs_fleet_bytes(board.image, board.image_len, &bad_word);
     void *memory = bytes ? gs_os_memory(bytes) : NULL;
     const gs_err_t err =
         memory  ? gs_fleet_init(&fleet, board.id, board.key, &board.port, board.image, board.image_len, memory, bytes)
         : bytes ? GS_ERR_ARENA
                 : GS_ERR_CONFIG;
-    while (err) { /* repeated, because a console is often attached long after the start */
-        board.port.log(board.port.ctx, gs_err_text(err));
+    while (err || refusal()) { /* repeated, because a console is often attached long after the start */
+        board.port.log(board.port.ctx, refusal() ? refusal() : gs_err_text(err));
         gs_os_sleep_until_us(gs_os_now_us() + AGAIN_US);
     }
     return true;
+}
+
+static uint32_t now_s(void)
+{
+    return (uint32_t)(gs_os_now_us() / 1000000u);
+}
+
+/* A microphone's task that has ended, or never began, reports no gaps. */
+static void watch_feeding(void)
+{
+    if (fleet.sense.plan.is_sound && !board.has_trace && (int32_t)(now_s() - fed_s) > (int32_t)UNFED_S) {
+        gs_fleet_set_trouble(&fleet, GS_TROUBLE_SENSOR, true);
+    }
 }
 
 static void learn(void *arg)
@@ -80,8 +140,9 @@ static void learn(void *arg)
     while (!runs) {
         gs_os_sleep_until_us(gs_os_now_us() + FOR_GOOD_US);
     }
+    fed_s = now_s();
     if (gs_os_has_sensor(app)) {
-        gs_os_start(sense, false);
+        gs_os_start(board.play ? play : sense, false);
     }
     for (;;) {
         gs_os_item_t item;
@@ -94,6 +155,7 @@ static void learn(void *arg)
                 gs_os_trust();
             }
         }
+        watch_feeding();
         gs_os_rest(gs_fleet_work(&fleet));
     }
 }
@@ -109,6 +171,62 @@ gossamer_err_t gossamer_label(uint8_t label, uint32_t last_ms)
     const gossamer_err_t err = runs ? gs_fleet_label(&fleet, label, last_ms) : GOSSAMER_NO_SAMPLE;
     gs_os_on_label(label, last_ms, err);
     return err;
+}
+
+static gossamer_err_t feed(gs_os_block_t block)
+{
+    if (app->read) {
+        return GOSSAMER_NO_USE; /* the board's own task senses */
+    }
+    if (!board.has_trace) {
+        fed_s = now_s();
+        take(block);
+    }
+    return GOSSAMER_OK;
+}
+
+gossamer_err_t gossamer_feed(const int16_t *readings, size_t count)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (readings && fleet.sense.plan.look) {
+        return GOSSAMER_BAD_INPUT;
+    }
+    return feed((gs_os_block_t){.readings = readings, .count = count});
+}
+
+gossamer_err_t gossamer_feed_picture(const uint8_t *pixels, size_t bytes)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (!fleet.sense.plan.look || (pixels && bytes != fleet.fleet.channels)) {
+        return GOSSAMER_BAD_INPUT;
+    }
+    return feed((gs_os_block_t){.pixels = pixels});
+}
+
+gossamer_err_t gossamer_forget(uint16_t id)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (board.on_forget) {
+        board.on_forget(id);
+    }
+    return gs_fleet_forget(&fleet, id);
+}
+
+gossamer_err_t gossamer_normal(uint32_t for_ms)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (board.on_normal) {
+        board.on_normal(for_ms);
+    }
+    return gs_fleet_normal(&fleet, for_ms);
 }
 
 gossamer_err_t gossamer_add(const uint8_t *features, uint8_t label)

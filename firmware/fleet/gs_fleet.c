@@ -1,8 +1,10 @@
 /* The application's side of a board: sensing, labels, answers. */
 #include "gs_fleet.h"
 
-#include "gs_front.h"
 #include "gs_rng.h"
+
+#define GS_PARTS
+#include "gs_sense.c"
 
 #define SILENT_MS 60000u
 #define BACKGROUND24 ((1u << 24) / 20) /* the chance of an unnamed window to become a sample */
@@ -53,23 +55,73 @@ gossamer_err_t gs_fleet_add(gs_fleet_t *fleet, const uint8_t *features, uint8_t 
     return number ? GOSSAMER_OK : GOSSAMER_BUSY;
 }
 
+/* The windows of a stream overlap almost wholly, so only one in so many may become a sample of a state. */
+static uint32_t stride(const gs_fleet_t *fleet)
+{
+    const uint32_t half = fleet->fleet.window / fleet->fleet.step / 2;
+    return fleet->sense.plan.streams && half > 1 ? half : 1;
+}
+
+static gossamer_err_t label_window(gs_fleet_t *fleet, gs_recent_window_t *window, uint8_t label)
+{
+    const uint32_t number = wish(fleet, window->number, label, false, gs_recent_features(&fleet->recent, window));
+    window->number = number ? number : window->number;
+    return number ? GOSSAMER_OK : GOSSAMER_BUSY;
+}
+
+/* Give a label that waits to the newest window. If there is no room, it tries again with the next. */
+static void end_wait(gs_fleet_t *fleet)
+{
+    if (fleet->waits) {
+        fleet->waits = label_window(fleet, gs_recent_newest(&fleet->recent), fleet->waiting_label) != GOSSAMER_OK;
+    }
+}
+
+/* A label that follows a word at once comes before the window that has the word in its middle, and waits for it. One that
+   reaches back less than a window names its windows exactly. */
+static gossamer_err_t label_event(gs_fleet_t *fleet, gs_recent_window_t *liveliest, uint8_t label, uint32_t last_ms)
+{
+    const gs_fleet_config_t *form = &fleet->fleet;
+    const bool is_newest = liveliest == gs_recent_newest(&fleet->recent);
+    const bool may_rise =
+        stride(fleet) > 1 && fleet->is_live && liveliest->number == 0 && last_ms >= 1000 * form->window / form->rate_hz;
+    if (!is_newest) {
+        end_wait(fleet);
+    } else if (fleet->waits || (may_rise && fleet->wishes_count < GS_FLEET_WISHES)) {
+        fleet->waits = fleet->waits ? fleet->waits : stride(fleet);
+        fleet->waiting_label = label;
+        return GOSSAMER_OK;
+    }
+    return label_window(fleet, liveliest, label);
+}
+
+/* Label every window of a time. Of a stream, label those at a stride, or the liveliest if the time has none of them. */
+static gossamer_err_t label_state(gs_fleet_t *fleet, gs_recent_window_t *liveliest, uint8_t label, uint32_t now_ms,
+                                  uint32_t last_ms)
+{
+    gossamer_err_t err = GOSSAMER_NO_SAMPLE;
+    for (uint32_t place = 0; place < gs_recent_held(&fleet->recent); ++place) {
+        gs_recent_window_t *window = &fleet->recent.windows[place];
+        if ((place % stride(fleet) == 0 || window->number) && gs_recent_is_within(window, now_ms, last_ms)) {
+            err = label_window(fleet, window, label); /* once there is no room, that stays so */
+        }
+    }
+    return err == GOSSAMER_NO_SAMPLE ? label_window(fleet, liveliest, label) : err;
+}
+
 gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms)
 {
-    uint32_t places[GS_RECENT_WINDOWS];
     if (label >= fleet->config->model.classes) {
         return GOSSAMER_BAD_LABEL;
     }
     gs_fleet_enter(fleet);
     const uint32_t now_ms = fleet->port.now_ms(fleet->port.ctx);
-    const uint32_t meant =
-        gs_recent_name(&fleet->recent, now_ms, last_ms, fleet->fleet.meaning == GS_MEANING_STATE, places);
-    gossamer_err_t err = meant ? GOSSAMER_OK : GOSSAMER_NO_SAMPLE;
-    for (uint32_t i = 0; i < meant; ++i) {
-        gs_recent_window_t *window = &fleet->recent.windows[places[i]];
-        const uint32_t number =
-            wish(fleet, window->number, label, false, gs_recent_features(&fleet->recent, places[i]));
-        window->number = number ? number : window->number;
-        err = number ? err : GOSSAMER_BUSY;
+    gs_recent_window_t *liveliest = gs_recent_name(&fleet->recent, now_ms, last_ms);
+    gossamer_err_t err = GOSSAMER_NO_SAMPLE;
+    if (liveliest && fleet->fleet.meaning == GS_MEANING_STATE) {
+        err = label_state(fleet, liveliest, label, now_ms, last_ms);
+    } else if (liveliest) { /* of pictures, which are not lively, an event is the newest */
+        err = label_event(fleet, fleet->sense.plan.look ? gs_recent_newest(&fleet->recent) : liveliest, label, last_ms);
     }
     gs_fleet_leave(fleet);
     return err;
@@ -79,9 +131,9 @@ gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms
    not: as background it would teach the board to miss events. */
 static bool is_quiet(const gs_fleet_t *fleet, const uint8_t *features)
 {
-    float probability;
-    return fleet->learned.rounds == 0 ||
-           gs_node_guess(&fleet->learned, features, &probability) == fleet->fleet.background;
+    gossamer_guess_t guess;
+    gs_fleet_answer(fleet, features, &guess);
+    return guess.round == 0 || guess.likeliest == fleet->fleet.background;
 }
 
 /* The window whose place is due leaves; nobody said anything about it, so now and then it is one of the background. */
@@ -91,74 +143,118 @@ static void keep_background(gs_fleet_t *fleet)
     const uint32_t class = fleet->fleet.background;
     gs_rng_t rng;
     if (!window || window->is_named || class >= fleet->config->model.classes ||
-        fleet->wishes_count > GS_FLEET_WISHES / 2) {
+        fleet->wishes_count > GS_FLEET_WISHES / 2 || fleet->recent.count % stride(fleet)) {
         return;
     }
+    const uint8_t *features = gs_recent_features(&fleet->recent, window);
     gs_rng_init(&rng, fleet->config->seed, GS_STREAM_SPLIT, UINT32_MAX, fleet->id);
-    if (gs_rng_chance(gs_rng_at(&rng, fleet->recent.count), BACKGROUND24) &&
-        is_quiet(fleet, gs_recent_next(&fleet->recent))) {
-        (void)wish(fleet, 0, (uint8_t) class, true, gs_recent_next(&fleet->recent));
+    if (gs_rng_chance(gs_rng_at(&rng, fleet->recent.count), BACKGROUND24) && is_quiet(fleet, features)) {
+        (void)wish(fleet, 0, (uint8_t) class, true, features);
     }
 }
 
 /* --- answers ---------------------------------------------------------------------------------------------------- */
 
-/* Behind the guard. */
-static void guess_of(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess)
-{
-    *guess = (gossamer_guess_t){.round = fleet->learned.rounds};
-    guess->label = (uint8_t)gs_node_guess(&fleet->learned, features, &guess->probability);
-    if (fleet->learned.rounds == 0) {
-        guess->probability = 0.0f; /* nobody taught this board as yet */
-    }
-}
-
 void gs_fleet_guess(gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess)
 {
     gs_fleet_enter(fleet);
-    guess_of(fleet, features, guess);
+    gs_fleet_answer(fleet, features, guess);
     gs_fleet_leave(fleet);
 }
 
 /* --- sensing ---------------------------------------------------------------------------------------------------- */
 
-/* A reading is missing. A sensor that never gives a whole window is as good as a silent one. */
-static void note_gap(gs_fleet_t *fleet)
+static uint32_t recent_places(const gs_fleet_config_t *form)
+{
+    return gs_front_get(form->front)->plan(form).streams ? GS_RECENT_STREAM_WINDOWS : GS_RECENT_WINDOWS;
+}
+
+size_t gs_fleet_sensing_bytes(const gs_fleet_config_t *form)
+{
+    return gs_recent_bytes(recent_places(form), form->features) + gs_sense_bytes(form);
+}
+
+gs_err_t gs_fleet_open_sensing(gs_fleet_t *fleet, void *memory)
+{
+    gs_fleet_config_t *form = &fleet->fleet;
+    form->backbone = fleet->port.backbone;
+    gs_recent_init(&fleet->recent, memory, recent_places(form), form->features);
+    gs_sense_open(&fleet->sense, form, (uint8_t *)memory + gs_recent_bytes(recent_places(form), form->features));
+    return gs_front_refusal(form, form->backbone) ? GS_ERR_CONFIG : GS_OK;
+}
+
+/* Behind the guard: note whether the sensor gives nothing of use. One that never gives a whole window is silent too. */
+static void note_silence(gs_fleet_t *fleet, bool is_silent)
 {
     const uint32_t now_ms = fleet->port.now_ms(fleet->port.ctx);
-    if (!fleet->is_silent) {
+    if (!is_silent) {
+        fleet->trouble &= ~GS_TROUBLE_SENSOR;
+    } else if (!fleet->is_silent) {
         fleet->silent_ms = now_ms;
     } else if (now_ms - fleet->silent_ms >= SILENT_MS) {
-        gs_fleet_set_trouble(fleet, GS_TROUBLE_SENSOR, true);
+        fleet->trouble |= GS_TROUBLE_SENSOR;
     }
-    fleet->is_silent = true;
+    fleet->is_silent = is_silent;
+}
+
+static void take_gap(gs_fleet_t *fleet)
+{
+    gs_sense_skip(&fleet->sense);
+    if (fleet->is_live || !fleet->is_silent || fleet->port.now_ms(fleet->port.ctx) - fleet->silent_ms >= SILENT_MS) {
+        gs_fleet_enter(fleet); /* only then, so that a gap does not wait for a merge and cause the next */
+        note_silence(fleet, true);
+        end_wait(fleet);
+        fleet->is_live = false;
+        gs_fleet_leave(fleet);
+    }
+}
+
+/* Keep and answer the window whose features are ready. */
+static void take_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
+{
+    const gs_sense_t *sense = &fleet->sense;
+    gs_fleet_enter(fleet);
+    note_silence(fleet, sense->is_flat);
+    fleet->trouble = sense->is_clipped ? fleet->trouble | GS_TROUBLE_CLIPPED : fleet->trouble & ~GS_TROUBLE_CLIPPED;
+    fleet->is_live = true;
+    if (fleet->waits > 1 && sense->lively > gs_recent_newest(&fleet->recent)->lively) {
+        --fleet->waits;
+    } else {
+        end_wait(fleet);
+    }
+    keep_background(fleet);
+    gs_recent_push(&fleet->recent, sense->features, fleet->port.now_ms(fleet->port.ctx), sense->lively);
+    gs_recent_newest(&fleet->recent)->is_named = fleet->waits > 0;
+    gs_fleet_see(fleet, sense->features);
+    gs_fleet_answer(fleet, sense->features, guess);
+    fleet->guess = guess->round && guess->label != GOSSAMER_UNKNOWN ? guess->label : -1;
+    gs_fleet_leave(fleet);
+}
+
+bool gs_fleet_feed(gs_fleet_t *fleet, const int16_t *readings, size_t *count, gossamer_guess_t *guess)
+{
+    const bool has_window = readings && gs_sense_take(&fleet->sense, readings, count);
+    if (has_window) {
+        take_window(fleet, guess);
+    } else if (!readings) {
+        take_gap(fleet);
+    }
+    return has_window;
 }
 
 bool gs_fleet_sense(gs_fleet_t *fleet, const int16_t *channels, gossamer_guess_t *guess)
 {
-    const gs_fleet_config_t *form = &fleet->fleet;
-    if (!channels) {
-        note_gap(fleet);
-        fleet->whole = 0; /* windows with a gap are not used */
-        return false;
+    size_t count = 1;
+    return gs_fleet_feed(fleet, channels, &count, guess);
+}
+
+bool gs_fleet_look(gs_fleet_t *fleet, const uint8_t *pixels, gossamer_guess_t *guess)
+{
+    const bool has_window = pixels && gs_sense_look(&fleet->sense, pixels);
+    if (has_window) {
+        take_window(fleet, guess);
+    } else if (!pixels) {
+        take_gap(fleet);
     }
-    memcpy(fleet->readings + fleet->readings_at * form->channels, channels, form->channels * sizeof *channels);
-    fleet->readings_at = fleet->readings_at + 1 < form->window ? fleet->readings_at + 1 : 0;
-    fleet->whole += fleet->whole < form->window;
-    fleet->due -= fleet->due > 0;
-    if (fleet->whole < form->window || fleet->due > 0) {
-        return false;
-    }
-    fleet->due = form->step;
-    fleet->is_silent = false;
-    gs_fleet_enter(fleet);
-    fleet->trouble &= ~GS_TROUBLE_SENSOR;
-    keep_background(fleet);
-    uint8_t *features = gs_recent_next(&fleet->recent);
-    const float lively = gs_front_read(form, fleet->readings, fleet->readings_at, fleet->room, features);
-    gs_recent_push(&fleet->recent, fleet->port.now_ms(fleet->port.ctx), lively);
-    guess_of(fleet, features, guess);
-    fleet->guess = guess->round ? guess->label : -1;
-    gs_fleet_leave(fleet);
-    return true;
+    return has_window;
 }

@@ -1,6 +1,6 @@
 /* A board of a fleet: it senses, learns and shares without a PC (SPEC.md 15). It neither blocks nor owns a clock or a task.
 
-   Two sides meet here. The application's tasks call gs_fleet_sense, _label, _add and _guess, which wait for a merge at most;
+   Two sides meet here. The application's tasks call gs_fleet_feed, _label, _add and _guess, which wait for a merge at most;
    one task, below them all, calls gs_fleet_on_frame and gs_fleet_work. What both sides touch is behind the port's `guard`. */
 #ifndef GS_FLEET_H
 #define GS_FLEET_H
@@ -12,6 +12,7 @@
 #include "gs_learner.h"
 #include "gs_node.h"
 #include "gs_recent.h"
+#include "gs_sense.h"
 
 #define GS_PIECE_BYTES 280u /* of the longest piece of a note, with its head (SPEC.md 15.7) */
 
@@ -49,6 +50,7 @@ typedef struct {
     gs_flash_driver_t checkpoints;
     uint8_t nonce[GS_NONCE_BYTES]; /* as gs_port_t has it */
     const gs_rules_t *rules;       /* likewise */
+    const gs_backbone_t *backbone; /* NULL: the program has none */
 } gs_fleet_port_t;
 
 #define GS_FLEET_WISHES 8u
@@ -73,17 +75,17 @@ struct gs_fleet {
     uint16_t id;
 
     /* Of the task that senses. */
-    int16_t *readings;    /* a ring of `window` rows */
-    uint32_t readings_at; /* the next row */
-    uint32_t whole;       /* rows since the last gap, up to `window` */
-    uint32_t due;         /* rows until the next window is looked at */
-    uint32_t silent_ms;   /* the first gap since the last whole window */
+    gs_sense_t sense;
+    uint32_t silent_ms; /* the first gap or flat sound since the last good window */
     bool is_silent;
 
     /* Of all tasks, behind the guard. */
     gs_recent_t recent;
+    uint32_t waits; /* windows that a label may still wait for the middle of its event; 0: none does */
+    uint8_t waiting_label;
+    bool is_live; /* no gap has come since the newest window */
     gs_learned_t learned;
-    float *room; /* for the front end, and for answers */
+    float *room; /* for answers */
     gs_wish_t wishes[GS_FLEET_WISHES];
     uint8_t *wished; /* their features */
     uint32_t wishes_first;
@@ -140,6 +142,16 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
 
 /* Take a reading; NULL: there was none. Returns whether a window is full; then *guess is what it looks like. */
 bool gs_fleet_sense(gs_fleet_t *fleet, const int16_t *channels, gossamer_guess_t *guess);
+
+/* Likewise for up to *count readings, at least one: stops at the end of a window, and sets *count to those that it took. */
+bool gs_fleet_feed(gs_fleet_t *fleet, const int16_t *readings, size_t *count, gossamer_guess_t *guess);
+
+/* Likewise for a picture of fleet.channels bytes. A fleet of pictures (sense.plan.look) takes only these, and no other does. */
+bool gs_fleet_look(gs_fleet_t *fleet, const uint8_t *pixels, gossamer_guess_t *guess);
+
+/* For gs_fleet_init: the bytes that sensing and the recent windows need, and their start in zeroed memory. */
+size_t gs_fleet_sensing_bytes(const gs_fleet_config_t *form);
+gs_err_t gs_fleet_open_sensing(gs_fleet_t *fleet, void *memory);
 
 /* What gossamer.h says. */
 gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms);

@@ -4,25 +4,23 @@
 #include "gs_front.h"
 #include "gs_words.h"
 
-#define WINDOW_MAX 1024u
+#define WINDOW_MAX 1024u /* this and the next do not bind a front end that streams */
+#define RATE_HZ_MAX 1000u
+#define STREAM_MAX 65535u
+#define PICTURE_BYTES_MAX 0x40000u
+#define MEAN_OF_MAX 64u
 
 static const struct {
     uint32_t word;
     uint32_t least;
     uint32_t greatest;
 } ranges[] = {
-    {GS_FLEET_FORMAT, 1, GS_FLEET_VERSION},
-    {GS_FLEET_CHANNELS, 1, 64},
-    {GS_FLEET_RATE_HZ, 1, 1000},
-    {GS_FLEET_WINDOW, 1, WINDOW_MAX},
-    {GS_FLEET_STEP, 1, WINDOW_MAX},
-    {GS_FLEET_MEANING, 0, GS_MEANING_STATE},
-    {GS_FLEET_ROUND_NEW, 1, UINT32_MAX},
-    {GS_FLEET_ROUND_EVERY_S, 1, 4000000},
-    {GS_FLEET_PEERS, 0, GS_FLEET_PEERS_MAX},
-    {GS_FLEET_LINKS, 0, 65535},
-    {GS_FLEET_TELLS_JOURNAL, 0, 1},
-    {GS_FLEET_HOME, 0, GS_HOME_TEACH},
+    {GS_FLEET_FORMAT, 1, GS_FLEET_VERSION},  {GS_FLEET_CHANNELS, 1, PICTURE_BYTES_MAX},
+    {GS_FLEET_RATE_HZ, 1, STREAM_MAX},       {GS_FLEET_WINDOW, 1, STREAM_MAX},
+    {GS_FLEET_STEP, 1, STREAM_MAX},          {GS_FLEET_MEANING, 0, GS_MEANING_STATE},
+    {GS_FLEET_ROUND_NEW, 1, UINT32_MAX},     {GS_FLEET_ROUND_EVERY_S, 1, 4000000},
+    {GS_FLEET_PEERS, 0, GS_FLEET_PEERS_MAX}, {GS_FLEET_LINKS, 0, 65535},
+    {GS_FLEET_TELLS_JOURNAL, 0, 1},          {GS_FLEET_HOME, 0, GS_HOME_TEACH},
 };
 
 /* Place what follows the words: mean, gain, tables, links. Returns false if there are too few `words` for them. */
@@ -38,6 +36,35 @@ static bool place_numbers(gs_fleet_config_t *fleet, const uint8_t *numbers, size
     fleet->table_floats = (uint32_t)(words - others);
     fleet->linked = (const uint8_t *)(fleet->tables + fleet->table_floats);
     return true;
+}
+
+/* Read the block FRONT; returns whether it is absent or valid. */
+static bool read_front(gs_fleet_config_t *fleet, const gs_config_t *config)
+{
+    size_t bytes;
+    const uint8_t *block = gs_config_block(config, GS_BLOCK_FRONT, &bytes);
+    const bool is_whole = block && bytes == 12;
+    fleet->mean_of = is_whole ? gs_load_u32(block) : 1;
+    fleet->backbone_crc = is_whole ? gs_load_u32(block + 4) : 0;
+    fleet->options_crc = is_whole ? gs_load_u32(block + 8) : 0;
+    fleet->span = fleet->window + (fleet->mean_of - 1) * fleet->step;
+    return (!block || is_whole) && fleet->mean_of >= 1 && fleet->mean_of <= MEAN_OF_MAX;
+}
+
+static void check_shape(const gs_fleet_config_t *fleet, const gs_front_plan_t *plan, gs_words_t *reader)
+{
+    if (fleet->channels > GS_FLEET_CHANNELS_MAX && !plan->look) {
+        gs_words_refuse(reader, GS_FLEET_CHANNELS);
+    }
+    if (fleet->rate_hz > RATE_HZ_MAX && !plan->streams) {
+        gs_words_refuse(reader, GS_FLEET_RATE_HZ);
+    }
+    if (!plan->takes_window || (fleet->window > WINDOW_MAX && !plan->streams)) {
+        gs_words_refuse(reader, GS_FLEET_WINDOW);
+    }
+    if (plan->streams ? fleet->step == 0 || fleet->window % fleet->step : fleet->step > WINDOW_MAX) {
+        gs_words_refuse(reader, GS_FLEET_STEP);
+    }
 }
 
 gs_err_t gs_fleet_config_load(gs_fleet_config_t *fleet, const gs_config_t *config, uint32_t *bad_word)
@@ -79,10 +106,9 @@ gs_err_t gs_fleet_config_load(gs_fleet_config_t *fleet, const gs_config_t *confi
         *bad_word = reader.bad_word;
         return GS_ERR_CONFIG;
     }
+    const bool has_options = read_front(fleet, config);
     const gs_front_plan_t plan = front->plan(fleet);
-    if (!plan.takes_window) {
-        gs_words_refuse(&reader, GS_FLEET_WINDOW);
-    }
+    check_shape(fleet, &plan, &reader);
     if (fleet->background > config->model.classes) {
         gs_words_refuse(&reader, GS_FLEET_BACKGROUND);
     }
@@ -94,7 +120,7 @@ gs_err_t gs_fleet_config_load(gs_fleet_config_t *fleet, const gs_config_t *confi
     }
     *bad_word = reader.bad_word;
     const bool has_its_length = is_placed && fleet->table_floats == plan.table_floats;
-    return reader.bad_word == GS_FLEET_WORDS && has_its_length ? GS_OK : GS_ERR_CONFIG;
+    return reader.bad_word == GS_FLEET_WORDS && has_its_length && has_options ? GS_OK : GS_ERR_CONFIG;
 }
 
 uint32_t gs_fleet_config_linked(const gs_fleet_config_t *fleet, uint16_t own, uint16_t *ids)

@@ -3,8 +3,10 @@
 #define GS_FLEET_CONFIG_H
 
 #include "gs_config.h"
+#include "include/gs_backbone.h"
 
 #define GS_FLEET_PEERS_MAX 64u
+#define GS_FLEET_CHANNELS_MAX 64u /* of readings other than pictures */
 
 typedef struct {
     uint32_t model; /* whose weights can be merged */
@@ -27,10 +29,15 @@ typedef struct {
     const float *gain;
     const float *tables; /* the front end's constants, in the image */
     uint32_t table_floats;
+    uint32_t mean_of; /* this and the next two are the block FRONT; without it 1, 0, 0 */
+    uint32_t backbone_crc;
+    uint32_t options_crc;          /* of all that the features depend on beyond the words and the scaling */
+    uint32_t span;                 /* readings that an answer covers */
+    const gs_backbone_t *backbone; /* the program's; whoever runs the front end sets it */
 } gs_fleet_config_t;
 
 /* Read the block of an image that was loaded. GS_ERR_CONFIG: there is none, or word *bad_word of it (GS_FLEET_...) is out of
-   range; GS_FLEET_WORDS: it is the block's length. */
+   range; GS_FLEET_WORDS: it is the block's length, or the block FRONT. */
 gs_err_t gs_fleet_config_load(gs_fleet_config_t *fleet, const gs_config_t *config, uint32_t *bad_word);
 
 /* Write the boards that are linked to board `own`, ascending, `peers` at most; returns how many. */

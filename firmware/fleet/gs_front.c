@@ -1,13 +1,18 @@
 #include "gs_front.h"
 
-float gs_front_remove_mean(float *values, uint32_t count)
+float gs_front_sum(const float *values, uint32_t count)
 {
     float sum = 0.0f;
-    float squares = 0.0f;
     for (uint32_t i = 0; i < count; ++i) {
         sum = sum + values[i];
     }
-    const float mean = sum / (float)count;
+    return sum;
+}
+
+float gs_front_remove_mean(float *values, uint32_t count)
+{
+    const float mean = gs_front_sum(values, count) / (float)count;
+    float squares = 0.0f;
     for (uint32_t i = 0; i < count; ++i) {
         values[i] = values[i] - mean;
         squares = squares + values[i] * values[i];
@@ -15,10 +20,36 @@ float gs_front_remove_mean(float *values, uint32_t count)
     return squares / (float)count;
 }
 
+/* Decimation in time. */
+void gs_front_transform(const float *cosine, const float *sine, uint32_t count, float *re, float *im)
+{
+    for (uint32_t half = 1, stride = count / 2; half < count; half *= 2, stride /= 2) {
+        for (uint32_t k = 0; k < half; ++k) {
+            const float c = cosine[k * stride];
+            const float s = sine[k * stride];
+            for (uint32_t i = k; i < count; i += 2 * half) {
+                const uint32_t j = i + half;
+                const float x = c * re[j] - s * im[j];
+                const float y = c * im[j] + s * re[j];
+                const float re_i = re[i];
+                const float im_i = im[i];
+                re[j] = re_i - x;
+                im[j] = im_i - y;
+                re[i] = re_i + x;
+                im[i] = im_i + y;
+            }
+        }
+    }
+}
+
 #define GS_PARTS
+#include "gs_front_sound.c"
 /* Each file defines the front_NAME of a member of `Front` in gossamer/spec/constants.py. */
+#include "gs_front_mel.c"
+#include "gs_front_model.c"
 #include "gs_front_motion.c"
 #include "gs_front_raw.c"
+#include "gs_front_words.c"
 
 #define FRONT_ENTRY(NAME, name) [GS_FRONT_##NAME] = &front_##name,
 static const gs_front_t *const fronts[] = {GS_EACH_FRONT(FRONT_ENTRY)};
@@ -26,6 +57,23 @@ static const gs_front_t *const fronts[] = {GS_EACH_FRONT(FRONT_ENTRY)};
 const gs_front_t *gs_front_get(uint32_t number)
 {
     return number < sizeof fronts / sizeof *fronts ? fronts[number] : NULL;
+}
+
+const char *gs_front_refusal(const gs_fleet_config_t *fleet, const gs_backbone_t *backbone)
+{
+    const uint32_t inputs = fronts[fleet->front]->plan(fleet).backbone_inputs;
+    if (inputs == 0) {
+        return NULL;
+    }
+    if (!backbone || !backbone->run) {
+        return "the image needs a backbone, but this program has none; build it with the -DGOSSAMER_BACKBONE that "
+               "`gossamer fleet build` prints";
+    }
+    if (backbone->crc != fleet->backbone_crc || backbone->inputs != inputs || backbone->outputs != fleet->features) {
+        return "this program has another backbone than the image; build and flash both from the same "
+               "`gossamer fleet build`";
+    }
+    return NULL;
 }
 
 uint32_t gs_front_room(const gs_fleet_config_t *fleet)

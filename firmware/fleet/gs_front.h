@@ -1,5 +1,5 @@
 /* Front ends: what a window of sensor readings becomes (SPEC.md 15.2). docs/extending.md shows how to add one.
-   They read the image and their arguments and know nothing else of a board, so a caller with a room of its own needs no lock. */
+   They read the image and their arguments and know nothing else of a board, so a board calls them without its lock. */
 #ifndef GS_FRONT_H
 #define GS_FRONT_H
 
@@ -12,6 +12,13 @@ typedef struct {
     uint32_t features;
     uint32_t table_floats; /* that it expects at fleet->tables */
     uint32_t room_floats;  /* that `read` works in */
+    /* `read` gets each `step` readings once, from row 0 on, and keeps what it needs of them in its room, which is zeros at
+       the start and after a gap. Its features are used once it has seen `window` readings, a multiple of `step`. */
+    bool streams;
+    bool is_sound;            /* it streams one channel, whose level the board watches */
+    uint32_t backbone_inputs; /* of fleet->backbone, whose outputs are as many as the features; 0: it needs none */
+    /* Set if a reading is a picture of `channels` bytes: called in place of `read`. */
+    void (*look)(const gs_fleet_config_t *fleet, const uint8_t *pixels, uint8_t *features);
 } gs_front_plan_t;
 
 typedef struct {
@@ -25,6 +32,9 @@ typedef struct {
 
 /* The front end with a number, GS_FRONT_...; NULL if there is none. */
 const gs_front_t *gs_front_get(uint32_t number);
+
+/* NULL if a program with this backbone, or with NULL, can run the fleet; otherwise why not, and the fix. */
+const char *gs_front_refusal(const gs_fleet_config_t *fleet, const gs_backbone_t *backbone);
 
 /* Floats of room that gs_front_read works in. */
 uint32_t gs_front_room(const gs_fleet_config_t *fleet);
@@ -47,8 +57,31 @@ static inline void gs_front_channel(const gs_fleet_config_t *fleet, const int16_
     }
 }
 
+/* The sum in order from +0. */
+float gs_front_sum(const float *values, uint32_t count);
+
 /* Subtract their mean from the values; returns the mean of their squares after that. */
 float gs_front_remove_mean(float *values, uint32_t count);
+
+/* The Fourier transform in place, of a power of two of numbers, with half a wave's cosine and negative sine. Number 0 starts
+   at place 0, and each other at gs_front_next_place of the one before. */
+void gs_front_transform(const float *cosine, const float *sine, uint32_t count, float *re, float *im);
+
+/* Count up with the bits read backwards. */
+static inline uint32_t gs_front_next_place(uint32_t place, uint32_t count)
+{
+    uint32_t bit = count / 2;
+    for (; place & bit; bit /= 2) {
+        place ^= bit;
+    }
+    return place | bit;
+}
+
+/* Round to an input of a backbone. */
+static inline int8_t gs_front_int8(float x)
+{
+    return (int8_t)gs_rintf(x > -128.0f ? x < 127.0f ? x : 127.0f : -128.0f);
+}
 
 /* The byte that stores the value of a feature. */
 static inline uint8_t gs_front_byte(const gs_fleet_config_t *fleet, uint32_t feature, float value)

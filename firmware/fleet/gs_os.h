@@ -4,12 +4,25 @@
 
 #include "gs_fleet.h"
 
+/* What a port plays in place of a microphone or a camera: readings or a picture; with neither, a gap. */
+typedef struct {
+    const int16_t *readings;
+    size_t count;
+    const uint8_t *pixels;
+} gs_os_block_t;
+
 typedef struct {
     uint16_t id;
     uint8_t key[GS_KEY_BYTES];
     const uint8_t *image;
     size_t image_len;
     gs_fleet_port_t port; /* on_round is gossamer.c's */
+    bool has_trace;       /* a recording replaces the sensor, so what the application feeds is ignored */
+    /* Set if that is of sound or pictures: sleep until the next block is due. It is valid until the next call. */
+    gs_os_block_t (*play)(void);
+    /* For ports that note these calls; may be NULL. */
+    void (*on_forget)(uint16_t board);
+    void (*on_normal)(uint32_t for_ms);
 } gs_os_board_t;
 
 /* Find out who the board is, and open its flash and its way to the others. False: it cannot run; why was said. */

@@ -57,6 +57,8 @@ static void log_troubles(const gs_fleet_t *fleet, uint32_t before, uint32_t now)
          "no board of another fleet is heard any more"},
         {GS_TROUBLE_NONSENSE, "a neighbour sends nonsense, which is ignored; give all boards the same image",
          "a round went by without nonsense"},
+        {GS_TROUBLE_CLIPPED, "the audio is clipped, which makes answers worse; lower the microphone's gain",
+         "the audio is no longer clipped"},
     };
     for (uint32_t i = 0; fleet->port.log && i < sizeof texts / sizeof *texts; ++i) {
         if ((now ^ before) & texts[i].trouble) {

@@ -1,6 +1,5 @@
 /* The learning side of a board: it starts the learner that the image names, and passes calls on to it (SPEC.md 15.11). */
 #include "gs_fleet_internal.h"
-#include "gs_front.h"
 #include "gs_nn.h"
 
 #define GS_PARTS
@@ -13,7 +12,7 @@ static const gs_learner_t *const learners[] = {GS_EACH_LEARNER(LEARNER_ENTRY)};
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
 
-enum { PART_LEARNER, PART_READINGS, PART_ROOM, PART_RECENT, PART_WISHED, BOARD_PARTS };
+enum { PART_LEARNER, PART_SENSING, PART_ROOM, PART_WISHED, BOARD_PARTS };
 
 static size_t greater(size_t a, size_t b)
 {
@@ -26,9 +25,8 @@ static size_t list_parts(const gs_config_t *config, const gs_fleet_config_t *fle
 {
     const size_t answer_floats = greater(gs_nn_scratch_floats(&config->model, 1), config->model.values);
     parts[PART_LEARNER] = learners[learning->kind]->bytes(config, learning);
-    parts[PART_READINGS] = (size_t)fleet->window * fleet->channels * sizeof(int16_t);
-    parts[PART_ROOM] = sizeof(float) * greater(gs_front_room(fleet), answer_floats);
-    parts[PART_RECENT] = (size_t)GS_RECENT_WINDOWS * config->row_bytes;
+    parts[PART_SENSING] = gs_fleet_sensing_bytes(fleet);
+    parts[PART_ROOM] = sizeof(float) * answer_floats;
     parts[PART_WISHED] = (size_t)GS_FLEET_WISHES * config->row_bytes;
     return gs_parts_align(parts, BOARD_PARTS);
 }
@@ -107,12 +105,13 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
     fleet->port = *port;
     fleet->id = id;
     fleet->state = at[PART_LEARNER];
-    fleet->readings = at[PART_READINGS];
     fleet->room = at[PART_ROOM];
     fleet->wished = at[PART_WISHED];
     fleet->guess = fleet->percent = -1;
     fleet->asked_for = GS_ASK_CHAPTER;
-    gs_recent_init(&fleet->recent, at[PART_RECENT], config->row_bytes);
+    if (gs_fleet_open_sensing(fleet, at[PART_SENSING])) {
+        return GS_ERR_CONFIG;
+    }
     derive_key(&fleet->fleet, key, data_key);
     gs_hmac_init(&fleet->key, data_key, sizeof data_key);
     gs_fleet_greet(fleet);

@@ -2,55 +2,43 @@
 
 #include <string.h>
 
-void gs_recent_init(gs_recent_t *recent, uint8_t *features, size_t row_bytes)
+void gs_recent_init(gs_recent_t *recent, void *memory, uint32_t places, size_t row_bytes)
 {
-    memset(recent, 0, sizeof *recent);
-    recent->features = features;
-    recent->row_bytes = row_bytes;
+    *recent = (gs_recent_t){.windows = memory, .row_bytes = row_bytes, .places = places};
+    recent->features = (uint8_t *)(recent->windows + places);
 }
 
-static uint32_t next_place(const gs_recent_t *recent)
+const uint8_t *gs_recent_features(const gs_recent_t *recent, const gs_recent_window_t *window)
 {
-    return recent->count % GS_RECENT_WINDOWS;
-}
-
-const uint8_t *gs_recent_features(const gs_recent_t *recent, uint32_t place)
-{
-    return recent->features + place * recent->row_bytes;
-}
-
-uint8_t *gs_recent_next(const gs_recent_t *recent)
-{
-    return recent->features + next_place(recent) * recent->row_bytes;
+    return recent->features + (size_t)(window - recent->windows) * recent->row_bytes;
 }
 
 const gs_recent_window_t *gs_recent_leaving(const gs_recent_t *recent)
 {
-    return recent->count < GS_RECENT_WINDOWS ? NULL : &recent->windows[next_place(recent)];
+    return recent->count < recent->places ? NULL : &recent->windows[recent->count % recent->places];
 }
 
-void gs_recent_push(gs_recent_t *recent, uint32_t ended_ms, float lively)
+gs_recent_window_t *gs_recent_newest(const gs_recent_t *recent)
 {
-    recent->windows[next_place(recent)] = (gs_recent_window_t){.ended_ms = ended_ms, .lively = lively};
-    ++recent->count;
+    return &recent->windows[(recent->count - 1) % recent->places];
 }
 
-uint32_t gs_recent_name(gs_recent_t *recent, uint32_t now_ms, uint32_t last_ms, bool all,
-                        uint32_t places[GS_RECENT_WINDOWS])
+void gs_recent_push(gs_recent_t *recent, const uint8_t *features, uint32_t ended_ms, float lively)
 {
-    const uint32_t held = recent->count < GS_RECENT_WINDOWS ? recent->count : GS_RECENT_WINDOWS;
-    uint32_t meant = 0;
-    for (uint32_t i = 0; i < held; ++i) {
+    const uint32_t place = recent->count++ % recent->places;
+    recent->windows[place] = (gs_recent_window_t){.ended_ms = ended_ms, .lively = lively};
+    memcpy(recent->features + place * recent->row_bytes, features, recent->row_bytes);
+}
+
+gs_recent_window_t *gs_recent_name(gs_recent_t *recent, uint32_t now_ms, uint32_t last_ms)
+{
+    gs_recent_window_t *liveliest = NULL;
+    for (uint32_t i = 0; i < gs_recent_held(recent); ++i) {
         gs_recent_window_t *window = &recent->windows[i];
-        if (now_ms - window->ended_ms > last_ms) {
-            continue;
-        }
-        window->is_named = true;
-        if (all || meant == 0) {
-            places[meant++] = i;
-        } else if (window->lively > recent->windows[places[0]].lively) {
-            places[0] = i;
+        if (gs_recent_is_within(window, now_ms, last_ms)) {
+            window->is_named = true;
+            liveliest = !liveliest || window->lively > liveliest->lively ? window : liveliest;
         }
     }
-    return meant;
+    return liveliest;
 }

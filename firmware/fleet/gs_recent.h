@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #define GS_RECENT_WINDOWS 32u
+#define GS_RECENT_STREAM_WINDOWS 64u /* where a front end streams: 5 s at steps of 80 ms */
 
 typedef struct {
     uint32_t ended_ms;
@@ -16,30 +17,43 @@ typedef struct {
 } gs_recent_window_t;
 
 typedef struct {
-    gs_recent_window_t windows[GS_RECENT_WINDOWS];
+    gs_recent_window_t *windows;
     uint8_t *features;
     size_t row_bytes;
-    uint32_t count; /* of all windows so far */
+    uint32_t places; /* a power of two */
+    uint32_t count;  /* of all windows so far */
 } gs_recent_t;
 
-/* `features` has GS_RECENT_WINDOWS * row_bytes. */
-void gs_recent_init(gs_recent_t *recent, uint8_t *features, size_t row_bytes);
+static inline size_t gs_recent_bytes(uint32_t places, size_t row_bytes)
+{
+    return places * (sizeof(gs_recent_window_t) + row_bytes);
+}
 
-/* Where the next window's features go. What was there is lost then. */
-uint8_t *gs_recent_next(const gs_recent_t *recent);
+/* `memory` has gs_recent_bytes, aligned to 4. */
+void gs_recent_init(gs_recent_t *recent, void *memory, uint32_t places, size_t row_bytes);
 
-/* The window in that place, which is about to leave; NULL: it is free. */
+/* The window whose place the next one takes; NULL: that place is free. */
 const gs_recent_window_t *gs_recent_leaving(const gs_recent_t *recent);
 
-/* Note the window whose features were written there. */
-void gs_recent_push(gs_recent_t *recent, uint32_t ended_ms, float lively);
+/* The window that came last; there must be one. */
+gs_recent_window_t *gs_recent_newest(const gs_recent_t *recent);
 
-/* Name the windows that ended in the last `last_ms`. Writes the places of those that are meant: the liveliest, or all; returns
-   how many. */
-uint32_t gs_recent_name(gs_recent_t *recent, uint32_t now_ms, uint32_t last_ms, bool all,
-                        uint32_t places[GS_RECENT_WINDOWS]);
+void gs_recent_push(gs_recent_t *recent, const uint8_t *features, uint32_t ended_ms, float lively);
 
-/* The features of the window at a place. */
-const uint8_t *gs_recent_features(const gs_recent_t *recent, uint32_t place);
+/* Name the windows that ended in the last `last_ms`. Returns the liveliest, the first in memory if equal; NULL: there is none. */
+gs_recent_window_t *gs_recent_name(gs_recent_t *recent, uint32_t now_ms, uint32_t last_ms);
+
+static inline bool gs_recent_is_within(const gs_recent_window_t *window, uint32_t now_ms, uint32_t last_ms)
+{
+    return now_ms - window->ended_ms <= last_ms;
+}
+
+/* How many places are in use. */
+static inline uint32_t gs_recent_held(const gs_recent_t *recent)
+{
+    return recent->count < recent->places ? recent->count : recent->places;
+}
+
+const uint8_t *gs_recent_features(const gs_recent_t *recent, const gs_recent_window_t *window);
 
 #endif

@@ -13,7 +13,8 @@ static uint32_t front_crc(const gs_fleet_config_t *fleet)
 {
     const uint32_t words[] = {fleet->front, fleet->channels, fleet->rate_hz, fleet->window};
     const size_t table_bytes = sizeof(float) * fleet->features;
-    return gs_crc32(gs_crc32(gs_crc32(0, words, sizeof words), fleet->mean, table_bytes), fleet->gain, table_bytes);
+    return gs_crc32(gs_crc32(gs_crc32(fleet->options_crc, words, sizeof words), fleet->mean, table_bytes), fleet->gain,
+                    table_bytes);
 }
 
 gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memory)

@@ -66,6 +66,8 @@ def _print_costs(board: int, rounds: int, costs: Costs) -> None:
     told = f"{counted(rounds, 'round')} with the same bits, {costs.memory_bytes:,} bytes of memory"
     pause = f"{longest:,} instructions ({name}), {longest / _INSTRUCTIONS_A_MS:.1f} ms at 240 MHz and one a cycle"
     print(f"board {board}, emulated: {told}; longest pause {pause}")
+    if costs.listening is not None:
+        print(f"  listening takes {costs.listening / 1e6:.1f} million instructions per second of sound")
 
 
 def _tell(event: Event, fleet: Fleet) -> None:

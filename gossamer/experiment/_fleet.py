@@ -22,7 +22,7 @@ from gossamer.experiment._fleet_config import (
     check_fleet,
 )
 from gossamer.experiment._fleet_config import FleetSection as FleetSection
-from gossamer.experiment._fleet_front import FrontSection
+from gossamer.experiment._fleet_front import FrontSection, complete_front
 from gossamer.experiment._fleet_traces import TracesSection
 from gossamer.experiment._free_checks import FREE_POLICIES
 from gossamer.experiment._load import OtherLoader, Tables, _frozen, _keys
@@ -112,6 +112,7 @@ class _FleetLoader(OtherLoader):
         self._override(tables, overrides)
         _add_normal_defaults(tables)
         self._drop_unknown(tables)
+        self._complete_front(tables)
         self._refuse_training(tables)
         sections = {section: self._validate_own(tables, section) for section in self.own}
         sections["policy"] = self._read_policy(tables["policy"], known)
@@ -123,6 +124,13 @@ class _FleetLoader(OtherLoader):
         config = FleetConfig.model_validate({"name": str(name), **sections})
         settings = self._node_settings(config)
         return Fleet(config.name, self._path, settings, config.fleet, tuple(overrides), config.model.number)
+
+    def _complete_front(self, tables: Tables) -> None:
+        """Read the backbone, if there is one. Raises ExperimentError, as the other checks depend on it."""
+        if findings := complete_front(tables.get("fleet"), self._path.parent, is_stored=not self._run_files):
+            for finding in findings:
+                self._note(*finding)
+            raise ExperimentError(self._problems)
 
     def _refuse_training(self, tables: Tables) -> None:
         """Report the sections that only a network has a use for."""

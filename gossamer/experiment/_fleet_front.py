@@ -3,36 +3,47 @@
 from __future__ import annotations
 
 from dataclasses import fields
+from functools import cache
+from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, Literal, get_type_hints
 
-from pydantic import Field, create_model
+from pydantic import Field, InstanceOf, PlainSerializer, create_model, model_validator
 
+from gossamer.errors import GossamerError
+from gossamer.experiment._backbone_file import read_backbone
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._section import Section
-from gossamer.spec._fronts import FrontEnd, front_class
+from gossamer.spec._fronts import Backbone, FrontEnd, front_class
 from gossamer.spec.constants import Front
 
-_WINDOW_MAX: Final = 1024
+STORED_BACKBONE: Final = "backbone.tflite"  # in the folder of a fleet
+_MEAN_OF_MAX: Final = 64
+_MAKE: Final = "`gossamer backbone` makes one"
+_KINDS: Final = {kind.name.lower(): front_class(kind) for kind in Front}
+# A dump names the file's content, so that a copy equals the original and an edited file does not.
+_File = Annotated[InstanceOf[Backbone], PlainSerializer(lambda file: f"{file.name} (CRC {file.crc:08x})")]
 
 
+@cache
 def _options(kind: Front) -> dict[str, Any]:
     """Return name -> type of the options that a front end has beyond those of all front ends."""
     own = front_class(kind)
     return {field.name: get_type_hints(own)[field.name] for field in fields(own)[len(fields(FrontEnd)) :]}
 
 
-_OPTIONS: Final = {name: type_ for kind in Front for name, type_ in _options(kind).items()}
+_OPTIONS: Final = {name: type_ for kind in Front for name, type_ in _options(kind).items()} | {"file": _File}
 
 if TYPE_CHECKING:
 
     class _Registered(Section):
         kind: str
+        file: Backbone | None = None
 
 else:  # the keys that come from the front ends' classes; an option that is left out has its class's default
     _Registered = create_model(
         "_Registered",
         __base__=Section,
-        kind=(Literal[tuple(kind.name.lower() for kind in Front)], ...),
+        kind=(Literal[tuple(_KINDS)], ...),
         **{name: (type_ | None, None) for name, type_ in _OPTIONS.items()},
     )
 
@@ -40,10 +51,16 @@ else:  # the keys that come from the front ends' classes; an option that is left
 class FrontSection(_Registered):
     """fleet.front: what a window of readings becomes."""
 
-    channels: Annotated[int, Field(ge=1, le=64)]
-    rate_hz: Annotated[int, Field(ge=1, le=1000)]
-    window: Annotated[int, Field(ge=1, le=_WINDOW_MAX)]  # readings; so the next
-    step: Annotated[int, Field(ge=1, le=_WINDOW_MAX)]
+    channels: Annotated[int, Field(ge=1)]  # the front end sets the upper limits of these four
+    rate_hz: Annotated[int, Field(ge=1)]
+    window: Annotated[int, Field(ge=1)]  # readings; so the next
+    step: Annotated[int, Field(ge=1)]
+    mean_of: Annotated[int, Field(ge=1, le=_MEAN_OF_MAX)] = 1  # windows whose features are averaged
+
+    @model_validator(mode="before")
+    @classmethod
+    def _add_defaults(cls, table: Any) -> Any:
+        return _with_defaults(table, is_event=False)
 
     @property
     def number(self) -> Front:
@@ -53,13 +70,68 @@ class FrontSection(_Registered):
     @property
     def definition(self) -> FrontEnd:
         """Return the front end with these options."""
-        given = self.model_dump(include=set(_options(self.number)), exclude_none=True)
-        return front_class(self.number)(self.channels, self.window, **given)
+        given = {name: getattr(self, name) for name in _options(self.number) if getattr(self, name) is not None}
+        return front_class(self.number)(self.channels, self.window, step=self.step, rate_hz=self.rate_hz, **given)
 
     @property
     def features(self) -> int:
         """Return how many features a window has."""
         return self.definition.features
+
+    @property
+    def span(self) -> int:
+        """Return how many readings one answer covers."""
+        return self.window + (self.mean_of - 1) * self.step
+
+    @property
+    def is_sound(self) -> bool:
+        """Tell whether the readings are audio samples."""
+        return front_class(self.number).is_sound
+
+    @property
+    def picture(self) -> tuple[int, int, int] | None:
+        """Return the height, width and colours of a picture; None if the readings are not pictures."""
+        return self.definition.picture
+
+
+def _class_of(table: Any) -> type[FrontEnd] | None:
+    """Return the class that a table names before it is validated, if any."""
+    kind = table.get("kind") if isinstance(table, dict) else None
+    return _KINDS.get(kind) if isinstance(kind, str) else None
+
+
+def _with_defaults(table: Any, *, is_event: bool) -> Any:
+    front = _class_of(table)
+    return table if front is None else {**front.defaults(table, is_event), **table}
+
+
+def complete_front(fleet: Any, folder: Path, *, is_stored: bool) -> list[Finding]:
+    """Read the backbone that the table [fleet] names, and add the defaults of `front`, both in place.
+
+    `folder` has the fleet file. A stored fleet has its own copy of the backbone. After a finding the table is unusable.
+    """
+    table = fleet.get("front") if isinstance(fleet, dict) else None
+    if (front := _class_of(table)) is None:
+        return []
+    assert isinstance(table, dict)
+    key, name, kind = ("fleet", "front", "file"), table.get("file"), table["kind"]
+    if "file" in _options(Front[kind.upper()]):
+        if not isinstance(name, str):
+            return [(key, "is missing" if name is None else f"is {name!r}", f"name an int8 .tflite file: {_MAKE}")]
+        try:
+            table["file"] = read_backbone(name, folder / (STORED_BACKBONE if is_stored else name))
+        except FileNotFoundError as error:
+            return [
+                (key, f"{error.filename} does not exist", "restore it" if is_stored else f"correct the path; {_MAKE}")
+            ]
+        except GossamerError as error:
+            return [(key, f"{name} {error.what}", error.mend)]
+        if refusal := front.refuses(table["file"]):
+            return [(key, f"{name} has the input {list(table['file'].shape)}", refusal)]
+    elif name is not None:
+        return [(key, f"does not apply to the front end '{kind}'", 'remove it, or choose "words" or "model"')]
+    fleet["front"] = _with_defaults(table, is_event=fleet.get("labels", "event") == "event")
+    return []
 
 
 def check_front(front: FrontSection) -> list[Finding]:
@@ -70,6 +142,8 @@ def check_front(front: FrontSection) -> list[Finding]:
         for name in _OPTIONS
         if name not in own and getattr(front, name) is not None
     ]
-    for name, allowed in definition.problems():
+    limits = definition.limits(front.file).items()
+    beyond = [(name, f"<= {greatest}") for name, greatest in limits if getattr(front, name) > greatest]
+    for name, allowed in beyond or definition.problems():
         found.append((("fleet", "front", name), f"is {getattr(definition, name)}", f"allowed {allowed}"))
     return found

@@ -10,11 +10,15 @@ from gossamer.experiment import Fleet
 from gossamer.native import FIRMWARE, BuildError, core_sources, shared_library
 
 # A board allocates one block of internal RAM. With ESP-IDF 5.3 about 300 kB are free without Wi-Fi and 250 kB after
-# esp_wifi_init; joining a network and MQTT over TLS take about 50 kB more.
+# esp_wifi_init; joining a network and MQTT over TLS take about 40 kB more.
 _HEAP_BYTES: Final = 300_000
-_HEAP_BYTES_WITH_WIFI: Final = 200_000
+_HEAP_BYTES_WITH_WIFI: Final = 211_000
+_APP_BYTES: Final = 0x180000  # of the program's partition, in both tables
+# Estimates of the rest of a program: ESP-IDF and the fleet alone, and with Wi-Fi, MQTT and TLS.
+_PROGRAM_BYTES, _PROGRAM_BYTES_WITH_WIFI = 300_000, 1_000_000
 _CHECKPOINT_BYTES_MAX: Final = 0x80000 // 3 // 4096 * 4096 - 32  # three must fit the partition (gs_flash.h)
 _SMALLER: Final = "choose a smaller model, or lower fleet.keep or fleet.peers"
+_CUT: Final = "choose a smaller backbone or input, or end it earlier with `gossamer codegen --cut`"
 
 
 @cache
@@ -32,22 +36,52 @@ def board_sizes(image: bytes) -> tuple[int, int]:
     return lib.gs_board_sizes(ffi.from_buffer(image), len(image), checkpoint_bytes), checkpoint_bytes[0]
 
 
+def check_backbone(fleet: Fleet) -> tuple[int, int]:
+    """Return the bytes of RAM and flash of a fleet's backbone. Raises ModelError; RunError if it alone does not fit."""
+    if (backbone := fleet.own.front.file) is None:
+        return 0, 0
+    from gossamer.fleet._backbone import export_backbone  # here, because the compiler takes a while to import
+
+    exported = export_backbone(backbone, for_chip=True)
+    if exported.arena_bytes > _HEAP_BYTES:
+        what = f"needs {exported.arena_bytes:,} bytes of RAM, but an ESP32-S3 has at most {_HEAP_BYTES:,} free"
+        raise RunError(what, str(backbone.path), _CUT)
+    if exported.constant_bytes > (room := _APP_BYTES - _PROGRAM_BYTES):
+        what = f"needs {exported.constant_bytes:,} bytes of flash, but the program's partition has about {room:,} free"
+        raise RunError(what, str(backbone.path), _CUT)
+    return exported.arena_bytes, exported.constant_bytes
+
+
 def check_fit(fleet: Fleet, image: bytes) -> str:
-    """Return a line about a board's RAM. Raises RunError if the fleet does not fit the chip."""
+    """Return a line or two about a board's RAM and flash. Raises RunError if the fleet does not fit the chip."""
+    arena_bytes, flash_bytes = check_backbone(fleet)
+    ram = _check_ram(fleet, image, arena_bytes)
+    if not arena_bytes:
+        return ram
+    flash = f"the backbone takes {arena_bytes:,} bytes of that RAM, and {flash_bytes:,} bytes of flash without its code"
+    if flash_bytes > (room := _APP_BYTES - _PROGRAM_BYTES_WITH_WIFI):
+        flash = f"warning: {flash}; with Wi-Fi the program's partition has only about {room:,} free; {_CUT}"
+    return f"{ram}\n{flash}"
+
+
+def _check_ram(fleet: Fleet, image: bytes, arena_bytes: int) -> str:
+    smaller = "choose a smaller backbone or model, or lower fleet.keep" if arena_bytes else _SMALLER
     where, parameters = str(fleet.path), fleet.rules.network.parameters
     try:
         heap_bytes, checkpoint_bytes = board_sizes(image)
-        needs, note = f"a board needs {heap_bytes:,} bytes of RAM", ", without stacks and network buffers"
+        more, note = "", ", without stacks and network buffers"
     except BuildError:
         heap_bytes, checkpoint_bytes = 8 * parameters, 4 * parameters  # the weights, and their copy during a round
-        needs, note = f"a board needs more than {heap_bytes:,} bytes of RAM", " (the exact size takes a C compiler)"
+        more, note = "more than ", " (the exact size takes a C compiler)"
     if not heap_bytes:
         raise RunError(f"boards refuse this image, whose model has {parameters:,} parameters", where, _SMALLER)
+    heap_bytes += arena_bytes
+    needs = f"a board needs {more}{heap_bytes:,} bytes of RAM"
     if heap_bytes > _HEAP_BYTES:
-        raise RunError(f"{needs}, but an ESP32-S3 has at most {_HEAP_BYTES:,} free", where, _SMALLER)
+        raise RunError(f"{needs}, but an ESP32-S3 has at most {_HEAP_BYTES:,} free", where, smaller)
     if checkpoint_bytes > _CHECKPOINT_BYTES_MAX:
         what = f"a checkpoint has {checkpoint_bytes:,} bytes, but a board's flash takes {_CHECKPOINT_BYTES_MAX:,}"
         raise RunError(what, where, "choose a smaller model, or lower policy.bits or fleet.peers")
     if heap_bytes > _HEAP_BYTES_WITH_WIFI:
-        return f"warning: {needs}, and with Wi-Fi only about {_HEAP_BYTES_WITH_WIFI:,} are free; {_SMALLER}"
+        return f"warning: {needs}, and with Wi-Fi only about {_HEAP_BYTES_WITH_WIFI:,} are free; {smaller}"
     return needs + note

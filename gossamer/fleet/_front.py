@@ -2,17 +2,58 @@
 
 from __future__ import annotations
 
+import struct
+import zlib
+from pathlib import Path
+
 import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import FrontSection
+from gossamer.spec._fronts import F32, FrontEnd
+from gossamer.spec._fronts._sound import Sound
 
 
-def front_tables(front: FrontSection) -> list[NDArray[np.float32]]:
+def front_tables(front: FrontSection) -> list[F32]:
     """Return the constant tables that the front end needs in the image."""
     return front.definition.tables()
 
 
-def front_features(front: FrontSection, windows: NDArray[np.int16]) -> NDArray[np.float32]:
-    """Return the features [n, features] of windows [n, window, channels]."""
-    return front.definition.read(windows)[0]
+def front_block(front: FrontSection) -> bytes:
+    """Return the block FRONT (SPEC.md 15.1); it is empty for the options that earlier versions had."""
+    options = front.model_dump(include={"pose", "shape"})
+    if front.mean_of == 1 and front.file is None and not any(options.values()):
+        return b""
+    words = struct.pack("<2I", front.mean_of, front.file.crc if front.file else 0)
+    tables = b"".join(table.astype("<f4").tobytes() for table in front_tables(front))
+    return words + struct.pack("<I", zlib.crc32(words + tables))
+
+
+def front_sources(front: FrontSection, *, for_chip: bool = False) -> tuple[Path, ...]:
+    """Return the files that a board's program needs for its backbone, if any. Raises ModelError, BuildError."""
+    if front.file is None:
+        return ()
+    from gossamer.fleet._backbone import backbone_sources  # here, because the compiler takes a while to import
+
+    return backbone_sources(front.file, for_chip=for_chip)
+
+
+def front_features(front: FrontSection, windows: NDArray[np.int16]) -> F32:
+    """Return the features [n, features] of single windows [n, window, channels], before scaling and `mean_of`."""
+    return _runnable(front).read(windows)[0]
+
+
+def stream_features(front: FrontSection, samples: NDArray[np.int16]) -> F32:
+    """Return such features of every window of a sound without gaps, which is at least a window long."""
+    definition = _runnable(front)
+    assert isinstance(definition, Sound)
+    features: F32 = definition.stream(samples.reshape(1, -1))[0][0]
+    return features
+
+
+def _runnable(front: FrontSection) -> FrontEnd:
+    if front.file is None:
+        return front.definition
+    from gossamer.fleet._backbone import runnable
+
+    return front.model_copy(update={"file": runnable(front.file)}).definition

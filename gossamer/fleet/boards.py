@@ -41,15 +41,16 @@ class Event:
     kind: str
     ms: int
     values: tuple[Any, ...]
+    more: tuple[Any, ...] = ()  # of a window: its distance, its likeliest class and its event
 
 
-_VALUES: Final = {"W": struct.Struct("<BfI"), "R": struct.Struct("<If"), "L": struct.Struct("<BBI")}
+_VALUES: Final = {"W": struct.Struct("<BfIfBB"), "R": struct.Struct("<If"), "L": struct.Struct("<BBI")}
 
 
 def build_board(app: Path, rules: Sequence[Path] = ()) -> Path:
-    """Build a board's program from an application (a .c file or a folder of them) and the C files of custom rules.
+    """Build a board's program from an application (a .c file or a folder of them) and generated C files.
 
-    Raises RunError, BuildError.
+    `rules` are those of custom rules and of a backbone. Raises RunError, BuildError.
     """
     own = sorted(app.glob("*.c")) if app.is_dir() else [app]
     if not own or not own[0].exists():
@@ -241,4 +242,4 @@ def _carry(source: Board, frame: bytes, boards: Sequence[Board]) -> None:
 
 def _event(board: int, kind: str, data: bytes) -> Event:
     values = _VALUES[kind].unpack_from(data, 4) if kind in _VALUES else (data[4:].decode("utf-8", "replace"),)
-    return Event(board, kind, int.from_bytes(data[:4], "little"), values)
+    return Event(board, kind, int.from_bytes(data[:4], "little"), values[:3], values[3:])

@@ -3,6 +3,7 @@
 fleet.json       format, how many boards there are, the overrides; what the rule file says of [policy], if there is one
 fleet-file.toml  the fleet's file
 NAME.py          its rule file, if it has one; reading a folder never runs it
+backbone.tflite  the model of its front end, if it has one
 experiment.bin   the image
 fleet.key        of `fleet build` alone
 N/journal.bin    of board N
@@ -19,6 +20,7 @@ from typing import Any, Final, Self
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.experiment._fleet import load_stored_fleet
+from gossamer.experiment._fleet_front import STORED_BACKBONE
 from gossamer.files import write_together
 from gossamer.fleet.image import data_key, fleet_words
 from gossamer.formats import check_format
@@ -94,6 +96,8 @@ class FleetFolder:
         """Return the contents of the files by name; the one that marks the folder comes last. Raises OSError."""
         files = {_FILE: self.fleet.path.read_bytes(), _IMAGE: self.image}
         info: dict[str, Any] = {"format": FORMAT, "boards": self.boards, "set": self.fleet.overrides}
+        if (backbone := self.fleet.own.front.file) is not None:
+            files[STORED_BACKBONE] = backbone.path.read_bytes()
         if (rule_file := self.fleet.rule_file) is not None:
             if rule_file.exists():  # format 1 kept no copy
                 files[rule_file.name] = rule_file.read_bytes()

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import Fleet
 from gossamer.experiment._fleet_config import class_crc
-from gossamer.fleet._front import front_tables
+from gossamer.fleet._front import front_block, front_tables
 from gossamer.fleet._recordings import measure_scaling as measure_scaling
 from gossamer.fleet.trace import Trace
 from gossamer.spec.constants import (
@@ -46,12 +46,12 @@ def build_fleet_image(
     mean, gain = measure_scaling(fleet, read) if scaling is None else scaling
     tables = [mean, gain, *front_tables(front)]
     numbers = b"".join(table.astype("<f4").tobytes() for table in tables)
-    model = fleet.rules.network
+    model, options = fleet.rules.network, front_block(front)
     shape = struct.pack("<5I", front.number, front.channels, front.rate_hz, front.window, front.step)
     learns = str(sorted(model.words().items())) if fleet.kind is Learner.NETWORK else fleet.kind.name
     words = {
         "format": FLEET_VERSION,
-        "model": zlib.crc32("\0".join([learns, *own.classes]).encode() + shape + numbers),
+        "model": zlib.crc32("\0".join([learns, *own.classes]).encode() + shape + numbers + options),
         "front": front.number,
         "channels": front.channels,
         "rate_hz": front.rate_hz,
@@ -70,6 +70,8 @@ def build_fleet_image(
     block += np.array(own.pairs, "<u2").tobytes()
     names = np.array([class_crc(name) for name in own.classes], "<u4").tobytes()
     behind = pack_block(Block.FLEET, block) + pack_block(Block.CLASSES, names)
+    if options:
+        behind += pack_block(Block.FRONT, options)
     if fleet.kind is not Learner.NETWORK or own.unknown_below:
         behind += pack_block(Block.LEARNER, struct.pack("<If", fleet.kind, own.unknown_below) + fleet.learner.options())
     return build_node_image(fleet, behind=behind)
@@ -107,7 +109,8 @@ def has_same_front(fleet: Fleet, image: bytes) -> bool:
     """Tell whether a fleet computes the features that an image does, before scaling; `step` may differ."""
     words, front = fleet_words(image), fleet.own.front
     stored = [words[name] for name in ("front", "channels", "rate_hz", "window")]
-    return stored == [front.number, front.channels, front.rate_hz, front.window]
+    has_same_options = parse_image(image).blocks.get(Block.FRONT, b"") == front_block(front)
+    return has_same_options and stored == [front.number, front.channels, front.rate_hz, front.window]
 
 
 def without_class_names(image: bytes) -> bytes:

@@ -13,16 +13,25 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.files import write_together
 from gossamer.fleet._changes import compare
-from gossamer.fleet._fit import check_fit
+from gossamer.fleet._fit import check_backbone, check_fit
 from gossamer.fleet._rules import rules_text
 from gossamer.fleet.folder import JOURNAL, KEY, FleetFolder, check_boards, is_fleet_folder
-from gossamer.fleet.image import without_class_names
+from gossamer.fleet.image import build_fleet_image, has_same_front, scaling_of, without_class_names
 from gossamer.keys import keep_out_of_git, new_secret, read_key
 from gossamer.native import FIRMWARE
 from gossamer.toolchain import pack_identity
 
 _TABLES: Final = {mb: FIRMWARE / f"port/esp_idf/partitions.fleet-{mb}mb.csv" for mb in (4, 8)}
 _TABLE, _RULES, _EARLIER = "partitions.csv", "rules.c", "earlier"
+_BOARDS: Final = 2
+_READING: Final = (
+    "channels",
+    "counts_per_unit",
+    "time",
+    "time_unit",
+    "rate_hz",
+    "decimal",
+)  # of fleet.traces
 
 
 def table_of(flash_mb: int) -> Path:
@@ -43,6 +52,27 @@ def flash_mb_of(folder: Path) -> int:
     return 8 if table.is_file() and b"\nota_0," in table.read_bytes() else 4
 
 
+def build_folder(
+    fleet: Fleet, out: Path, boards: int | None, flash_mb: int | None, *, replace: bool, rescale: bool, new_key: bool
+) -> Iterator[str]:
+    """Build a fleet's image and write it as `write_partitions` does; what is not given stays as the folder has it.
+
+    That includes the scaling of the features, unless `rescale` is set or their meaning has changed.
+    """
+    check_backbone(fleet)
+    before, scaling = _read_if_fleet(out), None
+    if before is not None and not rescale and has_same_front(fleet, before.image):
+        now, earlier = fleet.own.traces, before.fleet.own.traces
+        if changed := [name for name in _READING if getattr(now, name) != getattr(earlier, name)]:
+            yield f"fleet.traces.{changed[0]} has changed, so the scaling is measured again"
+        else:
+            scaling = scaling_of(before.image)
+            yield f"using the scaling of {out}/experiment.bin; --rescale measures it again from the traces"
+    image = build_fleet_image(fleet, scaling=scaling)
+    folder = FleetFolder(out, fleet, image, boards or (before.boards if before else _BOARDS))
+    yield from _write(folder, before, flash_mb or flash_mb_of(out), replace=replace, new_key=new_key)
+
+
 def write_partitions(
     fleet: Fleet, image: bytes, boards: int, out: Path, flash_mb: int, *, replace: bool = False, new_key: bool = False
 ) -> Iterator[str]:
@@ -52,13 +82,24 @@ def write_partitions(
     would cost flashed boards something needs `replace`. The previous image and key move to `earlier/N`.
     Raises RunError, OSError; the folder's files are then as they were.
     """
+    folder = FleetFolder(out, fleet, image, boards)
+    yield from _write(folder, _read_if_fleet(out), flash_mb, replace=replace, new_key=new_key)
+
+
+def _read_if_fleet(folder: Path) -> FleetFolder | None:
+    return FleetFolder.read(folder) if is_fleet_folder(folder) else None
+
+
+def _write(
+    new: FleetFolder, before: FleetFolder | None, flash_mb: int, *, replace: bool, new_key: bool
+) -> Iterator[str]:
+    out, fleet, image, boards = new.path, new.fleet, new.image, new.boards
     places = places_of(_TABLES[flash_mb])
     if len(image) > places["experiment"][1]:
         what = f"the image has {len(image):,} bytes; boards have room for {places['experiment'][1]:,}"
         raise RunError(what, None, "choose a smaller model or window")
     check_boards(fleet, boards)
     lines = [check_fit(fleet, image)]
-    before = FleetFolder.read(out) if is_fleet_folder(out) else None
     if before is not None and not replace and before.image == without_class_names(image):
         image = before.image  # boards with the firmware of an earlier version go on running it
     if before is not None:
@@ -67,10 +108,8 @@ def write_partitions(
 
     secret = {f"identity-{board}.bin": pack_identity(board, len(image), key) for board in range(boards)}
     secret[KEY] = f"{key.hex()}\n".encode()
-    public = {_TABLE: _TABLES[flash_mb].read_bytes()}
-    if (rules := rules_text(fleet, image)) is not None:
-        public[_RULES] = rules.encode()
-    public |= FleetFolder(out, fleet, image, boards).files()
+    generated, options = _generated(fleet, image, out)
+    public = {_TABLE: _TABLES[flash_mb].read_bytes()} | generated | FleetFolder(out, fleet, image, boards).files()
     out.mkdir(parents=True, exist_ok=True)
     keep_out_of_git(out, [KEY, "identity-*.bin"])
     if before is not None and (new_key or image != before.image):
@@ -85,10 +124,23 @@ def write_partitions(
     if before is not None and new_key:
         yield "the key is new: boards with the old one are shut out until they get their identity again"
     yield f"wrote {out}: {_TABLE}, experiment.bin, {KEY} (secret), identity-0.bin to identity-{boards - 1}.bin"
-    option = "" if rules is None else f" -DGOSSAMER_RULES={(out / _RULES).resolve()}"
-    yield f"copy {_TABLE} into your project; after `idf.py{option} flash`, for board N:"
+    yield f"copy {_TABLE} into your project; after `idf.py{options} flash`, for board N:"
     parts = f"{places['identity'][0]:#x} {out}/identity-N.bin {places['experiment'][0]:#x} {out}/experiment.bin"
     yield f"  python -m esptool --chip esp32s3 write_flash {parts}"
+
+
+def _generated(fleet: Fleet, image: bytes, out: Path) -> tuple[dict[str, bytes], str]:
+    """Return the C files of a fleet's rules and backbone, and the options that give them to idf.py."""
+    files, options = {}, ""
+    if (rules := rules_text(fleet, image)) is not None:
+        files[_RULES] = rules.encode()
+        options += f" -DGOSSAMER_RULES={(out / _RULES).resolve()}"
+    if (backbone := fleet.own.front.file) is not None:
+        from gossamer.fleet._backbone import DEFINITION, export_backbone  # the compiler takes a while to import
+
+        files |= export_backbone(backbone, for_chip=True).files
+        options += f" -DGOSSAMER_BACKBONE={(out / DEFINITION).resolve()}"
+    return files, options
 
 
 def _review(before: FleetFolder, fleet: Fleet, image: bytes, replace: bool) -> list[str]:
@@ -96,6 +148,9 @@ def _review(before: FleetFolder, fleet: Fleet, image: bytes, replace: bool) -> l
     if image == before.image:
         return ["the image is the same as before"]
     changes = compare(before, fleet, image)
+    backbone, earlier = fleet.own.front.file, before.fleet.own.front.file
+    if backbone is not None and (earlier is None or earlier.crc != backbone.crc):
+        changes.costs.append("the backbone is part of the program: build and flash that too")
     if changes.costs and not replace:
         lines = ["holds another image, which boards may be running. With the new one:", *changes.lines()]
         hint = "Nothing was written. Add --replace to go ahead, or choose another --out for a separate fleet."

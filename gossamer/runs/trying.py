@@ -13,7 +13,8 @@ from gossamer.air.shaping import LinkModel
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet._espnow import RadioModel, RadioReport, fits_radio
-from gossamer.fleet._fit import check_fit
+from gossamer.fleet._fit import check_backbone, check_fit
+from gossamer.fleet._front import front_sources
 from gossamer.fleet._recordings import read_recordings
 from gossamer.fleet._rules import rules_sources
 from gossamer.fleet._scoring import Answers, judge_boards
@@ -60,13 +61,15 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
     """Run a board a trace; `tell` is given what they do, as they do it. Raises GossamerError."""
     fleet = load_fleet(request.file, request.overrides)
     app = request.app or fleet.path.parent / "main"
+    check_backbone(fleet)
     read = read_recordings(fleet, request.traces, say)
     image, traces = build_fleet_image(fleet, read), list(read.values())
     check_boards(fleet, len(traces))
     say(check_fit(fleet, image))
     rules = rules_sources(fleet, image)
-    program = build_board(app, rules)
+    program = build_board(app, (*rules, *front_sources(fleet.own.front)))
     if request.emulate:
+        rules += front_sources(fleet.own.front, for_chip=True)
         board_image(rules)  # before anything is deleted
     radio = _model_radio(fleet, app, len(traces))
     kept = request.out or Path("runs") / f"{fleet.name}-try"

@@ -20,6 +20,7 @@ from gossamer.fleet.boards import Air, Board, Event, Message
 from gossamer.fleet.trace import Trace
 from gossamer.link.processes import die_with
 from gossamer.native import FIRMWARE, core_sources
+from gossamer.spec._fronts._sound import RATE_HZ
 from gossamer.spec.constants import PHASES
 from gossamer.toolchain import BARE, COUNTED, INSTRUCTIONS_A_CYCLE, MACHINE, Image, find_emulator
 from gossamer.twin_emu.firmware import PORT, RUN_TIME
@@ -33,17 +34,18 @@ class Costs:
 
     memory_bytes: int
     instructions: dict[str, int]
+    listening: int | None = None  # instructions per second of sound, from the samples to the answers
 
 
 def board_image(rules: Sequence[Path] = ()) -> Image:
     """Build (once per machine) a board of a fleet as a bare-metal program.
 
-    `rules` are the C files of the fleet's rule file. Raises ToolchainError.
+    `rules` are the generated files of the fleet's rules and backbone. Raises ToolchainError.
     """
     own = [*sorted((FIRMWARE / "fleet").glob("gs_*.c")), BARE / "gs_flash.c", FIRMWARE / "port/xtensa_fleet/main.c"]
     include = [BARE, *(FIRMWARE / name for name in ("fleet", "fleet/include", "port/pc"))]
     sources = [*core_sources(), *own, *RUN_TIME, *rules]
-    symbols = {"GS_CODE_BYTES": 128 * 1024}  # under ESP-IDF it runs from flash
+    symbols = {"GS_CODE_BYTES": (288 if rules else 128) * 1024}  # under ESP-IDF it runs from flash
     return toolchain.build_cached(
         toolchain.find(), sources, PORT / "link.ld", "gossamer-board.elf", include=include, symbols=symbols
     )
@@ -88,9 +90,9 @@ class EmulatedAir(Air):
     def costs(self, board: int) -> Costs:
         """Return what a board took so far."""
         self.doubles[board].say([(b"C", bytes(4))])
-        memory_bytes, *cycles = struct.unpack(f"<{1 + len(_WORK)}I", self.doubles[board].hear()[1])
+        memory_bytes, *cycles, samples, heard = struct.unpack(f"<{2 + len(_WORK)}IQ", self.doubles[board].hear()[1])
         counts = {name: round(INSTRUCTIONS_A_CYCLE * count) for name, count in zip(_WORK, cycles, strict=True) if count}
-        return Costs(memory_bytes, counts)
+        return Costs(memory_bytes, counts, round(INSTRUCTIONS_A_CYCLE * heard * RATE_HZ / samples) if samples else None)
 
     def _step(self) -> list[Event]:
         events = super()._step()

@@ -5,10 +5,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "gossamer.h"
+#include "gs_bytes.h"
+
 /* What goes there; behind the time, u32 ms, but for GS_LINE_FRAME, GS_LINE_ERROR and GS_LINE_PAUSE. */
 #define GS_LINE_FRAME 'F'  /* to others; also what comes */
 #define GS_LINE_PAUSE 'P'  /* all is done until the time that was given */
-#define GS_LINE_WINDOW 'W' /* u8 label, f32 probability, u32 round */
+#define GS_LINE_WINDOW 'W' /* as gs_line_tell_window writes it */
 #define GS_LINE_ROUND 'R'  /* u32 round, f32 accuracy */
 #define GS_LINE_LABEL 'L'  /* u8 label, u8 error, u32 last ms */
 #define GS_LINE_TEXT 'T'
@@ -19,10 +22,12 @@
 #define GS_LINE_FAILED 'X' /* why the fleet did not start */
 
 /* And, where they are asked for, the calls of gs_fleet.h in their order, behind the time: port/xtensa_fleet makes them again. */
-#define GS_CALL_INIT 'i'  /* the nonce */
-#define GS_CALL_SENSE 's' /* i16 a channel; nothing: a gap */
-#define GS_CALL_LABEL 'l' /* as GS_LINE_LABEL */
-#define GS_CALL_ADD 'a'   /* u8 label, features */
+#define GS_CALL_INIT 'i'   /* the nonce */
+#define GS_CALL_SENSE 's'  /* readings, an i16 per channel, or a picture; nothing: a gap */
+#define GS_CALL_LABEL 'l'  /* as GS_LINE_LABEL */
+#define GS_CALL_ADD 'a'    /* u8 label, features */
+#define GS_CALL_FORGET 'x' /* u16 board */
+#define GS_CALL_NORMAL 'n' /* u32 ms */
 #define GS_CALL_FRAME 'f'
 #define GS_CALL_WORK 'w'
 
@@ -36,6 +41,15 @@ void gs_line_put(char kind, const void *data, size_t len);
 
 /* Put with the time ahead. */
 void gs_line_tell(char kind, const void *data, size_t len);
+
+static inline void gs_line_tell_window(const gossamer_guess_t *guess)
+{
+    uint8_t window[15] = {[0] = guess->label, [13] = guess->likeliest, [14] = guess->event};
+    gs_store_f32(window + 1, guess->probability);
+    gs_store_u32(window + 5, guess->round);
+    gs_store_f32(window + 9, guess->distance);
+    gs_line_tell(GS_LINE_WINDOW, window, sizeof window);
+}
 
 /* Wait for a message; ends the program with the line. Valid until the next call. */
 char gs_line_get(const uint8_t **data, size_t *len);

@@ -5,15 +5,20 @@
 
 #include "gs_bytes.h"
 
-/* The file: u32 channels, then rows: u32 ms, u32 pins 0 to 31, u32 pins 32 to 63, u8 said, u8 is_read, i16 a channel. */
+/* The file: u32 channels, then rows: u32 ms, u32 pins 0 to 31, u32 pins 32 to 63, u8 said, u8 is_read, i16 a channel.
+   With HAS_SAID_MS in the first word, a u32 said_ms precedes the readings. */
 #define HEAD_BYTES 4u
 #define ROW_BYTES 14u
-#define PAGE_ROWS 1024u
+#define HAS_SAID_MS 0x80000000u
+#define SAID_MS 3000u /* without it */
+#define PAGE_BYTES 0x10000u
 #define PAGES 4u /* the sensor and the labels are read at two places, and each may be at the edge of a page */
 
 static FILE *file;
 static uint32_t channels;
 static uint32_t rows;
+static uint32_t page_rows;
+static size_t readings_at; /* in a row */
 
 /* The parts of the file that are in memory. */
 static struct {
@@ -24,7 +29,7 @@ static struct {
 
 static size_t row_bytes(void)
 {
-    return ROW_BYTES + 2 * (size_t)channels;
+    return readings_at + 2 * (size_t)channels;
 }
 
 static void need(bool is_done, const char *what)
@@ -40,10 +45,12 @@ void gs_trace_open(const char *path)
     uint8_t head[HEAD_BYTES];
     file = fopen(path, "rb");
     need(file && fread(head, 1, sizeof head, file) == sizeof head && !fseek(file, 0, SEEK_END), path);
-    channels = gs_load_u32(head);
+    channels = gs_load_u32(head) & ~HAS_SAID_MS;
+    readings_at = ROW_BYTES + (gs_load_u32(head) & HAS_SAID_MS ? 4 : 0);
+    page_rows = (uint32_t)(PAGE_BYTES / row_bytes()) + 2;
     rows = (uint32_t)(((size_t)ftell(file) - HEAD_BYTES) / row_bytes());
     for (uint32_t i = 0; i < PAGES; ++i) {
-        pages[i].bytes = malloc(PAGE_ROWS * row_bytes());
+        pages[i].bytes = malloc(page_rows * row_bytes());
         pages[i].number = UINT32_MAX;
         need(pages[i].bytes, path);
     }
@@ -58,8 +65,8 @@ static const uint8_t *page(uint32_t number)
         place = pages[i].number == number || pages[i].used < pages[place].used ? i : place;
     }
     if (pages[place].number != number) {
-        const uint32_t first = number * PAGE_ROWS;
-        const size_t count = rows - first < PAGE_ROWS ? rows - first : PAGE_ROWS;
+        const uint32_t first = number * page_rows;
+        const size_t count = rows - first < page_rows ? rows - first : page_rows;
         need(!fseek(file, (long)(HEAD_BYTES + first * row_bytes()), SEEK_SET) &&
                  fread(pages[place].bytes, row_bytes(), count, file) == count,
              "trace.bin");
@@ -74,12 +81,13 @@ bool gs_trace_row(uint32_t at, gs_trace_row_t *row)
     if (at >= rows) {
         return false;
     }
-    const uint8_t *from = page(at / PAGE_ROWS) + at % PAGE_ROWS * row_bytes();
+    const uint8_t *from = page(at / page_rows) + at % page_rows * row_bytes();
     *row = (gs_trace_row_t){.ms = gs_load_u32(from),
                             .pins = gs_load_u32(from + 4) | (uint64_t)gs_load_u32(from + 8) << 32,
                             .said = from[12],
+                            .said_ms = readings_at > ROW_BYTES ? gs_load_u32(from + ROW_BYTES) : SAID_MS,
                             .is_read = from[13] != 0,
-                            .readings = from + ROW_BYTES};
+                            .readings = from + readings_at};
     return true;
 }
 

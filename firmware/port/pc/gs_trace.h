@@ -11,6 +11,7 @@ typedef struct {
     uint32_t ms;
     uint64_t pins;           /* levels, by number */
     uint8_t said;            /* a label that somebody gave then; GS_TRACE_NOBODY: nobody did */
+    uint32_t said_ms;        /* how far back it reaches */
     bool is_read;            /* there are readings */
     const uint8_t *readings; /* valid until the next call */
 } gs_trace_row_t;
@@ -27,7 +28,7 @@ bool gs_trace_read(uint32_t ms, uint32_t age_ms, int16_t *channels);
 /* Row number `at`; false: the trace has ended. */
 bool gs_trace_row(uint32_t at, gs_trace_row_t *row);
 
-/* Numbers of a reading. */
+/* Numbers in a row: a reading, a picture, or a block of sound. */
 uint32_t gs_trace_channels(void);
 
 #endif

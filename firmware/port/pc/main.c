@@ -24,17 +24,19 @@
 #define IMAGE_BYTES_MAX 0x100000u
 #define PATH_BYTES 1024
 #define TEXT_BYTES 256
-#define SAID_MS 3000u /* what a label of the trace is about */
+#define IDLE_US 1000000u /* between the gaps after the end of a trace */
 
 void app_main(void);
 
 static const char *folder;
 static uint32_t start_number;
+static uint64_t began_us; /* of the fleet */
 static FILE *flash;
 static bool tells_calls;
 static uint32_t period_ms;
 
-static uint32_t rate_hz;
+static gs_fleet_config_t form;
+static gs_front_plan_t plan;
 static bool is_starting; /* from gs_os_open until the learning task first looks for frames */
 static char last_log[TEXT_BYTES];
 
@@ -187,20 +189,73 @@ static void speak(void *arg)
     for (uint32_t at = 0; gs_trace_row(at, &row); ++at) {
         if (row.said != GS_TRACE_NOBODY && row.ms >= on_now_ms(NULL)) {
             gs_tasks_sleep_until_us(1000 * (uint64_t)row.ms);
-            (void)gossamer_label(row.said, SAID_MS);
+            (void)gossamer_label(row.said, row.said_ms);
         }
     }
     gs_tasks_end();
+}
+
+/* Copy a row's readings as the application would feed them; returns their bytes. */
+static size_t unpack(const uint8_t *readings, void *block)
+{
+    const uint32_t numbers = gs_trace_channels();
+    for (uint32_t i = 0; i < numbers; ++i) {
+        if (plan.look) {
+            ((uint8_t *)block)[i] = readings[2 * i];
+        } else {
+            ((int16_t *)block)[i] = (int16_t)gs_load_u16(readings + 2 * i);
+        }
+    }
+    return plan.look ? numbers : numbers * sizeof(int16_t);
+}
+
+/* A picture is due at the time of its row, and a block of sound when it has ended. Between pictures there are no gaps. */
+static gs_os_block_t play(void)
+{
+    static uint32_t at;
+    static void *block;
+    const size_t count = gs_trace_channels() / form.channels;
+    const uint64_t lasts_us = plan.look ? 0 : 1000000u * count / form.rate_hz;
+    gs_trace_row_t row;
+    block = block ? block : malloc(gs_trace_channels() * sizeof(int16_t));
+    while (gs_trace_row(at, &row)) {
+        const uint64_t due_us = 1000 * (uint64_t)row.ms + lasts_us;
+        ++at;
+        if (due_us < began_us || (plan.look && !row.is_read)) {
+            continue;
+        }
+        const size_t bytes = row.is_read ? unpack(row.readings, block) : 0;
+        gs_tasks_sleep_until_us(due_us);
+        tell_call(GS_CALL_SENSE, block, bytes);
+        return (gs_os_block_t){bytes && !plan.look ? block : NULL, count, bytes && plan.look ? block : NULL};
+    }
+    gs_tasks_sleep_until_us(gs_tasks_now_us() + IDLE_US);
+    tell_call(GS_CALL_SENSE, "", 0);
+    return (gs_os_block_t){0};
+}
+
+static void on_forget(uint16_t board)
+{
+    uint8_t word[2];
+    gs_store_u16(word, board);
+    tell_call(GS_CALL_FORGET, word, sizeof word);
+}
+
+static void on_normal(uint32_t for_ms)
+{
+    uint8_t word[4];
+    gs_store_u32(word, for_ms);
+    tell_call(GS_CALL_NORMAL, word, sizeof word);
 }
 
 bool gs_os_open(gs_os_board_t *board)
 {
     gs_identity_t identity;
     gs_config_t config;
-    gs_fleet_config_t form;
     uint32_t bad_word;
     size_t len;
     is_starting = true;
+    began_us = gs_tasks_now_us();
     uint8_t *bytes = read_file("identity.bin", &len);
     if (!gs_identity_read(&identity, bytes, len, IMAGE_BYTES_MAX)) {
         fprintf(stderr, "%s/identity.bin: names no board\n", folder);
@@ -213,8 +268,12 @@ bool gs_os_open(gs_os_board_t *board)
     if (!gs_config_load(&config, board->image, board->image_len, &bad_word) &&
         !gs_fleet_config_load(&form, &config,
                               &bad_word)) { /* otherwise the fleet refuses the image, and reads nothing */
-        rate_hz = form.rate_hz;
+        plan = gs_front_get(form.front)->plan(&form);
     }
+    board->has_trace = true;
+    board->play = plan.is_sound || plan.look ? play : NULL;
+    board->on_forget = on_forget;
+    board->on_normal = on_normal;
     open_flash();
     board->port = (gs_fleet_port_t){.now_ms = on_now_ms,
                                     .send = on_send,
@@ -294,8 +353,8 @@ bool gs_os_read(const gossamer_app_t *app, int16_t *channels)
 {
     static gs_os_pace_t pace;
     (void)app;
-    const bool is_read =
-        !gs_os_is_late(&pace, gs_tasks_now_us(), rate_hz) && gs_trace_read(on_now_ms(NULL), 2 * period_ms, channels);
+    const bool is_read = !gs_os_is_late(&pace, gs_tasks_now_us(), form.rate_hz) &&
+                         gs_trace_read(on_now_ms(NULL), 2 * period_ms, channels);
     tell_call(GS_CALL_SENSE, channels, is_read ? gs_trace_channels() * sizeof *channels : 0);
     return is_read;
 }
@@ -319,10 +378,7 @@ void gs_os_on_add(const uint8_t *features, size_t len, uint8_t label)
 
 void gs_os_on_window(const gossamer_guess_t *guess)
 {
-    uint8_t window[9] = {guess->label};
-    gs_store_f32(window + 1, guess->probability);
-    gs_store_u32(window + 5, guess->round);
-    gs_line_tell(GS_LINE_WINDOW, window, sizeof window);
+    gs_line_tell_window(guess);
 }
 
 void gs_os_on_round(uint32_t round, float accuracy)

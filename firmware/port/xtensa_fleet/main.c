@@ -6,7 +6,7 @@
 #include "gs_fleet.h"
 #include "gs_line.h"
 
-#define LINE_COSTS 'C' /* asked for and told: u32 bytes of memory, then `longest` */
+#define LINE_COSTS 'C' /* asked for and told: u32 bytes of memory, then the rest of `costs` */
 #define SAMPLES_BYTES 0x40000u
 #define CHECKPOINTS_BYTES 0x80000u
 #define IMAGE_BYTES_MAX 0x100000u
@@ -15,8 +15,9 @@ enum { WINDOW = GS_PHASE_WORDS, PILOT, KINDS };
 
 extern uint8_t gs_experiment[], gs_checkpoints[]; /* link.ld; this machine's flash is memory */
 
-/* Where the build has no rules of an author. */
+/* Where the build has no rules of an author, or no backbone. */
 __attribute__((weak)) const gs_rules_t gs_rules = {0};
+__attribute__((weak)) const gs_backbone_t gs_backbone = {0};
 
 static gs_fleet_t fleet;
 static uint32_t now_ms;
@@ -24,6 +25,8 @@ static uint32_t line_cycles; /* spent on the line, which a board does not have *
 static struct {
     uint32_t memory_bytes;
     uint32_t longest[KINDS]; /* cycles of one call */
+    uint32_t sound_samples;
+    uint32_t sound_cycles[2]; /* of all calls that had them; low word first */
 } costs;
 
 static void put(const void *data, size_t len)
@@ -116,6 +119,7 @@ static void start(const uint8_t *data)
         .send = on_send,
         .note = on_note,
         .rules = &gs_rules,
+        .backbone = &gs_backbone,
         .samples = {gs_checkpoints, on_read, on_erase, on_program, SAMPLES_BYTES},
         .checkpoints = {gs_checkpoints + SAMPLES_BYTES, on_read, on_erase, on_program, CHECKPOINTS_BYTES}};
     gs_identity_t who;
@@ -131,14 +135,21 @@ static void start(const uint8_t *data)
     }
 }
 
-static void sense(const void *channels)
+static void sense(const uint8_t *data, size_t len)
 {
+    const size_t reading_bytes = fleet.fleet.channels * sizeof(int16_t);
     gossamer_guess_t guess;
-    if (gs_fleet_sense(&fleet, channels, &guess)) {
-        uint8_t window[9] = {guess.label};
-        gs_store_f32(window + 1, guess.probability);
-        gs_store_u32(window + 5, guess.round);
-        gs_line_tell(GS_LINE_WINDOW, window, sizeof window);
+    if (len == 0 || fleet.sense.plan.look) {
+        if (gs_fleet_look(&fleet, len ? data : NULL, &guess)) {
+            gs_line_tell_window(&guess);
+        }
+        return;
+    }
+    for (size_t at = 0, count; at < len; at += count * reading_bytes) {
+        count = (len - at) / reading_bytes;
+        if (gs_fleet_feed(&fleet, (const void *)(data + at), &count, &guess)) {
+            gs_line_tell_window(&guess);
+        }
     }
 }
 
@@ -148,13 +159,19 @@ static uint32_t call(char kind, const uint8_t *data, size_t len)
     const uint32_t next = fleet.is_stepping ? fleet.node.phase : fleet.node.sharing_done ? GS_PHASE_MERGE : PILOT;
     switch (kind) {
     case GS_CALL_SENSE:
-        sense(len ? data : NULL);
+        sense(data, len);
         return WINDOW;
     case GS_CALL_LABEL:
         (void)gs_fleet_label(&fleet, data[0], gs_load_u32(data + 2));
         return PILOT;
     case GS_CALL_ADD:
         (void)gs_fleet_add(&fleet, data + 1, data[0]);
+        return PILOT;
+    case GS_CALL_FORGET:
+        (void)gs_fleet_forget(&fleet, gs_load_u16(data));
+        return PILOT;
+    case GS_CALL_NORMAL:
+        (void)gs_fleet_normal(&fleet, gs_load_u32(data));
         return PILOT;
     case GS_CALL_FRAME:
         (void)gs_fleet_on_frame(&fleet, data, len);
@@ -189,6 +206,11 @@ int main(void)
             uint32_t *longest = &costs.longest[call(kind, data, len - 4)];
             const uint32_t took = gs_board_busy_cycles() - line_cycles - begun;
             *longest = took > *longest ? took : *longest;
+            if (kind == GS_CALL_SENSE && fleet.sense.plan.is_sound && len > 4) {
+                costs.sound_samples += (len - 4) / sizeof(int16_t);
+                costs.sound_cycles[0] += took;
+                costs.sound_cycles[1] += costs.sound_cycles[0] < took;
+            }
         }
     }
 }

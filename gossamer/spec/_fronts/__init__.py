@@ -3,16 +3,44 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import ClassVar, Final
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.spec import fmath
 from gossamer.spec._registry import implementation
 from gossamer.spec.constants import Front
 
 F32 = NDArray[np.float32]
+I8 = NDArray[np.int8]
+_LIMITS: Final = {"channels": 64, "rate_hz": 1000, "window": 1024, "step": 1024}
+
+
+@dataclass(frozen=True)
+class Backbone:
+    """Describe an int8 model whose output a front end uses as features.
+
+    `run` maps inputs [n, steps, numbers] to outputs [n, steps, outputs]; it resets the model's state before each of the
+    n sequences. This package has no evaluator, so whoever computes features supplies one.
+    """
+
+    name: str  # as the fleet file has it
+    path: Path
+    crc: int  # CRC-32 of the file
+    shape: tuple[int, ...]  # of the input
+    scale: float
+    zero_point: int
+    outputs: int
+    run: Callable[[I8], I8] | None = field(default=None, compare=False)
+
+    def __call__(self, inputs: I8) -> I8:
+        """Call `run`."""
+        assert self.run is not None, "use gossamer.fleet._front.front_features"
+        return self.run(inputs)
 
 
 @dataclass(frozen=True)
@@ -24,6 +52,30 @@ class FrontEnd(ABC):
 
     channels: int
     window: int  # readings
+    step: int = field(default=1, kw_only=True)  # readings from one window to the next
+    rate_hz: int = field(default=1, kw_only=True)
+
+    is_sound: ClassVar[bool] = False
+
+    @classmethod
+    def defaults(cls, given: Mapping[str, object], is_event: bool) -> dict[str, object]:
+        """Return values for the keys that a `front` table may leave out. The `given` ones are not validated yet."""
+        return {}
+
+    @property
+    def picture(self) -> tuple[int, int, int] | None:
+        """Return the height, width and colours of the picture that a reading is; None for other readings."""
+        return None
+
+    @classmethod
+    def limits(cls, backbone: Backbone | None) -> Mapping[str, int]:
+        """Return the greatest `channels`, `rate_hz`, `window` and `step`."""
+        return _LIMITS
+
+    @classmethod
+    def refuses(cls, backbone: Backbone) -> str | None:
+        """Say which input a backbone must have, if this one does not. Called for front ends with the option `file`."""
+        return None
 
     @property
     @abstractmethod
@@ -56,8 +108,14 @@ def remove_mean(values: F32) -> tuple[F32, F32]:
 
 
 def row_sums(values: F32) -> F32:
-    """Add up each row of values [n, N], in order from +0."""
-    total = np.zeros(len(values), np.float32)
-    for column in values.T:
+    """Add up values [..., N] along the last axis, in order from +0."""
+    total = np.zeros(values.shape[:-1], np.float32)
+    for column in np.moveaxis(values, -1, 0):
         total = total + column
     return total
+
+
+def to_int8(values: F32) -> I8:
+    """Round values to the input of a backbone."""
+    rounded: F32 = fmath.rint(np.clip(values, np.float32(-128), np.float32(127)))
+    return rounded.astype(np.int8)

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import combinations
+from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,13 +15,28 @@ from gossamer.spec import fmath
 from gossamer.spec._fronts import F32, FrontEnd, remove_mean, row_sums
 from gossamer.spec.constants import FRONT_BANDS
 
+_PARTS: Final = 16  # of a window, for `shape`
+_UNIT: Final = np.float32(32)  # a ratio of 1; scaling treats a spread below 1 as noise
 
+
+@dataclass(frozen=True)
 class Motion(FrontEnd):
-    """Give the logarithms of each channel's energy and of the power in the bands of its spectrum."""
+    """Give the logarithms of each channel's energy and of the power in the bands of its spectrum.
+
+    These ignore sign and order. `pose` adds the channels' means and correlations, and `shape` their course in time.
+    """
+
+    pose: bool = False
+    shape: bool = False
+
+    @classmethod
+    def defaults(cls, given: Mapping[str, object], is_event: bool) -> dict[str, object]:
+        return {"shape": True} if is_event and given.get("pose") is True else {}
 
     @property
     def features(self) -> int:
-        return self.channels * (1 + FRONT_BANDS)
+        pose = self.channels * (self.channels + 1) // 2
+        return self.channels * (1 + FRONT_BANDS + self.shape * _PARTS) + self.pose * pose
 
     def problems(self) -> Iterator[tuple[str, str]]:
         least = 2 * FRONT_BANDS
@@ -28,16 +45,23 @@ class Motion(FrontEnd):
 
     def tables(self) -> list[F32]:
         tables = Tables.of(self.window)
-        return [tables.hann, tables.cosine, tables.sine]
+        options = [np.array([self.pose, self.shape], np.float32)] if self.pose or self.shape else []
+        return [tables.hann, tables.cosine, tables.sine, *options]
 
     def read(self, readings: NDArray[np.int16]) -> tuple[F32, F32]:
-        lively = np.zeros(len(readings), np.float32)
-        columns: list[F32] = []
         tables = Tables.of(self.window)
-        for channel in range(self.channels):
-            centred, energy = remove_mean(readings[:, :, channel].astype(np.float32))
-            lively = lively + energy
-            columns += [fmath.log(energy + np.float32(1)), *_bands(centred, tables)]
+        channels = [readings[:, :, channel].astype(np.float32) for channel in range(self.channels)]
+        centred, energies = zip(*map(remove_mean, channels), strict=True)
+        lively = row_sums(np.stack(energies, axis=1))
+        columns: list[F32] = []
+        for values, energy in zip(centred, energies, strict=True):
+            columns += [fmath.log(energy + np.float32(1)), *_bands(values, tables)]
+        if self.pose:
+            columns += _pose(channels, centred, energies)
+        if self.shape:
+            columns += _shape(centred, lively)
+            # A shape depends on where the event lies in the window, so a label prefers the window that centres it.
+            lively = row_sums(np.stack([row_sums(values * values * tables.hann) for values in centred], axis=1))
         return np.stack(columns, axis=1), lively
 
 
@@ -60,25 +84,46 @@ class Tables:
         )
 
 
+def power_spectrum(windowed: F32, tables: Tables) -> F32:
+    """Return re * re + im * im [N / 2 + 1, n] of the Fourier transform of each column of `windowed` [N, n]."""
+    count, columns = windowed.shape
+    bits = count.bit_length() - 1
+    re = windowed[[int(f"{i:0{bits}b}"[::-1], 2) for i in range(count)]]
+    im = np.zeros_like(re)
+    for half in (1 << bit for bit in range(bits)):
+        c, s = (wave[:: count // 2 // half, None] for wave in (tables.cosine, tables.sine))
+        (re_i, re_j), (im_i, im_j) = (
+            part.reshape(count // 2 // half, 2, half, columns).swapaxes(0, 1) for part in (re, im)
+        )
+        x = c * re_j - s * im_j
+        y = c * im_j + s * re_j
+        re_j[:], im_j[:] = re_i - x, im_i - y
+        re_i += x
+        im_i += y
+    re, im = re[: count // 2 + 1], im[: count // 2 + 1]
+    return re * re + im * im
+
+
 def _bands(centred: F32, tables: Tables) -> Sequence[F32]:
     """Return the logarithm of the power in each band of the spectrum."""
     window = centred.shape[1]
-    bits = window.bit_length() - 1
-    bit_reversed = [int(f"{i:0{bits}b}"[::-1], 2) for i in range(window)]
-    re = np.zeros_like(centred)
-    re[:, bit_reversed] = centred * tables.hann
-    im = np.zeros_like(centred)
-    half = 1
-    while half < window:
-        for k in range(half):
-            c, s = tables.cosine[k * (window // 2 // half)], tables.sine[k * (window // 2 // half)]
-            i = np.arange(k, window, 2 * half)
-            j = i + half
-            x = c * re[:, j] - s * im[:, j]
-            y = c * im[:, j] + s * re[:, j]
-            re[:, j], im[:, j] = re[:, i] - x, im[:, i] - y
-            re[:, i], im[:, i] = re[:, i] + x, im[:, i] + y
-        half *= 2
-    power = re * re + im * im
+    power = power_spectrum(np.ascontiguousarray((centred * tables.hann).T), tables).T
     wide = window // 2 // FRONT_BANDS
     return [fmath.log(row_sums(power[:, 1 + at : 1 + at + wide]) + np.float32(1)) for at in range(0, window // 2, wide)]
+
+
+def _pose(channels: Sequence[F32], centred: Sequence[F32], energies: Sequence[F32]) -> list[F32]:
+    """Return the mean of each channel, then the correlation of each pair."""
+    count = np.float32(channels[0].shape[1])
+    spreads = [fmath.sqrt(energy + np.float32(1)) for energy in energies]
+    return [row_sums(values) / count for values in channels] + [
+        row_sums(centred[i] * centred[j]) / count * _UNIT / (spreads[i] * spreads[j])
+        for i, j in combinations(range(len(channels)), 2)
+    ]
+
+
+def _shape(centred: Sequence[F32], lively: F32) -> list[F32]:
+    """Return the mean of each channel in each part of the window, relative to the spread of all channels."""
+    wide = centred[0].shape[1] // _PARTS
+    factor = _UNIT / (fmath.sqrt(lively / np.float32(len(centred)) + np.float32(1)) * np.float32(wide))
+    return [row_sums(values[:, at * wide : (at + 1) * wide]) * factor for values in centred for at in range(_PARTS)]

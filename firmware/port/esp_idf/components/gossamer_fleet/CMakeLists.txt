@@ -5,11 +5,23 @@ set(node "${here}/../gossamer_node")
 
 file(GLOB fleet "${firmware}/fleet/*.c")
 
+# The backbone of the front end, as `gossamer fleet build -o DIR` writes it: idf.py -DGOSSAMER_BACKBONE=DIR/backbone.c build
+# The linker leaves out the kernels that it does not call.
+set(backbone)
+set(kernels "${firmware}/q8" "${firmware}/f32" "${firmware}/signal")
+if(GOSSAMER_BACKBONE)
+    get_filename_component(definition "${GOSSAMER_BACKBONE}" ABSOLUTE BASE_DIR "${CMAKE_SOURCE_DIR}")
+    get_filename_component(generated "${definition}" DIRECTORY)
+    file(GLOB backbone "${firmware}/q8/*.c" "${firmware}/f32/*.c" "${firmware}/signal/*.c")
+    list(APPEND backbone "${definition}" "${generated}/backbone_net.c" "${generated}/backbone_net_vector.S")
+endif()
+
 idf_component_register(
-    SRCS ${fleet} "${here}/src/gs_os_idf.c" "${here}/src/gs_topics.c"
+    SRCS ${fleet} ${backbone} "${here}/src/gs_os_idf.c" "${here}/src/gs_topics.c"
     INCLUDE_DIRS "${firmware}/fleet/include"
     PRIV_INCLUDE_DIRS
         "${here}/src" "${firmware}/fleet" "${firmware}/core" "${firmware}/port/bare" "${node}/src" "${node}/portable"
+        ${kernels}
     PRIV_REQUIRES gossamer_node bootloader_support esp_event esp_timer mqtt)
 
 # Every result is decided by SPEC.md, to the bit: no contraction to fused products, none of -ffast-math.
@@ -18,4 +30,7 @@ target_compile_options(${COMPONENT_LIB} PRIVATE
 set_source_files_properties(${fleet} PROPERTIES COMPILE_OPTIONS "-std=c11")
 if(GOSSAMER_RULES)
     target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_HAS_RULES) # gossamer_node compiles the rules
+endif()
+if(GOSSAMER_BACKBONE)
+    target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_HAS_BACKBONE)
 endif()

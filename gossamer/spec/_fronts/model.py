@@ -1,0 +1,111 @@
+"""The front end `model` (SPEC.md 15.2)."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.spec._fronts import F32, I8, Backbone, FrontEnd, remove_mean, row_sums, to_int8
+
+_SIDE_MIN: Final = 8  # of a picture; [1, 128, 6, 1] is a window of six channels
+_PICTURE_BYTES_MAX: Final = 1 << 18
+
+
+@dataclass(frozen=True)
+class Model(FrontEnd):
+    """Give the int8 outputs of a model that reads a picture or a window of readings.
+
+    A pixel p becomes the input p - 128. A reading is divided by `counts_per_unit` and quantized as the model states.
+    """
+
+    file: Backbone | None = None
+    counts_per_unit: float = 1.0
+
+    @classmethod
+    def defaults(cls, given: Mapping[str, object], is_event: bool) -> dict[str, object]:
+        if not isinstance(backbone := given.get("file"), Backbone):
+            return {}
+        if _picture_of(backbone) and given.get("window", 1) == 1:
+            return {"channels": math.prod(backbone.shape), "rate_hz": 1, "window": 1, "step": 1}
+        sizes = _sizes(backbone)
+        return {"window": sizes[0], "channels": sizes[1]} if len(sizes) == 2 else {}
+
+    @classmethod
+    def limits(cls, backbone: Backbone | None) -> Mapping[str, int]:
+        is_picture = backbone is not None and _picture_of(backbone)
+        return {**super().limits(backbone), **({"channels": _PICTURE_BYTES_MAX} if is_picture else {})}
+
+    @classmethod
+    def refuses(cls, backbone: Backbone) -> str | None:
+        sizes, limits = _sizes(backbone), super().limits(backbone)
+        if _picture_of(backbone):
+            fits = math.prod(sizes) <= _PICTURE_BYTES_MAX
+            return None if fits else f"a board has no room for a picture of more than {_PICTURE_BYTES_MAX:,} bytes"
+        if len(sizes) < 2 or (len(sizes) == 2 and sizes[0] <= limits["window"] and sizes[1] <= limits["channels"]):
+            return None
+        readings = f"[1, window, channels] up to {limits['window']} and {limits['channels']}"
+        return f"`model` needs a picture [1, height, width, 1 or 3], or readings {readings}"
+
+    @property
+    def backbone(self) -> Backbone:
+        """Return `file`, which a fleet file must name."""
+        assert self.file is not None
+        return self.file
+
+    @property
+    def features(self) -> int:
+        return self.backbone.outputs
+
+    @property
+    def picture(self) -> tuple[int, int, int] | None:
+        return _picture_of(self.backbone) if self.window == 1 else None
+
+    def problems(self) -> Iterator[tuple[str, str]]:
+        sizes, numbers = _sizes(self.backbone), math.prod(self.backbone.shape)
+        because = f"as {self.backbone.name} has the input {list(self.backbone.shape)}"
+        if self.picture:
+            wanted = {"channels": numbers, "step": 1, "counts_per_unit": 1}
+        elif len(sizes) == 2:
+            wanted = {"window": sizes[0], "channels": sizes[1]}
+        elif len(sizes) == 3:
+            wanted = {"window": 1}
+        else:
+            wanted = {"channels": 1} if numbers % self.channels else {"window": numbers // self.channels}
+        yield from ((name, f"{value}, {because}") for name, value in wanted.items() if getattr(self, name) != value)
+        if not self.picture and self.channels > super().limits(None)["channels"]:
+            yield "channels", f"1 .. {super().limits(None)['channels']}"
+        if not 1e-6 <= self.counts_per_unit <= 1e6:
+            yield "counts_per_unit", "0.000001 .. 1000000"
+
+    def tables(self) -> list[F32]:
+        """Return the factor and offset that turn a reading into an input; pictures have none."""
+        factor = 1 / (self.counts_per_unit * self.backbone.scale)
+        return [] if self.picture else [np.array([factor, self.backbone.zero_point], np.float32)]
+
+    def inputs(self, readings: NDArray[np.int16]) -> I8:
+        """Return the backbone's inputs [n, numbers] of readings [n, window, channels]."""
+        factor, offset = np.array([1, -128], np.float32) if self.picture else self.tables()[0]
+        return to_int8(readings.reshape(len(readings), -1).astype(np.float32) * factor + offset)
+
+    def read(self, readings: NDArray[np.int16]) -> tuple[F32, F32]:
+        features = self.backbone(self.inputs(readings)[:, None])[:, 0].astype(np.float32)
+        if self.picture:
+            return features, np.zeros(len(readings), np.float32)
+        energies = [remove_mean(readings[:, :, channel].astype(np.float32))[1] for channel in range(self.channels)]
+        return features, row_sums(np.stack(energies, axis=1))
+
+
+def _sizes(backbone: Backbone) -> list[int]:
+    return [size for size in backbone.shape if size > 1]
+
+
+def _picture_of(backbone: Backbone) -> tuple[int, int, int] | None:
+    match backbone.shape:
+        case (1, height, width, 1 | 3 as colours) if min(height, width) >= _SIDE_MIN:
+            return height, width, colours
+    return None

@@ -1,0 +1,66 @@
+"""The front end `words` (SPEC.md 15.2)."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from gossamer.spec._fronts import F32, Backbone, row_sums, to_int8
+from gossamer.spec._fronts._sound import BANDS, HOP, Sound
+
+_FRAMES: Final = 8  # that the backbone takes at a time
+_STEPS: Final = 16  # of a window: the speech embedding looks back over 10, and the mean over 6 more
+_POOLED: Final = 7
+
+
+@dataclass(frozen=True)
+class Words(Sound):
+    """Give the mean of the last outputs of a streaming speech embedding, which reads log10(power) + 2 of each band."""
+
+    file: Backbone | None = None
+
+    @classmethod
+    def refuses(cls, backbone: Backbone) -> str | None:
+        if [size for size in backbone.shape if size > 1] == [_FRAMES, BANDS]:
+            return None
+        return f"`words` needs a streaming model of [1, {_FRAMES}, {BANDS}, 1]; `gossamer backbone words` makes one"
+
+    @property
+    def backbone(self) -> Backbone:
+        """Return `file`, which a fleet file must name."""
+        assert self.file is not None
+        return self.file
+
+    @property
+    def features(self) -> int:
+        return self.backbone.outputs
+
+    def problems(self) -> Iterator[tuple[str, str]]:
+        if self.step != _FRAMES * HOP:
+            yield "step", str(_FRAMES * HOP)
+        elif self.window != _STEPS * self.step:
+            yield "window", str(_STEPS * self.step)
+        else:
+            yield from super().problems()
+
+    def tables(self) -> list[F32]:
+        return [*super().tables(), self._quantization()]
+
+    def features_of(self, levels: F32) -> F32:
+        factor, offset = self._quantization()
+        return self.pool(
+            self.backbone(to_int8(levels * factor + offset).reshape(*levels.shape[:2], -1)).astype(np.float32)
+        )
+
+    def pool(self, outputs: F32) -> F32:
+        """Return the features [n, windows, features] of the backbone's outputs [n, steps, features]."""
+        return row_sums(self.by_window(outputs)[..., -_POOLED:]) / np.float32(_POOLED)
+
+    def _quantization(self) -> F32:
+        """Return the factor and offset that turn a natural logarithm into the backbone's input."""
+        scale, zero_point = self.backbone.scale, self.backbone.zero_point
+        return np.array([1 / (math.log(10) * scale), 2 / scale + zero_point], np.float32)
