@@ -24,6 +24,7 @@ _NUMBERS = (
     "MTU_MAX", "REPLAY_WINDOW",
     "IMAGE_MAGIC", "IMAGE_HEADER_BYTES", "CANONICAL_NAN", "DATA_TYPE_MIN", "RULES_STEPS", "RULES_STEPS_EACH",
     "FLEET_MAGIC", "FLEET_VERSION", "FRONT_BANDS",
+    "EXAMPLES_MAX", "SOURCES_MAX", "SEALED", "AEAD_NONCE_BYTES", "AEAD_TAG_BYTES", "SEAL_BYTES",
 )  # fmt: skip
 _ENUMS: tuple[tuple[str, type[IntEnum] | type[IntFlag]], ...] = (
     ("STREAM", constants.Stream),

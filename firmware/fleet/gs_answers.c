@@ -48,3 +48,6 @@ void gs_answers_merge(gs_fleet_t *fleet)
     }
     gs_fleet_leave(fleet);
 }
+
+#define GS_PARTS
+#include "gs_discriminant.c"

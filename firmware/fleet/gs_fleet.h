@@ -31,6 +31,19 @@ typedef struct {
     uint32_t trouble; /* GS_TROUBLE_... */
 } gs_status_t;
 
+#define GS_AEAD_AAD_BYTES 3u
+
+/* One run of AES-256-GCM. `len` counts the plaintext; the ciphertext is followed by its tag of GS_AEAD_TAG_BYTES. */
+typedef struct {
+    bool opens;           /* decrypt and check; otherwise encrypt */
+    const uint8_t *key;   /* GS_KEY_BYTES; the same in all calls */
+    const uint8_t *nonce; /* GS_AEAD_NONCE_BYTES */
+    const uint8_t *aad;   /* GS_AEAD_AAD_BYTES, which are authenticated but not encrypted */
+    const uint8_t *in;
+    size_t len;
+    uint8_t *out; /* does not overlap `in` */
+} gs_aead_t;
+
 typedef struct {
     void *ctx;
     uint32_t (*now_ms)(void *ctx); /* counts up modulo 2^32 */
@@ -50,7 +63,12 @@ typedef struct {
     gs_flash_driver_t checkpoints;
     uint8_t nonce[GS_NONCE_BYTES]; /* as gs_port_t has it */
     const gs_rules_t *rules;       /* likewise */
+<<<<<<< Updated upstream
     const gs_backbone_t *backbone; /* NULL: the program has none */
+=======
+    /* Run the platform's cipher, in the learning task; returns whether it succeeded. NULL: no samples can be shared. */
+    bool (*aead)(void *ctx, const gs_aead_t *job);
+>>>>>>> Stashed changes
 } gs_fleet_port_t;
 
 #define GS_FLEET_WISHES 8u

@@ -68,7 +68,7 @@ void gs_answers_merge(gs_fleet_t *fleet);
 
 /* --- gs_here.c -------------------------------------------------------------------------------------------------- */
 
-/* Send a frame that is for no board in particular: HERE, or one for the owner. `len` is GS_PIECE_BYTES at most. */
+/* Send a frame that is for no board in particular: HERE, or one for the owner. `len` is that of a sealed piece at most. */
 void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, size_t len);
 
 /* Say that this board is there, if it is time to; returns whether it was. */
@@ -92,7 +92,10 @@ void gs_notes_tell(gs_fleet_t *fleet, uint8_t kind, const void *data, size_t len
 /* Note the sample at a place. */
 void gs_notes_add_sample(gs_fleet_t *fleet, uint32_t place);
 
-/* Between rounds: write the next part of a chapter's begin, if one is due; returns whether there was any. */
+/* Note CHAPTER, if one is due; returns whether it was. The learner notes its state next, and resets `chapter_bytes`. */
+bool gs_notes_begin_chapter(gs_fleet_t *fleet);
+
+/* For a network, between rounds: write the next part of a chapter's begin, if one is due; returns whether there was any. */
 bool gs_notes_work(gs_fleet_t *fleet);
 
 /* --- gs_update.c ------------------------------------------------------------------------------------------------ */
@@ -105,6 +108,11 @@ gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memo
 size_t gs_update_store_bytes(const gs_config_t *config);
 void gs_update_open_store(gs_fleet_t *fleet, void *memory);
 
+/* For a learner with a store of its own: a CRC of all that decides what features mean; say what a new image cost, given as
+   GS_KEEP_... bits, and whether fleet->samples are left. */
+uint32_t gs_update_front_crc(const gs_fleet_t *fleet);
+void gs_update_tell_samples(const gs_fleet_t *fleet, uint32_t changes);
+
 /* After WELCOME: take over the weights of the previous image if they fit, say what was kept, and stamp the flash. */
 gs_err_t gs_update_finish(gs_fleet_t *fleet);
 
@@ -115,7 +123,7 @@ void gs_owner_hear(gs_fleet_t *fleet, const gs_frame_t *ask);
 
 /* Tell the report of the last round, or the weights; the samples have been measured for it. */
 void gs_owner_tell_round(gs_fleet_t *fleet);
-void gs_owner_tell_weights(gs_fleet_t *fleet);
+void gs_owner_tell_weights(gs_fleet_t *fleet, const uint8_t *labels);
 
 /* Say HERE, troubles and the status, as far as they are due. */
 void gs_owner_show(gs_fleet_t *fleet);

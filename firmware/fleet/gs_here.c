@@ -7,7 +7,7 @@ enum { FORMAT, IMAGE_CRC, ROUNDS, SAMPLES, TROUBLE, ASK_SEQ, HERE_WORDS };
 
 void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, size_t len)
 {
-    uint8_t bytes[GS_HEADER_BYTES + GS_PIECE_BYTES + GS_TAG_BYTES];
+    uint8_t bytes[GS_HEADER_BYTES + GS_PIECE_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES];
     const gs_frame_t frame = {.type = type,
                               .src = fleet->id,
                               .dst = GS_COORDINATOR,
@@ -123,3 +123,6 @@ void gs_fleet_update_peers(gs_fleet_t *fleet)
         gs_notes_add(fleet, GS_NOTE_PEERS, list, 2 + 2 * (size_t)count);
     }
 }
+
+#define GS_PARTS
+#include "gs_sync.c"

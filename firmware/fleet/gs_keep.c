@@ -434,3 +434,6 @@ gs_err_t gs_keep_drop_all(gs_keep_t *keep)
     keep->count = 0;
     return put_stamp(keep, &stamp);
 }
+
+#define GS_PARTS
+#include "gs_ledger.c"

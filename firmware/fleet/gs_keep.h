@@ -44,7 +44,8 @@ enum {
     GS_KEEP_UNMATCHED = 2,   /* all are dropped: the image lacks the names to match them, or class ids ran out */
     GS_KEEP_CLASS_GONE = 4,
     GS_KEEP_FEWER_PLACES = 8,
-    GS_KEEP_BY_POSITION = 16, /* either image has no names */
+    GS_KEEP_BY_POSITION = 16,   /* either image has no names */
+    GS_KEEP_OTHER_LEARNER = 32, /* all are dropped: it stores them in another way */
 };
 
 typedef struct {

@@ -304,7 +304,11 @@ static bool network_work(gs_fleet_t *fleet)
         end_round(fleet);
         begin_measuring(fleet, MEASURING);
     } else if (!measure_one(fleet)) {
-        (fleet->stage == MEASURING ? gs_owner_tell_round : gs_owner_tell_weights)(fleet);
+        if (fleet->stage == MEASURING) {
+            gs_owner_tell_round(fleet);
+        } else {
+            gs_owner_tell_weights(fleet, fleet->keep.labels);
+        }
         fleet->stage = RESTING;
     }
     return true;

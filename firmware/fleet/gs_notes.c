@@ -8,6 +8,18 @@
 #define LAST 2u
 #define CHAPTER_BYTES 0x20000u /* so that the ring in a board's flash always has the begin of one */
 
+static void send_piece(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len)
+{
+    uint8_t sealed[GS_PIECE_BYTES + GS_SEAL_BYTES];
+    if (fleet->learner->seal) {
+        len = fleet->learner->seal(fleet, type, piece, len, sealed);
+        piece = sealed;
+    }
+    if (len > 0) {
+        gs_fleet_publish(fleet, type, piece, len);
+    }
+}
+
 static void put(gs_fleet_t *fleet, uint8_t type, uint8_t kind, const uint8_t *data, size_t len)
 {
     const bool is_journal = type == GS_OWNER_JOURNAL;
@@ -24,7 +36,7 @@ static void put(gs_fleet_t *fleet, uint8_t type, uint8_t kind, const uint8_t *da
             fleet->port.note(fleet->port.ctx, piece, HEAD_BYTES + some);
         }
         if (!is_journal || fleet->fleet.tells_journal) {
-            gs_fleet_publish(fleet, type, piece, HEAD_BYTES + some);
+            send_piece(fleet, type, piece, HEAD_BYTES + some);
         }
         at += some;
     } while (at < len);
@@ -53,28 +65,37 @@ void gs_notes_add_sample(gs_fleet_t *fleet, uint32_t place)
     gs_notes_add(fleet, GS_NOTE_SAMPLE, record, 4 + row_bytes);
 }
 
+bool gs_notes_begin_chapter(gs_fleet_t *fleet)
+{
+    if (!(fleet->asked_for & GS_ASK_CHAPTER) && fleet->chapter_bytes < CHAPTER_BYTES) {
+        return false;
+    }
+    const uint32_t words[] = {fleet->id, fleet->config->image_crc, fleet->round, fleet->control_seq,
+                              fleet->node.reassembly.age};
+    gs_notes_add(fleet, GS_NOTE_CHAPTER, words, sizeof words);
+    fleet->asked_for &= (uint8_t)~GS_ASK_CHAPTER;
+    return true;
+}
+
 /* All that a frame can change is noted at once; the samples stand still, and follow one by one. */
-static void begin_chapter(gs_fleet_t *fleet)
+static void note_node(gs_fleet_t *fleet)
 {
     const gs_node_t *node = &fleet->node;
     const gs_reassembly_t *held = &node->reassembly;
-    const uint32_t words[] = {fleet->id, fleet->config->image_crc, fleet->round, fleet->control_seq, held->age};
-    gs_notes_add(fleet, GS_NOTE_CHAPTER, words, sizeof words);
     gs_notes_add(fleet, GS_NOTE_STATE, node->arena, node->checkpoint_bytes);
     gs_notes_add(fleet, GS_NOTE_FRAGMENTS, held->places, gs_notes_fragments_bytes(held));
     if (fleet->peers_count != UINT32_MAX) {
         gs_notes_add(fleet, GS_NOTE_PEERS, fleet->peers, 2 + 2 * (size_t)fleet->peers_count);
     }
     fleet->unnoted = fleet->keep.count;
-    fleet->asked_for &= (uint8_t)~GS_ASK_CHAPTER;
 }
 
 bool gs_notes_work(gs_fleet_t *fleet)
 {
     if (fleet->unnoted > 0) {
         gs_notes_add_sample(fleet, --fleet->unnoted);
-    } else if (fleet->asked_for & GS_ASK_CHAPTER || fleet->chapter_bytes >= CHAPTER_BYTES) {
-        begin_chapter(fleet);
+    } else if (gs_notes_begin_chapter(fleet)) {
+        note_node(fleet);
     } else {
         return false;
     }

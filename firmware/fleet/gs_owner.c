@@ -6,7 +6,11 @@ void gs_owner_hear(gs_fleet_t *fleet, const gs_frame_t *ask)
     if (ask->dst == fleet->id && ask->len > GS_NONCE_BYTES && ask->seq > fleet->ask_seq &&
         memcmp(ask->payload, fleet->port.nonce, GS_NONCE_BYTES) == 0) {
         fleet->ask_seq = ask->seq;
-        fleet->asked_for |= ask->payload[GS_NONCE_BYTES];
+        fleet->asked_for |= ask->payload[GS_NONCE_BYTES] & (uint8_t)~GS_ASK_FORGET;
+        if (ask->payload[GS_NONCE_BYTES] & GS_ASK_FORGET && ask->len >= GS_NONCE_BYTES + 3) {
+            (void)gs_fleet_forget(
+                fleet, gs_load_u16(ask->payload + GS_NONCE_BYTES + 1)); /* without an answer it is asked again */
+        }
         gs_fleet_greet(fleet); /* who asks next needs the number */
     }
 }
@@ -27,13 +31,13 @@ void gs_owner_tell_round(gs_fleet_t *fleet)
     }
 }
 
-void gs_owner_tell_weights(gs_fleet_t *fleet)
+void gs_owner_tell_weights(gs_fleet_t *fleet, const uint8_t *labels)
 {
     const gs_model_t *model = &fleet->config->model;
     uint32_t summary[3 + 2 * GS_LAYERS_MAX] = {fleet->round, fleet->right, fleet->asked};
     memcpy(summary + 3, fleet->ranges, 2 * sizeof(float) * model->layers);
     gs_notes_tell(fleet, GS_NOTE_SUMMARY, summary, sizeof *summary * (3 + 2 * model->layers));
-    gs_notes_tell(fleet, GS_NOTE_LABELS, fleet->keep.labels, fleet->keep.count);
+    gs_notes_tell(fleet, GS_NOTE_LABELS, labels, fleet->samples);
     gs_notes_tell(fleet, GS_NOTE_WEIGHTS, fleet->learned.weights, sizeof(float) * model->parameters);
     fleet->asked_for &= (uint8_t)~GS_ASK_WEIGHTS;
 }
@@ -53,6 +57,17 @@ static void log_troubles(const gs_fleet_t *fleet, uint32_t before, uint32_t now)
          "the flash keeps samples again"},
         {GS_TROUBLE_CHECKPOINTS, "the flash does not keep what is learned; look at the partition checkpoints",
          "the flash keeps what is learned again"},
+        {GS_TROUBLE_FULL,
+         "new samples now replace the oldest of the largest class of a board; raise fleet.keep to hold more",
+         "the store has room again"},
+        {GS_TROUBLE_CROWDED,
+         "more than 64 boards teach, so the samples of the highest numbers are dropped; forget a board",
+         "there is room for another board's samples again"},
+        {GS_TROUBLE_ONE_CLASS,
+         "all samples are of one class, so answers have probability 0; teach another, or set unknown_below",
+         "the samples are no longer of one class"},
+        {GS_TROUBLE_CIPHER, "AES-GCM is missing or fails, so no samples are shared; enable it in Mbed TLS",
+         "AES-GCM works again"},
         {GS_TROUBLE_STRANGER, "a board of another fleet or model is heard, and ignored; if it is yours, flash it anew",
          "no board of another fleet is heard any more"},
         {GS_TROUBLE_NONSENSE, "a neighbour sends nonsense, which is ignored; give all boards the same image",

@@ -17,6 +17,11 @@ static uint32_t front_crc(const gs_fleet_config_t *fleet)
                     table_bytes);
 }
 
+uint32_t gs_update_front_crc(const gs_fleet_t *fleet)
+{
+    return front_crc(&fleet->fleet);
+}
+
 gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memory)
 {
     const gs_config_t *config = fleet->config;
@@ -89,30 +94,34 @@ static void carry_weights(gs_fleet_t *fleet, const gs_stamp_t *before)
     gs_memory_save(node);
 }
 
-static void tell_samples(const gs_fleet_t *fleet, bool is_same_model)
+void gs_update_tell_samples(const gs_fleet_t *fleet, uint32_t changes)
 {
     static const struct {
         uint32_t change;
         const char *text;
     } texts[] = {
         {GS_KEEP_OTHER_FRONT, "new image: the samples are dropped, because the front end or its scaling changed"},
+        {GS_KEEP_OTHER_LEARNER, "new image: the samples are dropped, because the learner changed"},
         {GS_KEEP_UNMATCHED, "new image: the samples are dropped, because their classes cannot be matched"},
         {GS_KEEP_CLASS_GONE, "new image: the samples of classes that it does not have are dropped"},
         {GS_KEEP_FEWER_PLACES, "new image: the samples beyond fleet.keep are dropped"},
     };
-    const gs_keep_t *keep = &fleet->keep;
-    const gs_fleet_port_t *port = &fleet->port;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; ++i) {
-        if (keep->changes & texts[i].change) {
-            port->log(port->ctx, texts[i].text);
+        if (changes & texts[i].change) {
+            gs_fleet_log(fleet, texts[i].text);
         }
     }
-    if (keep->count > 0) {
-        port->log(port->ctx,
-                  keep->changes & GS_KEEP_BY_POSITION && !is_same_model
-                      ? "new image: samples are kept; one image has no class names, so classes go by position"
-                      : "new image: samples are kept, each with its class");
+    if (fleet->samples > 0) {
+        gs_fleet_log(fleet, changes & GS_KEEP_BY_POSITION
+                                ? "new image: samples are kept; one image has no class names, so classes go by position"
+                                : "new image: samples are kept, each with its class");
     }
+}
+
+/* With the same model, positions and names say the same. */
+static void tell_samples(const gs_fleet_t *fleet, bool is_same_model)
+{
+    gs_update_tell_samples(fleet, fleet->keep.changes & ~(uint32_t)(is_same_model ? GS_KEEP_BY_POSITION : 0));
 }
 
 gs_err_t gs_update_finish(gs_fleet_t *fleet)

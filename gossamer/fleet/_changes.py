@@ -12,7 +12,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import fleet_words, has_same_front, scaling_of
-from gossamer.spec.constants import Block
+from gossamer.spec.constants import Block, Learner
 from gossamer.spec.image import parse_image
 
 _MESSAGE_WORDS: Final = ("policy", "bits", "mtu", "segments", "unit", "top", "rules_hash")  # they shape messages
@@ -37,7 +37,10 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
     """Compare an image with a folder's. Raises RunError if stored labels would change their meaning."""
     old, new = parse_image(before.image), parse_image(image)
     kept, costs = [], []
-    if fleet_words(before.image)["model"] == fleet_words(image)["model"]:
+    is_same_model = fleet_words(before.image)["model"] == fleet_words(image)["model"]
+    if fleet.kind is not Learner.NETWORK and before.fleet.kind is fleet.kind:
+        costs += [] if is_same_model else ["boards do not hear boards with the old image: flash all of them"]
+    elif is_same_model:
         kept.append("boards keep their weights")
         if any(old.config.get(name) != new.config.get(name) for name in _MESSAGE_WORDS):
             costs.append("boards with different images may reject each other's messages: flash all of them")
@@ -45,7 +48,9 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
         costs.append("boards lose their weights, and do not hear boards with the old image: flash all of them")
     has_same_scaling = np.array_equal(scaling_of(before.image), scaling_of(image))
     has_same_features = has_same_scaling and has_same_front(fleet, before.image)
-    if not has_same_features:
+    if before.fleet.kind is not fleet.kind:
+        costs.append("boards lose all their samples, because the learner changes")
+    elif not has_same_features:
         costs.append("boards lose all their samples, because the front end or its scaling changes")
     elif lost := list(_lost_samples(before.fleet, fleet)):
         costs += lost
@@ -57,6 +62,8 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
         costs.append("classes get other numbers: change them in the application, and flash the program too")
     if new.config.get("rules_hash") not in (None, old.config.get("rules_hash")):
         costs.append("the rules are part of the program: build and flash that too")
+    if Block.LEARNER in new.blocks and Block.LEARNER not in old.blocks:
+        costs.append("firmware without learners and unknown_below refuses the new image: flash the program too")
     if Block.CLASSES not in old.blocks:
         if moved and has_same_features:
             what = f"its image has no class names, so stored samples of {moved[0]!r} would get another class"
@@ -74,12 +81,16 @@ def _lost_samples(before: Fleet, fleet: Fleet) -> Iterator[str]:
     if gone := [name for name in before.own.classes if name not in fleet.own.classes]:
         yield f"boards lose their samples of {', '.join(map(repr, gone))}"
     if fleet.own.keep < before.own.keep:
-        yield f"boards lose up to {before.own.keep - fleet.own.keep} samples each, because fleet.keep is lower"
+        scope = "of the fleet, as soon as one is flashed" if fleet.kind is Learner.EXAMPLES else "each"
+        yield f"boards lose up to {before.own.keep - fleet.own.keep} samples {scope}, because fleet.keep is lower"
 
 
 def _options(fleet: Fleet) -> dict[str, Any]:
     values = fleet.rules.identity()
     sections = {name: values.get(name, {}) for name in ("model", "train", "schedule", "policy", "link")}
+    sections["model"] = (
+        {**sections["model"], "kind": fleet.kind} if fleet.kind is Learner.NETWORK else {"kind": fleet.kind}
+    )
     sections["fleet"] = fleet.own.model_dump()
     if fleet.rule_file is not None:
         sections["policy"].pop("fifo", None)  # a stored folder has it written out

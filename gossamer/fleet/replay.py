@@ -11,9 +11,9 @@ from gossamer.errors import RunError
 from gossamer.fleet._rules import rules_sources
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import F32, image_crc
-from gossamer.fleet.journal import CHAPTER, Entry, NoJournalError, read_journal
-from gossamer.fleet.twin import KEY, Twin, tensor_crcs
-from gossamer.spec.constants import Note
+from gossamer.fleet.journal import CHAPTER, SAMPLE, Entry, NoJournalError, read_journal
+from gossamer.fleet.twin import KEY, SolvingTwin, Twin, tensor_crcs
+from gossamer.spec.constants import Learner, Note
 from gossamer.spec.errors import FrameError, MalformedError
 from gossamer.spec.messages import Metrics
 from gossamer.spec.wire import Header, pack_frame, parse_frame
@@ -53,6 +53,9 @@ class Replayed:
 
 def replay(folder: FleetFolder) -> list[Replayed]:
     """Replay every board, then hold the frames that it took against those of the others' twins. Raises RunError."""
+    if folder.fleet.kind is not Learner.NETWORK and SolvingTwin(folder.fleet.learner, ()).weights() is None:
+        what = f"the learner '{folder.fleet.kind.name.lower()}' has no weights to compute again"
+        raise RunError(what, str(folder.path), "run its traces with `gossamer fleet try`")
     sent: dict[Header, set[int]] = defaultdict(set)  # a number that never left a board may come again
     boards, rules = folder.journals(), rules_sources(folder.fleet, folder.image)
     lives = [_Life(folder, board, sent, rules) for board in boards]
@@ -77,9 +80,13 @@ class _Life:
         self._folder, self._sent = folder, sent
         self._model = folder.fleet.rules.network
         self._made: list[bytes] = []
-        self._twin = Twin(folder.image, self._model, self._made, rules)
         self._taken: list[tuple[int, int, Header, int]] = []  # ms, round, head, CRC
         self._samples: dict[bytes, bytes] = {}  # by place
+        self._twin: Twin | SolvingTwin = (
+            Twin(folder.image, self._model, self._made, rules)
+            if folder.fleet.kind is Learner.NETWORK
+            else SolvingTwin(folder.fleet.learner, self._samples.values())
+        )
         self._round: int | None = None  # None: until the next chapter nothing can be computed
         try:
             journal = read_journal(folder.journal(board))
@@ -113,7 +120,9 @@ class _Life:
             self.found.gaps.append(self._round)
             self._round = None
             return None
-        if kind is Note.SAMPLE:
+        if kind is Note.SAMPLE and len(data) == SAMPLE.size:  # without features: the place is free again
+            self._samples.pop(data[:2], None)
+        elif kind is Note.SAMPLE:
             self._samples[data[:2]] = data
         try:
             if kind is Note.REPORT:
@@ -138,6 +147,7 @@ class _Life:
 
     def _compare(self, report: Metrics) -> str | None:
         weights = self._twin.weights()
+        assert weights is not None
         crcs = tensor_crcs(self._model, weights)
         for (name, _), ours, theirs in zip(self._model.tensors, crcs, report.tensor_crcs, strict=False):
             if ours != theirs:

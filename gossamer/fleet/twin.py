@@ -1,8 +1,9 @@
-"""Hold the twin of a board: its node, which does what notes say (firmware/port/replay)."""
+"""Hold the twin of a board, which does what notes say: its node (firmware/port/replay), or its learner in numpy."""
 
 from __future__ import annotations
 
 import zlib
+from collections.abc import Collection
 from functools import cache
 from pathlib import Path
 from typing import Any, Final
@@ -11,7 +12,9 @@ import numpy as np
 
 from gossamer.errors import RunError
 from gossamer.fleet.image import F32
+from gossamer.fleet.journal import SAMPLE
 from gossamer.native import FAST, FIRMWARE, core_sources, declarations, shared_library
+from gossamer.spec._learners import FleetLearner
 from gossamer.spec.constants import KEY_BYTES, Note
 from gossamer.spec.nn import Model
 
@@ -59,3 +62,21 @@ class Twin:
         return np.frombuffer(
             self._ffi.buffer(self._lib.gs_replay_weights(self._state), self._weights_bytes)[:], np.float32
         )
+
+
+class SolvingTwin:
+    """Follow the notes of a learner that solves its weights from `samples`, a view of its notes SAMPLE."""
+
+    def __init__(self, learner: FleetLearner, samples: Collection[bytes]) -> None:
+        self._learner, self._samples = learner, samples
+
+    def follow(self, kind: Note, data: bytes) -> bool:
+        """Return whether a board can have written a note."""
+        if kind is not Note.SAMPLE or len(data) == SAMPLE.size:
+            return kind in (Note.CHAPTER, Note.SAMPLE)
+        return len(data) == SAMPLE.size + self._learner.features and data[2] < self._learner.classes
+
+    def weights(self) -> F32 | None:
+        """Return the weights [P]; None if the learner solves none."""
+        notes = np.frombuffer(b"".join(self._samples), np.uint8).reshape(-1, SAMPLE.size + self._learner.features)
+        return self._learner.solve(notes[:, SAMPLE.size :], notes[:, 2])

@@ -6,8 +6,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import ClassVar
 
+import numpy as np
+from numpy.typing import NDArray
+
 from gossamer.spec._registry import implementation
 from gossamer.spec.constants import Learner
+
+F32, U8 = NDArray[np.float32], NDArray[np.uint8]
 
 
 @dataclass(frozen=True)
@@ -30,6 +35,13 @@ class FleetLearner:
     def options(self) -> bytes:
         """Return what the firmware finds at `learning->options`: whole 32-bit words."""
         return b""
+
+    def solve(self, features: U8, labels: U8) -> F32 | None:
+        """Return the dense layer [P] that a board makes of samples [n, features] and their labels [n].
+
+        `fleet replay` and `fleet fetch` use it on journals. None: the learner does not work that way.
+        """
+        return None
 
 
 def learner_class(kind: Learner) -> type[FleetLearner]:

@@ -1,0 +1,275 @@
+#include "gs_discriminant.h"
+
+#include "gs_math.h"
+
+#ifdef GS_PARTS /* a part of gs_answers.c */
+
+#define PRIOR 50u    /* made-up samples that scatter by SPREAD in every feature */
+#define SPREAD 32.0f /* of a feature, in steps of its byte */
+#define TURNS 16u
+#define ENOUGH 0x1p-16f /* of the first squared residual */
+#define MARGIN 32.0f    /* by which a class without samples loses at least */
+#define PIECE_PRODUCTS 0x20000u
+#define SIDE_BY_SIDE 4u /* sums that are in work at once, to hide the latency of an addition */
+
+enum { CENTRE, NEXT_CLASS, TURN, SOLVED };
+
+size_t gs_discriminant_bytes(const gs_config_t *config)
+{
+    const size_t floats = 2 * (size_t)config->model.parameters + 5 * (size_t)config->row_bytes + config->shard_max;
+    return sizeof(float) * floats + 2 * (size_t)config->model.classes * config->row_bytes;
+}
+
+const gs_head_t *gs_discriminant_open(gs_discriminant_t *solver, const gs_ledger_t *ledger, void *memory)
+{
+    const gs_config_t *config = ledger->owner.config;
+    const size_t features = config->row_bytes;
+    float *weights = memory;
+    *solver = (gs_discriminant_t){.ledger = ledger, .centre = weights + 2 * config->model.parameters, .stage = SOLVED};
+    solver->mean = solver->centre + features;
+    solver->residual = solver->mean + features;
+    solver->direction = solver->residual + features;
+    solver->product = solver->direction + features;
+    solver->dots = solver->product + features;
+    int8_t *means = (int8_t *)(solver->dots + config->shard_max);
+    solver->heads[0] = (gs_head_t){weights, means, 0};
+    solver->heads[1] = (gs_head_t){weights + config->model.parameters, means + config->model.classes * features, 0};
+    solver->head = solver->heads;
+    return solver->head;
+}
+
+void gs_discriminant_begin(gs_discriminant_t *solver)
+{
+    if (solver->stage == SOLVED) {
+        solver->head = solver->heads + (solver->head == solver->heads);
+    }
+    solver->stage = CENTRE;
+}
+
+static uint32_t features_of(const gs_discriminant_t *solver)
+{
+    return solver->ledger->owner.config->row_bytes;
+}
+
+static const uint8_t *sample_at(const gs_discriminant_t *solver, uint32_t rank)
+{
+    return gs_ledger_features(solver->ledger, solver->ledger->order[rank]);
+}
+
+static uint32_t label_at(const gs_ledger_t *ledger, uint32_t rank)
+{
+    return ledger->entries[ledger->order[rank]].label;
+}
+
+/* The rank after the last sample of the class that begins at a rank. */
+static uint32_t end_of_class(const gs_ledger_t *ledger, uint32_t begin)
+{
+    uint32_t end = begin + 1;
+    while (end < ledger->count && label_at(ledger, end) == label_at(ledger, begin)) {
+        ++end;
+    }
+    return end;
+}
+
+static float dot(const float *a, const float *b, uint32_t count)
+{
+    float sum = 0.0f;
+    for (uint32_t i = 0; i < count; ++i) {
+        sum = sum + a[i] * b[i];
+    }
+    return sum;
+}
+
+/* The sums are whole numbers below 2^24, so they are exact. */
+static void find_mean(const gs_discriminant_t *solver, uint32_t begin, uint32_t end, float *mean)
+{
+    const uint32_t features = features_of(solver);
+    memset(mean, 0, sizeof(float) * features);
+    for (uint32_t rank = begin; rank < end; ++rank) {
+        const uint8_t *x = sample_at(solver, rank);
+        for (uint32_t i = 0; i < features; ++i) {
+            mean[i] = mean[i] + (float)(x[i] - 128);
+        }
+    }
+    for (uint32_t i = 0; i < features; ++i) {
+        mean[i] = mean[i] / (float)(end - begin);
+    }
+}
+
+/* Fill `dots` with each sample times the direction. */
+static void find_dots(const gs_discriminant_t *solver)
+{
+    const uint32_t features = features_of(solver);
+    const uint32_t count = solver->ledger->count;
+    for (uint32_t rank = 0; rank < count; rank += SIDE_BY_SIDE) {
+        const uint8_t *x[SIDE_BY_SIDE];
+        float sums[SIDE_BY_SIDE] = {0};
+        for (uint32_t k = 0; k < SIDE_BY_SIDE; ++k) {
+            x[k] = sample_at(solver, rank + k < count ? rank + k : rank);
+        }
+        for (uint32_t i = 0; i < features; ++i) {
+            const float p = solver->direction[i];
+            sums[0] = sums[0] + (float)(x[0][i] - 128) * p;
+            sums[1] = sums[1] + (float)(x[1][i] - 128) * p;
+            sums[2] = sums[2] + (float)(x[2][i] - 128) * p;
+            sums[3] = sums[3] + (float)(x[3][i] - 128) * p;
+        }
+        for (uint32_t k = 0; k < SIDE_BY_SIDE && rank + k < count; ++k) {
+            solver->dots[rank + k] = sums[k];
+        }
+    }
+}
+
+/* Multiply the direction by the scatter within classes, plus the prior. With t = x . p, the sum of (x - m) ((x - m) . p) over
+   a class is that of x (t - the mean of t), so no class's mean is needed. */
+static void find_product(const gs_discriminant_t *solver)
+{
+    const uint32_t features = features_of(solver);
+    float *restrict product = solver->product;
+    find_dots(solver);
+    for (uint32_t i = 0; i < features; ++i) {
+        product[i] = (float)PRIOR * SPREAD * SPREAD * solver->direction[i];
+    }
+    for (uint32_t begin = 0, end; begin < solver->ledger->count; begin = end) {
+        float sum = 0.0f;
+        end = end_of_class(solver->ledger, begin);
+        for (uint32_t rank = begin; rank < end; ++rank) {
+            sum = sum + solver->dots[rank];
+        }
+        const float mean = sum / (float)(end - begin);
+        for (uint32_t rank = begin; rank < end; ++rank) {
+            const uint8_t *x = sample_at(solver, rank);
+            const float share = solver->dots[rank] - mean;
+            for (uint32_t i = 0; i < features; ++i) {
+                product[i] = product[i] + (float)(x[i] - 128) * share;
+            }
+        }
+    }
+}
+
+static void begin_class(gs_discriminant_t *solver)
+{
+    const uint32_t features = features_of(solver);
+    const uint32_t end = end_of_class(solver->ledger, solver->begin);
+    solver->label = label_at(solver->ledger, solver->begin);
+    find_mean(solver, solver->begin, end, solver->mean);
+    for (uint32_t i = 0; i < features; ++i) {
+        solver->direction[i] = solver->residual[i] = solver->mean[i] - solver->centre[i];
+        solver->head->means[solver->label * features + i] = (int8_t)gs_rintf(solver->mean[i]);
+    }
+    solver->squares = dot(solver->residual, solver->residual, features);
+    solver->enough = solver->squares * ENOUGH;
+    solver->turns = TURNS;
+    solver->begin = end;
+    ++solver->head->classes;
+}
+
+static void take_turn(gs_discriminant_t *solver)
+{
+    const uint32_t features = features_of(solver);
+    float *w = solver->head->weights + solver->label * features;
+    find_product(solver);
+    const float step = solver->squares / dot(solver->direction, solver->product, features);
+    for (uint32_t i = 0; i < features; ++i) {
+        w[i] = w[i] + step * solver->direction[i];
+        solver->residual[i] = solver->residual[i] - step * solver->product[i];
+    }
+    const float squares = dot(solver->residual, solver->residual, features);
+    const float kept = squares / solver->squares;
+    for (uint32_t i = 0; i < features; ++i) {
+        solver->direction[i] = solver->residual[i] + kept * solver->direction[i];
+    }
+    solver->squares = squares;
+    --solver->turns;
+}
+
+static float *biases_of(const gs_discriminant_t *solver)
+{
+    return solver->head->weights + solver->ledger->owner.config->model.classes * features_of(solver);
+}
+
+/* The scatter is a sum; times the count of samples, the scores are those of a covariance, and so logarithms of odds. */
+static void end_class(gs_discriminant_t *solver)
+{
+    const uint32_t features = features_of(solver);
+    const float samples = (float)(solver->ledger->count + PRIOR);
+    float *w = solver->head->weights + solver->label * features;
+    const float of_mean = dot(solver->mean, w, features);
+    const float of_centre = dot(solver->centre, w, features);
+    const float gap = 0.5f * samples * (of_mean - of_centre);
+    biases_of(solver)[solver->label] = -0.5f * samples * (of_mean + of_centre);
+    solver->widest = gap > solver->widest ? gap : solver->widest;
+    for (uint32_t i = 0; i < features; ++i) {
+        w[i] = SPREAD * samples * w[i];
+    }
+}
+
+/* Averaged over the samples' classes, any window scores at least -widest, so these classes never win. */
+static void rule_out_absent(gs_discriminant_t *solver)
+{
+    const gs_ledger_t *ledger = solver->ledger;
+    for (uint32_t label = 0, rank = 0; label < ledger->owner.config->model.classes; ++label) {
+        if (rank < ledger->count && label_at(ledger, rank) == label) {
+            rank = end_of_class(ledger, rank);
+        } else {
+            biases_of(solver)[label] = -solver->widest - MARGIN;
+        }
+    }
+}
+
+static void begin_head(gs_discriminant_t *solver)
+{
+    const gs_config_t *config = solver->ledger->owner.config;
+    memset(solver->head->weights, 0, sizeof(float) * config->model.parameters);
+    memset(solver->head->means, 0, (size_t)config->model.classes * config->row_bytes);
+    solver->head->classes = solver->begin = 0;
+    solver->widest = 0.0f;
+    if (solver->ledger->count > 0) {
+        find_mean(solver, 0, solver->ledger->count, solver->centre);
+    }
+}
+
+const gs_head_t *gs_discriminant_work(gs_discriminant_t *solver)
+{
+    const uint32_t pass = solver->ledger->count * features_of(solver);
+    for (uint32_t products = 0; products < PIECE_PRODUCTS && solver->stage != SOLVED;) {
+        if (solver->stage == CENTRE) {
+            begin_head(solver);
+            products += pass;
+            solver->stage = NEXT_CLASS;
+        } else if (solver->stage == NEXT_CLASS && solver->begin == solver->ledger->count) {
+            rule_out_absent(solver);
+            solver->stage = SOLVED;
+        } else if (solver->stage == NEXT_CLASS) {
+            const uint32_t begin = solver->begin;
+            begin_class(solver);
+            products += (solver->begin - begin + 4) * features_of(solver);
+            solver->stage = TURN;
+        } else if (solver->turns > 0 && solver->squares > solver->enough) {
+            take_turn(solver);
+            products += 2 * pass;
+        } else {
+            end_class(solver);
+            solver->stage = NEXT_CLASS;
+        }
+    }
+    return solver->stage == SOLVED ? solver->head : NULL;
+}
+
+float gs_head_distance(const gs_head_t *head, const gs_config_t *config, const uint8_t *features, uint32_t label)
+{
+    const int8_t *mean = head->means + label * config->row_bytes;
+    int32_t both = 0;
+    int32_t own = 0;
+    int32_t other = 0;
+    for (uint32_t i = 0; i < config->row_bytes; ++i) {
+        const int32_t x = features[i] - 128;
+        both += x * mean[i];
+        own += x * x;
+        other += mean[i] * mean[i];
+    }
+    const float lengths = gs_sqrtf((float)own * (float)other);
+    return lengths > 0.0f ? 1.0f - (float)both / lengths : 1.0f;
+}
+
+#endif

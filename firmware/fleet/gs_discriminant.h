@@ -1,0 +1,48 @@
+/* A linear discriminant of a ledger's samples, solved class by class with conjugate gradients (SPEC.md 15.13). It keeps no
+   matrix: a turn goes through the samples twice. The result depends only on the set of samples. */
+#ifndef GS_DISCRIMINANT_H
+#define GS_DISCRIMINANT_H
+
+#include "gs_ledger.h"
+
+typedef struct {
+    float *weights;   /* of a dense layer: [classes][features], then the biases */
+    int8_t *means;    /* [classes][features], rounded, as bytes less 128 */
+    uint32_t classes; /* that have samples */
+} gs_head_t;
+
+typedef struct {
+    const gs_ledger_t *ledger;
+    gs_head_t heads[2];
+    gs_head_t *head; /* that is being solved; the other one answers */
+    float *centre;   /* [features], as are the next four: the mean of all samples */
+    float *mean;     /* of the class */
+    float *residual;
+    float *direction;
+    float *product;
+    float *dots; /* [samples] */
+    uint32_t label;
+    uint32_t begin; /* the rank of the next class's first sample */
+    uint32_t turns; /* that the class may still take */
+    float squares;  /* of the residual */
+    float enough;   /* so small a value of that ends the class */
+    float widest;   /* gap between a class and the centre, in scores */
+    uint8_t stage;
+} gs_discriminant_t;
+
+size_t gs_discriminant_bytes(const gs_config_t *config);
+
+/* `memory` has gs_discriminant_bytes, zeroed and aligned to 4. Returns the head that answers, which has learned nothing. */
+const gs_head_t *gs_discriminant_open(gs_discriminant_t *solver, const gs_ledger_t *ledger, void *memory);
+
+/* Begin anew. Call it after every change of the ledger's entries. */
+void gs_discriminant_begin(gs_discriminant_t *solver);
+
+/* Do a piece of work: 131,072 products and at most one more turn. Returns the head once it is solved, and NULL before. From
+   the next gs_discriminant_begin on, the head that was returned before it is overwritten. */
+const gs_head_t *gs_discriminant_work(gs_discriminant_t *solver);
+
+/* 1 - the cosine between a window's features and the mean of a class. */
+float gs_head_distance(const gs_head_t *head, const gs_config_t *config, const uint8_t *features, uint32_t label);
+
+#endif

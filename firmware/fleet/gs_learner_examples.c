@@ -1,0 +1,362 @@
+/* The learner `examples`: boards share their samples, and each solves the same discriminant from them (SPEC.md 15.12). */
+#include "gs_crc.h"
+#include "gs_discriminant.h"
+#include "gs_fleet_internal.h"
+#include "gs_nn.h"
+#include "gs_sync.h"
+
+#ifdef GS_PARTS /* a part of gs_pilot.c */
+
+#define EXAMPLES_FORGET 255u /* the label of a wish whose number is a board to forget */
+#define EXAMPLES_FREE 255u   /* the label of a note about a place that was freed */
+#define EXAMPLES_QUIET 16u   /* unlabelled windows that a board shares at most */
+
+typedef struct {
+    gs_ledger_t ledger;
+    gs_discriminant_t solver;
+    gs_sync_t sync;
+    const gs_head_t *head; /* that answers; behind the guard */
+    bool is_solving;
+    bool owes_report; /* to a new chapter */
+    bool has_evicted;
+    uint32_t evicted_ms; /* when that was last logged */
+    uint32_t quiet_ms;   /* when an unlabelled window was last taken */
+    float range[2];      /* of the scores of the samples that were measured for the owner */
+} examples_t;
+
+enum { EXAMPLES_STATE, EXAMPLES_LEDGER, EXAMPLES_SOLVER, EXAMPLES_SYNC, EXAMPLES_PARTS };
+
+static size_t list_examples_parts(const gs_config_t *config, size_t parts[EXAMPLES_PARTS])
+{
+    parts[EXAMPLES_STATE] = sizeof(examples_t);
+    parts[EXAMPLES_LEDGER] = gs_ledger_bytes(config);
+    parts[EXAMPLES_SOLVER] = gs_discriminant_bytes(config);
+    parts[EXAMPLES_SYNC] = gs_sync_bytes(config);
+    return gs_parts_align(parts, EXAMPLES_PARTS);
+}
+
+static size_t examples_bytes(const gs_config_t *config, const gs_learning_t *learning)
+{
+    const gs_model_t *model = &config->model;
+    size_t parts[EXAMPLES_PARTS];
+    size_t names_bytes;
+    (void)gs_config_block(config, GS_BLOCK_CLASSES, &names_bytes);
+    const bool is_dense = model->layers == 1 && gs_model_is_perceptron(model) && model->classes <= EXAMPLES_FREE;
+    const bool fits = config->shard_max <= GS_EXAMPLES_MAX && config->row_bytes <= GS_FLASH_SECTOR_BYTES / 2;
+    const bool is_taken = is_dense && fits && names_bytes == 4 * (size_t)model->classes && !learning->options_bytes;
+    return is_taken ? list_examples_parts(config, parts) : 0;
+}
+
+/* --- journal and owner ------------------------------------------------------------------------------------------ */
+
+static void examples_note_place(gs_fleet_t *fleet, uint32_t place)
+{
+    const gs_ledger_t *ledger = &((examples_t *)fleet->state)->ledger;
+    const gs_entry_t *entry = &ledger->entries[place];
+    const size_t row_bytes = entry->version ? fleet->config->row_bytes : 0;
+    uint8_t *note = ledger->record;
+    gs_store_u16(note, (uint16_t)place);
+    note[2] = entry->version ? entry->label : EXAMPLES_FREE;
+    note[3] = 0;
+    memcpy(note + 4, gs_ledger_features(ledger, place), row_bytes);
+    gs_notes_add(fleet, GS_NOTE_SAMPLE, note, 4 + row_bytes);
+}
+
+/* Note the report of the head that answers, in the form of a network's. */
+static void examples_report(gs_fleet_t *fleet, bool tells)
+{
+    const gs_model_t *model = &fleet->config->model;
+    const float *weights = fleet->learned.weights;
+    uint32_t words[GS_METRIC_WORDS + 2 + GS_PHASE_WORDS] = {0};
+    words[GS_METRIC_ROUND] = fleet->round - 1;
+    words[GS_METRIC_WEIGHTS_CRC] = gs_crc32(0, weights, sizeof(float) * model->parameters);
+    words[GS_METRIC_TRAIN_LOSS] = words[GS_METRIC_VAL_LOSS] = words[GS_METRIC_TEST_LOSS] = GS_CANONICAL_NAN;
+    words[GS_METRIC_LR] = GS_CANONICAL_NAN;
+    words[GS_METRIC_WORDS] = gs_crc32(0, weights, sizeof(float) * model->layer[0].weights);
+    words[GS_METRIC_WORDS + 1] = gs_crc32(0, weights + model->layer[0].weights, sizeof(float) * model->classes);
+    gs_notes_add(fleet, GS_NOTE_REPORT, words, sizeof words);
+    if (tells) {
+        gs_notes_tell(fleet, GS_NOTE_REPORT, words, sizeof words);
+    }
+}
+
+/* Write the next part of a chapter's begin, if one is due; returns whether there was any. */
+static bool examples_chapter(gs_fleet_t *fleet, examples_t *own)
+{
+    while (fleet->unnoted > 0 && !own->ledger.entries[fleet->unnoted - 1].version) {
+        --fleet->unnoted;
+    }
+    if (fleet->unnoted > 0) {
+        examples_note_place(fleet, --fleet->unnoted);
+    } else if (own->owes_report) {
+        own->owes_report = false;
+        if (fleet->round > 0 && !own->is_solving) {
+            examples_report(fleet, false);
+        }
+    } else if (gs_notes_begin_chapter(fleet)) {
+        fleet->unnoted = fleet->config->shard_max + 1;
+        own->owes_report = true;
+    } else {
+        return false;
+    }
+    fleet->chapter_bytes = 0;
+    return true;
+}
+
+/* Measure the next sample for the owner; after the last one, answer. */
+static void examples_answer(gs_fleet_t *fleet, examples_t *own)
+{
+    const gs_ledger_t *ledger = &own->ledger;
+    if (fleet->measured == 0) {
+        own->range[0] = own->range[1] = 0.0f;
+    }
+    if (fleet->measured < ledger->count) {
+        gs_samples_t sample = fleet->config->test;
+        sample.features = gs_ledger_features(ledger, ledger->order[fleet->measured++]);
+        gs_fleet_enter(fleet);
+        gs_nn_widen(&fleet->config->model, fleet->learned.weights, &sample, own->range, fleet->learned.scratch);
+        gs_fleet_leave(fleet);
+        return;
+    }
+    uint8_t *labels = (uint8_t *)own->solver.dots; /* the solver rests */
+    for (uint32_t rank = 0; rank < ledger->count; ++rank) {
+        labels[rank] = ledger->entries[ledger->order[rank]].label;
+    }
+    gs_owner_tell_weights(fleet, labels);
+    fleet->measured = 0;
+}
+
+/* Log a text with a number in the place of each '#'. */
+static void examples_log(const gs_fleet_t *fleet, const char *form, uint32_t first, uint32_t second)
+{
+    char text[160];
+    size_t len = 0;
+    for (; *form && len + 11 < sizeof text; ++form) {
+        if (*form != '#') {
+            text[len++] = *form;
+            continue;
+        }
+        uint32_t unit = 1;
+        while (first / unit >= 10) {
+            unit *= 10;
+        }
+        for (; unit > 0; unit /= 10) {
+            text[len++] = (char)('0' + first / unit % 10);
+        }
+        first = second;
+    }
+    text[len] = '\0';
+    gs_fleet_log(fleet, text);
+}
+
+/* --- the ledger's owner ----------------------------------------------------------------------------------------- */
+
+static void examples_on_change(void *ctx, uint32_t place)
+{
+    gs_fleet_t *fleet = ctx;
+    examples_t *own = fleet->state;
+    own->is_solving = true;
+    fleet->measured = 0;
+    gs_discriminant_begin(&own->solver);
+    examples_note_place(fleet, place);
+}
+
+static void examples_on_evict(void *ctx, uint16_t board, uint8_t label)
+{
+    gs_fleet_t *fleet = ctx;
+    examples_t *own = fleet->state;
+    if (!own->has_evicted || gs_fleet_now(fleet) - own->evicted_ms >= GS_HERE_MS) {
+        own->has_evicted = true;
+        own->evicted_ms = gs_fleet_now(fleet);
+        examples_log(fleet, "the store is full: the oldest sample of class # from board # is dropped", label, board);
+    }
+}
+
+static gs_err_t examples_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
+{
+    examples_t *own = fleet->state;
+    size_t parts[EXAMPLES_PARTS];
+    void *at[EXAMPLES_PARTS];
+    size_t names_bytes;
+    const gs_ledger_owner_t owner = {.config = fleet->config,
+                                     .names = gs_config_block(fleet->config, GS_BLOCK_CLASSES, &names_bytes),
+                                     .front_crc = gs_update_front_crc(fleet),
+                                     .board = fleet->id,
+                                     .ctx = fleet,
+                                     .on_change = examples_on_change,
+                                     .on_evict = examples_on_evict};
+    (void)key;
+    (void)list_examples_parts(fleet->config, parts);
+    gs_parts_place(parts, EXAMPLES_PARTS, own, at);
+    gs_ledger_open(&own->ledger, &owner, &fleet->port.samples, at[EXAMPLES_LEDGER]);
+    gs_sync_open(&own->sync, fleet, &own->ledger, at[EXAMPLES_SYNC]);
+    own->head = gs_discriminant_open(&own->solver, &own->ledger, at[EXAMPLES_SOLVER]);
+    fleet->learned = (gs_learned_t){.config = fleet->config, .weights = own->head->weights, .scratch = fleet->room};
+    fleet->ranges = own->range;
+    fleet->samples = own->ledger.count;
+    own->quiet_ms = gs_fleet_now(fleet);
+    if (own->ledger.is_updated) {
+        gs_update_tell_samples(fleet, own->ledger.lost);
+    }
+    if (own->ledger.count > 0) {
+        own->is_solving = true;
+        gs_discriminant_begin(&own->solver);
+    }
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_CIPHER, !fleet->port.aead);
+    (void)examples_chapter(fleet, own);
+    return GS_OK;
+}
+
+/* --- labels ----------------------------------------------------------------------------------------------------- */
+
+/* Decide about an unlabelled window: a board shares a few, and later exchanges one per `round_every_s` for its oldest. */
+static bool examples_takes_quiet(gs_fleet_t *fleet, examples_t *own, const gs_entry_t **old)
+{
+    const gs_ledger_t *ledger = &own->ledger;
+    uint32_t count = 0;
+    for (uint32_t rank = 0; rank < ledger->count; ++rank) {
+        const gs_entry_t *entry = &ledger->entries[ledger->order[rank]];
+        if (entry->quiet && ledger->sources[entry->source].board == fleet->id) {
+            *old = count++ == 0 || entry->version < (*old)->version ? entry : *old;
+        }
+    }
+    if (count < EXAMPLES_QUIET && 2 * ledger->count < fleet->config->shard_max) {
+        *old = NULL;
+    } else if (!*old || gs_fleet_now(fleet) - own->quiet_ms < 1000 * fleet->fleet.round_every_s) {
+        return false;
+    }
+    own->quiet_ms = gs_fleet_now(fleet);
+    return true;
+}
+
+static void examples_add(gs_fleet_t *fleet, examples_t *own, const gs_sample_t *sample)
+{
+    gs_ledger_t *ledger = &own->ledger;
+    const gs_entry_t *old = NULL;
+    for (uint32_t rank = 0; rank < ledger->count; ++rank) {
+        const gs_entry_t *entry = &ledger->entries[ledger->order[rank]];
+        old = entry->number == sample->number ? entry : old;
+    }
+    if (sample->quiet ? !examples_takes_quiet(fleet, own, &old) : old && old->label == sample->label) {
+        return;
+    }
+    const uint32_t random = gs_crc32(gs_crc32(gs_fleet_now(fleet), fleet->port.nonce, GS_NONCE_BYTES), sample->features,
+                                     fleet->config->row_bytes);
+    gs_entry_t *entry = gs_ledger_add(ledger, sample->label, sample->quiet, sample->features, old, random);
+    if (entry) {
+        entry->number = sample->number;
+        gs_sync_announce(&own->sync, entry);
+    }
+}
+
+static bool examples_take_wish(gs_fleet_t *fleet, examples_t *own)
+{
+    gs_sample_t sample;
+    if (!gs_fleet_first_wish(fleet, &sample)) {
+        return false;
+    }
+    if (sample.label == EXAMPLES_FORGET) {
+        const uint32_t words[] = {sample.number, gs_ledger_forget(&own->ledger, (uint16_t)sample.number)};
+        examples_log(fleet, "board # is forgotten; samples withdrawn: #", words[0], words[1]);
+        gs_notes_tell(fleet, GS_NOTE_FORGOTTEN, words, sizeof words);
+    } else {
+        examples_add(fleet, own, &sample);
+    }
+    gs_fleet_end_wish(fleet);
+    return true;
+}
+
+/* It waits among the labels, so that it takes those before it and leaves those after it. */
+static gossamer_err_t examples_forget(gs_fleet_t *fleet, uint16_t board)
+{
+    if (fleet->wishes_count == GS_FLEET_WISHES) {
+        return GOSSAMER_BUSY;
+    }
+    const uint32_t place = (fleet->wishes_first + fleet->wishes_count++) % GS_FLEET_WISHES;
+    fleet->wishes[place] = (gs_wish_t){.number = board, .label = EXAMPLES_FORGET};
+    return GOSSAMER_OK;
+}
+
+/* --- work ------------------------------------------------------------------------------------------------------- */
+
+static void examples_solve(gs_fleet_t *fleet, examples_t *own)
+{
+    const gs_ledger_t *ledger = &own->ledger;
+    const gs_head_t *head = gs_discriminant_work(&own->solver);
+    if (!head) {
+        return;
+    }
+    /* One class wins every window, so only a limit on the distance makes its answers mean anything. */
+    const bool is_alone = head->classes == 1 && fleet->learning.unknown_below == 0.0f;
+    own->is_solving = false;
+    ++fleet->round;
+    gs_fleet_enter(fleet);
+    own->head = head;
+    fleet->learned.weights = head->weights;
+    fleet->learned.rounds = head->classes == 0 || is_alone ? 0 : fleet->round;
+    gs_fleet_leave(fleet);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_ONE_CLASS,
+                         is_alone && ledger->entries[ledger->order[0]].label != fleet->fleet.background);
+    examples_report(fleet, true);
+    if (fleet->port.on_round) {
+        fleet->port.on_round(fleet->port.ctx, fleet->round, -1.0f);
+    }
+}
+
+static void examples_show(gs_fleet_t *fleet, examples_t *own)
+{
+    gs_ledger_t *ledger = &own->ledger;
+    const uint32_t all = GS_TROUBLE_SAMPLES | GS_TROUBLE_FULL | GS_TROUBLE_CROWDED;
+    ledger->is_crowded = ledger->is_crowded && gs_ledger_room(ledger, UINT16_MAX, UINT32_MAX, true) == GS_NO_SOURCE;
+    own->has_evicted = own->has_evicted && ledger->count == fleet->config->shard_max;
+    const uint32_t now = (ledger->is_mounted ? 0 : GS_TROUBLE_SAMPLES) | (own->has_evicted ? GS_TROUBLE_FULL : 0) |
+                         (ledger->is_crowded ? GS_TROUBLE_CROWDED : 0);
+    fleet->samples = ledger->count;
+    gs_fleet_enter(fleet);
+    fleet->trouble = (fleet->trouble & ~all) | now;
+    gs_fleet_leave(fleet);
+}
+
+static bool examples_work(gs_fleet_t *fleet)
+{
+    examples_t *own = fleet->state;
+    bool is_busy = examples_take_wish(fleet, own) || gs_sync_work(&own->sync) || examples_chapter(fleet, own);
+    if (!is_busy && own->is_solving) {
+        examples_solve(fleet, own);
+        is_busy = true;
+    } else if (!is_busy && fleet->asked_for & GS_ASK_WEIGHTS) {
+        examples_answer(fleet, own);
+        is_busy = true;
+    }
+    examples_show(fleet, own);
+    return is_busy;
+}
+
+static float examples_guess(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess)
+{
+    const examples_t *own = fleet->state;
+    guess->round = fleet->learned.rounds;
+    guess->label = (uint8_t)gs_node_guess(&fleet->learned, features, &guess->probability);
+    guess->distance = gs_head_distance(own->head, fleet->config, features, guess->label);
+    return 1.0f - guess->distance;
+}
+
+static bool examples_hear(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
+{
+    return gs_sync_hear(&((examples_t *)fleet->state)->sync, frame, len);
+}
+
+static size_t examples_seal(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len, uint8_t *out)
+{
+    return gs_sync_seal(&((examples_t *)fleet->state)->sync, type, GS_COORDINATOR, piece, len, out);
+}
+
+static const gs_learner_t learner_examples = {.bytes = examples_bytes,
+                                              .open = examples_open,
+                                              .work = examples_work,
+                                              .guess = examples_guess,
+                                              .hear = examples_hear,
+                                              .forget = examples_forget,
+                                              .seal = examples_seal};
+
+#endif

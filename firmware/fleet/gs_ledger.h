@@ -1,0 +1,134 @@
+/* The samples of all boards, as one board holds them in memory and in flash (SPEC.md 15.12).
+
+   The ledger is an observed-remove set without tombstones. A *source* is a board between two erasures of its flash. It numbers
+   its entries with ascending versions, and an entry never changes. A ledger knows, per source, the version up to which it has
+   seen everything: an entry up to there that it does not hold was removed, and is never taken again. So correcting, forgetting
+   and making room are all removals, and ledgers that compare notes end up equal in whatever order they do so.
+
+   Every change is one record, which is written before anybody hears of it. Only the learning task may call. */
+#ifndef GS_LEDGER_H
+#define GS_LEDGER_H
+
+#include "gs_config.h"
+#include "gs_log.h"
+
+#define GS_NO_SOURCE 255u
+
+typedef struct {
+    uint32_t life;    /* random: tells a board from the one that had its number before */
+    uint32_t have;    /* all versions up to this one were seen; 0: the slot is free */
+    uint32_t dropped; /* names the newest record of a removal */
+    uint16_t board;
+} gs_source_t;
+
+typedef struct {
+    uint32_t version;  /* 0: the place is free */
+    uint32_t replaces; /* the version that it corrects, or 0 */
+    uint32_t crc;      /* of version, label, mark and features */
+    uint32_t number;   /* of a sample that this board took since its start, or 0 */
+    uint8_t source;    /* a slot */
+    uint8_t label;
+    bool quiet;
+} gs_entry_t;
+
+/* An entry on its way. Its source holds nothing between `after` and `version`. */
+typedef struct {
+    uint16_t board;
+    uint32_t life;
+    uint32_t after;
+    uint32_t version;
+    uint32_t replaces;
+    uint8_t label;
+    bool quiet;
+    const uint8_t *features;
+} gs_offer_t;
+
+/* What the flash remembers of the last start; little-endian words. */
+typedef struct {
+    uint32_t image_crc;
+    uint32_t front_crc;
+    uint32_t reserved; /* no sealed message has a counter beyond it */
+} gs_ledger_stamp_t;
+
+typedef struct {
+    const gs_config_t *config;
+    const uint8_t *names; /* a u32 CRC per class, in the image */
+    uint32_t front_crc;
+    uint16_t board;
+    void *ctx;
+    void (*on_change)(void *ctx, uint32_t place);               /* it was filled or freed */
+    void (*on_evict)(void *ctx, uint16_t board, uint8_t label); /* a sample gave way to a newer one */
+} gs_ledger_owner_t;
+
+typedef struct {
+    gs_ledger_owner_t owner;
+    gs_source_t sources[GS_SOURCES_MAX];
+    gs_entry_t *entries; /* and the features: by place; there is one place more than `shard_max` */
+    uint8_t *features;
+    uint16_t *order; /* the places in use, by label and then by features */
+    uint32_t count;
+    uint32_t changes; /* counts the changes of entries and of sources */
+    uint8_t own;      /* the slot of this board's source, or GS_NO_SOURCE */
+    uint8_t lost;     /* GS_KEEP_...: what a new image cost */
+    bool is_updated;  /* the flash was of another image */
+    bool is_crowded;  /* a source found no slot */
+    bool is_loading;
+    bool is_mounted; /* false: changes last until the power goes */
+    bool is_foreign; /* another learner wrote to the flash last */
+    gs_ledger_stamp_t stamp;
+    uint8_t *record;
+    gs_log_t log;
+} gs_ledger_t;
+
+size_t gs_ledger_bytes(const gs_config_t *config);
+
+/* Read what the flash has, and carry it over to the image. `memory` has gs_ledger_bytes, zeroed and aligned to 4. The owner is
+   not called meanwhile. */
+void gs_ledger_open(gs_ledger_t *ledger, const gs_ledger_owner_t *owner, const gs_flash_driver_t *driver, void *memory);
+
+/* Store a new `reserved`. */
+void gs_ledger_reserve(gs_ledger_t *ledger, uint32_t until);
+
+static inline uint8_t *gs_ledger_features(const gs_ledger_t *ledger, uint32_t place)
+{
+    return ledger->features + (size_t)place * ledger->owner.config->row_bytes;
+}
+
+/* Sources go by this order when slots are short: the lower ones stay. */
+static inline uint64_t gs_source_key(uint16_t board, uint32_t life)
+{
+    return (uint64_t)board << 32 | life;
+}
+
+/* The slot of a source, or GS_NO_SOURCE. */
+uint8_t gs_ledger_find(const gs_ledger_t *ledger, uint16_t board, uint32_t life);
+
+/* The slot that a new source would get, or GS_NO_SOURCE. One without entries only takes a free slot. */
+uint8_t gs_ledger_room(const gs_ledger_t *ledger, uint16_t board, uint32_t life, bool has_entries);
+
+/* The entry of a source with the least version above `after`, or NULL. */
+const gs_entry_t *gs_ledger_next(const gs_ledger_t *ledger, uint8_t source, uint32_t after);
+
+/* The sum of the CRCs of a source's entries up to a version. */
+uint32_t gs_ledger_digest(const gs_ledger_t *ledger, uint8_t source, uint32_t upto);
+
+/* Describe an entry for others. */
+gs_offer_t gs_ledger_offer(const gs_ledger_t *ledger, const gs_entry_t *entry);
+
+/* Take an entry of another ledger, if it is the next of its source. */
+void gs_ledger_take(gs_ledger_t *ledger, const gs_offer_t *offer);
+
+/* Another ledger holds, of a source's versions above `after` and up to `upto`, exactly the `count` entries with these u32 CRCs.
+   Remove the others. Returns whether this one holds all of them. */
+bool gs_ledger_restrict(gs_ledger_t *ledger, uint16_t board, uint32_t life, uint32_t after, uint32_t upto,
+                        const uint8_t *crcs, uint32_t count);
+
+/* Add a sample of this board's own in the place of `old`, an entry of its own or NULL. `random` must differ between starts.
+   Returns the entry, or NULL if there is no room for it. */
+gs_entry_t *gs_ledger_add(gs_ledger_t *ledger, uint8_t label, bool quiet, const uint8_t *features,
+                          const gs_entry_t *old, uint32_t random);
+
+/* Remove all entries of a board, including those that have not arrived yet. Returns how many it held. */
+uint32_t gs_ledger_forget(gs_ledger_t *ledger, uint16_t board);
+
+#endif

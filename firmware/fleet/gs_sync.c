@@ -1,0 +1,461 @@
+#include "gs_sync.h"
+
+#include "gs_fleet_internal.h"
+
+#ifdef GS_PARTS /* a part of gs_here.c */
+
+#define COUNTERS_AHEAD 4096u /* of sealed messages, reserved at once */
+#define SETTLE_MS 100u       /* from a change to the summaries: more changes may follow */
+#define RETRY_MS 600u
+#define LOOK_MS 250u
+#define BURST 8u /* entries per answer, and their bytes: both fit a default inbox */
+#define BURST_BYTES 3072u
+
+/* Every message begins with its kind and its flags. */
+enum { SUMMARY = 1, ENTRY, HELD };
+enum { ASKS = 1, PULLS = 2 };    /* of SUMMARY: answer with yours; and send entries before */
+enum { QUIET = 1, UNASKED = 2 }; /* of ENTRY */
+#define SOURCE_BYTES 14u         /* in SUMMARY: u16 board, u32 life, u32 have, u32 digest */
+#define RANGE_BYTES 16u          /* ENTRY and HELD begin with kind, flags, u16 board, u32 life, u32 after, u32 upto */
+#define ENTRY_BYTES 21u          /* then u32 replaces, u8 label; the features follow. HELD goes on with u32 CRCs. */
+#define SUMMARY_BYTES (2u + SOURCE_BYTES * GS_SOURCES_MAX)
+#define HELD_MAX ((SUMMARY_BYTES - RANGE_BYTES) / 4)
+
+enum { HEARD, SAID, SEALED, FRAME, PLACES, FRAGMENTS, SYNC_PARTS };
+
+static size_t message_bytes(const gs_config_t *config)
+{
+    return ENTRY_BYTES + config->row_bytes > SUMMARY_BYTES ? ENTRY_BYTES + config->row_bytes : SUMMARY_BYTES;
+}
+
+static uint32_t fragment_places(const gs_config_t *config)
+{
+    return message_bytes(config) + GS_SEAL_BYTES > gs_wire_room(config->mtu, true) ? config->reassembly : 0;
+}
+
+static size_t list_sync_parts(const gs_config_t *config, size_t parts[SYNC_PARTS])
+{
+    parts[HEARD] = parts[SAID] = message_bytes(config);
+    parts[SEALED] = parts[SAID] + GS_SEAL_BYTES;
+    parts[FRAME] = GS_HEADER_BYTES + parts[SEALED] + GS_TAG_BYTES;
+    parts[PLACES] = fragment_places(config) * sizeof(gs_place_t);
+    parts[FRAGMENTS] = fragment_places(config) * parts[SEALED];
+    return gs_parts_align(parts, SYNC_PARTS);
+}
+
+size_t gs_sync_bytes(const gs_config_t *config)
+{
+    size_t parts[SYNC_PARTS];
+    return list_sync_parts(config, parts);
+}
+
+void gs_sync_open(gs_sync_t *sync, gs_fleet_t *fleet, gs_ledger_t *ledger, void *memory)
+{
+    static const uint8_t purpose[] = {'s', 'e', 'a', 'l'}; /* shorter than any frame, so no tag gives the key away */
+    const uint32_t now_ms = gs_fleet_now(fleet);
+    size_t parts[SYNC_PARTS];
+    void *at[SYNC_PARTS];
+    (void)list_sync_parts(fleet->config, parts);
+    gs_parts_place(parts, SYNC_PARTS, memory, at);
+    *sync = (gs_sync_t){.fleet = fleet,
+                        .ledger = ledger,
+                        .counter = ledger->stamp.reserved,
+                        .looked_ms = now_ms - LOOK_MS,
+                        .checked_ms = now_ms,
+                        .pulled_ms = now_ms - RETRY_MS,
+                        .message_bytes = message_bytes(fleet->config),
+                        .heard = at[HEARD],
+                        .said = at[SAID],
+                        .sealed = at[SEALED],
+                        .frame = at[FRAME]};
+    gs_hmac(&fleet->key, purpose, sizeof purpose, sync->key);
+    gs_reassembly_init(&sync->fragments, at[PLACES], at[FRAGMENTS], sync->message_bytes + GS_SEAL_BYTES,
+                       fragment_places(fleet->config));
+}
+
+/* --- sealing ---------------------------------------------------------------------------------------------------- */
+
+#define ENVELOPE_BYTES (1u + GS_NONCE_BYTES + 4u) /* GS_SEALED, the start's nonce, u32 counter */
+
+/* Run the port's cipher. Its nonce is the sender, its start and its counter; the type and the receiver are authenticated. */
+static bool run_cipher(const gs_sync_t *sync, const gs_frame_t *way, const uint8_t *envelope, gs_aead_t job)
+{
+    const gs_fleet_port_t *port = &sync->fleet->port;
+    uint8_t nonce[GS_AEAD_NONCE_BYTES];
+    uint8_t aad[GS_AEAD_AAD_BYTES] = {way->type};
+    gs_store_u16(aad + 1, way->dst);
+    gs_store_u16(nonce, way->src);
+    memcpy(nonce + 2, envelope + 1, ENVELOPE_BYTES - 1);
+    job.key = sync->key;
+    job.nonce = nonce;
+    job.aad = aad;
+    return port->aead && port->aead(port->ctx, &job);
+}
+
+/* The counter is in flash before it is used, so it does not repeat after a restart. If the flash was erased or fails, the
+   start's random nonce keeps the cipher's nonces apart. */
+size_t gs_sync_seal(gs_sync_t *sync, uint8_t type, uint16_t to, const uint8_t *message, size_t len, uint8_t *out)
+{
+    const gs_frame_t way = {.type = type, .src = sync->fleet->id, .dst = to};
+    if (sync->counter == sync->ledger->stamp.reserved) {
+        gs_ledger_reserve(sync->ledger, sync->counter + COUNTERS_AHEAD);
+    }
+    out[0] = GS_SEALED;
+    memcpy(out + 1, sync->fleet->port.nonce, GS_NONCE_BYTES);
+    gs_store_u32(out + 1 + GS_NONCE_BYTES, ++sync->counter);
+    const bool is_sealed =
+        sync->sealed_count < UINT32_MAX &&
+        run_cipher(sync, &way, out, (gs_aead_t){.in = message, .len = len, .out = out + ENVELOPE_BYTES});
+    sync->sealed_count += sync->sealed_count < UINT32_MAX;
+    gs_fleet_set_trouble(sync->fleet, GS_TROUBLE_CIPHER, !is_sealed);
+    return is_sealed ? len + GS_SEAL_BYTES : 0;
+}
+
+/* Decrypt into `heard`; returns the bytes, 0 if it fails. */
+static size_t unseal(gs_sync_t *sync, const gs_frame_t *way, const uint8_t *sealed, size_t len)
+{
+    if (len <= GS_SEAL_BYTES || len - GS_SEAL_BYTES > sync->message_bytes || sealed[0] != GS_SEALED) {
+        return 0;
+    }
+    const gs_aead_t job = {
+        .opens = true, .in = sealed + ENVELOPE_BYTES, .len = len - GS_SEAL_BYTES, .out = sync->heard};
+    return run_cipher(sync, way, sealed, job) ? job.len : 0;
+}
+
+/* --- saying ----------------------------------------------------------------------------------------------------- */
+
+/* Send so many bytes of `said`. */
+static void say(gs_sync_t *sync, uint16_t to, size_t len)
+{
+    gs_fleet_t *fleet = sync->fleet;
+    const uint32_t room = gs_wire_room(fleet->config->mtu, true);
+    const uint32_t bytes = (uint32_t)gs_sync_seal(sync, GS_MESSAGE_LEDGER, to, sync->said, len, sync->sealed);
+    gs_frame_t frame = {
+        .type = GS_MESSAGE_LEDGER, .src = fleet->id, .dst = to, .fragments = (uint16_t)((bytes + room - 1) / room)};
+    for (uint32_t at = 0; at < bytes; at += room, ++frame.fragment) {
+        frame.seq = ++fleet->published;
+        frame.len = bytes - at < room ? bytes - at : room;
+        frame.payload = sync->sealed + at;
+        fleet->port.send(fleet->port.ctx, sync->frame, gs_wire_pack(&frame, &fleet->key, sync->frame));
+    }
+}
+
+static void say_summary(gs_sync_t *sync, uint16_t to, uint8_t flags)
+{
+    uint8_t *out = sync->said;
+    *out++ = SUMMARY;
+    *out++ = flags;
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+        const gs_source_t *source = &sync->ledger->sources[slot];
+        if (source->have) {
+            gs_store_u16(out, source->board);
+            gs_store_u32(out + 2, source->life);
+            gs_store_u32(out + 6, source->have);
+            gs_store_u32(out + 10, gs_ledger_digest(sync->ledger, slot, source->have));
+            out += SOURCE_BYTES;
+        }
+    }
+    say(sync, to, (size_t)(out - sync->said));
+}
+
+static void put_range(gs_sync_t *sync, uint8_t kind, uint8_t slot, uint32_t after, uint32_t upto)
+{
+    sync->said[0] = kind;
+    sync->said[1] = 0;
+    gs_store_u16(sync->said + 2, sync->ledger->sources[slot].board);
+    gs_store_u32(sync->said + 4, sync->ledger->sources[slot].life);
+    gs_store_u32(sync->said + 8, after);
+    gs_store_u32(sync->said + 12, upto);
+}
+
+static void say_entry(gs_sync_t *sync, uint16_t to, const gs_entry_t *entry, uint8_t flags)
+{
+    const gs_offer_t offer = gs_ledger_offer(sync->ledger, entry);
+    const size_t row_bytes = sync->fleet->config->row_bytes;
+    put_range(sync, ENTRY, entry->source, offer.after, offer.version);
+    sync->said[1] = (uint8_t)(flags | (offer.quiet ? QUIET : 0));
+    gs_store_u32(sync->said + RANGE_BYTES, offer.replaces);
+    sync->said[RANGE_BYTES + 4] = offer.label;
+    memcpy(sync->said + ENTRY_BYTES, offer.features, row_bytes);
+    say(sync, to, ENTRY_BYTES + row_bytes);
+}
+
+/* List a source's entries above `after` and up to `upto`, in as many messages as that takes. */
+static void say_held(gs_sync_t *sync, uint16_t to, uint8_t slot, uint32_t after, uint32_t upto)
+{
+    while (after < upto) {
+        uint32_t count = 0;
+        uint32_t last = after;
+        for (const gs_entry_t *entry;
+             count < HELD_MAX && (entry = gs_ledger_next(sync->ledger, slot, last)) && entry->version <= upto;) {
+            gs_store_u32(sync->said + RANGE_BYTES + 4 * count++, entry->crc);
+            last = entry->version;
+        }
+        last = count == HELD_MAX ? last : upto;
+        put_range(sync, HELD, slot, after, last);
+        say(sync, to, RANGE_BYTES + 4 * count);
+        after = last;
+    }
+}
+
+/* --- hearing ---------------------------------------------------------------------------------------------------- */
+
+/* How a neighbour's ledger compares with this one. */
+typedef struct {
+    uint32_t have[GS_SOURCES_MAX]; /* its own, by this ledger's slots; UINT32_MAX: it has no room for the source */
+    uint64_t differs;              /* a bit per slot: it holds other entries up to there */
+    bool has_more;
+} compared_t;
+
+static void compare(const gs_ledger_t *ledger, const uint8_t *sources, uint32_t count, compared_t *theirs)
+{
+    uint64_t admits_below = 0; /* as gs_ledger_room decides over there */
+    memset(theirs, 0, sizeof *theirs);
+    for (const uint8_t *at = sources; at < sources + SOURCE_BYTES * count; at += SOURCE_BYTES) {
+        const uint16_t board = gs_load_u16(at);
+        const uint32_t life = gs_load_u32(at + 2);
+        const uint32_t have = gs_load_u32(at + 6);
+        const uint32_t digest = gs_load_u32(at + 10);
+        const uint64_t key = digest ? gs_source_key(board, life) : UINT64_MAX;
+        const uint8_t slot = gs_ledger_find(ledger, board, life);
+        admits_below = key > admits_below ? key : admits_below;
+        if (slot == GS_NO_SOURCE) {
+            theirs->has_more |= gs_ledger_room(ledger, board, life, digest != 0) != GS_NO_SOURCE;
+            continue;
+        }
+        theirs->have[slot] = have;
+        theirs->has_more |= have > ledger->sources[slot].have;
+        if (have <= ledger->sources[slot].have && gs_ledger_digest(ledger, slot, have) != digest) {
+            theirs->differs |= (uint64_t)1 << slot;
+        }
+    }
+    for (uint8_t slot = 0; count == GS_SOURCES_MAX && slot < GS_SOURCES_MAX; ++slot) {
+        const gs_source_t *source = &ledger->sources[slot];
+        if (!theirs->have[slot] &&
+            (!gs_ledger_next(ledger, slot, 0) || gs_source_key(source->board, source->life) > admits_below)) {
+            theirs->have[slot] = UINT32_MAX;
+        }
+    }
+}
+
+/* Tell a neighbour of removals, and on request of new entries; returns whether it lacks either. Entries wait until both agree
+   on removals, or they could push samples out of a store that only seems to be full. */
+static bool help(gs_sync_t *sync, uint16_t to, const compared_t *theirs, bool pulls)
+{
+    const gs_ledger_t *ledger = sync->ledger;
+    const uint32_t fit = BURST_BYTES / (ENTRY_BYTES + sync->fleet->config->row_bytes);
+    uint32_t entries = !pulls || theirs->differs ? 0 : fit < BURST ? fit : BURST;
+    uint32_t lists = BURST;
+    bool lacks = theirs->differs != 0;
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+        const uint32_t have = ledger->sources[slot].have;
+        const bool differs = theirs->differs >> slot & 1;
+        const gs_entry_t *next = gs_ledger_next(ledger, slot, theirs->have[slot]);
+        lacks |= theirs->have[slot] < have;
+        if (lists > 0 && (differs || (!next && theirs->have[slot] < have))) {
+            say_held(sync, to, slot, differs ? 0 : theirs->have[slot], next ? theirs->have[slot] : have);
+            --lists;
+        }
+        for (; next && entries > 0; next = gs_ledger_next(ledger, slot, next->version), --entries) {
+            say_entry(sync, to, next, 0);
+        }
+    }
+    return lacks;
+}
+
+static uint64_t bit_of(const gs_sync_t *sync, uint16_t board)
+{
+    for (uint32_t i = 0; i < sync->peers_count; ++i) {
+        if (sync->peers[i] == board) {
+            return (uint64_t)1 << i;
+        }
+    }
+    return 0;
+}
+
+static void unsettle(gs_sync_t *sync, uint64_t peers)
+{
+    const uint32_t now_ms = gs_fleet_now(sync->fleet);
+    if (!sync->unsettled || sync->wait_ms != SETTLE_MS) {
+        sync->sent_ms = now_ms;
+        sync->wait_ms = SETTLE_MS;
+    }
+    sync->unsettled |= peers;
+}
+
+static uint64_t all_peers(const gs_sync_t *sync)
+{
+    return sync->peers_count ? UINT64_MAX >> (64 - sync->peers_count) : 0;
+}
+
+static void notice_changes(gs_sync_t *sync)
+{
+    if (sync->changes != sync->ledger->changes) {
+        sync->changes = sync->ledger->changes;
+        unsettle(sync, all_peers(sync));
+    }
+}
+
+/* A board pulls from one neighbour at a time, for as long as that brings something. */
+static bool may_pull(const gs_sync_t *sync, uint16_t from)
+{
+    return gs_fleet_now(sync->fleet) - sync->pulled_ms >= RETRY_MS ||
+           (from == sync->pulled_from && sync->ledger->changes != sync->pulled_at);
+}
+
+static void hear_summary(gs_sync_t *sync, uint16_t from, uint32_t count)
+{
+    const uint8_t flags = sync->heard[1];
+    const uint64_t bit = bit_of(sync, from);
+    compared_t theirs;
+    notice_changes(sync);
+    compare(sync->ledger, sync->heard + 2, count, &theirs);
+    if (!help(sync, from, &theirs, flags & PULLS) && !theirs.has_more) {
+        sync->unsettled &= ~bit;
+        sync->due &= ~bit;
+    } else if (bit & ~sync->unsettled) {
+        unsettle(sync, bit);
+    }
+    if (theirs.has_more && may_pull(sync, from)) {
+        sync->pulled_ms = gs_fleet_now(sync->fleet);
+        sync->pulled_at = sync->ledger->changes;
+        sync->pulled_from = from;
+        say_summary(sync, from, PULLS);
+    } else if (flags) {
+        say_summary(sync, from, 0);
+    }
+}
+
+static bool hear_range(gs_sync_t *sync, uint16_t from, size_t len)
+{
+    const gs_config_t *config = sync->fleet->config;
+    const uint8_t *heard = sync->heard;
+    gs_offer_t offer = {.board = gs_load_u16(heard + 2),
+                        .life = gs_load_u32(heard + 4),
+                        .after = gs_load_u32(heard + 8),
+                        .version = gs_load_u32(heard + 12)};
+    if (offer.after >= offer.version) {
+        return false;
+    }
+    if (heard[0] == HELD && len % 4 == 0 && heard[1] == 0) {
+        const uint32_t count = (uint32_t)(len - RANGE_BYTES) / 4;
+        const bool holds_all = gs_ledger_restrict(sync->ledger, offer.board, offer.life, offer.after, offer.version,
+                                                  heard + RANGE_BYTES, count);
+        const uint8_t slot = gs_ledger_find(sync->ledger, offer.board, offer.life);
+        if (!holds_all && slot != GS_NO_SOURCE) { /* it has not heard of a removal */
+            const uint32_t have = sync->ledger->sources[slot].have;
+            say_held(sync, from, slot, offer.after, have < offer.version ? have : offer.version);
+        }
+        return true;
+    }
+    if (heard[0] != ENTRY || len != ENTRY_BYTES + config->row_bytes || heard[1] > (QUIET | UNASKED)) {
+        return false;
+    }
+    offer.replaces = gs_load_u32(heard + RANGE_BYTES);
+    offer.label = heard[RANGE_BYTES + 4];
+    offer.quiet = heard[1] & QUIET;
+    offer.features = heard + ENTRY_BYTES;
+    if (offer.label >= config->model.classes || offer.replaces >= offer.version) {
+        return false;
+    }
+    if (!(heard[1] & UNASKED) || sync->ledger->count < config->shard_max) { /* see `help` */
+        gs_ledger_take(sync->ledger, &offer);
+    }
+    return true;
+}
+
+/* Returns whether the message makes sense. */
+static bool hear_message(gs_sync_t *sync, uint16_t from, size_t len)
+{
+    if (len < 2 || sync->heard[0] != SUMMARY) {
+        return len >= RANGE_BYTES && hear_range(sync, from, len);
+    }
+    if (len > SUMMARY_BYTES || (len - 2) % SOURCE_BYTES || sync->heard[1] > PULLS) {
+        return false;
+    }
+    hear_summary(sync, from, (uint32_t)(len - 2) / SOURCE_BYTES);
+    return true;
+}
+
+/* A board whose number another one has, too, stays out of it. */
+static bool is_silenced(const gs_sync_t *sync)
+{
+    return sync->fleet->shown.trouble & GS_TROUBLE_TWIN || !sync->fleet->port.aead;
+}
+
+bool gs_sync_hear(gs_sync_t *sync, const uint8_t *bytes, size_t len)
+{
+    gs_fleet_t *fleet = sync->fleet;
+    gs_frame_t frame;
+    const uint8_t *sealed;
+    size_t sealed_len;
+    if (is_silenced(sync) || gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.dst != fleet->id ||
+        frame.src == fleet->id || frame.src == GS_COORDINATOR || (fleet->fleet.links && !bit_of(sync, frame.src))) {
+        return false;
+    }
+    const gs_take_t taken = gs_reassembly_take(&sync->fragments, &frame, &sealed, &sealed_len);
+    if (taken != GS_TAKE_COMPLETE) {
+        return taken == GS_TAKE_MORE;
+    }
+    if (frame.type != GS_MESSAGE_LEDGER || !hear_message(sync, frame.src, unseal(sync, &frame, sealed, sealed_len))) {
+        sync->nonsense_ms = gs_fleet_now(fleet);
+        gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE, true);
+        return false;
+    }
+    (void)gs_around_hear(&fleet->around, frame.src, gs_fleet_now(fleet));
+    return true;
+}
+
+/* --- work ------------------------------------------------------------------------------------------------------- */
+
+static void look_around(gs_sync_t *sync, uint32_t now_ms)
+{
+    uint16_t ids[GS_FLEET_PEERS_MAX];
+    const uint32_t count = gs_fleet_neighbours(sync->fleet, ids);
+    sync->looked_ms = now_ms;
+    if (count != sync->peers_count || memcmp(ids, sync->peers, sizeof *ids * count) != 0) {
+        memcpy(sync->peers, ids, sizeof *ids * count);
+        sync->peers_count = count;
+        sync->unsettled = sync->due = 0;
+        unsettle(sync, all_peers(sync));
+    }
+    if (now_ms - sync->checked_ms >= GS_HERE_MS) {
+        sync->checked_ms = now_ms;
+        sync->due = all_peers(sync);
+    }
+    if (sync->fleet->shown.trouble & GS_TROUBLE_NONSENSE && now_ms - sync->nonsense_ms > GS_GONE_MS) {
+        gs_fleet_set_trouble(sync->fleet, GS_TROUBLE_NONSENSE, false);
+    }
+}
+
+void gs_sync_announce(gs_sync_t *sync, const gs_entry_t *entry)
+{
+    for (uint32_t i = 0; i < sync->peers_count && !is_silenced(sync); ++i) {
+        say_entry(sync, sync->peers[i], entry, UNASKED);
+    }
+}
+
+bool gs_sync_work(gs_sync_t *sync)
+{
+    const uint32_t now_ms = gs_fleet_now(sync->fleet);
+    if (now_ms - sync->looked_ms >= LOOK_MS) {
+        look_around(sync, now_ms);
+    }
+    notice_changes(sync);
+    if (sync->unsettled && now_ms - sync->sent_ms >= sync->wait_ms) {
+        const uint32_t longer = sync->wait_ms < RETRY_MS ? RETRY_MS : sync->wait_ms + sync->wait_ms / 8;
+        sync->due |= sync->unsettled;
+        sync->sent_ms = now_ms;
+        sync->wait_ms = longer < GS_HERE_MS ? longer : GS_HERE_MS;
+    }
+    for (uint32_t i = 0; sync->due && i < sync->peers_count && !is_silenced(sync); ++i) {
+        if (sync->due >> i & 1) {
+            sync->due &= ~((uint64_t)1 << i);
+            say_summary(sync, sync->peers[i], ASKS);
+            return true;
+        }
+    }
+    return false;
+}
+
+#endif

@@ -1,0 +1,55 @@
+/* How neighbours make their ledgers equal, in messages that only the fleet can read (SPEC.md 15.12, 15.14).
+
+   Every message states a fact about its sender's ledger that stays true, so it may be lost, repeated or late. A board sends
+   its summary to each neighbour until that one answers with an equal one. Only the learning task may call. */
+#ifndef GS_SYNC_H
+#define GS_SYNC_H
+
+#include "gs_fleet.h"
+#include "gs_ledger.h"
+
+typedef struct {
+    gs_fleet_t *fleet;
+    gs_ledger_t *ledger;
+    uint8_t key[GS_SHA256_BYTES];
+    uint32_t counter;      /* of the last sealed message */
+    uint32_t sealed_count; /* since the start */
+    uint16_t peers[GS_FLEET_PEERS_MAX];
+    uint32_t peers_count;
+    uint64_t unsettled;   /* a bit per neighbour: its ledger may differ */
+    uint64_t due;         /* and its summary is to be sent now */
+    uint32_t changes;     /* of the ledger, when the neighbours were last unsettled */
+    uint32_t looked_ms;   /* for neighbours */
+    uint32_t checked_ms;  /* all of them */
+    uint32_t sent_ms;     /* summaries */
+    uint32_t wait_ms;     /* from then until the next ones */
+    uint32_t pulled_ms;   /* entries were last asked for, */
+    uint32_t pulled_at;   /* at so many changes, */
+    uint16_t pulled_from; /* of this board */
+    uint32_t nonsense_ms;
+    gs_reassembly_t fragments;
+    size_t message_bytes; /* of the longest message */
+    uint8_t *heard;       /* a message, */
+    uint8_t *said;        /* another, */
+    uint8_t *sealed;      /* that one sealed, */
+    uint8_t *frame;       /* and a fragment of it */
+} gs_sync_t;
+
+size_t gs_sync_bytes(const gs_config_t *config);
+
+/* `memory` has gs_sync_bytes, aligned to 16. The ledger is open. */
+void gs_sync_open(gs_sync_t *sync, gs_fleet_t *fleet, gs_ledger_t *ledger, void *memory);
+
+/* Encrypt a message of a type for a board or the owner. Returns the bytes of `out`, GS_SEAL_BYTES more; 0: it failed. */
+size_t gs_sync_seal(gs_sync_t *sync, uint8_t type, uint16_t to, const uint8_t *message, size_t len, uint8_t *out);
+
+/* Take any bytes as a frame; returns whether they are a valid one for this board. */
+bool gs_sync_hear(gs_sync_t *sync, const uint8_t *bytes, size_t len);
+
+/* Send a new entry to all neighbours without being asked. */
+void gs_sync_announce(gs_sync_t *sync, const gs_entry_t *entry);
+
+/* Send a summary, if one is due; returns whether it was. */
+bool gs_sync_work(gs_sync_t *sync);
+
+#endif

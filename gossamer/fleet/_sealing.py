@@ -1,0 +1,40 @@
+"""Encrypt as boards do, with AES-256-GCM of the package `cryptography` (SPEC.md 15.14)."""
+
+from __future__ import annotations
+
+import hmac
+import struct
+from typing import Final
+
+from gossamer.spec.constants import AEAD_NONCE_BYTES, KEY_BYTES, NONCE_BYTES, SEAL_BYTES
+from gossamer.spec.wire import Frame
+
+_JOB: Final = struct.Struct(f"<?{KEY_BYTES}s{AEAD_NONCE_BYTES}s")  # the authenticated data follows
+_ENVELOPE_BYTES: Final = 1 + NONCE_BYTES + 4
+
+
+def _run(opens: bool, key: bytes, nonce: bytes, aad: bytes, data: bytes) -> bytes:
+    """Return the ciphertext with its tag, or the plaintext; nothing if the tag is wrong."""
+    from cryptography.exceptions import InvalidTag  # here, because most commands never encrypt
+    from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+    try:
+        return AESGCM(key).decrypt(nonce, data, aad) if opens else AESGCM(key).encrypt(nonce, data, aad)
+    except InvalidTag:
+        return b""
+
+
+def serve(job: bytes, data: bytes) -> bytes:
+    """Be the cipher of a board on this PC (GS_LINE_AEAD in firmware/port/pc/gs_line.h)."""
+    opens, key, nonce = _JOB.unpack_from(job)
+    return _run(opens, key, nonce, job[_JOB.size :], data)
+
+
+def unseal(frame: Frame, key: bytes) -> bytes:
+    """Return the message in a sealed frame, given the key that tags frames; nothing if it cannot be decrypted."""
+    sealed = bytes(frame.payload)
+    if len(sealed) <= SEAL_BYTES:
+        return b""
+    nonce = struct.pack("<H", frame.src) + sealed[1:_ENVELOPE_BYTES]
+    aad = struct.pack("<BH", frame.type, frame.dst)
+    return _run(True, hmac.digest(key, b"seal", "sha256"), nonce, aad, sealed[_ENVELOPE_BYTES:])
