@@ -10,6 +10,7 @@ from typing import Final
 
 from gossamer.broker import Address
 from gossamer.errors import RunError
+from gossamer.fleet._forget import Forgetter
 from gossamer.fleet.fetch import Fetcher, Learned
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.home import discovery
@@ -76,6 +77,11 @@ class FleetBroker:
             missed(f"board {board} {what}")
         return fetcher.answers
 
+    def converse(self, asker: Forgetter, is_done: Callable[[], bool]) -> None:
+        """Carry frames both ways until it is done."""
+        for _ in self._carry(asker, is_done):
+            pass
+
     def announce(self, built: FleetFolder, prefix: str, about_ms: int, remove: bool) -> None:
         """Leave a message a board for Home Assistant, or take them away."""
         for board in range(built.boards):
@@ -86,7 +92,9 @@ class FleetBroker:
         """Return Unix time by a clock that does not jump."""
         return round(1000 * (self._begun_s + time.monotonic()))
 
-    def _carry(self, owner: Watcher | Fetcher, is_done: Callable[[], bool]) -> Iterator[tuple[int | None, bool]]:
+    def _carry(
+        self, owner: Watcher | Fetcher | Forgetter, is_done: Callable[[], bool]
+    ) -> Iterator[tuple[int | None, bool]]:
         """Carry frames both ways. Yields often: a board and that it has gone, or else is a stranger; or no board."""
         self._client.subscribe("tell/+")
         self._client.subscribe("here/+")

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from gossamer.fleet._sealing import unseal
 from gossamer.fleet.journal import Entry, Joiner
 from gossamer.formats import check_format
 from gossamer.spec.constants import (
@@ -14,6 +15,7 @@ from gossamer.spec.constants import (
     FLEET_VERSION,
     HEADER_BYTES,
     NONCE_BYTES,
+    SEALED,
     Ask,
     MessageType,
     OwnerType,
@@ -27,6 +29,10 @@ TROUBLES: Final = {
     Trouble.TWIN: "another board has its number",
     Trouble.SAMPLES: "flash keeps no samples",
     Trouble.CHECKPOINTS: "flash keeps no checkpoints",
+    Trouble.FULL: "store is full, so old samples give way",
+    Trouble.CROWDED: "too many boards teach",
+    Trouble.ONE_CLASS: "all samples are of one class",
+    Trouble.CIPHER: "cannot encrypt, so it shares nothing",
     Trouble.STRANGER: "hears another fleet",
     Trouble.NONSENSE: "a neighbour sends nonsense",
     Trouble.CLIPPED: "clipped audio",
@@ -88,15 +94,17 @@ class Owner:
             return Heard(board, here=here) if self._is_new(frame, here.nonce) else Heard(board, is_replayed=True)
         if frame.type not in (OwnerType.TELL, OwnerType.JOURNAL):
             return None
+        if payload[:1] == bytes([SEALED]) and not (payload := unseal(frame, self._key)):
+            return None
         if not self._is_new(frame, payload[_PIECE_NONCE]):
             return Heard(board, is_replayed=True)
         if frame.type == OwnerType.TELL:
             return Heard(board, told=tuple(self._joiners.setdefault(board, Joiner(where)).take(ms, payload)))
         return Heard(board, piece=payload)
 
-    def ask(self, board: int, here: Here, what: Ask) -> bytes:
-        """Return the frame that asks a board, once, after its last HERE."""
-        frame = Frame(OwnerType.ASK, COORDINATOR, board, 0, here.ask_seq + 1, here.nonce + bytes([what]))
+    def ask(self, board: int, here: Here, what: Ask, about: bytes = b"") -> bytes:
+        """Return the frame that asks a board, once, after its last HERE; FORGET is `about` a board, a u16."""
+        frame = Frame(OwnerType.ASK, COORDINATOR, board, 0, here.ask_seq + 1, here.nonce + bytes([what]) + about)
         return pack_frame(frame, self._key)
 
     def _is_new(self, frame: Frame, nonce: bytes) -> bool:
