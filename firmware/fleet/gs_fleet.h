@@ -63,12 +63,9 @@ typedef struct {
     gs_flash_driver_t checkpoints;
     uint8_t nonce[GS_NONCE_BYTES]; /* as gs_port_t has it */
     const gs_rules_t *rules;       /* likewise */
-<<<<<<< Updated upstream
     const gs_backbone_t *backbone; /* NULL: the program has none */
-=======
     /* Run the platform's cipher, in the learning task; returns whether it succeeded. NULL: no samples can be shared. */
     bool (*aead)(void *ctx, const gs_aead_t *job);
->>>>>>> Stashed changes
 } gs_fleet_port_t;
 
 #define GS_FLEET_WISHES 8u
