@@ -14,13 +14,14 @@ from typing import Any, Final, Self
 
 from gossamer.errors import RunError, describe_ending
 from gossamer.fleet._espnow import RadioModel, Work
+from gossamer.fleet._sealing import serve
 from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.journal import append_pieces
 from gossamer.fleet.trace import Trace
 from gossamer.keys import keep_out_of_git
 from gossamer.link.lines import NodeLog
 from gossamer.native import FAST, FIRMWARE, BuildError, core_sources, executable
-from gossamer.spec.constants import COORDINATOR, MessageType, Note
+from gossamer.spec.constants import COORDINATOR, DATA_TYPE_MIN, MessageType, Note
 from gossamer.spec.wire import Header
 from gossamer.toolchain import pack_identity
 
@@ -77,6 +78,7 @@ class Board:
     sent_crc: int = 0  # of all its frames so far
     coming: list[bytes] = field(default_factory=list)  # frames, for the next step
     calls: list[Message] = field(default_factory=list)  # that it told, and nobody took yet
+    is_double: bool = False  # it gets the results of the cipher with the calls of the board that it repeats
 
     def say(self, messages: Sequence[Message]) -> None:
         """Write to its line; if its program has ended, `hear` says so."""
@@ -86,7 +88,15 @@ class Board:
             self.process.stdin.flush()
 
     def hear(self) -> Message:
-        """Wait for the next message of its line. Raises RunError: its program has ended."""
+        """Wait for the next message of its line, and be its cipher meanwhile. Raises RunError: it has ended."""
+        while (message := self._read())[0] == b"K":
+            job, data = message[1], self._read()[1]
+            self.sent_crc = zlib.crc32(job + data, self.sent_crc)
+            if not self.is_double:
+                self.say([(b"K", serve(job, data))])
+        return message
+
+    def _read(self) -> Message:
         assert self.process is not None and self.process.stdout is not None
         where = f"board {self.number} ({self.trace.name})"
         head = self.process.stdout.read(_HEAD.size)
@@ -216,7 +226,7 @@ class Air:
         return events
 
     def _fate_of(self, frame: bytes) -> list[bytes]:
-        return self.fate(frame) if Header.of(frame).type == MessageType.SEGMENT else [frame]
+        return self.fate(frame) if Header.of(frame).type >= DATA_TYPE_MIN else [frame]
 
 
 def _work_of(said: Sequence[Message], fates: Mapping[bytes, Sequence[bytes]]) -> Iterator[Work]:

@@ -61,7 +61,10 @@ class EmulatedAir(Air):
     ) -> None:
         super().__init__(program, image, key, traces, folder)
         self._rules = rules
-        self.doubles = [Board(board.number, folder / "state" / str(board.number), board.trace) for board in self.boards]
+        self.doubles = [
+            Board(board.number, folder / "state" / str(board.number), board.trace, is_double=True)
+            for board in self.boards
+        ]
 
     def __enter__(self) -> Self:
         command = [find_emulator(), *MACHINE, *COUNTED, "-display", "none", "-monitor", "none", "-serial", "stdio"]

@@ -5,8 +5,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "gossamer.h"
 #include "gs_bytes.h"
+#include "gs_fleet.h"
 
 /* What goes there; behind the time, u32 ms, but for GS_LINE_FRAME, GS_LINE_ERROR and GS_LINE_PAUSE. */
 #define GS_LINE_FRAME 'F'  /* to others; also what comes */
@@ -49,6 +49,23 @@ static inline void gs_line_tell_window(const gossamer_guess_t *guess)
     gs_store_u32(window + 5, guess->round);
     gs_store_f32(window + 9, guess->distance);
     gs_line_tell(GS_LINE_WINDOW, window, sizeof window);
+}
+
+/* A board has no cipher of its own here. It asks with two messages GS_LINE_AEAD: u8 opens, key, nonce and aad; then the input.
+   One of that kind answers with the output, or with nothing. A double finds the answer among the calls instead. */
+#define GS_LINE_AEAD 'K'
+#define GS_CALL_AEAD 'k'
+
+/* Ask; returns the bytes of the output. */
+static inline size_t gs_line_ask_aead(const gs_aead_t *job)
+{
+    uint8_t head[1 + GS_KEY_BYTES + GS_AEAD_NONCE_BYTES + GS_AEAD_AAD_BYTES] = {job->opens};
+    memcpy(head + 1, job->key, GS_KEY_BYTES);
+    memcpy(head + 1 + GS_KEY_BYTES, job->nonce, GS_AEAD_NONCE_BYTES);
+    memcpy(head + 1 + GS_KEY_BYTES + GS_AEAD_NONCE_BYTES, job->aad, GS_AEAD_AAD_BYTES);
+    gs_line_put(GS_LINE_AEAD, head, sizeof head);
+    gs_line_put(GS_LINE_AEAD, job->in, job->len + (job->opens ? GS_AEAD_TAG_BYTES : 0));
+    return job->len + (job->opens ? 0 : GS_AEAD_TAG_BYTES);
 }
 
 /* Wait for a message; ends the program with the line. Valid until the next call. */

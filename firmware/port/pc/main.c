@@ -181,6 +181,18 @@ static void tell_call(char kind, const void *data, size_t len)
     }
 }
 
+static bool on_aead(void *ctx, const gs_aead_t *job)
+{
+    const size_t wanted = gs_line_ask_aead(job);
+    const uint8_t *data;
+    size_t len;
+    (void)ctx;
+    const bool is_done = gs_line_get(&data, &len) == GS_LINE_AEAD && len == wanted;
+    memcpy(job->out, data, is_done ? len : 0);
+    tell_call(GS_CALL_AEAD, data, is_done ? len : 0);
+    return is_done;
+}
+
 /* Somebody who says what the trace says, in the place of a button. */
 static void speak(void *arg)
 {
@@ -279,6 +291,7 @@ bool gs_os_open(gs_os_board_t *board)
                                     .send = on_send,
                                     .log = on_log,
                                     .note = on_note,
+                                    .aead = on_aead,
                                     .samples = region(0, SAMPLES_BYTES),
                                     .checkpoints = region(SAMPLES_BYTES, CHECKPOINTS_BYTES)};
     gs_store_u32(board->port.nonce, start_number); /* not to be foreseen is for boards that have neighbours */

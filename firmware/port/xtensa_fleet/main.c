@@ -92,6 +92,24 @@ static void on_note(void *ctx, const uint8_t *piece, size_t len)
     gs_line_tell(GS_LINE_NOTE, piece, len);
 }
 
+/* The board on the PC asked the same, so the answer is the next call. */
+static bool on_aead(void *ctx, const gs_aead_t *job)
+{
+    const size_t wanted = gs_line_ask_aead(job);
+    const uint32_t begun = gs_board_busy_cycles();
+    char kind;
+    uint32_t head[2]; /* the length, and the time */
+    (void)ctx;
+    get(&kind, 1);
+    get(head, sizeof head);
+    if (kind != GS_CALL_AEAD || (head[0] != 4 && head[0] != 4 + wanted)) {
+        FAIL("has other bits on the emulated processor: it encrypts what the board on the PC did not");
+    }
+    get(job->out, head[0] - 4);
+    line_cycles += gs_board_busy_cycles() - begun;
+    return head[0] > 4;
+}
+
 static gs_err_t on_read(void *ctx, uint32_t offset, uint8_t *data, size_t len)
 {
     memcpy(data, (uint8_t *)ctx + offset, len);
@@ -118,6 +136,7 @@ static void start(const uint8_t *data)
         .now_ms = on_now_ms,
         .send = on_send,
         .note = on_note,
+        .aead = on_aead,
         .rules = &gs_rules,
         .backbone = &gs_backbone,
         .samples = {gs_checkpoints, on_read, on_erase, on_program, SAMPLES_BYTES},

@@ -22,12 +22,13 @@ idf_component_register(
     PRIV_INCLUDE_DIRS
         "${here}/src" "${firmware}/fleet" "${firmware}/core" "${firmware}/port/bare" "${node}/src" "${node}/portable"
         ${kernels}
-    PRIV_REQUIRES gossamer_node bootloader_support esp_event esp_timer mqtt)
+    PRIV_REQUIRES gossamer_node bootloader_support esp_event esp_timer mbedtls mqtt)
 
 # Every result is decided by SPEC.md, to the bit: no contraction to fused products, none of -ffast-math.
 target_compile_options(${COMPONENT_LIB} PRIVATE
     -O3 -ffp-contract=off -fno-fast-math -fno-math-errno -fno-trapping-math -Wall -Wextra)
 set_source_files_properties(${fleet} PROPERTIES COMPILE_OPTIONS "-std=c11")
+target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_HAS_PSA) # AES-GCM, for the learner `examples`
 if(GOSSAMER_RULES)
     target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_HAS_RULES) # gossamer_node compiles the rules
 endif()
