@@ -92,6 +92,9 @@ void gs_notes_tell(gs_fleet_t *fleet, uint8_t kind, const void *data, size_t len
 /* Note the sample at a place. */
 void gs_notes_add_sample(gs_fleet_t *fleet, uint32_t place);
 
+/* For a learner that solves one dense layer: note the report of fleet->learned in the form of a network's, and tell it too. */
+void gs_notes_report_solution(gs_fleet_t *fleet, bool tells);
+
 /* Note CHAPTER, if one is due; returns whether it was. The learner notes its state next, and resets `chapter_bytes`. */
 bool gs_notes_begin_chapter(gs_fleet_t *fleet);
 

@@ -62,24 +62,6 @@ static void examples_note_place(gs_fleet_t *fleet, uint32_t place)
     gs_notes_add(fleet, GS_NOTE_SAMPLE, note, 4 + row_bytes);
 }
 
-/* Note the report of the head that answers, in the form of a network's. */
-static void examples_report(gs_fleet_t *fleet, bool tells)
-{
-    const gs_model_t *model = &fleet->config->model;
-    const float *weights = fleet->learned.weights;
-    uint32_t words[GS_METRIC_WORDS + 2 + GS_PHASE_WORDS] = {0};
-    words[GS_METRIC_ROUND] = fleet->round - 1;
-    words[GS_METRIC_WEIGHTS_CRC] = gs_crc32(0, weights, sizeof(float) * model->parameters);
-    words[GS_METRIC_TRAIN_LOSS] = words[GS_METRIC_VAL_LOSS] = words[GS_METRIC_TEST_LOSS] = GS_CANONICAL_NAN;
-    words[GS_METRIC_LR] = GS_CANONICAL_NAN;
-    words[GS_METRIC_WORDS] = gs_crc32(0, weights, sizeof(float) * model->layer[0].weights);
-    words[GS_METRIC_WORDS + 1] = gs_crc32(0, weights + model->layer[0].weights, sizeof(float) * model->classes);
-    gs_notes_add(fleet, GS_NOTE_REPORT, words, sizeof words);
-    if (tells) {
-        gs_notes_tell(fleet, GS_NOTE_REPORT, words, sizeof words);
-    }
-}
-
 /* Write the next part of a chapter's begin, if one is due; returns whether there was any. */
 static bool examples_chapter(gs_fleet_t *fleet, examples_t *own)
 {
@@ -91,7 +73,7 @@ static bool examples_chapter(gs_fleet_t *fleet, examples_t *own)
     } else if (own->owes_report) {
         own->owes_report = false;
         if (fleet->round > 0 && !own->is_solving) {
-            examples_report(fleet, false);
+            gs_notes_report_solution(fleet, false);
         }
     } else if (gs_notes_begin_chapter(fleet)) {
         fleet->unnoted = fleet->config->shard_max + 1;
@@ -297,7 +279,7 @@ static void examples_solve(gs_fleet_t *fleet, examples_t *own)
     gs_fleet_leave(fleet);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_ONE_CLASS,
                          is_alone && ledger->entries[ledger->order[0]].label != fleet->fleet.background);
-    examples_report(fleet, true);
+    gs_notes_report_solution(fleet, true);
     if (fleet->port.on_round) {
         fleet->port.on_round(fleet->port.ctx, fleet->round, -1.0f);
     }

@@ -1,5 +1,6 @@
 /* Notes: what a board writes into its journal and tells its owner, in numbered pieces (SPEC.md 15.7). Words are noted as
    they stand in memory: like checkpoints, notes are for little-endian processors. */
+#include "gs_crc.h"
 #include "gs_fleet_internal.h"
 
 #define HEAD_BYTES (11u + GS_NONCE_BYTES) /* u8 format, u8 kind, u8 marks, u32 number, u32 ms, the start's nonce */
@@ -63,6 +64,23 @@ void gs_notes_add_sample(gs_fleet_t *fleet, uint32_t place)
     record[3] = keep->held_out[place];
     memcpy(record + 4, keep->features + place * row_bytes, row_bytes);
     gs_notes_add(fleet, GS_NOTE_SAMPLE, record, 4 + row_bytes);
+}
+
+void gs_notes_report_solution(gs_fleet_t *fleet, bool tells)
+{
+    const gs_model_t *model = &fleet->config->model;
+    const float *weights = fleet->learned.weights;
+    uint32_t words[GS_METRIC_WORDS + 2 + GS_PHASE_WORDS] = {0};
+    words[GS_METRIC_ROUND] = fleet->round - 1;
+    words[GS_METRIC_WEIGHTS_CRC] = gs_crc32(0, weights, sizeof(float) * model->parameters);
+    words[GS_METRIC_TRAIN_LOSS] = words[GS_METRIC_VAL_LOSS] = words[GS_METRIC_TEST_LOSS] = GS_CANONICAL_NAN;
+    words[GS_METRIC_LR] = GS_CANONICAL_NAN;
+    words[GS_METRIC_WORDS] = gs_crc32(0, weights, sizeof(float) * model->layer[0].weights);
+    words[GS_METRIC_WORDS + 1] = gs_crc32(0, weights + model->layer[0].weights, sizeof(float) * model->classes);
+    gs_notes_add(fleet, GS_NOTE_REPORT, words, sizeof words);
+    if (tells) {
+        gs_notes_tell(fleet, GS_NOTE_REPORT, words, sizeof words);
+    }
 }
 
 bool gs_notes_begin_chapter(gs_fleet_t *fleet)
