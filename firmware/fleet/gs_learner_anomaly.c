@@ -1,0 +1,379 @@
+/* The learner `anomaly`: a board keeps samples of what is normal, and reports how far each window is from them
+   (SPEC.md 15.16). Samples stay on the board. */
+#include "gs_fleet_internal.h"
+
+#ifdef GS_PARTS /* a part of gs_pilot.c */
+
+#define ANOMALY_NEAREST 3u
+#define ANOMALY_LESSON 6u          /* the fewest samples of a learning time: a state needs neighbours of its own */
+#define ANOMALY_PIECE 0x10000u     /* differences of features per piece of work */
+#define ANOMALY_FEATURES_MAX 1900u /* so that a score is below 2^29 */
+#define ANOMALY_NONE UINT32_MAX    /* a place */
+
+enum { ANOMALY_STATE, ANOMALY_SCORES, ANOMALY_PENDING, ANOMALY_LAYER, ANOMALY_STORE, ANOMALY_PARTS };
+
+typedef struct {
+    /* Behind the guard. */
+    uint32_t count;   /* of the samples that guesses may read */
+    uint32_t written; /* the place among them that is being replaced */
+    uint32_t limit;
+    uint32_t round;   /* 0 during the first learning time */
+    uint32_t wanted;  /* samples that the learning time still takes */
+    uint32_t wait;    /* windows until one has no reading in common with the last sample */
+    bool is_learning; /* until the limit is that of all samples */
+    bool forgets;
+    bool has_pending;
+    uint8_t *pending; /* the next sample */
+
+    /* Of the task that learns. */
+    uint32_t *scores; /* of each sample against the others; guesses read them outside learning times */
+    uint32_t scored;  /* samples whose score is up to date */
+    float *layer;   /* what reports and answers hold in the place of weights: zeros, the limit, the number of samples */
+    float range[2]; /* zeros, likewise */
+    bool owes_report; /* to a new chapter */
+} anomaly_t;
+
+/* --- scores ----------------------------------------------------------------------------------------------------- */
+
+/* Return the sum of the squared distances to the nearest three of the first `count` samples, without the one at `except`.
+   Their places are written to `nearest`; of two at the same distance, the lower place is nearer. */
+static uint32_t anomaly_score(const gs_fleet_t *fleet, const uint8_t *features, uint32_t count, uint32_t except,
+                              uint32_t nearest[ANOMALY_NEAREST])
+{
+    const size_t len = fleet->config->row_bytes;
+    uint32_t squares[ANOMALY_NEAREST] = {UINT32_MAX, UINT32_MAX, UINT32_MAX};
+    memset(nearest, 0, ANOMALY_NEAREST * sizeof *nearest);
+    for (uint32_t place = 0; place < count; ++place) {
+        const uint8_t *sample = fleet->keep.features + place * len;
+        uint32_t sum = 0;
+        if (place == except) {
+            continue;
+        }
+        for (size_t i = 0; i < len; ++i) {
+            const int32_t apart = sample[i] - features[i];
+            sum += (uint32_t)(apart * apart);
+        }
+        for (uint32_t rank = ANOMALY_NEAREST; rank > 0 && sum < squares[rank - 1]; --rank) {
+            if (rank < ANOMALY_NEAREST) {
+                squares[rank] = squares[rank - 1];
+                nearest[rank] = nearest[rank - 1];
+            }
+            squares[rank - 1] = sum;
+            nearest[rank - 1] = place;
+        }
+    }
+    return squares[0] + squares[1] + squares[2];
+}
+
+/* Return the limit for a window with these nearest samples. It is wider within a state that varies more than most, but not
+   next to a single stray sample. */
+static uint32_t anomaly_limit_near(const anomaly_t *own, const uint32_t nearest[ANOMALY_NEAREST])
+{
+    const uint32_t a = own->scores[nearest[0]];
+    const uint32_t b = own->scores[nearest[1]];
+    const uint32_t c = own->scores[nearest[2]];
+    const uint32_t median = (a < b) == (b < c) ? b : (b < a) == (a < c) ? a : c;
+    return median + median / 2 > own->limit ? median + median / 2 : own->limit;
+}
+
+static void anomaly_score_some(const gs_fleet_t *fleet, anomaly_t *own)
+{
+    const gs_keep_t *keep = &fleet->keep;
+    const size_t len = fleet->config->row_bytes;
+    uint32_t nearest[ANOMALY_NEAREST];
+    for (size_t done = 0; own->scored < keep->count && done < ANOMALY_PIECE; done += keep->count * len) {
+        own->scores[own->scored] =
+            anomaly_score(fleet, keep->features + own->scored * len, keep->count, own->scored, nearest);
+        ++own->scored;
+    }
+}
+
+/* Return the score that has `rank` others before it in rising order, found bit by bit. */
+static uint32_t anomaly_ranked(const uint32_t *scores, uint32_t count, uint32_t rank)
+{
+    uint32_t found = 0;
+    for (uint32_t bit = 1u << 28; bit; bit >>= 1) {
+        uint32_t below = 0;
+        for (uint32_t i = 0; i < count; ++i) {
+            below += scores[i] < (found | bit);
+        }
+        found |= below <= rank ? bit : 0;
+    }
+    return found;
+}
+
+static uint32_t anomaly_limit(const gs_fleet_t *fleet, const uint32_t *scores)
+{
+    const uint32_t count = fleet->keep.count;
+    const uint32_t upper = anomaly_ranked(scores, count, 3 * count / 4);
+    const uint32_t fence = upper + 3 * (upper - anomaly_ranked(scores, count, count / 4)) / 2; /* Tukey's */
+    const uint32_t least = ANOMALY_NEAREST * (uint32_t)fleet->config->row_bytes;
+    uint32_t greatest = 0;
+    for (uint32_t i = 0; i < count; ++i) {
+        greatest = scores[i] <= fence && scores[i] > greatest ? scores[i] : greatest;
+    }
+    greatest += greatest / 4;
+    return greatest > least ? greatest : least;
+}
+
+/* --- learning times --------------------------------------------------------------------------------------------- */
+
+/* Return the windows from one sample to the next. */
+static uint32_t anomaly_stride(const gs_fleet_config_t *form)
+{
+    return (form->span + form->step - 1) / form->step;
+}
+
+static uint32_t anomaly_samples_in(const gs_fleet_config_t *form, uint64_t ms)
+{
+    const uint64_t samples = ms * form->rate_hz / (1000 * (uint64_t)anomaly_stride(form) * form->step);
+    return samples < ANOMALY_LESSON ? ANOMALY_LESSON : samples > INT32_MAX ? INT32_MAX : (uint32_t)samples;
+}
+
+static uint32_t anomaly_first_samples(const gs_fleet_t *fleet)
+{
+    return anomaly_samples_in(&fleet->fleet, 1000 * (uint64_t)gs_load_u32(fleet->learning.options));
+}
+
+/* Behind the guard. */
+static void anomaly_want(gs_fleet_t *fleet, uint32_t samples)
+{
+    const gs_fleet_config_t *form = &fleet->fleet;
+    anomaly_t *own = fleet->state;
+    own->wanted = samples;
+    own->is_learning = true;
+    fleet->show.learning_s =
+        (uint32_t)(((uint64_t)samples * anomaly_stride(form) * form->step + form->rate_hz - 1) / form->rate_hz);
+}
+
+static void anomaly_see(gs_fleet_t *fleet, const uint8_t *features)
+{
+    anomaly_t *own = fleet->state;
+    own->wait -= own->wait > 0;
+    if (own->wanted > 0 && own->wait == 0 && !own->has_pending && !own->forgets) {
+        memcpy(own->pending, features, fleet->config->row_bytes);
+        own->has_pending = true;
+        own->wait = anomaly_stride(&fleet->fleet);
+        anomaly_want(fleet, own->wanted - 1);
+    }
+}
+
+static gossamer_err_t anomaly_normal(gs_fleet_t *fleet, uint32_t for_ms)
+{
+    const anomaly_t *own = fleet->state;
+    const uint32_t samples = anomaly_samples_in(&fleet->fleet, for_ms);
+    anomaly_want(fleet, samples > own->wanted ? samples : own->wanted);
+    return GOSSAMER_OK;
+}
+
+static gossamer_err_t anomaly_forget(gs_fleet_t *fleet, uint16_t board)
+{
+    anomaly_t *own = fleet->state;
+    if (board != fleet->id) {
+        return GOSSAMER_NO_USE; /* no board has another's samples */
+    }
+    own->forgets = true;
+    own->round = 0;
+    anomaly_want(fleet, anomaly_first_samples(fleet));
+    return GOSSAMER_OK;
+}
+
+static float anomaly_guess(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess)
+{
+    const anomaly_t *own = fleet->state;
+    uint32_t nearest[ANOMALY_NEAREST];
+    guess->round = own->round;
+    if (own->round > 0) {
+        const uint32_t score = anomaly_score(fleet, features, own->count, own->written, nearest);
+        guess->distance = (float)score / (float)(own->is_learning ? own->limit : anomaly_limit_near(own, nearest));
+        guess->probability = own->is_learning ? 0.0f : 1.0f;
+        guess->label = !own->is_learning && guess->distance > 1.0f;
+    }
+    return 1.0f;
+}
+
+/* --- work ------------------------------------------------------------------------------------------------------- */
+
+static void anomaly_set_layer(const gs_fleet_t *fleet, anomaly_t *own, uint32_t limit)
+{
+    float *biases = own->layer + 2 * (size_t)fleet->config->row_bytes;
+    biases[0] = (float)limit;
+    biases[1] = (float)fleet->keep.count;
+}
+
+/* Write the next part of a chapter's begin, if one is due; returns whether there was any. */
+static bool anomaly_chapter(gs_fleet_t *fleet, anomaly_t *own)
+{
+    if (fleet->unnoted > 0) {
+        gs_notes_add_sample(fleet, --fleet->unnoted);
+    } else if (own->owes_report) {
+        own->owes_report = false;
+        gs_notes_report_solution(fleet, false);
+    } else if (gs_notes_begin_chapter(fleet)) {
+        fleet->unnoted = fleet->keep.count;
+        gs_fleet_enter(fleet);
+        own->owes_report = !own->is_learning;
+        gs_fleet_leave(fleet);
+    } else {
+        return false;
+    }
+    fleet->chapter_bytes = 0;
+    return true;
+}
+
+/* Keep a sample. In a full store it replaces the one that is closest to its neighbours, so rare states stay. */
+static void anomaly_keep(gs_fleet_t *fleet, anomaly_t *own, const uint8_t *features)
+{
+    gs_keep_t *keep = &fleet->keep;
+    uint32_t place = keep->count;
+    if (keep->count == fleet->config->shard_max) {
+        place = 0;
+        for (uint32_t i = 1; i < keep->count; ++i) {
+            place = own->scores[i] < own->scores[place] ? i : place;
+        }
+    }
+    gs_fleet_enter(fleet);
+    own->written = place; /* the flash is too slow to hold the guard */
+    own->is_learning = true;
+    gs_fleet_leave(fleet);
+    const gs_sample_t sample = {keep->newest + 1, 0, false, features};
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_put_at(keep, place, &sample) != GS_OK);
+    gs_notes_add_sample(fleet, place);
+    gs_fleet_enter(fleet);
+    own->written = ANOMALY_NONE;
+    own->count = keep->count;
+    gs_fleet_leave(fleet);
+    fleet->samples = keep->count;
+    own->scored = 0;
+}
+
+static void anomaly_drop_all(gs_fleet_t *fleet, anomaly_t *own)
+{
+    const uint32_t words[] = {fleet->id, fleet->keep.count};
+    gs_fleet_enter(fleet);
+    own->forgets = own->has_pending = false;
+    own->count = 0;
+    gs_fleet_leave(fleet);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_drop_all(&fleet->keep) != GS_OK);
+    fleet->samples = own->scored = 0;
+    fleet->asked_for |= GS_ASK_CHAPTER;
+    anomaly_set_layer(fleet, own, 0);
+    gs_notes_tell(fleet, GS_NOTE_FORGOTTEN, words, sizeof words);
+    gs_fleet_log(fleet, "the samples are dropped; the board learns again what is normal");
+}
+
+/* End a learning time, unless it was extended meanwhile. */
+static void anomaly_finish(gs_fleet_t *fleet, anomaly_t *own)
+{
+    const uint32_t limit = anomaly_limit(fleet, own->scores);
+    gs_fleet_enter(fleet);
+    const bool is_over = own->wanted == 0 && !own->has_pending;
+    if (is_over) {
+        own->limit = limit;
+        own->round = fleet->round + 1;
+        own->is_learning = false;
+    }
+    gs_fleet_leave(fleet);
+    if (!is_over) {
+        return;
+    }
+    ++fleet->round;
+    anomaly_set_layer(fleet, own, limit);
+    gs_notes_report_solution(fleet, true);
+    if (fleet->port.on_round) {
+        fleet->port.on_round(fleet->port.ctx, fleet->round, -1.0f);
+    }
+}
+
+static bool anomaly_work(gs_fleet_t *fleet)
+{
+    anomaly_t *own = fleet->state;
+    const gs_keep_t *keep = &fleet->keep;
+    gs_sample_t wish;
+    if (anomaly_chapter(fleet, own)) {
+        return true;
+    }
+    const bool has_wish = gs_fleet_first_wish(fleet, &wish);
+    gs_fleet_enter(fleet);
+    const bool forgets = own->forgets;
+    const bool has_pending = own->has_pending;
+    const bool ends = own->is_learning && own->wanted == 0 && !has_pending && !has_wish;
+    gs_fleet_leave(fleet);
+    if (forgets) {
+        anomaly_drop_all(fleet, own);
+    } else if (own->scored < keep->count && (ends || keep->count == fleet->config->shard_max)) {
+        anomaly_score_some(fleet, own);
+    } else if (has_pending) {
+        anomaly_keep(fleet, own, own->pending);
+        gs_fleet_enter(fleet);
+        own->has_pending = false;
+        gs_fleet_leave(fleet);
+    } else if (has_wish) { /* from gossamer_add */
+        anomaly_keep(fleet, own, wish.features);
+        gs_fleet_end_wish(fleet);
+        gs_fleet_enter(fleet);
+        anomaly_want(fleet, own->wanted - (own->wanted > 0 && !own->forgets));
+        gs_fleet_leave(fleet);
+    } else if (ends) {
+        anomaly_finish(fleet, own);
+    } else if (fleet->asked_for & GS_ASK_WEIGHTS) {
+        gs_owner_tell_weights(fleet, keep->labels);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* --- starting --------------------------------------------------------------------------------------------------- */
+
+static size_t anomaly_parts(const gs_config_t *config, size_t parts[ANOMALY_PARTS])
+{
+    parts[ANOMALY_STATE] = sizeof(anomaly_t);
+    parts[ANOMALY_SCORES] = sizeof(uint32_t) * config->shard_max;
+    parts[ANOMALY_PENDING] = config->row_bytes;
+    parts[ANOMALY_LAYER] = sizeof(float) * config->model.parameters;
+    parts[ANOMALY_STORE] = gs_update_store_bytes(config);
+    return gs_parts_align(parts, ANOMALY_PARTS);
+}
+
+static size_t anomaly_bytes(const gs_config_t *config, const gs_learning_t *learning)
+{
+    size_t parts[ANOMALY_PARTS];
+    const bool fits = config->shard_max >= ANOMALY_LESSON && config->row_bytes <= ANOMALY_FEATURES_MAX &&
+                      config->model.classes == 2 && config->model.layers == 1 && gs_model_is_perceptron(&config->model);
+    return fits && learning->options_bytes >= 4 ? anomaly_parts(config, parts) : 0;
+}
+
+static gs_err_t anomaly_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
+{
+    size_t parts[ANOMALY_PARTS];
+    void *at[ANOMALY_PARTS];
+    anomaly_t *own = fleet->state;
+    const gs_keep_t *keep = &fleet->keep;
+    (void)key;
+    (void)anomaly_parts(fleet->config, parts);
+    gs_parts_place(parts, ANOMALY_PARTS, fleet->state, at);
+    own->scores = at[ANOMALY_SCORES];
+    own->pending = at[ANOMALY_PENDING];
+    fleet->learned.weights = own->layer = at[ANOMALY_LAYER];
+    fleet->ranges = own->range;
+    gs_update_open_store(fleet, at[ANOMALY_STORE]);
+    own->count = keep->count;
+    own->written = ANOMALY_NONE;
+    /* Samples are numbered without gaps, so the first learning time goes on where the power went. */
+    const uint32_t taken = keep->count < ANOMALY_LESSON ? keep->count : keep->newest - keep->stored.dropped_until;
+    const uint32_t first = anomaly_first_samples(fleet);
+    anomaly_want(fleet, taken < first ? first - taken : 0);
+    (void)anomaly_chapter(fleet, own);
+    return GS_OK;
+}
+
+static const gs_learner_t learner_anomaly = {.bytes = anomaly_bytes,
+                                             .open = anomaly_open,
+                                             .work = anomaly_work,
+                                             .guess = anomaly_guess,
+                                             .see = anomaly_see,
+                                             .forget = anomaly_forget,
+                                             .normal = anomaly_normal};
+
+#endif

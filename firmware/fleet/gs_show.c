@@ -1,0 +1,82 @@
+#include "gs_fleet_internal.h"
+
+#ifdef GS_PARTS /* a part of gs_owner.c */
+
+/* The least time from one status message to the next, by what has changed. */
+#define NEWS_MS 500u
+#define FAST_GUESS_MS 2000u /* only the guess, of a board that guesses more often than every NEWS_MS */
+#define FIGURES_MS 10000u   /* only the distance or the learning time */
+#define DISTANCE_MAX 1e6f
+
+static uint32_t ms_of(const gs_fleet_config_t *form, uint32_t readings)
+{
+    return (uint32_t)(1000 * (uint64_t)readings / form->rate_hz);
+}
+
+void gs_show_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
+{
+    const gs_fleet_config_t *form = &fleet->fleet;
+    gs_show_t *show = &fleet->show;
+    const bool has_normal = fleet->learner->normal != NULL;
+    const bool names = guess->round > 0 && guess->label != (has_normal ? 0 : form->background);
+    const float likeness = fleet->learning.kind == GS_LEARNER_NETWORK ? guess->probability : 1.0f - guess->distance;
+    show->spot.span_ms = ms_of(form, form->span);
+    show->spot.step_ms = ms_of(form, form->step);
+    show->spot.is_state = has_normal || form->meaning == GS_MEANING_STATE;
+    guess->event = gs_spot_window(&show->spot, gs_fleet_now(fleet), names ? guess->label : GOSSAMER_UNKNOWN, likeness);
+    if (guess->event != GOSSAMER_UNKNOWN) {
+        show->event = guess->event;
+        ++show->events;
+    }
+    const float distance = guess->distance < DISTANCE_MAX ? guess->distance : DISTANCE_MAX;
+    show->distance = distance > 0.0f ? (uint32_t)(1000.0f * distance + 0.5f) : 0;
+    fleet->guess = guess->round ? guess->label : -1;
+}
+
+gs_status_t gs_show_status(const gs_fleet_t *fleet)
+{
+    const gs_show_t *show = &fleet->show;
+    return (gs_status_t){.guess = fleet->trouble & GS_TROUBLE_SENSOR ? -1 : fleet->guess,
+                         .percent = fleet->percent,
+                         .rounds = fleet->round,
+                         .samples = fleet->samples,
+                         .trouble = fleet->trouble,
+                         .distance = show->distance,
+                         .event = show->events ? show->event : -1,
+                         .events = show->events,
+                         .learning_s = show->learning_s};
+}
+
+/* Return how long the changes since the last message may wait; UINT32_MAX if there are none. */
+static uint32_t patience_ms(const gs_fleet_t *fleet)
+{
+    const gs_status_t *now = &fleet->shown;
+    const gs_status_t *sent = &fleet->show.sent;
+    if (now->events != sent->events || now->trouble != sent->trouble || now->rounds != sent->rounds ||
+        now->samples != sent->samples || now->percent != sent->percent || !now->learning_s != !sent->learning_s) {
+        return NEWS_MS;
+    }
+    if (now->guess != sent->guess) {
+        return ms_of(&fleet->fleet, fleet->fleet.step) < NEWS_MS ? FAST_GUESS_MS : NEWS_MS;
+    }
+    return now->distance != sent->distance || now->learning_s != sent->learning_s ? FIGURES_MS : UINT32_MAX;
+}
+
+void gs_show_publish(gs_fleet_t *fleet, bool at_once)
+{
+    gs_show_t *show = &fleet->show;
+    const uint32_t now_ms = gs_fleet_now(fleet);
+    if (!at_once && now_ms - show->sent_ms < patience_ms(fleet)) {
+        return;
+    }
+    show->sent = fleet->shown;
+    show->sent_ms = now_ms;
+    if (fleet->port.show) {
+        fleet->port.show(fleet->port.ctx, &show->sent);
+    }
+    if (fleet->fleet.home != GS_HOME_OFF) {
+        gs_notes_tell(fleet, GS_NOTE_STATUS, &show->sent, sizeof show->sent);
+    }
+}
+
+#endif
