@@ -13,6 +13,7 @@
 #include "gs_node.h"
 #include "gs_recent.h"
 #include "gs_sense.h"
+#include "gs_show.h"
 
 #define GS_PIECE_BYTES 280u /* of the longest piece of a note, with its head (SPEC.md 15.7) */
 
@@ -21,15 +22,6 @@ static inline size_t gs_notes_fragments_bytes(const gs_reassembly_t *held)
 {
     return (size_t)(held->bytes - (const uint8_t *)held->places) + held->count * held->place_bytes;
 }
-
-/* How a board is, for people. */
-typedef struct {
-    int32_t guess;   /* the class of the last window; -1: there is none, or nothing is learned */
-    int32_t percent; /* of held-out samples that are answered rightly; -1: there are none */
-    uint32_t rounds;
-    uint32_t samples;
-    uint32_t trouble; /* GS_TROUBLE_... */
-} gs_status_t;
 
 #define GS_AEAD_AAD_BYTES 3u
 
@@ -108,6 +100,7 @@ struct gs_fleet {
     uint32_t last_number; /* of a sample */
     uint32_t trouble;
     int32_t guess; /* as gs_status_t has it */
+    gs_show_t show;
 
     /* Of the task that learns. */
     gs_node_t node; /* only a network starts it */

@@ -1,6 +1,9 @@
 /* What a board tells people, and what its owner may ask of it (SPEC.md 15.8). */
 #include "gs_fleet_internal.h"
 
+#define GS_PARTS
+#include "gs_show.c"
+
 void gs_owner_hear(gs_fleet_t *fleet, const gs_frame_t *ask)
 {
     if (ask->dst == fleet->id && ask->len > GS_NONCE_BYTES && ask->seq > fleet->ask_seq &&
@@ -87,18 +90,14 @@ void gs_owner_show(gs_fleet_t *fleet)
     const uint32_t now_ms = gs_fleet_now(fleet);
     const uint32_t over = (now_ms - fleet->twin_ms > GS_GONE_MS ? GS_TROUBLE_TWIN : 0) |
                           (now_ms - fleet->stranger_ms > GS_GONE_MS ? GS_TROUBLE_STRANGER : 0);
-    const gs_status_t before = fleet->shown;
+    const uint32_t before = fleet->shown.trouble;
     gs_fleet_enter(fleet);
     fleet->trouble &= ~over;
-    fleet->shown = (gs_status_t){fleet->trouble & GS_TROUBLE_SENSOR ? -1 : fleet->guess, fleet->percent, fleet->round,
-                                 fleet->samples, fleet->trouble};
+    fleet->shown = gs_show_status(fleet);
     gs_fleet_leave(fleet);
-    if (fleet->shown.trouble != before.trouble) {
-        log_troubles(fleet, before.trouble, fleet->shown.trouble);
+    if (fleet->shown.trouble != before) {
+        log_troubles(fleet, before, fleet->shown.trouble);
         gs_fleet_greet(fleet);
     }
-    const bool is_due = gs_fleet_say_here(fleet) || memcmp(&before, &fleet->shown, sizeof before) != 0;
-    if (is_due && fleet->port.show) {
-        fleet->port.show(fleet->port.ctx, &fleet->shown);
-    }
+    gs_show_publish(fleet, gs_fleet_say_here(fleet));
 }

@@ -5,6 +5,7 @@
 #define GS_PARTS
 #include "gs_update.c"
 /* Each file defines the learner_NAME of a member of `Learner` in gossamer/spec/constants.py. They share their static names. */
+#include "gs_learner_anomaly.c"
 #include "gs_learner_examples.c"
 #include "gs_learner_network.c"
 
