@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Final
 
 from gossamer.codegen.lower._calls import Function
+from gossamer.codegen.vector._schedule import scheduled
 
 # Routines keep what they need between loops in a frame: FRAME_WORDS words from the stack pointer on.
 FRAME_WORDS: Final = 12
@@ -22,6 +24,7 @@ HEADER: Final = """\
 #endif
 """
 _LOOP_BYTES: Final = 250  # a hardware loop holds 256, and the assembler may align what is in it
+_LOAD_LIMIT: Final = 1 << 19  # of the constants that `Routine.load` sets
 _BRANCH_LINES: Final = 450  # bnez reaches 2,048 bytes back, and an instruction has up to 4
 
 
@@ -51,6 +54,24 @@ class Routine(Function):
         if not self._free:
             raise NoKernelError("it needs more registers than there are")
         return self._free.pop()
+
+    def step_registers(self, steps: Iterable[int]) -> dict[int, str]:
+        """Load address increments into the registers that are left, the most frequent first; the rest get none."""
+        found = {}
+        for step, _ in Counter(step for step in steps if abs(step) < _LOAD_LIMIT).most_common(len(self._free)):
+            found[step] = self.register()
+            self.load(found[step], step)
+        return found
+
+    def stepping(self, name: str, operands: Sequence[str], step: int, fits: range, held: Mapping[int, str]) -> None:
+        """Write a vector load or store that increments its address, which is the second of its operands.
+
+        The increment is an immediate if it `fits`, else a register of `step_registers`, else an addition of its own.
+        """
+        kind, by = ("ip", step) if step in fits else ("xp", held[step]) if step in held else ("ip", 0)
+        self.op(f"{name}.{kind}", *operands[:2], by, *operands[2:])
+        if by == 0:
+            self.add(operands[1], step)
 
     def free(self, *registers: str) -> None:
         """Give registers back."""
@@ -129,8 +150,9 @@ class Routine(Function):
 
     @property
     def text(self) -> str:
-        """Return the function, with @ for its name."""
-        return "\n".join(["    .global @", "    .align 4", "@:", "    BEGIN", *self.lines, "    END", ""])
+        """Return the function, with @ for its name and its instructions ordered around the pipeline's interlocks."""
+        lines = scheduled(tuple(self.lines))
+        return "\n".join(["    .global @", "    .align 4", "@:", "    BEGIN", *lines, "    END", ""])
 
 
 def in_c(texts: Iterable[str]) -> Iterator[str]:
@@ -148,9 +170,13 @@ def copy() -> Routine:
     """Copy a4 bytes from a3, anywhere, to a2, a multiple of 16; nothing behind them is written."""
     r = Routine("gs_q8_vector_copy_fn")
     r.ops("srli a5, a4, 4", "extui a6, a4, 0, 4", "ee.ld.128.usar.ip q0, a3, 16")
-    end = r.label()
-    with r.loop("a5"):
-        r.ops("ee.vld.128.ip q1, a3, 16", "ee.src.q.qup q2, q0, q1", "ee.vst.128.ip q2, a2, 16")
+    end, single = r.label(), r.label()
+    r.ops("extui a7, a5, 0, 1", "srli a5, a5, 1", f"beqz a7, {single}")
+    r.ops("ee.vld.128.ip q1, a3, 16", "ee.src.q.qup q2, q0, q1", "ee.vst.128.ip q2, a2, 16")
+    r.lines.append(f"{single}:")
+    with r.loop("a5"):  # two vectors per iteration, so that neither waits for its load
+        r.ops("ee.vld.128.ip q1, a3, 16", "ee.vld.128.ip q3, a3, 16", "ee.src.q.qup q2, q0, q1")
+        r.ops("ee.vst.128.ip q2, a2, 16", "ee.src.q.qup q2, q0, q3", "ee.vst.128.ip q2, a2, 16")
     # Of the last vector the first a6 bytes: where they differ from what is there, and are meant.
     r.ops(f"beqz a6, {end}", "ee.vld.128.ip q1, a3, 0", "ee.src.q q2, q0, q1", "ee.vld.128.ip q3, a2, 0")
     r.ops("ee.xorq q2, q2, q3", "ee.zero.q q4", "ee.notq q5, q4", "movi a5, 16", "sub a5, a5, a6", "wur.sar_byte a5")

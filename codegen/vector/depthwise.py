@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.codegen.lower._requantize import Channels, fit
-from gossamer.codegen.vector import lanes
+from gossamer.codegen.vector import _products, lanes
 from gossamer.codegen.vector.assembly import NoKernelError, Routine
 from gossamer.codegen.vector.columns import LANES
 from gossamer.codegen.vector.pixels import Access, Steps, every_pixel
@@ -27,24 +27,15 @@ def part(
 
     `is_aligned`: the output begins at a multiple of 16. Raises NoKernelError.
     """
+    found = group(replace(steps, unit=steps.unit if is_aligned else 1), channels, rows)
+    return found.routine, found.table, found.common
+
+
+def group(steps: Steps, channels: Channels, rows: NDArray[Any]) -> _products.Group:
+    """Write the group of up to 16 channels, or of 8 channels of two pixels. Raises NoKernelError."""
     if steps.half:
         channels, rows = channels.part(np.tile(np.arange(8), 2)), np.tile(rows, (2, 1))
-    for words in (1, 2) if is_aligned else ():
-        try:
-            found = lanes.group(channels, rows, words)
-        except NoKernelError:
-            continue
-        taps = rows.T.astype(np.int8).tobytes()
-        held = _held(rows.shape[1], words) * LANES
-        table = taps[:held] + found.starts + taps[held:] + found.constants
-        return depthwise(steps, words, found.clamps), np.frombuffer(table, np.int8), found.common
-    taps, held = rows.shape[1], _held(rows.shape[1], 1)
-
-    def add(r: Routine, access: Access, stream: str) -> None:
-        (_pairs if steps.half else _pixels)(r, access, taps, held, stream, stream)
-
-    weights = np.frombuffer(rows.T.astype(np.int8).tobytes() + bytes(LANES), np.int8)
-    return extracting(steps, channels, held, add), weights, extracted(channels)
+    return _products.group(steps, [_products.WHOLE] * rows.shape[1], channels, rows)
 
 
 def _held(taps: int, words: int) -> int:
@@ -52,7 +43,7 @@ def _held(taps: int, words: int) -> int:
 
 
 def depthwise(steps: Steps, words: int, clamps: bool) -> Routine:
-    """Compute 16 lanes of every pixel and requantize them at once.
+    """Compute 16 lanes of every pixel and requantize them at once, with the constants of `lanes.group`.
 
     gs_q8_vector_multiply_fn: a2 weights, a3 what all layers have in common, a4 in, a5 out, a6 rows.
     """

@@ -3,29 +3,30 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
+import math
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.codegen.ir import DenseOptions, Operator
-from gossamer.codegen.lower import Struct, Table
+from gossamer.codegen.lower import Table
 from gossamer.codegen.lower._convolution import read_convolution
+from gossamer.codegen.lower._requantize import Channels
 from gossamer.codegen.lower._weights import Weights, read_weights
-from gossamer.codegen.vector import depthwise, multiply, packed, sixteen
+from gossamer.codegen.vector import _costs, depthwise, multiply, packed, sixteen
 from gossamer.codegen.vector.assembly import NoKernelError, Routine
 from gossamer.codegen.vector.columns import LANES, column
 from gossamer.codegen.vector.pixels import Steps
 from gossamer.codegen.vector.places import Ends, Layer, Place, Sized, View, part, row_of
 from gossamer.codegen.vector.requantize import Method, channels_of, methods
 
-_ABREAST: Final = (2, 3, 4)
+_ABREAST: Final = (2, 3, 4, 8)
 _ABREAST_BYTES: Final = 1280  # of weights, which each of these pixels has once more
-_WORTH: Final = 0.9  # of the instructions, to be worth that flash
-# About so many instructions besides products: for an output, for sixteen at once, to turn to the next channel.
-_FOR_ONE, _FOR_SIXTEEN, _FOR_CHANNEL = 9, 45, 20
+_WORTH: Final = 0.9  # of the cycles, to be worth that flash
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)
@@ -90,23 +91,37 @@ def convolution(operator: Operator) -> Window:
 
 
 def lower(window: Window, ends: Ends) -> Sized:
-    """Write the routines of a convolution or a dense layer. Raises NoKernelError."""
+    """Write the routines of a convolution or a dense layer, in the way that takes the fewest cycles.
+
+    Raises NoKernelError.
+    """
     w = _flat(window, ends)
+    windows = [w]
+    if w.groups == 1 and w.weights.bits != packed.BITS and (w.pixel % LANES or len(w.rows) % LANES):
+        windows += [_abreast(w, count) for count in _ABREAST if w.out[1] % count == 0 and _is_small(w, count)]
+    choices = []
+    for each in windows:
+        unit = _unit(len(each.rows), ends.output_aligned)
+        for place in _places(each, ends.source_aligned):
+            cycles = _costs.pixel(each, place, unit) / each.abreast
+            if each is w or _costs.weight_bytes(each, place, unit) <= _ABREAST_BYTES:
+                choices.append((cycles if each is w else cycles / _WORTH, each, place, unit))
+    refusals = []
+    for _, each, place, unit in sorted(choices, key=lambda choice: choice[0]):
+        try:
+            return _multiplied(each, place, unit, len(each.rows))
+        except NoKernelError as refused:
+            refusals.append(refused)
+    raise refusals[0]
 
-    def written(w: Window, place: Place) -> tuple[float, Layer]:
-        layer = multiplied(w, place, len(w.rows) // w.groups % LANES == 0 and ends.output_aligned)
-        return _instructions(w, layer), layer
 
-    instructions, plain = written(w, place_of(w, ends.source_aligned))
-    if not plain.place.gathers or w.groups > 1 or w.weights.bits == packed.BITS:
-        return plain
-    choices = [(_WORTH * instructions, plain)]
-    for wide in (_abreast(w, count) for count in _ABREAST if w.out[1] % count == 0):
-        place = place_of(wide, ends.source_aligned)
-        if len(wide.rows) * place.column.terms.size <= _ABREAST_BYTES:
-            with contextlib.suppress(NoKernelError):
-                choices.append(written(wide, place))
-    return min(choices, key=lambda choice: choice[0])[1]
+def _is_small(w: Window, count: int) -> bool:
+    return w.rows.size * count <= _ABREAST_BYTES
+
+
+def _unit(step: int, is_aligned: bool) -> int:
+    """Return the alignment of addresses that are multiples of a step from the start of a tensor."""
+    return math.gcd(step, LANES) if is_aligned else 1
 
 
 def _abreast(w: Window, count: int) -> Window:
@@ -123,118 +138,139 @@ def _abreast(w: Window, count: int) -> Window:
     return replace(w, places=places, rows=rows.reshape(-1, len(places)), out=out, stride=stride, abreast=count)
 
 
-def _instructions(w: Window, layer: Layer) -> float:
-    """Estimate what a row of outputs takes; where one row's windows have room, `abreast` rows of wider ones have."""
-    vectors, single = layer.place.column.vectors, len(w.rows) - LANES * layer.sixteens
-    pixel = single * (vectors + _FOR_ONE) + layer.sixteens * (len(w.places) + vectors + _FOR_SIXTEEN)
-    return w.out[1] * (layer.place.moves + pixel) + single * _FOR_CHANNEL / min(w.abreast, w.out[0])
-
-
 def multiplied(w: Window, place: Place, has_room: bool, out_step: int = 0) -> Layer:
     """Write the routines for windows that are read in a certain way.
 
     `has_room`: sixteen outputs can be stored at once, at multiples of 16. `out_step` is from one pixel of the output
     to the next; 0 where it has no other channels. Raises NoKernelError.
     """
+    return _multiplied(w, place, LANES if has_room else 1, out_step or len(w.rows))
+
+
+def _multiplied(w: Window, place: Place, unit: int, out_step: int) -> Layer:
+    """Give each 16 outputs to the lanes of QACC where that is faster, and the other outputs to ACCX."""
     own = len(w.rows) // w.abreast
     channels = channels_of(w.weights, w.rows[:own], w.source, w.operator.output, w.activation)
     channels = channels.part(np.arange(len(w.rows)) % own)
-    how, others, exact = methods(channels)
-    outputs = len(w.rows) // w.groups
-    out_step = out_step or len(w.rows)
-    pixel_step, vectors = w.stride[1] * w.pixel, place.column.vectors
-    row_step = w.stride[0] * place.row_bytes
-    offsets, gathered = place.column.offsets, tuple(range(0, LANES * vectors, LANES))
-    one = place.is_one(w)
+    steps = Steps(place.column.offsets, out_step, w.out[1], w.stride[1] * w.pixel, w.stride[0] * place.row_bytes)
     gather = None
     if place.gathers:
-        gather = multiply.gather(offsets, place.column.piece, w.out[1], pixel_step, row_step)
-        offsets = gathered
-        pixel_step, row_step = LANES * vectors, LANES * vectors * w.out[1]
+        gather = multiply.gather(steps.offsets, place.column.piece, steps.pixels, steps.pixel, steps.row)
+        size = LANES * place.column.vectors
+        steps = replace(steps, offsets=tuple(range(0, size, LANES)), pixel=size, row=size * steps.pixels)
 
-    def written(method: Method, count: int) -> Routine:
-        if one:
-            return multiply.by_output(vectors, method, count)
-        return multiply.by_channel(offsets, method, count, out_step, w.out[1], pixel_step, row_step)
-
-    parts: list[Struct] = []
-    is_packed = w.weights.bits == packed.BITS
-    unpacked = [0]  # bytes that each routine's weights take
-
-    def put(routine: Routine, weights: Table | packed.Packed, table: NDArray[Any], first: int) -> None:
-        if isinstance(weights, packed.Packed):
-            unpacked.append(weights.bytes)
-        parts.append(part(routine, weights, table, first // outputs * seen, first))
-
-    def add(method: Method, which: slice, constants: slice) -> None:
-        """Let one routine compute some channels of a group."""
-        table = method.table[constants]
-        begin = int(np.searchsorted(left, which.start)) * vectors * LANES
-        if not is_packed:
-            put(written(method, len(table)), Table(weights, "weights", begin), table, which.start)
-            return
-        for piece in packed.pieces(len(table), vectors * LANES):
-            some = weights[begin + piece.start * vectors * LANES : begin + piece.stop * vectors * LANES]
-            put(written(method, len(table[piece])), packed.pack(some), table[piece], which.start + piece.start)
-
-    def add_sixteen(first: int) -> bool:
-        """Let a routine compute 16 outputs at once, if it can."""
-        which = np.arange(first, first + LANES)
+    parts: list[_Part] = []
+    left: list[int] = []
+    for which in _costs.lane_groups(w, place):
+        mine = replace(steps, anywhere=place.anywhere, lanes=len(which), unit=math.gcd(unit, which.start))
+        limit = _costs.by_output(w, place) * len(which)
         try:
-            found = sixteen.part(steps, place.column, channels.part(which), w.rows[which])
+            found = _in_lanes(w, place, mine, channels, which) if _costs.in_lanes(w, place, mine) < limit else None
         except NoKernelError:
-            return False
-        table = sixteen.packed_table(found[1], place.column) if is_packed else Table(found[1], "weights")
-        put(found[0], table, found[2], first)
-        return True
-
-    seen = w.pixel // w.groups
-    steps = Steps(offsets, out_step, w.out[1], pixel_step, row_step)
-    done = set()
-    is_short = not is_packed or w.rows.shape[1] * LANES <= packed.SIXTEEN_BYTES
-    if not one and has_room and is_short:
-        done = {first for first in range(0, len(w.rows), LANES) if add_sixteen(first)}
-    left = np.array([channel for channel in range(len(w.rows)) if channel // LANES * LANES not in done], np.int64)
-    # by_output also loads what follows.
-    weights = np.append(place.column.weights(w.rows[left]).reshape(-1), np.zeros(LANES * one, np.int8))
-    for first, count in _left(len(w.rows), outputs, done):
-        add(how, slice(first, first + count), slice(first, first + count))
-    for number, channel in enumerate(others.tolist()):  # once more, in the other way
-        if channel // LANES * LANES not in done:
-            assert exact
-            add(exact, slice(channel, channel + 1), slice(number, number + 1))
-    return Layer(w, place, parts, gather, max(unpacked), sixteens=len(done))
+            if place.anywhere:
+                raise
+            found = None
+        if found and found[1] < limit:
+            parts.append(found[0])
+        else:
+            left += which
+    sixteens = len(parts)
+    if left:
+        parts += _one_by_one(w, place, steps, channels, np.array(left))
+    parts.sort(key=lambda each: each.first)  # so that each group's windows are gathered once
+    unpacked = max((each.weights.bytes for each in parts if isinstance(each.weights, packed.Packed)), default=0)
+    return Layer(w, place, [part(*each) for each in parts], gather, unpacked, sixteens=sixteens)
 
 
-def _left(channels: int, outputs: int, done: set[int]) -> Iterator[tuple[int, int]]:
-    """List (first, how many) of the channels that no sixteen of `done` has, without crossing groups of `outputs`."""
-    if not done:
-        yield from ((first, outputs) for first in range(0, channels, outputs))
-        return
-    start = None
-    for first in range(0, channels + 1, LANES):
-        ends = first == channels or first in done or first % outputs == 0
-        if start is not None and ends:
-            yield start, first - start
-            start = None
-        if start is None and first < channels and first not in done:
-            start = first
+class _Part(NamedTuple):
+    """Hold the arguments of `places.part`."""
+
+    routine: Routine
+    weights: Table | packed.Packed
+    channels: NDArray[Any]
+    first: int
+    out: int
+
+
+def _first_input(w: Window, output: int) -> int:
+    """Return the first input channel that an output sees."""
+    return output // (len(w.rows) // w.groups) * (w.pixel // w.groups)
+
+
+def _in_lanes(w: Window, place: Place, steps: Steps, channels: Channels, which: range) -> tuple[_Part, int]:
+    """Write the part of up to 16 outputs; returns also its cycles per pixel. Raises NoKernelError."""
+    first, rows, found = _first_input(w, which.start), w.rows[which], place.column
+    if place.anywhere:  # the lanes may belong to different groups, and terms that none of them uses are left out
+        own = np.array([_bytes_of(w, place.row_bytes) + _first_input(w, output) - first for output in which])
+        is_used = rows != 0
+        is_used[0, 0] = True
+        used, terms = np.unique(own[is_used], return_inverse=True)
+        merged = np.zeros((len(rows), len(used)), rows.dtype)
+        merged[is_used.nonzero()[0], terms] = rows[is_used]
+        rows, found = merged, column(used)
+        steps = replace(steps, offsets=found.offsets)
+    group = sixteen.group(steps, found, channels.part(np.array(which)), rows)
+    weights = group.stored(w.weights.bits == packed.BITS)
+    return _Part(group.routine, weights, group.common, first, which.start), group.cycles
+
+
+def _one_by_one(w: Window, place: Place, steps: Steps, channels: Channels, which: NDArray[np.int64]) -> list[_Part]:
+    """Write the parts that compute some outputs as dot products. Raises NoKernelError."""
+    how, others, exact = methods(channels.part(which))
+    size = LANES * place.column.vectors
+    weights = place.column.weights(w.rows[which]).reshape(-1)
+    parts = []
+
+    def add(method: Method, at: int, table: NDArray[np.int32]) -> None:
+        """Let one routine compute neighbouring channels of a group, from `which[at]` on."""
+        is_packed = w.weights.bits == packed.BITS
+        for piece in packed.pieces(len(table), size) if is_packed else (slice(0, len(table)),):
+            count, begin, output = piece.stop - piece.start, (at + piece.start) * size, int(which[at + piece.start])
+            if place.is_one(w):
+                routine = multiply.by_output(place.column.vectors, method, count)
+            else:
+                routine = multiply.by_channel(
+                    steps.offsets, method, count, steps.out, steps.pixels, steps.pixel, steps.row
+                )
+            mine = packed.pack(weights[begin:][: count * size]) if is_packed else Table(weights, "weights", begin)
+            parts.append(_Part(routine, mine, table[piece], _first_input(w, output), output))
+
+    begins = np.flatnonzero((np.diff(which, prepend=-2) > 1) | (which % (len(w.rows) // w.groups) == 0)).tolist()
+    for begin, end in itertools.pairwise((*begins, len(which))):
+        add(how, begin, how.table[begin:end])
+    for number, at in enumerate(others.tolist()):  # once more, in the other way
+        assert exact
+        add(exact, at, exact.table[number : number + 1])
+    return parts
 
 
 def lower_depthwise(w: Window, ends: Ends) -> Sized:
     """Write the routines of a depthwise convolution. Raises NoKernelError."""
-    half = w.pixel % LANES != 0
-    if w.pixel % (LANES >> half) or (half and w.out[1] == 1):
-        return lower(w, ends)  # each channel by itself
-    channels = channels_of(w.weights, w.rows, w.source, w.operator.output, w.activation)
-    row_bytes, has_band = row_of(w, ends.source_aligned, LANES >> half)
+    if w.pixel > 1:
+        with contextlib.suppress(NoKernelError):
+            return _depthwise(w, ends)
+    return lower(w, ends)
+
+
+def _depthwise(w: Window, ends: Ends) -> Layer:
+    """Give each lane a channel. With 8 channels or fewer, the lanes of a vector belong to several pixels."""
+    half = w.pixel % LANES == LANES // 2 and w.out[1] > 1
+    anywhere = w.pixel % LANES != 0 and not half
+    width = LANES >> half
+    row_bytes, has_band = row_of(w, ends.source_aligned, 1 if anywhere else width)
+    count = 1
+    if anywhere and w.stride[1] == 1:
+        count = max((count for count in range(1, LANES // w.pixel + 1) if w.out[1] % count == 0), default=1)
+    outputs = count * w.pixel
     offsets = tuple((w.places[:, 0] * row_bytes + w.places[:, 1] * w.pixel).tolist())
-    steps = Steps(offsets, w.pixel, w.out[1], w.stride[1] * w.pixel, w.stride[0] * row_bytes, half)
+    steps = Steps(offsets, outputs, w.out[1] // count, w.stride[1] * outputs, w.stride[0] * row_bytes, half, anywhere)
+    channels = channels_of(w.weights, w.rows, w.source, w.operator.output, w.activation)
     parts = []
-    for first in range(0, w.pixel, LANES >> half):
-        which = np.arange(first, first + (LANES >> half))
-        routine, table, constants = depthwise.part(steps, channels.part(which), w.rows[which], ends.output_aligned)
-        parts.append(part(routine, Table(table, "weights"), constants, first, first))
+    for first in range(0, outputs, width):
+        which = np.arange(first, min(first + width, outputs)) % w.pixel
+        mine = replace(steps, lanes=len(which) << half, unit=_unit(outputs, ends.output_aligned))
+        group = depthwise.group(mine, channels.part(which), w.rows[which])
+        parts.append(part(group.routine, group.stored(False), group.common, first, first))
     return Layer(w, Place(column(w.places[:1, 2]), row_bytes, has_band, False), parts)
 
 
@@ -246,16 +282,27 @@ def _flat(w: Window, ends: Ends) -> Window:
     return replace(w, images=1, size=(1, pixels), out=(1, pixels))
 
 
+def _bytes_of(w: Window, row_bytes: int) -> NDArray[np.int64]:
+    """Return where each term is, in bytes from the window's first element."""
+    places: NDArray[np.int64] = w.places[:, 0] * row_bytes + w.places[:, 1] * w.pixel + w.places[:, 2]
+    return places
+
+
+def _places(w: Window, is_aligned: bool) -> Iterator[Place]:
+    """List the ways to read windows: in place at multiples of 16, in place anywhere, or gathered into columns."""
+    steps = (w.stride[1] * w.pixel * (w.out[1] > 1), w.pad[1] * w.pixel, w.pixel // w.groups * (w.groups > 1))
+    if not any(step % LANES for step in steps):
+        row_bytes, has_band = row_of(w, is_aligned)
+        yield Place(column(_bytes_of(w, row_bytes), aligned=True), row_bytes, has_band, False)
+    row_bytes, has_band = row_of(w, is_aligned, 1)
+    places = _bytes_of(w, row_bytes)
+    whole = Place(column(places), row_bytes, has_band, True)
+    yield from (whole, replace(whole, gathers=False, anywhere=True))
+    for piece in (8, 4) if (whole.column.terms < 0).sum() >= LANES else ():  # smaller pieces can save a vector
+        yield replace(whole, column=column(places, piece=piece))
+
+
 def place_of(w: Window, is_aligned: bool) -> Place:
-    """Choose how windows are read: where vectors can begin at multiples of 16 nothing need be gathered."""
-    choices = []
-    for gathers, piece in ((False, LANES), (True, LANES), (True, 8), (True, 4)):
-        steps = (w.stride[1] * w.pixel * (w.out[1] > 1), w.pad[1] * w.pixel, w.pixel // w.groups * (w.groups > 1))
-        if not gathers and any(step % LANES for step in steps):
-            continue
-        row_bytes, has_band = row_of(w, is_aligned, 1 if gathers else LANES)
-        places = w.places[:, 0] * row_bytes + w.places[:, 1] * w.pixel + w.places[:, 2]
-        found = Place(column(places, piece=piece, aligned=not gathers), row_bytes, has_band, gathers)
-        cost = len(w.rows) // w.groups * found.column.vectors + found.moves + has_band * row_bytes / LANES / w.out[1]
-        choices.append((cost, found))
-    return min(choices, key=lambda choice: choice[0])[1]
+    """Choose how windows are read, of the ways that serve every routine."""
+    places = [place for place in _places(w, is_aligned) if not place.anywhere]
+    return min(places, key=lambda place: _costs.pixel(w, place, _unit(len(w.rows), True)))

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from contextlib import nullcontext
 
+from gossamer.codegen.vector._schedule import FUSED_STEPS
 from gossamer.codegen.vector.assembly import Routine
 from gossamer.codegen.vector.columns import LANES
 from gossamer.codegen.vector.requantize import Method
 
 _HELD = 6  # vectors that stay in q0 to q5; q6 and q7 are what streams
-_STEPS = range(-512, 512, 16)  # that fit a fused load
+_PLAIN_STEPS = range(-2048, 2048, 16)  # that fit a load without arithmetic
 _UNROLLED = 24  # vectors of weights beyond which they are streamed in a loop of their own
 _STORES = {
     16: ("ee.vst.128.ip {}, a2, 16",),
@@ -40,63 +41,54 @@ def by_channel(
     vectors = len(offsets)
     # What to add behind each vector, to come to the next one, and behind the last to the next pixel's first.
     steps = [b - a for a, b in zip(offsets, (*offsets[1:], offsets[0] + pixel_step), strict=True)]
-    step_registers = {step: r.register() for step in dict.fromkeys(steps) if step not in _STEPS}
-    for step, register in step_registers.items():
-        r.load(register, step)
-    jump = None if out_step <= 127 else r.register()
-    if jump:
-        r.load(jump, out_step)
-    held = min(vectors, _HELD)
+    step_registers = r.step_registers(step for step in steps if step not in FUSED_STEPS)
+    held = vectors if vectors <= _HELD else _HELD - 2  # else the other weights stream through q4 and q5
     streamed = LANES * (vectors - held)  # bytes of weights, from a2 on, that are read for every pixel
-    back = ""  # loads the last of them, and steps to the first
-    if streamed:
-        register = r.register()
-        r.load(register, LANES - streamed)
-        back = f"ee.vld.128.xp q7, a2, {register}"
+    back = r.step_registers([LANES - streamed] * (LANES - streamed not in _PLAIN_STEPS))
+    # Inputs are loaded two vectors ahead. An odd number needs a third register, or else loads only one ahead.
+    inputs = [f"q{6 + number % 2}" for number in range(vectors)]
+    ahead = 1 + (vectors > 1 and (vectors % 2 == 0 or not streamed))
+    if vectors % 2:
+        inputs[-1] = "q5" if ahead == 2 else "q6"
     # a6 is the input, a7 the output within a channel; a4 counts.
     r.load("a4", outputs)
     r.op("s32i", "a4", "a1", 4 * _CHANNELS)
 
-    def load(target: str, number: int, fused: str = "") -> str:
-        step = steps[number % vectors]
-        kind, by = ("ip", str(step)) if step in _STEPS else ("xp", step_registers[step])
-        if fused:
-            return f"ee.vmulas.s8.accx.ld.{kind} {target}, a6, {by}, {fused}"
-        return f"ee.vld.128.{kind} {target}, a6, {by}"
+    def load(name: str, number: int, *factors: str) -> None:
+        operands = inputs[number % vectors], "a6", *factors
+        r.stepping(name, operands, steps[number % vectors], FUSED_STEPS, step_registers)
 
+    def pixel() -> None:
+        for number in range(vectors):
+            weights = f"q{number if number < held else held + number % 2}"
+            if number >= held:
+                step = LANES if number + 1 < vectors else LANES - streamed
+                r.stepping("ee.vld.128", (weights, "a2"), step, _PLAIN_STEPS, back)
+            load("ee.vmulas.s8.accx.ld", number + ahead, inputs[number], weights)
+        r.add("a7", out_step)
+        r.ops(f"rur.accx_0 {total}", "ee.zero.accx")
+        requantizer.put(total, "a7")
+
+    r.op("ee.zero.accx")
     with r.loop_in_frame(_CHANNELS, "a4"):
         for number in range(held):
             r.op("ee.vld.128.ip", f"q{number}", "a2", LANES)
         requantizer.load("a3")
         r.op("l32i", "a6", "a1", 4 * _IN)
-        r.op("mov", "a7", "a5")
+        r.add("a7", -out_step, "a5")
         r.add("a6", offsets[0])
         r.op("l32i", "a4", "a1", 4 * _ALL)
         if not is_one_row:
             r.op("s32i", "a4", "a1", 4 * _ROWS)
         with nullcontext() if is_one_row else r.loop_in_frame(_ROWS, "a4"):
-            r.ops(load("q6", 0))
+            for number in range(ahead):
+                load("ee.vld.128", number)
             if not is_one_row:
                 r.load("a4", pixels)
-            two = not streamed and vectors % 2 == 0  # two registers in turn: no multiplication waits for its load
-            if two:
-                r.ops(load("q7", 1))
             with r.loop("a4"):
-                r.op("ee.zero.accx")
-                for number in range(vectors):
-                    if two:
-                        q = f"q{6 + number % 2}"
-                        r.ops(load(q, number + 2, f"{q}, q{number}"))
-                    elif number < held:
-                        r.ops(load("q6", number + 1, f"q6, q{number}"))
-                    else:
-                        r.ops(back if number == vectors - 1 else f"ee.vld.128.ip q7, a2, {LANES}")
-                        r.ops(load("q6", number + 1, "q6, q7"))
-                r.op("rur.accx_0", total)
-                requantizer.put(total, "a7")
-                r.op("add", "a7", "a7", jump) if jump else r.op("addi", "a7", "a7", out_step)
+                pixel()
             if not is_one_row:  # back from the pixel behind the last one, whose first vectors are loaded
-                r.add("a6", row_step - pixels * pixel_step - sum(steps[: 2 if two else 1]))
+                r.add("a6", row_step - pixels * pixel_step - sum(steps[:ahead]))
         r.add("a2", streamed)
         r.op("addi", "a5", "a5", 1)
     return r
@@ -110,25 +102,38 @@ def by_output(vectors: int, how: Method, outputs: int) -> Routine:
     r = Routine("gs_q8_vector_multiply_fn")
     requantizer = how.begin(r)
     total = r.register()
-    held = min(vectors, _HELD)
+    held = vectors if vectors <= _HELD else _HELD - 2  # else the other inputs stream through q4 and q5
     for number in range(held):
         r.op("ee.vld.128.ip", f"q{number}", "a4", LANES)
     r.op("s32i", "a4", "a1", 4 * _IN)
-    r.op("ee.vld.128.ip", "q6", "a2", LANES)
+
+    def multiply(number: int) -> None:
+        """Use a vector of weights and of inputs, and load those after next into the same registers."""
+        weights, inputs = f"q{6 + number % 2}", f"q{number if number < held else held + number % 2}"
+        if number + 2 < vectors:
+            r.op("ee.vmulas.s8.accx.ld.ip", weights, "a2", LANES, weights, inputs)
+        else:
+            r.op("ee.vmulas.s8.accx", weights, inputs)
+        if held <= number + 2 < vectors:
+            r.op("ee.vld.128.ip", f"q{held + number % 2}", "a4", LANES)
+
+    pairs = (vectors - held - 2) // 2 if vectors - held > _UNROLLED else 0
     r.load("a7", outputs)
     with r.loop("a7"):
+        for number in range(min(2, vectors)):
+            r.op("ee.vld.128.ip", f"q{6 + number}", "a2", LANES)
         r.op("ee.zero.accx")
-        for number in range(held):
-            r.ops(f"ee.vmulas.s8.accx.ld.ip q6, a2, 16, q6, q{number}")
         if vectors > held:
             r.op("l32i", "a4", "a1", 4 * _IN)
-            if vectors - held > _UNROLLED:
-                r.load("a6", vectors - held)
-                with r.loop("a6"):
-                    r.ops("ee.vld.128.ip q7, a4, 16", "ee.vmulas.s8.accx.ld.ip q6, a2, 16, q6, q7")
-            else:
-                for _ in range(vectors - held):
-                    r.ops("ee.vld.128.ip q7, a4, 16", "ee.vmulas.s8.accx.ld.ip q6, a2, 16, q6, q7")
+        for number in range(held):
+            multiply(number)
+        if pairs:
+            r.load("a6", pairs)
+            with r.loop("a6"):
+                multiply(held)
+                multiply(held + 1)
+        for number in range(held + 2 * pairs, vectors):
+            multiply(number)
         requantizer.load("a3")
         r.op("rur.accx_0", total)
         requantizer.put(total, "a5")
@@ -143,11 +148,7 @@ def gather(offsets: tuple[int, ...], piece: int, pixels: int, pixel_step: int, r
     """
     r = Routine("gs_q8_vector_gather_fn")
     steps = [b - a - LANES for a, b in zip(offsets, (*offsets[1:], offsets[0] + pixel_step), strict=True)]
-    registers: dict[int, str] = {}
-    for step in dict.fromkeys(steps):
-        if step % 16 or step not in range(-2048, 2048):
-            registers[step] = r.register()
-            r.load(registers[step], step)
+    registers = r.step_registers(step for step in steps if step not in _PLAIN_STEPS)
     r.add("a3", offsets[0])
     with r.loop("a4"):
         r.load("a5", pixels)
@@ -157,8 +158,7 @@ def gather(offsets: tuple[int, ...], piece: int, pixels: int, pixel_step: int, r
                 mine, following = ("q2", "q0") if number % 2 else ("q0", "q2")
                 if not is_begun:
                     r.op("ee.ld.128.usar.ip", mine, "a3", LANES)
-                kind, by = ("xp", registers[step]) if step in registers else ("ip", str(step))
-                r.op(f"ee.vld.128.{kind}", "q1", "a3", by)
+                r.stepping("ee.vld.128", ("q1", "a3"), step, _PLAIN_STEPS, registers)
                 is_begun = step % LANES == 0 and number + 1 < len(steps)  # the next piece is shifted as far as this
                 if is_begun:
                     r.op("ee.src.q.ld.ip", following, "a3", LANES, mine, "q1")

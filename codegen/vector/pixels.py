@@ -6,10 +6,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
+from gossamer.codegen.vector._schedule import FUSED_STEPS
 from gossamer.codegen.vector.assembly import Routine
 from gossamer.codegen.vector.columns import LANES
 
-_STEPS: Final = range(-512, 512, 16)  # that fit a fused load
+_STEPS: Final = range(-2048, 2048, 16)  # that fit a load of 16 bytes
 _HALF_STEPS: Final = range(-1024, 1024, 8)  # that fit a load of 8 bytes
 Tap = tuple[int, ...]  # how far each load of a tap steps
 
@@ -25,6 +26,27 @@ class Steps:
     row: int
     half: bool = False  # 8 channels of two pixels at a time, not 16 of one
     anywhere: bool = False  # taps may begin at any address
+    lanes: int = LANES  # that are stored
+    unit: int = LANES  # every pixel's outputs begin at a multiple of this
+
+    @property
+    def piece(self) -> int:
+        """Return how many bytes one instruction stores."""
+        together = LANES // 2 if self.half else self.lanes
+        return next(size for size in (16, 8, 4, 1) if together % size == self.unit % size == 0)
+
+    @property
+    def stored_at(self) -> list[int]:
+        """List where each lane's output is, relative to the output address after `Access.store`."""
+        if self.half:
+            return [lane % 8 + (lane // 8 - 2) * self.out for lane in range(LANES)]
+        return [lane - self.out for lane in range(LANES)]
+
+    @property
+    def cycles(self) -> int:
+        """Count the cycles that load the taps and store the outputs of one iteration."""
+        loads = len(self.offsets) * (3 if self.anywhere else 1 + self.half)
+        return loads + self.lanes // self.piece * (1 if self.piece > 4 else 2)
 
 
 class Access:
@@ -37,12 +59,8 @@ class Access:
         following = places[0] + steps.pixel * (1 + steps.half)
         ahead = LANES if steps.anywhere else 0  # where the first of two loads leaves the address
         self.steps = [b - a - ahead for a, b in zip(places, (*places[1:], following), strict=True)]
-        self.registers: dict[int, str] = {}
-        fitting = _HALF_STEPS if steps.half else _STEPS
-        for step in (*self.steps, steps.out):
-            if step not in fitting and step not in self.registers:
-                self.registers[step] = routine.register()
-                routine.load(self.registers[step], step)
+        fitting = _HALF_STEPS if steps.half else FUSED_STEPS
+        self.registers = routine.step_registers(step for step in (*self.steps, steps.out) if step not in fitting)
         self.number = 0
 
     @property
@@ -63,8 +81,8 @@ class Access:
 
     def op(self, name: str, vector: str, address: str, step: int, *factors: str) -> None:
         """Write a load or store with a step."""
-        kind, by = ("xp", self.registers[step]) if step in self.registers else ("ip", str(step))
-        self.routine.op(f"{name}.{kind}", vector, address, by, *factors)
+        fits = _HALF_STEPS if name.endswith("64") else FUSED_STEPS if factors or step in self.registers else _STEPS
+        self.routine.stepping(name, (vector, address, *factors), step, fits, self.registers)
 
     def load(self, vector: str, tap: Tap, spare: str) -> None:
         """Load a tap from a4; another vector may be lost."""
@@ -78,13 +96,22 @@ class Access:
         else:
             self.op("ee.vld.128", vector, "a4", tap[0])
 
-    def store(self, vector: str) -> None:
-        """Store the outputs of a pixel, or of two."""
-        if self.layer.half:
-            self.op("ee.vst.l.64", vector, "a5", self.layer.out)
-            self.op("ee.vst.h.64", vector, "a5", self.layer.out)
+    def store(self, vector: str, spare: str = "") -> None:
+        """Store the outputs of a pixel, or of two; pieces of fewer than 8 bytes pass through a spare register."""
+        r, layer = self.routine, self.layer
+        if layer.piece == LANES:
+            self.op("ee.vst.128", vector, "a5", layer.out)
+        elif layer.piece == 8:
+            steps = (layer.out, layer.out) if layer.half else (8, layer.out - 8) if layer.lanes > 8 else (layer.out,)
+            for part, step in zip("lh", steps, strict=False):
+                self.op(f"ee.vst.{part}.64", vector, "a5", step)
         else:
-            self.op("ee.vst.128", vector, "a5", self.layer.out)
+            together = LANES // 2 if layer.half else layer.lanes
+            for lane in range(0, layer.lanes, layer.piece):
+                r.op("ee.movi.32.a", vector, spare, lane // 4) if lane % 4 == 0 else r.op("srli", spare, spare, 8)
+                r.op("s32i" if layer.piece == 4 else "s8i", spare, "a5", lane % together)
+                if (lane + layer.piece) % together == 0:
+                    r.add("a5", layer.out)
 
 
 def every_pixel(r: Routine, steps: Steps, turn: Callable[[], None]) -> None:
@@ -96,6 +123,12 @@ def every_pixel(r: Routine, steps: Steps, turn: Callable[[], None]) -> None:
             turn()
 
     r.add("a4", steps.offsets[0])
+    if steps.row == steps.pixels * steps.pixel and not (steps.half and steps.pixels % 2):  # one loop for all rows
+        r.load("a7", steps.pixels // (1 + steps.half))
+        r.op("mull", "a7", "a7", "a6")
+        with r.loop("a7"):
+            turn()
+        return
     with r.loop("a6"):
         turns(steps.pixels // (1 + steps.half))
         if steps.half and steps.pixels % 2:  # the last pixel, and the one before it once more

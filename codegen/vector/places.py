@@ -61,6 +61,7 @@ class Place:
     row_bytes: int  # from one row to the next, of the band if there is one
     has_band: bool
     gathers: bool
+    anywhere: bool = False  # vectors are read in place at any address, which only the routines of 16 lanes can do
 
     @property
     def moves(self) -> int:
@@ -192,7 +193,7 @@ def row_of(w: View, is_aligned: bool, unit: int = LANES) -> tuple[int, bool]:
     is_padded = any(w.pad) or (w.out[1] - 1) * w.stride[1] + columns >= w.size[1]
     is_padded |= (w.out[0] - 1) * w.stride[0] + rows >= w.size[0]
     in_place = w.size[1] * w.pixel
-    if not is_padded and (unit == 1 or (is_aligned and (in_place % unit == 0 or w.size[0] == 1))):
+    if not is_padded and (unit == 1 or (is_aligned and (in_place % unit == 0 or w.images * w.size[0] == 1))):
         return in_place, False
     right = (w.out[1] - 1) * w.stride[1] + columns + 1 - w.pad[1]  # columns that windows see
     return round_up(w.pad[1] * w.pixel) + round_up(max(right, w.size[1]) * w.pixel), True
