@@ -142,6 +142,7 @@ class ConvOptions(Options):
     dilation: tuple[int, int] = (1, 1)
     depth_multiplier: int = 1  # DEPTHWISE_CONV_2D
     activation: Activation = Activation.NONE
+    row_padding: tuple[int, int] | None = None  # (above, below) instead of `padding`; for a half of a layer, in no file
 
 
 @dataclass(frozen=True)

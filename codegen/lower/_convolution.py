@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from numpy.typing import NDArray
@@ -102,6 +102,7 @@ def read_convolution(operator: Operator, axis: int) -> _Convolution:
     rows, columns = (
         Windows(*numbers, same) for numbers in zip(sizes, taps, options.stride, options.dilation, strict=True)
     )
+    rows = replace(rows, padding=options.row_padding)
     check_windows(operator, rows, columns)
     check_elements(operator, source, output)
     same_shape(operator, output, (source.shape[0], rows.count, columns.count, weights.channels))

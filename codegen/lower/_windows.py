@@ -21,6 +21,7 @@ class Windows:
     stride: int
     dilation: int
     same: bool  # padding SAME; otherwise VALID
+    padding: tuple[int, int] | None = None  # elements before and after the axis, instead of what `same` says
 
     @property
     def reach(self) -> int:
@@ -30,11 +31,15 @@ class Windows:
     @property
     def count(self) -> int:
         """Count the windows; at most 0 where none fits."""
+        if self.padding is not None:
+            return (self.size + sum(self.padding) - self.reach) // self.stride + 1
         return -(-(self.size if self.same else self.size - self.reach + 1) // self.stride)
 
     @property
     def pad(self) -> int:
         """Count the elements that the first window reads before the axis: the smaller half of those on both sides."""
+        if self.padding is not None:
+            return self.padding[0]
         return max(0, (self.count - 1) * self.stride + self.reach - self.size) // 2
 
 
