@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from gossamer.cli._fleet_scores import print_scores
+from gossamer.cli._fleet_scores import print_limits, print_scores
 from gossamer.experiment import Fleet
 from gossamer.fleet._espnow import REASSEMBLY, RadioReport
 from gossamer.fleet._sdkconfig import INBOX, OPEN_FRAMES, RADIO
 from gossamer.fleet.boards import Event
+from gossamer.fleet.score import Score
 from gossamer.runs.trying import TryRequest, try_boards
+from gossamer.spec._learners.anomaly import ANOMALY
+from gossamer.spec.constants import Learner
 from gossamer.twin_emu._checks.fleet import Costs
 from gossamer.words import counted
 
@@ -25,14 +28,18 @@ def print_tried(request: TryRequest) -> dict[str, Any]:
     """Run boards with traces, print what they say and how well they answer; return it."""
     tried = try_boards(request, print, _tell)
     print_scores(tried.fleet, tried.traces, tried.scores)
-    rows = [
-        {"trace": trace, **vars(score), "accuracy": score.accuracy if score.accuracy >= 0 else None}
-        for trace, score in zip(tried.traces, tried.scores, strict=True)
-    ]
+    limits = print_limits(tried.fleet, tried.scores)
+    rows = [_row(trace, score) for trace, score in zip(tried.traces, tried.scores, strict=True)]
     for number, took in enumerate(tried.costs):
         _print_costs(number, tried.scores[number].rounds, took)
         rows[number]["emulated"] = {"rounds": tried.scores[number].rounds, **vars(took)}
-    return {"boards": rows, "esp_now": tried.radio and _report_radio(tried.radio)}
+    return {"boards": rows, "esp_now": tried.radio and _report_radio(tried.radio), "unknown_below": limits}
+
+
+def _row(trace: str, score: Score) -> dict[str, Any]:
+    row = {"trace": trace, **vars(score), "accuracy": score.accuracy if score.accuracy >= 0 else None}
+    del row["by_limit"]
+    return row | {"faults": score.faults and vars(score.faults)}
 
 
 def _report_radio(radio: RadioReport) -> dict[str, Any]:
@@ -77,8 +84,14 @@ def _tell(event: Event, fleet: Fleet) -> None:
             print(f"{at}  {text}")
         case "L", (label, err, _):
             name = fleet.own.classes[label] if label < len(fleet.own.classes) else str(label)
-            outcome = ("", ": too much at once", ": no window of that time", ": no such class")[err]
+            outcome = ("", ": too much at once", ": no window of that time", ": no such class", "", ": of no use here")[
+                err
+            ]
             print(f"{at}  told: {name}{outcome}")
-        case "R", (rounds, accuracy):
+        case "W", _ if fleet.kind is Learner.ANOMALY and event.more[2] == ANOMALY:
+            print(f"{at}  anomaly, distance {event.more[0]:.2f}")
+        case "R", _ if fleet.kind is Learner.ANOMALY:
+            print(f"{at}  has learned what is normal")
+        case "R", (rounds, accuracy) if fleet.kind is Learner.NETWORK:
             known = f", {accuracy:.0%} of held-out samples right" if accuracy >= 0 else ""
             print(f"{at}  round {rounds}{known}")

@@ -12,12 +12,17 @@ from pathlib import Path
 from gossamer.cli._emu import ending_on_signals
 from gossamer.cli._notes import note
 from gossamer.errors import RunError
+from gossamer.experiment import Fleet
+from gossamer.fleet._status import requests_of
 from gossamer.fleet.at_broker import FleetBroker
-from gossamer.fleet.fetch import write_fetched
+from gossamer.fleet.fetch import Learned, write_fetched
 from gossamer.fleet.folder import FleetFolder
+from gossamer.fleet.image import FEATURE_SCALE
 from gossamer.fleet.recall import recall
 from gossamer.fleet.watch import watching
 from gossamer.record import check_free, is_run
+from gossamer.spec._learners.anomaly import NEAREST
+from gossamer.spec.constants import Learner
 from gossamer.words import counted
 
 _REBUILD = "under [fleet], then build and flash again"
@@ -34,11 +39,21 @@ def watch_boards(
         raise RunError(what, "--record", f'write journal = "broker" {_REBUILD}')
     with closing(FleetBroker(broker, name or built.fleet.name)) as met, watching(built, key, out, "watch") as watcher:
         watcher.records, watcher.say = records, lambda board, text: _say(f"board {board}  {text}")
+        watcher.statuses.offers = requests_of(built.fleet)
         end_s = time.monotonic() + (seconds or math.inf)
         with suppress(KeyboardInterrupt), ending_on_signals():
             print(f"watching {built.boards} boards; in a browser: gossamer live {out}", flush=True)
+            _explain_home(built.fleet)
             met.watch(watcher, lambda: time.monotonic() > end_s, _say)
         print(f"{len(watcher.there)} of {built.boards} boards are there")
+
+
+def _explain_home(fleet: Fleet) -> None:
+    if fleet.own.home == "off" and fleet.kind is not Learner.NETWORK:
+        note(f'these boards keep their answers to themselves; to see them, write home = "show" or "teach" {_REBUILD}')
+    elif requests_of(fleet):
+        normal = '"This is normal, too" and ' * (fleet.kind is Learner.ANOMALY)
+        print(f'that page offers {normal}"Forget" for each board', flush=True)
 
 
 def _say(text: str) -> None:
@@ -72,15 +87,24 @@ def fetch_boards(
         raise RunError("has no journals", str(folder), "name the boards' --broker")
     write_fetched(built, answers, out)
     for board, answer in sorted(answers.items()):
-        samples = ", ".join(
-            f"{answer.labels.count(label)} {text}" for label, text in enumerate(built.fleet.own.classes)
-        )
-        right = f"{answer.right} of {answer.held_out} held-out samples right"
-        print(f"board {board}: {counted(answer.rounds, 'round')}; {samples}; {right}")
+        print(f"board {board}: {_learned_words(built.fleet, answer)}")
     print(f"wrote {out}")
     if len(answers) < len(wanted):
         what = f"has only {len(answers)} of {len(wanted)} boards"
         raise RunError(what, str(out), "if these are enough, name them with --node")
+
+
+def _learned_words(fleet: Fleet, answer: Learned) -> str:
+    if fleet.kind is Learner.ANOMALY:
+        limit = answer.weights[-2]
+        spread = math.sqrt(limit / (NEAREST * fleet.own.front.features)) * FEATURE_SCALE
+        known = f"an anomaly is more than {spread:.2f} standard deviations per feature from them"
+        return f"{counted(len(answer.labels), 'normal sample')}; {known if limit else 'it is still learning'}"
+    samples = ", ".join(f"{answer.labels.count(label)} {text}" for label, text in enumerate(fleet.own.classes))
+    if fleet.kind is not Learner.NETWORK:
+        return samples
+    right = f"{answer.right} of {answer.held_out} held-out samples right"
+    return f"{counted(answer.rounds, 'round')}; {samples}; {right}"
 
 
 def _leave_out(why: str) -> None:

@@ -3,21 +3,32 @@
 from __future__ import annotations
 
 from array import array
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+import numpy as np
 
 from gossamer.experiment import Fleet
+from gossamer.fleet._events import LIMITS, count_named, count_reports, quiet_hours
+from gossamer.fleet._faults import judge_faults
+from gossamer.fleet._guesses import Guesses, Truths
 from gossamer.fleet.boards import Event
-from gossamer.fleet.score import Score, has_truth, judge
-from gossamer.fleet.trace import Trace
+from gossamer.fleet.score import Score, _Runs, has_truth, judge
+from gossamer.fleet.trace import NOBODY, Trace
+from gossamer.spec._spotting import UNKNOWN
+from gossamer.spec.constants import Learner
 from gossamer.words import counted
+
+_SETTLE_MS: Final = 5000  # from the last label until all boards are expected to know it
 
 
 class Answers:
-    """Keep what the score needs of one board's events: 9 bytes per window, the labels, and the last round."""
+    """Keep what the score needs of one board's events: 14 bytes per window, the labels, and the last round."""
 
     def __init__(self) -> None:
-        self._ms, self._labels, self._probabilities = array("I"), array("B"), array("f")
-        self._told: list[Event] = []
+        self.ms, self.labels, self.probabilities = array("I"), array("B"), array("f")
+        self.distances, self.likeliest = array("f"), array("B")
+        self.told: list[Event] = []
         self._round: list[Event] = []
         self._board = 0
 
@@ -25,68 +36,145 @@ class Answers:
         """Take the board's next event."""
         self._board = event.board
         if event.kind == "W":
-            self._ms.append(event.ms)
-            self._labels.append(event.values[0])
-            self._probabilities.append(event.values[1])
+            self.ms.append(event.ms)
+            self.labels.append(event.values[0])
+            self.probabilities.append(event.values[1])
+            self.distances.append(event.more[0])
+            self.likeliest.append(event.more[1])
         elif event.kind == "L":
-            self._told.append(event)
+            self.told.append(event)
         elif event.kind == "R":
             self._round = [event]
 
     def __iter__(self) -> Iterator[Event]:
-        yield from (*self._told, *self._round)
-        for ms, label, probability in zip(self._ms, self._labels, self._probabilities, strict=True):
+        yield from (*self.told, *self._round)
+        for ms, label, probability in zip(self.ms, self.labels, self.probabilities, strict=True):
             yield Event(self._board, "W", ms, (label, probability, 0))
 
 
+def has_events(fleet: Fleet) -> bool:
+    """Tell whether a fleet is scored by its events. The others are scored by their windows, or pictures."""
+    own = fleet.own
+    if fleet.kind is Learner.ANOMALY or not follows_reports(fleet):
+        return own.background is not None
+    return own.labels == "event" and own.front.picture is None
+
+
+def follows_reports(fleet: Fleet) -> bool:
+    """Tell whether the score counts what `guess->event` reports. A plain network is judged by `--sure` instead."""
+    return fleet.kind is not Learner.NETWORK or fleet.own.unknown_below > 0
+
+
 def judge_boards(
-    fleet: Fleet, traces: Sequence[Trace], events: Sequence[Iterable[Event]], end_ms: int, sure: float
+    fleet: Fleet, traces: Sequence[Trace], events: Sequence[Answers], end_ms: int, sure: float
 ) -> list[Score]:
-    """Return each board's score in the second half of the time, or on its test recordings if it has such."""
-    own, front = fleet.own, fleet.own.front
-    window_ms = 1000 * front.window // front.rate_hz
-    background = own.classes.index(own.background) if own.background else None
+    """Return each board's score on its test recordings if it has such, and otherwise once the boards have learned."""
     scores = []
-    for trace, told in zip(traces, events, strict=True):
-        last_ms = int(trace.ms[-1])
-        is_short = trace.tested_from_ms is None and last_ms <= end_ms // 2
-        from_ms = trace.tested_from_ms or (last_ms if is_short else end_ms) // 2
-        score = judge(trace, told, window_ms, background, (from_ms, end_ms), sure)
-        if trace.tested_from_ms:
-            score.scored = "on the recordings that no board was taught"
-        short = [f"its trace ends after {last_ms / 1000:.0f} s, so it is scored on the second half of that"] * is_short
-        score.notes = (*short, *_reasons(fleet, trace, told, score, (from_ms, end_ms)))
+    taught_ms = _SETTLE_MS + max((event.ms for answers in events for event in answers.told), default=0)
+    for trace, answers in zip(traces, events, strict=True):
+        from_ms, scored, notes = _scored_time(fleet, trace, taught_ms, end_ms)
+        score = _judge_board(fleet, trace, answers, (from_ms, end_ms), sure)
+        score.scored, score.notes = scored, (*notes, *_reasons(fleet, trace, answers, score, (from_ms, end_ms)))
         scores.append(score)
-    if not any(score.told for score in scores):
+    if fleet.kind is not Learner.ANOMALY and not any(score.told for score in scores):
         for score in scores:
             score.notes += ("got no label, so nothing was learned; add a column label, or gpio0 for the button",)
     return scores
 
 
-def _reasons(
-    fleet: Fleet, trace: Trace, events: Iterable[Event], score: Score, span_ms: tuple[int, int]
-) -> Iterator[str]:
+def _scored_time(fleet: Fleet, trace: Trace, taught_ms: int, end_ms: int) -> tuple[int, str, list[str]]:
+    """Return from when a board is scored, the same in words, and a note if that is earlier than for the others."""
+    last_ms = int(trace.ms[-1])
+    if fleet.kind is Learner.ANOMALY:
+        return 0, "outside the learning times", []
+    if trace.tested_from_ms:
+        return trace.tested_from_ms, "on the recordings that no board was taught", []
+    if fleet.kind is not Learner.NETWORK and taught_ms < end_ms // 2 and taught_ms < last_ms:
+        return taught_ms, f"after the last label, from {taught_ms / 1000:.0f} s on", []
+    if trace.tested_from_ms is None and last_ms <= end_ms // 2:
+        note = f"its trace ends after {last_ms / 1000:.0f} s, so it is scored on the second half of that"
+        return last_ms // 2, Score.scored, [note]
+    return end_ms // 2, Score.scored, []
+
+
+def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[int, int], sure: float) -> Score:
+    own, front = fleet.own, fleet.own.front
+    window_ms, step_ms = (max(1, 1000 * readings // front.rate_hz) for readings in (front.span, front.step))
+    background = own.classes.index(own.background) if own.background else None
+    by_reports = follows_reports(fleet)
+    windows = (_as_background(event, background) for event in answers) if by_reports else answers
+    score = judge(trace, windows, window_ms, background, span_ms, 0.0 if by_reports else sure)
+    ms = np.asarray(answers.ms, np.int64)
+    is_scored = ms >= span_ms[0]
+    if by_reports:
+        score.unknown = int((np.asarray(answers.labels)[is_scored] == UNKNOWN).sum())
+    if not is_scored.any() or not (has_truth(trace) or (by_reports and has_events(fleet))):
+        return score  # a trace of mere talk has no truth, and each report in it is a false alarm
+    runs = _Runs.of(trace, NOBODY)
+    probability, distance = np.asarray(answers.probabilities), np.asarray(answers.distances)
+    if fleet.kind is Learner.ANOMALY:
+        truths = Truths(runs.first_ms, runs.last_ms, runs.truth, runs.truth != NOBODY)
+        score.faults = judge_faults(ms[probability > 0], distance[probability > 0], window_ms, truths)
+    elif by_reports and has_events(fleet):
+        is_event = (runs.truth != NOBODY) & (runs.truth != background)
+        first_ms, last_ms = runs.first_ms[is_event], runs.last_ms[is_event]
+        events = Truths(first_ms, last_ms, runs.truth[is_event], (span_ms[0] <= first_ms) & (first_ms < span_ms[1]))
+        likeliest = np.asarray(answers.likeliest)
+        likeness = probability if fleet.kind is Learner.NETWORK else np.float32(1) - distance
+        names = (probability > 0) & (likeliest != background)
+        guesses = Guesses(ms, likeliest, likeness, names, is_scored, window_ms, step_ms)
+        _count_events(score, guesses, events, own.unknown_below)
+    return score
+
+
+def _as_background(event: Event, background: int | None) -> Event:
+    """Count "unknown" as the background class, if there is one."""
+    if event.kind != "W" or event.values[0] != UNKNOWN or background is None:
+        return event
+    return Event(event.board, "W", event.ms, (background, *event.values[1:]))
+
+
+def _count_events(score: Score, guesses: Guesses, events: Truths, limit: float) -> None:
+    outcome = count_reports(guesses, events, limit)
+    score.found, score.mistaken, score.alarms = outcome.found, outcome.mistaken, outcome.alarms
+    score.events, score.named = int(events.is_asked.sum()), count_named(guesses, events)
+    score.quiet_h = quiet_hours(guesses, events)
+    score.by_limit = tuple(count_reports(guesses, events, other) for other in LIMITS)
+
+
+def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms: tuple[int, int]) -> Iterator[str]:
     """Say why a board has dashes in the table, and which labels it could not use."""
-    refused = [event.values[1] for event in events if event.kind == "L" and event.values[1]]
+    refused = [event.values[1] for event in answers.told if event.values[1]]
     fixes = {
         1: "came faster than it stores samples; label less often, or raise fleet.front.step",
         2: "came when no whole window had ended shortly before; label after the readings",
         3: "named no class of fleet.classes",
+        5: "had no effect: this board only takes the label normal",
     }
     for error, fix in fixes.items():
         if error in refused:
             yield f"{counted(refused.count(error), 'label')} {fix}"
-    if not score.rounds:
-        own = fleet.own
+    own = fleet.own
+    if fleet.kind is Learner.ANOMALY and not score.rounds:
+        yield "was still learning what is normal at the end; lower fleet.learn_normal_s, or record for longer"
+        return
+    if fleet.kind is Learner.NETWORK and not score.rounds:
         yield f"no round was completed; one begins after {own.round_new} new samples or {own.round_every_s} s"
-    elif score.accuracy < 0:
+    elif fleet.kind is Learner.NETWORK and score.accuracy < 0:
         yield '"held-out" is missing, as none of its own samples is held out'
-    if not has_truth(trace):
+    elif not score.rounds:
+        yield "learned nothing: it needs samples of two classes, its own or its neighbours'"
+    if not has_truth(trace) and score.by_limit:
+        yield "the trace has no truth, so every event that it reports counts as a false alarm"
+    elif not has_truth(trace):
         yield "answers are not scored, as the trace has no truth; add a column truth"
     elif span_ms[0] >= span_ms[1]:
         yield f"answers are not scored, as the test recordings begin after {span_ms[0] // 1000} s; run longer"
-    elif not score.windows:
-        window = fleet.own.front.window
+    elif score.faults is not None:
+        if score.faults.auc is None:
+            yield "the AUC needs both normal and anomaly in the column truth, after the learning time"
+    elif not score.windows and not score.by_limit:
+        window = own.front.window
         yield f"answers are not scored: from {span_ms[0] / 1000:.0f} s on, no {window} readings in a row have a truth"
-    elif fleet.own.background and not score.quiet_h:
+    elif has_events(fleet) and not score.quiet_h:
         yield "false alarms are not counted, as events fill all of the scored time"

@@ -49,6 +49,8 @@ class FleetBroker:
                 watcher.doubt(board, self._now_ms())
             elif board is not None:
                 watcher.warn(board, f"{_STRANGER}, and is ignored")
+            for carrier, text in watcher.requests():
+                self._client.publish(f"label/{carrier}", text.encode())
             if away != (self._client.away_since_s is not None):
                 away = not away
                 say("the broker is away; waiting for it" if away else "the broker is back")

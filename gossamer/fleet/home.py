@@ -6,11 +6,17 @@ Source: the documentation of its MQTT integration, "Device discovery payload".
 from __future__ import annotations
 
 import json
-from typing import Any
+from typing import Any, Final
 
 from gossamer import __version__
 from gossamer.experiment import Fleet
+from gossamer.fleet._status import NORMAL_MS, requests_of
 from gossamer.fleet.owner import TROUBLES
+from gossamer.spec._learners.anomaly import ANOMALY
+from gossamer.spec._spotting import UNKNOWN
+from gossamer.spec.constants import Learner
+
+_UNKNOWN: Final = "unknown class"
 
 
 def discovery(fleet: Fleet, name: str, board: int, about_ms: int) -> tuple[str, dict[str, Any]]:
@@ -22,12 +28,7 @@ def discovery(fleet: Fleet, name: str, board: int, about_ms: int) -> tuple[str, 
     )
     counted = {"state_class": "measurement"}
     components: dict[str, dict[str, Any]] = {
-        "guess": _sensor(
-            "Guess",
-            f"{_literal(classes)}[value_json.guess] if value_json.guess >= 0 else None",
-            device_class="enum",
-            options=classes,
-        ),
+        "guess": _guess(fleet),
         "accuracy": _sensor(
             "Accuracy", "value_json.accuracy if value_json.accuracy >= 0 else None", unit_of_measurement="%", **counted
         ),
@@ -37,13 +38,17 @@ def discovery(fleet: Fleet, name: str, board: int, about_ms: int) -> tuple[str, 
             "Trouble", f"[{troubles}] | select | join(', ') or 'no trouble'", entity_category="diagnostic"
         ),
     }
-    for label, text in enumerate(classes):
-        button = {
-            "name": f"That was {text}",
-            "command_topic": f"gossamer/{name}/label/{board}",
-            "payload_press": f"{label} {about_ms}",
-        }
-        components[f"label{label}"] = {"platform": "button", **(button if fleet.own.home == "teach" else {})}
+    components |= _of_learner(fleet)
+    teaches, asks = fleet.own.home == "teach" and fleet.kind is not Learner.ANOMALY, requests_of(fleet)
+    presses = {
+        **{f"label{label}": (f"That was {text}", f"{label} {about_ms}", teaches) for label, text in enumerate(classes)},
+        "normal": ("This is normal, too", f"normal {NORMAL_MS}", "normal" in asks),
+        "forget": ("Forget all that this board was taught", f"forget {board}", "forget" in asks),
+    }
+    for key, (text, payload, is_offered) in presses.items():
+        button = {"name": text, "command_topic": f"gossamer/{name}/label/{board}", "payload_press": payload}
+        button |= {"entity_category": "config"} if key == "forget" else {}  # not on dashboards: it asks no question
+        components[key] = {"platform": "button", **(button if is_offered else {})}
     for key, component in components.items():
         if len(component) > 1:  # a platform alone takes away what was announced before
             component["unique_id"] = f"{device}-{key}"
@@ -56,6 +61,40 @@ def discovery(fleet: Fleet, name: str, board: int, about_ms: int) -> tuple[str, 
         "availability_template": "{{ 'online' if value else 'offline' }}",
         "components": components,
     }
+
+
+def _guess(fleet: Fleet) -> dict[str, Any]:
+    """Describe the last guess. Home Assistant reserves the state "unknown" for a sensor that has no value."""
+    classes = fleet.own.classes
+    value = f"{_literal(classes)}[value_json.guess] if value_json.guess >= 0 else None"
+    if fleet.own.unknown_below:
+        classes, value = (*classes, _UNKNOWN), f"{_literal(_UNKNOWN)} if value_json.guess == {UNKNOWN} else ({value})"
+    return _sensor("Guess", value, device_class="enum", options=classes)
+
+
+def _of_learner(fleet: Fleet) -> dict[str, dict[str, Any]]:
+    """Describe the entities that depend on the learner; those of another learner are taken away."""
+    found: dict[str, dict[str, Any]] = {
+        "event": {"platform": "sensor"},
+        "events": {"platform": "sensor"},
+        "distance": {"platform": "sensor"},
+        "learning": {"platform": "sensor"},
+        "anomaly": {"platform": "binary_sensor"},
+    }
+    if fleet.kind is not Learner.NETWORK:
+        distance = "value_json.distance / 1000 if value_json.guess >= 0 else None"
+        found["distance"] = _sensor("Distance", distance, state_class="measurement", suggested_display_precision=2)
+        found["accuracy"] = found["rounds"] = {"platform": "sensor"}
+    if fleet.kind is Learner.ANOMALY:
+        rings = f"('ON' if value_json.guess == {ANOMALY} else 'OFF') if value_json.guess >= 0 else None"
+        found["anomaly"] = _sensor("Anomaly", rings, device_class="problem") | {"platform": "binary_sensor"}
+        time = {"device_class": "duration", "unit_of_measurement": "s"}
+        found["learning"] = _sensor("Learning time left", "value_json.learning_s", **time)
+    elif fleet.kind is not Learner.NETWORK or fleet.own.unknown_below:
+        last = f"{_literal(fleet.own.classes)}[value_json.event] if value_json.event >= 0 else None"
+        found["event"] = _sensor("Last event", last, device_class="enum", options=fleet.own.classes)
+        found["events"] = _sensor("Events", "value_json.events", state_class="total_increasing")
+    return found
 
 
 def _sensor(name: str, value: str, **options: Any) -> dict[str, Any]:

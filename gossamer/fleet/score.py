@@ -9,6 +9,8 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.fleet._events import Outcome
+from gossamer.fleet._faults import Faults
 from gossamer.fleet._traces.rows import spans
 from gossamer.fleet.boards import Event
 from gossamer.fleet.trace import NOBODY, Trace
@@ -32,6 +34,11 @@ class Score:
     right: int = 0
     scored: str = "in the second half of the time"
     notes: tuple[str, ...] = ()  # why a figure is missing, or does not mean what it seems to
+    named: int | None = None  # events whose best window has their class, whatever `unknown_below` is
+    mistaken: int | None = None  # reports of another class during an event
+    unknown: int | None = None  # windows that were answered with "unknown"
+    faults: Faults | None = None  # of a board that learns what is normal
+    by_limit: tuple[Outcome, ...] = ()  # for each value of `unknown_below` in steps of 0.01
 
 
 def judge(

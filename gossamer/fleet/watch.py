@@ -3,23 +3,29 @@
 from __future__ import annotations
 
 import errno
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
 from gossamer.errors import RunError
+from gossamer.fleet._status import NORMAL_MS, Status, Statuses
+from gossamer.fleet.boards import Event
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet.image import image_crc
 from gossamer.fleet.journal import Joiner, append_pieces
 from gossamer.fleet.owner import TROUBLES, Here, Owner
 from gossamer.fleet.rows import Rows, open_record
 from gossamer.record import Recorder, is_run, recorded_engine
-from gossamer.spec.constants import Ask, Note, Trouble
+from gossamer.spec._spotting import UNKNOWN
+from gossamer.spec.constants import Ask, Learner, Note, Trouble
 from gossamer.spec.messages import Metrics
 from gossamer.words import counted
 
 _GONE_MS: Final = 300_000  # of silence, as boards have it
+_UNIX_MS: Final = 2**32  # the virtual times of `fleet try` are below it, and those of a clock above
 _DOUBT_MS: Final = 5000  # that a board has to contradict a report that it left
 _ASK_AGAIN_MS: Final = 60_000  # a chapter is written to flash, too
 
@@ -32,6 +38,7 @@ class Watcher:
         self.records = False  # the journals that boards send
         self.there: dict[int, Here] = {}
         self.rows = Rows(recorder, self.there.keys())
+        self.statuses = Statuses(folder.fleet, folder.boards, recorder.folder, self.there)
         self._folder, self.recorder, self._owner = folder, recorder, Owner(key)
         self._crc = image_crc(folder.image)
         self._begun_ms: int | None = None
@@ -63,8 +70,41 @@ class Watcher:
                 report = Metrics.parse(entry.data)
                 self.rows.add(board, report, (ms - self._begun_ms) / 1000)
                 done, right, asked = (report.words[name] for name in ("round", "test_correct", "test_count"))
-                self.say(board, f"round {done + 1}" + (f", {right} of {asked} held-out samples right" if asked else ""))
+                if self._folder.fleet.kind is Learner.NETWORK:
+                    known = f", {right} of {asked} held-out samples right" if asked else ""
+                    self.say(board, f"round {done + 1}{known}")
+            elif entry.kind is Note.STATUS:
+                self._hear_status(board, ms, Status.parse(entry.data))
+        self.statuses.write()
         return True
+
+    def see(self, event: Event) -> None:
+        """Take a window of a board on this PC, whose answers are shown even if it would not publish them."""
+        fleet, here = self._folder.fleet, self.there.get(event.board)
+        is_plain = fleet.kind is Learner.NETWORK and not fleet.own.unknown_below
+        if event.kind != "W" or fleet.own.home != "off" or is_plain or here is None:
+            return
+        (label, _, rounds), (distance, _, spotted) = event.values, event.more
+        status = self.statuses.last.setdefault(event.board, Status())
+        status = replace(status, guess=label if rounds else -1, samples=here.samples, distance=round(1000 * distance))
+        if spotted != UNKNOWN:
+            status = replace(status, event=spotted, events=status.events + 1)
+        self._hear_status(event.board, event.ms, status)
+        self.statuses.write()
+
+    def requests(self) -> Iterator[tuple[int, str]]:
+        """Yield what was asked on the live page: a board that is there, and the text for its topic `label`."""
+        for board, what in self.statuses.requests():
+            others = self.there if self._folder.fleet.kind is not Learner.ANOMALY else ()  # any of them can forget it
+            carrier = board if board in self.there else min(others, default=None)
+            if carrier is None:
+                self._tell(board, "is away, so the request is dropped")
+            elif what == "normal":
+                self._tell(board, "is told that this is normal, too")
+                yield carrier, f"normal {NORMAL_MS}"
+            else:
+                self._tell(board, "is to be forgotten")
+                yield carrier, f"forget {board}"
 
     def lose(self, board: int) -> None:
         """Note that a board has left."""
@@ -85,6 +125,7 @@ class Watcher:
     def tick(self, ms: int) -> list[tuple[int, bytes]]:
         """Let time pass; return frames for the boards whose journal needs a new chapter."""
         asks = []
+        self.statuses.write()
         for board, here in list(self.there.items()):
             if ms - self._heard_ms[board] > _GONE_MS or ms - self._doubted_ms.get(board, ms) > _DOUBT_MS:
                 self.lose(board)
@@ -110,6 +151,12 @@ class Watcher:
         for trouble, text in TROUBLES.items():
             if trouble & (here.trouble ^ (before.trouble if before else 0)):
                 self._tell(board, f"{'trouble' if trouble & here.trouble else 'over'}: {text}")
+
+    def _hear_status(self, board: int, ms: int, status: Status) -> None:
+        is_virtual = ms < _UNIX_MS
+        when = f"{ms / 1000:.1f} s" if is_virtual else time.strftime("%b %d %H:%M:%S", time.localtime(ms / 1000))
+        for text in self.statuses.take(board, status, when):
+            self.say(board, text)
 
     def _keep(self, board: int, ms: int, piece: bytes) -> None:
         path = self._folder.journal(board)
@@ -143,6 +190,8 @@ def watching(built: FleetFolder, key: bytes, path: Path, engine: str) -> Iterato
             yield watcher
         finally:
             watcher.rows.flush()
+            watcher.statuses.offers = []
+            watcher.statuses.write(at_once=True)
 
 
 @contextmanager

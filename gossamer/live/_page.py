@@ -13,7 +13,7 @@ const main = document.querySelector('main'), state = document.querySelector('#li
 const say = text => { if (state.textContent !== text) state.textContent = text; };  // each change is read aloud
 // Show a newer body; what was open, scrolled, pointed at or focused stays so.
 const replace = body => {
-  const kinds = ['details', 'summary', '.plot svg', '.scroll'];
+  const kinds = ['details', 'summary', '.plot svg', '.scroll', 'button'];
   const all = () => kinds.map(kind => [...main.querySelectorAll(kind)]);
   const before = all().map(kind => kind.map(one => (
     {open: one.open, at: one.dataset.at, left: one.scrollLeft, focused: one === document.activeElement})));
@@ -48,6 +48,13 @@ const follow = async number => {
     }
   }
 };
+main.addEventListener('click', async ({target}) => {
+  if (!target.matches('.boards button')) return;
+  const [board, what] = target.value.split(' ');
+  if (what === 'forget' && !confirm(`Forget all that board ${board} was taught? This cannot be undone.`)) return;
+  const answer = await fetch(`ask/${board}/${what}`, {method: 'POST'}).catch(() => null);
+  if (!answer?.ok) alert('Not sent: ' + (answer ? await answer.text() : 'gossamer has ended'));
+});
 wake();
 follow(%d);
 """

@@ -20,9 +20,10 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
+from gossamer.errors import GossamerError
 from gossamer.live._drawing import Drawing
 from gossamer.live._page import live_page
-from gossamer.live._subjects import Subject
+from gossamer.live._subjects import LiveRun, Subject
 
 _HOSTS: Final = ("127.0.0.1", "localhost")  # another name for this machine may be a trick of a page elsewhere
 _HEADERS: Final = {"Cache-Control": "no-store", "Referrer-Policy": "no-referrer"}
@@ -44,15 +45,16 @@ class LiveServer:
     """Draw a page when somebody looks; a context manager. Raises OSError if the port is taken.
 
     GET /TOKEN/ gives the page, and /TOKEN/newer?NUMBER its next body, once there is one, with the processor time
-    that serving has taken so far.
+    that serving has taken so far. POST /TOKEN/ask/BOARD/WHAT passes on a button of a fleet's page.
     """
 
     def __init__(self, subject: Subject, port: int = 0) -> None:
-        self._drawing = Drawing(subject)
+        self._subject, self._drawing = subject, Drawing(subject)
         self._token = secrets.token_urlsafe(18)
         listener = socket.create_server(("127.0.0.1", port))
         self._port = listener.getsockname()[1]
-        app = Starlette(routes=[Route("/{token}/", self._page), Route("/{token}/newer", self._newer)])
+        ask = Route("/{token}/ask/{board:int}/{what}", self._ask, methods=["POST"])
+        app = Starlette(routes=[Route("/{token}/", self._page), Route("/{token}/newer", self._newer), ask])
         config = uvicorn.Config(
             app, ws="none", lifespan="off", log_config=None, access_log=False, timeout_graceful_shutdown=_LAST_S
         )
@@ -90,6 +92,17 @@ class LiveServer:
         number, body = await self._drawing.newer_than(int(known))
         page = {"number": number, "body": body, "processor_s": time.thread_time()}
         return Response(orjson.dumps(page), media_type="application/json", headers=_HEADERS)
+
+    async def _ask(self, request: Request) -> Response:
+        self._admit(request)
+        board, what = request.path_params["board"], request.path_params["what"]
+        try:
+            if isinstance(self._subject, LiveRun) and self._subject.request(board, what):
+                return Response(status_code=HTTPStatus.ACCEPTED, headers=_HEADERS)
+            why = 'this needs a running `gossamer fleet watch`, and boards with home = "teach"'
+        except (GossamerError, OSError) as error:
+            why = str(error)
+        return Response(why, HTTPStatus.CONFLICT, _HEADERS, "text/plain")
 
     def _admit(self, request: Request) -> None:
         token, host = request.path_params["token"], request.headers.get("Host", "").partition(":")[0]

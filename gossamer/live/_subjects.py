@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import time
 from pathlib import Path
 from typing import Protocol
 
 from gossamer import report, trials
+from gossamer.files import write_whole
 from gossamer.logs import log_files
 from gossamer.record import RunReader
+from gossamer.report._boards import BOARDS, REQUESTS, read_boards
 
 
 class Subject(Protocol):
@@ -27,8 +30,8 @@ class LiveRun:
 
     def __init__(self, reader: RunReader) -> None:
         self._reader = reader
-        self._files = [reader.folder / name for name in ("metrics.jsonl", "events.jsonl", "run.json")]
-        self._page = report.Growing()
+        self._files = [reader.folder / name for name in ("metrics.jsonl", "events.jsonl", "run.json", BOARDS)]
+        self._page = report.Growing(has_buttons=True)
 
     def state(self) -> object:
         """Return length and time of its files."""
@@ -37,6 +40,16 @@ class LiveRun:
     def body(self) -> str:
         """Return its report so far."""
         return self._page.body(self._reader.read())
+
+    def request(self, board: int, what: str) -> bool:
+        """Leave a request for `gossamer fleet watch`; return whether it offers that. Raises GossamerError, OSError."""
+        folder = self._reader.folder
+        found = read_boards(folder)
+        if found is None or what not in found["offers"] or board >= len(found["boards"]):
+            return False
+        (folder / REQUESTS).mkdir(exist_ok=True)
+        write_whole(folder / REQUESTS / str(time.time_ns()), f"{board} {what}")
+        return True
 
 
 class LiveStudy:

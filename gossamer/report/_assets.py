@@ -65,7 +65,7 @@ th{font-weight:500;color:var(--soft);font-size:13px;text-align:left}
 th,td{padding:7px 14px 7px 0;border-bottom:1px solid var(--line);white-space:nowrap}
 tbody tr:last-child>*{border-bottom:0}
 .said td:last-child{width:100%;white-space:normal;overflow-wrap:anywhere}
-.n{text-align:right}
+.n{text-align:right}.alarm{color:var(--bad)}
 details.card{margin-top:14px}summary{cursor:pointer;font-weight:600}
 .options{columns:3 280px;column-gap:32px;margin-top:14px;font-size:13px}
 .options section{break-inside:avoid;margin-bottom:14px}

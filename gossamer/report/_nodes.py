@@ -27,7 +27,7 @@ def nodes_section(tally: Tally) -> str:
     """Return the part of the page about the last round's nodes; before the first has ended, what they have told."""
     run = tally.run
     events = read_events(run.folder)
-    told = _events(_with_faults(run, events)) + _logs(run)
+    told = _events(_with_faults(run, events), "round") + _logs(run)
     if not run.rounds:
         return f'<h2>No round has ended</h2><div class="charts">{told}</div>'
     away, troubles = _condition(run, events)
@@ -35,6 +35,11 @@ def nodes_section(tally: Tally) -> str:
     cards = [graph(tally, away, reasons), _standing_out(tally, reasons), _time(tally), told]
     head = f"<h2>Nodes after round {run.rounds - 1}</h2>"
     return f'{head}<div class="charts">{"".join(cards)}</div>{each_node(tally, reasons)}'
+
+
+def told_cards(run: Recorded) -> str:
+    """Return the events and logs of a run by their times, for a fleet whose rounds mean nothing to people."""
+    return _events(read_events(run.folder), "time") + _logs(run)
 
 
 def _condition(run: Recorded, events: list[dict[str, Any]]) -> tuple[NDArray[np.bool_], dict[int, list[str]]]:
@@ -118,10 +123,11 @@ def _with_faults(run: Recorded, events: list[dict[str, Any]]) -> list[dict[str, 
     return sorted([*events, *faults], key=lambda event: event.get("round", 0)) if faults else events
 
 
-def _events(events: list[dict[str, Any]]) -> str:
+def _events(events: list[dict[str, Any]], by: str) -> str:
     if not events:
         return ""
-    lines = [(f"round {event.get('round', '')}", event_words(event)) for event in events[-_EVENTS_LISTED:]]
+    head = "round " if by == "round" else ""
+    lines = [(f"{head}{event.get(by, '')}", event_words(event)) for event in events[-_EVENTS_LISTED:]]
     note = f"the last {len(lines)} of {len(events)}" if len(events) > len(lines) else "all"
     return card("Events", note, _said(lines))
 

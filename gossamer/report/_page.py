@@ -9,8 +9,9 @@ from itertools import groupby
 from gossamer._recorded import Recorded
 from gossamer.comparison import Comparison
 from gossamer.report._assets import COLORS, SCRIPT, STYLE
+from gossamer.report._boards import boards_section, read_boards
 from gossamer.report._chart import ACCURACY_NOTE, Series, chart
-from gossamer.report._nodes import nodes_section
+from gossamer.report._nodes import nodes_section, told_cards
 from gossamer.report._numbers import compact, percent, size, with_interval
 from gossamer.report._tally import Tally, label
 from gossamer.words import counted
@@ -29,9 +30,13 @@ def body(runs: Sequence[Recorded], comparisons: Sequence[Comparison] = ()) -> st
 
 
 class Growing:
-    """Draw a run again and again, at a cost that does not grow with the rounds that were drawn before."""
+    """Draw a run again and again, at a cost that does not grow with the rounds that were drawn before.
 
-    def __init__(self) -> None:
+    With `has_buttons`, a fleet's page has buttons for the requests that its watcher offers.
+    """
+
+    def __init__(self, has_buttons: bool = False) -> None:
+        self._has_buttons = has_buttons
         self._tally: Tally | None = None
         self._options = ""
 
@@ -41,13 +46,21 @@ class Growing:
             self._tally.grow(run)
         else:
             self._tally, self._options = Tally(run), _options(run)
-        return _body([self._tally], (), self._options)
+        return _body([self._tally], (), self._options, self._has_buttons)
 
 
-def _body(tallies: Sequence[Tally], comparisons: Sequence[Comparison], options: str) -> str:
+def _body(tallies: Sequence[Tally], comparisons: Sequence[Comparison], options: str, has_buttons: bool = False) -> str:
     runs = [tally.run for tally in tallies]
     first = runs[0]
     name = escape(first.experiment.experiment.name)
+    found = read_boards(first.folder) if first.of_fleet and not comparisons else None
+    boards = boards_section(found, has_buttons) if found else ""
+    if found and found["learner"] != "network":  # which has no rounds of training to draw
+        lead = (
+            f"{counted(len(found['boards']), 'board')}  &middot;  a fleet  &middot;  learner {escape(found['learner'])}"
+        )
+        told = f'<h2>Log</h2><div class="charts">{told_cards(first)}</div>'
+        return f'<h1>{name}</h1><p class="lead">{lead}</p>{boards}{told}<footer>{escape(_footer(first))}</footer>'
     parts = [
         f"<h1>{name}</h1>",
         f'<p class="lead">{_lead(first)}{f"<br>figures of {escape(label(first))}" if comparisons else ""}</p>',
@@ -56,6 +69,7 @@ def _body(tallies: Sequence[Tally], comparisons: Sequence[Comparison], options: 
             for tally in tallies
             for text in tally.run.warnings_by(tally.sums)
         ),
+        boards,
         _differing_options(runs, comparisons),
         *map(_verdict, comparisons),
         _results(tallies, comparisons) if any(run.rounds for run in runs) else "",

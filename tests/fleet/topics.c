@@ -4,6 +4,7 @@
 
 static struct esp_mqtt_client {
     uint32_t published;
+    char last[300];
 } broker;
 static bool is_reading; /* the learning task takes one item per millisecond */
 static uint32_t taken;
@@ -37,6 +38,21 @@ gossamer_err_t gossamer_label(uint8_t label, uint32_t last_ms)
     return label && last_ms ? GOSSAMER_OK : GOSSAMER_BUSY;
 }
 
+static long normal_ms = -1;
+static long forgotten = -1;
+
+gossamer_err_t gossamer_normal(uint32_t for_ms)
+{
+    normal_ms = for_ms;
+    return GOSSAMER_OK;
+}
+
+gossamer_err_t gossamer_forget(uint16_t board)
+{
+    forgotten = board;
+    return GOSSAMER_NO_USE;
+}
+
 esp_mqtt_client_handle_t gs_client_start(const gs_settings_t *settings, uint32_t node, int buffer_bytes,
                                          const char *gone_topic, esp_event_handler_t handler)
 {
@@ -53,6 +69,7 @@ int esp_mqtt_client_publish(esp_mqtt_client_handle_t to, const char *topic, cons
                             int retain)
 {
     CHECK(topic && data && len && !qos && retain);
+    snprintf(to->last, sizeof to->last, "%.*s", len, data);
     return (int)++to->published;
 }
 
@@ -78,6 +95,42 @@ static uint32_t published(void)
     gs_topics_send(here, sizeof here);
     gs_topics_show(&(gs_status_t){0});
     return broker.published;
+}
+
+static void request(char *text, bool is_retained)
+{
+    static char topic[] = "gossamer/f/label/3";
+    const int len = (int)strlen(text);
+    esp_mqtt_event_t event = {.topic = topic,
+                              .topic_len = (int)strlen(topic),
+                              .data = text,
+                              .data_len = len,
+                              .total_data_len = len,
+                              .retain = is_retained};
+    on_event(NULL, NULL, MQTT_EVENT_DATA, &event);
+}
+
+static void check_requests(const gs_settings_t *settings)
+{
+    request("forget 2", false);
+    CHECK(forgotten == -1); /* teaching is off */
+    gs_topics_open(settings, 3, 1024, true);
+    request("forget 2", true);
+    request("forget", false);
+    request("forget ", false);
+    request("forget -1", false);
+    request("forget 65536", false);
+    request("forget 2 3", false);
+    request("normal soon", false);
+    CHECK(forgotten == -1 && normal_ms == -1);
+    request("forget 0", false);
+    request("normal 60000", false);
+    CHECK(forgotten == 0 && normal_ms == 60000);
+
+    gs_topics_show(&(gs_status_t){255, -1, UINT32_MAX, 18, 0, 412, 1, 7, 0});
+    CHECK(strcmp(strchr(broker.last, ','),
+                 ",\"guess\":255,\"accuracy\":-1,\"rounds\":4294967295,\"samples\":18,\"trouble\":0,"
+                 "\"distance\":412,\"event\":1,\"events\":7,\"learning_s\":0}") == 0);
 }
 
 int main(void)
@@ -123,5 +176,6 @@ int main(void)
     }
     gs_inbox_log_losses();
     CHECK(strstr(logged, "dropped 1 fragments"));
+    check_requests(&settings);
     return 0;
 }

@@ -49,20 +49,50 @@ static uint16_t board_of(const esp_mqtt_event_t *event)
     return (uint16_t)strtoul(number, NULL, 10);
 }
 
+/* Read a text that is a word, one space and a number up to `most`; returns whether it is one. */
+static bool is_request(const char *text, const char *word, unsigned long most, unsigned long *number)
+{
+    const size_t len = strlen(word);
+    char *end;
+    if (strncmp(text, word, len) != 0 || text[len] != ' ' || text[len + 1] < '0' || text[len + 1] > '9') {
+        return false;
+    }
+    *number = strtoul(text + len + 1, &end, 10);
+    return !*end && *number <= most;
+}
+
+static void report_request(const char *text, gossamer_err_t err)
+{
+    if (err) {
+        ESP_LOGW("gossamer", "broker: \"%s\" has no effect: %s", text,
+                 err == GOSSAMER_NO_USE ? "this board's learner does not offer it" : "send it again later");
+    }
+}
+
 static void take_label(const esp_mqtt_event_t *event)
 {
-    char text[16] = {0};
+    char text[20] = {0};
     char *end;
+    unsigned long number;
     if (event->retain) {
         return; /* it is about another time */
     }
     if (event->data_len > 0 && event->data_len < (int)sizeof text) {
         memcpy(text, event->data, (size_t)event->data_len);
     }
+    if (is_request(text, "normal", INT32_MAX, &number)) {
+        report_request(text, gossamer_normal((uint32_t)number));
+        return;
+    }
+    if (is_request(text, "forget", GS_COORDINATOR - 1, &number)) {
+        report_request(text, gossamer_forget((uint16_t)number));
+        return;
+    }
     const unsigned long label = strtoul(text, &end, 10);
     const unsigned long last_ms = strtoul(end, &end, 10);
     if (*end || label > UINT8_MAX || last_ms == 0 || last_ms > INT32_MAX) {
-        ESP_LOGW("gossamer", "broker: that is no label; send a class's number and milliseconds, such as \"1 3000\"");
+        ESP_LOGW("gossamer", "broker: that is no label; send a class's number and milliseconds, such as \"1 3000\", or "
+                             "\"normal MS\" or \"forget BOARD\"");
     } else {
         (void)gossamer_label((uint8_t)label, (uint32_t)last_ms);
     }
@@ -219,16 +249,18 @@ void gs_topics_send(const uint8_t *frame, size_t len)
 void gs_topics_show(const gs_status_t *status)
 {
     char topic[TOPIC_BYTES];
-    char text[128];
+    char text[256];
     const esp_mqtt_client_handle_t open = atomic_load(&client);
     if (!open) {
         return;
     }
     name_topic(topic, "state");
     const int len = snprintf(text, sizeof text,
-                             "{\"format\":%u,\"guess\":%d,\"accuracy\":%d,\"rounds\":%u,\"samples\":%u,\"trouble\":%u}",
+                             "{\"format\":%u,\"guess\":%d,\"accuracy\":%d,\"rounds\":%u,\"samples\":%u,\"trouble\":%u,"
+                             "\"distance\":%u,\"event\":%d,\"events\":%u,\"learning_s\":%u}",
                              GS_FLEET_VERSION, (int)status->guess, (int)status->percent, (unsigned)status->rounds,
-                             (unsigned)status->samples, (unsigned)status->trouble);
+                             (unsigned)status->samples, (unsigned)status->trouble, (unsigned)status->distance,
+                             (int)status->event, (unsigned)status->events, (unsigned)status->learning_s);
     (void)esp_mqtt_client_publish(open, topic, text, len, 0, true);
 }
 

@@ -1,0 +1,89 @@
+"""Count the events that a board finds, and its false alarms, for every value of `unknown_below` (docs/unknown.md)."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.fleet._guesses import Guesses, Truths
+from gossamer.spec._spotting import spot_events
+
+LIMITS: Final = tuple(number / 100 for number in range(100))
+_HOUR_MS: Final = 3_600_000
+_ALARMS_PER_HOUR: Final = 1.0  # that a suggested limit allows
+_COVER: Final = 0.75  # of the greatest overlap with an event: such windows decide its class
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """Count the reports at one limit: events found, reports of a wrong class during an event, and false alarms."""
+
+    found: int
+    mistaken: int
+    alarms: int
+
+
+def count_reports(guesses: Guesses, events: Truths, limit: float) -> Outcome:
+    """Judge each report of a board by the true events that its best window overlaps."""
+    names = guesses.names & ~(guesses.likeness < np.float32(limit)) if limit else guesses.names
+    at = spot_events(guesses.ms, names, guesses.likeness, guesses.span_ms, guesses.step_ms)
+    at = at[guesses.is_scored[at]]
+    first, end = events.overlapped(guesses.ms[at], guesses.span_ms)
+    found: set[int] = set()
+    mistaken = 0
+    meets, labels = end > first, events.label.tolist()
+    for label, low, high in zip(*(part[meets].tolist() for part in (guesses.likeliest[at], first, end)), strict=True):
+        own = [number for number in range(low, high) if labels[number] == label]
+        found.update([number for number in own if number not in found][:1])
+        mistaken += not own
+    return Outcome(int(events.is_asked[sorted(found)].sum()), mistaken, int((~meets).sum()))
+
+
+def count_named(guesses: Guesses, events: Truths) -> int:
+    """Count the events whose class is that of their best window, among those that cover them; no limit applies."""
+    right = 0
+    asked = events.is_asked
+    for first_ms, last_ms, label in zip(
+        events.first_ms[asked], events.last_ms[asked], events.label[asked], strict=True
+    ):
+        near = slice(*np.searchsorted(guesses.ms, [first_ms, last_ms + guesses.span_ms]))
+        ends = guesses.ms[near]
+        if len(ends):
+            overlap = np.minimum(ends, last_ms) - np.maximum(ends - guesses.span_ms + 1, first_ms) + 1
+            covers = (overlap >= _COVER * overlap.max()) & guesses.names[near]
+            best = np.where(covers, guesses.likeness[near], -np.inf).argmax()
+            right += bool(covers[best] and guesses.likeliest[near][best] == label)
+    return right
+
+
+def quiet_hours(guesses: Guesses, events: Truths) -> float:
+    """Return the time in which a report would be a false alarm: one step per scored window that overlaps no event."""
+    first, end = events.overlapped(guesses.ms[guesses.is_scored], guesses.span_ms)
+    return int((end <= first).sum()) * guesses.step_ms / _HOUR_MS
+
+
+def rate_bound(alarms: int, hours: float) -> float:
+    """Return the one-sided 95 % upper confidence limit of a Poisson rate, per hour, to within 1 %.
+
+    Source: the approximation of the chi-squared distribution by Wilson and Hilferty.
+    """
+    shape = alarms + 1
+    return shape * (1 - 1 / (9 * shape) + 1.645 / (3 * math.sqrt(shape))) ** 3 / hours
+
+
+def suggest_limit(outcomes: Sequence[Outcome], hours: float) -> int | None:
+    """Return the position in `LIMITS` of the limit to suggest; None if no limit both finds events and is quiet.
+
+    It finds the most events among the limits from which on there is at most one false alarm per hour. Where several
+    do, the middle one leaves a margin on both sides.
+    """
+    noisy = [at for at, outcome in enumerate(outcomes) if outcome.alarms > _ALARMS_PER_HOUR * hours]
+    found: NDArray[np.int64] = np.array([outcome.found for outcome in outcomes])
+    found[: max(noisy, default=-1) + 1] = 0
+    best = np.flatnonzero(found == found.max())
+    return int(best[len(best) // 2]) if found.max() and hours else None

@@ -1,0 +1,43 @@
+"""Hold a board's guesses and the truth of its trace as arrays, for the scores of events and of anomalies."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+import numpy as np
+from numpy.typing import NDArray
+
+_I64 = NDArray[np.int64]
+
+
+@dataclass(frozen=True)
+class Guesses:
+    """Hold a board's windows [n] in order. Each depends on the `span_ms` up to and including `ms`.
+
+    `names` is false where the board had learned nothing, or chose the background class. `likeness` is what
+    `unknown_below` is compared with: the cosine, or the probability of a network.
+    """
+
+    ms: _I64
+    likeliest: NDArray[np.uint8]
+    likeness: NDArray[np.float32]
+    names: NDArray[np.bool_]
+    is_scored: NDArray[np.bool_]
+    span_ms: int
+    step_ms: int
+
+
+@dataclass(frozen=True)
+class Truths:
+    """Hold stretches of a trace with one class [n], in order, and whether each counts for the score."""
+
+    first_ms: _I64
+    last_ms: _I64
+    label: _I64
+    is_asked: NDArray[np.bool_]
+
+    def overlapped(self, ends_ms: _I64, span_ms: int) -> tuple[_I64, _I64]:
+        """Return for each window the first stretch that it overlaps, and one past the last."""
+        return np.searchsorted(self.last_ms, ends_ms - span_ms, "right"), np.searchsorted(
+            self.first_ms, ends_ms, "right"
+        )

@@ -1,0 +1,140 @@
+"""Follow what boards sense (SPEC.md 15.9), for `gossamer fleet watch` and the live page."""
+
+from __future__ import annotations
+
+import json
+import re
+import struct
+import time
+from collections import deque
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, fields
+from pathlib import Path
+from typing import Any, Final, Self
+
+from gossamer.experiment import Fleet
+from gossamer.files import write_whole
+from gossamer.fleet.owner import TROUBLES, Here
+from gossamer.report._boards import BOARDS, BOARDS_FORMAT, REQUESTS
+from gossamer.spec._learners.anomaly import ANOMALY
+from gossamer.spec._spotting import UNKNOWN
+from gossamer.spec.constants import Learner
+
+NORMAL_MS: Final = 60_000  # that the button "This is normal, too" covers
+_WORDS: Final = struct.Struct("<iiIIIIiII")
+_WRITE_EVERY_S: Final = 0.25
+_STALE_S: Final = 30  # after which a request is about another time
+_SENSED: Final = 20
+
+
+@dataclass(frozen=True)
+class Status:
+    """Hold the words of `gs_status_t`."""
+
+    guess: int = -1
+    percent: int = -1
+    rounds: int = 0
+    samples: int = 0
+    trouble: int = 0
+    distance: int = 0  # in thousandths
+    event: int = -1
+    events: int = 0
+    learning_s: int = 0
+
+    @classmethod
+    def parse(cls, data: bytes) -> Self:
+        """Read the note STATUS; later firmware may append words."""
+        return cls(*_WORDS.unpack_from(data.ljust(4 * len(fields(cls)), b"\0")))
+
+
+def requests_of(fleet: Fleet) -> list[str]:
+    """Return what the boards of a fleet take on their topic `label`, besides labels."""
+    if fleet.own.home != "teach" or fleet.kind is Learner.NETWORK:
+        return []
+    return ["normal", "forget"] if fleet.kind is Learner.ANOMALY else ["forget"]
+
+
+class Statuses:
+    """Keep each board's last status in a run folder; `there` is kept up to date by the caller. Raises OSError."""
+
+    def __init__(self, fleet: Fleet, boards: int, folder: Path, there: Mapping[int, Here]) -> None:
+        self.offers: list[str] = []  # the requests that somebody carries to the boards
+        self.last: dict[int, Status] = {}
+        self._fleet, self._boards, self._folder, self._there = fleet, boards, folder, there
+        self._sensed: deque[tuple[str, int, str]] = deque(maxlen=_SENSED)
+        self._written, self._due_s = "", 0.0
+
+    def take(self, board: int, status: Status, when: str) -> list[str]:
+        """Note a status; return in words what the board has sensed since its last one."""
+        before, self.last[board] = self.last.get(board), status
+        news = list(self._news(before, status))
+        self._sensed.extend((when, board, text) for text in news)
+        return news
+
+    def write(self, *, at_once: bool = False) -> None:
+        """Write the file if it has changed, a few times per second at most. A network that tells nothing has none."""
+        fleet = self._fleet
+        if (fleet.kind is Learner.NETWORK and not self.last) or (not at_once and time.monotonic() < self._due_s):
+            return
+        self._due_s = time.monotonic() + _WRITE_EVERY_S
+        is_mute = fleet.own.home == "off" and not self.last
+        content = {
+            "format": BOARDS_FORMAT,
+            "learner": fleet.kind.name.lower(),
+            "hint": 'These boards publish their answers only with home = "show" or "teach" under [fleet].' * is_mute,
+            "offers": self.offers,
+            "boards": [self._describe(board) for board in range(self._boards)],
+            "sensed": list(self._sensed),
+        }
+        if (text := json.dumps(content)) != self._written:
+            write_whole(self._folder / BOARDS, text)
+            self._written = text
+
+    def requests(self) -> Iterator[tuple[int, str]]:
+        """Yield and remove what was asked on the live page: a board, and one of `offers`."""
+        for path in sorted((self._folder / REQUESTS).glob("[0-9]*")):
+            is_fresh = time.time() - path.stat().st_mtime < _STALE_S
+            asked = re.fullmatch(r"([0-9]{1,5}) (\w+)", path.read_text("latin-1"))
+            path.unlink()
+            if is_fresh and asked and int(asked[1]) < self._boards and asked[2] in self.offers:
+                yield int(asked[1]), asked[2]
+
+    def _name(self, label: int) -> str:
+        classes = self._fleet.own.classes
+        return "unknown" if label == UNKNOWN else classes[label] if 0 <= label < len(classes) else ""
+
+    def _is_alarm(self, status: Status) -> bool:
+        return self._fleet.kind is Learner.ANOMALY and status.guess == ANOMALY
+
+    def _news(self, before: Status | None, now: Status) -> Iterator[str]:
+        known = before or Status(events=now.events)  # nobody knows when the earlier events were
+        if self._fleet.kind is not Learner.ANOMALY:
+            if now.events > known.events:
+                yield f"senses {self._name(now.event)}"
+            return
+        if now.events > known.events or self._is_alarm(now) > self._is_alarm(known):
+            yield f"anomaly, distance {now.distance / 1000:.2f}" if self._is_alarm(now) else "had a short anomaly"
+        if now.learning_s and not known.learning_s:
+            yield f"learns what is normal for {now.learning_s} s"
+        elif known.learning_s and not now.learning_s:
+            yield "has learned what is normal"
+        elif self._is_alarm(known) and now.guess >= 0 and not self._is_alarm(now):
+            yield "is normal again"
+
+    def _describe(self, board: int) -> dict[str, Any]:
+        here = self._there.get(board)
+        status = self.last.get(board) or Status(samples=here.samples if here else 0)
+        has_distance = here is not None and status.guess >= 0 and self._fleet.kind is not Learner.NETWORK
+        now = self._name(status.guess) or ("no guess" if board in self.last else "online")
+        if status.learning_s:
+            now = f"learning what is normal, {status.learning_s} s left"
+        return {
+            "board": board,
+            "now": now if here else "away",
+            "alarm": here is not None and self._is_alarm(status),
+            "distance": status.distance / 1000 if has_distance else None,
+            "event": self._name(status.event),
+            "events": status.events,
+            "samples": status.samples,
+            "troubles": [words for trouble, words in TROUBLES.items() if here and trouble & here.trouble],
+        }

@@ -1,0 +1,64 @@
+"""Show what the boards of a fleet sense, from the file that `gossamer fleet watch` and `try` keep up to date."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from html import escape
+from pathlib import Path
+from typing import Any, Final
+
+from gossamer.errors import RunError
+from gossamer.formats import check_format
+from gossamer.report._markup import card
+
+BOARDS: Final = "boards.json"  # in a run folder; gossamer/fleet/_status.py writes it
+BOARDS_FORMAT: Final = 1
+REQUESTS: Final = "requests"  # a folder beside it: one file per button that was pressed on the live page
+_BUTTONS: Final = {"normal": "This is normal, too", "forget": "Forget"}
+_LISTED: Final = 50
+
+
+def read_boards(folder: Path) -> dict[str, Any] | None:
+    """Return the content of a run's `BOARDS`, or None if it has none. Raises RunError."""
+    path = folder / BOARDS
+    try:
+        found: dict[str, Any] = json.loads(path.read_text("utf-8"))
+        check_format(found["format"], BOARDS_FORMAT, path)
+    except FileNotFoundError:
+        return None
+    except (OSError, ValueError, TypeError, KeyError) as error:
+        raise RunError(f"is damaged: {error}", str(path), "delete it") from error
+    return found
+
+
+def boards_section(found: Mapping[str, Any], has_buttons: bool) -> str:
+    """Return the table of boards and their last events; boards with an anomaly or trouble come first."""
+    offers = found["offers"] if has_buttons else []
+    boards = sorted(found["boards"], key=lambda board: not (board["alarm"] or board["troubles"]))
+    names = ("board", "now", "distance", "last event", "events", "samples", *["teach"] * bool(offers))
+    head = "".join(f"<th>{name}</th>" for name in names)
+    rows = "".join(_row(board, offers) for board in boards[:_LISTED])
+    more = f'<p class="note">{_LISTED} of {len(boards)} boards</p>' if len(boards) > _LISTED else ""
+    hint = f'<p class="note">{escape(found["hint"])}</p>' if found["hint"] else ""
+    table = f'<table class="boards"><thead><tr>{head}</tr></thead><tbody>{rows}</tbody></table>'
+    lines = "".join(
+        f"<tr><td>{escape(time)}</td><td>board {board}</td><td>{escape(text)}</td></tr>"
+        for time, board, text in reversed(found["sensed"])
+    )
+    sensed = card("What boards sensed", "the latest first", f'<table class="said">{lines}</table>') if lines else ""
+    return f'<h2>Boards</h2><div class="card scroll settings">{hint}{more}{table}</div>{sensed}'
+
+
+def _row(board: Mapping[str, Any], offers: list[str]) -> str:
+    now = escape("; ".join([board["now"], *board["troubles"]]))
+    cells = [
+        board["board"],
+        f'<b class="alarm">{now}</b>' if board["alarm"] or board["troubles"] else now,
+        "-" if board["distance"] is None else f"{board['distance']:.2f}",
+        escape(board["event"] or "-"),
+        board["events"],
+        board["samples"],
+    ]
+    buttons = [f'<button value="{board["board"]} {offer}">{_BUTTONS[offer]}</button>' for offer in offers]
+    return f"<tr>{''.join(f'<td>{cell}</td>' for cell in cells + [' '.join(buttons)] * bool(offers))}</tr>"
