@@ -27,7 +27,7 @@ def print_scores(fleet: Fleet, traces: Sequence[str], scores: Sequence[Score]) -
         [str(number), trace, *(cell(score) for cell in columns.values())]
         for number, (trace, score) in enumerate(zip(traces, scores, strict=True))
     ]
-    print(f"\n{scores[0].scored}:")
+    print(f"\n{max(scores, key=lambda score: score.windows > 0).scored}:")
     print_table([["board", "trace", *columns], *rows])
     if fleet.kind is not Learner.ANOMALY:
         _print_untaught(fleet, scores)

@@ -89,11 +89,11 @@ def _scored_time(fleet: Fleet, trace: Trace, taught_ms: int, end_ms: int) -> tup
         return 0, "outside the learning times", []
     if trace.tested_from_ms:
         return trace.tested_from_ms, "on the recordings that no board was taught", []
-    if fleet.kind is not Learner.NETWORK and taught_ms < end_ms // 2 and taught_ms < last_ms:
+    if fleet.kind is not Learner.NETWORK and taught_ms < end_ms // 2 and (taught_ms < last_ms or not has_truth(trace)):
         return taught_ms, f"after the last label, from {taught_ms / 1000:.0f} s on", []
     if trace.tested_from_ms is None and last_ms <= end_ms // 2:
         note = f"its trace ends after {last_ms / 1000:.0f} s, so it is scored on the second half of that"
-        return last_ms // 2, Score.scored, [note]
+        return last_ms // 2, Score.scored, [note] * has_truth(trace)
     return end_ms // 2, Score.scored, []
 
 
@@ -108,8 +108,9 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
     is_scored = ms >= span_ms[0]
     if by_reports:
         score.unknown = int((np.asarray(answers.labels)[is_scored] == UNKNOWN).sum())
-    if not is_scored.any() or not (has_truth(trace) or (by_reports and has_events(fleet))):
-        return score  # a trace of mere talk has no truth, and each report in it is a false alarm
+    is_talk = by_reports and has_events(fleet) and not answers.told  # without a truth, each report is a false alarm
+    if not is_scored.any() or not (has_truth(trace) or is_talk):
+        return score
     runs = _Runs.of(trace, NOBODY)
     probability, distance = np.asarray(answers.probabilities), np.asarray(answers.distances)
     if fleet.kind is Learner.ANOMALY:
@@ -165,7 +166,7 @@ def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms
     elif not score.rounds:
         yield "learned nothing: it needs samples of two classes, its own or its neighbours'"
     if not has_truth(trace) and score.by_limit:
-        yield "the trace has no truth, so every event that it reports counts as a false alarm"
+        yield "the trace has neither truth nor labels, so every event that it reports counts as a false alarm"
     elif not has_truth(trace):
         yield "answers are not scored, as the trace has no truth; add a column truth"
     elif span_ms[0] >= span_ms[1]:
