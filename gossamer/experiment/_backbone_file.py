@@ -29,9 +29,11 @@ def read_backbone(name: str, path: Path) -> Backbone:
         raise GossamerError("is not a .tflite file", None, "convert the model to TensorFlow Lite, with int8 tensors")
     try:
         graph = tflite.Model.GetRootAs(data).Subgraphs(0)
-        if (counts := (graph.InputsLength(), graph.OutputsLength())) != (1, 1):
-            what = f"has {counts[0]} inputs and {counts[1]} outputs"
-            raise GossamerError(what, None, "a backbone has one of each; end it with `gossamer codegen --cut`")
+        if graph.InputsLength() != 1:
+            raise GossamerError(f"has {graph.InputsLength()} inputs", None, "a backbone has one")
+        if graph.OutputsLength() != 1:
+            fix = "a backbone has one; choose it with `gossamer codegen --cut`"
+            raise GossamerError(f"has {graph.OutputsLength()} outputs", None, fix)
         first, last = graph.Tensors(graph.Inputs(0)), graph.Tensors(graph.Outputs(0))
         _require_int8(first, "input")
         _require_int8(last, "output")

@@ -11,6 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.spec._fronts import F32, I8, Backbone, FrontEnd, remove_mean, row_sums, to_int8
+from gossamer.spec._fronts.words import Words
 
 _SIDE_MIN: Final = 8  # of a picture; [1, 128, 6, 1] is a window of six channels
 _PICTURE_BYTES_MAX: Final = 1 << 18
@@ -43,6 +44,8 @@ class Model(FrontEnd):
     @classmethod
     def refuses(cls, backbone: Backbone) -> str | None:
         sizes, limits = _sizes(backbone), super().limits(backbone)
+        if backbone.shape == Words.INPUT:
+            return 'that is a speech embedding: write kind = "words"'
         if _picture_of(backbone):
             fits = math.prod(sizes) <= _PICTURE_BYTES_MAX
             return None if fits else f"a board has no room for a picture of more than {_PICTURE_BYTES_MAX:,} bytes"

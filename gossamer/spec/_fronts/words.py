@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Final
+from typing import ClassVar, Final
 
 import numpy as np
 
@@ -23,11 +23,13 @@ class Words(Sound):
 
     file: Backbone | None = None
 
+    INPUT: ClassVar = (1, _FRAMES, BANDS, 1)
+
     @classmethod
     def refuses(cls, backbone: Backbone) -> str | None:
         if [size for size in backbone.shape if size > 1] == [_FRAMES, BANDS]:
             return None
-        return f"`words` needs a streaming model of [1, {_FRAMES}, {BANDS}, 1]; `gossamer backbone words` makes one"
+        return f"`words` needs a streaming model of {list(cls.INPUT)}; `gossamer backbone words` makes one"
 
     @property
     def backbone(self) -> Backbone:
