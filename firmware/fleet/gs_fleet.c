@@ -49,6 +49,9 @@ gossamer_err_t gs_fleet_add(gs_fleet_t *fleet, const uint8_t *features, uint8_t 
     if (label >= fleet->config->model.classes) {
         return GOSSAMER_BAD_LABEL;
     }
+    if (fleet->learner->normal && label != 0) {
+        return GOSSAMER_NO_USE; /* only what is normal can be taught */
+    }
     gs_fleet_enter(fleet);
     const uint32_t number = wish(fleet, 0, label, false, features);
     gs_fleet_leave(fleet);
@@ -113,6 +116,9 @@ gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms
 {
     if (label >= fleet->config->model.classes) {
         return GOSSAMER_BAD_LABEL;
+    }
+    if (fleet->learner->normal) {
+        return label == 0 ? gs_fleet_normal(fleet, last_ms) : GOSSAMER_NO_USE;
     }
     gs_fleet_enter(fleet);
     const uint32_t now_ms = fleet->port.now_ms(fleet->port.ctx);
@@ -227,7 +233,7 @@ static void take_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
     gs_recent_newest(&fleet->recent)->is_named = fleet->waits > 0;
     gs_fleet_see(fleet, sense->features);
     gs_fleet_answer(fleet, sense->features, guess);
-    fleet->guess = guess->round && guess->label != GOSSAMER_UNKNOWN ? guess->label : -1;
+    gs_show_window(fleet, guess);
     gs_fleet_leave(fleet);
 }
 

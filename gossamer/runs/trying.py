@@ -93,6 +93,7 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
                 if event.kind == "X":
                     raise RunError(f"board {event.board} does not start: {event.values[0]}", str(fleet.path))
                 events[event.board].append(event)
+                watcher.see(event)
                 tell(event, fleet)
             costs = [air.costs(number) for number in range(len(traces))] if isinstance(air, EmulatedAir) else []
         if not watcher.there:
