@@ -104,19 +104,24 @@ static gs_err_t write_record(gs_log_t *log, uint8_t kind, const uint8_t *data, s
     return err ? err : write_at(log, log->sector, at + GS_LOG_HEAD_BYTES, data, len);
 }
 
-/* Whether a record of the sector ahead stands in the one that is written to already: the power went while it was cleared. */
+/* Whether a record of the sector ahead stands in the one that is written to already: the power went while it was cleared.
+   A copy that the cut tore has the same head, and does not count. Otherwise the owner's room has the record again. */
 static bool has_moved(const gs_log_t *log, uint32_t ahead, uint32_t ahead_at)
 {
     uint8_t wanted[GS_LOG_HEAD_BYTES];
     uint8_t head[GS_LOG_HEAD_BYTES];
+    uint8_t kind;
+    size_t len;
     if (read_at(log, ahead, ahead_at, wanted, sizeof wanted)) {
         return false;
     }
     for (uint32_t at = SECTOR_HEAD_BYTES; at + sizeof head <= log->at; at += 4) {
-        if (read_at(log, log->sector, at, head, sizeof head) == GS_OK && memcmp(head, wanted, sizeof head) == 0) {
+        if (read_at(log, log->sector, at, head, sizeof head) == GS_OK && memcmp(head, wanted, sizeof head) == 0 &&
+            read_record(log, log->sector, at, &kind, &len)) {
             return true;
         }
     }
+    (void)read_record(log, ahead, ahead_at, &kind, &len);
     return false;
 }
 
@@ -195,6 +200,15 @@ gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_l
         log->at = end > log->at ? end : log->at;
     }
     return clear_ahead(log, true);
+}
+
+gs_err_t gs_log_compact(gs_log_t *log)
+{
+    gs_err_t err = GS_OK;
+    for (uint32_t turns = 1; turns < log->sectors && !err; ++turns) {
+        err = turn(log);
+    }
+    return err;
 }
 
 gs_err_t gs_log_add(gs_log_t *log, uint8_t kind, const uint8_t *data, size_t len)

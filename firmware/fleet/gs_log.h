@@ -34,6 +34,9 @@ typedef struct {
 gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_log_owner_t *owner,
                       void (*visit)(void *ctx, uint8_t kind, const uint8_t *data, size_t len));
 
+/* Erase every sector once, so that only the records that are needed remain. This takes seconds. */
+gs_err_t gs_log_compact(gs_log_t *log);
+
 /* Add a record. GS_ERR_CHECKPOINT: it is too long, what is needed leaves no room, or the flash is broken. */
 gs_err_t gs_log_add(gs_log_t *log, uint8_t kind, const uint8_t *data, size_t len);
 

@@ -5,7 +5,9 @@
 
 #include "gs_log.h"
 
-#define THINGS 60u /* each has one newest record, which must never be lost */
+#define CHANGING 60u
+#define LASTING 4u                  /* things that are written once, so their records move ahead of every erasure */
+#define THINGS (CHANGING + LASTING) /* each has one newest record, which must never be lost */
 #define LONGEST 60u
 
 typedef struct {
@@ -71,7 +73,7 @@ static bool cut_once(uint32_t cut)
     uint32_t value = 0;
     for (bool ok = true; ok && value < 900;) {
         tried = ++value;
-        const uint32_t thing = value * 7 % (value % 5 ? THINGS / 4 : THINGS);
+        const uint32_t thing = value <= LASTING ? THINGS - value : value * 7 % (value % 5 ? CHANGING / 4 : CHANGING);
         things.newest[thing] = value; /* as the owner has it before it writes */
         ok = gs_log_add(&log, 7, data, make(data, thing, value)) == GS_OK;
         if (ok) {
