@@ -208,7 +208,7 @@ static void end_class(gs_discriminant_t *solver)
 static void rule_out_absent(gs_discriminant_t *solver)
 {
     const gs_ledger_t *ledger = solver->ledger;
-    for (uint32_t label = 0, rank = 0; label < ledger->owner.config->model.classes; ++label) {
+    for (uint32_t label = 0, rank = 0; ledger->count > 0 && label < ledger->owner.config->model.classes; ++label) {
         if (rank < ledger->count && label_at(ledger, rank) == label) {
             rank = end_of_class(ledger, rank);
         } else {

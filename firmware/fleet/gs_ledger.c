@@ -113,11 +113,16 @@ gs_offer_t gs_ledger_offer(const gs_ledger_t *ledger, const gs_entry_t *entry)
 /* --- writing ---------------------------------------------------------------------------------------------------- */
 
 /* After a failure the flash lags behind, so the next start would use this source's versions again: it ends here. */
+static void give_up_flash(gs_ledger_t *ledger)
+{
+    ledger->is_mounted = false;
+    ledger->own = GS_NO_SOURCE;
+}
+
 static void store_record(gs_ledger_t *ledger, uint8_t kind, const void *data, size_t len)
 {
     if (ledger->is_mounted && gs_log_add(&ledger->log, kind, data, len) != GS_OK) {
-        ledger->is_mounted = false;
-        ledger->own = GS_NO_SOURCE;
+        give_up_flash(ledger);
     }
 }
 
@@ -497,8 +502,13 @@ void gs_ledger_open(gs_ledger_t *ledger, const gs_ledger_owner_t *owner, const g
     ledger->is_mounted = gs_log_mount(&ledger->log, driver, &log_owner, load_record) == GS_OK;
     ledger->own = ledger->is_mounted ? ledger->own : GS_NO_SOURCE;
     ledger->is_updated = ledger->is_foreign || ledger->stamp.image_crc != config->image_crc;
+    const bool has_overflowed = ledger->lost & GS_KEEP_FEWER_PLACES;
     carry_over(ledger);
     make_room(ledger);
+    /* What was dropped while reading has no record of its removal, and must not be read again. */
+    if (has_overflowed && ledger->is_mounted && gs_log_compact(&ledger->log) != GS_OK) {
+        give_up_flash(ledger);
+    }
     if (ledger->is_updated || ledger->stamp.reserved == 0) {
         store_stamp(ledger, ledger->stamp.reserved ? ledger->stamp.reserved : 1);
     }

@@ -44,7 +44,8 @@ class Examples(FleetLearner):
             weights[label] = SPREAD * samples * w
             biases[label] = np.float32(-0.5) * samples * (of_mean + of_centre)
             widest = max(widest, np.float32(0.5) * samples * (of_mean - of_centre))
-        biases[[label not in groups for label in range(self.classes)]] = -widest - _MARGIN
+        if groups:
+            biases[[label not in groups for label in range(self.classes)]] = -widest - _MARGIN
         return np.concatenate([weights.ravel(), biases])
 
 

@@ -1,0 +1,306 @@
+/* Boards of a fleet in one program and in virtual time, driven by lines on the standard input (sharing.py). Their cipher
+   leaves messages readable, so that a hostile neighbour can be played here; it checks that no nonce is used twice. */
+#include <setjmp.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "check.h"
+#include "gs_bytes.h"
+#include "gs_crc.h"
+#include "gs_fleet.h"
+
+#define BOARDS 70u
+#define FLASH_BYTES (64u * GS_FLASH_SECTOR_BYTES)
+#define FRAME_BYTES 2200u
+#define FLYING 4096u
+#define CAUGHT 64u
+#define TICK_MS 10u
+#define ENVELOPE_BYTES (GS_SEAL_BYTES - GS_AEAD_TAG_BYTES)
+
+typedef struct {
+    gs_fleet_t fleet;
+    uint8_t *flash;
+    uint8_t *image;
+    void *memory;
+    bool is_on;
+    bool is_broken;   /* its flash */
+    uint32_t cut_in;  /* the power goes within this write to the flash; 0: it stays */
+    uint32_t wipes;   /* its start's nonce only changes when the flash cannot keep nonces apart */
+    uint32_t counter; /* of its last nonce */
+    uint32_t group;   /* frames stay within one */
+} board_t;
+
+typedef struct {
+    uint8_t bytes[FRAME_BYTES];
+    size_t len;
+    uint32_t to;
+    uint32_t due_ms;
+} frame_t;
+
+static board_t boards[BOARDS];
+static frame_t *flying[FLYING];
+static uint32_t flying_count;
+static frame_t caught[CAUGHT];
+static uint32_t caught_count;
+static uint32_t now_ms, loss, duplication, delay_ms, data_frames, state = 1;
+static jmp_buf power_cut;
+
+static uint32_t draw(uint32_t n)
+{
+    state = state * 1664525u + 1013904223u;
+    return (uint32_t)((uint64_t)state * n >> 32);
+}
+
+static uint32_t on_now_ms(void *ctx)
+{
+    (void)ctx;
+    return now_ms;
+}
+
+static void on_log(void *ctx, const char *text)
+{
+    printf("log %u %s\n", (unsigned)((board_t *)ctx - boards), text);
+}
+
+static gs_err_t on_read(void *ctx, uint32_t offset, uint8_t *data, size_t len)
+{
+    memcpy(data, ((board_t *)ctx)->flash + offset, len);
+    return GS_OK;
+}
+
+/* Program, or without data erase. */
+static gs_err_t on_program(void *ctx, uint32_t offset, const uint8_t *data, size_t len)
+{
+    board_t *board = ctx;
+    const bool is_cut = board->cut_in && --board->cut_in == 0;
+    const size_t done = board->is_broken ? 0 : is_cut ? draw((uint32_t)len + 1) : len;
+    for (size_t i = 0; i < done; ++i) {
+        board->flash[offset + i] = data ? board->flash[offset + i] & data[i] : 0xFF;
+    }
+    if (is_cut) {
+        board->is_on = false;
+        longjmp(power_cut, 1);
+    }
+    return board->is_broken ? GS_ERR_CHECKPOINT : GS_OK;
+}
+
+static gs_err_t on_erase(void *ctx, uint32_t offset)
+{
+    return on_program(ctx, offset, NULL, GS_FLASH_SECTOR_BYTES);
+}
+
+static bool on_aead(void *ctx, const gs_aead_t *job)
+{
+    board_t *board = ctx;
+    memcpy(job->out, job->in, job->len);
+    if (job->opens) {
+        return job->in[job->len] == 0;
+    }
+    CHECK(gs_load_u16(job->nonce) == board - boards && gs_load_u32(job->nonce + 8) > board->counter);
+    board->counter = gs_load_u32(job->nonce + 8);
+    memset(job->out + job->len, 0, GS_AEAD_TAG_BYTES);
+    return true;
+}
+
+static void on_send(void *ctx, const uint8_t *bytes, size_t len)
+{
+    const board_t *from = ctx;
+    const bool is_data = bytes[1] >= GS_DATA_TYPE_MIN;
+    CHECK(len <= FRAME_BYTES && (!is_data || len <= from->fleet.config->mtu));
+    if (is_data) {
+        frame_t *copy = &caught[caught_count < CAUGHT ? caught_count++ : draw(CAUGHT)];
+        memcpy(copy->bytes, bytes, copy->len = len);
+        ++data_frames;
+    }
+    for (uint32_t to = 0; to < BOARDS; ++to) {
+        const bool is_meant = bytes[1] == GS_MESSAGE_HELLO ? &boards[to] != from : gs_load_u16(bytes + 6) == to;
+        if (!is_meant || !boards[to].is_on || boards[to].group != from->group || draw(100) < loss) {
+            continue;
+        }
+        for (uint32_t copies = 1 + (draw(100) < duplication); copies > 0 && flying_count < FLYING; --copies) {
+            frame_t *frame = flying[flying_count++] = malloc(sizeof *frame);
+            memcpy(frame->bytes, bytes, frame->len = len);
+            frame->to = to;
+            frame->due_ms = now_ms + TICK_MS + draw(delay_ms + 1);
+        }
+    }
+}
+
+static void start(board_t *board, const char *path)
+{
+    static const uint8_t key[GS_KEY_BYTES] = {1};
+    FILE *file = fopen(path, "rb");
+    uint32_t bad_word;
+    CHECK(file);
+    free(board->image);
+    free(board->memory);
+    board->image = malloc(0x10000);
+    const size_t len = fread(board->image, 1, 0x10000, file);
+    fclose(file);
+    const size_t bytes = gs_fleet_bytes(board->image, len, &bad_word);
+    CHECK(bytes);
+    board->memory = aligned_alloc(16, bytes);
+    board->flash = board->flash ? board->flash : memset(malloc(FLASH_BYTES), 0xFF, FLASH_BYTES);
+    gs_fleet_port_t port = {.ctx = board,
+                            .now_ms = on_now_ms,
+                            .send = on_send,
+                            .log = on_log,
+                            .aead = on_aead,
+                            .samples = {board, on_read, on_erase, on_program, FLASH_BYTES}};
+    gs_store_u32(port.nonce, board->wipes);
+    board->is_on = true;
+    if (!setjmp(power_cut)) {
+        CHECK(!gs_fleet_init(&board->fleet, (uint16_t)(board - boards), key, &port, board->image, len, board->memory,
+                             bytes));
+    }
+}
+
+/* The bytes get a block of their own size, so that the sanitizer sees any read beyond them. */
+static void deliver(board_t *board, const uint8_t *bytes, size_t len)
+{
+    static uint8_t *exact;
+    exact = memcpy(realloc(exact, len + !len), bytes, len);
+    if (board->is_on && !setjmp(power_cut)) {
+        (void)gs_fleet_on_frame(&board->fleet, exact, len);
+    }
+}
+
+static void work(board_t *board)
+{
+    if (board->is_on && !setjmp(power_cut)) {
+        for (uint32_t piece = 0; piece < TICK_MS / 2 && gs_fleet_work(&board->fleet); ++piece) {
+        }
+    }
+}
+
+static void run(uint32_t for_ms)
+{
+    for (const uint32_t end_ms = now_ms + for_ms; now_ms < end_ms; now_ms += TICK_MS) {
+        for (uint32_t i = 0; i < flying_count;) {
+            frame_t *frame = flying[i];
+            if (frame->due_ms > now_ms) {
+                ++i;
+                continue;
+            }
+            memmove(flying + i, flying + i + 1, (--flying_count - i) * sizeof *flying);
+            deliver(&boards[frame->to], frame->bytes, frame->len);
+            free(frame);
+        }
+        for (uint32_t id = 0; id < BOARDS; ++id) {
+            work(&boards[id]);
+        }
+    }
+}
+
+/* Send a board a changed copy of a frame that was sent, with a valid tag unless that is what is changed. */
+static void attack(board_t *board)
+{
+    static const uint32_t edges[] = {0, 1, 2, 0xFFFF, 0x10000, 0xFFF00000, UINT32_MAX - 1, UINT32_MAX};
+    uint8_t payload[FRAME_BYTES];
+    uint8_t bytes[GS_HEADER_BYTES + FRAME_BYTES + GS_TAG_BYTES];
+    gs_frame_t frame;
+    const frame_t *model = &caught[draw(caught_count)];
+    CHECK(!gs_wire_parse(&frame, model->bytes, model->len, &board->fleet.key));
+    memcpy(memset(payload, 0, sizeof payload), frame.payload, frame.len);
+    frame.payload = payload;
+    frame.dst = board->fleet.id;
+    frame.src = (uint16_t)(draw(8) ? BOARDS : draw(0x10000));
+    for (uint32_t changes = draw(4); changes > 0; --changes) {
+        const uint32_t how = draw(10);
+        if (how < 3) {
+            payload[ENVELOPE_BYTES + draw(22)] = (uint8_t)draw(draw(2) ? 4 : 256);
+        } else if (how < 6) {
+            gs_store_u32(payload + ENVELOPE_BYTES + 4 * draw(5), edges[draw(8)]);
+        } else if (how < 8) {
+            frame.len = draw(2) ? draw(FRAME_BYTES) : GS_SEAL_BYTES + (draw(2) ? 2 + 14 * draw(70) : 4 * draw(8));
+        } else if (how == 8) {
+            payload[draw(frame.len + 1) % FRAME_BYTES] = (uint8_t)draw(256);
+        } else {
+            frame.type = (uint8_t)(GS_DATA_TYPE_MIN + draw(4));
+            frame.fragments = (uint16_t)draw(4);
+            frame.fragment = (uint16_t)draw(3);
+        }
+    }
+    const size_t len = gs_wire_pack(&frame, &board->fleet.key, bytes);
+    deliver(board, bytes, draw(20) ? len : draw((uint32_t)len));
+}
+
+static void print_hex(const void *data, size_t len)
+{
+    for (size_t i = 0; i < len; ++i) {
+        printf("%02x", ((const uint8_t *)data)[i]);
+    }
+}
+
+/* Let the sensor give a window whose features are these bytes. */
+static void show(board_t *board, const char *hex)
+{
+    const gs_fleet_config_t *form = &board->fleet.fleet;
+    gossamer_guess_t guess = {0};
+    for (uint32_t row = 0; row < form->window; ++row) {
+        int16_t channels[64];
+        for (uint32_t channel = 0; channel < form->channels; ++channel) {
+            const char *at = hex + 2 * (channel * form->window + row);
+            channels[channel] = (int16_t)strtol((const char[]){at[0], at[1], 0}, NULL, 16);
+        }
+        (void)gs_fleet_sense(&board->fleet, channels, &guess);
+    }
+    printf("%u %u %a %a %u", guess.label, guess.likeliest, (double)guess.probability, (double)guess.distance,
+           guess.round);
+}
+
+static void obey(const char *verb, uint32_t a, const char *rest)
+{
+    board_t *board = &boards[a % BOARDS];
+    gs_fleet_t *fleet = &board->fleet;
+    const uint32_t b = (uint32_t)strtoul(rest, NULL, 10);
+    if (!strcmp(verb, "on")) {
+        start(board, rest);
+    } else if (!strcmp(verb, "off")) {
+        board->is_on = false;
+    } else if (!strcmp(verb, "erase")) {
+        memset(board->flash, 0xFF, FLASH_BYTES);
+        ++board->wipes;
+        board->counter = 0;
+    } else if (!strcmp(verb, "break")) {
+        board->is_broken = b;
+        board->wipes += !b;
+        board->counter = b ? board->counter : 0;
+    } else if (!strcmp(verb, "cut")) {
+        board->cut_in = b;
+    } else if (!strcmp(verb, "group")) {
+        board->group = b;
+    } else if (!strcmp(verb, "air")) {
+        loss = a;
+        CHECK(sscanf(rest, "%u %u %u", &duplication, &delay_ms, &state) == 3);
+    } else if (!strcmp(verb, "run")) {
+        run(a);
+        printf("%u", data_frames);
+    } else if (!strcmp(verb, "show")) {
+        show(board, rest);
+    } else if (!strcmp(verb, "label")) {
+        printf("%d", gs_fleet_label(fleet, (uint8_t)b, (uint32_t)strtoul(strchr(rest, ' '), NULL, 10)));
+    } else if (!strcmp(verb, "forget")) {
+        printf("%d", gs_fleet_forget(fleet, (uint16_t)b));
+    } else if (!strcmp(verb, "attack")) {
+        for (uint32_t i = 0; i < b; ++i) {
+            attack(board);
+        }
+    } else {
+        CHECK(!strcmp(verb, "ask"));
+        printf("%d %u %u ", board->is_on, fleet->samples, fleet->shown.trouble);
+        print_hex(fleet->learned.weights, board->is_on ? sizeof(float) * fleet->config->model.parameters : 1);
+    }
+}
+
+int main(void)
+{
+    static char line[8192], verb[16], rest[8192];
+    for (uint32_t number; fgets(line, sizeof line, stdin); fflush(stdout)) {
+        rest[0] = '\0';
+        CHECK(sscanf(line, "%15s %u %[^\n]", verb, &number, rest) >= 2);
+        obey(verb, number, rest);
+        puts(".");
+    }
+    return 0;
+}

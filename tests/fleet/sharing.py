@@ -1,0 +1,133 @@
+"""Drive sharing.c: boards with the learner `examples`, under sanitizers, whose sensor shows any features at will."""
+
+from __future__ import annotations
+
+import subprocess
+from collections import defaultdict
+from collections.abc import Sequence
+from functools import cache
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+
+from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet.image import build_fleet_image
+from gossamer.native import CHECKED, FIRMWARE, core_sources, executable
+from gossamer.spec._learners.examples import Examples
+from gossamer.spec.constants import Trouble
+
+HERE = Path(__file__).parent
+Sample = tuple[int, bytes]  # label and features
+FLEET = """
+name = "sharing"
+[model]
+kind = "examples"
+[fleet]
+classes = ["a", "b", "c", "d"]
+front = { kind = "raw", channels = 12, rate_hz = 100, window = 1, step = 1 }
+scaling = "traces"
+"""
+
+
+@cache
+def _program() -> Path:
+    parts = [path for path in sorted((FIRMWARE / "fleet").glob("*.c")) if path.name != "gossamer.c"]
+    folders = [f"-I{HERE.parent}", *(f"-I{FIRMWARE / name}" for name in ("fleet", "fleet/include", "port/bare"))]
+    sources = [*core_sources(), *parts, FIRMWARE / "port/bare/gs_flash.c", HERE / "sharing.c"]
+    return executable("sharing", sources, (*CHECKED, *folders))
+
+
+class State(NamedTuple):
+    is_on: bool
+    samples: int
+    trouble: Trouble
+    weights: bytes
+
+
+class Guess(NamedTuple):
+    label: int
+    likeliest: int
+    probability: float
+    distance: float
+    round: int
+
+
+class House:
+    """Hold the running program; `logs` has what each board said."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder, self._image = folder, folder / "image"
+        self._process = subprocess.Popen([_program()], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.logs: dict[int, list[str]] = defaultdict(list)
+        self.draw = np.random.default_rng(5)
+        self.fleet = self.build()
+
+    def close(self) -> None:
+        self._process.communicate(timeout=60)
+        assert self._process.returncode == 0
+
+    def build(self, *overrides: str, gain: float = 1) -> Fleet:
+        """Make the image with which boards start from now on; readings become features unchanged."""
+        (self._folder / "fleet.toml").write_text(FLEET)
+        self.fleet = load_fleet(self._folder / "fleet.toml", overrides)
+        scaling = np.repeat(np.array([[128], [gain]], np.float32), self.fleet.own.front.features, axis=1)
+        self._image.write_bytes(build_fleet_image(self.fleet, scaling=scaling))
+        return self.fleet
+
+    def say(self, *words: object) -> list[str]:
+        assert self._process.stdin is not None and self._process.stdout is not None
+        print(*words, file=self._process.stdin, flush=True)
+        while (line := self._process.stdout.readline()).startswith("log "):
+            _, board, text = line.rstrip().split(" ", 2)
+            self.logs[int(board)].append(text)
+        assert line.endswith(".\n"), line
+        return line[:-2].split()
+
+    def on(self, *boards: int) -> None:
+        for board in boards:
+            self.say("on", board, self._image)
+
+    def run(self, ms: int) -> int:
+        """Let time pass; return how many data frames were sent so far."""
+        return int(self.say("run", ms)[0])
+
+    def state(self, board: int) -> State:
+        is_on, samples, trouble, weights = self.say("ask", board)
+        return State(is_on == "1", int(samples), Trouble(int(trouble)), bytes.fromhex(weights))
+
+    def show(self, board: int, features: bytes) -> Guess:
+        label, likeliest, probability, distance, round_ = self.say("show", board, features.hex())
+        return Guess(int(label), int(likeliest), float.fromhex(probability), float.fromhex(distance), int(round_))
+
+    def make(self, label: int) -> bytes:
+        """Draw features of a class."""
+        features = self.fleet.own.front.features
+        centre = [98 + 60 * ((at & label % 15 + 1).bit_count() % 2) for at in range(features)]  # nearly orthogonal
+        return np.clip(self.draw.normal(centre, 10), 0, 255).astype(np.uint8).tobytes()
+
+    def teach(self, board: int, label: int, at_first: int | None = None) -> Sample:
+        """Show a board a new window and name it; with `at_first`, wrongly so for a moment."""
+        features = self.make(label)
+        self.show(board, features)
+        for said in (label,) if at_first is None else (at_first, label):
+            assert self.say("label", board, said, 5) == ["0"]
+        self.run(20)
+        return label, features
+
+    def expected(self, samples: Sequence[Sample]) -> bytes:
+        """Return the weights that numpy solves from samples."""
+        rows = np.frombuffer(b"".join(features for _, features in samples), np.uint8)
+        learner = self.fleet.learner
+        assert isinstance(learner, Examples)
+        return learner.solve(rows.reshape(-1, learner.features), np.array([s[0] for s in samples], np.uint8)).tobytes()
+
+    def agree(self, boards: Sequence[int], samples: Sequence[Sample], within_s: int = 120) -> None:
+        """Run until the boards have the bits of these samples, and check that they keep them."""
+        wanted = [(len(samples), self.expected(samples))] * len(boards)
+        for _ in range(within_s):
+            if [self.state(board)[1::2] for board in boards] == wanted:
+                break
+            self.run(1000)
+        self.run(2000)
+        assert [self.state(board)[1::2] for board in boards] == wanted
