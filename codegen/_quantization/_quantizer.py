@@ -20,6 +20,8 @@ from gossamer.codegen.ir import DType, Graph, Operator, Options, Quantization, T
 Array = NDArray[Any]
 F32 = NDArray[np.float32]
 _LEAST_SCALE: Final = np.float32(1e-8)  # of what is always 0
+# A channel whose weights have all but vanished takes a coarser scale, so that its bias and its sums fit int32.
+_BIAS_MOST: Final = np.float32(2**30)
 
 # Positions of input, weights and bias, and the axis of the weights that counts the output channels.
 LAYERS: Final = {
@@ -58,6 +60,7 @@ def quantize_weights(
     """Return weights of int8, one scale for each index of `axis`, and the bias [channels] for the input x."""
     others = tuple(index for index in range(weights.ndim) if index != axis)
     scales = np.maximum(np.abs(weights).max(axis=others) / np.float32(127), least_scale).astype(np.float32)
+    scales = np.maximum(scales, np.abs(bias) / (x.scale * _BIAS_MOST)).astype(np.float32)
     shape = [1] * weights.ndim
     shape[axis] = -1
     integers = np.clip(np.rint(weights / scales.reshape(shape)), -127, 127).astype(np.int8)

@@ -12,10 +12,11 @@ from numpy.typing import NDArray
 from gossamer.codegen._arena.storage import Region
 from gossamer.codegen._inspection import host
 from gossamer.codegen._quantization._quantizer import fitted, to_int8
-from gossamer.codegen.ir import DType, Graph, ModelError, Quantization, Tensor
+from gossamer.codegen.ir import DType, Graph, ModelError, Tensor
 from gossamer.codegen.program import Program, Settings, compile_graph
 
 Array = NDArray[Any]
+Ranges = dict[Tensor, tuple[float, float]]  # least and greatest value
 _CALIBRATING: Final = 500  # samples at most
 
 
@@ -24,10 +25,16 @@ def quantize_graph(graph: Graph, inputs: Sequence[Sequence[Array]], file: str) -
 
     `inputs` are sets of inputs as the model will meet them. Raises ModelError.
     """
+    folded, ranges = measure_ranges(graph, inputs, file)
+    return to_int8(folded, {tensor: fitted(np.array(ends)) for tensor, ends in ranges.items()})
+
+
+def measure_ranges(graph: Graph, inputs: Sequence[Sequence[Array]], file: str) -> tuple[Graph, Ranges]:
+    """Return a float32 graph as the compiler folds it, and the ranges of its activations. Raises ModelError."""
     check_reals(graph, file)
     program = compile_graph(with_real_weights(graph), Settings(name="calibrating", keep_all=True), file)
     step = -(-len(inputs) // _CALIBRATING)
-    return to_int8(program.graph, _calibrate(program, inputs[::step]))
+    return program.graph, _calibrate(program, inputs[::step])
 
 
 def check_reals(graph: Graph, file: str) -> None:
@@ -70,8 +77,8 @@ def with_real_weights(graph: Graph) -> Graph:
     return replace(graph, operators=operators)
 
 
-def _calibrate(program: Program, inputs: Sequence[Sequence[Array]]) -> dict[Tensor, Quantization]:
-    """Fit a quantization to the least and the greatest value of each activation over the inputs."""
+def _calibrate(program: Program, inputs: Sequence[Sequence[Array]]) -> Ranges:
+    """Return the least and the greatest value of each activation over the inputs."""
     (model,) = host.build([program])
     made = [tensor for operator in program.graph.operators for tensor in operator.outputs]
     watched = [tensor for tensor in (*program.graph.inputs, *made) if tensor.dtype is DType.FLOAT32]
@@ -87,4 +94,4 @@ def _calibrate(program: Program, inputs: Sequence[Sequence[Array]]) -> dict[Tens
             values = model.tensor(tensor) if ends is None else ends[place.number]
             if values is not None:
                 found.setdefault(tensor, []).extend((float(values.min()), float(values.max())))
-    return {tensor: fitted(np.array([min(values), max(values)])) for tensor, values in found.items()}
+    return {tensor: (min(values), max(values)) for tensor, values in found.items()}
