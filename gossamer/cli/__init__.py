@@ -15,6 +15,7 @@ import typer
 from gossamer import __version__
 from gossamer.cli._options import ERROR_EXIT, INTERRUPTED_EXIT, Commands
 from gossamer.cli.groups import data, emu, experiment, fleet, models, toolchain
+from gossamer.cli.groups.backbones import backbone
 from gossamer.cli.groups.boards import boards_, flash, monitor, selftest
 from gossamer.cli.groups.exporting import codegen, quantize_run
 from gossamer.cli.groups.results import compare, examples, live, logs, replay, report, study, track
@@ -58,7 +59,7 @@ def _root(
 _COMMANDS: Final[tuple[Callable[..., Any], ...]] = (
     *(new, run, worst, build, calibrate),
     *(compare, replay, report, live, track, logs, examples, study),
-    *(codegen, quantize_run),
+    *(codegen, quantize_run, backbone),
     *(boards_, flash, monitor, selftest),
 )
 for _command in _COMMANDS:
