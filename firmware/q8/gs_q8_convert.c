@@ -15,3 +15,8 @@ void gs_q8_dequantize(const gs_q8_convert_t *p, const int8_t *in, float *out)
         out[i] = (float)(in[i] - q.zero_point) * q.scale;
     }
 }
+
+void gs_q8_vector_quantize(const gs_q8_vector_quantize_t *p, const void *in, void *out)
+{
+    p->compute(p->constants, in, out);
+}

@@ -30,4 +30,15 @@ void gs_q8_quantize(const gs_q8_convert_t *p, const float *in, int8_t *out);
 /* out[i] = (in[i] - zero_point) * scale. */
 void gs_q8_dequantize(const gs_q8_convert_t *p, const int8_t *in, float *out);
 
+/* --- The same by routines that are written for one layer on the ESP32-S3 (codegen/vector/). --- */
+
+typedef void gs_q8_vector_quantize_fn(const int32_t *constants, const void *in, void *out);
+
+typedef struct {
+    gs_q8_vector_quantize_fn *compute;
+    const int32_t *constants;
+} gs_q8_vector_quantize_t;
+
+void gs_q8_vector_quantize(const gs_q8_vector_quantize_t *p, const void *in, void *out);
+
 #endif

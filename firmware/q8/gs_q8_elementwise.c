@@ -184,3 +184,21 @@ void gs_q8_extreme(const gs_q8_extreme_t *p, const int8_t *in0, const int8_t *in
     const gs_q8_extreme_t extreme = *p;
     each_pair(extreme_pair, &extreme, &p->nest, in0, in1, out);
 }
+
+/* What does not fill aligned vectors goes through a block, so that nothing outside the output is written. */
+void gs_q8_vector_prelu(const gs_q8_vector_prelu_t *p, const int8_t *in, int8_t *out)
+{
+    const uint32_t lanes = 16;
+    _Alignas(16) int8_t block[64];
+    for (uint32_t done = 0, size; done < p->count; done += size) {
+        const uint32_t left = p->count - done;
+        const int is_whole = (uintptr_t)out % lanes == 0 && left >= lanes;
+        const int8_t *own = p->constants + p->first_bytes + done / lanes % p->period * p->step_bytes;
+        size = is_whole ? left / lanes * lanes : left < sizeof block ? left : (uint32_t)sizeof block;
+        p->compute(p->constants, p->shift, in + done, own, is_whole ? out + done : block,
+                   (int32_t)((size + lanes - 1) / lanes));
+        if (!is_whole) {
+            memcpy(out + done, block, size);
+        }
+    }
+}

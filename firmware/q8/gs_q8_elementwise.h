@@ -72,4 +72,23 @@ void gs_q8_mul(const gs_q8_mul_t *p, const int8_t *in0, const int8_t *in1, int8_
 void gs_q8_prelu(const gs_q8_prelu_t *p, const int8_t *in0, const int8_t *in1, int8_t *out);
 void gs_q8_extreme(const gs_q8_extreme_t *p, const int8_t *in0, const int8_t *in1, int8_t *out);
 
+/* --- The same by routines that are written for one layer on the ESP32-S3 (codegen/vector/).
+   They may read up to 32 bytes after an input or a state, to no effect. --- */
+
+/* PRELU of `count` vectors of 16 elements to an aligned `out`; `own` is where the first vector's constants are. */
+typedef void gs_q8_vector_prelu_fn(const int8_t *constants, const int32_t *shift, const int8_t *in, const int8_t *own,
+                                   int8_t *out, int32_t count);
+
+typedef struct {
+    gs_q8_vector_prelu_fn *compute;
+    const int8_t *constants;
+    const int32_t *shift;
+    uint32_t count;
+    uint32_t period;      /* vectors until the slopes repeat */
+    uint32_t first_bytes; /* where the constants of vector 0 are */
+    uint32_t step_bytes;  /* from those of one vector to the next */
+} gs_q8_vector_prelu_t;
+
+void gs_q8_vector_prelu(const gs_q8_vector_prelu_t *p, const int8_t *in, int8_t *out);
+
 #endif

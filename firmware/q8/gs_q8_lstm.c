@@ -68,3 +68,15 @@ void gs_q8_lstm(const gs_q8_lstm_t *p, const int8_t *in, int8_t *out, int8_t *hi
         cell += p->cells;
     }
 }
+
+void gs_q8_vector_lstm(const gs_q8_vector_lstm_t *p, const int8_t *in, int8_t *out, int8_t *hidden, int16_t *cell,
+                       void *scratch)
+{
+    for (uint32_t s = 0; s < p->sequences; ++s, hidden += p->cells, cell += p->cells) {
+        for (uint32_t t = 0; t < p->steps; ++t) {
+            const uint32_t moment = s * p->sequence_stride + t * p->step_stride;
+            p->multiply(p->weights, p->numbers, in + moment * p->inputs, hidden, scratch);
+            p->update(p->sigmoid, p->factors, scratch, cell, hidden, out + moment * p->cells);
+        }
+    }
+}

@@ -43,4 +43,31 @@ typedef struct {
 /* in[..][inputs] to out[..][cells]; hidden[sequences][cells] and cell[sequences][cells] are the state. */
 void gs_q8_lstm(const gs_q8_lstm_t *p, const int8_t *in, int8_t *out, int8_t *hidden, int16_t *cell);
 
+/* --- The same by routines that are written for one layer on the ESP32-S3 (codegen/vector/).
+   They may read up to 32 bytes after an input or a state, to no effect. --- */
+
+/* Write the arguments of the gates, int16 [cells][4], to the start of the scratch. */
+typedef void gs_q8_vector_gates_fn(const int8_t *weights, const int32_t *numbers, const int8_t *in,
+                                   const int8_t *hidden, void *scratch);
+typedef void gs_q8_vector_cells_fn(const int16_t *sigmoid, const int32_t *factors, const void *gates, int16_t *cell,
+                                   int8_t *hidden, int8_t *out);
+
+typedef struct {
+    gs_q8_vector_gates_fn *multiply;
+    const int8_t *weights;
+    const int32_t *numbers;
+    gs_q8_vector_cells_fn *update;
+    const int16_t *sigmoid;
+    const int32_t *factors;
+    uint32_t sequences; /* these are as in gs_q8_lstm_t */
+    uint32_t steps;
+    uint32_t inputs;
+    uint32_t cells;
+    uint32_t sequence_stride;
+    uint32_t step_stride;
+} gs_q8_vector_lstm_t;
+
+void gs_q8_vector_lstm(const gs_q8_vector_lstm_t *p, const int8_t *in, int8_t *out, int8_t *hidden, int16_t *cell,
+                       void *scratch);
+
 #endif

@@ -21,3 +21,14 @@ void gs_q8_matmul(const gs_q8_matmul_t *p, const int8_t *in0, const int8_t *in1,
         }
     }
 }
+
+void gs_q8_vector_matmul(const gs_q8_vector_matmul_t *p, const int8_t *in0, const int8_t *in1, int8_t *out,
+                         void *scratch)
+{
+    for (uint32_t n = 0; n < p->products; ++n, out += p->rows * p->columns) {
+        for (uint32_t first = 0; first < p->columns; first += p->tile) {
+            const int8_t *columns = in1 + p->column_starts[n] + first * p->column_step;
+            p->multiply(p->constants, in0 + p->row_starts[n], columns, out + first, scratch);
+        }
+    }
+}

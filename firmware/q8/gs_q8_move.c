@@ -133,3 +133,30 @@ void gs_q8_shift(const gs_q8_shift_t *p, const void *old, const void *in, void *
     memmove(out, (const uint8_t *)old + p->new_bytes, p->kept_bytes);
     memcpy((uint8_t *)out + p->kept_bytes, in, p->new_bytes);
 }
+
+#define LANES 16u
+
+void gs_q8_vector_join(const gs_q8_vector_move_t *p, const void *in0, const void *in1, const void *in2, const void *in3,
+                       void *out)
+{
+    const uintptr_t all = (uintptr_t)out | (uintptr_t)in0 | (uintptr_t)in1 | (uintptr_t)in2 | (uintptr_t)in3;
+    (all % LANES == 0 ? p->aligned : p->anywhere)(out, in0, in1, in2, in3);
+}
+
+void gs_q8_vector_shift(const gs_q8_vector_move_t *p, const void *old, const void *in, void *out)
+{
+    gs_q8_vector_join(p, old, in, NULL, NULL, out);
+}
+
+void gs_q8_vector_copy(const gs_q8_vector_move_t *p, const void *in, void *out)
+{
+    if (p->fill_bytes > 0) {
+        const uint32_t to_aligned = (uint32_t)(0 - (uintptr_t)out) % LANES;
+        const uint32_t head = to_aligned < p->fill_bytes ? to_aligned : p->fill_bytes;
+        const uint32_t tail = (p->fill_bytes - head) % LANES;
+        memset(out, p->byte, head);
+        p->fill((int8_t *)out + head, p->byte, (int32_t)((p->fill_bytes - head) / LANES));
+        memset((int8_t *)out + p->fill_bytes - tail, p->byte, tail);
+    }
+    gs_q8_vector_join(p, in, NULL, NULL, NULL, out);
+}

@@ -69,4 +69,25 @@ typedef struct {
 /* Drop the first `new_bytes` of `old`, and append those of `in`. `out` may be `old`. */
 void gs_q8_shift(const gs_q8_shift_t *p, const void *old, const void *in, void *out);
 
+/* --- The same by routines that are written for one layer on the ESP32-S3 (codegen/vector/).
+   They may read up to 32 bytes after an input or a state, to no effect. --- */
+
+typedef void gs_q8_vector_move_fn(void *out, const void *in0, const void *in1, const void *in2, const void *in3);
+
+/* Write `count` vectors of 16 equal bytes, as in gs_q8_vector.h. */
+typedef void gs_q8_vector_fill_fn(int8_t *to, int32_t byte, int32_t count);
+
+typedef struct {
+    gs_q8_vector_move_fn *aligned; /* for buffers that all begin at multiples of 16 */
+    gs_q8_vector_move_fn *anywhere;
+    gs_q8_vector_fill_fn *fill; /* gs_q8_vector_copy first sets `fill_bytes` of the output to `byte` */
+    uint32_t fill_bytes;
+    int32_t byte;
+} gs_q8_vector_move_t;
+
+void gs_q8_vector_copy(const gs_q8_vector_move_t *p, const void *in, void *out);
+void gs_q8_vector_shift(const gs_q8_vector_move_t *p, const void *old, const void *in, void *out);
+void gs_q8_vector_join(const gs_q8_vector_move_t *p, const void *in0, const void *in1, const void *in2, const void *in3,
+                       void *out);
+
 #endif

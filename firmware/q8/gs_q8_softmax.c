@@ -79,3 +79,8 @@ void gs_q8_softmax_to16(const gs_q8_softmax_t *p, const int8_t *in, int16_t *out
         softmax_row(p, in + row * p->depth, 16, out + row * p->depth);
     }
 }
+
+void gs_q8_vector_softmax(const gs_q8_vector_softmax_t *p, const void *in, void *out)
+{
+    p->compute(p->constants, in, out);
+}

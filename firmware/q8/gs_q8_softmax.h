@@ -19,4 +19,15 @@ void gs_q8_softmax(const gs_q8_softmax_t *p, const int8_t *in, int8_t *out);
 /* The same to int16, in units of 2^-16 from a zero point of -32768; `out` lies apart. */
 void gs_q8_softmax_to16(const gs_q8_softmax_t *p, const int8_t *in, int16_t *out);
 
+/* --- The same by routines that are written for one layer on the ESP32-S3 (codegen/vector/). --- */
+
+typedef void gs_q8_vector_softmax_fn(const int32_t *constants, const void *in, void *out);
+
+typedef struct {
+    gs_q8_vector_softmax_fn *compute;
+    const int32_t *constants;
+} gs_q8_vector_softmax_t;
+
+void gs_q8_vector_softmax(const gs_q8_vector_softmax_t *p, const void *in, void *out);
+
 #endif

@@ -57,3 +57,16 @@ void gs_q8_svdf16(const gs_q8_svdf_t *p, const int8_t *in, int8_t *out, int16_t 
         }
     }
 }
+
+void gs_q8_vector_svdf_staged(const gs_q8_vector_svdf_t *p, const int8_t *in, int8_t *out, void *state, void *scratch)
+{
+    for (uint32_t batch = 0; batch < p->batches; ++batch) {
+        p->multiply(p->weights, p->numbers, in + batch * p->inputs, out + batch * p->units,
+                    (int8_t *)state + batch * p->state_bytes, scratch);
+    }
+}
+
+void gs_q8_vector_svdf(const gs_q8_vector_svdf_t *p, const int8_t *in, int8_t *out, void *state)
+{
+    gs_q8_vector_svdf_staged(p, in, out, state, NULL);
+}

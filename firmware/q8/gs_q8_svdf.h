@@ -30,4 +30,24 @@ typedef struct {
 void gs_q8_svdf8(const gs_q8_svdf_t *p, const int8_t *in, int8_t *out, int8_t *state);
 void gs_q8_svdf16(const gs_q8_svdf_t *p, const int8_t *in, int8_t *out, int16_t *state);
 
+/* --- The same by routines that are written for one layer on the ESP32-S3 (codegen/vector/).
+   They may read up to 32 bytes after an input or a state, to no effect. --- */
+
+typedef void gs_q8_vector_svdf_fn(const int8_t *weights, const int32_t *numbers, const int8_t *in, int8_t *out,
+                                  void *state, void *scratch);
+
+typedef struct {
+    gs_q8_vector_svdf_fn *multiply; /* one batch */
+    const int8_t *weights;
+    const int32_t *numbers;
+    uint32_t batches;
+    uint32_t inputs;
+    uint32_t units;
+    uint32_t state_bytes; /* per batch */
+} gs_q8_vector_svdf_t;
+
+/* The second is for vectors that are too long for the registers. */
+void gs_q8_vector_svdf(const gs_q8_vector_svdf_t *p, const int8_t *in, int8_t *out, void *state);
+void gs_q8_vector_svdf_staged(const gs_q8_vector_svdf_t *p, const int8_t *in, int8_t *out, void *state, void *scratch);
+
 #endif

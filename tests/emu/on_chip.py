@@ -47,14 +47,18 @@ def run_together(programs: Sequence[Program], rows: np.ndarray, offset: int, is_
         for tensor in program.graph.outputs:
             arguments.append(f"(void *)(out + {written})")
             written += tensor.bytes
-        calls.append(f"{name}_invoke({', '.join(arguments)}, arena);")
+        arena = f"{name}_arena" if program.layout.state_bytes else "arena"
+        if program.layout.state_bytes:
+            headers.append(f"static _Alignas(16) char {arena}[{program.arena.peak_bytes}], {name}_begun;\n")
+            calls.append(f"if (!{name}_begun) {{ {name}_begun = 1; {name}_reset({arena}); }}")
+        calls.append(f"{name}_invoke({', '.join(arguments)}, {arena});")
     most = max(program.arena.peak_bytes for program in programs)
     every = "void every(const int8_t *in, int8_t *out, void *arena)"
     invoke = f"{every};\n#define JOB_INVOKE every\n#define JOB_ARENA_BYTES {most + 1}\n"
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         files = {file: text for program in programs for file, text in emit(program).items()}
-        files["every.c"] = f"{''.join(headers)}{every};\n{every}\n{{\n{' '.join(calls)}\n}}\n"
+        files["every.c"] = f"{''.join(headers)}{every};\n{every}\n{{\n(void)arena; {' '.join(calls)}\n}}\n"
         for file, text in files.items():
             (folder / file).write_text(windowed(text) if is_windowed and ".global" in text else text)
         sources = [folder / file for file in files if not file.endswith(".h")] + [HERE / "windowed.S"] * is_windowed
