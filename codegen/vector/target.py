@@ -8,13 +8,26 @@ from dataclasses import dataclass
 
 from gossamer.codegen.ir import DType, Graph, Operator
 from gossamer.codegen.lower import Alias, Call, Lowered
-from gossamer.codegen.vector import layers, packed, pooling, spectra, streaming, transposed, values
+from gossamer.codegen.vector import (
+    _ends,
+    _matmul,
+    _moves,
+    _prelu,
+    _recurrent,
+    layers,
+    packed,
+    pooling,
+    spectra,
+    streaming,
+    transposed,
+    values,
+)
 from gossamer.codegen.vector.assembly import NoKernelError
 from gossamer.codegen.vector.places import Ends, Sized
 
 Lowering = Callable[[Call, Ends], Sized]
 
-_KINDS = ("CONV_2D", "DEPTHWISE_CONV_2D", "FULLY_CONNECTED", "TRANSPOSE_CONV", "BATCH_MATMUL")
+_KINDS = ("CONV_2D", "DEPTHWISE_CONV_2D", "FULLY_CONNECTED", "TRANSPOSE_CONV")
 _SIGNAL_KINDS: Mapping[str, Lowering] = {
     "SignalWindow": spectra.lower_window,
     "SignalFftAutoScale": spectra.lower_auto_scale,
@@ -31,6 +44,20 @@ _BY_KERNEL: Mapping[str, Lowering] = {
     "gs_q8_sub": values.lower_sum,
     "gs_q8_mul": values.lower_product,
     "gs_q8_map": values.lower_map,
+    "gs_q8_prelu": _prelu.lower_prelu,
+    "gs_q8_matmul": _matmul.lower_matmul,
+    "gs_q8_lstm": _recurrent.lower_lstm,
+    "gs_q8_svdf8": _recurrent.lower_svdf,
+    "gs_q8_svdf16": _recurrent.lower_svdf,
+}
+# These layers only move or convert values, so they are listed as choices only if they stay portable.
+_UNLISTED: Mapping[str, Lowering] = {
+    "gs_q8_copy": _moves.lower_copy,
+    "gs_q8_join": _moves.lower_join,
+    "gs_q8_shift": _moves.lower_shift,
+    "gs_q8_quantize": _ends.lower_quantize,
+    "gs_q8_softmax": _ends.lower_softmax,
+    "gs_q8_softmax_to16": _ends.lower_softmax,
 }
 
 
@@ -75,7 +102,7 @@ def vectorize(graph: Graph, lowered: Sequence[Lowered]) -> Vectorized:
             except NoKernelError as refused:
                 choices.append(Choice(step.operator, str(refused)))
             else:
-                choices.append(Choice(step.operator, ""))
+                choices += [Choice(step.operator, "")] * (step.kernel not in _UNLISTED)
     return Vectorized(lowered, sized, choices)
 
 
@@ -83,15 +110,13 @@ def _lowering(call: Call) -> Lowering | None:
     """Return what writes the routines of a layer that the vector unit may take over."""
     if call.operator.kind in _KINDS:
         return _multiplying
-    return _SIGNAL_KINDS.get(call.operator.kind) or _BY_KERNEL.get(call.kernel)
+    return _SIGNAL_KINDS.get(call.operator.kind) or _BY_KERNEL.get(call.kernel) or _UNLISTED.get(call.kernel)
 
 
 def _multiplying(call: Call, ends: Ends) -> Sized:
     operator = call.operator
     if call.inputs[0].dtype is not DType.INT8:
         raise NoKernelError(f"it takes {call.inputs[0].dtype.value}")
-    if operator.kind == "BATCH_MATMUL":
-        raise NoKernelError("its routines need weights that are laid out beforehand")
     if operator.input(1).bits not in (8, packed.BITS):
         raise NoKernelError(f"its weights have {operator.input(1).bits} bits")
     if operator.kind == "TRANSPOSE_CONV":
