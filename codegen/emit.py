@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 import textwrap
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -14,7 +14,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 import gossamer
+from gossamer.codegen import _literals
 from gossamer.codegen._arena.storage import Region, Storage
+from gossamer.codegen._esp32s3.cores import Split
+from gossamer.codegen._esp32s3.placement import key_of
+from gossamer.codegen._esp32s3.text import Block, Constant, pasted, second_half, start_second_half
 from gossamer.codegen.ir import DType, Tensor, shape_text
 from gossamer.codegen.kernels import header_of, sources_of
 from gossamer.codegen.lower import Call, Struct, Table
@@ -26,7 +30,6 @@ from gossamer.codegen.vector.words import WordRoutine
 Q8_VERSION = 1  # of the kernels' parameters; firmware/q8/gs_q8.h has the other half
 F32_VERSION = 1  # and firmware/f32/gs_f32.h
 SIGNAL_VERSION = 1  # and firmware/signal/gs_signal.h
-_LINE = 118
 _NAME_MOST = 60
 
 
@@ -133,12 +136,16 @@ def _front_matter(program: Program) -> Iterator[str]:
             options.append(f"--{option}-limit {limit}")
     if settings.psram:
         options.append("--psram")
+    if settings.target is Target.ESP32S3 and settings.fast_bytes is not None:
+        options.append(f"--fast-bytes {settings.fast_bytes}")
+    if settings.cores != 1:
+        options.append(f"--cores {settings.cores}")
     yield f"   Command: gossamer codegen {file} -o DIR {' '.join(options)}"
     sources = " ".join(path.name for path in sources_of({call.kernel for call in program.calls}))
     rooms = [f"firmware/{room.prefix.removeprefix('gs_')}" for room in reversed(_rooms(program))]
     folders = " ".join(f"-I{room}" for room in (*rooms, "firmware/core"))
     text = f"Compile it with {folders} and these of {' and '.join(rooms)}: {sources or 'none'} */"
-    lines = textwrap.wrap(text, _LINE - 3)
+    lines = textwrap.wrap(text, _literals.LINE - 3)
     yield from (f"   {line}" for line in lines)
 
 
@@ -168,6 +175,8 @@ def _header(program: Program) -> Iterator[str]:
     if program.ends is not None:
         yield f"#define {name.upper()}_FULL_ARENA_BYTES {max(1, program.ends.size_bytes)}u /* with room for the ends */"
     yield f"#define {name.upper()}_CONSTANT_BYTES {program.flash_bytes}u"
+    if program.settings.target is Target.ESP32S3:
+        yield f"#define {name.upper()}_FAST_BYTES {program.placement.fast_bytes}u /* of them also in internal RAM */"
     for stem, tensors in (("in", graph.inputs), ("out", graph.outputs)):
         for label, tensor in zip(_labels(stem, tensors), tensors, strict=True):
             yield ""
@@ -222,10 +231,13 @@ class _Source:
         self.mark = mark
         self.name = program.settings.name
         self.tables: dict[tuple[str, bytes], str] = {}
+        self.labels: set[str] = set()  # of the tables
         self.constants: dict[int, str] = {}  # storage -> table
         self.initial: dict[int, str] = {}  # storage of a variable -> table of its initial value
         self.routines: dict[str, str] = {}  # text -> name
         self.embedded: list[str] = []  # texts of those that stand in this file
+        self.block: Block | None = None  # takes the calls' constants if they are preloaded
+        self.has_halves = any(isinstance(call, Split) for call in program.calls)
 
     def lines(self) -> Iterator[str]:
         program, name = self.program, self.name
@@ -244,23 +256,29 @@ class _Source:
             yield f"#if {room.prefix.upper()}_VERSION != {room.version}"
             yield f'#error "made for version {room.version} of the {room.what}: run gossamer codegen again"'
             yield "#endif"
+        placement = program.placement
+        for file, is_used in (("gs_fast.h", placement.fast), ("gs_preload.h", placement.preloads)):
+            yield from pasted(file) if is_used else ()
+        if self.has_halves:
+            yield from pasted("gs_helper.h")
         lines: list[str] = []
         for variable in program.graph.variables:
             if variable.fill is None:
                 place, lines = program.layout.of(variable.before), []
                 self.initial[id(place)] = self._table(Table(variable.initial, "initial"), f"{name}_initial", lines)
                 yield from lines
-        for place in program.layout.storages:
-            if place.region is Region.FLASH:
-                tensor = place.tensors[0]
-                assert tensor.data is not None
-                lines = []
-                self.constants[id(place)] = self._table(Table(tensor.data, "constant"), f"{name}_constant", lines)
-                yield from lines
-        structs = []
+        read = {id(program.layout.of(tensor)) for call in program.calls for tensor in call.inputs}
+        yield from self._constants(p for p in program.layout.storages if not placement.preloads or id(p) not in read)
+        self.block = Block(f"{name}_flash") if placement.preloads else None
+        structs: list[list[str]] = []
         for number, call in enumerate(program.calls):
-            yield from self._struct(call.parameters, f"op{number}", call)
-            structs.append(f"op{number}")
+            lines = []
+            structs.append(self._structs(call, f"op{number}", lines))
+            yield from lines
+        yield from self.block.lines() if self.block else ()
+        for number, call in enumerate(program.calls):
+            if isinstance(call, Split):
+                yield from second_half(call, f"op{number}_half", structs[number][1])
         yield ""
         yield from self._invoke(structs)
         if program.layout.state_bytes:
@@ -271,16 +289,38 @@ class _Source:
             yield "/* The inner loops of its signal operators, for the ESP32-S3's vector unit. */"
             yield from in_c(text.replace("@", self.routines[text]) for text in self.embedded)
 
-    def _struct(self, struct: Struct, label: str, call: Call) -> Iterator[str]:
-        tables: list[str] = []
-        members = self._members(struct, label, tables)
-        yield ""
+    def _constants(self, places: Iterable[Storage]) -> list[str]:
+        """Define the constant tensors among these that are not defined yet."""
+        lines: list[str] = []
+        for place in places:
+            if place.region is Region.FLASH and id(place) not in self.constants:
+                data = place.tensors[0].data
+                assert data is not None
+                self.constants[id(place)] = self._table(Table(data, "constant"), f"{self.name}_constant", lines)
+        return lines
+
+    def _structs(self, call: Call, label: str, lines: list[str]) -> list[str]:
+        """Define a call's parameters, or those of its two halves; return their names."""
         operator = call.operator
-        yield f"/* {operator.kind} {comment(operator.output.name)}: {shape_text(operator.output.shape)} */"
-        yield from tables
-        yield f"static const {struct.ctype} {label} = {{"
-        yield from _wrapped(members)
-        yield "};"
+        remark = f"/* {operator.kind} {comment(operator.output.name)}: {shape_text(operator.output.shape)} */"
+        if self.block:
+            self.block.begin_layer(remark)
+        else:
+            lines += ["", remark]
+        lines += self._constants(map(self.program.layout.of, call.inputs))
+        names = []
+        structs = call.halves if isinstance(call, Split) else [call.parameters]
+        for struct, own in zip(structs, (label, f"{label}b"), strict=False):
+            values = list(_literals.wrapped(self._members(struct, own, lines)))
+            names.append(self._define(Constant(struct.ctype, own, None, values), lines, is_read_first=not names))
+        return names
+
+    def _define(self, constant: Constant, lines: list[str], *, is_read_first: bool = False) -> str:
+        """Define a constant in flash, and return the expression for it."""
+        if self.block:
+            return self.block.add(constant, is_read_first=is_read_first)
+        lines += constant.definition()
+        return constant.name
 
     def _members(self, struct: Struct, label: str, tables: list[str]) -> list[str]:
         """Initialise members; what they point to is written before."""
@@ -297,14 +337,12 @@ class _Source:
                 text = "{" + ", ".join(map(str, value)) + "}"
             elif isinstance(value, list):
                 rows = [", ".join(self._members(row, f"{name}{i}", tables)) for i, row in enumerate(value)]
-                tables.append(f"static const {value[0].ctype} {name}[{len(rows)}] = {{")
-                tables.extend(line for row in rows for line in _wrapped([f"{{{row}}}"]))
-                tables.append("};")
-                text = name
+                values = [line for row in rows for line in _literals.wrapped([f"{{{row}}}"])]
+                text = self._define(Constant(value[0].ctype, name, len(rows), values), tables, is_read_first=True)
             elif isinstance(value, float):
-                text = _float(value)
+                text = _literals.real(value)
             else:
-                text = _integer(int(value)) if not isinstance(value, str) else value
+                text = _literals.integer(int(value)) if not isinstance(value, str) else value
             members.append(f".{member} = {text}")
         return members
 
@@ -322,17 +360,21 @@ class _Source:
     def _table(self, table: Table, label: str, lines: list[str]) -> str:
         """Write a table once, whoever uses it; return its name."""
         values = np.ascontiguousarray(table.values).reshape(-1)
-        key = (values.dtype.name, values.tobytes())
+        key = key_of(table)
         if key not in self.tables:
-            while label in self.tables.values():
+            while label in self.labels:
                 label += "_"
-            self.tables[key] = label
-            lines.append(f"static const _Alignas(16) {_CTYPES[values.dtype.name]} {label}[{max(1, values.size)}] = {{")
-            lines.extend(_rows(values))
-            lines.append("};")
+            self.labels.add(label)
+            element = f"_Alignas(16) {_CTYPES[values.dtype.name]}"
+            constant = Constant(element, label, max(1, values.size), list(_literals.rows(values)))
+            if key in self.program.placement.fast:
+                lines += constant.definition("GS_FAST ")
+                self.tables[key] = label
+            else:
+                self.tables[key] = self._define(constant, lines)
         return self.tables[key]
 
-    def _invoke(self, structs: list[str]) -> Iterator[str]:
+    def _invoke(self, structs: list[list[str]]) -> Iterator[str]:
         program = self.program
         yield prototype(program)
         yield "{"
@@ -350,15 +392,7 @@ class _Source:
         for label, tensor in zip(_labels("in", program.graph.inputs), program.graph.inputs, strict=True):
             if id(program.layout.of(tensor)) not in read:
                 yield f"    (void){label};"
-        for number, (label, call) in enumerate(zip(structs, program.calls, strict=True)):
-            yield from self._marked(number)
-            scratch = program.layout.scratch[number]
-            arguments = [f"&{label}"]
-            arguments += [self._address(tensor) for tensor in (*call.inputs, *call.outputs, *call.state)]
-            if scratch is not None:
-                arguments.append(self._at(scratch))
-            yield f"    {call.kernel}({', '.join(arguments)});"
-        yield from self._marked(len(structs))
+        yield from (f"    {statement}" for statement in self._calls([names[0] for names in structs]))
         outputs = _labels("out", program.graph.outputs)
         for copy in program.layout.copies:
             yield f"    memcpy({outputs[copy.output]}, {self._address(copy.source)}, {copy.source.bytes});"
@@ -368,8 +402,31 @@ class _Source:
         yield "    return 0;"
         yield "}"
 
-    def _marked(self, number: int) -> list[str]:
-        return [f"    {self.mark(number)}"] if self.mark else []
+    def _calls(self, structs: list[str]) -> Iterator[str]:
+        program = self.program
+        yield from ["uint32_t suspended = 0;"] if self.block else ()
+        yield from ["gs_helper_t *const helper = gs_helper_take();"] if self.has_halves else ()
+        for number, (struct, call, scratch) in enumerate(
+            zip(structs, program.calls, program.layout.scratch, strict=True)
+        ):
+            yield from [self.mark(number)] if self.mark else ()
+            if self.block:
+                waits = int(number in program.placement.awaited)
+                yield f"suspended |= gs_preload(&{struct}, &{self.block.name} + 1, {waits});"
+            addresses = [self._address(tensor) for tensor in (*call.inputs, *call.outputs, *call.state)]
+            addresses += [self._at(scratch)] if scratch else []
+            statement = f"{call.kernel}({', '.join([f'&{struct}', *addresses])});"
+            if isinstance(call, Split):
+                yield from (
+                    start_second_half(call, f"op{number}_half", addresses),
+                    statement,
+                    "gs_helper_wait(helper);",
+                )
+            else:
+                yield statement
+        yield from [self.mark(len(structs))] if self.mark else ()
+        yield from ["gs_helper_release(helper);"] if self.has_halves else ()
+        yield from ["gs_preload_end(suspended);"] if self.block else ()
 
     def _address(self, tensor: Tensor) -> str:
         place, graph = self.program.layout.of(tensor), self.program.graph
@@ -413,50 +470,7 @@ def _reset_byte(place: Storage) -> int:
     return tensor.zero_point if tensor.dtype is DType.INT8 and tensor.quantization is not None else 0
 
 
-def _integer(value: int) -> str:
-    return "(-2147483647 - 1)" if value == -(2**31) else str(value)
-
-
-def _float(value: float) -> str:
-    if not math.isfinite(value):  # as a quotient: a build for a board may have no <math.h>
-        return f"({'0' if math.isnan(value) else '1' if value > 0 else '-1'}.0f / 0.0f)"
-    text = float(np.float32(value)).hex()
-    return re.sub(r"\.?0*p", "p", text) + "f"
-
-
 def decimal(value: np.float32) -> str:
     """Write a float for headers: hexadecimal ones are no C++ before 2017. Nine digits tell every float32."""
     text = f"{float(value):.9g}"
     return f"{text}f" if "." in text or "e" in text else f"{text}.0f"
-
-
-def _rows(values: NDArray[Any]) -> Iterator[str]:
-    """Write the elements of a table, as many on a line as always fit."""
-    if not values.size:
-        yield "    0"
-        return
-    if values.dtype == np.float32:
-        texts = [_float(value) for value in values.tolist()]
-    elif values.dtype == np.bool_:
-        texts = [str(int(value)) for value in values.tolist()]
-    elif values.dtype == np.uint64:
-        texts = [f"{value}u" for value in values.tolist()]
-    elif values.dtype == np.int32:
-        texts = [_integer(value) for value in values.tolist()]
-    else:
-        texts = list(map(str, values.tolist()))
-    width = max(map(len, texts)) + 2
-    step = max(1, (_LINE - 4) // width)
-    for start in range(0, len(texts), step):
-        yield "    " + ", ".join(texts[start : start + step]) + ","
-
-
-def _wrapped(parts: list[str]) -> Iterator[str]:
-    """Break a list of initialisers into lines."""
-    line = "   "
-    for part in parts:
-        if len(line) + len(part) + 2 > _LINE and line.strip():
-            yield line
-            line = "   "
-        line += f" {part},"
-    yield line if line.strip() else "    0"

@@ -6,12 +6,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-import numpy as np
-
 from gossamer.codegen._arena import memory
 from gossamer.codegen._arena.ends import Ends, place_ends
 from gossamer.codegen._arena.limits import check_flash, check_ram
 from gossamer.codegen._arena.storage import Layout, Region, buffers, lay_out
+from gossamer.codegen._esp32s3 import placement
+from gossamer.codegen._esp32s3.channels import drop_constant_channels
+from gossamer.codegen._esp32s3.cores import Splitter
+from gossamer.codegen._esp32s3.placement import Placement
 from gossamer.codegen._passes import fold, shapes
 from gossamer.codegen.ir import Graph, ModelError, OperatorError
 from gossamer.codegen.lower import Call, Lowered, Table, lower_graph
@@ -39,6 +41,8 @@ class Settings:
     psram: bool = False
     target: Target = Target.PORTABLE
     keep_all: bool = False  # share no memory, so that every tensor can be read after the last call
+    fast_bytes: int | None = 0  # of constants in the ESP32-S3's internal RAM; None for all of a small model
+    cores: int = 1
 
 
 @dataclass(frozen=True, eq=False)
@@ -53,6 +57,7 @@ class Program:
     psram: memory.Plan
     ends: Ends | None = None  # where the caller may put inputs and outputs; None where all tensors are kept
     choices: Sequence[Choice] = ()  # what the vector unit computes, and what not
+    placement: Placement = Placement()
 
     @property
     def calls(self) -> Sequence[Call]:
@@ -67,13 +72,12 @@ class Program:
     def flash_rows(self) -> list[tuple[str, str, int]]:
         """List (owner, role, bytes) of every constant table; equal tables are written once, for their first owner."""
         rows = []
-        seen: set[tuple[str, bytes]] = set()
+        seen: set[placement.Key] = set()
         for owner, table in self._tables():
-            values = np.ascontiguousarray(table.values)
-            key = values.dtype.name, values.tobytes()
+            key = placement.key_of(table)
             if key not in seen:
                 seen.add(key)
-                rows.append((owner, table.role, values.nbytes))
+                rows.append((owner, table.role, table.values.nbytes))
         return rows
 
     def _tables(self) -> Iterator[tuple[str, Table]]:
@@ -95,6 +99,7 @@ def compile_graph(graph: Graph, settings: Settings | None = None, file: str | No
     """
     settings = settings or Settings()
     file = graph.name if file is None else file
+    placement.check_fast_bytes(settings.fast_bytes)
     try:
         graph = fold.fold(shapes.infer(graph))
         if settings.weight_bits != 8:
@@ -102,11 +107,16 @@ def compile_graph(graph: Graph, settings: Settings | None = None, file: str | No
 
             graph = subbyte.requantize(graph, settings.weight_bits)
         lowered: Sequence[Lowered] = lower_graph(graph)
+        if settings.target is Target.ESP32S3 and not settings.keep_all:
+            whole, graph = graph, drop_constant_channels(graph)
+            lowered = lowered if graph is whole else lower_graph(graph)
     except OperatorError as refused:
         raise ModelError.of(refused, file) from refused
     if settings.target is Target.ESP32S3:
         program = _for_vectors(graph, settings, file, lowered)
     else:
+        if settings.cores == 2:
+            lowered = Splitter(graph, lowered, has_vectors=False).within(lowered, [0] * len(lowered))
         program = _plan(graph, settings, file, lay_out(graph, lowered, keep_all=settings.keep_all))
     check_flash(program.flash_rows(), settings.flash_limit_bytes, file)
     return program
@@ -119,16 +129,31 @@ def _for_vectors(graph: Graph, settings: Settings, file: str, lowered: Sequence[
     peak = _plan(graph, unlimited, file, portable).arena.peak_bytes
     free = [peak - _alive(portable, number) for number in range(len(portable.calls))]
     found = vectorize(graph, lowered)
+    splitter = Splitter(graph, lowered, has_vectors=True) if settings.cores == 2 else None
     best: tuple[int, Layout] | None = None
     for eighths in _SCRATCH_EIGHTHS:
-        layout = lay_out(graph, found.within([size * eighths // 8 for size in free]), keep_all=settings.keep_all)
+        limits = [size * eighths // 8 for size in free]
+        steps = found.within(limits)
+        layout = lay_out(graph, splitter.within(steps, limits) if splitter else steps, keep_all=settings.keep_all)
         size = _plan(graph, unlimited, file, layout).arena.peak_bytes
         if best is None or size < best[0]:
             best = size, layout
         if size <= peak:
             break
     assert best is not None
-    return replace(_plan(graph, settings, file, best[1]), choices=found.choices)
+    return replace(_placed(graph, settings, file, best[1], best[0]), choices=found.choices)
+
+
+def _placed(graph: Graph, settings: Settings, file: str, layout: Layout, whole_arena_bytes: int) -> Program:
+    """Plan the memory with constants in internal RAM, which count towards the limit as the arena does."""
+    limit = settings.ram_limit_bytes
+    free_bytes = min(placement.DATA_RAM_BYTES, placement.DATA_RAM_BYTES if limit is None else limit) - whole_arena_bytes
+    placed = placement.place(layout.calls, settings.fast_bytes, free_bytes)
+    if settings.psram and limit is not None:  # tensors make room by moving to the PSRAM
+        limit = max(0, limit - placed.fast_bytes)
+    program = _plan(graph, replace(settings, ram_limit_bytes=limit), file, layout)
+    placement.check_room(placed, program.arena.peak_bytes, settings.ram_limit_bytes)
+    return replace(program, settings=settings, placement=placed)
 
 
 def _alive(layout: Layout, number: int) -> int:

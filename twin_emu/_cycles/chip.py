@@ -123,14 +123,16 @@ def run(
     *,
     cold: bool = False,
     profile: bool = False,
+    second_core: bool = False,
     sanitize: bool = False,
 ) -> Run:
     """Run a program until it powers off, and count every call of the function `root`.
 
-    `cold` empties the caches before each of these calls. Raises BuildError; ToolchainError for an instruction that the
-    model does not know, or an access that would fault.
+    `cold` empties the caches before each of these calls. For `second_core` see idf/freertos/FreeRTOS.h of the model.
+    Raises BuildError; ToolchainError for an instruction that the model does not know, or an access that would fault.
     """
     options = board.options() | {"root": image.symbols[root][0], "cold": int(cold), "profile": int(profile)}
+    options["second_core"] = int(second_core)
     options |= {name: image.symbols.get(symbol, (value, 0))[0] for name, (symbol, value) in _REGIONS.items()}
     command = [str(simulator(sanitize=sanitize)), str(image.elf), *(f"{k}={v}" for k, v in options.items())]
     try:

@@ -17,7 +17,7 @@ from gossamer.codegen.kernels import sources_of
 from gossamer.codegen.program import Program
 from gossamer.native import FIRMWARE
 from gossamer.toolchain import Image, ToolchainError
-from gossamer.twin_emu._cycles.chip import link
+from gossamer.twin_emu._cycles.chip import MODEL, link
 
 Samples = Sequence[Sequence[NDArray[Any]]]  # for each invocation, one array per input or output of the model
 _MAIN: Final = FIRMWARE / "port" / "xtensa_infer" / "main.c"
@@ -62,6 +62,9 @@ def build_job(
     Raises ToolchainError.
     """
     files = emit(program, lambda number: f'__asm__ volatile("{_MARK}{number}:" ::: "memory");')
+    source = f"{program.settings.name}.c"
+    on_model = "#define GS_ON_CYCLE_MODEL\n" * (target is toolchain.Target.ESP32S3)
+    files[source] = f"#define ESP_PLATFORM\n{on_model}{files[source]}"
     files |= {"job.h": "\n".join(_header(program, len(inputs))) + "\n"}
     for name, text in files.items():
         (folder / name).write_text(text, "utf-8")
@@ -71,7 +74,9 @@ def build_job(
     )
     sources = [_MAIN, folder / "job_inputs.S", *(folder / name for name in files if not name.endswith(".h"))]
     sources += sources_of(call.kernel for call in program.calls)
-    return Job(program, link(sources, folder / f"{target}.elf", include=[folder], target=target), len(inputs))
+    return Job(
+        program, link(sources, folder / f"{target}.elf", include=[folder, MODEL / "idf"], target=target), len(inputs)
+    )
 
 
 def packed(tensors: Sequence[Tensor], arrays: Sequence[NDArray[Any]]) -> bytes:

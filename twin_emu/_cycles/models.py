@@ -47,9 +47,13 @@ def time_model(
         return time_job(job, board, profile=profile)
 
 
-def time_job(job: Job, board: Board = DEFAULT, *, profile: bool = False) -> Timing:
-    """Time a model that is already linked, which saves the build when several boards are compared."""
-    found = run(job.image, f"{job.program.settings.name}_invoke", board, profile=profile)
+def time_job(job: Job, board: Board = DEFAULT, *, profile: bool = False, second_core: bool = False) -> Timing:
+    """Time a model that is already linked, which saves the build when several boards are compared.
+
+    `second_core` estimates a model of --cores 2 by leaving out the other core's work, so its outputs mean nothing.
+    Without it, one core computes both halves of each layer.
+    """
+    found = run(job.image, f"{job.program.settings.name}_invoke", board, profile=profile, second_core=second_core)
     outputs = job.outputs(found.written)
     first, last = found.invocations[0], found.invocations[-1]
     return Timing(outputs, last.counts, first.counts, _layers(job, last), last.by_symbol(job.image))

@@ -61,6 +61,7 @@ typedef struct {
     uint32_t preload_address, preload_bytes; /* the registers */
     uint32_t preload_next, preload_end;      /* the preload under way */
     int64_t preload_began;
+    uint32_t second_core; /* only a setting that the program reads */
 } gs_memory_t;
 
 #define GS_REGISTER_FILE 16384u /* the windows of all frames, as if none were ever spilled */

@@ -17,6 +17,11 @@
 #define LINE_STATUS_IDLE 0x60u
 #define BOARD_RESET 0x9D020010u
 
+/* Of the model alone: the board's settings, for idf/sdkconfig.h. */
+#define SETTING_CACHE_BYTES 0x9D060000u
+#define SETTING_LINE_BYTES 0x9D060004u
+#define SETTING_SECOND_CORE 0x9D060008u
+
 /* EXTMEM_DCACHE_PRELOAD_CTRL_REG, _ADDR_REG and _SIZE_REG of the ESP32-S3. */
 #define PRELOAD_CONTROL 0x600C4040u
 #define PRELOAD_ADDRESS 0x600C4044u
@@ -129,14 +134,22 @@ static void through(gs_chip_t *c, gs_cache_t *cache, const gs_speed_t *speed, ui
 
 static uint32_t read_device(gs_chip_t *c, uint32_t address)
 {
-    if (address == UART_LINE_STATUS) {
+    const gs_memory_t *m = &c->memory;
+    switch (address) {
+    case UART_LINE_STATUS:
         return LINE_STATUS_IDLE;
-    }
-    if (address != PRELOAD_CONTROL) {
+    case SETTING_CACHE_BYTES:
+        return m->data_cache.sets * GS_CACHE_WAYS * m->data_cache.line_bytes;
+    case SETTING_LINE_BYTES:
+        return m->data_cache.line_bytes;
+    case SETTING_SECOND_CORE:
+        return m->second_core;
+    case PRELOAD_CONTROL:
+        preload_until_now(c);
+        return m->preload_next >= m->preload_end ? PRELOAD_DONE : 0;
+    default:
         gs_chip_fail(c, "read of the unknown device register", address);
     }
-    preload_until_now(c);
-    return c->memory.preload_next >= c->memory.preload_end ? PRELOAD_DONE : 0;
 }
 
 static void write_device(gs_chip_t *c, uint32_t address, uint32_t value)

@@ -59,6 +59,7 @@ static void read_option(const char *word, options_t *o, gs_memory_t *m)
         {"code_cache=", &o->code_cache},
         {"flash_begin=", &m->flash_begin},
         {"psram_begin=", &m->psram_begin},
+        {"second_core=", &m->second_core},
         {"end=", &m->end},
         {"code_fill=", &m->code.line},
         {"code_word=", &m->code.word},

@@ -1,0 +1,2 @@
+/* See FreeRTOS.h. */
+#include "freertos/FreeRTOS.h"
