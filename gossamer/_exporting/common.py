@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from gossamer.codegen._output import refuse_foreign
 from gossamer.errors import GossamerError
@@ -31,6 +31,9 @@ class Written:
     arena_bytes: int
     flash_bytes: int
     equal: bool = True  # False if a check found a difference
+    fast_bytes: int = 0  # of the constants that take internal RAM, too
+    cycles: int | None = None  # modelled, for QIO flash and a 32 KB cache; only a check for the ESP32-S3 finds them
+    timings: tuple[Mapping[str, Any], ...] = ()  # the details of each model, for JSON
 
 
 def number_of_bytes(text: str | None, option: str) -> int | None:

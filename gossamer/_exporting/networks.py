@@ -6,17 +6,23 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING
 
 from gossamer._exporting.common import Listener, PlanPage, Written, number_of_bytes
 from gossamer._exporting.rewriting import Part, Rewrite, rewrite
+from gossamer.codegen._esp32s3.cores import Split
 from gossamer.codegen._formats.read import parse_model, read_model
 from gossamer.codegen._inspection.accuracy import compare_bits, read_samples
-from gossamer.codegen._inspection.check import check
+from gossamer.codegen._inspection.check import Outcome, check
 from gossamer.codegen._inspection.oracle import find_judge
 from gossamer.codegen._quantization._unsigned import is_unsigned
 from gossamer.codegen.export import check_name, write_program
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
 from gossamer.errors import GossamerError
+
+if TYPE_CHECKING:  # the cycle model is imported when it is used
+    from gossamer.twin_emu._cycles import Board
+    from gossamer.twin_emu._cycles.report import Report
 
 
 @dataclass(frozen=True)
@@ -42,6 +48,9 @@ class ModelRequest:
     split: bool = False
     stream: bool = False
     stream_rows: int | None = None
+    fast_bytes: str | None = None
+    cores: int = 1
+    sdkconfig: Path | None = None
 
 
 @dataclass(frozen=True)
@@ -61,15 +70,29 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
         read_samples(request.data)  # say what is wrong with it before anything is written
     if request.check or request.layers:
         find_checkers(settings.target)
+    board = _board(request)
     parts = _compile(request, settings, listener)
     files = _write(parts, request)
-    equal = True
+    equal, reports = True, []
     for part in parts:
-        equal &= _report(part, request, listener)
+        _report(part, request, listener)
         if part.plan is not None:
             files.append(part.plan.path)
-    arena_bytes = max(part.program.arena.peak_bytes for part in parts)
-    return Written(tuple(files), arena_bytes, sum(part.program.flash_bytes for part in parts), equal)
+        if request.check or request.layers:
+            is_equal, report = _check(
+                part.model, part.program.settings, listener, request.samples, request.layers, board
+            )
+            equal &= is_equal
+            reports += [report] if report else []
+    return Written(
+        tuple(files),
+        max(part.program.arena.peak_bytes for part in parts),
+        sum(part.program.flash_bytes for part in parts),
+        equal,
+        sum(part.program.placement.fast_bytes for part in parts),
+        sum(report.cycles for report in reports) if equal and reports else None,
+        tuple(report.values() for report in reports),
+    )
 
 
 def _compile(request: ModelRequest, settings: Settings, listener: Listener) -> list[_Compiled]:
@@ -107,8 +130,8 @@ def _write(parts: Sequence[_Compiled], request: ModelRequest) -> list[Path]:
     return write_program(first.program, request.out, with_core=request.with_core, others=others)
 
 
-def _report(part: _Compiled, request: ModelRequest, listener: Listener) -> bool:
-    """Say what a part takes, write its plan and run its checks; return False if one found a difference."""
+def _report(part: _Compiled, request: ModelRequest, listener: Listener) -> None:
+    """Say what a part takes, and write its plan."""
     model, program, settings = part.model, part.program, part.program.settings
     for line in (
         *((f"wrote {model}", *part.rewritten.lines) if part.rewritten else ()),
@@ -118,10 +141,10 @@ def _report(part: _Compiled, request: ModelRequest, listener: Listener) -> bool:
     if part.plan is not None:
         part.plan.write(listener)
     if request.weight_bits != 8:
-        for line in compare_bits(model, replace(settings, target=Target.PORTABLE), request.data):  # which runs here
+        for line in compare_bits(
+            model, replace(settings, target=Target.PORTABLE, cores=1), request.data
+        ):  # which runs here
             listener.say(line)
-    is_checked = request.check or request.layers
-    return not is_checked or check_model(model, settings, listener, request.samples, request.layers)
 
 
 def _settings(request: ModelRequest) -> Settings:
@@ -133,7 +156,10 @@ def _settings(request: ModelRequest) -> Settings:
         flash_limit_bytes=number_of_bytes(request.flash_limit, "--flash-limit"),
         psram=request.psram,
         target=Target(request.target),
+        fast_bytes=number_of_bytes(request.fast_bytes, "--fast-bytes"),
+        cores=request.cores,
     )
+    _check_chip_options(request, settings.target)
     if request.layers and settings.target is not Target.PORTABLE:
         raise GossamerError("compares the portable C", "--layers", "leave out --target, or use --check")
     if request.psram and settings.ram_limit_bytes is None:
@@ -151,6 +177,26 @@ def _settings(request: ModelRequest) -> Settings:
         raise GossamerError("applies to a streaming model", "--stream-rows", "add --stream")
     check_name(request.name)
     return settings
+
+
+def _check_chip_options(request: ModelRequest, target: Target) -> None:
+    if request.cores not in (1, 2):
+        raise GossamerError(f"the ESP32-S3 has two cores, not {request.cores}", "--cores", "give 1 or 2")
+    if target is Target.PORTABLE and request.cores == 2:
+        what = "two cores need an operating system, and the portable C assumes none"
+        raise GossamerError(what, "--cores", "add --target esp32s3 and build with ESP-IDF, or leave --cores out")
+    if target is Target.PORTABLE and request.fast_bytes is not None:
+        raise GossamerError("places constants in the ESP32-S3's internal RAM", "--fast-bytes", "add --target esp32s3")
+    if request.sdkconfig is not None and not (request.check and target is Target.ESP32S3):
+        raise GossamerError("says which board's time to model", "--sdkconfig", "add --target esp32s3 --check")
+
+
+def _board(request: ModelRequest) -> Board | None:
+    if request.sdkconfig is None:
+        return None
+    from gossamer.twin_emu._cycles.sdkconfig import read_board
+
+    return read_board(request.sdkconfig, uses_psram=request.psram, cores=request.cores)
 
 
 def _plan(path: Path | None, program: Program) -> PlanPage | None:
@@ -174,15 +220,24 @@ def find_checkers(target: Target) -> None:
 
 def check_model(model: Path, settings: Settings, listener: Listener, samples: int = 100, layers: bool = False) -> bool:
     """Compare the C with tflite-micro, say the outcome and return whether it is equal."""
+    return _check(model, settings, listener, samples, layers, None)[0]
+
+
+def _check(
+    model: Path, settings: Settings, listener: Listener, samples: int, layers: bool, board: Board | None
+) -> tuple[bool, Report | None]:
+    outcome: Outcome
     if settings.target is Target.ESP32S3:
         from gossamer.twin_emu._checks.model_check import check_on_chip
+        from gossamer.twin_emu._cycles import DEFAULT
 
-        outcome = check_on_chip(model, settings, samples)
+        outcome = on_chip = check_on_chip(model, settings, samples, board or DEFAULT)
+        report = on_chip.report
     else:
-        outcome = check(model, settings, samples=samples, layers=layers)
+        outcome, report = check(model, settings, samples=samples, layers=layers), None
     for line in outcome.lines:
         listener.say(line)
-    return outcome.equal
+    return outcome.equal, report
 
 
 def account(folder: Path, program: Program) -> Iterator[str]:
@@ -196,6 +251,13 @@ def account(folder: Path, program: Program) -> Iterator[str]:
         quality = _quality(plan.peak_bytes, plan.lower_bound_bytes, plan.proved_optimal)
         yield f"{'psram':<10}{plan.peak_bytes:>11,} bytes; {quality}"
     yield f"{'constants':<10}{program.flash_bytes:>11,} bytes of flash, without code"
+    if fast_bytes := program.placement.fast_bytes:
+        total = fast_bytes + program.arena.peak_bytes
+        yield f"{'fast':<10}{fast_bytes:>11,} bytes of RAM for constants (--fast-bytes); {total:,} with the arena"
+    if program.settings.cores == 2:
+        halved = sum(isinstance(call, Split) for call in program.calls)
+        tasks = "a task of ESP-IDF with 3 KB of stack runs the second halves" if halved else "none is large enough"
+        yield f"{'two cores':<10}{halved:>11,} of {len(program.calls)} layers; {tasks}"
     if program.choices:
         computed = sum(not choice.reason for choice in program.choices)
         yield f"{'vectors':<10}{computed:>11,} of {len(program.choices)} layers that multiply, pool, add or look up"

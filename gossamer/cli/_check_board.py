@@ -9,16 +9,20 @@ import sys
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Final
 
 from gossamer import __version__
 from gossamer.errors import RunError
+from gossamer.hil.bench import Port
 from gossamer.hil.check import Findings
 from gossamer.hil.check import check_board as check
 from gossamer.runs.progress import print_board
 from gossamer.spec.constants import SPEC_VERSION, WIRE_VERSION
 
-_STATE: Final = "gossamer/checked-boards"
+
+def backup_folder(port: Port, purpose: str) -> Path:
+    """Return where the contents of a board's flash are kept until they are written back."""
+    state = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state")
+    return state / "gossamer" / purpose / "".join(letter if letter.isalnum() else "-" for letter in port.id)
 
 
 def check_board(paths: Sequence[str]) -> bool:
@@ -32,9 +36,7 @@ def check_board(paths: Sequence[str]) -> bool:
             raise RunError(
                 f"one board is checked at a time; there are: {there}", "boards", "name its port: --port PATH"
             )
-        state = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state")
-        name = "".join(letter if letter.isalnum() else "-" for letter in ports[0].id)
-        found = check(bench, ports[0], print_board, state / _STATE / name)
+        found = check(bench, ports[0], print_board, backup_folder(ports[0], "checked-boards"))
     _report(found)
     print("The board is as it was. Send this report in, with the name that is printed on the board (docs/boards.md).")
     return not found.faults

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from dataclasses import asdict
 from pathlib import Path
 from typing import Final
 
@@ -16,9 +17,16 @@ __all__ = ["CONSOLE", "ModelRequest", "export_model", "print_cuts", "print_opera
 CONSOLE: Final = Listener(say=print, warn=lambda text: print(f"warning: {text}", file=sys.stderr), note=note)
 
 
-def export_model(request: ModelRequest) -> bool:
+def export_model(request: ModelRequest, *, as_json: bool = False) -> bool:
     """Export a model and print the report; return False if a check found a difference."""
-    return networks.export_model(request, CONSOLE).equal
+    if not as_json:
+        return networks.export_model(request, CONSOLE).equal
+    from gossamer.cli._judge import aside, print_object
+
+    with aside(True):
+        written = networks.export_model(request, CONSOLE)
+    print_object(asdict(written) | {"equal": written.equal if request.check or request.layers else None})
+    return written.equal
 
 
 def print_cuts(model: Path) -> None:

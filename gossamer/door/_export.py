@@ -38,6 +38,9 @@ class _Options(TypedDict, total=False):
     ram_limit: int | str | None
     flash_limit: int | str | None
     psram: bool
+    fast_bytes: int | str | None
+    cores: Literal[1, 2]
+    sdkconfig: str | Path | None
     with_core: bool
     plan: str | Path | None
     layers: bool
@@ -52,8 +55,9 @@ class _Options(TypedDict, total=False):
 _NETWORK, _TREES, _RUN, _EXPERIMENT = "a neural network", "trees", "a run", "an experiment"
 _SHARED: Final = ("name", "target", "check", "data", "flash_limit", "plan", "samples")
 _REWRITING: Final = ("cut", "split", "stream", "stream_rows")
+_CHIP: Final = ("fast_bytes", "cores", "sdkconfig")
 _TAKES: Final = {
-    _NETWORK: (*_SHARED, "weights", "quantize", "ram_limit", "psram", "with_core", "layers", *_REWRITING),
+    _NETWORK: (*_SHARED, "weights", "quantize", "ram_limit", "psram", "with_core", "layers", *_REWRITING, *_CHIP),
     _TREES: (*_SHARED, "input", "layout", "votes"),
     _RUN: ("name", "target", "check", "node"),
     _EXPERIMENT: ("set",),
@@ -70,6 +74,8 @@ class Export:
     arena_bytes: int  # of internal RAM that the caller provides; 0 for trees
     flash_bytes: int  # of constants, without code
     report: str
+    fast_bytes: int = 0  # of constants that also take internal RAM
+    cycles: int | None = None  # modelled by `check` for the ESP32-S3: QIO flash, 32 KB cache, repeated invocation
 
     def __str__(self) -> str:
         return self.report
@@ -106,7 +112,7 @@ def export(
     report = "\n".join(lines)
     if not done.equal:
         raise GossamerError(f"the check found a difference, so do not use these files:\n{report}", str(out))
-    return Export(done.files, done.arena_bytes, done.flash_bytes, report)
+    return Export(done.files, done.arena_bytes, done.flash_bytes, report, done.fast_bytes, done.cycles)
 
 
 def _kind_of(source: Any) -> str:
@@ -137,7 +143,13 @@ def _given(kind: str, options: Mapping[str, Any]) -> dict[str, Any]:
     from gossamer.codegen.forests.splits import Input
     from gossamer.codegen.program import Target
 
-    choices = {"weights": (8, 4, 2, 1), "target": tuple(Target), "input": tuple(Input), "layout": tuple(Layout)}
+    choices = {
+        "weights": (8, 4, 2, 1),
+        "cores": (1, 2),
+        "target": tuple(Target),
+        "input": tuple(Input),
+        "layout": tuple(Layout),
+    }
     given = {}
     for key, value in options.items():
         if not any(key in taken for taken in _TAKES.values()):
@@ -206,11 +218,11 @@ def _scratch() -> Iterator[Path]:
 
 def _as_option(key: str, value: Any, scratch: Path) -> Any:
     """Return an option as the command line has it."""
-    if key in ("ram_limit", "flash_limit"):
+    if key in ("ram_limit", "flash_limit", "fast_bytes"):
         return str(value)
     if key == "cut":
         return tuple(map(str, value if isinstance(value, list | tuple) else [value]))
-    if key == "plan" or (key in ("quantize", "data") and isinstance(value, str | os.PathLike)):
+    if key in ("plan", "sdkconfig") or (key in ("quantize", "data") and isinstance(value, str | os.PathLike)):
         return Path(value)
     if key in ("quantize", "data"):
         np.savez(scratch / f"{key}.npz", **(value if isinstance(value, Mapping) else {"x": value}))

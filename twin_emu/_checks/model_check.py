@@ -1,65 +1,100 @@
-"""Run a model's C for the ESP32-S3 on the emulated chip, beside the portable C and TensorFlow Lite Micro."""
+"""Run a model's C for the ESP32-S3 on the cycle model, compare its outputs, and report its time."""
 
 from __future__ import annotations
 
 import importlib.util
-from collections.abc import Iterable
-from dataclasses import replace
+import tempfile
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
-from numpy.typing import NDArray
 
 from gossamer.codegen._formats.model_file import model_bytes
 from gossamer.codegen._inspection import host, oracle
 from gossamer.codegen._inspection.check import Outcome, calls_functions, random_inputs
 from gossamer.codegen.export import compile_file
-from gossamer.codegen.ir import ModelError
-from gossamer.codegen.program import Settings, Target
-from gossamer.twin_emu._checks.inference import run_model
+from gossamer.codegen.ir import Array
+from gossamer.codegen.program import Program, Settings
+from gossamer.twin_emu._cycles import DEFAULT, IN_RAM, Board, time_model
+from gossamer.twin_emu._cycles.job import Samples, build_job
+from gossamer.twin_emu._cycles.models import time_job
+from gossamer.twin_emu._cycles.report import Report, report
 
-SAMPLES_MOST: Final = 10  # an emulated vector instruction takes a microsecond
+SAMPLES_MOST: Final = 10
+_TIMED: Final = 3  # invocations, of which the last counts
+# The cycle model runs some 10 million instructions per second, so a model beyond this gets two inputs.
+_LARGE_INSTRUCTIONS: Final = 20_000_000
+_COMPARED_INSTRUCTIONS: Final = 1_000_000  # the portable C takes up to 40 times as many
 
 
-def check_on_chip(model: Path, settings: Settings, samples: int) -> Outcome:
-    """Compare what both C programs and, where it is installed, tflite-micro make of random inputs.
+@dataclass(frozen=True)
+class ChipOutcome(Outcome):
+    """Hold a comparison and, if the outputs are equal, the modelled times."""
 
-    Raises ModelError, ToolchainError, OracleError.
+    report: Report | None = None
+
+
+def check_on_chip(model: Path, settings: Settings, samples: int, board: Board = DEFAULT) -> ChipOutcome:
+    """Compare the outputs for random inputs with the portable C's and, where it is installed, tflite-micro's.
+
+    Raises ModelError, BuildError, ToolchainError, OracleError.
     """
+    settings = replace(settings, name="model")  # so that no name of the user's meets one of the main program's
     program = compile_file(model, settings)
-    graph = program.graph
-    if len(graph.inputs) != 1 or len(graph.outputs) != 1:
-        raise ModelError("the emulated chip runs models of one input and one output", str(model), "leave out --check")
-    inputs = random_inputs(graph, min(samples, SAMPLES_MOST))
-    rows = _bytes([given[0] for given in inputs])
-    ours = run_model(program, rows)
-    portable = run_model(compile_file(model, replace(settings, target=Target.PORTABLE)), rows)
-    judges = {"the portable C": _bytes(portable.outputs)}
-    if calls_functions(program):  # tflite-micro has those of the C library
-        (here,) = host.build([compile_file(model, replace(settings, target=Target.PORTABLE))])
-        judges["the C run here"] = _bytes([here.invoke(given)[0] for given in inputs])
-    elif importlib.util.find_spec("tflite_micro") is not None and settings.weight_bits == 8:
-        judges["tflite-micro"] = _bytes([outputs[0] for outputs in oracle.run(model_bytes(model), inputs).outputs])
-    dtype = graph.outputs[0].dtype.numpy
-    found = _bytes(ours.outputs).view(dtype)
-    judged = {who: theirs.view(dtype) for who, theirs in judges.items()}
-    wrong = [f"{int((theirs != found).sum()):,} of {found.size:,} elements differ from {who}"
-             for who, theirs in judged.items() if theirs.tobytes() != found.tobytes()]  # fmt: skip
-    if wrong:
-        return Outcome(False, found.size, tuple(f"{model}: {line}" for line in wrong))
-    fewer = portable.instructions / ours.instructions
-    return Outcome(
-        True,
-        found.size,
-        (
-            f"equal to {' and '.join(judges)} on the emulated chip: {len(rows)} inputs, {found.size:,} elements",
-            f"instructions   {ours.instructions:>9,.0f} with vectors, {portable.instructions:,.0f} of the portable C"
-            f" ({fewer:.1f} times)",
-        ),
-    )
+    portable = compile_file(model, Settings(weight_bits=settings.weight_bits))
+    inputs = random_inputs(program.graph, max(_TIMED, min(samples, SAMPLES_MOST)))
+    with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:
+        job = build_job(program, inputs, Path(folder))
+        first = time_job(job, IN_RAM, invocations=1).counts
+        most = 2 if first.instructions > _LARGE_INSTRUCTIONS else SAMPLES_MOST
+        inputs = inputs[: min(samples, most)]
+        found = time_job(job, board, invocations=len(inputs)).outputs
+        judges = judged(model, portable, inputs)
+        elements = sum(output.size for outputs in found for output in outputs)
+        if wrong := [f"{model}: {line}" for line in differences(found, judges)]:
+            return ChipOutcome(False, elements, tuple(wrong))
+        times = report(job, board, min(_TIMED, most))
+    counted = f"instructions {first.instructions:>11,} with vectors"
+    if first.instructions <= _COMPARED_INSTRUCTIONS:
+        plain = time_model(portable, IN_RAM, inputs[:1]).counts.instructions
+        counted += f", {plain:,} of the portable C ({plain / first.instructions:.1f} times)"
+    lines = [f"equal to {' and '.join(judges)} on the emulated chip: {len(inputs)} inputs, {elements:,} elements"]
+    lines += [counted, *times.lines()]
+    if settings.cores == 2:
+        lines.insert(3, _gain(replace(settings, cores=1), model, times))
+    return ChipOutcome(True, elements, tuple(lines), times)
 
 
-def _bytes(rows: Iterable[NDArray[Any]]) -> NDArray[np.int8]:
-    """Return the bytes of each array as a row."""
-    return np.stack([np.ascontiguousarray(row).reshape(-1).view(np.int8) for row in rows])
+def _gain(settings: Settings, model: Path, two_cores: Report) -> str:
+    board = two_cores.board
+    program = compile_file(model, settings)
+    one = time_model(program, board, random_inputs(program.graph, 2)).counts.cycles
+    gain = one / two_cores.timings[board].counts.cycles
+    return f"{'':<10}{board.ms(one):>11,.2f} ms with --cores 1, so two cores are an estimated {gain:.2f} times as fast"
+
+
+def judged(model: Path, portable: Program, inputs: Samples) -> dict[str, Samples]:
+    """Return the outputs that a model must have, by who computed them. Raises BuildError, OracleError."""
+    (here,) = host.build([portable])
+    outputs = [here.invoke(given) for given in inputs]
+    if calls_functions(portable):  # tflite-micro has those of the C library
+        return {"the C run here": outputs}
+    judges: dict[str, Samples] = {"the portable C": outputs}
+    if importlib.util.find_spec("tflite_micro") is not None and portable.settings.weight_bits == 8:
+        judges["tflite-micro"] = oracle.run(model_bytes(model), inputs).outputs
+    return judges
+
+
+def differences(found: Samples, judges: dict[str, Samples]) -> Iterator[str]:
+    """Say from whom the outputs differ, bit for bit."""
+    for who, samples in judges.items():
+        pairs = [pair for both in zip(found, samples, strict=True) for pair in zip(*both, strict=True)]
+        wrong = sum(int((_bits(ours) != _bits(theirs)).sum()) for ours, theirs in pairs)
+        if wrong:
+            yield f"{wrong:,} of {sum(ours.size for ours, _ in pairs):,} elements differ from {who}"
+
+
+def _bits(array: Array) -> Array:
+    return np.frombuffer(array.tobytes(), f"u{array.itemsize}")

@@ -26,12 +26,19 @@ class Board:
     code_cache_kb: int = 16
     psram: Literal["octal", "quad"] = "octal"
     constants: Literal["flash", "psram", "ram"] = "flash"  # "psram" is CONFIG_SPIRAM_RODATA; "ram" takes the code, too
+    clock_mhz: int = CLOCK_MHZ  # of the processor; the memories keep theirs
 
     def __str__(self) -> str:
         if self.constants == "ram":
             return "code and constants in internal RAM"
         source = f"{self.flash.upper()} flash" if self.constants == "flash" else f"constants in {self.psram} PSRAM"
-        return f"{source}, {self.cache_kb} KB cache"
+        lines = f" with {self.line_bytes}-byte lines" * (self.line_bytes != 32)
+        code = f", {self.code_cache_kb} KB instruction cache" * (self.code_cache_kb != 16)
+        return f"{source}, {self.cache_kb} KB data cache{lines}{code}"
+
+    def ms(self, cycles: int) -> float:
+        """Convert cycles to milliseconds."""
+        return cycles / (self.clock_mhz * 1000)
 
     def options(self) -> dict[str, int]:
         """Return the settings as the model's program takes them."""
@@ -46,7 +53,8 @@ class Board:
             memories["flash"] = self.flash if self.constants == "flash" else self.psram, self.line_bytes
         for name, (kind, line_bytes) in memories.items():
             fills, word = _SPEEDS[kind]
-            found |= {f"{name}_fill": fills[line_bytes], f"{name}_word": word}
+            found[f"{name}_fill"] = fills[line_bytes] * self.clock_mhz // CLOCK_MHZ
+            found[f"{name}_word"] = word * self.clock_mhz // CLOCK_MHZ
         return found
 
 

@@ -123,16 +123,19 @@ def run(
     *,
     cold: bool = False,
     profile: bool = False,
+    invocations: int = 0,
     second_core: bool = False,
+    loop_jumps: bool = False,
     sanitize: bool = False,
 ) -> Run:
-    """Run a program until it powers off, and count every call of the function `root`.
+    """Run a program and count every call of the function `root`, until it powers off or after so many `invocations`.
 
-    `cold` empties the caches before each of these calls. For `second_core` see idf/freertos/FreeRTOS.h of the model.
+    `cold` empties the caches before each of these calls. The model's idf/freertos/FreeRTOS.h explains
+    `second_core`, and its main.c `loop_jumps`.
     Raises BuildError; ToolchainError for an instruction that the model does not know, or an access that would fault.
     """
     options = board.options() | {"root": image.symbols[root][0], "cold": int(cold), "profile": int(profile)}
-    options["second_core"] = int(second_core)
+    options |= {"invocations": invocations, "second_core": int(second_core), "loop_jumps": int(loop_jumps)}
     options |= {name: image.symbols.get(symbol, (value, 0))[0] for name, (symbol, value) in _REGIONS.items()}
     command = [str(simulator(sanitize=sanitize)), str(image.elf), *(f"{k}={v}" for k, v in options.items())]
     try:

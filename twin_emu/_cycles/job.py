@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -38,12 +38,12 @@ class Job:
         """List the addresses at which the calls of kernels begin, and the one at which the last ends."""
         return [self.image.symbols[f"{_MARK}{number}"][0] for number in range(len(self.program.calls) + 1)]
 
-    def outputs(self, written: bytes) -> Samples:
-        """Cut what the job wrote into the outputs of each invocation. Raises ToolchainError if it ended early."""
+    def outputs(self, written: bytes, count: int) -> Samples:
+        """Cut what the job wrote into the outputs of `count` invocations. Raises ToolchainError if it ended early."""
         tensors = self.program.graph.outputs
         *offsets, size = _offsets(tensors)
         step = _COUNTER_BYTES + size
-        if len(written) != self.count * step:
+        if len(written) != count * step:
             raise ToolchainError(f"the model did not run to its end; it wrote {written[-16:]!r}", self.image.elf.name)
         return [
             [
@@ -65,18 +65,25 @@ def build_job(
     source = f"{program.settings.name}.c"
     on_model = "#define GS_ON_CYCLE_MODEL\n" * (target is toolchain.Target.ESP32S3)
     files[source] = f"#define ESP_PLATFORM\n{on_model}{files[source]}"
-    files |= {"job.h": "\n".join(_header(program, len(inputs))) + "\n"}
+    sources = [_MAIN, *write_job(program, files, inputs, folder)]
+    image = link(sources, folder / f"{target}.elf", include=[folder, MODEL / "idf"], target=target)
+    return Job(program, image, len(inputs))
+
+
+def write_job(program: Program, files: Mapping[str, str], inputs: Samples, folder: Path) -> list[Path]:
+    """Write a model's files, its inputs and job.h; return all the sources but the main program."""
+    data = folder / "job_inputs.bin"
+    data.write_bytes(b"".join(packed(program.graph.inputs, given) for given in inputs))
+    path = str(data).replace("\\", "\\\\").replace('"', '\\"')
+    files = {
+        "job.h": "\n".join(_header(program, len(inputs))) + "\n",
+        "job_inputs.S": f'.data\n.global job_inputs\njob_inputs:\n.incbin "{path}"\n',
+        **files,
+    }
     for name, text in files.items():
         (folder / name).write_text(text, "utf-8")
-    (folder / "job_inputs.bin").write_bytes(b"".join(packed(program.graph.inputs, given) for given in inputs))
-    (folder / "job_inputs.S").write_text(
-        f'.data\n.global job_inputs\njob_inputs:\n.incbin "{folder / "job_inputs.bin"}"\n', "utf-8"
-    )
-    sources = [_MAIN, folder / "job_inputs.S", *(folder / name for name in files if not name.endswith(".h"))]
-    sources += sources_of(call.kernel for call in program.calls)
-    return Job(
-        program, link(sources, folder / f"{target}.elf", include=[folder, MODEL / "idf"], target=target), len(inputs)
-    )
+    own = [folder / name for name in files if not name.endswith(".h")]
+    return [*own, *sources_of(call.kernel for call in program.calls)]
 
 
 def packed(tensors: Sequence[Tensor], arrays: Sequence[NDArray[Any]]) -> bytes:

@@ -47,14 +47,23 @@ def time_model(
         return time_job(job, board, profile=profile)
 
 
-def time_job(job: Job, board: Board = DEFAULT, *, profile: bool = False, second_core: bool = False) -> Timing:
+def time_job(
+    job: Job, board: Board = DEFAULT, *, profile: bool = False, invocations: int = 0, second_core: bool = False
+) -> Timing:
     """Time a model that is already linked, which saves the build when several boards are compared.
 
     `second_core` estimates a model of --cores 2 by leaving out the other core's work, so its outputs mean nothing.
-    Without it, one core computes both halves of each layer.
+    Without it, one core computes both halves of each layer. `invocations` ends the job early.
     """
-    found = run(job.image, f"{job.program.settings.name}_invoke", board, profile=profile, second_core=second_core)
-    outputs = job.outputs(found.written)
+    found = run(
+        job.image,
+        f"{job.program.settings.name}_invoke",
+        board,
+        profile=profile,
+        invocations=invocations,
+        second_core=second_core,
+    )
+    outputs = job.outputs(found.written, invocations or job.count)
     first, last = found.invocations[0], found.invocations[-1]
     return Timing(outputs, last.counts, first.counts, _layers(job, last), last.by_symbol(job.image))
 

@@ -19,6 +19,8 @@ typedef struct {
     uint32_t root;
     uint32_t cold; /* 1: empty the caches whenever the root is called */
     uint32_t profile;
+    uint32_t loop_jumps;  /* 1: count the jumps in front of loops, for a board that runs this very code */
+    uint32_t invocations; /* end when the root is called once more than this; 0 for no limit */
     uint32_t data_cache, data_line, code_cache; /* bytes */
 } options_t;
 
@@ -52,6 +54,8 @@ static void read_option(const char *word, options_t *o, gs_memory_t *m)
         uint32_t *value;
     } known[] = {
         {"root=", &o->root},
+        {"invocations=", &o->invocations},
+        {"loop_jumps=", &o->loop_jumps},
         {"cold=", &o->cold},
         {"profile=", &o->profile},
         {"data_cache=", &o->data_cache},
@@ -121,7 +125,7 @@ static bool is_jump_to_loop(const gs_chip_t *c, uint32_t word, uint32_t next)
 }
 
 /* Carry out the instruction at pc, and return the address of the next one. */
-static uint32_t step(gs_chip_t *c)
+static uint32_t step(gs_chip_t *c, const options_t *o)
 {
     const uint32_t word = gs_chip_peek(c, c->pc);
     c->bytes = instruction_bytes(word);
@@ -132,7 +136,7 @@ static uint32_t step(gs_chip_t *c)
     }
     if (c->jumps) {
         const uint32_t next = gs_chip_peek(c, c->target);
-        if (!is_jump_to_loop(c, word, next)) {
+        if (o->loop_jumps || !is_jump_to_loop(c, word, next)) {
             gs_chip_spend(c, GS_INSTRUCTIONS, 1);
             gs_chip_spend(c, GS_BRANCHES, TAKEN_BRANCH_STALLS + (c->target % 4 + instruction_bytes(next) > 4));
         }
@@ -177,8 +181,12 @@ static void end_profile(gs_chip_t *c)
 static _Noreturn void run(gs_chip_t *c, const options_t *o)
 {
     call_t root = {0}, inner = {0};
+    uint32_t invocations = 0;
     for (;;) {
         if (c->pc == o->root && root.returns_to == 0) {
+            if (o->invocations != 0 && invocations++ == o->invocations) {
+                exit(EXIT_SUCCESS);
+            }
             root = (call_t){c->pc, c->file[c->window + 4 * c->call_step] & 0x3fffffff, c->counts};
             if (o->profile && (c->profile = calloc(c->memory.flash_begin, sizeof *c->profile)) == NULL) {
                 refuse("out of memory", "profile");
@@ -187,7 +195,7 @@ static _Noreturn void run(gs_chip_t *c, const options_t *o)
                 gs_chip_empty_caches(c);
             }
         }
-        const uint32_t next = step(c);
+        const uint32_t next = step(c, o);
         if (c->calls && root.returns_to != 0 && inner.returns_to == 0) {
             inner = (call_t){c->pc, c->pc + c->bytes, c->counts};
         }

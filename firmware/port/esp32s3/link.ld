@@ -3,10 +3,14 @@
 
 ENTRY(gs_entry)
 
+/* `gossamer bench` takes more, up to the ROM's stack at 0x3FCE9700, as ESP-IDF's bootloader does. */
+GS_CODE_BYTES = DEFINED(GS_CODE_BYTES) ? GS_CODE_BYTES : 72K;
+GS_DATA_BYTES = DEFINED(GS_DATA_BYTES) ? GS_DATA_BYTES : 192K;
+
 MEMORY
 {
-    code : ORIGIN = 0x40378000, LENGTH = 72K
-    data : ORIGIN = 0x3FC9A000, LENGTH = 192K
+    code : ORIGIN = 0x40378000, LENGTH = GS_CODE_BYTES
+    data : ORIGIN = 0x3FC88000 + GS_CODE_BYTES, LENGTH = GS_DATA_BYTES
 }
 
 /* The flash, behind the program's own part: who the node is, the experiment, its checkpoints (docs/boards.md). */

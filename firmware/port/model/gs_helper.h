@@ -84,7 +84,8 @@ __attribute__((noinline)) static gs_helper_t *gs_helper_take(void)
     return helper;
 }
 
-__attribute__((noinline)) static void gs_helper_start(gs_helper_t *helper, gs_half_fn *half, const int8_t *in, int8_t *out, int8_t *scratch)
+__attribute__((noinline)) static void gs_helper_start(gs_helper_t *helper, gs_half_fn *half, const int8_t *in,
+                                                      int8_t *out, int8_t *scratch)
 {
     if (helper == NULL) {
         half(in, out, scratch);

@@ -1,4 +1,4 @@
-"""Declare what turns models and experiments into C: `codegen`, `quantize-run`."""
+"""Declare what turns models and experiments into C: `codegen`, `quantize-run`, and `bench`, which times it."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Feature, ForestLayout, ModelTarget, Overrides, Target
+from gossamer.cli._options import PARTED_EXIT, Feature, ForestLayout, Json, ModelTarget, Overrides, Target
 
 
 def codegen(
@@ -102,10 +102,32 @@ def codegen(
         int | None,
         typer.Option(metavar="N", help="Rows per invocation [default: the fewest possible].", show_default=False),
     ] = None,
+    fast_bytes: Annotated[
+        str | None,
+        typer.Option(
+            metavar="BYTES",
+            help="ESP32-S3: keep this many bytes of constants in internal RAM [default: all, if they are within 32k].",
+            show_default=False,
+        ),
+    ] = None,
+    cores: Annotated[
+        int, typer.Option(metavar="1|2", help="ESP32-S3 under ESP-IDF: split large layers over both cores.")
+    ] = 1,
+    sdkconfig: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="FILE",
+            help="Model the time of --check for this ESP-IDF project [default: QIO flash, 32 KB cache, 240 MHz].",
+            show_default=False,
+        ),
+    ] = None,
+    json_: Json = False,
 ) -> None:
     """Turn a TensorFlow Lite or Keras model, trees or an experiment into C; exit with 1 if a check fails."""
     from gossamer.cli import _codegen, _forest
 
+    if json_ and (operators or cut == ["list"]):
+        raise typer.BadParameter("--json reports an export, not a list")
     if operators:
         _codegen.print_operators()
         return
@@ -128,6 +150,8 @@ def codegen(
         return
     _refuse_given(context, _forest.OWN, "trees")
     if is_experiment:
+        if cores == 2:
+            raise typer.BadParameter("--cores is for a .tflite model under ESP-IDF: a node computes on one core")
         _refuse_given(context, context.params.keys() - {"source", "out", "set_"}, "a .tflite model")
         from gossamer._exporting.experiments import export_experiment
 
@@ -156,8 +180,30 @@ def codegen(
         split=split,
         stream=stream,
         stream_rows=stream_rows,
+        fast_bytes=fast_bytes,
+        cores=cores,
+        sdkconfig=sdkconfig,
     )
-    if not _codegen.export_model(request):
+    if not _codegen.export_model(request, as_json=json_):
+        raise typer.Exit(PARTED_EXIT)
+
+
+def bench(
+    model: Annotated[Path, typer.Argument(metavar="MODEL", help="A .tflite model.", show_default=False)],
+    port: Annotated[
+        str | None,
+        typer.Option(
+            metavar="PATH", help="A board's port; its flash is restored [default: the emulator].", show_default=False
+        ),
+    ] = None,
+    out: Annotated[Path, typer.Option("--out", "-o", metavar="FILE", help="The report to send in.")] = Path(
+        "bench.json"
+    ),
+) -> None:
+    """Measure a model's layers on a board, beside the predicted cycles; exit with 1 if its outputs differ."""
+    from gossamer.cli import _bench
+
+    if not _bench.bench(model, port, out):
         raise typer.Exit(PARTED_EXIT)
 
 

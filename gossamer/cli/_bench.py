@@ -1,0 +1,89 @@
+"""Do `gossamer bench`: measure a model on a board, beside the cycle model's prediction."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import tempfile
+from pathlib import Path
+from typing import Final
+
+from gossamer import __version__, toolchain
+from gossamer.cli._check_board import backup_folder
+from gossamer.codegen._inspection.check import random_inputs
+from gossamer.codegen.export import compile_file
+from gossamer.codegen.program import Settings, Target
+from gossamer.errors import GossamerError, RunError
+from gossamer.files import whole_file
+from gossamer.runs.progress import print_board
+from gossamer.toolchain import Image, esp32s3
+from gossamer.twin_emu._checks.model_check import judged
+from gossamer.twin_emu._cycles.bench import END, Bench, Comparison
+
+_FORMAT: Final = 1
+_INPUTS: Final = 2
+_LISTEN_S: Final = 60.0
+_SECTOR_BYTES: Final = 4096
+
+
+def bench(model: Path, port: str | None, out: Path) -> bool:
+    """Print the comparison and write it to `out`; return whether the outputs were right. Raises GossamerError."""
+    _check_out(out)
+    program = compile_file(model, Settings(target=Target.ESP32S3))
+    inputs = random_inputs(program.graph, _INPUTS)
+    with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:
+        built = Bench(program, inputs, Path(folder))
+        image = None if port is None else built.for_board()
+        who, outputs = judged(model, compile_file(model, Settings()), inputs).popitem()
+        predicted = built.predicted()
+        measured = built.read(_on_board(image, port), port) if image and port else built.emulated()
+    comparison = Comparison(program, predicted, measured, outputs)
+    for line in comparison.lines():
+        print(line)
+    print(f"outputs {'are equal to' if comparison.equal else 'DIFFER from'} {who} for {_INPUTS} inputs")
+    about = {"format": _FORMAT, "bench": "emulator" if port is None else "board", "gossamer": __version__}
+    with whole_file(out) as partial:
+        values = about | {"compiler": toolchain.find().version()} | comparison.values()
+        partial.write_text(json.dumps(values, indent=1) + "\n", "utf-8")
+    if port is None:
+        print(f"wrote {out}. The emulator counts instructions, not stalls: only a board (--port) tests the prediction.")
+    else:
+        print("Code and constants were in internal RAM, so flash, preload and the second core were not measured.")
+        print(f"wrote {out}; please attach it to an issue. The board has its earlier program again.")
+    return comparison.equal
+
+
+def _check_out(out: Path) -> None:
+    """Refuse now what could not be written after the measurement, or would replace another file."""
+    if not out.parent.is_dir():
+        raise GossamerError("its folder does not exist", str(out), "give another --out")
+    if out.exists():
+        with contextlib.suppress(ValueError, TypeError, KeyError, OSError):
+            if json.loads(out.read_bytes())["bench"] in ("emulator", "board"):
+                return
+        raise GossamerError("exists and is not a report of gossamer bench", str(out), "give another --out")
+
+
+def _on_board(image: Image, path: str) -> bytes:
+    """Flash a program, return what it says, and restore the flash. Raises RunError."""
+    from gossamer.hil.check import _as_it_was
+    from gossamer.hil.diagnosis import readable
+    from gossamer.hil.flash import FLASH_BAUD, flash_board
+    from gossamer.hil.usb import UsbBench
+
+    with contextlib.closing(UsbBench([path])) as desk:
+        port = next(iter(desk.ports()), None)
+        if port is None:
+            raise RunError("is not there", path, "list the boards with: gossamer boards")
+        loaded = esp32s3.write_program(image, image.elf.parent)
+        used = [(0, -(-loaded.stat().st_size // _SECTOR_BYTES) * _SECTOR_BYTES)]
+        with _as_it_was(port, used, print_board, backup_folder(port, "benched-boards")):
+            flash_board(port, [(0, str(loaded))], FLASH_BAUD, True, print_board)
+            with contextlib.closing(desk.open(port, reset=True)) as stream:
+                said = stream.gather(_LISTEN_S, lambda said: END in said, prompt=b"\n")
+    if b"bench begins" not in said:
+        what = (
+            f"the program did not start within {_LISTEN_S:g} s; seen: {readable(said.decode('latin-1')) or 'nothing'}"
+        )
+        raise RunError(what, path, "try again, or use another cable or port of the board")
+    return said

@@ -1,0 +1,143 @@
+"""Time a linked model on several boards, and describe the result for people and for programs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import asdict, dataclass, replace
+from typing import Any, Final
+
+from gossamer.codegen._esp32s3.cores import Split
+from gossamer.codegen.ir import shape_text
+from gossamer.codegen.program import Program
+from gossamer.processors import processors
+from gossamer.twin_emu._cycles.board import DEFAULT, Board
+from gossamer.twin_emu._cycles.job import Job
+from gossamer.twin_emu._cycles.models import Timing, time_job
+
+_LARGE_CACHE: Final = Board(cache_kb=64, line_bytes=64, code_cache_kb=32)
+_COMPARED: Final = (
+    DEFAULT,
+    Board(flash="dio"),
+    Board(line_bytes=64),
+    _LARGE_CACHE,
+    replace(_LARGE_CACHE, constants="psram"),
+)
+
+
+@dataclass(frozen=True)
+class Row:
+    """Hold the modelled cycles of one call of a kernel."""
+
+    operator: int  # its index in the file
+    kind: str
+    shape: tuple[int, ...]  # of its output
+    vectors: bool  # False for portable C
+    cores: int
+    cycles: int
+    waiting_cycles: int  # those that it would not take with code and constants in internal RAM
+
+
+@dataclass(frozen=True, eq=False)
+class Report:
+    """Hold a model's timings by board, with the board in question first."""
+
+    program: Program
+    board: Board
+    timings: Mapping[Board, Timing]
+
+    @property
+    def cycles(self) -> int:
+        """Return the cycles of a repeated invocation with QIO flash and a 32 KB cache, whatever the board is."""
+        return self.timings[DEFAULT].counts.cycles
+
+    @property
+    def in_ram(self) -> Timing:
+        """Return the timing without flash."""
+        return self.timings[_in_ram(self.board)]
+
+    def rows(self) -> list[Row]:
+        """List every call in order."""
+        return [
+            Row(
+                layer.call.operator.index,
+                layer.call.operator.kind,
+                layer.call.operator.output.shape,
+                uses_vectors(self.program, number),
+                2 if isinstance(layer.call, Split) else 1,
+                layer.counts.cycles,
+                max(0, layer.counts.cycles - fast.counts.cycles),
+            )
+            for number, (layer, fast) in enumerate(
+                zip(self.timings[self.board].layers, self.in_ram.layers, strict=True)
+            )
+        ]
+
+    def lines(self) -> Iterator[str]:
+        """Say how long an invocation takes, where the time goes, and what other settings would change."""
+        board, own = self.board, self.timings[self.board]
+        how = "estimated for two cores" if self.program.settings.cores == 2 else "modelled"
+        psram = f", {board.psram} PSRAM" * (self.program.settings.psram and board.constants != "psram")
+        yield f"{'time':<10}{_ms(board, own.counts.cycles)} at {board.clock_mhz} MHz, {how}: {board}{psram}"
+        yield f"{'':<10}{_ms(board, own.cold.cycles)} with empty caches"
+        for other, timing in self.timings.items():
+            if other != board:
+                clock = f" at {other.clock_mhz} MHz" * (other.clock_mhz != board.clock_mhz)
+                yield f"{'':<10}{_ms(other, timing.counts.cycles)}{clock} with {other}"
+        rows, total = self.rows(), own.counts.cycles
+        width = max((len(row.kind) for row in rows), default=0) + 6
+        yield f"{'operator':<{width}} {'output':<16}{'code':<18}{'cycles':>12}{'share':>8}{'for flash':>12}"
+        for row in rows:
+            code = ("vectors" if row.vectors else "portable C") + ", 2 cores" * (row.cores == 2)
+            name = f"{row.operator if row.operator >= 0 else '':>4} {row.kind}"
+            numbers = f"{row.cycles:>12,}{row.cycles / total:>8.1%}{row.waiting_cycles:>12,}"
+            yield f"{name:<{width}} {shape_text(row.shape):<15} {code:<18}{numbers}"
+        between = total - sum(row.cycles for row in rows)
+        portable = sum(row.cycles for row in rows if not row.vectors)
+        for name, cycles in (("between operators", between), ("total", total), ("of it in portable C", portable)):
+            yield f"{'':<5}{name:<{width + 30}}{cycles:>12,}{cycles / total:>8.1%}"
+        yield "No board has confirmed these times; expect about 10 % (docs/cycles.md). `gossamer bench` measures one."
+
+    def values(self) -> dict[str, Any]:
+        """Return the same for JSON."""
+        return {
+            "model": self.program.file,
+            "modelled": True,
+            "cores": self.program.settings.cores,
+            "boards": [
+                {
+                    **asdict(board),
+                    "cycles": timing.counts.cycles,
+                    "cold_cycles": timing.cold.cycles,
+                    "ms": board.ms(timing.counts.cycles),
+                }
+                for board, timing in self.timings.items()
+            ],
+            "operators": [asdict(row) for row in self.rows()],
+        }
+
+
+def report(job: Job, board: Board, invocations: int) -> Report:
+    """Time the first invocations of a job. Raises ToolchainError."""
+    boards = list(dict.fromkeys([board, *_COMPARED, _in_ram(board)]))
+
+    def timed(one: Board) -> Timing:
+        return time_job(job, one, invocations=invocations, second_core=job.program.settings.cores == 2)
+
+    with ThreadPoolExecutor(processors()) as pool:
+        return Report(job.program, board, dict(zip(boards, pool.map(timed, boards), strict=True)))
+
+
+def uses_vectors(program: Program, number: int) -> bool:
+    """Tell whether a call runs routines that were written for the ESP32-S3."""
+    operator = program.calls[number].operator
+    return any(choice.operator is operator and not choice.reason for choice in program.choices)
+
+
+def _in_ram(board: Board) -> Board:
+    return replace(board, constants="ram")
+
+
+def _ms(board: Board, cycles: int) -> str:
+    ms = board.ms(cycles)
+    return f"{ms:>11,.{3 if ms < 1 else 2 if ms < 100 else 0}f} ms"
