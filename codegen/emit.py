@@ -305,7 +305,7 @@ class _Source:
         else:
             lines += ["", remark]
         lines += self._constants(map(self.program.layout.of, call.inputs))
-        names = []
+        names: list[str] = []
         structs = call.halves if isinstance(call, Split) else [call.parameters]
         for struct, own in zip(structs, (label, f"{label}b"), strict=False):
             values = list(_literals.wrapped(self._members(struct, own, lines)))
