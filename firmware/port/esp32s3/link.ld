@@ -4,7 +4,7 @@
 ENTRY(gs_entry)
 
 /* `gossamer bench` takes more, up to the ROM's stack at 0x3FCE9700, as ESP-IDF's bootloader does. */
-GS_CODE_BYTES = DEFINED(GS_CODE_BYTES) ? GS_CODE_BYTES : 72K;
+GS_CODE_BYTES = DEFINED(GS_CODE_BYTES) ? GS_CODE_BYTES : 92K;
 GS_DATA_BYTES = DEFINED(GS_DATA_BYTES) ? GS_DATA_BYTES : 192K;
 
 MEMORY
