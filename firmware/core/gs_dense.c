@@ -74,3 +74,6 @@ void gs_dense_backward(const gs_layer_t *layer, const float *w, const float *dz,
         gs_below_take(below, from, sum, columns);
     }
 }
+
+#define GS_PARTS
+#include "gs_sparse.c"

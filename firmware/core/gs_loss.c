@@ -2,6 +2,7 @@
 
 #include "gs_inline.h"
 #include "gs_math.h"
+#include "gs_short_math.h"
 
 /* Here and below, loops over `lanes`, a constant, are those that become vectors. */
 GS_INLINE void exponentials(float *z, size_t stride, uint32_t classes, const uint32_t lanes, gs_losses_t *losses)
@@ -46,7 +47,7 @@ GS_INLINE void gradients(float *z, size_t stride, uint32_t classes, const uint32
         float *row = z + i * stride;
         GS_SIDE_BY_SIDE for (uint32_t s = 0; s < lanes; ++s)
         {
-            const float p = row[s] / losses->sum[s];
+            const float p = gs_short_divide(row[s], losses->sum[s]);
             row[s] = (i == losses->label[s] ? p - 1.0f : p) * share;
         }
     }

@@ -5,10 +5,12 @@
 #include "gs_conv.h"
 #include "gs_dense.h"
 #include "gs_depthwise.h"
+#include "gs_loops.h"
 #include "gs_math.h"
 #include "gs_norm.h"
 #include "gs_pool.h"
 #include "gs_product.h"
+#include "gs_sparse.h"
 #include "gs_task.h"
 
 /* --- memory and initial parameters ------------------------------------------------------------------------------ */
@@ -87,19 +89,23 @@ void gs_nn_init(const gs_model_t *model, uint32_t init, const uint32_t seed[2], 
 
 /* --- one sample through all layers ------------------------------------------------------------------------------ */
 
+#define MASK_WORDS (GS_TUNED ? 16u : 1u)
+
 /* The draws of one sample (SPEC.md 3.4): those of layer l start at first + layer->at. */
 typedef struct {
     gs_rng_t *rng;
     uint32_t first;
+    uint32_t masks[MASK_WORDS]; /* a bit per draw: what was dropped, so that the way back need not draw again */
 } drops_t;
 
 /* A sample on its way. */
 typedef struct {
     const gs_model_t *model;
     const float *w;
-    const drops_t *drops; /* NULL: not in training */
-    float *values;        /* the input, and the output of each layer; on the way back the gradients by them */
+    drops_t *drops; /* NULL: not in training */
+    float *values;  /* the input, and the output of each layer; on the way back the gradients by them */
     float *scratch;
+    gs_sparse_choice_t *choices; /* by layer, for a batch; NULL: no zeros are skipped */
 } pass_t;
 
 /* W and b of a layer; NULL if it has none. */
@@ -114,15 +120,49 @@ static float *input_of(const pass_t *pass, uint32_t l)
     return pass->values + (l ? pass->model->layer[l - 1].value : pass->model->input);
 }
 
-/* DROPOUT of outputs, and of gradients by them; `to` may be `from`. */
-static void drop(const gs_layer_t *layer, const drops_t *drops, const float *from, float *to)
+#if GS_TUNED
+/* Bit i tells whether draw first + i drops its number, for up to 32 draws. */
+static uint32_t draw_mask(gs_rng_t *rng, uint32_t first, uint32_t count, uint32_t rate24)
+{
+    uint32_t mask = 0;
+    for (uint32_t i = 0; i < count; i += 4 - (first + i) % 4) {
+        uint32_t four = 0;
+        (void)gs_rng_at(rng, first + i);
+        GS_UNROLL for (uint32_t k = 0; k < 4; ++k)
+        {
+            four |= ((rng->words[k] >> 8) - rate24) >> 31 << k;
+        }
+        mask |= four >> (first + i) % 4 << i;
+    }
+    return mask;
+}
+#endif
+
+/* DROPOUT of outputs, and on the way back of the gradients by them; `to` may be `from`. */
+static void drop(const gs_layer_t *layer, drops_t *drops, const float *from, float *to, bool is_back)
 {
     const float keep = 1.0f - (float)layer->option * 0x1p-24f;
     const float scale = 1.0f / keep;
     const uint32_t first = drops->first + layer->at;
+#if GS_TUNED
+    const uint32_t count = gs_layer_outputs(layer);
+    for (uint32_t e = 0; e < count; e += 32) {
+        const uint32_t word = (layer->at + e) / 32;
+        const uint32_t part = count - e < 32 ? count - e : 32;
+        const bool is_kept = layer->at % 32 == 0 && word < MASK_WORDS; /* then no other layer uses the word */
+        const uint32_t mask =
+            is_kept && is_back ? drops->masks[word] : draw_mask(drops->rng, first + e, part, layer->option);
+        if (is_kept) {
+            drops->masks[word] = mask;
+        }
+        gs_loop_drop(to + e, from + e, scale, mask, part);
+    }
+#else
+    (void)is_back;
     for (uint32_t e = 0; e < gs_layer_outputs(layer); ++e) {
         to[e] = gs_rng_chance(gs_rng_at(drops->rng, first + e), layer->option) ? 0.0f : from[e] * scale;
     }
+#endif
 }
 
 static void forward_layer(const pass_t *pass, uint32_t l)
@@ -132,6 +172,11 @@ static void forward_layer(const pass_t *pass, uint32_t l)
     const float *x = input_of(pass, l);
     float *z = pass->values + layer->value;
     const uint32_t count = gs_layer_outputs(layer);
+#if GS_TUNED
+    if (pass->choices && gs_sparse_forward(layer, w, x, z, &pass->choices[l])) {
+        return;
+    }
+#endif
     switch (layer->kind) {
     case GS_KIND_DENSE:
         gs_dense_forward(layer, w, x, z);
@@ -155,22 +200,26 @@ static void forward_layer(const pass_t *pass, uint32_t l)
     }
     default: /* FLATTEN, DROPOUT */
         if (layer->kind == GS_KIND_DROPOUT && pass->drops) {
-            drop(layer, pass->drops, x, z);
+            drop(layer, pass->drops, x, z, false);
         } else if (!layer->in_place) {
             memcpy(z, x, count * sizeof *z);
         }
         break;
     }
+#if GS_TUNED
+    gs_loop_gate(z, z, layer->relu ? count : 0);
+#else
     for (uint32_t i = 0; layer->relu && i < count; ++i) {
         z[i] = z[i] > 0.0f ? z[i] : 0.0f;
     }
+#endif
 }
 
 /* Convert a sample and compute the output of every layer; returns the logits. */
 static float *forward(const pass_t *pass, const gs_samples_t *samples, uint32_t row)
 {
     const gs_model_t *model = pass->model;
-    gs_samples_read(samples, (size_t)row * model->inputs, model->inputs, input_of(pass, 0));
+    (GS_TUNED ? gs_loop_read : gs_samples_read)(samples, (size_t)row * model->inputs, model->inputs, input_of(pass, 0));
     for (uint32_t l = 0; l < model->layers; ++l) {
         forward_layer(pass, l);
     }
@@ -199,6 +248,11 @@ static void backward_layer(const pass_t *pass, uint32_t l, float *g, float *othe
     float *own = gs_layer_learns(layer) ? g + layer->at : NULL;
     const gs_below_t place = below_of(pass, l, others);
     const gs_below_t *below = l > pass->model->lowest ? &place : NULL;
+#if GS_TUNED
+    if (gs_sparse_backward(layer, w, dz, x, own, below, &pass->choices[l])) {
+        return;
+    }
+#endif
     switch (layer->kind) {
     case GS_KIND_DENSE:
         gs_dense_backward(layer, w, dz, x, own, below);
@@ -214,7 +268,7 @@ static void backward_layer(const pass_t *pass, uint32_t l, float *g, float *othe
         gs_pool_backward(layer, dz, x, below, pass->scratch);
         return;
     case GS_KIND_DROPOUT:
-        drop(layer, pass->drops, dz, dz);
+        drop(layer, pass->drops, dz, dz, true);
         break;
     default:
         break;
@@ -237,7 +291,12 @@ static void backward_layer(const pass_t *pass, uint32_t l, float *g, float *othe
 static float sample_gradient(const pass_t *pass, const gs_samples_t *samples, uint32_t row, float inv, float *g)
 {
     const gs_model_t *model = pass->model;
+#if GS_TUNED
+    float *others[GS_LAYERS_MAX];
+    memset(others, 0, model->layers * sizeof *others);
+#else
     float *others[GS_LAYERS_MAX] = {NULL};
+#endif
     const float *logits = forward(pass, samples, row);
     gs_losses_t losses = {.label = {samples->labels[row]}};
     memcpy(pass->scratch, logits, model->classes * sizeof *logits);
@@ -251,6 +310,8 @@ static float sample_gradient(const pass_t *pass, const gs_samples_t *samples, ui
 }
 
 /* --- batches ---------------------------------------------------------------------------------------------------- */
+
+#define CHOICES (GS_TUNED ? GS_LAYERS_MAX : 1)
 
 /* The next samples of a batch whose losses are computed side by side. */
 static uint32_t some_of(const gs_batch_t *batch, uint32_t first, gs_losses_t *losses)
@@ -268,6 +329,11 @@ float gs_nn_gradient(const gs_model_t *model, const float *w, const gs_batch_t *
 {
     const float inv = 1.0f / (float)batch->count;
     float loss = 0.0f;
+#if GS_TUNED
+    if (gs_model_is_perceptron(model) && gs_sparse_gradient(model, w, batch, &loss, g, scratch)) {
+        return loss / (float)batch->count;
+    }
+#endif
     if (gs_model_is_perceptron(model)) {
         float *z = gs_perceptron_forward(model, w, batch, scratch);
         for (uint32_t first = 0; first < batch->count; first += GS_LANES) {
@@ -282,9 +348,14 @@ float gs_nn_gradient(const gs_model_t *model, const float *w, const gs_batch_t *
         gs_perceptron_backward(model, w, batch, g, scratch);
         return loss / (float)batch->count;
     }
+#if GS_TUNED
+    gs_loop_clear(g, model->parameters);
+#else
     memset(g, 0, model->parameters * sizeof *g);
-    drops_t drops = {dropout, first_draw};
-    const pass_t pass = {model, w, &drops, scratch, scratch + model->values};
+#endif
+    gs_sparse_choice_t choices[CHOICES] = {{0}};
+    drops_t drops = {dropout, first_draw, {0}};
+    const pass_t pass = {model, w, &drops, scratch, scratch + model->values, choices};
     for (uint32_t s = 0; s < batch->count; ++s, drops.first += model->dropped) {
         loss = loss + sample_gradient(&pass, batch->samples, gs_batch_row(batch, s), inv, g);
     }
@@ -295,7 +366,13 @@ void gs_nn_evaluate(const gs_model_t *model, const float *w, const gs_batch_t *b
                     float *scratch)
 {
     const bool perceptron = gs_model_is_perceptron(model);
-    const pass_t pass = {model, w, NULL, scratch, scratch + model->values};
+#if GS_TUNED
+    if (perceptron && gs_sparse_evaluate(model, w, batch, loss, correct, scratch)) {
+        return;
+    }
+#endif
+    gs_sparse_choice_t choices[CHOICES] = {{0}};
+    const pass_t pass = {model, w, NULL, scratch, scratch + model->values, choices};
     const gs_task_t *task = gs_task_of(model);
     float *const logits = perceptron ? gs_perceptron_forward(model, w, batch, scratch) : NULL;
     for (uint32_t first = 0, count; first < batch->count; first += count) {
@@ -319,7 +396,7 @@ uint32_t gs_nn_guess(const gs_model_t *model, const float *w, const gs_samples_t
                      float *scratch)
 {
     const gs_batch_t batch = {samples, NULL, 0, 1};
-    const pass_t pass = {model, w, NULL, scratch, scratch + model->values};
+    const pass_t pass = {model, w, NULL, scratch, scratch + model->values, NULL};
     const bool perceptron = gs_model_is_perceptron(model);
     float *logits = perceptron ? gs_perceptron_forward(model, w, &batch, scratch) : forward(&pass, samples, 0);
     return gs_task_of(model)->answer(logits, perceptron ? gs_perceptron_row(1) : 1, model->classes, probability);
@@ -327,7 +404,7 @@ uint32_t gs_nn_guess(const gs_model_t *model, const float *w, const gs_samples_t
 
 void gs_nn_widen(const gs_model_t *model, const float *w, const gs_samples_t *samples, float *ranges, float *scratch)
 {
-    const pass_t pass = {model, w, NULL, scratch, scratch + model->values};
+    const pass_t pass = {model, w, NULL, scratch, scratch + model->values, NULL};
     gs_samples_read(samples, 0, model->inputs, input_of(&pass, 0));
     for (uint32_t l = 0; l < model->layers; ++l, ranges += 2) {
         const float *z = scratch + model->layer[l].value;

@@ -2,7 +2,9 @@
 
 #include <string.h>
 
+#include "gs_loops.h"
 #include "gs_math.h"
+#include "gs_short_math.h"
 
 #define POWERS 2u /* pow1 and pow2 stand ahead of ADAM's m and v */
 
@@ -25,6 +27,40 @@ void gs_optimizer_reset(const gs_optimizer_t *optimizer, uint32_t parameters, fl
         state[1] = 1.0f;
     }
 }
+
+#if GS_TUNED
+
+#define BLOCK 64u /* parameters whose steps are held at a time */
+
+/* w - lr * step is w + (-lr) * step, to the bit. */
+static void step_sgd(const gs_optimizer_t *optimizer, uint32_t parameters, float lr, float *w, const float *g, float *v)
+{
+    const bool decays = optimizer->weight_decay != 0.0f;
+    for (uint32_t first = 0, count; first < parameters; first += count) {
+        float decayed[BLOCK];
+        const float *step = g + first;
+        count = decays && parameters - first > BLOCK ? BLOCK : parameters - first;
+        if (decays) {
+            gs_loop_add(decayed, step, optimizer->weight_decay, w + first, count);
+            step = decayed;
+        }
+        if (optimizer->momentum != 0.0f) {
+            gs_loop_add(v + first, step, optimizer->momentum, v + first, count);
+            step = v + first;
+        }
+        gs_loop_add(w + first, w + first, -lr, step, count);
+    }
+}
+
+/* A function of its own, so that the integer arithmetic has all registers. */
+__attribute__((noinline)) static void divide_by_roots(const float *pairs, float epsilon, float *steps, uint32_t count)
+{
+    for (const float *end = steps + count; steps < end; ++steps, pairs += 2) {
+        *steps = gs_short_divide(pairs[0], gs_short_sqrt(pairs[1]) + epsilon);
+    }
+}
+
+#else
 
 static void step_sgd(const gs_optimizer_t *optimizer, uint32_t parameters, float lr, float *w, const float *g, float *v)
 {
@@ -49,6 +85,8 @@ static void step_sgd(const gs_optimizer_t *optimizer, uint32_t parameters, float
     }
 }
 
+#endif
+
 static void step_adam(const gs_optimizer_t *optimizer, uint32_t parameters, float lr, float *w, const float *g,
                       float *state)
 {
@@ -64,12 +102,29 @@ static void step_adam(const gs_optimizer_t *optimizer, uint32_t parameters, floa
     state[1] = state[1] * beta2;
     const float a = lr / (1.0f - state[0]);
     const float c = 1.0f / (1.0f - state[1]);
+#if GS_TUNED
+    const gs_loop_adam_t adam = {beta1, rest1, beta2, rest2, a, c};
+    for (uint32_t first = 0; first < parameters; first += BLOCK) {
+        const uint32_t count = parameters - first < BLOCK ? parameters - first : BLOCK;
+        float steps[BLOCK];
+        float pairs[2 * BLOCK];
+        const float *slopes = g + first;
+        if (weight_decay != 0.0f) {
+            gs_loop_add(steps, slopes, weight_decay, w + first, count);
+            slopes = steps;
+        }
+        gs_loop_moments(&adam, slopes, m + first, v + first, pairs, count);
+        divide_by_roots(pairs, epsilon, steps, count);
+        gs_loop_add(w + first, w + first, -1.0f, steps, count);
+    }
+#else
     for (uint32_t p = 0; p < parameters; ++p) {
         const float slope = weight_decay != 0.0f ? g[p] + weight_decay * w[p] : g[p];
         m[p] = beta1 * m[p] + rest1 * slope;
         v[p] = beta2 * v[p] + rest2 * (slope * slope);
         w[p] = w[p] - (a * m[p]) / (gs_sqrtf(v[p] * c) + epsilon);
     }
+#endif
 }
 
 void gs_optimizer_step(const gs_optimizer_t *optimizer, uint32_t parameters, float lr, float *w, const float *g,

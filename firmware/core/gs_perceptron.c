@@ -157,3 +157,6 @@ void gs_perceptron_backward(const gs_model_t *model, const float *w, const gs_ba
 }
 
 #endif
+
+#define GS_PARTS
+#include "gs_sparse_perceptron.c"

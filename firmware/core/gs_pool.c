@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "gs_lanes.h"
+#include "gs_loops.h"
+#include "gs_short_math.h"
 
 #if GS_LANES > 1
 
@@ -136,6 +138,75 @@ static float window_size(gs_range_t k_ys, gs_range_t k_xs)
     return (float)((k_ys.end - k_ys.first) * (k_xs.end - k_xs.first));
 }
 
+#if GS_TUNED
+
+/* List the taps of a whole window of up to GS_LOOP_TAPS; the last one repeats. Returns false for larger windows. */
+static bool list_taps(const gs_layer_t *layer, uint32_t tap_bytes[GS_LOOP_TAPS])
+{
+    const uint32_t taps = layer->y.kernel * layer->x.kernel;
+    for (uint32_t t = 0; t < GS_LOOP_TAPS; ++t) {
+        const uint32_t tap = t < taps ? t : taps - 1;
+        const uint32_t position = tap / layer->x.kernel * layer->x.in + tap % layer->x.kernel;
+        tap_bytes[t] = position * layer->channels * (uint32_t)sizeof(float);
+    }
+    return taps <= GS_LOOP_TAPS;
+}
+
+/* Whether every window lies inside the input. */
+static bool is_whole(const gs_axis_t *axis)
+{
+    return axis->before == 0 && (axis->out - 1) * axis->stride + axis->kernel <= axis->in;
+}
+
+/* POOL_MAX with small windows in one loop per position. Returns false for other layers. */
+static bool pool_small(const gs_layer_t *layer, const float *x, float *z)
+{
+    uint32_t tap_bytes[GS_LOOP_TAPS];
+    if (layer->kind != GS_KIND_POOL_MAX || !is_whole(&layer->y) || !is_whole(&layer->x) ||
+        !list_taps(layer, tap_bytes)) {
+        return false;
+    }
+    for (uint32_t v = 0; v < layer->y.out; ++v) {
+        for (uint32_t u = 0; u < layer->x.out; ++u, z += layer->channels) {
+            const float *window = input_of(layer, x, v, u, 0, 0);
+            gs_loop_maxima(z, window, window, tap_bytes, layer->channels);
+        }
+    }
+    return true;
+}
+
+/* One window of all channels. A maximum takes up to three taps of a row at a time; a tap that repeats changes nothing. */
+static void pool_in_loops(const gs_layer_t *layer, const float *x, uint32_t v, uint32_t u, float *z)
+{
+    const uint32_t channels = layer->channels;
+    const gs_range_t k_ys = gs_axis_taps(&layer->y, v);
+    const gs_range_t k_xs = gs_axis_taps(&layer->x, u);
+    if (layer->kind == GS_KIND_POOL_MAX) {
+        const uint32_t bytes = channels * (uint32_t)sizeof(float);
+        const float *first = input_of(layer, x, v, u, k_ys.first, k_xs.first);
+        for (uint32_t k_y = k_ys.first; k_y < k_ys.end; ++k_y) {
+            for (uint32_t k_x = k_xs.first; k_x < k_xs.end; k_x += GS_LOOP_TAPS - 1, first = z) {
+                const uint32_t left = k_xs.end - k_x;
+                const uint32_t tap_bytes[GS_LOOP_TAPS] = {0, 0, left > 1 ? bytes : 0, left > 2 ? 2 * bytes : 0};
+                gs_loop_maxima(z, first, input_of(layer, x, v, u, k_y, k_x), tap_bytes, channels);
+            }
+        }
+        return;
+    }
+    gs_loop_clear(z, channels);
+    for (uint32_t k_y = k_ys.first; k_y < k_ys.end; ++k_y) {
+        for (uint32_t k_x = k_xs.first; k_x < k_xs.end; ++k_x) {
+            gs_loop_add(z, z, 1.0f, input_of(layer, x, v, u, k_y, k_x), channels);
+        }
+    }
+    const float count = window_size(k_ys, k_xs);
+    for (uint32_t c = 0; c < channels; ++c) {
+        z[c] = gs_short_divide(z[c], count);
+    }
+}
+
+#endif
+
 /* One window of all channels. */
 static void pool(const gs_layer_t *layer, const float *x, uint32_t v, uint32_t u, float *restrict z)
 {
@@ -172,9 +243,18 @@ static void pool(const gs_layer_t *layer, const float *x, uint32_t v, uint32_t u
 
 void gs_pool_forward(const gs_layer_t *layer, const float *x, float *z)
 {
+#if GS_TUNED
+    if (pool_small(layer, x, z)) {
+        return;
+    }
+#endif
     for (uint32_t v = 0; v < layer->y.out; ++v) {
         for (uint32_t u = 0; u < layer->x.out; ++u) {
+#if GS_TUNED
+            (layer->kind == GS_KIND_POOL_MAX || layer->channels >= 4 ? pool_in_loops : pool)(layer, x, v, u, z);
+#else
             pool(layer, x, v, u, z);
+#endif
             z += layer->channels;
         }
     }
@@ -211,7 +291,7 @@ static void prepare(const gs_layer_t *layer, float *dz, const float *x, float *r
             }
             const float count = window_size(gs_axis_taps(&layer->y, v), gs_axis_taps(&layer->x, u));
             for (uint32_t c = 0; c < layer->channels; ++c) {
-                dz[at + c] = dz[at + c] / count;
+                dz[at + c] = gs_short_divide(dz[at + c], count);
             }
         }
     }
@@ -246,9 +326,20 @@ static void pass_to_maximum(const gs_layer_t *layer, float *window, float dz, bo
 
 static void pass_to_maxima(const gs_layer_t *layer, const float *dz, const gs_below_t *below)
 {
+#if GS_TUNED
+    uint32_t tap_bytes[GS_LOOP_TAPS];
+    const bool is_small = list_taps(layer, tap_bytes);
+#endif
     for (size_t y = 0; y < layer->y.in; y += layer->y.stride) {
         for (size_t x = 0; x < layer->x.in; x += layer->x.stride) {
             float *window = below->values + (y * layer->x.in + x) * layer->channels;
+#if GS_TUNED
+            if (is_small) {
+                gs_loop_pass_to_maxima(window, tap_bytes, dz, layer->channels, below->relu);
+                dz += layer->channels;
+                continue;
+            }
+#endif
             for (uint32_t c = 0; c < layer->channels; ++c) {
                 pass_to_maximum(layer, window + c, *dz++, below->relu);
             }

@@ -120,3 +120,4 @@ void gs_product_add(const gs_product_t *p)
 
 #define GS_PARTS
 #include "gs_panel.c"
+#include "gs_terms.c"

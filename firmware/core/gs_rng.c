@@ -3,11 +3,15 @@
 #include <string.h>
 
 #include "gs_inline.h"
+#include "gs_tuned.h"
 
 void gs_rng_philox(const uint32_t seed[2], const uint32_t counter[4], uint32_t out[4])
 {
     uint32_t x0 = counter[0], x1 = counter[1], x2 = counter[2], x3 = counter[3];
     uint32_t k0 = seed[0], k1 = seed[1];
+#if GS_TUNED && defined(__GNUC__)
+#pragma GCC unroll 10
+#endif
     for (int round = 0; round < 10; ++round) {
         const uint64_t a = (uint64_t)0xd2511f53u * x0;
         const uint64_t b = (uint64_t)0xcd9e8d57u * x2;

@@ -1,0 +1,359 @@
+#include "gs_sparse.h"
+
+#include "gs_panel.h"
+#include "gs_terms.h"
+
+#if defined(GS_PARTS) && GS_TUNED /* a part of gs_dense.c */
+
+#define TERMS 80u  /* inputs that are listed at a time */
+#define SLOPES 32u /* gradients by outputs that are listed at a time */
+#define STRIP 24u  /* rows of a panel */
+#define BELOW 128u /* inputs whose gradients are summed at a time */
+
+/* The panels of gs_conv.c take fewer cycles per product, and win where more sixteenths than these are not zero. Lists
+   always win over gs_dense.c. */
+#define FORWARD_DENSITY_MOST 9u
+#define BACKWARD_DENSITY_MOST 8u
+
+static void take_gradients(const gs_below_t *below, size_t at, const float *gradients, uint32_t count)
+{
+    if (below->relu && !below->others) {
+        gs_loop_gate(below->values + at, gradients, count);
+    } else if (count % 4 == 0 && !below->others) {
+        gs_loop_copy_fours(below->values + at, gradients, count / 4);
+    } else {
+        gs_below_take(below, at, gradients, count);
+    }
+}
+
+/* --- DENSE ------------------------------------------------------------------------------------------------------ */
+
+static void sparse_dense_forward(const gs_layer_t *layer, const float *w, const float *x, float *z)
+{
+    const uint32_t inputs = gs_layer_inputs(layer);
+    gs_term_t room[TERMS];
+    gs_terms_sums_t sums = {w + layer->weights, w, z, (size_t)inputs * GS_FLOAT_BYTES, layer->outputs, false};
+    for (uint32_t first = 0; first < inputs; first += TERMS, sums.start = z) {
+        sums.relu = layer->relu && inputs - first <= TERMS;
+        gs_terms_sum(&sums, gs_terms_of(room, x, first, gs_panel_next(inputs, first, TERMS)));
+    }
+}
+
+static void sparse_dense_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g)
+{
+    const uint32_t inputs = gs_layer_inputs(layer);
+    gs_term_t room[TERMS];
+    gs_term_t slope_room[SLOPES];
+    for (uint32_t o = 0; o < layer->outputs; o += SLOPES) {
+        const gs_terms_t slopes = gs_terms_of(slope_room, dz, o, gs_panel_next(layer->outputs, o, SLOPES));
+        gs_loop_scatter(g + layer->weights, slopes.first, slopes.count);
+        for (uint32_t first = 0; first < inputs; first += TERMS) {
+            gs_terms_outer(g, inputs, slopes, gs_terms_of(room, x, first, gs_panel_next(inputs, first, TERMS)));
+        }
+    }
+}
+
+static void sparse_dense_down(const gs_layer_t *layer, const float *w, const float *dz, const gs_below_t *below)
+{
+    const uint32_t inputs = gs_layer_inputs(layer);
+    const uint32_t row_bytes = inputs * GS_FLOAT_BYTES;
+    gs_term_t room[SLOPES];
+    float dx[BELOW];
+    for (uint32_t first = 0; first < inputs; first += BELOW) {
+        const gs_terms_sums_t sums = {dx, w + first, dx, GS_FLOAT_BYTES, gs_panel_next(inputs, first, BELOW), false};
+        gs_loop_clear(dx, sums.columns);
+        for (uint32_t o = 0; o < layer->outputs; o += SLOPES) {
+            const uint32_t count = gs_panel_next(layer->outputs, o, SLOPES);
+            const gs_term_t *end = gs_loop_list(room, dz + o, count, o * row_bytes, row_bytes);
+            gs_terms_sum(&sums, (gs_terms_t){room, (uint32_t)(end - room)});
+        }
+        take_gradients(below, first, dx, sums.columns);
+    }
+}
+
+/* --- CONV ------------------------------------------------------------------------------------------------------- */
+
+/* What a window reads along one axis, in units of positions (y) or floats (x). */
+typedef struct {
+    uint32_t in;   /* the first unit of the input */
+    uint32_t tap;  /* the first unit of the filter */
+    int32_t count; /* 0 or less: nothing */
+} span_t;
+
+/* Clip a window of `length` units, whose first one is at `start`, to a range of the input. */
+GS_INLINE span_t clip(int32_t start, uint32_t length, gs_range_t inside)
+{
+    const int32_t first = start > (int32_t)inside.first ? start : (int32_t)inside.first;
+    const int32_t end = start + (int32_t)length < (int32_t)inside.end ? start + (int32_t)length : (int32_t)inside.end;
+    return (span_t){(uint32_t)first, (uint32_t)(first - start), end - first};
+}
+
+GS_INLINE span_t rows_at(const gs_axis_t *y, uint32_t v, gs_range_t inside)
+{
+    return clip((int32_t)(v * y->stride) - (int32_t)y->before, y->kernel, inside);
+}
+
+/* Sum a window that may have more terms than one list holds. */
+static void sum_large_window(const gs_terms_sums_t *whole, gs_term_t *room, const float *x, uint32_t at, uint32_t run,
+                             uint32_t lines, uint32_t x_line, uint32_t w_line)
+{
+    gs_terms_sums_t sums = *whole;
+    uint32_t listed = 0;
+    sums.relu = false;
+    for (uint32_t line = 0; line < lines; ++line) {
+        for (uint32_t k = 0, count; k < run; k += count) {
+            if (listed > TERMS - 16) {
+                gs_terms_sum(&sums, (gs_terms_t){room, listed});
+                sums.start = sums.c;
+                listed = 0;
+            }
+            count = gs_panel_next(run, k, TERMS - listed);
+            const uint32_t at_bytes = (at + line * w_line + k) * GS_FLOAT_BYTES;
+            const float *from = x + (size_t)line * x_line + k;
+            listed = (uint32_t)(gs_loop_list(room + listed, from, count, at_bytes, GS_FLOAT_BYTES) - room);
+        }
+    }
+    sums.relu = whole->relu;
+    gs_terms_sum(&sums, (gs_terms_t){room, listed});
+}
+
+static void sparse_conv_forward(const gs_layer_t *layer, const float *w, const float *x, float *z)
+{
+    const uint32_t x_line = layer->x.in * layer->channels;
+    const uint32_t w_line = layer->x.kernel * layer->channels;
+    const uint32_t filter = layer->y.kernel * w_line;
+    const int32_t step = (int32_t)(layer->x.stride * layer->channels);
+    gs_term_t room[TERMS];
+    gs_terms_sums_t sums = {w + layer->weights, w, z, (size_t)filter * GS_FLOAT_BYTES, layer->outputs, layer->relu};
+    for (uint32_t v = 0; v < layer->y.out; ++v) {
+        const span_t ys = rows_at(&layer->y, v, (gs_range_t){0, layer->y.in});
+        const float *row = x + (size_t)ys.in * x_line;
+        const uint32_t at = ys.tap * w_line;
+        int32_t start = -(int32_t)(layer->x.before * layer->channels);
+        for (uint32_t left = layer->x.out; left > 0; --left, start += step, sums.c += sums.columns) {
+            const span_t xs = clip(start, w_line, (gs_range_t){0, x_line});
+            if (filter > TERMS) {
+                sum_large_window(&sums, room, row + xs.in, at + xs.tap, (uint32_t)xs.count, (uint32_t)ys.count, x_line,
+                                 w_line);
+                continue;
+            }
+            const gs_term_t *end = gs_loop_list_lines(room, row + xs.in, at + xs.tap, (uint32_t)xs.count,
+                                                      (uint32_t)ys.count, x_line, w_line);
+            const gs_terms_t terms = {room, (uint32_t)(end - room)};
+            if (sums.columns == GS_LOOP_SUMS) { /* a call would cost as much as the few terms of a first layer */
+                gs_terms_sum_columns(&sums, terms, 0, GS_LOOP_SUMS);
+            } else {
+                gs_terms_sum(&sums, terms);
+            }
+        }
+    }
+}
+
+/* All products, for a multiple of GS_LOOP_SUMS outputs: a strip of their filters is copied to a panel, and goes through
+   every window. */
+static void panel_conv_forward(const gs_layer_t *layer, const float *w, const float *x, float *z)
+{
+    const uint32_t outputs = layer->outputs;
+    const uint32_t x_line = layer->x.in * layer->channels;
+    const uint32_t w_line = layer->x.kernel * layer->channels;
+    const uint32_t filter = layer->y.kernel * w_line;
+    const uint32_t floats = gs_layer_outputs(layer);
+    const int32_t step = (int32_t)(layer->x.stride * layer->channels);
+    gs_loop_row_t panel[STRIP];
+    gs_loop_repeat(z, w + layer->weights, outputs, floats);
+    for (uint32_t o = 0; o < outputs; o += GS_LOOP_SUMS) {
+        for (uint32_t k = 0, count; k < filter; k += count) {
+            const uint32_t k_y = k / w_line;
+            const gs_range_t vs = gs_axis_outputs(&layer->y, k_y);
+            count = gs_panel_next(w_line, k % w_line, STRIP);
+            gs_loop_fill(panel, w + (size_t)o * filter + k, (size_t)filter * GS_FLOAT_BYTES, count);
+            for (uint32_t v = vs.first; v < vs.end; ++v) {
+                const float *row = x + (size_t)(v * layer->y.stride + k_y - layer->y.before) * x_line;
+                size_t at = (size_t)v * layer->x.out * outputs + o;
+                int32_t start = (int32_t)(k % w_line) - (int32_t)(layer->x.before * layer->channels);
+                for (uint32_t left = layer->x.out; left > 0; --left, start += step, at += outputs) {
+                    const span_t xs = clip(start, count, (gs_range_t){0, x_line});
+                    if (xs.count > 0) {
+                        gs_loop_dot_panel(z + at, row + xs.in, panel + xs.tap, (uint32_t)xs.count);
+                    }
+                }
+            }
+        }
+    }
+    gs_loop_gate(z, z, layer->relu ? floats : 0);
+}
+
+/* On the way back, each gradient by an output that is not +0 adds a multiple of one rectangle to another: of the window
+   to the filter's gradient, or of the filter to the window's. Either way every sum gets its terms in the order (y, x, o). */
+typedef struct {
+    uint32_t filter; /* floats of W per output */
+    uint32_t x_line_bytes;
+    uint32_t w_line_bytes;
+    uint32_t lines;
+} rectangles_t;
+
+/* With `to_filters`, `to` is in the first filter and `from` in the window; otherwise it is the other way round. */
+GS_INLINE void add_strips(rectangles_t r, const bool to_filters, float *to, const float *from, const uint32_t width,
+                          const gs_term_t *slope, const gs_term_t *end)
+{
+    do {
+        const size_t at_bytes = (size_t)slope->at_bytes * r.filter;
+        if (to_filters) {
+            gs_loop_add_lines(gs_loop_to(to, at_bytes), r.w_line_bytes, slope->factor, from, r.x_line_bytes, width,
+                              r.lines);
+        } else {
+            gs_loop_add_lines(to, r.x_line_bytes, slope->factor, gs_loop_from(from, at_bytes), r.w_line_bytes, width,
+                              r.lines);
+        }
+    } while (++slope < end);
+}
+
+GS_INLINE void add_rectangles(rectangles_t r, const bool to_filters, float *to, const float *from, uint32_t run,
+                              const gs_term_t *slopes, const gs_term_t *end)
+{
+    for (; run >= 8; run -= 8, to += 8, from += 8) {
+        add_strips(r, to_filters, to, from, 8, slopes, end);
+    }
+    if (run == 3) {
+        add_strips(r, to_filters, to, from, 3, slopes, end);
+        return;
+    }
+    if (run & 4) {
+        add_strips(r, to_filters, to, from, 4, slopes, end);
+    }
+    if (run & 2) {
+        add_strips(r, to_filters, to + (run & 4), from + (run & 4), 2, slopes, end);
+    }
+    if (run & 1) {
+        add_strips(r, to_filters, to + run - 1, from + run - 1, 1, slopes, end);
+    }
+}
+
+/* gs_terms_of for numbers of which most are +0; returns the end of the list. */
+GS_INLINE gs_term_t *list_few(gs_term_t *room, const float *x, uint32_t first, uint32_t count)
+{
+    if (count % 4 == 0) {
+        return gs_loop_list_few(room, x + first, count / 4, first * GS_FLOAT_BYTES);
+    }
+    return gs_loop_list(room, x + first, count, first * GS_FLOAT_BYTES, GS_FLOAT_BYTES);
+}
+
+/* Go through the windows that read some rows, and some floats of each, of the input. For the gradient by W,
+   `known` is x, `sums` is g and the piece is the whole input; otherwise `known` is W and `sums` holds the piece. */
+GS_INLINE void add_windows(const gs_layer_t *layer, gs_range_t rows, gs_range_t floats, const float *dz,
+                           const float *known, float *sums, const bool is_gradient)
+{
+    const uint32_t outputs = layer->outputs;
+    const uint32_t x_line = floats.end - floats.first;
+    const uint32_t w_line = layer->x.kernel * layer->channels;
+    const uint32_t filter = layer->y.kernel * w_line;
+    const int32_t step = (int32_t)(layer->x.stride * layer->channels);
+    float *biases = sums + (is_gradient ? layer->weights : 0);
+    gs_term_t room[SLOPES];
+    rectangles_t r = {filter, x_line * GS_FLOAT_BYTES, w_line * GS_FLOAT_BYTES, 0};
+    for (uint32_t v = 0; v < layer->y.out; ++v) {
+        const span_t ys = rows_at(&layer->y, v, rows);
+        if (ys.count <= 0) {
+            continue;
+        }
+        const size_t x_at = (size_t)(ys.in - rows.first) * x_line - floats.first;
+        const size_t w_at = (size_t)ys.tap * w_line;
+        const float *slope = dz + (size_t)v * layer->x.out * outputs;
+        int32_t start = -(int32_t)(layer->x.before * layer->channels);
+        r.lines = (uint32_t)ys.count;
+        for (uint32_t left = layer->x.out; left > 0; --left, start += step, slope += outputs) {
+            const span_t xs = clip(start, w_line, floats);
+            uint32_t o = 0;
+            if (!is_gradient && xs.count <= 0) {
+                continue;
+            }
+            do {
+                const gs_term_t *end = list_few(room, slope, o, gs_panel_next(outputs, o, SLOPES));
+                if (end > room) {
+                    if (is_gradient) {
+                        gs_loop_scatter(biases, room, (uint32_t)(end - room));
+                    }
+                    add_rectangles(r, is_gradient, sums + (is_gradient ? w_at + xs.tap : x_at + xs.in),
+                                   known + (is_gradient ? x_at + xs.in : w_at + xs.tap), (uint32_t)xs.count, room, end);
+                }
+            } while ((o += SLOPES) < outputs);
+        }
+    }
+}
+
+static void sparse_conv_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g)
+{
+    add_windows(layer, (gs_range_t){0, layer->y.in}, (gs_range_t){0, layer->x.in * layer->channels}, dz, x, g, true);
+}
+
+/* The input is cut into pieces of whole rows, or of a part of one. */
+static void sparse_conv_down(const gs_layer_t *layer, const float *w, const float *dz, const gs_below_t *below)
+{
+    const uint32_t line = layer->x.in * layer->channels;
+    const uint32_t most = line < BELOW ? BELOW / line : 1;
+    float dx[BELOW];
+    for (uint32_t y = 0; y < layer->y.in; y += most) {
+        for (uint32_t first = 0; first < line; first += BELOW) {
+            const uint32_t rows = gs_panel_next(layer->y.in, y, most);
+            const uint32_t floats = gs_panel_next(line, first, BELOW);
+            gs_loop_clear(dx, rows * floats);
+            add_windows(layer, (gs_range_t){y, y + rows}, (gs_range_t){first, first + floats}, dz, w, dx, false);
+            take_gradients(below, (size_t)y * line + first, dx, rows * floats);
+        }
+    }
+}
+
+/* --- choosing --------------------------------------------------------------------------------------------------- */
+
+enum { UNDECIDED, ALL_PRODUCTS, SKIP_ZEROS };
+
+static uint8_t choose(const gs_layer_t *layer, bool may_skip, const float *factors, uint32_t count, uint32_t most)
+{
+    const bool skips = may_skip && (layer->kind == GS_KIND_DENSE || gs_terms_density(factors, count) <= most);
+    return skips ? SKIP_ZEROS : ALL_PRODUCTS;
+}
+
+bool gs_sparse_forward(const gs_layer_t *layer, const float *w, const float *x, float *z, gs_sparse_choice_t *choice)
+{
+    const bool is_conv = layer->kind == GS_KIND_CONV && layer->option == 1;
+    const bool has_panels = is_conv && layer->outputs % GS_LOOP_SUMS == 0;
+    if (choice->forward == UNDECIDED) {
+        const bool has_short_rows = layer->x.kernel * layer->channels < 8; /* too short to pay for a panel */
+        choice->may_skip = (is_conv || layer->kind == GS_KIND_DENSE) && gs_terms_may_skip(layer, w);
+        choice->forward =
+            choose(layer, choice->may_skip, x, gs_layer_inputs(layer), has_short_rows ? 16 : FORWARD_DENSITY_MOST);
+    }
+    if (choice->forward != SKIP_ZEROS) {
+        if (has_panels) {
+            panel_conv_forward(layer, w, x, z);
+        }
+        return has_panels;
+    }
+    (is_conv ? sparse_conv_forward : sparse_dense_forward)(layer, w, x, z);
+    return true;
+}
+
+bool gs_sparse_backward(const gs_layer_t *layer, const float *w, const float *dz, const float *x, float *g,
+                        const gs_below_t *below, gs_sparse_choice_t *choice)
+{
+    const bool is_conv = layer->kind == GS_KIND_CONV;
+    if (choice->backward == UNDECIDED) {
+        choice->backward = choose(layer, choice->may_skip, dz, gs_layer_outputs(layer), BACKWARD_DENSITY_MOST);
+    }
+    if (choice->backward != SKIP_ZEROS) {
+        return false;
+    }
+    if (g) {
+        /* A CONV skips only the zeros of dz, and a DENSE layer those of x too. */
+        if (!gs_loop_are_finite(x, gs_layer_inputs(layer)) || !(is_conv || gs_loop_are_finite(dz, layer->outputs))) {
+            return false;
+        }
+        (is_conv ? sparse_conv_gradient : sparse_dense_gradient)(layer, dz, x, g);
+    }
+    if (below) {
+        (is_conv ? sparse_conv_down : sparse_dense_down)(layer, w, dz, below);
+    }
+    return true;
+}
+
+#endif

@@ -1,0 +1,31 @@
+/* Layers without the products that have a factor of +0 (gs_terms.h), for tuned builds. Each function returns false where
+   that would change a bit or would not be faster; the caller then computes all products. */
+#ifndef GS_SPARSE_H
+#define GS_SPARSE_H
+
+#include "gs_below.h"
+#include "gs_model.h"
+#include "gs_samples.h"
+#include "gs_tuned.h"
+
+/* What the first sample of a batch showed about a layer. It starts as zeros and holds until the weights change. */
+typedef struct {
+    uint8_t forward;
+    uint8_t backward;
+    bool may_skip;
+} gs_sparse_choice_t;
+
+/* One sample through a DENSE layer or a CONV of one group. The contract is that of gs_dense.h, but `forward` includes
+   the layer's ReLU. With false, nothing has been written. */
+bool gs_sparse_forward(const gs_layer_t *layer, const float *w, const float *x, float *z, gs_sparse_choice_t *choice);
+bool gs_sparse_backward(const gs_layer_t *layer, const float *w, const float *dz, const float *x, float *g,
+                        const gs_below_t *below, gs_sparse_choice_t *choice);
+
+/* A batch through a perceptron, sample by sample, in gs_perceptron_scratch_floats of scratch. Both add the losses to
+   *loss. With false, *loss and *correct are unchanged, and g is undefined. */
+bool gs_sparse_gradient(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss, float *g,
+                        float *scratch);
+bool gs_sparse_evaluate(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss,
+                        uint32_t *correct, float *scratch);
+
+#endif
