@@ -17,7 +17,7 @@ from gossamer.cli._options import ERROR_EXIT, INTERRUPTED_EXIT, Commands
 from gossamer.cli.groups import data, emu, experiment, fleet, models, toolchain
 from gossamer.cli.groups.backbones import backbone
 from gossamer.cli.groups.boards import boards_, flash, monitor, selftest
-from gossamer.cli.groups.exporting import codegen, quantize_run
+from gossamer.cli.groups.exporting import bench, codegen, quantize_run
 from gossamer.cli.groups.results import compare, examples, live, logs, replay, report, study, track
 from gossamer.cli.groups.running import build, calibrate, new, run, worst
 
@@ -59,7 +59,7 @@ def _root(
 _COMMANDS: Final[tuple[Callable[..., Any], ...]] = (
     *(new, run, worst, build, calibrate),
     *(compare, replay, report, live, track, logs, examples, study),
-    *(codegen, quantize_run, backbone),
+    *(codegen, quantize_run, backbone, bench),
     *(boards_, flash, monitor, selftest),
 )
 for _command in _COMMANDS:
