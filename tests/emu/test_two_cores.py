@@ -1,0 +1,84 @@
+"""Layers that are split over two cores: on real threads under the thread sanitizer, and half by half on emulators."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from gossamer import toolchain
+from gossamer.codegen._esp32s3.cores import Split
+from gossamer.codegen._formats.write import write
+from gossamer.codegen._inspection import oracle
+from gossamer.codegen.emit import emit
+from gossamer.codegen.ir import Graph, Padding
+from gossamer.codegen.kernels import sources_of
+from gossamer.codegen.program import Settings, Target, compile_graph
+from gossamer.native import BuildError, executable
+from gossamer.twin_emu._cycles import job
+from gossamer.twin_emu._cycles.models import time_job
+from tests.tflite.chains import Chain
+from tests.tflite.single import random_inputs
+
+pytestmark = pytest.mark.long
+THREADS = Path(__file__).parent / "threads"
+
+
+def awkward() -> Graph:
+    """Make large layers of odd sizes, with every way in which a half can meet the padding."""
+    chain = Chain((1, 45, 31, 3))
+    chain.conv(16, 3)
+    chain.conv(None, 5)
+    chain.conv(20)
+    chain.conv(None, 3, dilation=(2, 2))
+    chain.conv(16, 3, padding=Padding.VALID)
+    chain.conv(32, 4, stride=(2, 2))
+    chain.conv(None, 3)
+    chain.pool()
+    return chain.graph()
+
+
+def test_real_threads_compute_the_same_bits(tmp_path: Path) -> None:
+    graph = awkward()
+    program = compile_graph(graph, Settings(cores=2))
+    assert sum(isinstance(call, Split) for call in program.calls) == 7
+    for name, text in emit(program).items():
+        (tmp_path / name).write_text(text)
+    sources = [THREADS / "main.c", tmp_path / "model.c", *sources_of(call.kernel for call in program.calls)]
+    with pytest.raises(BuildError, match="without an operating system, export with --cores 1"):
+        executable("bare", sources[1:2], ("-O0",))
+    flags = ("-O1", "-fsanitize=thread", "-pthread", "-DESP_PLATFORM", "-Wall", "-Wextra", "-Werror")
+    built = executable("two-cores", sources, flags)
+    (given,) = inputs = random_inputs(graph, 1)
+    right = oracle.run(write(graph), inputs).outputs[0][0].tobytes()
+    for arguments, tasks in (([], 2), (["no-memory"], 0)):
+        done = subprocess.run([built, *arguments], input=given[0].tobytes(), capture_output=True, timeout=300)
+        if b"unexpected memory mapping" in done.stderr:
+            pytest.skip("the thread sanitizer does not run on this kernel")
+        assert done.returncode == 0, done.stderr.decode()
+        created, signals = map(int, done.stderr.split())
+        assert done.stdout == right * 9 and created == tasks and (signals >= 4 * 14) == bool(tasks)
+
+
+@pytest.mark.usefixtures("chain")
+def test_the_vector_halves_give_the_same_bits_in_either_order(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A half that wrote into the other's outputs would spoil them in one of the two orders."""
+    graph = awkward()
+    inputs = random_inputs(graph, 1)
+    right = oracle.run(write(graph), inputs).outputs
+    program = compile_graph(graph, Settings(target=Target.ESP32S3, cores=2))
+    assert sum(isinstance(call, Split) for call in program.calls) >= 6
+    built = job.build_job(program, inputs, tmp_path)
+    one_core = time_job(built)
+    np.testing.assert_equal(one_core.outputs, right)
+    assert 1.5 < one_core.counts.cycles / time_job(built, second_core=True).counts.cycles < 2
+
+    files = emit(program)
+    files["model.c"], swaps = re.subn(r"(    gs_helper_start\(.*\n)(.*\n)", r"\2\1", files["model.c"])
+    assert swaps >= 6
+    monkeypatch.setattr(job, "emit", lambda *_: dict(files))
+    built = job.build_job(program, inputs, tmp_path, toolchain.Target.QEMU)
+    np.testing.assert_equal(built.outputs(toolchain.run_image(built.image, timeout_s=600), 1), right)
