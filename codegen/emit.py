@@ -21,6 +21,7 @@ from gossamer.codegen.kernels import header_of, sources_of
 from gossamer.codegen.lower import Call, Struct, Table
 from gossamer.codegen.lower._calls import Function
 from gossamer.codegen.program import Program, Target
+from gossamer.codegen.vector._scalars import InlineRoutine
 from gossamer.codegen.vector.assembly import HEADER, in_c
 from gossamer.codegen.vector.words import WordRoutine
 
@@ -62,7 +63,7 @@ _CTYPES = {
 def emit(program: Program, mark: Callable[[int], str] | None = None) -> dict[str, str]:
     """Return file name -> text: `<name>.h`, `<name>.c`, and `<name>_vector.S` where layers have own routines.
 
-    Those of signal operators stand in the C file, since builds of a front end compile no other. For measurements,
+    Those of signal operators and every `InlineRoutine` stand in the C file, for builds with no other. For measurements,
     `mark` gives a statement to put before each call, by its number, and one after the last.
     """
     name, source = program.settings.name, _Source(program, mark)
@@ -283,7 +284,7 @@ class _Source:
             yield from self._reset()
         if self.embedded:
             yield ""
-            yield "/* The inner loops of its signal operators, for the ESP32-S3's vector unit. */"
+            yield "/* The inner loops that stand in this file, for the ESP32-S3's vector unit. */"
             yield from in_c(text.replace("@", self.routines[text]) for text in self.embedded)
 
     def _constants(self, places: Iterable[Storage]) -> list[str]:
@@ -349,7 +350,7 @@ class _Source:
         if text not in self.routines:
             name = f"{self.name}_{member}{len(self.routines)}"
             self.routines[text] = name
-            if isinstance(routine, WordRoutine):
+            if isinstance(routine, WordRoutine | InlineRoutine):
                 self.embedded.append(text)
             lines.append(f"{routine.ctype} {name};")
         return self.routines[text]

@@ -191,7 +191,7 @@ def _read_to(layout: Layout, region: Region) -> int:
         place.offset + place.size_bytes + call.reads_past
         for call in layout.calls
         if call.reads_past
-        for place in map(layout.of, call.inputs)
+        for place in map(layout.of, (*call.inputs, *call.state))
         if place.region is region
     ]
     return -(-max(ends, default=0) // 16) * 16
