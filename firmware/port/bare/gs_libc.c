@@ -18,6 +18,29 @@ uint64_t __umulsidi3(uint32_t a, uint32_t b)
     return (uint64_t)high << 32 | (middle << 16 | (low & 0xFFFF));
 }
 
+/* 64-bit shifts by 0 to 63 bits, which the compiler calls where it takes code to be cold. */
+uint64_t __ashldi3(uint64_t a, int bits);
+uint64_t __ashldi3(uint64_t a, int bits)
+{
+    const uint32_t low = (uint32_t)a;
+    const uint32_t high = (uint32_t)(a >> 32);
+    if (bits >= 32) {
+        return (uint64_t)(low << (bits - 32)) << 32;
+    }
+    return bits == 0 ? a : (uint64_t)(high << bits | low >> (32 - bits)) << 32 | low << bits;
+}
+
+uint64_t __lshrdi3(uint64_t a, int bits);
+uint64_t __lshrdi3(uint64_t a, int bits)
+{
+    const uint32_t low = (uint32_t)a;
+    const uint32_t high = (uint32_t)(a >> 32);
+    if (bits >= 32) {
+        return high >> (bits - 32);
+    }
+    return bits == 0 ? a : (uint64_t)(high >> bits) << 32 | (low >> bits | high << (32 - bits));
+}
+
 /* 64-bit division: a bit at a time, from the first that can be set. */
 uint64_t __udivmoddi4(uint64_t a, uint64_t b, uint64_t *rest);
 uint64_t __udivmoddi4(uint64_t a, uint64_t b, uint64_t *rest)
