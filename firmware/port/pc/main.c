@@ -181,8 +181,41 @@ static void tell_call(char kind, const void *data, size_t len)
     }
 }
 
+static void take_frame(const uint8_t *bytes, size_t len)
+{
+    frame_t *frame = malloc(sizeof *frame + len);
+    frame->next = NULL;
+    frame->len = len;
+    memcpy(frame->bytes, bytes, len);
+    *frames_end = frame;
+    frames_end = &frame->next;
+}
+
+static uint64_t wait_for_go_us(void)
+{
+    const uint8_t *data;
+    size_t len;
+    for (char kind; (kind = gs_line_get(&data, &len)) != GS_LINE_GO;) {
+        if (kind == GS_LINE_FRAME) {
+            take_frame(data, len);
+        }
+    }
+    return 1000 * (uint64_t)gs_load_u32(data);
+}
+
+/* The first GO is sent without waiting for the board, so it comes before the answer to anything that a starting board asks. */
+static uint64_t first_go_us(void)
+{
+    static bool has_come;
+    static uint64_t us;
+    us = has_come ? us : wait_for_go_us();
+    has_come = true;
+    return us;
+}
+
 static bool on_aead(void *ctx, const gs_aead_t *job)
 {
+    (void)first_go_us();
     const size_t wanted = gs_line_ask_aead(job);
     const uint8_t *data;
     size_t len;
@@ -404,41 +437,21 @@ void gs_os_on_round(uint32_t round, float accuracy)
 
 /* --- running ---------------------------------------------------------------------------------------------------- */
 
-static void take_frame(const uint8_t *bytes, size_t len)
-{
-    frame_t *frame = malloc(sizeof *frame + len);
-    frame->next = NULL;
-    frame->len = len;
-    memcpy(frame->bytes, bytes, len);
-    *frames_end = frame;
-    frames_end = &frame->next;
-}
-
 uint64_t gs_tasks_on_pause(uint64_t us)
 {
     static bool has_gone;
-    const uint8_t *data;
-    size_t len;
     (void)us;
     if (is_starting) { /* a start that succeeds does not sleep */
         is_starting = false;
         gs_line_tell(GS_LINE_FAILED, last_log, strlen(last_log));
     }
-    if (has_gone) { /* a pause answers a GO; else the board would work a step ahead of what is heard of it */
-        gs_line_put(GS_LINE_PAUSE, "", 0);
+    if (!has_gone) {
+        has_gone = true;
+        return first_go_us();
     }
-    has_gone = true;
-    for (;;) {
-        switch (gs_line_get(&data, &len)) {
-        case GS_LINE_GO:
-            return 1000 * (uint64_t)gs_load_u32(data);
-        case GS_LINE_FRAME:
-            take_frame(data, len);
-            break;
-        default:
-            break;
-        }
-    }
+    /* A pause answers a GO; else the board would work a step ahead of what is heard of it. */
+    gs_line_put(GS_LINE_PAUSE, "", 0);
+    return wait_for_go_us();
 }
 
 static void run_app(void *arg)
