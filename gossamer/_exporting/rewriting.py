@@ -1,4 +1,4 @@
-"""Rewrite a model as `--quantize`, `--cut`, `--split` and `--stream` ask, into .tflite files of its parts."""
+"""Rewrite a model as `--quantize`, `--cut`, `--split`, `--stream` and `--integer-ends` ask, into .tflite files."""
 
 from __future__ import annotations
 
@@ -9,8 +9,9 @@ from pathlib import Path
 from gossamer.codegen._formats.read import read_model
 from gossamer.codegen._formats.write import write_marked
 from gossamer.codegen._passes import cutting, fold, shapes, streaming
+from gossamer.codegen._passes._float_ends import drop_float_ends
 from gossamer.codegen._quantization.quantize_file import quantize_on
-from gossamer.codegen.ir import Graph, ModelError, OperatorError, Tensor, shape_text
+from gossamer.codegen.ir import DType, Graph, ModelError, OperatorError, Tensor, shape_text
 
 
 @dataclass(frozen=True)
@@ -22,6 +23,7 @@ class Rewrite:
     split: bool = False
     stream: bool = False
     stream_rows: int | None = None
+    integer_ends: bool = False
 
 
 @dataclass(frozen=True)
@@ -57,6 +59,9 @@ def _rewrite(model: Path, wanted: Rewrite, note: Callable[[str], None]) -> list[
     if wanted.quantize is not None:  # before a split, so that both parts have the same scales at the cut
         graph, cost = quantize_on(graph, wanted.quantize, str(model), is_cut=is_ended)
         lines.append(cost)
+    if wanted.integer_ends:
+        before, graph = graph, drop_float_ends(graph, str(model))
+        lines += _conversions(before, graph)
     tails = []
     if wanted.split:
         graph = shapes.infer(graph)
@@ -107,6 +112,19 @@ def _named(graph: Graph, names: Sequence[str]) -> list[Tensor]:
 
 def _listed(tensors: Sequence[Tensor]) -> str:
     return ", ".join(f"{one.name.split(';')[0]} ({shape_text(one.shape)})" for one in tensors)
+
+
+def _conversions(before: Graph, after: Graph) -> list[str]:
+    """Say how the caller converts the ends that were float32, and which of them still are."""
+    lines = []
+    for what, olds, news in ("input", before.inputs, after.inputs), ("output", before.outputs, after.outputs):
+        for number, (old, new) in enumerate(zip(olds, news, strict=True)):
+            if new is not old:
+                formula = f"real = (q - {new.zero_point}) * {float(new.scale):.9g}".replace("- -", "+ ")
+                lines.append(f"{what} {number} is {new.dtype.value} now: {formula}")
+            elif new.dtype is DType.FLOAT32:
+                lines.append(f"{what} {number} stays float32, because the model does more than convert it")
+    return lines
 
 
 def _feeding(streamed: streaming.Streamed, original: Graph) -> list[str]:
