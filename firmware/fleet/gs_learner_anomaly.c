@@ -29,7 +29,7 @@ typedef struct {
     uint32_t *scores; /* of each sample against the others; guesses read them outside learning times */
     uint32_t scored;  /* samples whose score is up to date */
     float *layer;   /* what reports and answers hold in the place of weights: zeros, the limit, the number of samples */
-    float range[2]; /* zeros, likewise */
+    float range[2]; /* of that layer's outputs */
     bool owes_report; /* to a new chapter */
 } anomaly_t;
 
@@ -199,6 +199,7 @@ static void anomaly_set_layer(const gs_fleet_t *fleet, anomaly_t *own, uint32_t 
     float *biases = own->layer + 2 * (size_t)fleet->config->row_bytes;
     biases[0] = (float)limit;
     biases[1] = (float)fleet->keep.count;
+    own->range[1] = biases[0] > biases[1] ? biases[0] : biases[1];
 }
 
 /* Write the next part of a chapter's begin, if one is due; returns whether there was any. */

@@ -105,13 +105,12 @@ def print_limits(fleet: Fleet, scores: Sequence[Score]) -> dict[str, Any] | None
     finders = untaught or scored
     if not (events := sum(score.events for score in finders)):
         return None
-    listeners = {(score.by_limit, score.quiet_h): score for score in scored}.values()  # one recording counts once
-    hours = sum(score.quiet_h for score in listeners)
+    hours = sum(score.quiet_h for score in scored)
     outcomes = [
         Outcome(
             sum(score.by_limit[at].found for score in finders),
             sum(score.by_limit[at].mistaken for score in finders),
-            sum(score.by_limit[at].alarms for score in listeners),
+            sum(score.by_limit[at].alarms for score in scored),
         )
         for at in range(len(LIMITS))
     ]
@@ -124,9 +123,9 @@ def print_limits(fleet: Fleet, scores: Sequence[Score]) -> dict[str, Any] | None
         rate = f"{alarms / hours:.1f}" if hours else "-"
         rows.append([f"{LIMITS[at]:.2f}", _share(found, events), str(mistaken), str(alarms), rate, marks.get(at, "")])
     whose = " of the boards that were never taught" if untaught else ""
-    print(f"\n{counted(events, 'event')}{whose}, and {_duration(hours)} without events:")
+    print(f"\n{counted(events, 'event')}{whose}, and {_duration(hours)} without events on all boards:")
     print_table(rows)
-    print(_advice(best, outcomes, hours))
+    print(_advice(best, outcomes, hours, max(score.quiet_h for score in scored)))
     return {
         "suggested": None if best is None else LIMITS[best],
         "events": events,
@@ -139,7 +138,8 @@ def _duration(hours: float) -> str:
     return f"{60 * hours:.0f} min" if hours >= 1 / 30 else f"{3600 * hours:.0f} s"
 
 
-def _advice(best: int | None, outcomes: Sequence[Outcome], hours: float) -> str:
+def _advice(best: int | None, outcomes: Sequence[Outcome], hours: float, longest_h: float) -> str:
+    """Name the limit. Boards may have sensed the same, so only the longest time of one board counts as evidence."""
     more = "add 30 minutes or more of what boards sense between events, such as talk"
     if not hours:
         return f"no limit is suggested, as false alarms cannot be counted; {more}"
@@ -147,6 +147,7 @@ def _advice(best: int | None, outcomes: Sequence[Outcome], hours: float) -> str:
         return (
             "no limit finds events with at most one false alarm per hour; choose classes that differ more from the rest"
         )
-    bound = f"false alarms may still be {rate_bound(outcomes[best].alarms, hours):.0f} per hour (95% confidence)"
+    most = rate_bound(outcomes[best].alarms * longest_h / hours, longest_h)
+    bound = f"false alarms may still be {most:.0f} per hour (95% confidence)"
     advice = f"suggested: unknown_below = {LIMITS[best]:.2f} under [fleet]; {bound}"
-    return advice if hours >= _ENOUGH_H else f"{advice}\nthe traces are too short to support a rate; {more}"
+    return advice if longest_h >= _ENOUGH_H else f"{advice}\nthe traces are too short to support a rate; {more}"

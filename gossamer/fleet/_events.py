@@ -67,7 +67,7 @@ def quiet_hours(guesses: Guesses, events: Truths) -> float:
     return int((end <= first).sum()) * guesses.step_ms / _HOUR_MS
 
 
-def rate_bound(alarms: int, hours: float) -> float:
+def rate_bound(alarms: float, hours: float) -> float:
     """Return the one-sided 95 % upper confidence limit of a Poisson rate, per hour, to within 1 %.
 
     Source: the approximation of the chi-squared distribution by Wilson and Hilferty.
