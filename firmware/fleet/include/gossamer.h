@@ -64,7 +64,7 @@ gossamer_err_t gossamer_feed_picture(const uint8_t *pixels, size_t bytes);
 /* Withdraw everything that a board was taught, on all boards. Needs `[model] kind = "examples"`. */
 gossamer_err_t gossamer_forget(uint16_t board);
 
-/* Say that the next `for_ms` are normal, too. Needs `learn_normal_s`. */
+/* Say that the next `for_ms` are normal, too. Needs `learn_normal_s`; a short time is extended to six samples. */
 gossamer_err_t gossamer_normal(uint32_t for_ms);
 
 /* For features of your own, which no `read` gives: keep a sample; guess one. They have the bytes that the model reads. */
