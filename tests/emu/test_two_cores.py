@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import subprocess
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import pytest
@@ -29,7 +30,7 @@ THREADS = Path(__file__).parent / "threads"
 
 def awkward() -> Graph:
     """Make large layers of odd sizes, with every way in which a half can meet the padding."""
-    chain = Chain((1, 45, 31, 3))
+    chain = Chain((1, 37, 25, 3))
     chain.conv(16, 3)
     chain.conv(None, 5)
     chain.conv(20)
@@ -76,9 +77,25 @@ def test_the_vector_halves_give_the_same_bits_in_either_order(tmp_path: Path, mo
     np.testing.assert_equal(one_core.outputs, right)
     assert 1.5 < one_core.counts.cycles / time_job(built, second_core=True).counts.cycles < 2
 
-    files = emit(program)
-    files["model.c"], swaps = re.subn(r"(    gs_helper_start\(.*\n)(.*\n)", r"\2\1", files["model.c"])
-    assert swaps >= 6
-    monkeypatch.setattr(job, "emit", lambda *_: dict(files))
+    def swapped(*given: Any) -> dict[str, str]:
+        files = emit(*given)
+        files["model.c"], swaps = re.subn(r"(    gs_helper_start\(.*\n)(.*\n)", r"\2\1", files["model.c"])
+        assert swaps >= 6
+        return files
+
+    monkeypatch.setattr(job, "emit", swapped)
+    np.testing.assert_equal(time_job(job.build_job(program, inputs, tmp_path)).outputs, right)
+
+
+@pytest.mark.usefixtures("chain")
+def test_the_halves_of_a_layer_on_qemu(tmp_path: Path) -> None:
+    chain = Chain((1, 21, 20, 16))
+    chain.conv(None, 3)
+    chain.pool()
+    graph = chain.graph()
+    inputs = random_inputs(graph, 1)
+    program = compile_graph(graph, Settings(target=Target.ESP32S3, cores=2))
+    assert isinstance(program.calls[0], Split)
     built = job.build_job(program, inputs, tmp_path, toolchain.Target.QEMU)
-    np.testing.assert_equal(built.outputs(toolchain.run_image(built.image, timeout_s=600), 1), right)
+    found = built.outputs(toolchain.run_image(built.image, timeout_s=600), 1)
+    np.testing.assert_equal(found, oracle.run(write(graph), inputs).outputs)

@@ -12,7 +12,7 @@ from typing import Final
 
 from gossamer import toolchain
 from gossamer.errors import describe_ending
-from gossamer.native import FIRMWARE, executable
+from gossamer.native import CHECKED, FIRMWARE, executable
 from gossamer.toolchain import BARE, Image, ToolchainError
 from gossamer.twin_emu._cycles.board import CLOCK_MHZ, DEFAULT, Board
 from gossamer.twin_emu.firmware import PORT, RUN_TIME
@@ -112,8 +112,7 @@ def link(
 @cache
 def simulator(*, sanitize: bool = False) -> Path:
     """Build the model for this machine, once. Raises BuildError."""
-    checks = ("-g", "-fsanitize=address,undefined", "-fno-sanitize-recover=all") if sanitize else ()
-    return executable("cycles", sorted(MODEL.glob("*.c")), ("-O2", *checks, *_FLAGS))
+    return executable("cycles", sorted(MODEL.glob("*.c")), (*(CHECKED if sanitize else ("-O2",)), *_FLAGS))
 
 
 def run(
