@@ -8,6 +8,7 @@ from dataclasses import asdict, dataclass, replace
 from typing import Any, Final
 
 from gossamer.codegen._esp32s3.cores import Split
+from gossamer.codegen._esp32s3.placement import DATA_RAM_BYTES
 from gossamer.codegen.ir import shape_text
 from gossamer.codegen.program import Program
 from gossamer.processors import processors
@@ -77,13 +78,12 @@ class Report:
         """Say how long an invocation takes, where the time goes, and what other settings would change."""
         board, own = self.board, self.timings[self.board]
         how = "estimated for two cores" if self.program.settings.cores == 2 else "modelled"
-        psram = f", {board.psram} PSRAM" * (self.program.settings.psram and board.constants != "psram")
-        yield f"{'time':<10}{_ms(board, own.counts.cycles)} at {board.clock_mhz} MHz, {how}: {board}{psram}"
+        yield f"{'time':<10}{_ms(board, own.counts.cycles)} at {board.clock_mhz} MHz, {how}: {self._named(board)}"
         yield f"{'':<10}{_ms(board, own.cold.cycles)} with empty caches"
         for other, timing in self.timings.items():
             if other != board:
                 clock = f" at {other.clock_mhz} MHz" * (other.clock_mhz != board.clock_mhz)
-                yield f"{'':<10}{_ms(other, timing.counts.cycles)}{clock} with {other}"
+                yield f"{'':<10}{_ms(other, timing.counts.cycles)}{clock} with {self._named(other)}"
         rows, total = self.rows(), own.counts.cycles
         width = max((len(row.kind) for row in rows), default=0) + 6
         yield f"{'operator':<{width}} {'output':<16}{'code':<18}{'cycles':>12}{'share':>8}{'for flash':>12}"
@@ -96,7 +96,12 @@ class Report:
         portable = sum(row.cycles for row in rows if not row.vectors)
         for name, cycles in (("between operators", between), ("total", total), ("of it in portable C", portable)):
             yield f"{'':<5}{name:<{width + 30}}{cycles:>12,}{cycles / total:>8.1%}"
+        if self.program.arena.peak_bytes > DATA_RAM_BYTES:
+            yield "The arena does not fit into internal RAM, so these times are too short: add --psram and --ram-limit."
         yield "No board has confirmed these times; expect about 10 % (docs/cycles.md). `gossamer bench` measures one."
+
+    def _named(self, board: Board) -> str:
+        return f"{board}, tensors in {board.psram} PSRAM" if self.program.psram.peak_bytes else str(board)
 
     def values(self) -> dict[str, Any]:
         """Return the same for JSON."""
