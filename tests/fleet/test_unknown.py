@@ -61,7 +61,7 @@ def file(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Board 0 is taught two tones twice each. From 40 s on, board 1 senses five of each of the three."""
     draw, files = np.random.default_rng(2), {}
     for board, (first_s, tones) in enumerate([(2, TONES[:2] * 2), (40, TONES * 5)]):
-        values, label, truth = draw.normal(0, 20, SECONDS * RATE_HZ), {}, {}
+        values, label, truth = draw.normal(0, 20, SECONDS * RATE_HZ), dict[int, str](), dict[int, str]()
         for turn, (name, hz) in enumerate(tones):
             at = (first_s + 4 * turn) * RATE_HZ
             values[at : at + 60] += 3000 * np.hanning(60) * np.sin(2 * np.pi * hz * np.arange(60) / RATE_HZ)
@@ -101,11 +101,16 @@ def test_try_counts_what_the_application_sees_at_any_limit(
 @pytest.mark.long
 def test_watch_hears_each_event_and_few_other_messages(file: Path, tmp_path: Path) -> None:
     said, frames = list[str](), list[bytes]()
+
+    def count(frame: bytes) -> bool:
+        frames.append(frame)
+        return False
+
     with open_air(file, tmp_path, "fleet.home=show") as air:
         with watching(*built_in(tmp_path), tmp_path / "watch", "watch") as watcher:
             watcher.say = lambda board, text: said.append(f"{board} {text}")
             carry(air, watcher, 20_000)
-            carry(air, watcher, 40_000, lambda frame: bool(frames.append(frame)))
+            carry(air, watcher, 40_000, count)
             assert 2 <= sum(frame[1] == OwnerType.TELL for frame in frames) <= 6, "of 500 windows"
             carry(air, watcher, 99_000)
     assert [text for text in said if text.startswith("1 senses")] == ["1 senses low", "1 senses <high>"] * 5
