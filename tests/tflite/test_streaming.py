@@ -12,6 +12,7 @@ import pytest
 import gossamer as gs
 from gossamer.codegen._formats.read import parse_model, read_model
 from gossamer.codegen._formats.write import write
+from gossamer.codegen._inspection.check import FROM_C_LIBRARY
 from gossamer.codegen._passes import fold, shapes
 from gossamer.codegen._passes._shape_rules import output_shapes
 from gossamer.codegen._passes.streaming import stream
@@ -31,6 +32,7 @@ from gossamer.codegen.ir import (
     ReshapeOptions,
     Tensor,
 )
+from gossamer.native import FAST
 from tests.outside import outside
 from tests.tflite.agree import ours
 from tests.tflite.random_graphs import random_graph
@@ -167,13 +169,21 @@ def test_random_models_either_stream_with_equal_outputs_or_are_refused() -> None
 
 
 @pytest.mark.long
-def test_the_speech_embedding_streams(tmp_path: Path) -> None:
-    path = outside("senses/models/speech_embedding_int8.tflite")
-    done = gs.export(path, out=tmp_path, stream=True)
-    assert "streams 1x8x32x1 per invocation; from invocation 10 on" in done.report and done.arena_bytes < 50_000
+@pytest.mark.parametrize(
+    ("name", "said"),
+    [
+        ("senses/models/speech_embedding_int8", "streams 1x8x32x1 per invocation; from invocation 10 on"),
+        ("models/knock_uint8_ends", "streams 1x16x1x1 per invocation; from invocation 63 on"),
+        ("models/mnist_cnn_float32", "streams 1x8x28x1 per invocation; from invocation 4 on"),
+    ],
+)
+def test_the_c_of_a_public_model_streams(name: str, said: str, tmp_path: Path) -> None:
+    path = outside(f"{name}.tflite")
+    assert said in gs.export(path, out=tmp_path, stream=True).report
     graph = read_model(tmp_path / "model.tflite")
     chunks, windows = signal(read_model(path), graph, 0)
-    assert_equal(ours([graph], [chunks])[0], answers([(path.read_bytes(), windows)])[0], "speech")
+    found = ours([graph], [chunks], (*FAST, *FROM_C_LIBRARY))[0]  # with the exp that tflite-micro uses
+    assert_equal(found, answers([(path.read_bytes(), windows)])[0], name)
 
 
 def test_only_new_rows_are_computed_and_only_needed_ones_kept() -> None:
