@@ -201,6 +201,20 @@ def fetch_fleet(
     fetch_boards(built, broker, name, node or [], out, timeout)
 
 
+@app.command("forget")
+def forget_fleet(
+    built: Built,
+    board: Annotated[int, typer.Argument(metavar="BOARD", min=0, help="Its number; it need not be there.")],
+    broker: Broker,
+    name: Name = None,
+    timeout: Annotated[float, typer.Option(min=0.1, help="Seconds to wait for the boards to confirm.")] = 30,
+) -> None:
+    """Withdraw everything that a board was taught, on all boards of a fleet that shares examples."""
+    from gossamer.cli._fleet_forget import forget_board
+
+    forget_board(built, board, broker, name, timeout)
+
+
 @app.command("announce")
 def announce_fleet(
     built: Built,

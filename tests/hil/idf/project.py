@@ -99,7 +99,7 @@ FLEET_FOLDERS: Final = tuple(
 )
 
 
-def build(folder: Path, changes: Mapping[str, str], app: Path | None = None) -> Path:
+def build(folder: Path, changes: Mapping[str, str], app: Path | None = None, *flags: str) -> Path:
     """Compile the port and the stubs under sanitizers, and link them with the core; returns the program.
 
     With `app`, a .c file, the program is a board of a fleet.
@@ -112,6 +112,6 @@ def build(folder: Path, changes: Mapping[str, str], app: Path | None = None) -> 
     if app is not None:
         files = [*(path for path in files if path.name != "main.c"), *fleet_sources(), app]
         words += FLEET_FOLDERS
-    words += [*map(str, files), str(core), "-pthread", "-o", str(program)]
+    words += [*map(str, files), str(core), *flags, "-pthread", "-o", str(program)]
     subprocess.run(words, check=True, timeout=300)
     return program
