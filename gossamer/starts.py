@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 import gossamer
-from gossamer.errors import RunError
+from gossamer.errors import RunError, describe_ending
 
 _EXAMPLES: Final = Path(gossamer.__file__).parent / "examples"
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
@@ -24,7 +24,8 @@ class Start:
     """Tell what a folder begins with: all of examples/start/<kind>, or of another example.
 
     In `commands`, what to do next, stand {file} for the experiment, {run} for the folder of its run, {folder}.
-    `makes` is a program there that makes up data for it.
+    `makes` is a program there that makes up data for it, and `prepares` one that runs before it.
+    `board` is a folder of examples/start with the files that starters for one board share.
     """
 
     about: str
@@ -32,6 +33,19 @@ class Start:
     example: str | None = None
     file: str = "experiment.toml"
     makes: str | None = None
+    prepares: str | None = None
+    board: str | None = None
+
+
+_FLEET_COMMANDS: Final = (
+    "gossamer fleet try {file}",
+    "gossamer fleet replay {run}-try",
+    "gossamer fleet build {file} --boards 4 --out {folder}/out",
+)
+
+
+def _starter(kind: str, about: str, prepares: str | None = None) -> Start:
+    return Start(about, _FLEET_COMMANDS, file=f"{kind}.toml", makes="make_traces.py", prepares=prepares, board="xiao")
 
 
 STARTS: Final[Mapping[str, Start]] = {
@@ -49,15 +63,14 @@ STARTS: Final[Mapping[str, Start]] = {
     ),
     "sensor": Start(
         "boards that learn from their own sensors",
-        (
-            "gossamer fleet try {file}",
-            "gossamer fleet replay {run}-try",
-            "gossamer fleet build {file} --boards 4 --out {folder}/out",
-        ),
+        _FLEET_COMMANDS,
         example="door",
         file="door.toml",
         makes="make_traces.py",
     ),
+    "words": _starter("words", "boards that learn spoken commands"),
+    "camera": _starter("camera", "boards that learn what they see", prepares="make_edges.py"),
+    "machine": _starter("machine", "boards that learn how a machine normally vibrates"),
 }
 
 
@@ -73,14 +86,24 @@ def begin(folder: Path, kind: str) -> tuple[str, ...]:
         raise RunError("is there already", str(folder), "choose another name")
     source = _EXAMPLES / (start.example or f"start/{kind}")
     shutil.copytree(source, folder, dirs_exist_ok=True, copy_function=shutil.copyfile, ignore=_made)
+    if start.board is not None:
+        _add_board(_EXAMPLES / "start" / start.board, folder)
     file = folder / start.file
     text = file.read_text("utf-8")
     file.write_text(text.replace(f'name = "{start.example or kind}"', f'name = "{name}"', 1), "utf-8")
-    if start.makes is not None:
-        subprocess.run([sys.executable, folder / start.makes], check=True, stdout=subprocess.DEVNULL)
+    for program in filter(None, (start.prepares, start.makes)):
+        if status := subprocess.run([sys.executable, folder / program], stdout=subprocess.DEVNULL).returncode:
+            raise RunError(describe_ending(status), str(folder / program), "fix the cause, and run it again")
     words = {"file": str(file), "run": f"runs/{name}", "folder": str(folder)}
     quoted = {key: shlex.quote(word) for key, word in words.items()}
     return tuple(command.format(**quoted) for command in start.commands)
+
+
+def _add_board(source: Path, folder: Path) -> None:
+    """Copy the shared files. Where a starter has a file of the same name, its text follows the shared one."""
+    for path in filter(Path.is_file, source.rglob("*")):
+        target = folder / path.relative_to(source)
+        target.write_bytes(path.read_bytes() + (target.read_bytes() if target.exists() else b""))
 
 
 def _made(_: str, names: list[str]) -> list[str]:

@@ -20,7 +20,7 @@ def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("kind", STARTS)
+@pytest.mark.parametrize("kind", [kind for kind in STARTS if not STARTS[kind].board])  # others: fleet/test_starters.py
 def test_the_commands_that_are_printed_work(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["new", "my.first", "--from", kind]) == 0
     commands = capsys.readouterr().out.partition("next:\n")[2].splitlines()

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import shlex
 from pathlib import Path
 
-from gossamer.starts import begin
+from gossamer.native import FIRMWARE
+from gossamer.starts import STARTS, begin
 
 
 def new(folder: Path, kind: str) -> None:
@@ -12,4 +14,7 @@ def new(folder: Path, kind: str) -> None:
     commands = begin(folder, kind)
     for path in sorted(folder.iterdir()):
         print(path)
+    if STARTS[kind].board:
+        print(f"{folder / 'README.md'} says how to flash and teach boards. ESP-IDF needs:")
+        print(f"  export GOSSAMER={shlex.quote(str(FIRMWARE.parent))}")
     print("next:", *(f"  {command}" for command in commands), sep="\n")

@@ -123,6 +123,7 @@ def test_unusable_audio_is_refused(tmp_path: Path, content: bytes, message: str)
         ("1.5\t2.5\tturn on\n", ""),
         ("1,500000\t2,500000\tturn on\r\n\r\n", ""),
         ("1.5\t2.5\tturn on\n\\\t200.5\t3000.0\n", ""),
+        ('"1.5"\t"2.5"\t"turn on"', ""),
         ("1.5 2.5 turn on".encode("utf-16"), ""),
         ("\ufeff1.5\t2.5\tturn on \n0\t1\t\n", "labels without text are left out"),
         ("2\t2\tturn on", "each point label is taken as the 1 s around it"),

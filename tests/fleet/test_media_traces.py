@@ -61,7 +61,15 @@ def test_a_state_is_labelled_by_the_windows_inside_its_span(tmp_path: Path) -> N
 def test_digital_silence_is_a_pause(tmp_path: Path) -> None:
     samples = np.concatenate([NOISE[:500], np.zeros(1000), NOISE[:500]])
     trace = read_fleet_trace(hum(tmp_path, samples), tmp_path / "traces/a.wav")
-    assert np.flatnonzero(~trace.is_read).tolist() == list(range(54, 146))  # a window stays on each side
+    assert trace.ms[trace.is_read].tolist() == [*range(0, 540, 10), *range(1460, 2000, 10)]  # and a window on each side
+    assert trace.ms[~trace.is_read].tolist() == [540]
+    assert len(trace.windows(1000, 540, 1)) == 2
+
+
+def test_a_long_label_of_an_event_means_its_loudest_part(tmp_path: Path) -> None:
+    samples = np.concatenate([NOISE // 9, NOISE[:100], NOISE // 9])
+    trace = read_fleet_trace(hum(tmp_path, samples, "", "0\t8\thigh"), tmp_path / "traces/a.wav")
+    assert trace.ms[trace.said == 1].tolist() == [5070]  # a second and half a window after 4.05 s
 
 
 def test_sound_has_the_scaling_of_the_same_readings_in_a_table(tmp_path: Path) -> None:

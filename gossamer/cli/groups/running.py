@@ -31,8 +31,9 @@ def new(
         str,
         typer.Option(
             "--from",
-            metavar="digits|csv|rules|sensor",
-            help="What to begin with: a known data set, your own table, rules of your own, or boards with sensors.",
+            metavar="digits|csv|rules|sensor|words|camera|machine",
+            help="What to begin with: a known data set, your own table, rules of your own, or boards that learn "
+            "knocks, spoken words, pictures or a machine's vibration.",
         ),
     ] = "digits",
 ) -> None:

@@ -20,7 +20,7 @@ from gossamer.fleet._importing.writing import write_traces
 from gossamer.fleet._recordings import say_once
 from gossamer.fleet._traces.cells import need_class
 from gossamer.fleet._traces.formats import CAPTURES
-from gossamer.fleet._traces.media import listens, picture_shape
+from gossamer.fleet._traces.media import listens
 
 
 @dataclass(frozen=True)
@@ -105,7 +105,7 @@ def _target(fleet: Fleet | None, files: Sequence[Found], where: str) -> Target:
             fix = "name the fleet file with --fleet, as it states the sensor's rate and channels"
             raise RunError("has tables of readings", where, fix)
         return Target(sense)
-    if picture_shape(fleet):
+    if fleet.own.front.picture:
         return Target.of(fleet, Sense.PICTURES)
     is_sound = listens(fleet) or counts[Sense.SOUND] > counts[Sense.READINGS]
     return Target.of(fleet, Sense.SOUND if is_sound else Sense.READINGS)

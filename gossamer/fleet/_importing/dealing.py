@@ -229,14 +229,16 @@ def _normal(examples: Sequence[Example], target: Target, where: str) -> tuple[li
         raise RunError(
             f"{what} for {target.learn_s} s and be judged", where, "record more, or lower fleet.learn_normal_s"
         )
-    chosen, rest = [], []
+    chosen, rest = list[Example](), list[Example]()
     is_few = len(examples) <= _GROUPS_MAX  # then each recording may be of another state of the machine
     for own in [[one] for one in examples] if is_few else _by(lambda one: one.series, examples).values():
+        later: list[Example] = []
         left = -(-needed * sum(windows[one] for one in own) // total)
         for one in own:
             cut = one.first if left <= 0 else one.first + left * target.step + overlap
             cut = one.end if left > 0 and one.end - cut < target.window else cut
             chosen += [_part(one, one.first, cut)] * (cut > one.first)
-            rest += [_part(one, cut, one.end)] * (cut < one.end)
+            later += [_part(one, cut, one.end)] * (cut < one.end)
             left -= windows[one]
+        rest[:0] = later  # in reverse, so that the judged part has only changes of state that the board has seen
     return chosen, rest

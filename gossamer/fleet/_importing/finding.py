@@ -117,7 +117,7 @@ class Namer:
                 return found, "/".join(names[:depth])
         ends = [len(stem), *reversed([cut.start() for cut in re.finditer(r"[._ -]|(?<=\D)\d+$", stem)])]
         by_name = next(filter(None, (self.of_word(stem[:end]) for end in ends)), None)
-        if by_name and not (by_name.isdecimal() and len(names) > 1):  # `noise/1.wav` is no recording of the class 1
+        if by_name and not (stem.isdecimal() and len(names) > 1):  # `noise/1.wav` is no recording of the class 1
             return by_name, "/".join(names)
         if len(names) > 1:
             return names[-1], "/".join(names[:-1])

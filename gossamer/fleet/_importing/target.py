@@ -47,10 +47,10 @@ class Target:
     def of(cls, fleet: Fleet, sense: Sense) -> Target:
         """Return what a fleet's file asks for. Pictures keep their colours, so that they also suit another model."""
         own, front = fleet.own, fleet.own.front
-        height, width, _ = getattr(front, "picture", None) or cls.shape
+        height, width, _ = front.picture or cls.shape
         learn_s = own.learn_normal_s or 0
         is_state = own.labels == "state" or learn_s > 0
-        sizes = front.rate_hz, front.channels, front.window, front.step, getattr(front, "mean_of", 1)
+        sizes = front.rate_hz, front.channels, front.window, front.step, front.mean_of
         return cls(sense, fleet, own.classes, *sizes, (height, width, 3), is_state, learn_s)
 
 

@@ -12,21 +12,15 @@ from gossamer.fleet._traces.audio import AUDIO
 from gossamer.fleet._traces.board import Trace
 from gossamer.fleet._traces.folders import Listing, in_order
 from gossamer.fleet._traces.formats import TABLES, split_name
-from gossamer.fleet._traces.pictures import INDEX, Shape, read_picture_trace
+from gossamer.fleet._traces.pictures import INDEX, read_picture_trace
 from gossamer.fleet._traces.sounds import TOLD, TRUTH, read_sound_trace
 
 _TABLE_HZ_MAX: Final = 1000  # a table's rows have whole milliseconds
 
 
-def picture_shape(fleet: Fleet) -> Shape | None:
-    """Return the size of the pictures that a fleet looks at; None if it has another sensor."""
-    shape: Shape | None = getattr(fleet.own.front, "picture", None)
-    return shape
-
-
 def listens(fleet: Fleet) -> bool:
-    """Tell whether a fleet's readings come so fast that only audio files can hold them."""
-    return fleet.own.front.rate_hz > _TABLE_HZ_MAX
+    """Tell whether only audio files can hold a fleet's readings."""
+    return fleet.own.front.is_sound or fleet.own.front.rate_hz > _TABLE_HZ_MAX
 
 
 def is_media(path: Path) -> bool:
@@ -42,7 +36,7 @@ def list_media(fleet: Fleet, folder: Path) -> Listing | None:
     except OSError as error:
         raise RunError(f"cannot be read: {error}", str(folder)) from error
     chosen = [path for path in paths if fnmatchcase(path.name.casefold(), pattern)]
-    if picture_shape(fleet):
+    if fleet.own.front.picture:
         found, kind = [path for path in chosen if (path / INDEX).is_file()], f"folder with a {INDEX}"
     else:
         found, kind = [path for path in chosen if split_name(path)[1] in AUDIO], ".wav file"
@@ -61,7 +55,7 @@ def list_media(fleet: Fleet, folder: Path) -> Listing | None:
 
 def read_media(fleet: Fleet, path: Path) -> tuple[Trace, list[str]]:
     """Return the trace in an audio file or a folder of pictures, and warnings. Raises RunError."""
-    shape = picture_shape(fleet)
+    shape = fleet.own.front.picture
     if path.is_dir() != bool(shape):
         what = (
             "has pictures, but fleet.front takes none" if path.is_dir() else "is audio, but fleet.front takes pictures"

@@ -52,7 +52,12 @@ def read_sound_trace(fleet: Fleet, path: Path) -> tuple[Trace, list[str]]:
             truth[first - 1] = NOBODY  # or two events would count as one
         truth[first : max(end, first + 1)] = label
     ms, pins = np.arange(rows, dtype=np.uint32) * row_ms, np.full(rows, RELEASED, np.uint64)
-    return Trace(name, ms, readings, is_read, pins, said, truth, block=block, said_ms=said_ms), notes
+    # One row tells a board that a pause begins; with more, it would report a dead microphone after a minute.
+    needed = is_read | np.append(False, is_read[:-1]) | (said != NOBODY) | (truth != NOBODY)
+    needed[[0, -1]] = True
+    own = slice(None) if needed.all() else needed
+    arrays = ms[own], readings[own], is_read[own], pins[own], said[own], truth[own]
+    return Trace(name, *arrays, block=block, said_ms=said_ms[own]), notes
 
 
 def _loudest(fleet: Fleet, span: Span, samples: NDArray[np.int16]) -> Span:

@@ -49,6 +49,7 @@ def read_track(entry: Entry, duration_s: float, notes: list[str]) -> list[Span]:
 
 def _parse(line: str, where: str) -> Span:
     cells = line.split("\t", 2) if line.count("\t") > 1 else line.split(None, 2)
+    cells = [cell.strip().strip('"') for cell in cells]  # a spreadsheet may have quoted them
     try:
         begin_s, end_s = (float(cell.replace(",", ".")) for cell in cells[:2])  # older versions follow the locale
     except ValueError:

@@ -1,0 +1,17 @@
+/* The camera of the XIAO ESP32S3 Sense (OV2640, OV3660 or OV5640), as square RGB pictures. */
+#ifndef CAMERA_H
+#define CAMERA_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "esp_err.h"
+
+/* Start the camera. After an error it may be called again. */
+esp_err_t camera_open(void);
+
+/* Take a picture of side x side pixels, 240 at most, with the bytes red, green and blue; returns whether there is one. */
+bool camera_take(uint8_t *pixels, size_t side);
+
+#endif

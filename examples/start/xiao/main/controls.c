@@ -1,0 +1,123 @@
+#include "controls.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "driver/gpio.h"
+#include "driver/usb_serial_jtag.h"
+#include "driver/usb_serial_jtag_vfs.h"
+#include "esp_log.h"
+#include "freertos/FreeRTOS.h"
+#include "freertos/task.h"
+
+#define BUTTON GPIO_NUM_0
+#define LED GPIO_NUM_21 /* lit while the pin is low */
+#define POLL_MS 20      /* longer than a button bounces */
+#define SERIES_MS 600   /* a pause of this length ends a series of presses */
+#define FORGET "forget "
+
+static const char *const TAG = "controls";
+static bool has_console;
+
+void controls_open(void)
+{
+    usb_serial_jtag_driver_config_t console = USB_SERIAL_JTAG_DRIVER_CONFIG_DEFAULT();
+    gpio_reset_pin(BUTTON); /* this also switches the pull-up on */
+    gpio_set_direction(BUTTON, GPIO_MODE_INPUT);
+    gpio_reset_pin(LED);
+    controls_light(false);
+    gpio_set_direction(LED, GPIO_MODE_OUTPUT);
+    has_console = usb_serial_jtag_driver_install(&console) == ESP_OK;
+    if (has_console) {
+        usb_serial_jtag_vfs_use_driver();
+    }
+}
+
+void controls_light(bool is_on)
+{
+    gpio_set_level(LED, !is_on);
+}
+
+void controls_report(gossamer_err_t err)
+{
+    if (err == GOSSAMER_OK) {
+        ESP_LOGI(TAG, "done");
+        return;
+    }
+    ESP_LOGW(TAG, "%s",
+             err == GOSSAMER_BAD_LABEL   ? "the fleet file has no class with this number"
+             : err == GOSSAMER_NO_SAMPLE ? "the sensor gave nothing to learn from; check it and try again"
+             : err == GOSSAMER_BUSY      ? "the board is busy or has not started; try again"
+                                         : "this fleet cannot do that");
+    for (int turn = 1; turn <= 10; ++turn) {
+        controls_light(turn % 2);
+        vTaskDelay(pdMS_TO_TICKS(60));
+    }
+}
+
+/* Return the number that is all of a text, or -1 if it is none from 0 to `most`. */
+static long number_of(const char *text, long most)
+{
+    char *end;
+    const long number = strtol(text, &end, 10);
+    return end > text && *end == '\0' && number >= 0 && number <= most ? number : -1;
+}
+
+/* Carry out a line; return the number that it names, or 0. */
+static uint8_t take_line(const char *line)
+{
+    const long number = number_of(line, UINT8_MAX);
+    const long board = strncmp(line, FORGET, strlen(FORGET)) == 0 ? number_of(line + strlen(FORGET), UINT16_MAX) : -1;
+    if (number > 0) {
+        return (uint8_t)number;
+    }
+    if (board >= 0) {
+        controls_report(gossamer_forget((uint16_t)board));
+    } else {
+        ESP_LOGW(TAG, "type a number from 1 to teach, or \"forget N\" to withdraw what board N was taught");
+    }
+    return 0;
+}
+
+static uint8_t poll_console(void)
+{
+    static char line[24];
+    static size_t len;
+    char key;
+    while (has_console && usb_serial_jtag_read_bytes(&key, 1, 0) == 1) {
+        if (key == '\r' || key == '\n') {
+            if (len > 0) {
+                line[len] = '\0';
+                len = 0;
+                putchar('\n');
+                return take_line(line);
+            }
+        } else if (key == '\b' || key == '\x7f') {
+            fputs(len > 0 ? "\b \b" : "", stdout);
+            len -= len > 0;
+        } else if (len < sizeof line - 1) {
+            line[len++] = key;
+            putchar(key); /* the monitor does not show what is typed */
+        }
+        fflush(stdout);
+    }
+    return 0;
+}
+
+uint8_t controls_wait(void)
+{
+    uint8_t presses = 0;
+    bool was_down = false;
+    for (uint32_t up_ms = 0; presses == 0 || up_ms < SERIES_MS; vTaskDelay(pdMS_TO_TICKS(POLL_MS))) {
+        const bool is_down = gpio_get_level(BUTTON) == 0;
+        const uint8_t typed = poll_console();
+        if (typed) {
+            return typed;
+        }
+        presses = (uint8_t)(presses + (is_down && !was_down && presses < UINT8_MAX));
+        up_ms = is_down ? 0 : up_ms + POLL_MS;
+        was_down = is_down;
+    }
+    return presses;
+}

@@ -1,0 +1,21 @@
+/* The BOOT button, the USB console and the LED of a XIAO ESP32S3. */
+#ifndef CONTROLS_H
+#define CONTROLS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "gossamer.h"
+
+void controls_open(void);
+
+/* Wait until the owner presses the button N times in a row, or types the line "N", and return N, which is 1 to 255.
+   Meanwhile the line "forget N" withdraws what board N was taught. */
+uint8_t controls_wait(void);
+
+void controls_light(bool is_on);
+
+/* Log the result of a lesson. The LED flickers if it has failed. */
+void controls_report(gossamer_err_t err);
+
+#endif

@@ -1,0 +1,257 @@
+/* The starters' drivers, with mocks in place of ESP-IDF and the sensors: starter_drivers WHAT < input > output. */
+#include <assert.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "camera.h"
+#include "controls.h"
+#include "driver/i2c_master.h"
+#include "driver/i2s_pdm.h"
+#include "driver/i2s_std.h"
+#include "driver/usb_serial_jtag.h"
+#include "driver/usb_serial_jtag_vfs.h"
+#include "esp_camera.h"
+#include "esp_log.h"
+#include "freertos/task.h"
+#include "microphone.h"
+#include "mpu6050.h"
+
+#pragma GCC diagnostic ignored "-Wunused-parameter"
+
+/* --- a microphone whose samples are the input; its driver overflows before the last block ----------------------- */
+
+static i2s_isr_callback_t on_overflow;
+static int channels;
+static size_t dma_bytes;
+static bool has_failed;
+
+esp_err_t i2s_new_channel(const i2s_chan_config_t *config, i2s_chan_handle_t *sending, i2s_chan_handle_t *receiving)
+{
+    assert(channels++ == 0 && config->id == I2S_NUM_0);
+    dma_bytes = config->dma_frame_num;
+    return ESP_OK;
+}
+
+esp_err_t i2s_del_channel(i2s_chan_handle_t channel)
+{
+    --channels;
+    return ESP_OK;
+}
+
+static esp_err_t set_mode(uint32_t rate_hz, i2s_data_bit_width_t bits)
+{
+    dma_bytes *= bits / 8;
+    assert(rate_hz == 16000 && dma_bytes <= 4092); /* the limit of a DMA descriptor */
+    return ESP_OK;
+}
+
+esp_err_t i2s_channel_init_pdm_rx_mode(i2s_chan_handle_t channel, const i2s_pdm_rx_config_t *config)
+{
+    return set_mode(config->clk_cfg.sample_rate_hz, config->slot_cfg.data_bit_width);
+}
+
+esp_err_t i2s_channel_init_std_mode(i2s_chan_handle_t channel, const i2s_std_config_t *config)
+{
+    return set_mode(config->clk_cfg.sample_rate_hz, config->slot_cfg.data_bit_width);
+}
+
+esp_err_t i2s_channel_register_event_callback(i2s_chan_handle_t channel, const i2s_event_callbacks_t *all, void *ctx)
+{
+    on_overflow = all->on_recv_q_ovf;
+    return ESP_OK;
+}
+
+esp_err_t i2s_channel_enable(i2s_chan_handle_t channel)
+{
+    has_failed = !has_failed;
+    return has_failed ? ESP_ERR_NO_MEM : ESP_OK;
+}
+
+esp_err_t i2s_channel_read(i2s_chan_handle_t channel, void *into, size_t bytes, size_t *read, uint32_t timeout_ms)
+{
+    assert(bytes == dma_bytes);
+    *read = fread(into, 1, bytes, stdin);
+    if (ungetc(getchar(), stdin) == EOF) {
+        on_overflow(channel, NULL, NULL);
+    }
+    return ESP_OK;
+}
+
+static void listen(void)
+{
+    int16_t samples[MICROPHONE_BLOCK];
+    assert(microphone_open() == ESP_ERR_NO_MEM && microphone_open() == ESP_OK);
+    while (microphone_read(samples) == ESP_OK) {
+        fwrite(samples, 1, sizeof samples, stdout);
+    }
+}
+
+/* --- a camera whose frames are the input ------------------------------------------------------------------------ */
+
+static bool is_lent;
+
+esp_err_t esp_camera_init(const camera_config_t *config)
+{
+    assert(config->pixel_format == PIXFORMAT_RGB565 && config->frame_size == FRAMESIZE_240X240);
+    return ESP_OK;
+}
+
+sensor_t *esp_camera_sensor_get(void)
+{
+    return NULL;
+}
+
+camera_fb_t *esp_camera_fb_get(void)
+{
+    static uint8_t bytes[2 * 240 * 240];
+    static camera_fb_t frame = {bytes, 0, 240, 240, PIXFORMAT_RGB565};
+    assert(!is_lent);
+    frame.len = fread(bytes, 1, sizeof bytes, stdin);
+    is_lent = frame.len > 0;
+    return is_lent ? &frame : NULL;
+}
+
+void esp_camera_fb_return(camera_fb_t *frame)
+{
+    is_lent = false;
+}
+
+static void look(void)
+{
+    static uint8_t pixels[3 * 96 * 96];
+    assert(camera_open() == ESP_OK);
+    while (camera_take(pixels, 96)) {
+        fwrite(pixels, 1, sizeof pixels, stdout);
+    }
+    assert(!is_lent && !camera_take(pixels, 96));
+}
+
+/* --- the registers of an accelerometer, by InvenSense's register map -------------------------------------------- */
+
+static uint8_t registers[128];
+static int buses;
+
+static void power_up(uint8_t kind)
+{
+    memset(registers, 0, sizeof registers);
+    registers[107] = 0x40; /* asleep */
+    registers[117] = kind;
+}
+
+esp_err_t i2c_new_master_bus(const i2c_master_bus_config_t *config, i2c_master_bus_handle_t *bus)
+{
+    assert(buses++ == 0);
+    *bus = (void *)registers;
+    return ESP_OK;
+}
+
+esp_err_t i2c_master_bus_add_device(i2c_master_bus_handle_t bus, const i2c_device_config_t *config,
+                                    i2c_master_dev_handle_t *device)
+{
+    *device = (void *)registers;
+    return ESP_OK;
+}
+
+esp_err_t i2c_master_transmit(i2c_master_dev_handle_t device, const uint8_t *data, size_t len, int timeout_ms)
+{
+    memcpy(registers + data[0], data + 1, len - 1);
+    return ESP_OK;
+}
+
+esp_err_t i2c_master_transmit_receive(i2c_master_dev_handle_t device, const uint8_t *out, size_t out_len, uint8_t *in,
+                                      size_t in_len, int timeout_ms)
+{
+    const int one_g = registers[107] & 0x40 ? 0 : 16384 >> (registers[28] >> 3 & 3);
+    const int xyz[] = {one_g / 8192, -one_g / 2, one_g};
+    for (int i = 0; i < 6; ++i) {
+        registers[59 + i] = (uint8_t)((unsigned)xyz[i / 2] >> (i % 2 ? 0 : 8));
+    }
+    memcpy(in, registers + *out, in_len);
+    return registers[117] ? ESP_OK : ESP_ERR_TIMEOUT;
+}
+
+static void feel(void)
+{
+    int16_t xyz[3];
+    assert(!mpu6050_open(NULL)); /* nothing is connected yet */
+    power_up(0x68);
+    assert(mpu6050_open(NULL) && mpu6050_read(NULL, xyz) && xyz[0] == 1 && xyz[1] == -4096 && xyz[2] == 8192);
+    assert(registers[26] == 2 && registers[29] == 0);
+    power_up(0x70);
+    assert(!mpu6050_read(NULL, xyz) && mpu6050_read(NULL, xyz) && xyz[2] == 8192 && registers[29] == 2);
+}
+
+/* --- an owner: each byte of the input is one poll; '#' is the button held, '.' nothing, and any other a key ------ */
+
+static int doing = '.';
+
+void vTaskDelay(TickType_t ticks)
+{
+    if ((doing = getchar()) == EOF) {
+        exit(0);
+    }
+}
+
+int gpio_get_level(gpio_num_t pin)
+{
+    return doing != '#';
+}
+
+int usb_serial_jtag_read_bytes(void *into, uint32_t length, TickType_t ticks)
+{
+    if (doing == '#' || doing == '.') {
+        return 0;
+    }
+    *(char *)into = (char)doing;
+    doing = '.';
+    return 1;
+}
+
+gossamer_err_t gossamer_forget(uint16_t board)
+{
+    printf("[forgets %d]", board);
+    return GOSSAMER_OK;
+}
+
+void gs_pc_log(char level, const char *tag, const char *format, ...)
+{
+    printf("[%c]", level);
+}
+
+esp_err_t usb_serial_jtag_driver_install(usb_serial_jtag_driver_config_t *config)
+{
+    return ESP_OK;
+}
+
+void usb_serial_jtag_vfs_use_driver(void)
+{
+}
+
+esp_err_t gpio_reset_pin(gpio_num_t pin)
+{
+    return ESP_OK;
+}
+
+esp_err_t gpio_set_direction(gpio_num_t pin, gpio_mode_t mode)
+{
+    return ESP_OK;
+}
+
+esp_err_t gpio_set_level(gpio_num_t pin, uint32_t level)
+{
+    return ESP_OK;
+}
+
+static void obey(void)
+{
+    for (controls_open();;) {
+        printf("[%d]", controls_wait());
+    }
+}
+
+int main(int count, char **words)
+{
+    (words[1][0] == 'm' ? listen : words[1][0] == 'c' ? look : words[1][0] == 'a' ? feel : obey)();
+    return 0;
+}
