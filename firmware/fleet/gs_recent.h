@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #define GS_RECENT_WINDOWS 32u
-#define GS_RECENT_STREAM_WINDOWS 64u /* where a front end streams: 5 s at steps of 80 ms */
+#define GS_RECENT_STREAM_WINDOWS 128u /* where a front end streams: 10 s at steps of 80 ms */
 
 typedef struct {
     uint32_t ended_ms;

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+import warnings
 import zlib
 from pathlib import Path
 
@@ -12,6 +13,9 @@ from numpy.typing import NDArray
 from gossamer.experiment import FrontSection
 from gossamer.spec._fronts import F32, FrontEnd
 from gossamer.spec._fronts._sound import Sound
+from gossamer.spec._fronts.model import Model
+
+_CLAMPED_SHARE, _LEVELS_MIN = 0.25, 4
 
 
 def front_tables(front: FrontSection) -> list[F32]:
@@ -40,7 +44,20 @@ def front_sources(front: FrontSection, *, for_chip: bool = False) -> tuple[Path,
 
 def front_features(front: FrontSection, windows: NDArray[np.int16]) -> F32:
     """Return the features [n, features] of single windows [n, window, channels], before scaling and `mean_of`."""
-    return _runnable(front).read(windows)[0]
+    definition = _runnable(front)
+    if isinstance(definition, Model) and not definition.picture:
+        _warn_about_units(definition, windows)
+    return definition.read(windows)[0]
+
+
+def _warn_about_units(model: Model, windows: NDArray[np.int16]) -> None:
+    """Warn if the readings miss the range of the backbone's input, which would give features without meaning."""
+    inputs, name = model.inputs(windows).astype(np.int16), model.backbone.name
+    fix = "set fleet.front.counts_per_unit to the counts per unit of the model's input"
+    if np.count_nonzero((inputs == -128) | (inputs == 127)) > inputs.size * _CLAMPED_SHARE:
+        warnings.warn(f"many readings are beyond the input range of {name}; {fix}", stacklevel=3)
+    elif np.ptp(inputs) < _LEVELS_MIN <= np.ptp(windows.astype(np.int32)):
+        warnings.warn(f"the readings use almost none of the input range of {name}; {fix}", stacklevel=3)
 
 
 def stream_features(front: FrontSection, samples: NDArray[np.int16]) -> F32:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Final
 
 from gossamer.air.shaping import LinkModel
 from gossamer.errors import RunError
@@ -29,6 +30,11 @@ from gossamer.keys import new_secret
 from gossamer.link.processes import allow_files, files_for
 from gossamer.twin_emu._checks.fleet import Costs, EmulatedAir, board_image
 from gossamer.words import counted
+
+_SLOW_BACKBONE: Final = (
+    "the emulator runs the backbone's vector instructions in software, which takes up to 20 s per window or step "
+    "and board; --seconds and --trace shorten the run"
+)
 
 
 @dataclass(frozen=True)
@@ -71,6 +77,8 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
     if request.emulate:
         rules += front_sources(fleet.own.front, for_chip=True)
         board_image(rules)  # before anything is deleted
+        if fleet.own.front.file is not None:
+            say(_SLOW_BACKBONE)
     radio = _model_radio(fleet, app, len(traces))
     kept = request.out or Path("runs") / f"{fleet.name}-try"
     end_ms = 1000 * request.seconds if request.seconds else max(int(trace.ms[-1]) for trace in traces)

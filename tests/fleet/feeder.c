@@ -1,0 +1,61 @@
+/* An application that feeds its board sound, a picture and wrong input, and logs the results. The test defines BACKBONE_CRC
+   for a backbone of 16 x 16 RGB pixels. With READS in the environment it also has `read`. */
+#include <stdlib.h>
+
+#include "esp_log.h"
+#include "freertos/FreeRTOS.h"
+#include "freertos/task.h"
+#include "gossamer.h"
+#include "gs_backbone.h"
+
+#define PICTURE_BYTES 768u
+
+static int8_t tensor[PICTURE_BYTES];
+static unsigned windows;
+
+static void reset(void)
+{
+}
+
+static int8_t *input(void)
+{
+    return tensor;
+}
+
+static const int8_t *run(void)
+{
+    return tensor;
+}
+
+const gs_backbone_t gs_backbone = {BACKBONE_CRC, PICTURE_BYTES, 12, reset, input, run};
+
+static void on_window(void *ctx, const gossamer_guess_t *guess)
+{
+    (void)ctx;
+    (void)guess;
+    ++windows;
+}
+
+static bool read_nothing(void *ctx, int16_t *channels)
+{
+    (void)ctx;
+    (void)channels;
+    return false;
+}
+
+void app_main(void)
+{
+    static gossamer_app_t app = {.on_window = on_window};
+    static const int16_t sound[16000];
+    static const uint8_t pixels[PICTURE_BYTES] = {200};
+    app.read = getenv("READS") ? read_nothing : NULL;
+    gossamer_start(&app);
+    while (gossamer_feed(NULL, 0) == GOSSAMER_BUSY) {
+        vTaskDelay(pdMS_TO_TICKS(10));
+    }
+    const gossamer_err_t of_sound = gossamer_feed(sound, 16000);
+    const gossamer_err_t of_picture = gossamer_feed_picture(pixels, PICTURE_BYTES);
+    const gossamer_err_t of_half = gossamer_feed_picture(pixels, PICTURE_BYTES / 2);
+    ESP_LOGI("app", "sound %d, picture %d, half %d, forget %d, normal %d, windows %u, input %d.", of_sound, of_picture,
+             of_half, gossamer_forget(1), gossamer_normal(1000), windows, tensor[0]);
+}

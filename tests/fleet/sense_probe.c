@@ -1,0 +1,108 @@
+/* A board without a learning task: tests feed it, label, and look at what it sensed. Its clock follows the readings. */
+#include <stdlib.h>
+
+#include "gs_fleet.h"
+
+#define FLASH_BYTES 0x40000u
+
+#pragma weak gs_backbone
+
+static gs_fleet_t fleet;
+static uint8_t flash[2][FLASH_BYTES];
+static uint64_t readings; /* so far */
+static bool is_locked;
+uint32_t probe_runs[2]; /* of the backbone: without the lock, and with it */
+
+static uint32_t on_now_ms(void *ctx)
+{
+    (void)ctx;
+    return (uint32_t)(1000 * readings / fleet.fleet.rate_hz);
+}
+
+static void on_guard(void *ctx, bool enter)
+{
+    (void)ctx;
+    is_locked = enter;
+}
+
+static gs_err_t on_read(void *ctx, uint32_t offset, uint8_t *data, size_t len)
+{
+    memcpy(data, (uint8_t *)ctx + offset, len);
+    return GS_OK;
+}
+
+static gs_err_t on_erase(void *ctx, uint32_t offset)
+{
+    memset((uint8_t *)ctx + offset, 0xFF, GS_FLASH_SECTOR_BYTES);
+    return GS_OK;
+}
+
+static gs_err_t on_program(void *ctx, uint32_t offset, const uint8_t *data, size_t len)
+{
+    memcpy((uint8_t *)ctx + offset, data, len);
+    return GS_OK;
+}
+
+static const int8_t *run_and_count(void)
+{
+    ++probe_runs[is_locked];
+    return gs_backbone.run();
+}
+
+int probe_open(const uint8_t *image, size_t len)
+{
+    static const uint8_t key[GS_KEY_BYTES];
+    static gs_backbone_t counted;
+    static void *memory;
+    const gs_fleet_port_t port = {.now_ms = on_now_ms,
+                                  .guard = on_guard,
+                                  .samples = {flash[0], on_read, on_erase, on_program, FLASH_BYTES},
+                                  .checkpoints = {flash[1], on_read, on_erase, on_program, FLASH_BYTES},
+                                  .backbone = &counted};
+    uint32_t bad_word;
+    const size_t bytes = gs_fleet_bytes(image, len, &bad_word);
+    if (&gs_backbone) {
+        counted = gs_backbone;
+        counted.run = run_and_count;
+    }
+    readings = probe_runs[0] = probe_runs[1] = 0;
+    memset(flash, 0xFF, sizeof flash);
+    free(memory);
+    memory = aligned_alloc(16, bytes + 16 - bytes % 16);
+    return gs_fleet_init(&fleet, 0, key, &port, image, len, memory, bytes);
+}
+
+/* Feed readings, or a picture, up to the end of a window. Returns how many were taken, negated if a window ended. */
+int probe_feed(const void *data, size_t count, uint8_t *features, float *lively)
+{
+    gossamer_guess_t guess;
+    const bool has_window =
+        fleet.sense.plan.look ? gs_fleet_look(&fleet, data, &guess) : gs_fleet_feed(&fleet, data, &count, &guess);
+    readings += count;
+    memcpy(features, fleet.sense.features, fleet.fleet.features);
+    *lively = fleet.sense.lively;
+    return has_window ? -(int)count : (int)count;
+}
+
+int probe_label(uint8_t label, uint32_t last_ms)
+{
+    return gs_fleet_label(&fleet, label, last_ms);
+}
+
+/* Take the oldest sample that the board wants to keep; returns its label, or -1 if there is none. */
+int probe_sample(uint8_t *features)
+{
+    if (fleet.wishes_count == 0) {
+        return -1;
+    }
+    const uint32_t first = fleet.wishes_first;
+    memcpy(features, fleet.wished + first * fleet.fleet.features, fleet.fleet.features);
+    fleet.wishes_first = (first + 1) % GS_FLEET_WISHES;
+    --fleet.wishes_count;
+    return fleet.wishes[first].label;
+}
+
+uint32_t probe_trouble(void)
+{
+    return fleet.trouble & (GS_TROUBLE_SENSOR | GS_TROUBLE_CLIPPED);
+}
