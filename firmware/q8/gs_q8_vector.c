@@ -3,16 +3,24 @@
 #include <stddef.h>
 #include <string.h>
 
-/* Copy the input rows from `first` on that `count` output rows see; rows outside the image are the zero point. */
+/* Copy the input rows from `first` on that `count` output rows see; rows outside the image are the zero point. An
+   image's first block is its largest and fills the whole band; what lies beside the rows stays for the other blocks. */
 static void fill_band(const gs_q8_vector_t *p, const int8_t *in, int32_t first, int32_t count, int8_t *band)
 {
     const int32_t rows = (count - 1) * p->stride_rows + p->reach_rows;
-    p->fill(band, p->zero_point, rows * p->band_row_bytes / 16);
-    for (int32_t row = 0; row < rows; ++row) {
-        const int32_t from = first + row;
-        if (from >= 0 && from < p->rows) {
-            p->copy(band + row * p->band_row_bytes + p->band_left, in + from * p->row_bytes, p->row_bytes);
-        }
+    const int32_t begin = first < 0 ? -first : 0;
+    const int32_t end = p->rows - first < rows ? p->rows - first : rows;
+    const int32_t kept = first == -p->pad_rows || end < 0 ? 0 : end; /* rows that need no fill */
+    if (kept < rows) {
+        p->fill(band + kept * p->band_row_bytes, p->zero_point, (rows - kept) * p->band_row_bytes / 16);
+    }
+    band += p->band_left;
+    if (p->copy_rows != NULL && begin < end) {
+        p->copy_rows(band + begin * p->band_row_bytes, in + (first + begin) * p->row_bytes, end - begin);
+        return;
+    }
+    for (int32_t row = begin; row < end; ++row) {
+        p->copy(band + row * p->band_row_bytes, in + (first + row) * p->row_bytes, p->row_bytes);
     }
 }
 
@@ -48,9 +56,39 @@ static int8_t *put_runs(const gs_q8_vector_runs_t *p, int32_t row, int32_t rows,
     return out;
 }
 
-void gs_q8_vector(const gs_q8_vector_t *p, const int8_t *in, int8_t *out, int8_t *scratch)
+/* Compute `count` output rows from `row` on. */
+static void run_parts(const gs_q8_vector_t *p, int32_t row, int32_t count, const int8_t *windows, int8_t *to,
+                      int8_t *scratch)
 {
     int8_t *columns = scratch + p->band_bytes;
+    int32_t gathered = -1;
+    for (int32_t i = 0; i < p->part_count; ++i) {
+        const gs_q8_vector_part_t *part = &p->parts[i];
+        if (part->to_row != 0 && (row < part->from_row || row >= part->to_row)) {
+            continue;
+        }
+        const int8_t *seen = windows + part->in;
+        if (p->gather != NULL) {
+            if (gathered != part->in) {
+                p->gather(columns, seen, count);
+                gathered = part->in;
+            }
+            seen = columns;
+        }
+        part->multiply(weights_of(p, part, scratch), part->channels, seen, to + part->out, count);
+    }
+}
+
+/* Do the same for a layer that `is_direct`; with blocks of one short row, the cycles per call matter. */
+static void run_direct(const gs_q8_vector_t *p, int32_t count, const int8_t *windows, int8_t *to)
+{
+    for (const gs_q8_vector_part_t *part = p->parts, *end = part + p->part_count; part != end; ++part) {
+        part->multiply(part->weights, part->channels, windows + part->in, to + part->out, count);
+    }
+}
+
+void gs_q8_vector(const gs_q8_vector_t *p, const int8_t *in, int8_t *out, int8_t *scratch)
+{
     for (int32_t image = 0; image < p->images; ++image) {
         for (int32_t row = 0; row < p->out_rows; row += p->block_rows) {
             const int32_t left = p->out_rows - row;
@@ -62,21 +100,10 @@ void gs_q8_vector(const gs_q8_vector_t *p, const int8_t *in, int8_t *out, int8_t
                 windows = scratch + p->band_first;
             }
             int8_t *to = p->runs != NULL ? scratch + p->runs->place : out;
-            int32_t gathered = -1;
-            for (int32_t i = 0; i < p->part_count; ++i) {
-                const gs_q8_vector_part_t *part = &p->parts[i];
-                if (part->to_row != 0 && (row < part->from_row || row >= part->to_row)) {
-                    continue;
-                }
-                const int8_t *seen = windows + part->in;
-                if (p->gather != NULL) {
-                    if (gathered != part->in) {
-                        p->gather(columns, seen, count);
-                        gathered = part->in;
-                    }
-                    seen = columns;
-                }
-                part->multiply(weights_of(p, part, scratch), part->channels, seen, to + part->out, count);
+            if (p->is_direct != 0) {
+                run_direct(p, count, windows, to);
+            } else {
+                run_parts(p, row, count, windows, to, scratch);
             }
             out = p->runs != NULL ? put_runs(p->runs, row, count, scratch, out) : out + count * p->out_row_bytes;
         }

@@ -76,6 +76,8 @@ typedef struct {
     gs_q8_vector_unpack_fn *unpack;
     int32_t unpacked;                /* where in the scratch weights are unpacked */
     const gs_q8_vector_runs_t *runs; /* NULL where routines write into the output */
+    gs_q8_vector_copy_fn *copy_rows; /* copies whole rows into the band, given how many; NULL to use `copy` */
+    int32_t is_direct; /* 1 promises that nothing is gathered or unpacked, and that all parts compute all rows */
 } gs_q8_vector_t;
 
 /* in[images][rows][row_bytes] to out[images][out_rows][out_row_bytes]; scratch, aligned to 16, holds the band, the
