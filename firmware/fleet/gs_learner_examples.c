@@ -239,6 +239,7 @@ static bool examples_take_wish(gs_fleet_t *fleet, examples_t *own)
     }
     if (sample.label == EXAMPLES_FORGET) {
         const uint32_t words[] = {sample.number, gs_ledger_forget(&own->ledger, (uint16_t)sample.number)};
+        gs_sync_announce_forgotten(&own->sync, (uint16_t)sample.number);
         examples_log(fleet, "board # is forgotten; samples withdrawn: #", words[0], words[1]);
         gs_notes_tell(fleet, GS_NOTE_FORGOTTEN, words, sizeof words);
     } else {

@@ -435,6 +435,16 @@ void gs_sync_announce(gs_sync_t *sync, const gs_entry_t *entry)
     }
 }
 
+void gs_sync_announce_forgotten(gs_sync_t *sync, uint16_t board)
+{
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX && !is_silenced(sync); ++slot) {
+        const gs_source_t *source = &sync->ledger->sources[slot];
+        for (uint32_t i = 0; source->board == board && i < sync->peers_count; ++i) {
+            say_held(sync, sync->peers[i], slot, 0, source->have);
+        }
+    }
+}
+
 bool gs_sync_work(gs_sync_t *sync)
 {
     const uint32_t now_ms = gs_fleet_now(sync->fleet);

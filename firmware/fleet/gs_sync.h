@@ -49,6 +49,9 @@ bool gs_sync_hear(gs_sync_t *sync, const uint8_t *bytes, size_t len);
 /* Send a new entry to all neighbours without being asked. */
 void gs_sync_announce(gs_sync_t *sync, const gs_entry_t *entry);
 
+/* Likewise say that a board was forgotten. */
+void gs_sync_announce_forgotten(gs_sync_t *sync, uint16_t board);
+
 /* Send a summary, if one is due; returns whether it was. */
 bool gs_sync_work(gs_sync_t *sync);
 

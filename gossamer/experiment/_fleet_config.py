@@ -57,7 +57,7 @@ _ROW_BYTES_MAX: Final = 1900
 class FleetSection(LearnerOptions):
     """[fleet]."""
 
-    classes: Annotated[tuple[Annotated[str, Field(min_length=1)], ...], Field(min_length=2, max_length=255)]
+    classes: Annotated[tuple[Annotated[str, Field(min_length=1)], ...], Field(min_length=1, max_length=255)]
     front: FrontSection
     scaling: Annotated[str, Field(min_length=1)]  # a folder of recorded traces, beside this file
     traces: TracesSection = TracesSection()
@@ -206,6 +206,9 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
     """Return the problems within [fleet], and between it and the model, if that is valid."""
     found: list[Finding] = []
     front, classes = fleet.front, len(fleet.classes)
+    if classes == 1:
+        fix = 'add another, such as "other"; with kind = "examples" and unknown_below it needs no samples'
+        return [(("fleet", "classes"), "has one class", fix)]
     if len(set(fleet.classes)) < classes:
         found.append((("fleet", "classes"), "names a class twice", "name each once"))
     elif len(set(map(class_crc, fleet.classes))) < classes:
