@@ -120,12 +120,35 @@ static void find_dots(const gs_discriminant_t *solver)
     }
 }
 
+/* Add each sample times its number in `dots` to the product, several samples per load and store of it. */
+static void add_samples(const gs_discriminant_t *solver)
+{
+    const uint32_t features = features_of(solver);
+    float *restrict product = solver->product;
+    uint32_t rank = 0;
+    for (; rank + SIDE_BY_SIDE <= solver->ledger->count; rank += SIDE_BY_SIDE) {
+        const uint8_t *x[] = {sample_at(solver, rank), sample_at(solver, rank + 1), sample_at(solver, rank + 2),
+                              sample_at(solver, rank + 3)};
+        const float u[] = {solver->dots[rank], solver->dots[rank + 1], solver->dots[rank + 2], solver->dots[rank + 3]};
+        for (uint32_t i = 0; i < features; ++i) {
+            const float half = product[i] + (float)(x[0][i] - 128) * u[0] + (float)(x[1][i] - 128) * u[1];
+            product[i] = half + (float)(x[2][i] - 128) * u[2] + (float)(x[3][i] - 128) * u[3];
+        }
+    }
+    for (; rank < solver->ledger->count; ++rank) {
+        const uint8_t *x = sample_at(solver, rank);
+        for (uint32_t i = 0; i < features; ++i) {
+            product[i] = product[i] + (float)(x[i] - 128) * solver->dots[rank];
+        }
+    }
+}
+
 /* Multiply the direction by the scatter within classes, plus the prior. With t = x . p, the sum of (x - m) ((x - m) . p) over
    a class is that of x (t - the mean of t), so no class's mean is needed. */
 static void find_product(const gs_discriminant_t *solver)
 {
     const uint32_t features = features_of(solver);
-    float *restrict product = solver->product;
+    float *product = solver->product;
     find_dots(solver);
     for (uint32_t i = 0; i < features; ++i) {
         product[i] = (float)PRIOR * SPREAD * SPREAD * solver->direction[i];
@@ -138,13 +161,10 @@ static void find_product(const gs_discriminant_t *solver)
         }
         const float mean = sum / (float)(end - begin);
         for (uint32_t rank = begin; rank < end; ++rank) {
-            const uint8_t *x = sample_at(solver, rank);
-            const float share = solver->dots[rank] - mean;
-            for (uint32_t i = 0; i < features; ++i) {
-                product[i] = product[i] + (float)(x[i] - 128) * share;
-            }
+            solver->dots[rank] = solver->dots[rank] - mean;
         }
     }
+    add_samples(solver);
 }
 
 static void begin_class(gs_discriminant_t *solver)
