@@ -47,7 +47,8 @@ _HIGH_MOST: Final = 32700
 _FAR: Final = 1 << 60
 # Spilled bits are added to the top byte of X with saturation. Within this bound Z is exact; beyond it, Z stays beyond.
 _SPILLED_REACH: Final = 63 << 8 + SPILL_LOW_BITS
-_NUDGES: Final = np.array([sign * size for size in (1, 2, 3, 4, 6, 9, 16, 40, 100, 300, 1000) for sign in (1, -1)])
+# Changes of a factor to try, in two rounds; the first nearly always suffices.
+_NUDGES: Final = [np.outer(sizes, (1, -1)).reshape(-1) for sizes in ((1, 2), (3, 4, 6, 9, 16, 40, 100, 300, 1000))]
 
 
 @dataclass(frozen=True)
@@ -87,18 +88,18 @@ def fit(channels: Channels, weights: NDArray[Any], vectors: Sequence[int]) -> Fa
         raise NoKernelError("its sums may not fit 32 bits")
     group = _Group(channels, weights, vectors)
     best = group.attempt(0, 0) if group.may_be_narrow else None
-    for spills, lifts in itertools.product((False, True), repeat=2):
-        floor = WIDE_CYCLES + _LIFT_CYCLES * lifts + SPILL_CYCLES * spills
-        if not spills and group.must_spill:
-            continue
-        for extra_shift, low_bits in itertools.product((0, 1, 2, 4), (SPILL_LOW_BITS,) if spills else (5, 4, 6)):
-            if best and best.cycles <= floor + _PATCH_CYCLES * (extra_shift > 0):
-                break
+    # Of a spilled group, the top byte of X must have room for the spilled bits, which fixes j.
+    forms = (
+        [(True, SPILL_LOW_BITS)] if group.must_spill else [(False, 5), (False, 4), (False, 6), (True, SPILL_LOW_BITS)]
+    )
+    for extra_shift, (spills, low_bits), lifts in itertools.product((0, 1, 2, 4), forms, (False, True)):
+        floor = WIDE_CYCLES + _LIFT_CYCLES * lifts + SPILL_CYCLES * spills + _PATCH_CYCLES * (extra_shift > 0)
+        if best is None or floor < best.cycles:
             found = group.attempt(low_bits, extra_shift, lifts=lifts, spills=spills)
             if found and (best is None or found.cycles < best.cycles):
                 best = found
-            if found and not found.form.patches:
-                break
+        if best and not best.form.patches:  # the forms that follow take more cycles
+            break
     if best is None:
         raise NoKernelError("its outputs depend on sums of more than 20 bits")
     return best
@@ -147,10 +148,15 @@ class _Group:
         search = _Search(self, low_bits, shift, lifts, spills)
         lanes = np.arange(LANES)
         words, fits = search.check(lanes, search.factors)
-        if (missing := np.flatnonzero(~fits)).size:
-            nudged = search.factors[missing, None] + _NUDGES
-            others, found = search.check(np.repeat(missing, len(_NUDGES)), nudged.reshape(-1))
-            chosen = found.reshape(nudged.shape).argmax(axis=1) + np.arange(len(missing)) * len(_NUDGES)
+        if not (lifts or self._holds(words["start"], spills).all()):
+            return None  # a lift is cheaper than a patch
+        for nudges in _NUDGES:
+            missing = np.flatnonzero(~fits & (words["high"] < _WORD))
+            if not missing.size:
+                break
+            nudged = search.factors[missing, None] + nudges
+            others, found = search.check(np.repeat(missing, len(nudges)), nudged.reshape(-1))
+            chosen = found.reshape(nudged.shape).argmax(axis=1) + np.arange(len(missing)) * len(nudges)
             fits[missing] = found[chosen]
             for name, values in others.items():
                 words[name][missing] = values[chosen]
@@ -221,8 +227,8 @@ class _Search:
     def check(self, lanes: Ints, factors: Ints) -> tuple[dict[str, Ints], Mask]:
         """Return the constants that go with the factors of some lanes, and whether they give every output."""
         group, j, split = self.group, self.low_bits, self.split
-        high = factors + (1 << split - 1) >> split
-        low = factors - (high << split)
+        high: Ints = factors + (1 << split - 1) >> split
+        low: Ints = factors - (high << split)
         origins: NDArray[np.float64] = self.origins[lanes]
         lift = np.zeros_like(factors)
         if self.lifts:
@@ -247,7 +253,7 @@ class _Search:
         else:
             values = (x * factors[:, None] >> split) + added
             goals = group.outputs << self.shift
-            least, greatest = abs(low) + 1 - _WORD, _WORD - 1 - abs(low)  # their sum does not saturate
+            least, greatest = np.abs(low) + 1 - _WORD, _WORD - 1 - np.abs(low)  # their sum does not saturate
             is_monotone = factors >= 0
         least = np.maximum(least, (goals - values[0]).max(axis=1, where=group.is_reached[lanes], initial=-_FAR))
         greatest = np.minimum(greatest, (goals - 1 - values[1]).min(axis=1, where=group.is_missed[lanes], initial=_FAR))

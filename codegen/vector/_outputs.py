@@ -49,7 +49,9 @@ class Outputs:
     def _set_registers(self) -> None:
         r = self.routine
         r.ops(f"mov {self.stream}, a2", f"l8ui {self.shift}, a2, {_SHIFTS}", f"l8ui {self.top}, a2, {_SHIFTS + 1}")
-        r.ops(f"movi {self.zero}, 0", f"mov {self.frame}, a1", "ssai 15")
+        r.ops(f"movi {self.zero}, 0", f"mov {self.frame}, a1")
+        if self.form.has_sides or not self.form.is_wide:  # these use ee.vmul
+            r.op("ssai", 15)
         if self.low_bits:
             r.op("addi", self.low_bits, self.top, -8)
 

@@ -24,6 +24,7 @@ HEADER: Final = """\
 #endif
 """
 _LOOP_BYTES: Final = 250  # a hardware loop holds 256, and the assembler may align what is in it
+_UNROLLED_COPY: Final = 20  # vectors of a row, beyond which it is copied in a loop
 _LOAD_LIMIT: Final = 1 << 19  # of the constants that `Routine.load` sets
 _BRANCH_LINES: Final = 450  # bnez reaches 2,048 bytes back, and an instruction has up to 4
 
@@ -182,6 +183,27 @@ def copy() -> Routine:
     r.ops("ee.xorq q2, q2, q3", "ee.zero.q q4", "ee.notq q5, q4", "movi a5, 16", "sub a5, a5, a6", "wur.sar_byte a5")
     r.ops("ee.src.q q5, q5, q4", "ee.andq q2, q2, q5", "ee.xorq q2, q2, q3", "ee.vst.128.ip q2, a2, 0")
     r.lines.append(f"{end}:")
+    return r
+
+
+def copy_rows(row_bytes: int, step: int) -> Routine:
+    """Copy a4 rows of whole vectors, which follow each other from a3 on, to a2 and every `step` bytes after it."""
+    r = Routine("gs_q8_vector_copy_fn")
+    vectors = row_bytes // 16
+
+    def move(count: int) -> None:
+        for first in range(0, count, 8):
+            registers = [f"q{number}" for number in range(min(8, count - first))]
+            r.ops(*(f"ee.vld.128.ip {q}, a3, 16" for q in registers))
+            r.ops(*(f"ee.vst.128.ip {q}, a2, 16" for q in registers))
+
+    with r.loop("a4"):
+        if vectors > _UNROLLED_COPY:
+            r.load("a5", vectors // 2)
+            with r.loop("a5"):
+                move(2)
+        move(vectors % 2 if vectors > _UNROLLED_COPY else vectors)
+        r.add("a2", step - row_bytes)
     return r
 
 

@@ -271,7 +271,10 @@ def _depthwise(w: Window, ends: Ends) -> Layer:
         mine = replace(steps, lanes=len(which) << half, unit=_unit(outputs, ends.output_aligned))
         group = depthwise.group(mine, channels.part(which), w.rows[which])
         parts.append(part(group.routine, group.stored(False), group.common, first, first))
-    return Layer(w, Place(column(w.places[:1, 2]), row_bytes, has_band, False), parts)
+    place = Place(
+        column(w.places[:1, 2]), row_bytes, has_band, False, is_aligned=_has_aligned_rows(w, ends.source_aligned)
+    )
+    return Layer(w, place, parts)
 
 
 def _flat(w: Window, ends: Ends) -> Window:
@@ -288,15 +291,22 @@ def _bytes_of(w: Window, row_bytes: int) -> NDArray[np.int64]:
     return places
 
 
+def _has_aligned_rows(w: Window, is_aligned: bool) -> bool:
+    return is_aligned and w.size[1] * w.pixel % LANES == 0
+
+
 def _places(w: Window, is_aligned: bool) -> Iterator[Place]:
     """List the ways to read windows: in place at multiples of 16, in place anywhere, or gathered into columns."""
     steps = (w.stride[1] * w.pixel * (w.out[1] > 1), w.pad[1] * w.pixel, w.pixel // w.groups * (w.groups > 1))
+    has_aligned_rows = _has_aligned_rows(w, is_aligned)
     if not any(step % LANES for step in steps):
         row_bytes, has_band = row_of(w, is_aligned)
-        yield Place(column(_bytes_of(w, row_bytes), aligned=True), row_bytes, has_band, False)
+        yield Place(
+            column(_bytes_of(w, row_bytes), aligned=True), row_bytes, has_band, False, is_aligned=has_aligned_rows
+        )
     row_bytes, has_band = row_of(w, is_aligned, 1)
     places = _bytes_of(w, row_bytes)
-    whole = Place(column(places), row_bytes, has_band, True)
+    whole = Place(column(places), row_bytes, has_band, True, is_aligned=has_aligned_rows)
     yield from (whole, replace(whole, gathers=False, anywhere=True))
     for piece in (8, 4) if (whole.column.terms < 0).sum() >= LANES else ():  # smaller pieces can save a vector
         yield replace(whole, column=column(places, piece=piece))

@@ -12,11 +12,6 @@ from gossamer.codegen.vector.requantize import Method
 _HELD = 6  # vectors that stay in q0 to q5; q6 and q7 are what streams
 _PLAIN_STEPS = range(-2048, 2048, 16)  # that fit a load without arithmetic
 _UNROLLED = 24  # vectors of weights beyond which they are streamed in a loop of their own
-_STORES = {
-    16: ("ee.vst.128.ip {}, a2, 16",),
-    8: ("ee.vst.l.64.ip {}, a2, 8",),
-    4: ("ee.movi.32.a {}, a6, 0", "s32i a6, a2, 0", "addi a2, a2, 4"),
-}
 # Words of the frame.
 _IN, _ROWS, _CHANNELS, _ALL = 0, 1, 2, 3
 
@@ -149,6 +144,15 @@ def gather(offsets: tuple[int, ...], piece: int, pixels: int, pixel_step: int, r
     r = Routine("gs_q8_vector_gather_fn")
     steps = [b - a - LANES for a, b in zip(offsets, (*offsets[1:], offsets[0] + pixel_step), strict=True)]
     registers = r.step_registers(step for step in steps if step not in _PLAIN_STEPS)
+
+    def store(number: int) -> None:
+        vector = "q2" if number % 2 else "q0"
+        if piece > 4:
+            r.op("ee.vst.128.ip" if piece == LANES else "ee.vst.l.64.ip", vector, "a2", piece)
+            return
+        r.ops(f"ee.movi.32.a {vector}, a6, 0", f"s32i a6, a2, {number * piece % LANES}")
+        r.add("a2", LANES * (number % 4 == 3 or number + 1 == len(steps)))
+
     r.add("a3", offsets[0])
     with r.loop("a4"):
         r.load("a5", pixels)
@@ -159,12 +163,14 @@ def gather(offsets: tuple[int, ...], piece: int, pixels: int, pixel_step: int, r
                 if not is_begun:
                     r.op("ee.ld.128.usar.ip", mine, "a3", LANES)
                 r.stepping("ee.vld.128", ("q1", "a3"), step, _PLAIN_STEPS, registers)
+                if number:  # the previous piece is stored while this one's load completes
+                    store(number - 1)
                 is_begun = step % LANES == 0 and number + 1 < len(steps)  # the next piece is shifted as far as this
                 if is_begun:
                     r.op("ee.src.q.ld.ip", following, "a3", LANES, mine, "q1")
                 else:
                     r.op("ee.src.q", mine, mine, "q1")
-                r.ops(*(store.format(mine) for store in _STORES[piece]))
-            r.add("a2", -len(offsets) * piece % LANES)
+            store(len(steps) - 1)
+            r.add("a2", -len(offsets) * piece % LANES if piece > 4 else 0)
         r.add("a3", row_step - pixels * pixel_step)
     return r

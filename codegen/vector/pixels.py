@@ -59,7 +59,7 @@ class Access:
         following = places[0] + steps.pixel * (1 + steps.half)
         ahead = LANES if steps.anywhere else 0  # where the first of two loads leaves the address
         self.steps = [b - a - ahead for a, b in zip(places, (*places[1:], following), strict=True)]
-        fitting = _HALF_STEPS if steps.half else FUSED_STEPS
+        fitting = _HALF_STEPS if steps.half else _STEPS
         self.registers = routine.step_registers(step for step in (*self.steps, steps.out) if step not in fitting)
         self.number = 0
 
@@ -81,7 +81,7 @@ class Access:
 
     def op(self, name: str, vector: str, address: str, step: int, *factors: str) -> None:
         """Write a load or store with a step."""
-        fits = _HALF_STEPS if name.endswith("64") else FUSED_STEPS if factors or step in self.registers else _STEPS
+        fits = _HALF_STEPS if name.endswith("64") else FUSED_STEPS if factors else _STEPS
         self.routine.stepping(name, (vector, address, *factors), step, fits, self.registers)
 
     def load(self, vector: str, tap: Tap, spare: str) -> None:

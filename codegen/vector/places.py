@@ -13,10 +13,12 @@ from gossamer.codegen.ir import Operator, Tensor
 from gossamer.codegen.lower import Call, Struct, Table
 from gossamer.codegen.lower._calls import Field
 from gossamer.codegen.vector import packed
-from gossamer.codegen.vector.assembly import Routine, copy, fill, narrow
+from gossamer.codegen.vector.assembly import Routine, copy, copy_rows, fill, narrow
 from gossamer.codegen.vector.columns import LANES, Column
 
 _SLACK: Final = 2 * LANES  # what routines read behind a band
+_CACHED_BYTES: Final = 16 << 10  # half of the smallest data cache
+_LARGE_BYTES: Final = 64 << 10  # of a layer's input and output; the largest data cache
 
 
 @dataclass(frozen=True, eq=False)
@@ -62,6 +64,7 @@ class Place:
     has_band: bool
     gathers: bool
     anywhere: bool = False  # vectors are read in place at any address, which only the routines of 16 lanes can do
+    is_aligned: bool = False  # every row of the input begins at a multiple of 16
 
     @property
     def moves(self) -> int:
@@ -129,6 +132,20 @@ class Layer:
     by_row: bool = False  # one row at a time
     sixteens: int = 0  # parts that multiply for sixteen outputs at once
 
+    @property
+    def _cached_rows(self) -> int:
+        """Return how many output rows may be computed at a time.
+
+        Every part passes over these rows. Large tensors may be in PSRAM, so their rows must stay in the data cache from
+        one part to the next. That does not apply to layers with many weights, which would be read again for each block.
+        """
+        w = self.view
+        row_bytes = w.stride[0] * w.size[1] * w.pixel + w.out[1] * w.abreast * w.operator.output.shape[-1]
+        weight_bytes = sum(table.values.nbytes for each in self.parts for table in each.tables())
+        if len(self.parts) == 1 or row_bytes * w.out[0] <= _LARGE_BYTES or weight_bytes > _CACHED_BYTES // 2:
+            return w.out[0]
+        return max(1, _CACHED_BYTES // row_bytes)
+
     def __call__(self, scratch_limit: int) -> Call:
         """Say where the input is, and how many rows are computed at a time."""
         w, place, runs, unpacked = self.view, self.place, self.runs, self.unpacked
@@ -137,11 +154,11 @@ class Layer:
         band_row = place.row_bytes if place.has_band else 0
         run_bytes = runs.row_bytes if runs else 0
         past = _SLACK + (0 if place.is_one(w) else w.stride[1] * w.pixel)  # routines load ahead
-        block = 1 if self.by_row else w.out[0]
+        block = 1 if self.by_row else min(w.out[0], self._cached_rows)
         if block > 1 and (band_row or column_bytes or run_bytes):
             fixed = (reach - w.stride[0]) * band_row + 2 * past + unpacked
             block = (scratch_limit - fixed) // (w.stride[0] * band_row + column_bytes + run_bytes)
-            block = max(1, min(w.out[0], block))
+            block = max(1, min(w.out[0], self._cached_rows, block))
             block = -(-w.out[0] // -(-w.out[0] // block))  # blocks of one size, or nearly
         band_bytes = round_up(((block - 1) * w.stride[0] + reach) * band_row + past) if band_row else 0
         columns = block * column_bytes + _SLACK if place.gathers else 0
@@ -153,6 +170,8 @@ class Layer:
             "gather": self.gather,
             "copy": copy() if band_row or unpacked else None,
             "fill": fill() if band_row else None,
+            "copy_rows": copy_rows(w.size[1] * w.pixel, band_row) if band_row and place.is_aligned else None,
+            "is_direct": int(not (self.gather or unpacked or any(one.fields.get("to_row") for one in self.parts))),
             "images": w.images,
             "rows": w.size[0],
             "row_bytes": w.size[1] * w.pixel,
