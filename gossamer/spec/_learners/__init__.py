@@ -12,7 +12,8 @@ from numpy.typing import NDArray
 from gossamer.spec._registry import implementation
 from gossamer.spec.constants import Learner
 
-F32, U8 = NDArray[np.float32], NDArray[np.uint8]
+F32 = NDArray[np.float32]
+U8 = NDArray[np.uint8]
 
 
 @dataclass(frozen=True)
