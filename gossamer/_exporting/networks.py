@@ -51,6 +51,7 @@ class ModelRequest:
     fast_bytes: str | None = None
     cores: int = 1
     sdkconfig: Path | None = None
+    integer_ends: bool = False
 
 
 @dataclass(frozen=True)
@@ -97,7 +98,9 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
 
 def _compile(request: ModelRequest, settings: Settings, listener: Listener) -> list[_Compiled]:
     """Compile the model, after rewriting it if an option asks for that."""
-    wanted = Rewrite(request.quantize, request.cut, request.split, request.stream, request.stream_rows)
+    wanted = Rewrite(
+        request.quantize, request.cut, request.split, request.stream, request.stream_rows, request.integer_ends
+    )
     if wanted == Rewrite():
         graph = read_model(request.model)
         if is_unsigned(graph):
@@ -243,7 +246,8 @@ def _check(
 def account(folder: Path, program: Program) -> Iterator[str]:
     """Say what was written and what memory it takes."""
     name = program.settings.name
-    has_routines = any(not (one.reason or one.operator.kind.startswith("Signal")) for one in program.choices)
+    inline = ("Signal", "UNIDIRECTIONAL_SEQUENCE_LSTM", "SVDF", "PRELU", "BATCH_MATMUL")  # routines in the C file
+    has_routines = any(not (one.reason or one.operator.kind.startswith(inline)) for one in program.choices)
     yield f"wrote {folder / name}.c, {folder / name}.h{f', {folder / name}_vector.S' if has_routines else ''}"
     yield f"{'arena':<10}{program.arena.peak_bytes:>11,} bytes{_with_ends(program)}"
     if program.settings.psram:

@@ -31,6 +31,7 @@ class _Options(TypedDict, total=False):
     weights: Literal[8, 4, 2, 1]
     quantize: Samples | None
     cut: int | str | Sequence[int | str] | None
+    integer_ends: bool
     split: bool
     stream: bool
     stream_rows: int | None
@@ -54,8 +55,8 @@ class _Options(TypedDict, total=False):
 
 _NETWORK, _TREES, _RUN, _EXPERIMENT = "a neural network", "trees", "a run", "an experiment"
 _SHARED: Final = ("name", "target", "check", "data", "flash_limit", "plan", "samples")
-_REWRITING: Final = ("cut", "split", "stream", "stream_rows")
 _CHIP: Final = ("fast_bytes", "cores", "sdkconfig")
+_REWRITING: Final = ("cut", "integer_ends", "split", "stream", "stream_rows")
 _TAKES: Final = {
     _NETWORK: (*_SHARED, "weights", "quantize", "ram_limit", "psram", "with_core", "layers", *_REWRITING, *_CHIP),
     _TREES: (*_SHARED, "input", "layout", "votes"),
@@ -164,7 +165,7 @@ def _given(kind: str, options: Mapping[str, Any]) -> dict[str, Any]:
             raise GossamerError(f"{value!r} is not allowed", key, f"give a whole number from 1 to {_SAMPLES_MOST:,}")
         if key == "stream_rows" and not isinstance(value, Integral):
             raise GossamerError(f"{value!r} is not allowed", key, "give a whole number")
-        if key in ("split", "stream") and value is not True:
+        if key in ("integer_ends", "split", "stream") and value is not True:
             raise GossamerError(f"{value!r} is not allowed", key, "give True or False")
         given[key] = value
     return given

@@ -92,6 +92,9 @@ def codegen(
             show_default=False,
         ),
     ] = None,
+    integer_ends: Annotated[
+        bool, typer.Option("--integer-ends", help="Drop the conversions from and to float32 at the model's ends.")
+    ] = False,
     split: Annotated[
         bool, typer.Option("--split", help="With --cut: export both parts, as NAME_head and NAME_tail.")
     ] = False,
@@ -177,6 +180,7 @@ def codegen(
         target.value,
         quantize,
         cut=tuple(cut or ()),
+        integer_ends=integer_ends,
         split=split,
         stream=stream,
         stream_rows=stream_rows,
