@@ -10,12 +10,14 @@ from typing import Any, Final
 from gossamer.codegen._esp32s3.cores import Split
 from gossamer.codegen._esp32s3.placement import DATA_RAM_BYTES
 from gossamer.codegen.ir import shape_text
+from gossamer.codegen.lower._calls import Call, Function, Struct
 from gossamer.codegen.program import Program
 from gossamer.processors import processors
 from gossamer.twin_emu._cycles.board import DEFAULT, Board
 from gossamer.twin_emu._cycles.job import Job
 from gossamer.twin_emu._cycles.models import Timing, time_job
 
+_PORTABLE: Final = "portable C"
 _LARGE_CACHE: Final = Board(cache_kb=64, line_bytes=64, code_cache_kb=32)
 _COMPARED: Final = (
     DEFAULT,
@@ -33,7 +35,7 @@ class Row:
     operator: int  # its index in the file
     kind: str
     shape: tuple[int, ...]  # of its output
-    vectors: bool  # False for portable C
+    code: str  # "vectors", "assembly" that uses none, or "portable C"
     cores: int
     cycles: int
     waiting_cycles: int  # those that it would not take with code and constants in internal RAM
@@ -64,14 +66,12 @@ class Report:
                 layer.call.operator.index,
                 layer.call.operator.kind,
                 layer.call.operator.output.shape,
-                uses_vectors(self.program, number),
+                _code(layer.call),
                 2 if isinstance(layer.call, Split) else 1,
                 layer.counts.cycles,
                 max(0, layer.counts.cycles - fast.counts.cycles),
             )
-            for number, (layer, fast) in enumerate(
-                zip(self.timings[self.board].layers, self.in_ram.layers, strict=True)
-            )
+            for layer, fast in zip(self.timings[self.board].layers, self.in_ram.layers, strict=True)
         ]
 
     def lines(self) -> Iterator[str]:
@@ -88,12 +88,12 @@ class Report:
         width = max((len(row.kind) for row in rows), default=0) + 6
         yield f"{'operator':<{width}} {'output':<16}{'code':<18}{'cycles':>12}{'share':>8}{'for flash':>12}"
         for row in rows:
-            code = ("vectors" if row.vectors else "portable C") + ", 2 cores" * (row.cores == 2)
+            code = row.code + ", 2 cores" * (row.cores == 2)
             name = f"{row.operator if row.operator >= 0 else '':>4} {row.kind}"
             numbers = f"{row.cycles:>12,}{row.cycles / total:>8.1%}{row.waiting_cycles:>12,}"
             yield f"{name:<{width}} {shape_text(row.shape):<15} {code:<18}{numbers}"
         between = total - sum(row.cycles for row in rows)
-        portable = sum(row.cycles for row in rows if not row.vectors)
+        portable = sum(row.cycles for row in rows if row.code == _PORTABLE)
         for name, cycles in (("between operators", between), ("total", total), ("of it in portable C", portable)):
             yield f"{'':<5}{name:<{width + 30}}{cycles:>12,}{cycles / total:>8.1%}"
         if self.program.arena.peak_bytes > DATA_RAM_BYTES:
@@ -133,10 +133,18 @@ def report(job: Job, board: Board, invocations: int) -> Report:
         return Report(job.program, board, dict(zip(boards, pool.map(timed, boards), strict=True)))
 
 
-def uses_vectors(program: Program, number: int) -> bool:
-    """Tell whether a call runs routines that were written for the ESP32-S3."""
-    operator = program.calls[number].operator
-    return any(choice.operator is operator and not choice.reason for choice in program.choices)
+def _code(call: Call) -> str:
+    texts = [routine.text for routine in _routines(call.parameters)]
+    return "vectors" if any(" ee." in text for text in texts) else "assembly" if texts else _PORTABLE
+
+
+def _routines(struct: Struct) -> Iterator[Function]:
+    for field in struct.fields.values():
+        if isinstance(field, Function):
+            yield field
+        elif isinstance(field, list):
+            for inner in field:
+                yield from _routines(inner)
 
 
 def _in_ram(board: Board) -> Board:
