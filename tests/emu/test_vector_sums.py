@@ -160,3 +160,14 @@ def test_batches_of_one_row_that_does_not_fill_vectors() -> None:
     w = int8("w", (5, 1, 2, 22), 0.002, 0, random.integers(-127, 128, (5, 1, 2, 22)))
     graph = alone(Operator("CONV_2D", [x, w], [int8("y", (3, 1, 1, 5))], ConvOptions(Padding.VALID)))
     assert_equal([graph], [[given for (given,) in random_inputs(graph, 2)]])
+
+
+def test_large_layers_are_computed_in_blocks_of_rows() -> None:
+    """The blocks keep tensors in PSRAM cached from one group of channels to the next."""
+    random = np.random.default_rng(44)
+    weights, bias = random.integers(-127, 128, (1, 5, 3, 32)), random.integers(-3000, 3000, 32)
+    scales = np.float32(2.0 ** random.uniform(-9, -7, 32))
+    graphs = [layer(weights, scales, bias, (43, 29), 0, ConvOptions(each), "DEPTHWISE_CONV_2D") for each in Padding]
+    program = assert_equal(graphs, [[x for (x,) in random_inputs(graph, 1)] for graph in graphs])
+    layers = [call.parameters for call in program.calls if call.operator.kind == "DEPTHWISE_CONV_2D"]
+    assert [each.number("block_rows") < each.number("out_rows") for each in layers] == [True, True]
