@@ -222,12 +222,11 @@ def delay(setting: Setting) -> Figures:
     return {"s at most": max(delays_ms) / 1000, "s, median": float(np.median(delays_ms)) / 1000}
 
 
-def costs(setting: Setting) -> Figures:
+def listening(setting: Setting, front: str) -> Figures:
     """Measure the instructions of listening on the emulated chip, and the RAM that a board allocates."""
-    write_sounds(setting, "wakewords", setting.backbone("words", WORDS), "--boards", "2", "--judged", "1")
-    boards = setting.try_fleet("--on", "emu", "--seconds", "12")["boards"]
-    listening = max(board["emulated"]["listening"] or 0 for board in boards)
-    return {"million instructions per second": listening / 1e6, "kB of RAM": setting.ram_kb()}
+    write_sounds(setting, "wakewords", front, "--boards", "1", "--judged", "1")
+    (board,) = setting.try_fleet("--on", "emu", "--seconds", "2")["boards"]
+    return {"million instructions per second": board["emulated"]["listening"] / 1e6, "kB of RAM": setting.ram_kb()}
 
 
 TASKS: dict[str, Callable[[Setting], Figures]] = {
@@ -240,7 +239,8 @@ TASKS: dict[str, Callable[[Setting], Figures]] = {
     "stream": stream,
     "fan": fan,
     "delay": delay,
-    "costs": costs,
+    "listen-mel": lambda setting: listening(setting, 'kind = "mel"'),
+    "listen-words": lambda setting: listening(setting, setting.backbone("words", WORDS)),  # about eight minutes
 }
 
 
@@ -257,12 +257,12 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as scratch:
         for task in given.only:
             works = [(given.keep or Path(scratch)) / f"{task}-{draw}" for draw in range(given.draws)]
-            works = works[:1] if task in ("delay", "costs") else works
+            works = works[:1] if task.startswith(("delay", "listen")) else works
             draws = [TASKS[task](Setting(given.data, models, work, draw)) for draw, work in enumerate(works)]
             for name in draws[0]:
                 values = [found[name] for found in draws]
                 each = ", ".join(f"{value:.4g}" for value in values)
-                print(f"{task:10} {np.mean(values):7.2f} {name} ({each})", flush=True)
+                print(f"{task:12} {np.mean(values):7.2f} {name} ({each})", flush=True)
 
 
 if __name__ == "__main__":

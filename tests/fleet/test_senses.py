@@ -1,0 +1,31 @@
+"""The targets of docs/senses.md that tell the most, on real recordings; benchmarks/senses.py measures them all."""
+
+from __future__ import annotations
+
+import runpy
+from pathlib import Path
+
+import pytest
+
+from tests.outside import outside
+
+pytestmark = pytest.mark.long
+
+
+def measure(task: str, data: Path, models: Path, work: Path) -> dict[str, float]:
+    benchmark = runpy.run_path(str(Path(__file__).parents[2] / "benchmarks/senses.py"))
+    figures: dict[str, float] = benchmark["TASKS"][task](benchmark["Setting"](data, models, work / task))
+    return figures
+
+
+def test_a_coin_on_a_fan_is_an_anomaly(tmp_path: Path) -> None:
+    found = measure("fan", outside("senses/data/fan/fan.npz").parents[1], tmp_path, tmp_path)
+    assert found["% AUC"] >= 98 and found["% of faulty windows found"] >= 75 and found["% false alarms"] <= 2
+
+
+def test_a_board_that_was_never_taught_finds_wake_words_and_ignores_talk(tmp_path: Path) -> None:
+    models = outside("senses/models/speech_embedding_stream_int8.tflite").parent
+    outside("senses/data/talk")
+    found = measure("stream", outside("senses/data/wakewords").parent, models, tmp_path)
+    assert found["% found, allowing 6 per hour"] >= 75 and found["false alarms per hour, allowing 6 per hour"] <= 6
+    assert found["false alarms per hour without a limit"] > 1000
