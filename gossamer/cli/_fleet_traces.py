@@ -27,5 +27,6 @@ def print_imported(request: ImportRequest) -> None:
         print(f"  classes = {imported.classes}")
         return
     is_home = (target.fleet.path.parent / target.fleet.own.scaling).resolve() == request.out.resolve()
-    options = [*([] if is_home else ["--trace", str(request.out)]), *(f"--set={text}" for text in request.overrides)]
+    options = [] if is_home else ["--trace", str(request.out)]
+    options += [f"--set={text}" for text in request.overrides if not text.startswith("fleet.traces.")]
     print("next:", f"  gossamer fleet try {shlex.join([str(request.fleet or target.fleet.path), *options])}", sep="\n")

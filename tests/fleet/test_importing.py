@@ -235,3 +235,25 @@ def test_only_an_untouched_import_is_replaced(run: Import) -> None:
     assert "has 0.txt, which was changed after the import and would be lost" in run("in")[1]
     Path("traces/0.txt").rename("traces/mine.txt")
     assert "has mine.txt, which was not imported" in run("in")[1] and Path("traces/mine.txt").read_text() == "mine"
+
+
+def test_more_examples_than_the_boards_keep_get_a_warning(run: Import) -> None:
+    fleet = 'classes = ["a", "b"]\nfront = { kind = "mel" }\nscaling = "traces"\nkeep = 4'
+    Path("w.toml").write_text(f'name = "w"\n[model]\nkind = "examples"\n[fleet]\n{fleet}')
+    write_clips("in/a", range(4))
+    write_clips("in/b", range(4, 8))
+    assert "the boards are taught 6 examples, but keep 4; raise fleet.keep" in run("in", "--boards=1")[1]
+
+
+def test_a_machine_learns_from_the_start_of_each_normal_state(run: Import) -> None:
+    front = 'front = { kind = "motion", channels = 3, rate_hz = 100, window = 32, step = 32 }'
+    options = 'scaling = "traces"\ntraces = { counts_per_unit = 4 }'
+    Path("m.toml").write_text(f'name = "m"\n[fleet]\nlearn_normal_s = 5\n{front}\n{options}')
+    for number, name in enumerate(("normal/slow", "normal/fast", "anomaly/coin")):
+        write_table(f"in/{name}.csv", 1000 * number, 640)
+    assert run("in")[0] == 0
+    (trace,) = played("m.toml")
+    learned, judged = parts([trace])  # 5 s are 15 windows; one more is spare, so each state gives 8
+    assert learned == {*range(256), *range(1000, 1256)} and (trace.said == NOBODY).all()
+    assert judged == {*range(256, 640), *range(1256, 1640), *range(2000, 2640)}
+    assert "too few to learn for 13 s and be judged" in run("in", "--set=fleet.learn_normal_s=13")[1]

@@ -118,6 +118,10 @@ def test_a_starter_learns_and_its_commands_work(
 @needs_emulator
 def test_a_starter_runs_on_emulated_processors(starter: tuple[str, Path, list[str]]) -> None:
     kind, folder, _ = starter
-    short = ["--seconds=25", "--set=fleet.learn_normal_s=12", "--set=fleet.front.mean_of=2"] * (kind == "machine")
-    words = ["fleet", "try", str(folder / f"mine/{kind}.toml"), "--on=emu", "-o", str(folder / "emu")]
-    assert main([*words, *(short or ["--seconds=4"])]) == 0
+    short = {
+        "words": ["--seconds=4"],
+        "camera": ["--seconds=1", "--set=fleet.traces.files=0-*"],  # the vector unit takes seconds per picture there
+        "machine": ["--seconds=15", "--set=fleet.learn_normal_s=8", "--set=fleet.front.mean_of=2"],
+    }
+    file = folder / f"mine/{kind}.toml"
+    assert main(["fleet", "try", str(file), "--on=emu", "-o", str(folder / "emu"), *short[kind]]) == 0

@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import wave
 from collections.abc import Sequence
+from itertools import zip_longest
 from pathlib import Path
 from typing import Final
 
@@ -143,14 +144,20 @@ class _Readings(_Writer):
             )
             if placed[0][0]:
                 table.writerow((0, *blank, "", ""))  # a trace begins at its first row
-            for start, example, is_taught in placed:
+            for (start, example, is_taught), following in zip_longest(placed, placed[1:]):
                 values, own = self._played(example, is_taught)
                 table.writerows(
                     (start + 1000 * at // rate_hz, *row, "", example.name if at in own else "")
                     for at, row in enumerate(values.tolist())
                 )
                 label = example.name if is_taught and not self.target.learn_s else ""
-                table.writerow((start + 1000 * len(values) // rate_hz, *blank, label, ""))
+                # A state goes on through the gap between two of its recordings, as one answer may be about both.
+                goes_on = (
+                    self.target.is_state
+                    and following
+                    and (following[1].name, following[2]) == (example.name, is_taught)
+                )
+                table.writerow((start + 1000 * len(values) // rate_hz, *blank, label, example.name if goes_on else ""))
 
 
 _WRITERS: Final = {Sense.SOUND: _Sound, Sense.PICTURES: _Pictures, Sense.READINGS: _Readings}
