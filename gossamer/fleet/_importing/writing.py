@@ -151,12 +151,9 @@ class _Readings(_Writer):
                     for at, row in enumerate(values.tolist())
                 )
                 label = example.name if is_taught and not self.target.learn_s else ""
-                # A state goes on through the gap between two of its recordings, as one answer may be about both.
-                goes_on = (
-                    self.target.is_state
-                    and following
-                    and (following[1].name, following[2]) == (example.name, is_taught)
-                )
+                # One answer may be about several short recordings of a state, so its truth goes on through their gaps.
+                is_short = len(values) < self.target.window + (self.target.mean_of - 1) * self.target.step
+                goes_on = is_short and following and (following[1].name, following[2]) == (example.name, is_taught)
                 table.writerow((start + 1000 * len(values) // rate_hz, *blank, label, example.name if goes_on else ""))
 
 
