@@ -79,5 +79,5 @@ def test_models_that_tensorflow_converted() -> None:
             if has_vectors and not program.layout.state_bytes and all(end.dtype is DType.INT8 for end in ends):
                 graphs.append(shapes.infer(parse_model(corpus.read(name), name)))  # tflite-micro infers none
     assert len(graphs) > 250
-    for first in range(0, len(graphs), 24):
-        agree(graphs[first : first + 24], offset=1)
+    for first in range(0, len(graphs), 16):  # the code of more does not fit the board
+        agree(graphs[first : first + 16], offset=1)
