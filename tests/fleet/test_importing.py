@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import io
+import re
 import wave
 import zipfile
 from collections import Counter
@@ -224,6 +225,37 @@ def test_another_class_is_judged_as_none_and_a_misspelling_is_pointed_out(run: I
     )
     trace = played("door.toml")[0]
     assert set(trace.truth[trace.readings[:, 0] >= 2000].tolist()) == {NOBODY}
+
+
+@pytest.mark.parametrize(
+    ("patterns", "unused"),
+    [(("a=on", "b=of?"), []), (("a=on", "b=of"), ["of"]), (("a=o*", "b=off", "b=up"), ["off"])],
+)
+def test_a_pattern_without_effect_gets_a_warning(run: Import, patterns: tuple[str, ...], unused: list[str]) -> None:
+    for place, folder in enumerate(("on", "off", "up")):
+        write_clips(f"in/{folder}", (2 * place, 2 * place + 1))
+    code, said = run("in", *(f"--class={text}" for text in patterns))
+    assert code == 0 and re.findall(r"the pattern '(.*)' has no effect", said) == unused
+
+
+def test_a_clip_with_several_words_gets_a_warning_and_one_with_long_pauses_does_not(run: Import) -> None:
+    pause = np.resize([9, -9], 16000)
+    write_clips("in/off", (0, 1))
+    write_wav(Path("in/on/once.wav"), np.concatenate([pause, beep(2), pause]), 8000)
+    write_wav(Path("in/on/thrice.wav"), np.concatenate([beep(3), pause, beep(4) // 2, pause, beep(5) // 2]), 8000)
+    write_wav(Path("in/talk.wav"), np.tile(beep(6), 20), 8000)
+    code, said = run("in")
+    assert code == 0 and re.findall(r"warning: (.*): has sound for longer", said) == ["in/on/thrice.wav"]
+
+
+def test_a_phones_format_is_named_as_one_to_convert(run: Import) -> None:
+    write_clips("in/on", (0, 1))
+    write_clips("in/off", (2, 3))
+    for name in ("memo.M4A", "notes.pdf"):
+        Path("in/on", name).write_bytes(b"?")
+    said = run("in")[1]
+    assert "memo.M4A: is in a format that cannot be read: left out; convert it to WAV" in said
+    assert "notes.pdf: is not a recording of sound" in said
 
 
 def test_only_an_untouched_import_is_replaced(run: Import) -> None:

@@ -106,6 +106,7 @@ def test_a_picture_is_one_reading_and_its_label_follows_it(tmp_path: Path) -> No
         ("ms,file\n0,q.png\n", "pictures.csv:2: there is no file 'q.png'"),
         ("ms,file\n50,p.png\n40,p.png\n", "pictures.csv:3: ms is '40'"),
         ("ms;file;truth\n0;p.png;mid\n", "pictures.csv:2: 'mid' is not in fleet.classes; allowed low, high"),
+        ("ms,file,label\n0,p.png,old\n", "if you changed the classes, replace the traces"),
     ],
 )
 def test_a_wrong_index_is_refused_with_its_line(tmp_path: Path, index: str, message: str) -> None:

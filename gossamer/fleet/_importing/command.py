@@ -67,12 +67,16 @@ def import_recordings(request: ImportRequest, say: Callable[[str], None]) -> Imp
     with ExitStack() as stack:
         files = find_files(request.recordings, stack)
         target = _target(fleet, files, where)
-        cutter = Cutter(target, Namer(target.classes, [_pattern(text, target) for text in request.patterns]))
+        namer = Namer(target.classes, [_pattern(text, target) for text in request.patterns])
+        cutter = Cutter(target, namer)
         try:
             examples = cutter.cut(files, most=(request.boards or 16) * labels + request.judged)
             if not examples:
                 kinds = ", ".join(target.sense.value)
                 raise RunError(f"has no usable recordings of {target.sense.name.lower()}", where, f"allowed {kinds}")
+            for pattern in namer.unused:
+                fix = "check its spelling, and put it before any wider pattern"
+                say(f"warning: --class: the pattern {pattern!r} has no effect; {fix}")
             boards = deal(examples, target, shares, where, cutter.notes)
         finally:
             say_once(cutter.changes, say, "note")
@@ -119,4 +123,6 @@ def _pattern(text: str, target: Target) -> tuple[str, str]:
     name, _, pattern = text.partition("=")
     if not name or not pattern:
         raise RunError(f"{text!r} is not NAME=PATTERN", "--class", "write, for example, --class 'anomaly=*_coin'")
-    return target.classes[need_class(name, target.classes, "--class")] if target.classes else name, pattern
+    if target.classes:
+        name = target.classes[need_class(name, target.classes, "--class", is_trace=False)]
+    return name, pattern

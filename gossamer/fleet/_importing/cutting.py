@@ -21,7 +21,7 @@ from numpy.typing import NDArray
 from gossamer.errors import RunError
 from gossamer.fleet._importing.finding import Found, Namer
 from gossamer.fleet._importing.target import ARRAYS, Example, Notes, Sense, Target
-from gossamer.fleet._traces.audio import is_silent, read_audio
+from gossamer.fleet._traces.audio import frame_powers, is_silent, read_audio
 from gossamer.fleet._traces.columns import Reference
 from gossamer.fleet._traces.folders import stated_labels
 from gossamer.fleet._traces.formats import CAPTURES, TABLES
@@ -32,6 +32,12 @@ from gossamer.fleet._traces.sounds import TRUTH
 from gossamer.fleet._traces.tracks import read_track
 
 _GAP_ROWS: Final = 4  # between the recordings of one array
+_LOUD: Final = 0.1  # of the power of a clip's loudest tenth of a second
+_UNREAD: Final = {  # what phones record, and the format to convert it to
+    Sense.SOUND: ((".m4a", ".aac", ".mp4", ".3gp", ".amr", ".caf", ".opus", ".webm", ".wma"), "WAV"),
+    Sense.PICTURES: ((".heic", ".heif", ".avif", ".dng"), "JPEG"),
+    Sense.READINGS: ((".xls", ".xlsx", ".cbor"), "CSV"),
+}
 _T = TypeVar("_T")
 _Marks = Sequence[tuple[int, int, str]]  # first reading, end, and label
 
@@ -62,8 +68,8 @@ class Cutter:
             is_whole = track or name is None or one.kind == ARRAYS or self._target.learn_s
             shelves[one.entry.path if is_whole else (name, group, one.is_held_out)].append((one, track))
         used = {one.entry.path for shelf in shelves.values() for pair in shelf for one in pair if one}
-        kinds = f"is not a recording of {self._target.sense.name.lower()}, or a label track of one: left out"
-        self.notes += [(str(one.entry), kinds) for one in files if one.entry.path not in used and self._is_asked(one)]
+        strays = [one for one in files if one.entry.path not in used and self._is_asked(one)]
+        self.notes += [(str(one.entry), self._why_stray(one)) for one in strays]
         examples, seen = [], dict[bytes, str]()
         for one, track in (pair for shelf in shelves.values() for pair in spread(shelf, most)):
             for example in self._read(one, track):
@@ -74,6 +80,14 @@ class Cutter:
                     examples.append(example)
                     seen[digest] = str(one.entry)
         return examples
+
+    def _why_stray(self, one: Found) -> str:
+        sense = self._target.sense
+        kinds, better = _UNREAD[sense]
+        if one.kind in kinds:
+            return f"is in a format that cannot be read: left out; convert it to {better}"
+        what = {Sense.SOUND: "a recording of sound, or a label track of one", Sense.PICTURES: "a picture"}
+        return f"is not {what.get(sense, 'a table of readings')}: left out"
 
     def _is_asked(self, one: Found) -> bool:
         pattern = self._target.fleet and self._target.fleet.own.traces.files
@@ -100,6 +114,10 @@ class Cutter:
         elif (values := self._decode(one)) is None:
             return
         elif track is None:
+            if name is not None and self._has_several_events(name, values):
+                what = "has sound for longer than two windows, but counts as one example"
+                fix = "put each example into a file of its own, or label each one in Audacity"
+                self.notes.append((str(one.entry), f"{what}; {fix}"))
             yield replace(whole, values=values, end=len(values))
         else:
             notes, rate_hz = list[str](), self._target.rate_hz
@@ -113,6 +131,17 @@ class Cutter:
                     self.notes.append((str(track.entry), "labels of silent audio are left out"))
                 else:
                     yield example
+
+    def _has_several_events(self, name: str, samples: NDArray[np.int16]) -> bool:
+        """Tell whether the loud parts of a clip are too far apart for one event. Silence around them is harmless."""
+        target, own = self._target, self._target.fleet and self._target.fleet.own
+        is_event = not target.is_state and name in (target.classes or (name,)) and not (own and own.background == name)
+        frame = max(1, target.rate_hz // 10)
+        if target.sense is not Sense.SOUND or not is_event or len(samples) <= max(frame, 2 * target.window):
+            return False
+        powers = frame_powers(samples, frame)
+        loud = np.flatnonzero(powers >= _LOUD * powers.max())
+        return bool((loud[-1] - loud[0]) * frame > 2 * target.window)
 
     def _decode(self, one: Found) -> NDArray[np.int16] | None:
         """Return the samples or the picture of a file; None, with a warning, if it is of no use."""

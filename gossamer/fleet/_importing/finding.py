@@ -6,7 +6,7 @@ import re
 import zipfile
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from pathlib import Path, PurePosixPath
 from typing import Final
@@ -95,11 +95,18 @@ class Namer:
 
     classes: Sequence[str]
     patterns: Sequence[tuple[str, str]]
+    _used: set[str] = field(default_factory=set)
+
+    @property
+    def unused(self) -> list[str]:
+        """Return the patterns that have not decided the class of any name so far."""
+        return [pattern for _, pattern in self.patterns if pattern not in self._used]
 
     def of_word(self, word: str) -> str | None:
         """Return the class that a label or a name stands for."""
         for name, pattern in self.patterns:
             if fnmatchcase(word.casefold(), pattern.casefold()):
+                self._used.add(pattern)
                 return name
         place = find_class(word, self.classes)
         return None if place is None else self.classes[place]
@@ -110,6 +117,7 @@ class Namer:
         for name, pattern in self.patterns:  # the first pattern that fits wins, wherever in the path
             for depth, word in reversed(list(enumerate([*names, stem]))):
                 if fnmatchcase(word.casefold(), pattern.casefold()):
+                    self._used.add(pattern)
                     return name, "/".join([folders[0], *names[: min(depth, len(names) - 1)]])
         names.insert(0, folders[0])
         for depth in reversed(range(1, len(names))):

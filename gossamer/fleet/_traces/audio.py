@@ -62,6 +62,12 @@ def read_audio(entry: Entry, rate_hz: int, channels: int) -> Audio:
     return Audio(samples, changes, faults)
 
 
+def frame_powers(samples: NDArray[np.int16], frame: int) -> NDArray[np.float64]:
+    """Return the power of each whole frame of so many samples [n, channels], without its offset."""
+    frames = samples[: len(samples) // frame * frame].reshape(-1, frame, samples.shape[1])
+    return np.asarray(frames.var(axis=1).sum(axis=1))
+
+
 def is_silent(samples: Samples) -> bool:
     """Tell whether samples hold nothing but an offset and the noise of their last bits."""
     return bool((samples.max(axis=0).astype(np.int32) - samples.min(axis=0)).max() < _SILENT_COUNTS)

@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.fleet._traces.audio import read_audio
+from gossamer.fleet._traces.audio import frame_powers, read_audio
 from gossamer.fleet._traces.board import Trace
 from gossamer.fleet._traces.cells import need_class
 from gossamer.fleet._traces.entries import Entry
@@ -66,8 +66,7 @@ def _loudest(fleet: Fleet, span: Span, samples: NDArray[np.int16]) -> Span:
         return span
     rate_hz = fleet.own.front.rate_hz
     own, frame = samples[round(span.begin_s * rate_hz) : round(span.end_s * rate_hz)], max(1, rate_hz // 10)
-    powers = own[: len(own) // frame * frame].reshape(-1, frame, own.shape[1]).var(axis=1).sum(axis=1)
-    middle_s = span.begin_s + (int(powers.argmax()) + 0.5) * frame / rate_hz
+    middle_s = span.begin_s + (int(frame_powers(own, frame).argmax()) + 0.5) * frame / rate_hz
     begin_s = min(max(span.begin_s, middle_s - _EVENT_S / 2), span.end_s - _EVENT_S)
     return replace(span, begin_s=begin_s, end_s=begin_s + _EVENT_S)
 
