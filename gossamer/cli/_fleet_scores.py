@@ -95,7 +95,11 @@ def _print_untaught(fleet: Fleet, scores: Sequence[Score]) -> None:
     part, whole = sum(part for part, _ in counts), sum(whole for _, whole in counts)
     if whole and len(untaught) < len(scores):
         who = _boards(scores, lambda score: not score.told)
-        print(f"never taught: {who}; {_of(part, whole)} {what} ({part / whole:.1%})")
+        line = f"never taught: {who}; {_of(part, whole)} {what} ({part / whole:.1%})"
+        if has_events(fleet) and follows_reports(fleet):  # the limit may reject what has the right class
+            found = sum(score.found for score in untaught)
+            line += f", {found} found with unknown_below = {fleet.own.unknown_below:g} ({found / whole:.1%})"
+        print(line)
 
 
 def print_limits(fleet: Fleet, scores: Sequence[Score]) -> dict[str, Any] | None:
@@ -125,7 +129,7 @@ def print_limits(fleet: Fleet, scores: Sequence[Score]) -> dict[str, Any] | None
     whose = " of the boards that were never taught" if untaught else ""
     print(f"\n{counted(events, 'event')}{whose}, and {_duration(hours)} without events on all boards:")
     print_table(rows)
-    print(_advice(best, outcomes, hours, max(score.quiet_h for score in scored)))
+    print(_advice(best, own, outcomes, hours, max(score.quiet_h for score in scored)))
     return {
         "suggested": None if best is None else LIMITS[best],
         "events": events,
@@ -138,7 +142,7 @@ def _duration(hours: float) -> str:
     return f"{60 * hours:.0f} min" if hours >= 1 / 30 else f"{3600 * hours:.0f} s"
 
 
-def _advice(best: int | None, outcomes: Sequence[Outcome], hours: float, longest_h: float) -> str:
+def _advice(best: int | None, own: float, outcomes: Sequence[Outcome], hours: float, longest_h: float) -> str:
     """Name the limit. Boards may have sensed the same, so only the longest time of one board counts as evidence."""
     more = "add 30 minutes or more of what boards sense between events, such as talk"
     if not hours:
@@ -150,4 +154,7 @@ def _advice(best: int | None, outcomes: Sequence[Outcome], hours: float, longest
     most = rate_bound(outcomes[best].alarms * longest_h / hours, longest_h)
     bound = f"false alarms may still be {most:.0f} per hour (95% confidence)"
     advice = f"suggested: unknown_below = {LIMITS[best]:.2f} under [fleet]; {bound}"
-    return advice if longest_h >= _ENOUGH_H else f"{advice}\nthe traces are too short to support a rate; {more}"
+    if longest_h >= _ENOUGH_H:
+        return advice
+    wait = f", so do not go below {own:g} yet" if LIMITS[best] < own else ""
+    return f"{advice}\nthe traces are too short to support a rate{wait}; {more}"

@@ -16,7 +16,7 @@ from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score, _Runs, has_truth, judge
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.spec._spotting import UNKNOWN
-from gossamer.spec.constants import Learner
+from gossamer.spec.constants import Learner, Trouble
 from gossamer.words import counted
 
 _SETTLE_MS: Final = 5000  # from the last label until all boards are expected to know it
@@ -80,6 +80,16 @@ def judge_boards(
         for score in scores:
             score.notes += ("got no label, so nothing was learned; add a column label, or gpio0 for the button",)
     return scores
+
+
+def explain_troubles(fleet: Fleet, troubles: int) -> tuple[str, ...]:
+    """Return a note for each trouble that lowers a board's score. Its line in the log has long scrolled away."""
+    notes = {
+        Trouble.FULL: f"the store was full, so examples were dropped; raise fleet.keep, which is {fleet.own.keep}",
+        Trouble.CROWDED: "too many boards taught, so the examples of some were dropped; teach fewer boards",
+        Trouble.CLIPPED: "the audio was clipped, which makes answers worse; record with less gain",
+    }
+    return tuple(note for trouble, note in notes.items() if troubles & trouble)
 
 
 def _scored_time(fleet: Fleet, trace: Trace, taught_ms: int, end_ms: int) -> tuple[int, str, list[str]]:

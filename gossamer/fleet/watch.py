@@ -37,6 +37,7 @@ class Watcher:
         self.say: Callable[[int, str], None] = lambda board, text: None
         self.records = False  # the journals that boards send
         self.there: dict[int, Here] = {}
+        self.troubles: dict[int, int] = {}  # by board, the bits of all that it has reported
         self.rows = Rows(recorder, self.there.keys())
         self.statuses = Statuses(folder.fleet, folder.boards, recorder.folder, self.there)
         self._folder, self.recorder, self._owner = folder, recorder, Owner(key)
@@ -146,6 +147,7 @@ class Watcher:
             what = "is there" if before is None else "started again"
             self._tell(board, f"{what}: {counted(here.rounds, 'round')}, {here.samples} samples")
             self._asked_ms.pop(board, None)
+        self.troubles[board] = self.troubles.get(board, 0) | here.trouble
         if here.image_crc != self._crc:
             self.warn(board, "has another image than was built last; flash it again, or watch its folder in earlier/")
         for trouble, text in TROUBLES.items():

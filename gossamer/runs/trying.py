@@ -18,7 +18,7 @@ from gossamer.fleet._fit import check_backbone, check_fit
 from gossamer.fleet._front import front_sources
 from gossamer.fleet._recordings import read_recordings
 from gossamer.fleet._rules import rules_sources
-from gossamer.fleet._scoring import Answers, judge_boards
+from gossamer.fleet._scoring import Answers, explain_troubles, judge_boards
 from gossamer.fleet._sdkconfig import read_radio_options
 from gossamer.fleet._try_folder import emptied, mark
 from gossamer.fleet.boards import Air, Event, build_board
@@ -108,6 +108,8 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
             raise RunError(f"no board started within {end_ms / 1000:g} s", str(app), "call gossamer_start in app_main")
         watcher.finish()
     scores = judge_boards(fleet, traces, events, end_ms, request.sure)
+    for board, score in enumerate(scores):
+        score.notes += explain_troubles(fleet, watcher.troubles.get(board, 0))
     return Tried(fleet, [trace.name for trace in traces], scores, costs, radio.report() if radio else None)
 
 

@@ -13,9 +13,12 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
+from gossamer.cli._fleet_scores import print_limits, print_scores
 from gossamer.experiment import load_fleet
+from gossamer.fleet._events import Outcome
 from gossamer.fleet._status import requests_of
 from gossamer.fleet.home import discovery
+from gossamer.fleet.score import Score
 from gossamer.fleet.watch import watching
 from gossamer.live import LiveRun, LiveServer
 from gossamer.record import RunReader, read_run
@@ -96,6 +99,31 @@ def test_try_counts_what_the_application_sees_at_any_limit(
     assert strict["unknown_below"]["limits"] == limits["limits"], "one run predicts the others"
     page = read_run(tmp_path).report().read_text("utf-8")
     assert "<td>unknown</td>" in page and "senses &lt;high&gt;" in page and "Learning rate" not in page
+
+
+@pytest.mark.long
+def test_try_repeats_below_its_table_that_the_store_was_full(
+    file: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    words = ["fleet", "try", str(file), "--app", str(file.with_name("main.c")), "-o", str(tmp_path), "--seconds=25"]
+    for options, is_full in ([], False), (["--set=fleet.labels=state"], True):  # one sample per label, or several
+        assert main([*words, "--set=fleet.keep=4", *options]) == 0
+        table = capfd.readouterr().out.partition("board  trace")[2]
+        assert ("the store was full, so examples were dropped; raise fleet.keep, which is 4" in table) == is_full
+
+
+@pytest.mark.parametrize(("own", "quiet_h", "warns"), [(0.8, 0.01, True), (0.2, 0.01, False), (0.8, 1.0, False)])
+def test_the_summary_does_not_flatter_or_advise_a_lower_limit_on_short_traces(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], own: float, quiet_h: float, warns: bool
+) -> None:
+    fleet = load_fleet(write_files(tmp_path, {}, FLEET), [f"fleet.unknown_below={own}"])
+    by_limit = (Outcome(10, 0, 0),) * 61 + (Outcome(2, 0, 0),) * 39  # the middle of the best limits is 0.3
+    scores = [Score(told=3), Score(events=10, named=10, found=2, quiet_h=quiet_h, by_limit=by_limit)]
+    print_scores(fleet, ["a", "b"], scores)
+    print_limits(fleet, scores)
+    said = capsys.readouterr().out
+    assert f"the right class (100.0%), 2 found with unknown_below = {own} (20.0%)" in said
+    assert "suggested: unknown_below = 0.30" in said and ("do not go below" in said) == warns
 
 
 @pytest.mark.long
