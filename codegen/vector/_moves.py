@@ -1,6 +1,7 @@
-"""Lower copies (TRANSPOSE, slices, PAD), concatenations and shifts of a state to routines with their loops built in.
+"""Lower copies (TRANSPOSE, slices, PAD, enlargements), concatenations and shifts of a state to routines.
 
-A layer has a routine for buffers that begin at multiples of 16, and one for buffers that begin anywhere.
+A layer has a routine for buffers that begin at multiples of 16, and one for buffers that begin anywhere. Both have
+their loops built in.
 """
 
 from __future__ import annotations
@@ -11,10 +12,10 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
-from gossamer.codegen.lower import Call, Struct
+from gossamer.codegen.lower import Call, Struct, Table
 from gossamer.codegen.lower._calls import Field
 from gossamer.codegen.vector._scalars import InlineRoutine, borrowed, repeated
-from gossamer.codegen.vector.assembly import Routine, fill
+from gossamer.codegen.vector.assembly import NoKernelError, Routine, fill
 from gossamer.codegen.vector.columns import LANES
 from gossamer.codegen.vector.places import Ends, Sized
 
@@ -208,6 +209,23 @@ def lower_copy(call: Call, ends: Ends) -> Sized:
         filling.lines = fill().lines
         fields = {"fill": filling, "fill_bytes": given.number("fill_bytes"), "byte": given.number("fill")}
     return _call(call, "gs_q8_vector_copy", [part], ends.source_aligned and ends.output_aligned, fields)
+
+
+def lower_enlargement(call: Call, ends: Ends) -> Sized:
+    """Write the routines of a RESIZE_NEAREST_NEIGHBOR as a copy that repeats pixels. Raises NoKernelError."""
+    given = call.parameters
+    _, height, width, _ = call.inputs[0].shape
+    pixel = given.number("pixel_bytes")
+    out_row = given.number("width") * pixel
+    loops = [Loop(given.number("images"), given.number("image_bytes"), given.number("height") * out_row)]
+    for name, size, in_step, out_step in ("rows", height, width * pixel, out_row), ("columns", width, pixel, pixel):
+        offsets = given.fields[name]
+        assert isinstance(offsets, Table)
+        times = offsets.values.size // size
+        if offsets.values.tolist() != [index * in_step for index in range(size) for _ in range(times)]:
+            raise NoKernelError(f"it does not repeat all {name} equally often")
+        loops += [Loop(size, in_step, times * out_step), Loop(times, 0, out_step)]
+    return _call(call, "gs_q8_vector_copy", [_Part(loops, pixel)], ends.source_aligned and ends.output_aligned, {})
 
 
 def lower_join(call: Call, _: Ends) -> Sized:

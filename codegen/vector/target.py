@@ -102,7 +102,7 @@ def vectorize(graph: Graph, lowered: Sequence[Lowered]) -> Vectorized:
             except NoKernelError as refused:
                 choices.append(Choice(step.operator, str(refused)))
             else:
-                choices += [Choice(step.operator, "")] * (step.kernel not in _UNLISTED)
+                choices += [Choice(step.operator, "")] * (lower not in (*_UNLISTED.values(), _moves.lower_enlargement))
     return Vectorized(lowered, sized, choices)
 
 
@@ -110,6 +110,8 @@ def _lowering(call: Call) -> Lowering | None:
     """Return what writes the routines of a layer that the vector unit may take over."""
     if call.operator.kind in _KINDS:
         return _multiplying
+    if call.operator.kind == "RESIZE_NEAREST_NEIGHBOR":  # other operators share its kernel
+        return _moves.lower_enlargement
     return _SIGNAL_KINDS.get(call.operator.kind) or _BY_KERNEL.get(call.kernel) or _UNLISTED.get(call.kernel)
 
 

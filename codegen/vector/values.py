@@ -22,6 +22,9 @@ from gossamer.codegen.vector.places import Ends, Sized
 
 _READS_PAST: Final = 2 * LANES
 _RUN_LEAST: Final = 4  # elements that follow each other
+_REPEATED_BYTES_MOST: Final = 512  # of a constant that is repeated to make runs longer
+# Rough cycles: to start a run, to copy an output that is not stored as a vector, and to read a byte from flash.
+_RUN_CYCLES, _COPY_CYCLES, _FLASH_CYCLES = 90, 2, 8
 _BYTES: Final = np.arange(-128, 128, dtype=np.int64)
 _ADD_SHIFT: Final = 20  # to the left, before the terms of a sum are scaled
 
@@ -106,6 +109,7 @@ def lower_sum(call: Call, _: Ends) -> Sized:
     if found is None:
         raise NoKernelError("no sum of straight lines gives its outputs")
     constants = each.words([*found.lows, *found.highs, *found.offset])
+    call = _with_longer_runs(call)
     return _call(call, "gs_q8_vector_pairs", each.sum_of_lines, constants, outputs, found.shift, _nest(call))
 
 
@@ -124,11 +128,46 @@ def lower_product(call: Call, _: Ends) -> Sized:
     center = [-middle, 1 << each.PRODUCT_SHIFT]
     zeros = [-128 * zero_point for zero_point in zero_points]
     numbers = [1 << 14, *zeros, *center, *found.lows, *found.highs, *found.offset, middle, 1, found.below]
+    call = _with_longer_runs(call)
     return _call(call, "gs_q8_vector_pairs", each.product, each.words(numbers), outputs, found.shift, _nest(call))
 
 
 def _clamped(call: Call, outputs: Ints) -> Ints:
     return np.clip(outputs, call.parameters.number("least"), call.parameters.number("greatest"))
+
+
+def _with_longer_runs(call: Call) -> Call:
+    """Repeat a constant that is the same for every pixel, so that one run covers several pixels."""
+    *outer, pixels, run = call.parameters.numbers("nest.dims")
+    for position, constant in enumerate(call.inputs):
+        own, other = f"nest.step{position}", f"nest.step{1 - position}"
+        steps, other_steps = call.parameters.numbers(own), call.parameters.numbers(other)
+        if constant.data is None or steps[2:] != (0, 1) or other_steps[2:] != (run, 1):
+            continue
+        times = _repeats(constant.size, pixels, run, call.outputs[0].size)
+        data = np.tile(constant.data.reshape(-1, run), times)
+        inputs = list(call.inputs)
+        inputs[position] = replace(constant, shape=data.shape, data=data)
+        nest = {
+            "nest.dims": (*outer, pixels // times, run * times),
+            own: (steps[0] * times, steps[1] * times, 0, 1),
+            other: (*other_steps[:2], run * times, 1),
+        }
+        parameters = Struct(call.parameters.ctype, {**call.parameters.fields, **nest})
+        return replace(call, inputs=tuple(inputs), parameters=parameters)
+    return call
+
+
+def _repeats(constant_bytes: int, pixels: int, run: int, outputs: int) -> int:
+    """Return the number of pixels per run that takes the fewest cycles."""
+
+    def cycles(times: int) -> tuple[bool, int]:
+        copied = outputs if run * times % LANES else 0
+        total = _RUN_CYCLES * outputs // (run * times) + _COPY_CYCLES * copied + _FLASH_CYCLES * constant_bytes * times
+        return run * times < _RUN_LEAST, total
+
+    most = max(1, _REPEATED_BYTES_MOST // constant_bytes)
+    return min((times for times in range(1, most + 1) if pixels % times == 0), key=cycles)
 
 
 def _nest(call: Call) -> dict[str, tuple[int, ...]]:

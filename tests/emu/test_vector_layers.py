@@ -113,6 +113,20 @@ def test_functions_of_two_values(kind: str) -> None:
     assert agree(graphs, offset=1)[""] >= 10
 
 
+def test_a_constant_for_every_pixel_of_few_channels() -> None:
+    """A batch normalization of RGB inputs has these. The constant comes first or last, and may differ by row."""
+    draw, graphs = Drawn(26), []
+    shapes = [((1, 8, 20, 3), (3,)), ((1, 51, 2), (1, 1, 2)), ((2, 4, 16, 3), (4, 1, 3)), ((1, 12, 12, 24), (24,))]
+    for number, (shape, other) in enumerate([*shapes, *shapes, *shapes]):
+        kind = ("ADD", "SUB", "MUL")[number % 3]
+        x, y = draw.image("x", shape), draw.image("y", other)
+        y = replace(y, data=np.random.default_rng(number).integers(-128, 128, other, np.int8))
+        reach = float(x.scale) * float(y.scale) * 64 if kind == "MUL" else max(float(x.scale), float(y.scale))
+        z = draw.image("z", shape, reach * 1.3)
+        graphs.append(Graph("pairs", [Operator(kind, [x, y] if number < 6 else [y, x], [z], FusedOptions())], [x], [z]))
+    assert agree(graphs) == {"": 12}
+
+
 @pytest.mark.parametrize("channels", [6, 16, 24, 33])
 def test_outputs_that_do_not_fill_vectors(channels: int) -> None:
     """Between layers that give and take any number of channels, and look them up in a table."""

@@ -149,10 +149,29 @@ def test_moves_of_every_kind(part: int) -> None:
     all_have_routines(widest_first, count=1)
 
 
+def enlarged(shape: tuple[int, ...], size: tuple[int, int], centers: bool = False) -> Graph:
+    x, y = int8("x", shape), int8("y", (shape[0], *size, shape[3]))
+    return one_operator("RESIZE_NEAREST_NEIGHBOR", [x, int32("size", list(size))], y, ir.ResizeOptions(False, centers))
+
+
+@pytest.mark.parametrize("offset", [0, 3])
+def test_enlarging_by_whole_factors(offset: int) -> None:
+    whole = [((1, 3, 4, 32), (6, 8)), ((1, 2, 8, 1), (4, 16)), ((1, 2, 8, 1), (2, 64)), ((1, 1, 1, 560), (2, 3))]
+    whole += [((2, 3, 5, 3), (9, 10)), ((1, 2, 3, 40), (4, 3))]
+    graphs = [enlarged(shape, size, number % 2 == 0) for number, (shape, size) in enumerate(whole)]
+    assert {compile_graph(one, Settings(target=Target.ESP32S3)).calls[0].kernel for one in graphs} == {
+        "gs_q8_vector_copy"
+    }
+    others = [enlarged((1, 2, 3, 4), (4, 7)), enlarged((1, 4, 4, 4), (2, 8))]
+    reasons = agree([*graphs, *others], offset=offset)
+    assert reasons == {f"it does not repeat all {name} equally often": 1 for name in ("rows", "columns")}
+
+
 def test_the_list_of_files_is_that_of_the_portable_model() -> None:
     """Users name these files in their builds."""
     draw = np.random.default_rng(0)
-    for graph in recurrent.lstm(0), recurrent.svdf(0, DType.INT8), matmul(draw, 2, 3, 4, 0), large_moves()[-1]:
+    moves = large_moves()[-1], enlarged((1, 2, 2, 4), (4, 4))
+    for graph in recurrent.lstm(0), recurrent.svdf(0, DType.INT8), matmul(draw, 2, 3, 4, 0), *moves:
         portable, fast = (compile_graph(graph, Settings(target=target)) for target in Target)
         assert emit(fast).keys() == emit(portable).keys()
         assert sources_of([fast.calls[0].kernel]) == sources_of([portable.calls[0].kernel])
