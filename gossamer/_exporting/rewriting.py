@@ -55,6 +55,7 @@ def _rewrite(model: Path, wanted: Rewrite, note: Callable[[str], None]) -> list[
     lines = []
     if is_ended:  # first, so that the dropped operators need not be supported
         graph = shapes.infer(cutting.head(graph, _named(graph, names)))
+        graph = cutting.head(graph, graph.outputs)  # without the operators that only computed shapes
         lines.append(f"ends at {_listed(graph.outputs)}")
     if wanted.quantize is not None:  # before a split, so that both parts have the same scales at the cut
         graph, cost = quantize_on(graph, wanted.quantize, str(model), is_cut=is_ended)

@@ -15,7 +15,7 @@ from gossamer.codegen._formats.read import parse_model, read_model
 from gossamer.codegen._formats.write import write
 from gossamer.codegen._inspection import oracle
 from gossamer.codegen._passes import cutting, shapes
-from gossamer.codegen.ir import DType, FusedOptions, Graph, ModelError, Operator
+from gossamer.codegen.ir import DType, FusedOptions, Graph, ModelError, Operator, Options, ReshapeOptions, Tensor
 from gossamer.codegen.program import compile_graph
 from tests.outside import outside
 from tests.tflite.agree import ours
@@ -108,6 +108,23 @@ def test_places_are_numbers_or_names(cut: int | str | list[int | str], ends: lis
     gs.export(model, out=model.parent, cut=2)  # a later export replaces this one
     gs.export(model, out=model.parent, cut=cut)
     assert [tensor.name for tensor in read_model(model.parent / "model.tflite").outputs] == ends
+
+
+@pytest.mark.parametrize("split", [False, True])
+def test_a_cut_after_a_computed_shape(split: bool, tmp_path: Path) -> None:
+    """Keras 3 computes the shape of every Flatten at run time."""
+    x, like, flat, square, y = (int8(name, (2, 3) if name == "x" else (1, 6)) for name in ("x", "l", "f", "s", "y"))
+    shape = Tensor("shape", (2,), DType.INT32)
+    operators = [
+        Operator("SHAPE", [like], [shape], Options()),
+        Operator("RESHAPE", [x, shape], [flat], ReshapeOptions((1, 6))),
+        Operator("MUL", [flat, like], [square], FusedOptions()),
+        Operator("RELU", [square], [y], Options()),
+    ]
+    (tmp_path / "net.tflite").write_bytes(write(Graph("net", operators, [x, like], [y])))
+    gs.export(tmp_path / "net.tflite", out=tmp_path, cut=2, split=split)
+    head = read_model(tmp_path / ("model_head.tflite" if split else "model.tflite"))
+    assert [operator.kind for operator in head.operators] == ["RESHAPE", "MUL"]
 
 
 def test_a_cut_removes_an_unsupported_operator(model: Path, monkeypatch: pytest.MonkeyPatch) -> None:
