@@ -65,7 +65,11 @@ def quantize_run(
 
 def _of_board(run: Run, node: int | None, listener: Listener) -> tuple[NDArray[np.float32], NDArray[np.float32]]:
     """Return weights and ranges of a fleet's board: as they were fetched, or by its journal. Raises RunError."""
-    if not is_fleet_folder(run.folder) or not (folder := FleetFolder.read(run.folder)).has_journals:
+    folder = FleetFolder.read(run.folder) if is_fleet_folder(run.folder) else None
+    if (folder.fleet.kind.name.lower() if folder else run.info["facts"].get("learner")) == "anomaly":
+        fix = "a board keeps samples of its own machine and no model; `gossamer fleet fetch` prints their limit"
+        raise RunError("is of a fleet that detects anomalies, which has nothing to export", str(run.folder), fix)
+    if folder is None or not folder.has_journals:
         return read_fetched(run, node)
     node, learned = min(recall(folder, [] if node is None else [node], listener.note).items())
     listener.say(f"{run.folder}: board {node} after {counted(learned.rounds, 'round')}, computed from its journal")

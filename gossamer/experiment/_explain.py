@@ -37,10 +37,10 @@ def explain(key: Key, detail: Mapping[str, Any], tag: str | None) -> Finding:
         key = key if kind == "missing" else (*key, tag or "")
         return key, "is missing", f"add it to [{key[0]}]" if len(key) == 2 else "add it"
     if kind == "union_tag_invalid":
-        return _not_allowed((*key, tag or ""), context["tag"], re.findall(r"'([^']*)'", context["expected_tags"]))
+        return explain_choice((*key, tag or ""), context["tag"], re.findall(r"'([^']*)'", context["expected_tags"]))
     if kind == "literal_error":
         numbers = re.findall(r"\d+", context["expected"])
-        return _not_allowed(key, given, re.findall(r"'([^']*)'", context["expected"]) or numbers)
+        return explain_choice(key, given, re.findall(r"'([^']*)'", context["expected"]) or numbers)
     if kind in ("float_type", "int_type") and isinstance(given, str) and re.fullmatch(r"-?\d+,\d+", given):
         return key, f"is {given}, with a comma", f"write {given.replace(',', '.')}"
     if kind in _KINDS:
@@ -75,7 +75,8 @@ def explain_unknown(key: Key, allowed: Sequence[str], everywhere: Sequence[str],
     return key, f"unknown {noun}", _allowed(allowed, close)
 
 
-def _not_allowed(key: Key, given: Any, allowed: Sequence[str]) -> Finding:
+def explain_choice(key: Key, given: Any, allowed: Sequence[str]) -> Finding:
+    """Report a value that is none of the allowed ones, and name the closest."""
     if given in allowed:  # a text, where they are numbers
         return key, f"is {_shown(given)}", f"write {given}, without quotes"
     close = get_close_matches(str(given), allowed, 1, 0.5) if isinstance(given, str) else []

@@ -11,7 +11,7 @@ from pydantic import Field, InstanceOf, PlainSerializer, create_model, model_val
 
 from gossamer.errors import GossamerError
 from gossamer.experiment._backbone_file import read_backbone
-from gossamer.experiment._explain import Finding
+from gossamer.experiment._explain import Finding, explain_choice
 from gossamer.experiment._section import Section
 from gossamer.spec._fronts import Backbone, FrontEnd, front_class
 from gossamer.spec.constants import Front
@@ -111,8 +111,9 @@ def complete_front(fleet: Any, folder: Path, *, is_stored: bool) -> list[Finding
     `folder` has the fleet file. A stored fleet has its own copy of the backbone. After a finding the table is unusable.
     """
     table = fleet.get("front") if isinstance(fleet, dict) else None
-    if (front := _class_of(table)) is None:
-        return []
+    if (front := _class_of(table)) is None:  # a wrong kind is reported alone, as it decides which keys are needed
+        given = table.get("kind") if isinstance(table, dict) else None
+        return [] if given is None else [explain_choice(("fleet", "front", "kind"), given, list(_KINDS))]
     assert isinstance(table, dict)
     key, name, kind = ("fleet", "front", "file"), table.get("file"), table["kind"]
     if "file" in _options(Front[kind.upper()]):

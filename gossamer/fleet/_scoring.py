@@ -184,6 +184,8 @@ def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms
     elif score.faults is not None:
         if score.faults.auc is None:
             yield "the AUC needs both normal and anomaly in the column truth, after the learning time"
+    elif not score.windows and not score.by_limit and own.front.picture:
+        yield f"answers are not scored: no picture from {span_ms[0] // 1000} to {span_ms[1] // 1000} s has a truth"
     elif not score.windows and not score.by_limit:
         window = own.front.window
         yield f"answers are not scored: from {span_ms[0] / 1000:.0f} s on, no {window} readings in a row have a truth"

@@ -90,7 +90,7 @@ def write_fetched(built: FleetFolder, answers: Mapping[int, Learned], path: Path
             crcs = {"weights_crc": zlib.crc32(own.tobytes()), "tensor_crcs": tensor_crcs(model, own)}
             rows.append(row_of(board, answer is not None, known | crcs))
         recorder.append(rows)
-        recorder.facts({"boards": facts})
+        recorder.facts({"boards": facts, "learner": built.fleet.kind.name.lower()})
         recorder.finish(weights.T)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -45,6 +46,14 @@ def test_one_option_leaves_the_other_defaults_alone(override: str, changed: dict
     header = "" if section == "fleet" else f"[{section}]\n"
     file.write_text(f"{file.read_text()}{header}{key} = {value if value.isdigit() else json.dumps(value)}\n")
     assert words_of(file) == plain | changed
+
+
+def test_a_misspelled_front_end_is_the_only_error(file: Path) -> None:
+    file.write_text(re.sub(r"(?m)^front = .*", 'front = { kind = "mell" }', file.read_text()))
+    with pytest.raises(ExperimentError) as caught:
+        load_fleet(file)
+    (line,) = str(caught.value).splitlines()
+    assert "fleet.front.kind: is 'mell'" in line and line.endswith("did you mean 'mel'?")
 
 
 def test_another_policy_keeps_the_default_bits(file: Path) -> None:

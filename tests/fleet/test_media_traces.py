@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import struct
 import wave
 from pathlib import Path
@@ -40,6 +41,16 @@ def write_wav(path: Path, samples: ArrayLike, rate_hz: int) -> None:
 def hum(folder: Path, samples: ArrayLike = NOISE, true: str = "", told: str = "", *options: str) -> Fleet:
     write_wav(folder / "traces/a.wav", samples, 1000)
     return load_fleet(write_files(folder, {"a.txt": true, "a.told.txt": told}, HUM), options)
+
+
+def test_the_advice_for_unimported_recordings_does_not_name_them_as_the_output(tmp_path: Path) -> None:
+    fleet = load_fleet(
+        write_files(tmp_path, {}, re.sub("front = .*", 'front = { kind = "mel" }', HUM.replace("17", "96")))
+    )
+    write_wav(tmp_path / "traces/a.wav", NOISE, 8000)
+    write_wav(tmp_path / "mine/low/1.wav", NOISE, 8000)
+    with pytest.raises(RunError, match=r"mine: has no \.wav file for a board; .* -o \S*traces`"):
+        read_recordings(fleet, tmp_path / "mine", print)
 
 
 def test_a_row_of_sound_has_ten_milliseconds_and_a_label_means_its_own_span(tmp_path: Path) -> None:

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import numpy as np
 
+from gossamer.fleet._scoring import Answers, judge_boards
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import judge
 from gossamer.fleet.trace import NOBODY, Trace
+from tests.fleet.sensing import eye, fleet_of
+from tests.fleet.test_front_models import MODEL
 
 
 def test_what_happens_after_the_end_is_not_asked_of_a_board() -> None:
@@ -30,3 +35,10 @@ def test_rows_without_a_truth_are_background_or_not_counted() -> None:
     answers = [Event(0, "W", at, (int(at == 4000), 1.0, 1)) for at in range(1000, 10_001, 1000)]
     scores = [judge(trace, answers, 1000, background, (0, 10_000), 0.5) for background in (0, None)]
     assert [(score.right, score.windows) for score in scores] == [(10, 10), (1, 1)]
+
+
+def test_a_run_that_ends_before_the_judged_pictures_says_so(tmp_path: Path) -> None:
+    ms, nothing, truth = np.array([0, 90_000], np.uint32), np.zeros(2, np.uint64), np.zeros(2, np.uint8)
+    trace = Trace("0", ms, nothing[:, None].astype(np.int16), nothing == 0, nothing, truth, truth)
+    (score,) = judge_boards(fleet_of(tmp_path, MODEL, eye()), [trace], [Answers()], 20_000, 0.5)
+    assert "answers are not scored: no picture from 5 to 20 s has a truth" in score.notes

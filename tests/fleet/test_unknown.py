@@ -154,6 +154,21 @@ def test_boards_keep_their_answers_unless_home_is_on(file: Path, tmp_path: Path)
     assert "publish their answers only with home = " in body([read_run(tmp_path / "watch")])
 
 
+@pytest.mark.long
+def test_an_anomaly_fleet_says_that_it_has_nothing_to_export(
+    file: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    write_machine(tmp_path, [("idle", 30)])
+    tried, fetched = str(tmp_path / "tried"), str(tmp_path / "fetched")
+    assert (
+        main(["fleet", "try", str(tmp_path / "fleet.toml"), "--app", str(file.with_name("main.c")), "-o", tried]) == 0
+    )
+    assert main(["fleet", "fetch", tried, "-o", fetched]) == 0
+    for folder in tried, fetched:
+        assert main(["quantize-run", folder, "-o", str(tmp_path / "model")]) == 2
+        assert "detects anomalies, which has nothing to export" in capfd.readouterr().err
+
+
 def post(address: str) -> int:
     try:
         with urlopen(address, b"", timeout=30) as answer:

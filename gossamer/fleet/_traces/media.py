@@ -44,7 +44,8 @@ def list_media(fleet: Fleet, folder: Path) -> Listing | None:
             return None
     if not found:
         what = f"has no {kind} for a board" if folder.is_dir() else "is not a folder"
-        raise RunError(what, str(folder), f"import recordings with `gossamer fleet traces RECORDINGS -o {folder}`")
+        home = fleet.path.parent / fleet.own.scaling  # any other folder may hold the recordings themselves
+        raise RunError(what, str(folder), f"import recordings with `gossamer fleet traces RECORDINGS -o {home}`")
     names = [split_name(path)[0] for path in found if path.is_file()]
     if twice := next((name for name in names if names.count(name) > 1), None):
         raise RunError(f"has two audio files for the board {twice!r}", str(folder), "keep one of them")
