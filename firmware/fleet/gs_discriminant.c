@@ -16,8 +16,8 @@ enum { CENTRE, NEXT_CLASS, TURN, SOLVED };
 
 size_t gs_discriminant_bytes(const gs_config_t *config)
 {
-    const size_t floats = 2 * (size_t)config->model.parameters + 5 * (size_t)config->row_bytes + config->shard_max;
-    return sizeof(float) * floats + 2 * (size_t)config->model.classes * config->row_bytes;
+    const size_t floats = 2 * (size_t)config->model.parameters + 4 * (size_t)config->row_bytes + config->shard_max;
+    return sizeof(float) * floats + (size_t)config->model.classes * config->row_bytes;
 }
 
 const gs_head_t *gs_discriminant_open(gs_discriminant_t *solver, const gs_ledger_t *ledger, void *memory)
@@ -26,14 +26,13 @@ const gs_head_t *gs_discriminant_open(gs_discriminant_t *solver, const gs_ledger
     const size_t features = config->row_bytes;
     float *weights = memory;
     *solver = (gs_discriminant_t){.ledger = ledger, .centre = weights + 2 * config->model.parameters, .stage = SOLVED};
-    solver->mean = solver->centre + features;
-    solver->residual = solver->mean + features;
+    solver->residual = solver->centre + features;
     solver->direction = solver->residual + features;
     solver->product = solver->direction + features;
     solver->dots = solver->product + features;
-    int8_t *means = (int8_t *)(solver->dots + config->shard_max);
-    solver->heads[0] = (gs_head_t){weights, means, 0};
-    solver->heads[1] = (gs_head_t){weights + config->model.parameters, means + config->model.classes * features, 0};
+    solver->means = (int8_t *)(solver->dots + config->shard_max);
+    solver->heads[0] = (gs_head_t){weights, 0};
+    solver->heads[1] = (gs_head_t){weights + config->model.parameters, 0};
     solver->head = solver->heads;
     return solver->head;
 }
@@ -94,6 +93,13 @@ static void find_mean(const gs_discriminant_t *solver, uint32_t begin, uint32_t 
     for (uint32_t i = 0; i < features; ++i) {
         mean[i] = mean[i] / (float)(end - begin);
     }
+}
+
+/* The result is valid until the next turn, whose product takes its place. */
+static const float *class_mean(const gs_discriminant_t *solver, uint32_t begin, uint32_t end)
+{
+    find_mean(solver, begin, end, solver->product);
+    return solver->product;
 }
 
 /* Fill `dots` with each sample times the direction. */
@@ -170,17 +176,16 @@ static void find_product(const gs_discriminant_t *solver)
 static void begin_class(gs_discriminant_t *solver)
 {
     const uint32_t features = features_of(solver);
-    const uint32_t end = end_of_class(solver->ledger, solver->begin);
+    solver->begin = solver->end;
+    solver->end = end_of_class(solver->ledger, solver->begin);
     solver->label = label_at(solver->ledger, solver->begin);
-    find_mean(solver, solver->begin, end, solver->mean);
+    const float *mean = class_mean(solver, solver->begin, solver->end);
     for (uint32_t i = 0; i < features; ++i) {
-        solver->direction[i] = solver->residual[i] = solver->mean[i] - solver->centre[i];
-        solver->head->means[solver->label * features + i] = (int8_t)gs_rintf(solver->mean[i]);
+        solver->direction[i] = solver->residual[i] = mean[i] - solver->centre[i];
     }
     solver->squares = dot(solver->residual, solver->residual, features);
     solver->enough = solver->squares * ENOUGH;
     solver->turns = TURNS;
-    solver->begin = end;
     ++solver->head->classes;
 }
 
@@ -214,7 +219,7 @@ static void end_class(gs_discriminant_t *solver)
     const uint32_t features = features_of(solver);
     const float samples = (float)(solver->ledger->count + PRIOR);
     float *w = solver->head->weights + solver->label * features;
-    const float of_mean = dot(solver->mean, w, features);
+    const float of_mean = dot(class_mean(solver, solver->begin, solver->end), w, features);
     const float of_centre = dot(solver->centre, w, features);
     const float gap = 0.5f * samples * (of_mean - of_centre);
     biases_of(solver)[solver->label] = -0.5f * samples * (of_mean + of_centre);
@@ -241,8 +246,7 @@ static void begin_head(gs_discriminant_t *solver)
 {
     const gs_config_t *config = solver->ledger->owner.config;
     memset(solver->head->weights, 0, sizeof(float) * config->model.parameters);
-    memset(solver->head->means, 0, (size_t)config->model.classes * config->row_bytes);
-    solver->head->classes = solver->begin = 0;
+    solver->head->classes = solver->end = 0;
     solver->widest = 0.0f;
     if (solver->ledger->count > 0) {
         find_mean(solver, 0, solver->ledger->count, solver->centre);
@@ -257,13 +261,12 @@ const gs_head_t *gs_discriminant_work(gs_discriminant_t *solver)
             begin_head(solver);
             products += pass;
             solver->stage = NEXT_CLASS;
-        } else if (solver->stage == NEXT_CLASS && solver->begin == solver->ledger->count) {
+        } else if (solver->stage == NEXT_CLASS && solver->end == solver->ledger->count) {
             rule_out_absent(solver);
             solver->stage = SOLVED;
         } else if (solver->stage == NEXT_CLASS) {
-            const uint32_t begin = solver->begin;
             begin_class(solver);
-            products += (solver->begin - begin + 4) * features_of(solver);
+            products += (solver->end - solver->begin + 4) * features_of(solver);
             solver->stage = TURN;
         } else if (solver->turns > 0 && solver->squares > solver->enough) {
             take_turn(solver);
@@ -276,13 +279,29 @@ const gs_head_t *gs_discriminant_work(gs_discriminant_t *solver)
     return solver->stage == SOLVED ? solver->head : NULL;
 }
 
-float gs_head_distance(const gs_head_t *head, const gs_config_t *config, const uint8_t *features, uint32_t label)
+void gs_discriminant_set_means(gs_discriminant_t *solver)
 {
-    const int8_t *mean = head->means + label * config->row_bytes;
+    const gs_ledger_t *ledger = solver->ledger;
+    const uint32_t features = features_of(solver);
+    memset(solver->means, 0, (size_t)ledger->owner.config->model.classes * features);
+    for (uint32_t begin = 0, end; begin < ledger->count; begin = end) {
+        end = end_of_class(ledger, begin);
+        const float *mean = class_mean(solver, begin, end);
+        int8_t *rounded = solver->means + label_at(ledger, begin) * features;
+        for (uint32_t i = 0; i < features; ++i) {
+            rounded[i] = (int8_t)gs_rintf(mean[i]);
+        }
+    }
+}
+
+float gs_discriminant_distance(const gs_discriminant_t *solver, const uint8_t *features, uint32_t label)
+{
+    const uint32_t count = features_of(solver);
+    const int8_t *mean = solver->means + label * count;
     int32_t both = 0;
     int32_t own = 0;
     int32_t other = 0;
-    for (uint32_t i = 0; i < config->row_bytes; ++i) {
+    for (uint32_t i = 0; i < count; ++i) {
         const int32_t x = features[i] - 128;
         both += x * mean[i];
         own += x * x;

@@ -7,7 +7,6 @@
 
 typedef struct {
     float *weights;   /* of a dense layer: [classes][features], then the biases */
-    int8_t *means;    /* [classes][features], rounded, as bytes less 128 */
     uint32_t classes; /* that have samples */
 } gs_head_t;
 
@@ -15,14 +14,15 @@ typedef struct {
     const gs_ledger_t *ledger;
     gs_head_t heads[2];
     gs_head_t *head; /* that is being solved; the other one answers */
-    float *centre;   /* [features], as are the next four: the mean of all samples */
-    float *mean;     /* of the class */
+    int8_t *means;   /* [classes][features] of the head that answers, rounded, as bytes less 128 */
+    float *centre;   /* [features], as are the next three: the mean of all samples */
     float *residual;
     float *direction;
     float *product;
     float *dots; /* [samples] */
     uint32_t label;
-    uint32_t begin; /* the rank of the next class's first sample */
+    uint32_t begin; /* the rank of the class's first sample */
+    uint32_t end;   /* and of the next class's */
     uint32_t turns; /* that the class may still take */
     float squares;  /* of the residual */
     float enough;   /* so small a value of that ends the class */
@@ -42,7 +42,11 @@ void gs_discriminant_begin(gs_discriminant_t *solver);
    the next gs_discriminant_begin on, the head that was returned before it is overwritten. */
 const gs_head_t *gs_discriminant_work(gs_discriminant_t *solver);
 
+/* Replace the class means by those of the head that was just solved, in one pass over the samples. There is only one set of
+   them, so nobody may ask for a distance meanwhile. */
+void gs_discriminant_set_means(gs_discriminant_t *solver);
+
 /* 1 - the cosine between a window's features and the mean of a class. */
-float gs_head_distance(const gs_head_t *head, const gs_config_t *config, const uint8_t *features, uint32_t label);
+float gs_discriminant_distance(const gs_discriminant_t *solver, const uint8_t *features, uint32_t label);
 
 #endif

@@ -148,8 +148,8 @@ static void keep_background(gs_fleet_t *fleet)
     const gs_recent_window_t *window = gs_recent_leaving(&fleet->recent);
     const uint32_t class = fleet->fleet.background;
     gs_rng_t rng;
-    if (!window || window->is_named || class >= fleet->config->model.classes ||
-        fleet->wishes_count > GS_FLEET_WISHES / 2 || fleet->recent.count % stride(fleet)) {
+    if (!window || window->is_named || !fleet->fleet.has_background || fleet->wishes_count > GS_FLEET_WISHES / 2 ||
+        fleet->recent.count % stride(fleet)) {
         return;
     }
     const uint8_t *features = gs_recent_features(&fleet->recent, window);
@@ -172,7 +172,11 @@ void gs_fleet_guess(gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t
 
 static uint32_t recent_places(const gs_fleet_config_t *form)
 {
-    return gs_front_get(form->front)->plan(form).streams ? GS_RECENT_STREAM_WINDOWS : GS_RECENT_WINDOWS;
+    const gs_front_plan_t plan = gs_front_get(form->front)->plan(form);
+    if (plan.look && form->meaning == GS_MEANING_EVENT && !form->has_background) {
+        return 1; /* only the newest picture can become a sample */
+    }
+    return plan.streams ? GS_RECENT_STREAM_WINDOWS : GS_RECENT_WINDOWS;
 }
 
 size_t gs_fleet_sensing_bytes(const gs_fleet_config_t *form)

@@ -91,6 +91,7 @@ gs_err_t gs_fleet_config_load(gs_fleet_config_t *fleet, const gs_config_t *confi
         .step = gs_words_at(&reader, GS_FLEET_STEP),
         .meaning = gs_words_at(&reader, GS_FLEET_MEANING),
         .background = gs_words_at(&reader, GS_FLEET_BACKGROUND),
+        .has_background = gs_words_at(&reader, GS_FLEET_BACKGROUND) < config->model.classes,
         .round_new = gs_words_at(&reader, GS_FLEET_ROUND_NEW),
         .round_every_s = gs_words_at(&reader, GS_FLEET_ROUND_EVERY_S),
         .peers = gs_words_at(&reader, GS_FLEET_PEERS),

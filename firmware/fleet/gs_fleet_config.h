@@ -34,6 +34,7 @@ typedef struct {
     uint32_t options_crc;          /* of all that the features depend on beyond the words and the scaling */
     uint32_t span;                 /* readings that an answer covers */
     const gs_backbone_t *backbone; /* the program's; whoever runs the front end sets it */
+    bool has_background;
 } gs_fleet_config_t;
 
 /* Read the block of an image that was loaded. GS_ERR_CONFIG: there is none, or word *bad_word of it (GS_FLEET_...) is out of

@@ -15,7 +15,6 @@ typedef struct {
     gs_ledger_t ledger;
     gs_discriminant_t solver;
     gs_sync_t sync;
-    const gs_head_t *head; /* that answers; behind the guard */
     bool is_solving;
     bool owes_report; /* to a new chapter */
     bool has_evicted;
@@ -172,8 +171,8 @@ static gs_err_t examples_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES]
     gs_parts_place(parts, EXAMPLES_PARTS, own, at);
     gs_ledger_open(&own->ledger, &owner, &fleet->port.samples, at[EXAMPLES_LEDGER]);
     gs_sync_open(&own->sync, fleet, &own->ledger, at[EXAMPLES_SYNC]);
-    own->head = gs_discriminant_open(&own->solver, &own->ledger, at[EXAMPLES_SOLVER]);
-    fleet->learned = (gs_learned_t){.config = fleet->config, .weights = own->head->weights, .scratch = fleet->room};
+    const gs_head_t *head = gs_discriminant_open(&own->solver, &own->ledger, at[EXAMPLES_SOLVER]);
+    fleet->learned = (gs_learned_t){.config = fleet->config, .weights = head->weights, .scratch = fleet->room};
     fleet->ranges = own->range;
     fleet->samples = own->ledger.count;
     own->quiet_ms = gs_fleet_now(fleet);
@@ -274,7 +273,7 @@ static void examples_solve(gs_fleet_t *fleet, examples_t *own)
     own->is_solving = false;
     ++fleet->round;
     gs_fleet_enter(fleet);
-    own->head = head;
+    gs_discriminant_set_means(&own->solver);
     fleet->learned.weights = head->weights;
     fleet->learned.rounds = head->classes == 0 || is_alone ? 0 : fleet->round;
     gs_fleet_leave(fleet);
@@ -320,7 +319,7 @@ static float examples_guess(const gs_fleet_t *fleet, const uint8_t *features, go
     const examples_t *own = fleet->state;
     guess->round = fleet->learned.rounds;
     guess->label = (uint8_t)gs_node_guess(&fleet->learned, features, &guess->probability);
-    guess->distance = gs_head_distance(own->head, fleet->config, features, guess->label);
+    guess->distance = gs_discriminant_distance(&own->solver, features, guess->label);
     return 1.0f - guess->distance;
 }
 

@@ -8,6 +8,7 @@ from typing import Any, Final
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.native import FIRMWARE, BuildError, core_sources, shared_library
+from gossamer.spec.constants import Learner
 
 # A board allocates one block of internal RAM. With ESP-IDF 5.3 about 300 kB are free without Wi-Fi and 250 kB after
 # esp_wifi_init; joining a network and MQTT over TLS take about 40 kB more.
@@ -79,7 +80,7 @@ def _check_ram(fleet: Fleet, image: bytes, arena_bytes: int) -> str:
     needs = f"a board needs {more}{heap_bytes:,} bytes of RAM"
     if heap_bytes > _HEAP_BYTES:
         raise RunError(f"{needs}, but an ESP32-S3 has at most {_HEAP_BYTES:,} free", where, smaller)
-    if checkpoint_bytes > _CHECKPOINT_BYTES_MAX:
+    if fleet.kind is Learner.NETWORK and checkpoint_bytes > _CHECKPOINT_BYTES_MAX:  # only a network writes any
         what = f"a checkpoint has {checkpoint_bytes:,} bytes, but a board's flash takes {_CHECKPOINT_BYTES_MAX:,}"
         raise RunError(what, where, "choose a smaller model, or lower policy.bits or fleet.peers")
     if heap_bytes > _HEAP_BYTES_WITH_WIFI:

@@ -26,6 +26,7 @@ typedef struct {{
     const float *mean, *gain, *tables;
     uint32_t table_floats, mean_of, backbone_crc, options_crc, span;
     const void *backbone;
+    bool has_background;
 }} gs_fleet_config_t;
 uint32_t gs_front_room(const gs_fleet_config_t *fleet);
 float gs_front_read(const gs_fleet_config_t *fleet, const int16_t *readings, uint32_t oldest, float *room,

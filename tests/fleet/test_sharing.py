@@ -232,6 +232,21 @@ def test_the_distance_is_to_the_mean_of_the_likeliest_class_and_the_limit_applie
     assert answers == {0, 1, 2, UNKNOWN}
 
 
+def test_answers_are_those_of_the_previous_solution_until_the_next_is_whole(house: House) -> None:
+    house.build(*WIDE)
+    house.on(0)
+    taught, window = lessons(house, 0, 100), house.make(0)
+    house.agree([0], taught)
+    before = house.show(0, window)
+    assert house.say("label", 0, 0, 5) == ["0"]
+    meanwhile = 0
+    while (guess := house.show(0, window)).round == before.round and meanwhile < 100:
+        assert guess == before
+        meanwhile += 1
+        house.run(10)
+    assert meanwhile > 1 and guess.distance != before.distance
+
+
 @pytest.mark.parametrize("mtu_bytes", [1024, 64])
 def test_nonsense_is_reported_and_the_boards_agree_after_it(house: House, mtu_bytes: int) -> None:
     house.build(f"link.mtu_bytes={mtu_bytes}", "fleet.keep=20")
