@@ -233,6 +233,7 @@ TASKS: dict[str, Callable[[Setting], Figures]] = {
     "digits": lambda setting: sounds(setting, "digits", setting.backbone("words", WORDS)),
     "wakewords": lambda setting: sounds(setting, "wakewords", setting.backbone("words", WORDS)),
     "sounds": lambda setting: sounds(setting, "sounds", 'kind = "mel"'),
+    "sounds-words": lambda setting: sounds(setting, "sounds", setting.backbone("words", WORDS) + ", mel = true"),
     "hands": hands,
     "exercises": lambda setting: exercises(setting, "right"),
     "both-arms": lambda setting: exercises(setting, ""),

@@ -61,15 +61,16 @@ const gs_front_t *gs_front_get(uint32_t number)
 
 const char *gs_front_refusal(const gs_fleet_config_t *fleet, const gs_backbone_t *backbone)
 {
-    const uint32_t inputs = fronts[fleet->front]->plan(fleet).backbone_inputs;
-    if (inputs == 0) {
+    const gs_front_plan_t plan = fronts[fleet->front]->plan(fleet);
+    if (plan.backbone_inputs == 0) {
         return NULL;
     }
     if (!backbone || !backbone->run) {
         return "the image needs a backbone, but this program has none; build it with the -DGOSSAMER_BACKBONE that "
                "`gossamer fleet build` prints";
     }
-    if (backbone->crc != fleet->backbone_crc || backbone->inputs != inputs || backbone->outputs != fleet->features) {
+    if (backbone->crc != fleet->backbone_crc || backbone->inputs != plan.backbone_inputs ||
+        backbone->outputs + plan.other_features != fleet->features) {
         return "this program has another backbone than the image; build and flash both from the same "
                "`gossamer fleet build`";
     }

@@ -16,7 +16,8 @@ typedef struct {
        the start and after a gap. Its features are used once it has seen `window` readings, a multiple of `step`. */
     bool streams;
     bool is_sound;            /* it streams one channel, whose level the board watches */
-    uint32_t backbone_inputs; /* of fleet->backbone, whose outputs are as many as the features; 0: it needs none */
+    uint32_t backbone_inputs; /* of fleet->backbone; 0: it needs none */
+    uint32_t other_features;  /* how many of the features are not outputs of that backbone */
     /* Set if a reading is a picture of `channels` bytes: called in place of `read`. */
     void (*look)(const gs_fleet_config_t *fleet, const uint8_t *pixels, uint8_t *features);
 } gs_front_plan_t;

@@ -4,6 +4,7 @@
 #ifdef GS_PARTS /* a part of gs_front.c */
 
 #define MEL_DECIBELS 4.3429448f /* 10 / ln(10) */
+#define MEL_FEATURES (3 * SOUND_BANDS)
 
 typedef struct {
     float level[SOUND_BANDS];
@@ -12,41 +13,38 @@ typedef struct {
 } mel_sums_t;
 
 typedef struct {
-    sound_t sound;
     float last[SOUND_BANDS]; /* the levels of the previous frame */
     mel_sums_t window;
     mel_sums_t steps[];
 } mel_t;
 
-static gs_front_plan_t mel_plan(const gs_fleet_config_t *fleet)
+static uint32_t mel_floats(const gs_fleet_config_t *fleet)
 {
-    gs_front_plan_t plan = sound_plan(fleet);
-    plan.features = 3 * SOUND_BANDS;
-    plan.room_floats = FLOATS_OF(mel_t) + sound_steps(fleet) * FLOATS_OF(mel_sums_t);
-    return plan;
+    return FLOATS_OF(mel_t) + sound_steps(fleet) * FLOATS_OF(mel_sums_t);
 }
 
-static void mel_add_step(const gs_fleet_config_t *fleet, mel_t *mel, const int16_t *samples)
+/* Add the bands of a frame, which is number `frame` of its step. */
+static void mel_add_frame(mel_t *mel, const sound_t *sound, uint32_t frame, const float *bands)
 {
-    mel_sums_t *sums = memset(&mel->steps[mel->sound.place], 0, sizeof *sums);
-    for (uint32_t at = 0; at < fleet->step; at += SOUND_HOP) {
-        const float *bands = sound_frame(fleet, &mel->sound, samples + at);
-        const bool is_first = at == 0 && !mel->sound.has_begun;
-        for (uint32_t band = 0; band < SOUND_BANDS; ++band) {
-            const float level = bands[band] * MEL_DECIBELS;
-            sums->level[band] = sums->level[band] + level;
-            sums->square[band] = sums->square[band] + level * level;
-            sums->change[band] = sums->change[band] + (is_first ? 0.0f : gs_absf(level - mel->last[band]));
-            mel->last[band] = level;
-        }
+    mel_sums_t *sums = &mel->steps[sound->place];
+    const bool is_first = frame == 0 && !sound->has_begun;
+    if (frame == 0) {
+        memset(sums, 0, sizeof *sums);
+    }
+    for (uint32_t band = 0; band < SOUND_BANDS; ++band) {
+        const float level = bands[band] * MEL_DECIBELS;
+        sums->level[band] = sums->level[band] + level;
+        sums->square[band] = sums->square[band] + level * level;
+        sums->change[band] = sums->change[band] + (is_first ? 0.0f : gs_absf(level - mel->last[band]));
+        mel->last[band] = level;
     }
 }
 
-static void mel_add_window(mel_t *mel, uint32_t steps)
+static void mel_add_window(mel_t *mel, uint32_t oldest, uint32_t steps)
 {
     mel_sums_t *sums = memset(&mel->window, 0, sizeof *sums);
     for (uint32_t i = 0; i < steps; ++i) {
-        const mel_sums_t *step = &mel->steps[(mel->sound.place + i) % steps];
+        const mel_sums_t *step = &mel->steps[(oldest + i) % steps];
         for (uint32_t band = 0; band < SOUND_BANDS; ++band) {
             sums->level[band] = sums->level[band] + step->level[band];
             sums->square[band] = sums->square[band] + step->square[band];
@@ -55,30 +53,48 @@ static void mel_add_window(mel_t *mel, uint32_t steps)
     }
 }
 
-static float mel_read(const gs_fleet_config_t *fleet, const int16_t *readings, uint32_t oldest, float *room,
-                      uint8_t *features)
+/* After sound_end_step: write the window's statistics as the last MEL_FEATURES of the fleet's features. */
+static void mel_write(const gs_fleet_config_t *fleet, mel_t *mel, const sound_t *sound, uint8_t *features)
 {
-    mel_t *mel = (void *)room;
     mel_sums_t *sums = &mel->window;
     const float frames = (float)(fleet->window / SOUND_HOP);
     float all = 0.0f;
-    (void)oldest;
-    mel_add_step(fleet, mel, readings);
-    const float lively = sound_end_step(fleet, &mel->sound);
-    mel_add_window(mel, sound_steps(fleet));
+    mel_add_window(mel, sound->place, sound_steps(fleet));
     for (uint32_t band = 0; band < SOUND_BANDS; ++band) {
         sums->level[band] = sums->level[band] / frames;
         all = all + sums->level[band];
     }
     all = all / (float)SOUND_BANDS;
     for (uint32_t band = 0; band < SOUND_BANDS; ++band) {
-        const uint32_t spread = SOUND_BANDS + band;
-        const uint32_t change = 2 * SOUND_BANDS + band;
+        const uint32_t level = fleet->features - MEL_FEATURES + band;
+        const uint32_t spread = level + SOUND_BANDS;
+        const uint32_t change = spread + SOUND_BANDS;
         const float variance = sums->square[band] / frames - sums->level[band] * sums->level[band];
-        features[band] = gs_front_byte(fleet, band, sums->level[band] - all);
+        features[level] = gs_front_byte(fleet, level, sums->level[band] - all);
         features[spread] = gs_front_byte(fleet, spread, gs_sqrtf(variance > 0.0f ? variance : 0.0f));
         features[change] = gs_front_byte(fleet, change, sums->change[band] / frames);
     }
+}
+
+static gs_front_plan_t mel_plan(const gs_fleet_config_t *fleet)
+{
+    gs_front_plan_t plan = sound_plan(fleet);
+    plan.features = MEL_FEATURES;
+    plan.room_floats = FLOATS_OF(sound_t) + mel_floats(fleet);
+    return plan;
+}
+
+static float mel_read(const gs_fleet_config_t *fleet, const int16_t *readings, uint32_t oldest, float *room,
+                      uint8_t *features)
+{
+    sound_t *sound = (void *)room;
+    mel_t *mel = (void *)(sound + 1);
+    (void)oldest;
+    for (uint32_t frame = 0; frame < fleet->step / SOUND_HOP; ++frame) {
+        mel_add_frame(mel, sound, frame, sound_frame(fleet, sound, readings + frame * SOUND_HOP));
+    }
+    const float lively = sound_end_step(fleet, sound);
+    mel_write(fleet, mel, sound, features);
     return lively;
 }
 

@@ -1,5 +1,6 @@
 /* The front end `words`: the mean of the last outputs of a streaming speech embedding (SPEC.md 15.2).
-   After the tables of sound come the factor and the offset that turn a band's logarithm into the backbone's input. */
+   After the tables of sound come the factor and the offset that turn a band's logarithm into the backbone's input. With
+   the option `mel` a 1 follows them, and the features of `mel` follow those of the embedding. */
 #include "gs_front.h"
 
 #ifdef GS_PARTS /* a part of gs_front.c */
@@ -13,14 +14,32 @@ typedef struct {
     int8_t outputs[]; /* the last WORDS_POOLED */
 } words_t;
 
+static bool words_has_mel(const gs_fleet_config_t *fleet)
+{
+    return fleet->table_floats == sound_plan(fleet).table_floats + 3 && fleet->features > MEL_FEATURES;
+}
+
+static uint32_t words_outputs(const gs_fleet_config_t *fleet)
+{
+    return fleet->features - (words_has_mel(fleet) ? MEL_FEATURES : 0);
+}
+
+/* With the option `mel`, its mel_t follows these floats in the room. */
+static uint32_t words_floats(const gs_fleet_config_t *fleet)
+{
+    return FLOATS_OF(words_t) + (WORDS_POOLED * words_outputs(fleet) + 3) / 4;
+}
+
 static gs_front_plan_t words_plan(const gs_fleet_config_t *fleet)
 {
+    const bool has_mel = words_has_mel(fleet);
     gs_front_plan_t plan = sound_plan(fleet);
     plan.takes_window = plan.takes_window && fleet->step == WORDS_FRAMES * SOUND_HOP;
     plan.features = fleet->features;
     plan.backbone_inputs = WORDS_FRAMES * SOUND_BANDS;
-    plan.table_floats += 2;
-    plan.room_floats = FLOATS_OF(words_t) + (WORDS_POOLED * fleet->features + 3) / 4;
+    plan.other_features = has_mel ? MEL_FEATURES : 0;
+    plan.table_floats += has_mel ? 3 : 2;
+    plan.room_floats = words_floats(fleet) + (has_mel ? mel_floats(fleet) : 0);
     return plan;
 }
 
@@ -28,8 +47,11 @@ static float words_read(const gs_fleet_config_t *fleet, const int16_t *readings,
                         uint8_t *features)
 {
     words_t *words = (void *)room;
-    const float factor = fleet->tables[fleet->table_floats - 2];
-    const float offset = fleet->tables[fleet->table_floats - 1];
+    mel_t *mel = words_has_mel(fleet) ? (void *)(room + words_floats(fleet)) : NULL;
+    const uint32_t outputs = words_outputs(fleet);
+    const float *own_tables = fleet->tables + sound_plan(fleet).table_floats;
+    const float factor = own_tables[0];
+    const float offset = own_tables[1];
     (void)oldest;
     if (!words->sound.has_begun) {
         fleet->backbone->reset();
@@ -40,17 +62,24 @@ static float words_read(const gs_fleet_config_t *fleet, const int16_t *readings,
         for (uint32_t band = 0; band < SOUND_BANDS; ++band) {
             *input++ = gs_front_int8(bands[band] * factor + offset);
         }
+        if (mel) {
+            mel_add_frame(mel, &words->sound, frame, bands);
+        }
     }
-    memcpy(words->outputs + words->place * fleet->features, fleet->backbone->run(), fleet->features);
+    memcpy(words->outputs + words->place * outputs, fleet->backbone->run(), outputs);
     words->place = (words->place + 1) % WORDS_POOLED;
-    for (uint32_t feature = 0; feature < fleet->features; ++feature) {
+    for (uint32_t feature = 0; feature < outputs; ++feature) {
         int32_t sum = 0;
         for (uint32_t i = 0; i < WORDS_POOLED; ++i) {
-            sum += words->outputs[i * fleet->features + feature];
+            sum += words->outputs[i * outputs + feature];
         }
         features[feature] = gs_front_byte(fleet, feature, (float)sum / (float)WORDS_POOLED);
     }
-    return sound_end_step(fleet, &words->sound);
+    const float lively = sound_end_step(fleet, &words->sound);
+    if (mel) {
+        mel_write(fleet, mel, &words->sound, features);
+    }
+    return lively;
 }
 
 static const gs_front_t front_words = {words_plan, words_read};

@@ -116,6 +116,14 @@ def test_words_has_the_bits_of_tflite_micro_and_runs_without_the_lock(tmp_path: 
 
 
 @pytest.mark.long
+def test_words_with_mel_has_the_features_of_both_and_the_same_bits_in_c(tmp_path: Path) -> None:
+    samples, fleet = SOUND[: 32 * STEP], fleet_of(tmp_path, f"{WORDS}, mel = true", ear())
+    apart = [stream_features(fleet_of(tmp_path, *front).own.front, samples) for front in [(WORDS, ear()), (MEL,)]]
+    assert np.array_equal(stream_features(fleet.own.front, samples), np.hstack(apart))
+    assert_streams_agree(fleet, samples, 512)
+
+
+@pytest.mark.long
 def test_words_with_the_speech_embedding_depends_on_its_window_alone(tmp_path: Path) -> None:
     fleet = fleet_of(tmp_path, WORDS, outside("senses/models/speech_embedding_stream_int8.tflite").read_bytes())
     samples = SOUND[: 24 * STEP]
@@ -161,6 +169,25 @@ def test_mean_of_slides_over_the_last_whole_windows_across_gaps(front: str, tmp_
         probe.feed(readings)
         found.append(probe.windows)
     assert found[1] == np.floor(sliding_window_view(found[0], 5, axis=0).mean(axis=2) + 0.5).tolist()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("labels", "named"), [("event", [39]), ("state", [37, 38, 39])])
+def test_a_label_reaches_the_pictures_that_it_means(labels: str, named: list[int], tmp_path: Path) -> None:
+    probe = Probe(fleet_of(tmp_path, 'kind = "model", rate_hz = 1', eye(), f"fleet.labels={labels}"))
+    probe.feed(np.random.default_rng(0).integers(0, 256, (40, 768), np.uint8))
+    assert probe.board.probe_label(1, 3500) == OK and probe.samples() == [(1, picture) for picture in named]
+
+
+@pytest.mark.long
+def test_a_picture_becomes_background_only_after_32_more(tmp_path: Path) -> None:
+    """Until then a late label may still name it."""
+    probe = Probe(fleet_of(tmp_path, 'kind = "model"', eye(), "fleet.background=low"))
+    ages = []
+    for number, picture in enumerate(np.random.default_rng(0).integers(0, 256, (200, 1, 768), np.uint8)):
+        probe.feed(picture)
+        ages += [number - taken for _, taken in probe.samples()]
+    assert set(ages) == {32}
 
 
 def middle_s(window: int) -> float:

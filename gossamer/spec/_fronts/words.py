@@ -11,6 +11,7 @@ import numpy as np
 
 from gossamer.spec._fronts import F32, Backbone, row_sums, to_int8
 from gossamer.spec._fronts._sound import BANDS, HOP, Sound
+from gossamer.spec._fronts.mel import Mel
 
 _FRAMES: Final = 8  # that the backbone takes at a time
 _STEPS: Final = 16  # of a window: the speech embedding looks back over 10, and the mean over 6 more
@@ -22,6 +23,7 @@ class Words(Sound):
     """Give the mean of the last outputs of a streaming speech embedding, which reads log10(power) + 2 of each band."""
 
     file: Backbone | None = None
+    mel: bool = False  # append the features of `mel`
 
     INPUT: ClassVar = (1, _FRAMES, BANDS, 1)
 
@@ -39,7 +41,7 @@ class Words(Sound):
 
     @property
     def features(self) -> int:
-        return self.backbone.outputs
+        return self.backbone.outputs + (self._statistics.features if self.mel else 0)
 
     def problems(self) -> Iterator[tuple[str, str]]:
         if self.step != _FRAMES * HOP:
@@ -50,17 +52,22 @@ class Words(Sound):
             yield from super().problems()
 
     def tables(self) -> list[F32]:
-        return [*super().tables(), self._quantization()]
+        options = [np.ones(1, np.float32)] if self.mel else []
+        return [*super().tables(), self._quantization(), *options]
 
     def features_of(self, levels: F32) -> F32:
         factor, offset = self._quantization()
-        return self.pool(
-            self.backbone(to_int8(levels * factor + offset).reshape(*levels.shape[:2], -1)).astype(np.float32)
-        )
+        outputs = self.backbone(to_int8(levels * factor + offset).reshape(*levels.shape[:2], -1))
+        pooled = self.pool(outputs.astype(np.float32))
+        return np.concatenate([pooled, self._statistics.features_of(levels)], axis=2) if self.mel else pooled
 
     def pool(self, outputs: F32) -> F32:
         """Return the features [n, windows, features] of the backbone's outputs [n, steps, features]."""
         return row_sums(self.by_window(outputs)[..., -_POOLED:]) / np.float32(_POOLED)
+
+    @property
+    def _statistics(self) -> Mel:
+        return Mel(self.channels, self.window, step=self.step, rate_hz=self.rate_hz)
 
     def _quantization(self) -> F32:
         """Return the factor and offset that turn a natural logarithm into the backbone's input."""
