@@ -19,6 +19,7 @@ typedef struct {
     bool owes_report; /* to a new chapter */
     bool has_evicted;
     uint32_t evicted_ms; /* when that was last logged */
+    uint32_t full_ms;    /* when the store was last full */
     uint32_t quiet_ms;   /* when an unlabelled window was last taken */
     float range[2];      /* of the scores of the samples that were measured for the owner */
 } examples_t;
@@ -148,7 +149,7 @@ static void examples_on_evict(void *ctx, uint16_t board, uint8_t label)
     examples_t *own = fleet->state;
     if (!own->has_evicted || gs_fleet_now(fleet) - own->evicted_ms >= GS_HERE_MS) {
         own->has_evicted = true;
-        own->evicted_ms = gs_fleet_now(fleet);
+        own->evicted_ms = own->full_ms = gs_fleet_now(fleet);
         examples_log(fleet, "the store is full: the oldest sample of class # from board # is dropped", label, board);
     }
 }
@@ -290,7 +291,9 @@ static void examples_show(gs_fleet_t *fleet, examples_t *own)
     gs_ledger_t *ledger = &own->ledger;
     const uint32_t all = GS_TROUBLE_SAMPLES | GS_TROUBLE_FULL | GS_TROUBLE_CROWDED;
     ledger->is_crowded = ledger->is_crowded && gs_ledger_room(ledger, UINT16_MAX, UINT32_MAX, true) == GS_NO_SOURCE;
-    own->has_evicted = own->has_evicted && ledger->count == fleet->config->shard_max;
+    /* A neighbour's removal often arrives before the sample that caused it, so a moment's room does not end the trouble. */
+    own->full_ms = ledger->count == fleet->config->shard_max ? gs_fleet_now(fleet) : own->full_ms;
+    own->has_evicted = own->has_evicted && gs_fleet_now(fleet) - own->full_ms < GS_HERE_MS;
     const uint32_t now = (ledger->is_mounted ? 0 : GS_TROUBLE_SAMPLES) | (own->has_evicted ? GS_TROUBLE_FULL : 0) |
                          (ledger->is_crowded ? GS_TROUBLE_CROWDED : 0);
     fleet->samples = ledger->count;

@@ -180,6 +180,20 @@ def test_a_full_store_drops_the_oldest_of_the_largest_group_on_all_boards_and_sa
     house.agree([0, 1, 2], rare[:2] + fresh)
 
 
+def test_a_full_store_is_reported_once_until_it_has_had_room_for_a_minute(house: House) -> None:
+    house.build("fleet.keep=8")
+    house.on(0)
+    for _ in range(3):
+        lessons(house, 0, 9)
+        house.say("forget", 0, 0)
+        house.run(10_000)
+    assert house.state(0).samples == 0 and Trouble.FULL in house.state(0).trouble
+    house.run(51_000)
+    assert Trouble.FULL not in house.state(0).trouble
+    for words in "the store is full", "raise fleet.keep", "the store has room again":
+        assert sum(words in line for line in house.logs[0]) == 1, words
+
+
 def test_boards_beyond_the_sources_lose_their_samples_but_answer(house: House) -> None:
     boards = range(SOURCES_MAX + 2)
     house.build(f"fleet.links={[[board // 4, board + 1] for board in boards[:-1]]}")
