@@ -1,6 +1,9 @@
 /* An application that feeds its board sound, a picture and wrong input, and logs the results. The test defines BACKBONE_CRC
-   for a backbone of 16 x 16 RGB pixels. With READS in the environment it also has `read`. */
+   for a backbone of 16 x 16 RGB pixels. With READS in the environment it also has `read`; with STOPS it then stops
+   feeding for a while. It is linked with --wrap=esp_timer_get_time, so that it can skip that time. */
+#include <stdatomic.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "esp_log.h"
 #include "freertos/FreeRTOS.h"
@@ -12,6 +15,14 @@
 
 static int8_t tensor[PICTURE_BYTES];
 static unsigned windows;
+static _Atomic int64_t skipped_us;
+
+int64_t __real_esp_timer_get_time(void);
+
+int64_t __wrap_esp_timer_get_time(void)
+{
+    return __real_esp_timer_get_time() + skipped_us;
+}
 
 static void reset(void)
 {
@@ -43,6 +54,24 @@ static bool read_nothing(void *ctx, int16_t *channels)
     return false;
 }
 
+/* Two pauses of 40 s with sound between them are harmless. The second then grows to 80 s, and ends when the test creates the
+   file that STOPS names. */
+static void stop_feeding(const char *resume)
+{
+    static const int16_t sound[1280] = {[100] = 900, [740] = 900};
+    for (int pause = 0; pause < 2; ++pause) {
+        (void)gossamer_feed(sound, 1280);
+        skipped_us += 40000000;
+        vTaskDelay(pdMS_TO_TICKS(300));
+    }
+    ESP_LOGI("app", "the long pause begins");
+    skipped_us += 40000000;
+    while (access(resume, F_OK) != 0) {
+        vTaskDelay(pdMS_TO_TICKS(10));
+    }
+    (void)gossamer_feed(sound, 1280);
+}
+
 void app_main(void)
 {
     static gossamer_app_t app = {.on_window = on_window};
@@ -58,4 +87,7 @@ void app_main(void)
     const gossamer_err_t of_half = gossamer_feed_picture(pixels, PICTURE_BYTES / 2);
     ESP_LOGI("app", "sound %d, picture %d, half %d, forget %d, normal %d, windows %u, input %d.", of_sound, of_picture,
              of_half, gossamer_forget(1), gossamer_normal(1000), windows, tensor[0]);
+    if (getenv("STOPS")) {
+        stop_feeding(getenv("STOPS"));
+    }
 }

@@ -26,6 +26,7 @@ from gossamer.spec._learners import anomaly
 from gossamer.spec.constants import Ask, MessageType, Note
 from gossamer.spec.front import to_bytes
 from tests.fleet.sensors import APP, notes_of, open_air, write_files
+from tests.fleet.test_commands import needs_emulator
 from tests.fleet.test_owner import built_in, carry
 
 CHANNELS, RATE_HZ = 32, 2
@@ -124,6 +125,18 @@ def test_try_scores_faults_and_takes_a_state_as_normal_too(tmp_path: Path, capfd
     assert "30.00 s  board 0  anomaly, distance" in said and "1 label had no effect" in said and "AUC" in said
     assert main([*words, "--seconds", "15"]) == 0
     assert "was still learning what is normal at the end" in capfd.readouterr().err
+
+
+@pytest.mark.long
+@needs_emulator
+def test_an_emulated_board_finds_a_fault_with_the_same_bits(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """On the emulator `try` fails unless every answer, with its distance, is that of the board on this machine."""
+    write_machine(tmp_path, [("idle", 24), ("broken", 3)])
+    places = ["--app", str(APP), "-o", str(tmp_path / "run")]
+    assert main(["fleet", "try", str(tmp_path / "fleet.toml"), *places, "--on", "emu", "--json"]) == 0
+    (board,) = json.loads(capfd.readouterr().out)["boards"]
+    assert board["emulated"] and board["faults"]["normal_windows"] > 0
+    assert [board["faults"][name] for name in ("faults_found", "fault_windows_found", "false_windows")] == [1, 6, 0]
 
 
 @pytest.mark.long

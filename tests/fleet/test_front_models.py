@@ -18,7 +18,7 @@ from gossamer.codegen._formats.write import write
 from gossamer.codegen.ir import DType, FusedOptions, Options, Padding, PoolOptions
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._fit import check_fit
+from gossamer.fleet._fit import board_sizes, check_fit
 from gossamer.fleet._front import front_sources
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
@@ -88,6 +88,7 @@ def image_of(fleet: Fleet) -> bytes:
         (f"{MEL}, channels = 2", None, "fleet.front.channels: is 2; allowed <= 1"),
         (f"{MEL}, window = 1000", None, "window: is 1000; allowed 1 to 64 times fleet.front.step, which is 640"),
         (f"{MEL}, pose = true", None, "fleet.front.pose: does not apply to the front end 'mel'"),
+        (f"{MEL}, mel = true", None, "fleet.front.mel: does not apply to the front end 'mel'"),
         (f"{WORDS}, step = 320", ear, "fleet.front.step: is 320; allowed 640"),
         (MOTION.replace("100", "8000"), None, "fleet.front.rate_hz: is 8000; allowed <= 1000"),
     ],
@@ -104,7 +105,7 @@ def test_boards_with_another_backbone_or_option_are_another_fleet(tmp_path: Path
     """Their frames have another key, and they drop their samples when they are flashed."""
     readings = f"{MODEL}, rate_hz = 100, step = 64"
     for fronts in [
-        [(WORDS, ear(0)), (WORDS, ear(1)), (f"{WORDS}, mean_of = 2", ear(0))],
+        [(WORDS, ear(0)), (WORDS, ear(1)), (f"{WORDS}, mean_of = 2", ear(0)), (f"{WORDS}, mel = true", ear(0))],
         [(readings, dense((1, 64, 3))), (f"{readings}, counts_per_unit = 9", dense((1, 64, 3)))],
     ]:
         fleets = [fleet_of(tmp_path / str(number), *front) for number, front in enumerate(fronts)]
@@ -132,6 +133,18 @@ def test_the_fit_counts_the_arena_and_the_flash_of_a_backbone(tmp_path: Path) ->
         fit(pooling(294), "fleet.keep=1024")
     with pytest.raises(RunError, match=r"net.tflite: needs 1,3\d\d,\d+ bytes of flash, but the program's partition"):
         fit(dense((1, 32, 32, 3), 430))
+
+
+@pytest.mark.long
+def test_ten_classes_of_512_features_leave_room_for_a_backbone(tmp_path: Path) -> None:
+    def fleet_with(classes: int, keep: int) -> Fleet:
+        names = json.dumps([f"c{number}" for number in range(classes)])
+        return fleet_of(tmp_path, MODEL, dense((1, 8, 8, 1), 512), f"fleet.classes={names}", f"fleet.keep={keep}")
+
+    samples_bytes, weights_bytes = 90 * 512, 4 * 10 * 513
+    assert board_sizes(image_of(fleet_with(10, 90)))[0] <= samples_bytes + 2 * weights_bytes + 31_000
+    many = fleet_with(45, 45)  # a network of this size would be refused for its checkpoints
+    assert "warning: a board needs 2" in check_fit(many, image_of(many))
 
 
 def write_sounds(folder: Path, count: int) -> None:
@@ -222,11 +235,16 @@ def test_build_writes_the_backbone_and_the_folder_keeps_it(tmp_path: Path, capfd
     assert [backbone and backbone.crc for backbone in stored] == [zlib.crc32(eye()), zlib.crc32(eye(1))]
 
 
-@pytest.mark.long
-def test_an_application_feeds_its_board_under_esp_idf(tmp_path: Path) -> None:
-    app = tmp_path / "app.c"
+@pytest.fixture(scope="module")
+def feeder(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    app = tmp_path_factory.mktemp("feeder") / "app.c"
     app.write_text(f'#define BACKBONE_CRC {zlib.crc32(eye())}u\n#include "{Path(__file__).with_name("feeder.c")}"\n')
-    program, network = build(tmp_path, {}, app), ["model.kind=network", "model.layers=[96, 2]"]
+    return build(app.parent, {}, app, "-Wl,--wrap=esp_timer_get_time")
+
+
+@pytest.mark.long
+def test_an_application_feeds_its_board_under_esp_idf(feeder: Path, tmp_path: Path) -> None:
+    network = ["model.kind=network", "model.layers=[96, 2]"]
     sound, pictures = load_fleet(write_file(tmp_path / "a", MEL), network), fleet_of(tmp_path / "b", MODEL, eye())
     cases = [  # 4 is GOSSAMER_BAD_INPUT, 5 GOSSAMER_NO_USE; 16,000 samples have 10 windows
         (sound, {}, "sound 0, picture 4, half 4, forget 5, normal 5, windows 10, input 0."),
@@ -234,10 +252,23 @@ def test_an_application_feeds_its_board_under_esp_idf(tmp_path: Path) -> None:
         (sound, {"READS": "1"}, "`read` cannot deliver sound or pictures"),
     ]
     for number, (fleet, environment, line) in enumerate(cases):
-        board = Board(tmp_path, program, number, image_of(fleet), KEY, table_of(4))
+        board = Board(tmp_path, feeder, number, image_of(fleet), KEY, table_of(4))
         try:
             board.start(environment)
             until(lambda board=board: "windows" in board.said or "`read`" in board.said, 30)  # type: ignore[misc]
             assert line in board.said
         finally:
             board.cut()
+
+
+@pytest.mark.long
+def test_an_application_that_stops_feeding_is_a_silent_sensor_until_it_resumes(feeder: Path, tmp_path: Path) -> None:
+    board = Board(tmp_path, feeder, 0, image_of(fleet_of(tmp_path, MEL)), KEY, table_of(4))
+    try:
+        board.start({"STOPS": str(tmp_path / "resume")})
+        until(lambda: "silent for a minute" in board.said.partition("the long pause begins")[2], 30)
+        assert board.said.count("silent for a minute") == 1 and "heard again" not in board.said
+        (tmp_path / "resume").touch()
+        until(lambda: "the sensor is heard again" in board.said, 30)
+    finally:
+        board.cut()
