@@ -118,7 +118,9 @@ def test_words_has_the_bits_of_tflite_micro_and_runs_without_the_lock(tmp_path: 
 @pytest.mark.long
 def test_words_with_mel_has_the_features_of_both_and_the_same_bits_in_c(tmp_path: Path) -> None:
     samples, fleet = SOUND[: 32 * STEP], fleet_of(tmp_path, f"{WORDS}, mel = true", ear())
-    apart = [stream_features(fleet_of(tmp_path, *front).own.front, samples) for front in [(WORDS, ear()), (MEL,)]]
+    apart = [
+        stream_features(one.own.front, samples) for one in (fleet_of(tmp_path, WORDS, ear()), fleet_of(tmp_path, MEL))
+    ]
     assert np.array_equal(stream_features(fleet.own.front, samples), np.hstack(apart))
     assert_streams_agree(fleet, samples, 512)
 
