@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 from gossamer.codegen._inspection import host
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.ir import DType, Graph, ModelError, Tensor
-from gossamer.codegen.program import Settings
+from gossamer.codegen.program import Settings, Target
 
 Array = NDArray[Any]
 
@@ -60,12 +60,13 @@ def compare_bits(model: Path, settings: Settings, data: Path | None) -> list[str
 
     Without data, tells how often both give the same class to random inputs.
     """
-    bits = settings.weight_bits
+    bits, note = settings.weight_bits, "" if settings.target is Target.PORTABLE else " as portable C"
+    settings = replace(settings, target=Target.PORTABLE, cores=1)  # which runs here
     whole = compile_file(model, replace(settings, weight_bits=8, name="whole", ram_limit_bytes=None,
                                         flash_limit_bytes=None, psram=False))  # fmt: skip
     packed = compile_file(model, replace(settings, name="packed", psram=False, ram_limit_bytes=None))
     runs = host.build([whole, packed])
-    sizes = f"{whole.flash_bytes:,} -> {packed.flash_bytes:,} bytes of constants"
+    sizes = f"{whole.flash_bytes:,} -> {packed.flash_bytes:,} bytes of constants{note}"
     if data is None:
         from gossamer.codegen._inspection.check import random_inputs
 

@@ -156,7 +156,11 @@ def _equal(ours: Array, theirs: Array) -> bool:
 
 
 def random_inputs(graph: Graph, samples: int, seed: int = _SEED) -> list[list[Array]]:
-    """Draw inputs for a graph; the first few are its extremes and its zeros. Indices stay within what they index."""
+    """Draw inputs for a graph. Indices stay within what they index.
+
+    The fourth to the sixth integer inputs are the extremes and the zeros. They do not come first, because a constant
+    input hides misplaced elements and is not typical for timing, and short checks use only the first inputs.
+    """
     draw, lengths = np.random.default_rng(seed), _indexed(graph)
     return [
         [
@@ -190,8 +194,8 @@ def _random_input(tensor: Tensor, number: int, draw: np.random.Generator) -> Arr
         return draw.integers(0, 2, tensor.shape).astype(np.bool_)
     limits = np.iinfo(tensor.dtype.numpy)
     zero = tensor.zero_point if tensor.quantization is not None else 0
-    if number < 3:
-        return np.full(tensor.shape, (limits.min, limits.max, zero)[number], tensor.dtype.numpy)
+    if 3 <= number < 6:
+        return np.full(tensor.shape, (limits.min, limits.max, zero)[number - 3], tensor.dtype.numpy)
     return draw.integers(limits.min, limits.max, tensor.shape, tensor.dtype.numpy, endpoint=True)
 
 

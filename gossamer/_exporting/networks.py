@@ -144,9 +144,7 @@ def _report(part: _Compiled, request: ModelRequest, listener: Listener) -> None:
     if part.plan is not None:
         part.plan.write(listener)
     if request.weight_bits != 8:
-        for line in compare_bits(
-            model, replace(settings, target=Target.PORTABLE, cores=1), request.data
-        ):  # which runs here
+        for line in compare_bits(model, settings, request.data):
             listener.say(line)
 
 

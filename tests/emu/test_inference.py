@@ -61,7 +61,9 @@ def test_the_command_checks_on_the_emulated_chip(tmp_path: Path, capsys: pytest.
     assert "equal to the portable C and tflite-micro on the emulated chip: 3 inputs, 30 elements" in said
     assert main([*given, "--layers"]) == 2
     assert main([*given[:-1], "--weights", "2"]) == 0
-    assert "(FULLY_CONNECTED) stays portable: its weights have 2 bits" in capsys.readouterr().out
+    said = capsys.readouterr().out
+    assert "(FULLY_CONNECTED) stays portable: its weights have 2 bits" in said
+    assert "bytes of constants as portable C;" in said
 
 
 def test_a_model_with_a_state_and_a_uint8_output(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -22,7 +22,7 @@ from gossamer.codegen.program import Program, Settings
 from gossamer.errors import GossamerError
 from gossamer.models import quantize, train, zoo
 
-RANDOM_INPUTS = 4
+RANDOM_INPUTS = 6
 COMMITTED_BYTES = 1_200_000
 needs_oracle = pytest.mark.skipif(importlib.util.find_spec("tflite_micro") is None, reason="tflite-micro is missing")
 needs_tensorflow = pytest.mark.skipif(

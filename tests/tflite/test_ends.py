@@ -28,7 +28,7 @@ def test_results_are_the_same_inside() -> None:
         assert program.arena.peak_bytes <= program.ends.size_bytes
         assert program.ends.lower_bound_bytes <= program.ends.size_bytes < program.arena.peak_bytes + alone + 64
         inside = outside.inside()
-        for given in random_inputs(program.graph, 5):
+        for given in random_inputs(program.graph, 6):
             for expected, found in zip(outside.invoke(given), inside.invoke(given), strict=True):
                 assert expected.tobytes() == found.tobytes()
 

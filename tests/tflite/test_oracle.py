@@ -9,7 +9,7 @@ import pytest
 
 from gossamer.codegen import ir
 from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
+from gossamer.codegen._inspection import check, oracle
 from gossamer.errors import GossamerError
 from tests.tflite.single import int8, int32, of_operators, one_operator, random_inputs
 
@@ -17,6 +17,13 @@ from tests.tflite.single import int8, int32, of_operators, one_operator, random_
 def doubling() -> ir.Graph:
     """Make y = 2 x, saturating: the scale of y is half that of x."""
     return one_operator("QUANTIZE", [int8("x", (1, 4), 1.0)], int8("y", (1, 4), 0.5), ir.Options())
+
+
+def test_a_short_check_gets_inputs_that_vary() -> None:
+    """A constant input cannot show that elements were read from the wrong place."""
+    values = [set(given.reshape(-1).tolist()) for (given,) in check.random_inputs(doubling(), 7)]
+    assert [len(one) > 1 for one in values] == [True, True, True, False, False, False, True]
+    assert values[3:6] == [{-128}, {127}, {doubling().inputs[0].zero_point}]
 
 
 def deadly() -> ir.Graph:
