@@ -92,7 +92,7 @@ def _load(content: bytes, where: str) -> Mapping[str, Array]:
     except ImportError:
         raise GossamerError("needs the safetensors package", where, "pip install 'gossamer-twin[hub]'") from None
     try:
-        return load(content)
+        return dict(load(content))
     except (SafetensorError, KeyError) as error:  # KeyError: a type that numpy lacks
         raise GossamerError(f"cannot be read as safetensors: {error}", where, "download it again") from None
 

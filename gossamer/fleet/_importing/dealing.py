@@ -159,8 +159,8 @@ def _share(
             place = own[0].group if len(boards) == 1 and own[0].group else where
             what = f"has too few examples of {name!r} for {shares.labels} labels per board and one to judge"
             notes.append((place, f"{what}: {len(chosen)} taught, {len(rest)} judged"))
-        for board in range(taught):
-            lessons[board].append(chosen[(board + len(tests)) % taught :: taught])
+        for number in range(taught):
+            lessons[number].append(chosen[(number + len(tests)) % taught :: taught])
         tests.append(spread(rest, shares.judged))
     for board, own_lessons in zip(boards, lessons, strict=True):
         board.taught += _in_turns(own_lessons)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from pathlib import Path
+from pathlib import Path, PurePath
 from typing import Any, Final
 
 import numpy as np
@@ -27,7 +27,7 @@ _JSON_BYTES_MAX: Final = 64 << 20  # JSON is parsed whole
 _EXPORT: Final = "JSON must be in Edge Impulse's data acquisition format; from other tools export CSV"
 
 
-def split_name(path: Path) -> tuple[str, str]:
+def split_name(path: PurePath) -> tuple[str, str]:
     """Return a file's name without its extensions, and its format: ("0", ".csv") for `0.CSV.gz`."""
     plain = path.with_suffix("") if path.suffix.lower() == ".gz" else path
     return plain.stem, plain.suffix.lower()
