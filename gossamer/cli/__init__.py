@@ -15,7 +15,7 @@ import typer
 from gossamer import __version__
 from gossamer.cli._options import ERROR_EXIT, INTERRUPTED_EXIT, Commands
 from gossamer.cli.groups import data, emu, experiment, fleet, models, toolchain
-from gossamer.cli.groups.backbones import backbone
+from gossamer.cli.groups._backbones import backbone
 from gossamer.cli.groups.boards import boards_, flash, monitor, selftest
 from gossamer.cli.groups.exporting import bench, codegen, quantize_run
 from gossamer.cli.groups.results import compare, examples, live, logs, replay, report, study, track
