@@ -76,6 +76,7 @@ class Outputs:
     def requantize(self, ones: str, signs: str) -> str:
         """Return the vector with the outputs. `ones` and `signs` are q6 and q7, in the order in which they are free."""
         r = self.routine
+        self.constants.clear()  # a routine may hold this code several times, and all copies read the same table
         r.ops(f"ee.vld.128.ip {ones}, a3, 16", f"ee.vld.128.ip {signs}, a3, 16")
         first, second = (self._wide if self.form.is_wide else self._narrow)(ones, signs)
         r.op("ee.vunzip.8", first, second)  # the words are 256 times the outputs, saturated

@@ -171,3 +171,22 @@ def test_large_layers_are_computed_in_blocks_of_rows() -> None:
     program = assert_equal(graphs, [[x for (x,) in random_inputs(graph, 1)] for graph in graphs])
     layers = [call.parameters for call in program.calls if call.operator.kind == "DEPTHWISE_CONV_2D"]
     assert [each.number("block_rows") < each.number("out_rows") for each in layers] == [True, True]
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_lane_without_a_formula_in_any_layout(
+    seed: int, forms: list[_factors.Form], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Such lanes are rare, so one is forced on every group, also where a row ends in half a pair of pixels."""
+    check = _factors._Search.check
+
+    def failing(search, lanes, factors):
+        words, fits = check(search, lanes, factors)
+        return words, fits & ((lanes != 1) | ~search.group.moves[lanes])
+
+    monkeypatch.setattr(_factors._Search, "check", failing)
+    random, draw = np.random.default_rng([43, seed]), Drawn(43, seed)
+    graphs = [draw.depthwise(channels=channels) for channels in (8, 8, 8, 24, 24, 16, 5)]
+    graphs += [draw.depthwise(2, channels=4), draw.conv(), draw.conv(channels=16), draw.conv(channels=8, outputs=8)]
+    assert_equal(graphs, [random.integers(-128, 128, (3, *graph.inputs[0].shape), np.int8) for graph in graphs])
+    assert sum(form.patches > 0 for form in forms) > 5
