@@ -185,6 +185,13 @@ def print_models(folder: Path) -> None:
     print(f"\n{'model':<36}{'floor':>11}{'in RAM':>11}{'QIO, 32 KB':>11}")
     for path in sorted(folder.glob("*.tflite")):
         program = compile_file(path, SETTINGS)
+        if any(
+            each.kind != "DEQUANTIZE" and each.outputs[0].dtype is DType.FLOAT32
+            for each in program.graph.operators
+            if each.outputs
+        ):
+            print(f"{path.stem:<36}skipped: it computes in float32")  # whose exp and log differ from the C library's
+            continue
         cycles = [checked(program, path.read_bytes(), board).counts.cycles for board in (IN_RAM, DEFAULT)]
         print(f"{path.stem:<36}" + "".join(f"{count:>11,}" for count in (floor_of(program.graph), *cycles)), flush=True)
 
