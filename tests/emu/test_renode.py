@@ -66,13 +66,12 @@ def test_memory_is_the_linker_scripts(written: Path) -> None:
     data, code = regions(written)["sram"]
     assert len(data) == len(code)
     script = (FIRMWARE / "port" / "esp32s3" / "link.ld").read_text("utf-8")
-    for name, where in (("code", code), ("data", data)):
-        found = re.search(rf"{name} : ORIGIN = (0x[0-9A-F]+), LENGTH = (\d+)K", script)
-        assert found is not None
-        begin, end = int(found[1], 16), int(found[1], 16) + 1024 * int(found[2])
-        assert begin in where and end - 1 in where
-    # The same SRAM twice: code and data must not share bytes of it.
-    assert 0x40378000 + 0x10000 - code.start <= 0x3FC98000 - data.start
+    sizes = {name: 1024 * int(kib) for name, kib in re.findall(r"GS_(CODE|DATA)_BYTES : (\d+)K;", script)}
+    code_at = int(re.findall(r"code : ORIGIN = (0x[0-9A-F]+), LENGTH = GS_CODE_BYTES", script)[0], 16)
+    # The same SRAM twice: the data begins after the bytes that the code takes of it.
+    sram_at = int(re.findall(r"data : ORIGIN = (0x[0-9A-F]+) \+ GS_CODE_BYTES, LENGTH = GS_DATA_BYTES", script)[0], 16)
+    assert (code_at, sram_at) == (code.start, data.start)
+    assert sizes["CODE"] + sizes["DATA"] <= len(data)
 
 
 def test_every_node_is_a_machine_with_its_own_port_and_flash(written: Path) -> None:
