@@ -76,7 +76,7 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
     files = _write(parts, request)
     equal, reports = True, []
     for part in parts:
-        _report(part, request, listener)
+        _report(part, request, files, listener)
         if part.plan is not None:
             files.append(part.plan.path)
         if request.check or request.layers:
@@ -133,12 +133,12 @@ def _write(parts: Sequence[_Compiled], request: ModelRequest) -> list[Path]:
     return write_program(first.program, request.out, with_core=request.with_core, others=others)
 
 
-def _report(part: _Compiled, request: ModelRequest, listener: Listener) -> None:
+def _report(part: _Compiled, request: ModelRequest, written: Sequence[Path], listener: Listener) -> None:
     """Say what a part takes, and write its plan."""
     model, program, settings = part.model, part.program, part.program.settings
     for line in (
         *((f"wrote {model}", *part.rewritten.lines) if part.rewritten else ()),
-        *account(request.out, program),
+        *account(request.out, program, written),
     ):
         listener.say(line)
     if part.plan is not None:
@@ -241,12 +241,11 @@ def _check(
     return outcome.equal, report
 
 
-def account(folder: Path, program: Program) -> Iterator[str]:
+def account(folder: Path, program: Program, written: Sequence[Path]) -> Iterator[str]:
     """Say what was written and what memory it takes."""
     name = program.settings.name
-    inline = ("Signal", "UNIDIRECTIONAL_SEQUENCE_LSTM", "SVDF", "PRELU", "BATCH_MATMUL")  # routines in the C file
-    has_routines = any(not (one.reason or one.operator.kind.startswith(inline)) for one in program.choices)
-    yield f"wrote {folder / name}.c, {folder / name}.h{f', {folder / name}_vector.S' if has_routines else ''}"
+    own = (folder / f"{name}{ending}" for ending in (".c", ".h", "_vector.S"))
+    yield f"wrote {', '.join(str(path) for path in own if path in written)}"
     yield f"{'arena':<10}{program.arena.peak_bytes:>11,} bytes{_with_ends(program)}"
     if program.settings.psram:
         plan = program.psram

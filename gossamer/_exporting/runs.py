@@ -57,7 +57,7 @@ def quantize_run(
         settings = replace(settings, target=Target(target))
         program = compile_graph(graph, settings, str(model))
     files = write_program(program, out, others={model.name: content})
-    for line in (f"wrote {model}", *account(out, program), told):
+    for line in (f"wrote {model}", *account(out, program, files), told):
         listener.say(line)
     equal = not check or check_model(model, settings, listener)
     return Written(tuple(files), program.arena.peak_bytes, program.flash_bytes, equal)
