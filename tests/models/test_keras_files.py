@@ -49,7 +49,7 @@ def test_the_c_computes_what_keras_does(file: str, tmp_path: Path, capfd: pytest
     assert capfd.readouterr() == ("", "")
     x = np.random.default_rng(0).normal(0, 1, (1, 6, 4)).astype(np.float32)
     np.testing.assert_allclose(built.invoke([x])[0], model(x).numpy(), atol=1e-6)
-    assert check(path, Settings(), samples=5).equal
+    assert check(path, Settings(), samples=6).equal
 
 
 def test_inputs_and_outputs_keep_their_order(tmp_path: Path) -> None:
@@ -71,7 +71,7 @@ def test_words_are_looked_up(dtype: str, tmp_path: Path) -> None:
     (built,) = host.build([compile_file(tmp_path / "words.keras", Settings())])
     x = np.array([[0, 29, 7, 7, 12]], dtype)
     np.testing.assert_allclose(built.invoke([x])[0], model(x), atol=1e-6)
-    assert check(tmp_path / "words.keras", Settings(), samples=5).equal
+    assert check(tmp_path / "words.keras", Settings(), samples=6).equal
 
 
 def test_what_does_not_convert_is_one_line(tmp_path: Path) -> None:

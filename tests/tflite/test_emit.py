@@ -182,7 +182,7 @@ int main(void)
 
 
 def test_a_check_names_the_first_layer_that_parts(model: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert checking.check(model, Settings(), samples=5, layers=True).equal
+    assert checking.check(model, Settings(), samples=6, layers=True).equal
     compiled = checking.compile_file
 
     def damaged(path: Path, settings: Settings):  # type: ignore[no-untyped-def]
@@ -192,9 +192,9 @@ def test_a_check_names_the_first_layer_that_parts(model: Path, monkeypatch: pyte
         return program
 
     monkeypatch.setattr(checking, "compile_file", damaged)
-    outcome = checking.check(model, Settings(), samples=5, layers=True)
+    outcome = checking.check(model, Settings(), samples=6, layers=True)
     assert not outcome.equal and "operator 1 (CONV_2D) second differs first" in outcome.lines[0]
-    whole = checking.check(model, Settings(), samples=5)
+    whole = checking.check(model, Settings(), samples=6)
     assert not whole.equal and "output total differs first" in whole.lines[0]
 
 
@@ -324,7 +324,7 @@ def test_the_judge_of_an_open_batch_gets_the_shapes_that_were_inferred(tmp_path:
         tensor.dynamic = tensor.data is None
     path = tmp_path / "open.tflite"
     path.write_bytes(write(graph))
-    assert checking.check(path, Settings(), samples=5, layers=True).equal
+    assert checking.check(path, Settings(), samples=6, layers=True).equal
 
 
 @pytest.mark.long

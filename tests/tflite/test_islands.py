@@ -167,7 +167,7 @@ def test_parametric_relu(compared: Compared) -> None:
 def test_the_graph_can_still_be_judged(settings: Settings, tmp_path: Path) -> None:
     """Every tensor that is there is compared; of the floats in between there are none."""
     (tmp_path / "m.tflite").write_bytes(write(prelu(0)))
-    found = check(tmp_path / "m.tflite", settings, samples=5, layers=True)
+    found = check(tmp_path / "m.tflite", settings, samples=6, layers=True)
     assert found.equal, found.lines
     assert "of 6 tensors" in found.lines[0]
 

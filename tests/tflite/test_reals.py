@@ -53,7 +53,7 @@ def test_constants_may_be_infinite_or_no_numbers(compared: Compared) -> None:
 def test_check_tells_what_own_functions_change(tmp_path: Any) -> None:
     model = tmp_path / "net.tflite"
     model.write_bytes(write(small_net(3)))
-    outcome = check(model, Settings(), samples=5, layers=True)
+    outcome = check(model, Settings(), samples=6, layers=True)
     assert outcome.equal and "up to" in outcome.lines[1]
 
 
