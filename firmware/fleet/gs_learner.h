@@ -42,6 +42,10 @@ typedef struct {
     size_t (*seal)(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len, uint8_t *out);
     /* In the learning task, before a restart: write what is only in RAM. Returns false if it must do more work first. */
     bool (*save)(gs_fleet_t *fleet);
+
+    /* The learner trains the image's model. Its boards can ask questions, and a guess is judged by its probability instead of
+       its distance. */
+    bool trains;
 } gs_learner_t;
 
 #endif

@@ -381,6 +381,7 @@ static const gs_learner_t learner_network = {.bytes = network_bytes,
                                              .work = network_work,
                                              .guess = network_guess,
                                              .save = network_save,
-                                             .hear = gs_fleet_hear_data};
+                                             .hear = gs_fleet_hear_data,
+                                             .trains = true};
 
 #endif

@@ -55,7 +55,7 @@ static bool load_learning(gs_learning_t *learning, const gs_config_t *config)
 static bool takes_asking(const gs_learning_t *learning, const gs_config_t *config)
 {
     size_t bytes;
-    return gs_asking_bytes(config, &bytes) && (bytes == 0 || learning->kind == GS_LEARNER_NETWORK);
+    return gs_asking_bytes(config, &bytes) && (bytes == 0 || learners[learning->kind]->trains);
 }
 
 static gs_err_t load(uint16_t id, gs_config_t *config, gs_fleet_config_t *fleet, gs_learning_t *learning,

@@ -19,7 +19,7 @@ void gs_show_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
     gs_show_t *show = &fleet->show;
     const bool has_normal = fleet->learner->normal != NULL;
     const bool names = guess->round > 0 && guess->label != (has_normal ? 0 : form->background);
-    const float likeness = fleet->learning.kind == GS_LEARNER_NETWORK ? guess->probability : 1.0f - guess->distance;
+    const float likeness = fleet->learner->trains ? guess->probability : 1.0f - guess->distance;
     show->spot.span_ms = ms_of(form, form->span);
     show->spot.step_ms = ms_of(form, form->step);
     show->spot.is_state = has_normal || form->meaning == GS_MEANING_STATE;

@@ -25,6 +25,7 @@ from gossamer.fleet.recall import recall
 from gossamer.job import Job
 from gossamer.record import Run, read_run, recorded_reading
 from gossamer.runs.jobs import prepare
+from gossamer.spec._learners import learner_named
 from gossamer.spec.constants import LayerKind
 from gossamer.spec.nn import Network
 from gossamer.twin_sim import open_place
@@ -76,7 +77,7 @@ def quantize_run(
 def _of_board(run: Run, node: int | None, listener: Listener) -> tuple[NDArray[np.float32], NDArray[np.float32]]:
     """Return weights and ranges of a fleet's board: as they were fetched, or by its journal. Raises RunError."""
     folder = FleetFolder.read(run.folder) if is_fleet_folder(run.folder) else None
-    if (folder.fleet.kind.name.lower() if folder else run.info["facts"].get("learner")) == "anomaly":
+    if (folder.fleet.learner if folder else learner_named(run.info["facts"].get("learner"))).learns_normal:
         fix = "a board keeps samples of its own machine and no model; `gossamer fleet fetch` prints their limit"
         raise RunError("belongs to an anomaly detection fleet, which has nothing to export", str(run.folder), fix)
     if folder is None or not folder.has_journals:

@@ -25,7 +25,7 @@ from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
 from gossamer.fleet.score import has_truth
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.runs.watching import Watcher
-from gossamer.spec.constants import Learner
+from gossamer.spec._learners import learner_named
 from gossamer.spec.nn import F32, I64, Shape
 
 _VALIDATION: Final = 0.25
@@ -45,7 +45,8 @@ class _Loader(_FleetLoader):
         if isinstance(fleet := tables.get("fleet"), dict) and isinstance(fleet.get("ask"), dict):
             fleet["ask"].pop("models", None)
         own, model = self._validate_own(tables, "fleet"), tables.get("model", {})
-        if isinstance(own, FleetSection) and isinstance(model, dict) and model.get("kind", "network") == "network":
+        trains = isinstance(model, dict) and learner_named(model.get("kind", "network")).trains
+        if isinstance(own, FleetSection) and trains:
             self.input = model.get("input")
             tables["model"] = {"layers": [own.front.features, len(own.classes)]}
 
@@ -69,7 +70,7 @@ def fleet_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wa
     """Read the traces of `fleet.scaling`, and split their labelled windows. Raises GossamerError."""
     loader = _Loader(source)
     fleet = loader.load(overrides)
-    if fleet.kind is not Learner.NETWORK:
+    if not fleet.learner.trains:
         what = f"has the learner '{fleet.kind.name.lower()}', which has no network to search for"
         raise GossamerError(what, str(source), 'use model.kind = "network", or tune it with `gossamer fleet try`')
     front, folder = fleet.own.front, fleet.path.parent / fleet.own.scaling

@@ -19,7 +19,6 @@ from gossamer.fleet.image import build_node_image
 from gossamer.fleet.otherwise import History
 from gossamer.runs.cores import Workers
 from gossamer.runs.watching import Watcher
-from gossamer.spec.constants import Learner
 from gossamer.spec.image import pack_block, parse_image
 from gossamer.spec.nn import Network, activations
 from gossamer.statistics import Interval, one_interval
@@ -77,7 +76,7 @@ def tune_settings(folder: Path, seed: int, workers: Workers, watcher: Watcher) -
     The winner is then compared with the fleet's own settings on seeds that had no part in choosing it.
     """
     stored = FleetFolder.read(folder)
-    if stored.fleet.kind is not Learner.NETWORK:
+    if not stored.fleet.learner.trains:
         what = f"the learner '{stored.fleet.kind.name.lower()}' has no training settings to tune"
         raise RunError(what, str(folder), "compare options of [fleet] with `gossamer fleet try`")
     history = History(stored)

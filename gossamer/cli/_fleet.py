@@ -13,7 +13,6 @@ from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec._learners.anomaly import ANOMALY
-from gossamer.spec.constants import Learner
 from gossamer.twin_emu._checks.fleet import Costs
 from gossamer.words import counted
 
@@ -99,10 +98,10 @@ def _tell(event: Event, fleet: Fleet) -> None:
                 ": not used by this board",
             )[err]
             print(f"{at}  label: {name}{outcome}")
-        case "W", _ if fleet.kind is Learner.ANOMALY and event.more[2] == ANOMALY:
+        case "W", _ if fleet.learner.learns_normal and event.more[2] == ANOMALY:
             print(f"{at}  anomaly, distance {event.more[0]:.2f}")
-        case "R", _ if fleet.kind is Learner.ANOMALY:
+        case "R", _ if fleet.learner.learns_normal:
             print(f"{at}  has learned what is normal")
-        case "R", (rounds, accuracy) if fleet.kind is Learner.NETWORK:
+        case "R", (rounds, accuracy) if fleet.learner.trains:
             known = f", {accuracy:.0%} of held-out samples right" if accuracy >= 0 else ""
             print(f"{at}  round {rounds}{known}")

@@ -11,7 +11,6 @@ from gossamer.errors import RunError
 from gossamer.fleet._forget import Forgetter
 from gossamer.fleet.at_broker import FleetBroker
 from gossamer.fleet.folder import FleetFolder
-from gossamer.spec.constants import Learner
 from gossamer.words import counted
 
 _GATHER_S: Final = 1.0  # for the broker to deliver every board's last HERE
@@ -20,7 +19,7 @@ _GATHER_S: Final = 1.0  # for the broker to deliver every board's last HERE
 def forget_board(folder: Path, board: int, broker: str, name: str | None, timeout_s: float) -> None:
     """Withdraw everything that a board was taught, on all boards. Raises RunError."""
     built = FleetFolder.read(folder)
-    if built.fleet.kind is not Learner.EXAMPLES:
+    if not built.fleet.learner.shares_samples:
         what = f"the learner '{built.fleet.kind.name.lower()}' cannot forget a board"
         raise RunError(what, str(folder), 'only a fleet with kind = "examples" under [model] can')
     if board >= built.boards:

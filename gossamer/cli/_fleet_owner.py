@@ -22,7 +22,6 @@ from gossamer.fleet.recall import recall
 from gossamer.fleet.watch import watching
 from gossamer.record import check_free, is_run
 from gossamer.spec._learners.anomaly import NEAREST
-from gossamer.spec.constants import Learner
 from gossamer.words import counted
 
 _REBUILD = "under [fleet], then build and flash again"
@@ -49,10 +48,10 @@ def watch_boards(
 
 
 def _explain_home(fleet: Fleet) -> None:
-    if fleet.own.home == "off" and fleet.kind is not Learner.NETWORK:
+    if fleet.own.home == "off" and not fleet.learner.trains:
         note(f'these boards do not publish their answers; to see them, write home = "show" or "teach" {_REBUILD}')
     elif requests_of(fleet):
-        normal = '"This is normal, too" and ' * (fleet.kind is Learner.ANOMALY)
+        normal = '"This is normal, too" and ' * ("normal" in fleet.learner.requests)
         print(f'that page offers {normal}"Forget" for each board', flush=True)
 
 
@@ -95,13 +94,13 @@ def fetch_boards(
 
 
 def _learned_words(fleet: Fleet, answer: Learned) -> str:
-    if fleet.kind is Learner.ANOMALY:
+    if fleet.learner.learns_normal:
         limit = answer.weights[-2]
         spread = math.sqrt(limit / (NEAREST * fleet.own.front.features)) * FEATURE_SCALE
         known = f"an anomaly is more than {spread:.2f} standard deviations per feature from them"
         return f"{counted(len(answer.labels), 'normal sample')}; {known if limit else 'it is still learning'}"
     samples = ", ".join(f"{answer.labels.count(label)} {text}" for label, text in enumerate(fleet.own.classes))
-    if fleet.kind is not Learner.NETWORK:
+    if not fleet.learner.trains:
         return samples
     right = f"{answer.right} of {answer.held_out} held-out samples right"
     return f"{counted(answer.rounds, 'round')}; {samples}; {right}"

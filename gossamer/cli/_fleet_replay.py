@@ -10,7 +10,6 @@ from gossamer.errors import RunError
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet.otherwise import History, check_overrides
 from gossamer.fleet.replay import Replayed, replay
-from gossamer.spec.constants import Learner
 from gossamer.words import counted
 
 _GAPS_NAMED = 5
@@ -22,13 +21,13 @@ def replay_fleets(paths: Sequence[Path], overrides: Sequence[str], seeds: int | 
     same = True
     for path in dict.fromkeys(map(_fleet_of, paths)):
         folder = FleetFolder.read(path)
-        if (overrides or seeds) and folder.fleet.kind is not Learner.NETWORK:
+        if (overrides or seeds) and not folder.fleet.learner.trains:
             what = f"the learner '{folder.fleet.kind.name.lower()}' has no training settings and no seed"
             raise RunError(what, "--set" if overrides else "--seeds", "compare settings with `gossamer fleet try`")
         other = folder.changed(overrides) if overrides else None
         boards = replay(folder)
         for board in boards:
-            print(_describe(board, folder.fleet.kind))
+            print(_describe(board, folder.fleet.learner.trains))
         if differences := [board.difference for board in boards if board.difference]:
             same = False
             print(f"{path}: the first difference: {min(differences)}")
@@ -49,14 +48,12 @@ def _fleet_of(path: Path) -> Path:
     return path.parent if path.is_dir() and not is_fleet_folder(path) and is_fleet_folder(path.parent) else path
 
 
-def _describe(board: Replayed, kind: Learner) -> str:
+def _describe(board: Replayed, trains: bool) -> str:
     if board.unreadable:
         return f"node {board.node}: its file is not a journal"
     rounds = counted(board.rounds, "round", ",")
     taken = f"{board.frames:,} frames ({board.confirmed:,} computed again)"
-    words = [
-        f"node {board.node}: {rounds}, {taken if kind is Learner.NETWORK else counted(len(board.samples), 'sample')}"
-    ]
+    words = [f"node {board.node}: {rounds}, {taken if trains else counted(len(board.samples), 'sample')}"]
     words += [f"a gap in round {number}" for number in board.gaps[:_GAPS_NAMED]]
     for count, noun, rest in (
         (len(board.gaps[_GAPS_NAMED:]), "more gap", ""),

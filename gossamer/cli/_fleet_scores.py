@@ -11,7 +11,6 @@ from gossamer.fleet._events import LIMITS, Outcome, rate_bound, suggest_limit
 from gossamer.fleet._faults import Faults
 from gossamer.fleet._scoring import follows_reports, has_events
 from gossamer.fleet.score import Score
-from gossamer.spec.constants import Learner
 from gossamer.words import counted
 
 Columns = dict[str, Callable[[Score], str]]
@@ -22,14 +21,14 @@ _NO_FAULTS: Final = Faults(None, 0, 0, 0, 0, 0, 0)
 
 def print_scores(fleet: Fleet, traces: Sequence[str], scores: Sequence[Score]) -> None:
     """Print one row per board, and the reasons for missing figures."""
-    columns = _fault_columns() if fleet.kind is Learner.ANOMALY else _class_columns(fleet)
+    columns = _fault_columns() if fleet.learner.learns_normal else _class_columns(fleet)
     rows = [
         [str(number), trace, *(cell(score) for cell in columns.values())]
         for number, (trace, score) in enumerate(zip(traces, scores, strict=True))
     ]
     print(f"\nguesses are scored {max(scores, key=lambda score: score.windows > 0).scored}:")
     print_table([["board", "trace", *columns], *rows])
-    if fleet.kind is not Learner.ANOMALY:
+    if not fleet.learner.learns_normal:
         _print_untaught(fleet, scores)
     for text in dict.fromkeys(text for score in scores for text in score.notes):
         print(f"{_boards(scores, lambda score: text in score.notes)}: {text}")  # noqa: B023 (it is called at once)
@@ -50,7 +49,7 @@ def _of(part: int, whole: int) -> str:
 
 def _class_columns(fleet: Fleet) -> Columns:
     columns: Columns = {"labels": lambda score: str(score.told)}
-    if fleet.kind is Learner.NETWORK:
+    if fleet.learner.trains:
         columns["rounds"] = lambda score: str(score.rounds)
         columns["held-out"] = lambda score: f"{score.accuracy:.0%}" if score.accuracy >= 0 else "-"
     if not has_events(fleet):

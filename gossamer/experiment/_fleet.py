@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
 
@@ -38,7 +39,7 @@ from gossamer.experiment._policies import BuiltInPolicy, RulesPolicy
 from gossamer.experiment._section import U32_MAX, Section
 from gossamer.experiment._topologies import FileTopology, Link
 from gossamer.experiment._words import fifo_places
-from gossamer.spec._learners import FleetLearner
+from gossamer.spec._learners import FleetLearner, learner_class, learner_named
 from gossamer.spec.constants import Learner
 
 _SECTIONS: Final = [name for name in FleetConfig.model_fields if name != "name"]
@@ -61,7 +62,7 @@ class Fleet:
     overrides: tuple[str, ...] = ()
     kind: Learner = Learner.NETWORK
 
-    @property
+    @cached_property
     def learner(self) -> FleetLearner:
         """Return the learner with its options."""
         return self.own.learner(self.kind)
@@ -150,7 +151,7 @@ class _FleetLoader(OtherLoader):
     def _complete_layers(self, tables: Tables) -> list[str]:
         """Add the layers of given weights, and return them as overrides, which a fleet's folder remembers."""
         model = tables.get("model")
-        if not isinstance(model, dict) or "layers" in model or model.get("kind", "network") != "network":
+        if not isinstance(model, dict) or "layers" in model or not learner_named(model.get("kind", "network")).trains:
             return []
         if not isinstance(name := model.get("weights"), str):
             return []
@@ -165,7 +166,7 @@ class _FleetLoader(OtherLoader):
         """Report the sections that only a network has a use for."""
         model = tables.get("model")
         kind = model.get("kind") if isinstance(model, dict) else None
-        if kind in [other.name.lower() for other in Learner if other is not Learner.NETWORK]:
+        if kind in [other.name.lower() for other in Learner if not learner_class(other).trains]:
             for section, defaults in ("train", {}), ("schedule", {}), ("policy", POLICY_DEFAULTS):
                 if tables[section] != defaults:
                     self._note((section,), f"does not apply to the learner '{kind}'", "remove the section")

@@ -266,7 +266,7 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
     if not isinstance(model, FleetModel):
         return found
     found += _check_learner(fleet, model)
-    layers = list(model.layers or ()) if model.number is Learner.NETWORK else []
+    layers = list(model.layers or ()) if learner_class(model.number).trains else []
     if len(layers) > 1 and all(isinstance(width, int) for width in layers):
         wanted = [front.features, *layers[1:-1], classes]
         if layers != wanted:
@@ -280,7 +280,7 @@ def _check_learner(fleet: FleetSection, model: FleetModel) -> list[Finding]:
     others = {*OPTIONS, "learn_normal_s"} - options_of(model.number).keys()
     unused = [("fleet", name) for name in sorted(fleet.model_fields_set & {*others, *learner.unused})]
     found: list[Finding] = []
-    if model.number is not Learner.NETWORK:
+    if not learner.trains:
         unused += [("model", name) for name in sorted(model.model_fields_set - {"kind"})]
         unused += [("fleet", "ask")] * (fleet.ask is not None)
     elif model.layers is None:

@@ -12,7 +12,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import fleet_words, has_same_front, scaling_of
-from gossamer.spec.constants import Block, Learner
+from gossamer.spec.constants import Block
 from gossamer.spec.image import parse_image
 
 _MESSAGE_WORDS: Final = ("policy", "bits", "mtu", "segments", "unit", "top", "rules_hash")  # they shape messages
@@ -38,7 +38,7 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
     old, new = parse_image(before.image), parse_image(image)
     kept, costs = [], []
     is_same_model = fleet_words(before.image)["model"] == fleet_words(image)["model"]
-    if fleet.kind is not Learner.NETWORK and before.fleet.kind is fleet.kind:
+    if not fleet.learner.trains and before.fleet.kind is fleet.kind:
         costs += [] if is_same_model else ["boards do not hear boards with the old image: flash all of them"]
     elif is_same_model:
         kept.append("boards keep their weights")
@@ -85,16 +85,14 @@ def _lost_samples(before: Fleet, fleet: Fleet) -> Iterator[str]:
     if gone := [name for name in before.own.classes if name not in fleet.own.classes]:
         yield f"boards lose their samples of {', '.join(map(repr, gone))}"
     if fleet.own.keep < before.own.keep:
-        scope = "of the fleet, as soon as one is flashed" if fleet.kind is Learner.EXAMPLES else "each"
+        scope = "of the fleet, as soon as one is flashed" if fleet.learner.shares_samples else "each"
         yield f"boards lose up to {before.own.keep - fleet.own.keep} samples {scope}, because fleet.keep is lower"
 
 
 def _options(fleet: Fleet) -> dict[str, Any]:
     values = fleet.rules.identity()
     sections = {name: values.get(name, {}) for name in ("model", "train", "schedule", "policy", "link")}
-    sections["model"] = (
-        {**sections["model"], "kind": fleet.kind} if fleet.kind is Learner.NETWORK else {"kind": fleet.kind}
-    )
+    sections["model"] = {**sections["model"], "kind": fleet.kind} if fleet.learner.trains else {"kind": fleet.kind}
     sections["fleet"] = fleet.own.model_dump()
     if fleet.rule_file is not None:
         sections["policy"].pop("fifo", None)  # a stored folder has it written out

@@ -13,7 +13,7 @@ from gossamer.experiment._learning import describe_choices, describe_untrained
 from gossamer.fleet._profiles import Needs, check_group
 from gossamer.native import FIRMWARE, BuildError, core_sources, shared_library
 from gossamer.spec._roles import roles_of
-from gossamer.spec.constants import COORDINATOR, Learner
+from gossamer.spec.constants import COORDINATOR
 from gossamer.spec.image import parse_image
 
 # A board allocates one block of internal RAM. With ESP-IDF 5.3 about 300 kB are free without Wi-Fi and 250 kB after
@@ -84,7 +84,7 @@ def _check_groups(fleet: Fleet, image: bytes, arena_bytes: int, count: int) -> I
         heap_bytes, checkpoint_bytes = board_sizes(image, board)
         if not heap_bytes:
             raise RunError(f"boards[{at}]: these boards refuse the image", str(fleet.path), _SMALLER)
-        yield check_group(fleet, at, Needs(heap_bytes, arena_bytes, checkpoint_bytes * (fleet.kind is Learner.NETWORK)))
+        yield check_group(fleet, at, Needs(heap_bytes, arena_bytes, checkpoint_bytes * fleet.learner.trains))
     if boards.groups:
         roles = roles_of(image)
         yield from describe_choices(fleet.rules, roles)
@@ -112,7 +112,7 @@ def _check_ram(fleet: Fleet, image: bytes, arena_bytes: int) -> str:
     needs = f"a board needs {more}{heap_bytes:,} bytes of RAM"
     if heap_bytes > _HEAP_BYTES:
         raise RunError(f"{needs}, but an ESP32-S3 has at most {_HEAP_BYTES:,} free", where, smaller)
-    if fleet.kind is Learner.NETWORK and checkpoint_bytes > _CHECKPOINT_BYTES_MAX:  # only a network writes any
+    if fleet.learner.trains and checkpoint_bytes > _CHECKPOINT_BYTES_MAX:  # only a network writes any
         what = (
             f"a checkpoint has {checkpoint_bytes:,} bytes, but a board's flash holds at most {_CHECKPOINT_BYTES_MAX:,}"
         )

@@ -20,7 +20,6 @@ from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.report._guesses import BLANK, GUESSES, GUESSES_FORMAT, NO_CLASS, FleetGuesses, Timeline
 from gossamer.spec._learners.anomaly import ANOMALY, NORMAL
 from gossamer.spec._spotting import UNKNOWN
-from gossamer.spec.constants import Learner
 
 _SLOTS: Final = 1000  # of a timeline: about one per pixel
 _TIMELINES: Final = 24
@@ -32,9 +31,7 @@ def write_guesses(
 ) -> None:
     """Write the confusion counts of all boards and the timelines of the first ones. Raises OSError."""
     own, end_ms = fleet.own, max(end_ms, 1)
-    quiet = (
-        NORMAL if fleet.kind is Learner.ANOMALY else own.classes.index(own.background) if own.background else NO_CLASS
-    )
+    quiet = NORMAL if fleet.learner.learns_normal else own.classes.index(own.background) if own.background else NO_CLASS
     counts = sum((_confusion(fleet, score) for _, _, score in boards), Counter[tuple[int, int]]())
     timelines = [
         Timeline(
@@ -48,14 +45,14 @@ def write_guesses(
     ]
     unit = "event" if has_events(fleet) else "picture" if own.front.picture else "window"
     confusion = sorted((truth, guess, count) for (truth, guess), count in counts.items())
-    remark = "Windows that span a gap or a change in the truth are not scored." * (fleet.kind is Learner.ANOMALY)
+    remark = "Windows that span a gap or a change in the truth are not scored." * fleet.learner.learns_normal
     content = FleetGuesses(list(own.classes), quiet, unit, confusion, end_ms, len(boards), timelines, remark)
     write_whole(folder / GUESSES, json.dumps({"format": GUESSES_FORMAT, **asdict(content)}, separators=(",", ":")))
 
 
 def _confusion(fleet: Fleet, score: Score) -> Counter[tuple[int, int]]:
     """Return the counts behind the figures that `fleet try` prints for a board."""
-    if fleet.kind is not Learner.ANOMALY:
+    if not fleet.learner.learns_normal:
         return score.confusion.events if has_events(fleet) else score.confusion.windows
     if (faults := score.faults) is None:
         return Counter()

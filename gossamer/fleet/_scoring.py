@@ -16,7 +16,7 @@ from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score, _Runs, has_truth, judge
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.spec._spotting import UNKNOWN
-from gossamer.spec.constants import Learner, Trouble
+from gossamer.spec.constants import Trouble
 from gossamer.words import counted
 
 _SETTLE_MS: Final = 5000  # from the last label until all boards are expected to know it
@@ -55,14 +55,14 @@ class Answers:
 def has_events(fleet: Fleet) -> bool:
     """Tell whether a fleet is scored by its events. The others are scored by their windows, or pictures."""
     own = fleet.own
-    if fleet.kind is Learner.ANOMALY or not follows_reports(fleet):
+    if fleet.learner.learns_normal or not follows_reports(fleet):
         return own.background is not None
     return own.labels == "event" and own.front.picture is None
 
 
 def follows_reports(fleet: Fleet) -> bool:
     """Tell whether the score counts what `guess->event` reports. A plain network is judged by `--sure` instead."""
-    return fleet.kind is not Learner.NETWORK or fleet.own.unknown_below > 0
+    return not fleet.learner.trains or fleet.own.unknown_below > 0
 
 
 def judge_boards(
@@ -77,7 +77,7 @@ def judge_boards(
         score.scored, score.notes = scored, (*notes, *_reasons(fleet, trace, answers, score, (from_ms, end_ms)))
         scores.append(score)
     was_answered = fleet.own.ask is not None and any(score.rounds for score in scores)
-    if fleet.kind is not Learner.ANOMALY and not was_answered and not any(score.told for score in scores):
+    if not fleet.learner.learns_normal and not was_answered and not any(score.told for score in scores):
         for score in scores:
             score.notes += ("got no label, so nothing was learned; add a column label, or gpio0 for the button",)
     return scores
@@ -97,11 +97,11 @@ def explain_troubles(fleet: Fleet, troubles: int) -> tuple[str, ...]:
 def _scored_time(fleet: Fleet, trace: Trace, taught_ms: int, end_ms: int) -> tuple[int, str, list[str]]:
     """Return from when a board is scored, the same in words, and a note if that is earlier than for the others."""
     last_ms = int(trace.ms[-1])
-    if fleet.kind is Learner.ANOMALY:
+    if fleet.learner.learns_normal:
         return 0, "outside the learning times", []
     if trace.tested_from_ms:
         return trace.tested_from_ms, "on the recordings that no board was taught", []
-    if fleet.kind is not Learner.NETWORK and taught_ms < end_ms // 2 and (taught_ms < last_ms or not has_truth(trace)):
+    if not fleet.learner.trains and taught_ms < end_ms // 2 and (taught_ms < last_ms or not has_truth(trace)):
         return taught_ms, f"after the last label, from {taught_ms / 1000:.0f} s on", []
     if trace.tested_from_ms is None and last_ms <= end_ms // 2:
         note = f"its trace ends after {last_ms / 1000:.0f} s, so it is scored on the second half of that"
@@ -125,7 +125,7 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
         return score
     runs = _Runs.of(trace, NOBODY)
     probability, distance = np.asarray(answers.probabilities), np.asarray(answers.distances)
-    if fleet.kind is Learner.ANOMALY:
+    if fleet.learner.learns_normal:
         truths = Truths(runs.first_ms, runs.last_ms, runs.truth, runs.truth != NOBODY)
         score.faults = judge_faults(ms[probability > 0], distance[probability > 0], window_ms, truths)
     elif by_reports and has_events(fleet):
@@ -133,7 +133,7 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
         first_ms, last_ms = runs.first_ms[is_event], runs.last_ms[is_event]
         events = Truths(first_ms, last_ms, runs.truth[is_event], (span_ms[0] <= first_ms) & (first_ms < span_ms[1]))
         likeliest = np.asarray(answers.likeliest)
-        likeness = probability if fleet.kind is Learner.NETWORK else np.float32(1) - distance
+        likeness = probability if fleet.learner.trains else np.float32(1) - distance
         names = (probability > 0) & (likeliest != background)
         guesses = Guesses(ms, likeliest, likeness, names, is_scored, window_ms, step_ms)
         _count_events(score, guesses, events, own.unknown_below)
@@ -169,12 +169,12 @@ def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms
         if error in refused:
             yield f"{counted(refused.count(error), 'label')} {fix}"
     own = fleet.own
-    if fleet.kind is Learner.ANOMALY and not score.rounds:
+    if fleet.learner.learns_normal and not score.rounds:
         yield "was still learning what is normal at the end; lower fleet.learn_normal_s, or record for longer"
         return
-    if fleet.kind is Learner.NETWORK and not score.rounds:
+    if fleet.learner.trains and not score.rounds:
         yield f"no round was completed; one begins after {own.round_new} new samples or {own.round_every_s} s"
-    elif fleet.kind is Learner.NETWORK and score.accuracy < 0:
+    elif fleet.learner.trains and score.accuracy < 0:
         yield '"held-out" is missing, as none of its own samples is held out'
     elif not score.rounds:
         yield "learned nothing: it needs samples of two classes, its own or its neighbours'"

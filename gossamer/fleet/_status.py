@@ -18,7 +18,6 @@ from gossamer.fleet.owner import TROUBLES, Here
 from gossamer.report._boards import BOARDS, BOARDS_FORMAT, REQUESTS
 from gossamer.spec._learners.anomaly import ANOMALY
 from gossamer.spec._spotting import UNKNOWN
-from gossamer.spec.constants import Learner
 
 NORMAL_MS: Final = 60_000  # that the button "This is normal, too" covers
 _WORDS: Final = struct.Struct("<iiIIIIiII")
@@ -49,9 +48,7 @@ class Status:
 
 def requests_of(fleet: Fleet) -> list[str]:
     """Return what the boards of a fleet take on their topic `label`, besides labels."""
-    if fleet.own.home != "teach" or fleet.kind is Learner.NETWORK:
-        return []
-    return ["normal", "forget"] if fleet.kind is Learner.ANOMALY else ["forget"]
+    return list(fleet.learner.requests) if fleet.own.home == "teach" else []
 
 
 class Statuses:
@@ -74,7 +71,7 @@ class Statuses:
     def write(self, *, at_once: bool = False) -> None:
         """Write the file if it has changed, a few times per second at most. A network that tells nothing has none."""
         fleet = self._fleet
-        if (fleet.kind is Learner.NETWORK and not self.last) or (not at_once and time.monotonic() < self._due_s):
+        if (fleet.learner.trains and not self.last) or (not at_once and time.monotonic() < self._due_s):
             return
         self._due_s = time.monotonic() + _WRITE_EVERY_S
         is_mute = fleet.own.home == "off" and not self.last
@@ -104,11 +101,11 @@ class Statuses:
         return "unknown" if label == UNKNOWN else classes[label] if 0 <= label < len(classes) else ""
 
     def _is_alarm(self, status: Status) -> bool:
-        return self._fleet.kind is Learner.ANOMALY and status.guess == ANOMALY
+        return self._fleet.learner.learns_normal and status.guess == ANOMALY
 
     def _news(self, before: Status | None, now: Status) -> Iterator[str]:
         known = before or Status(events=now.events)  # nobody knows when the earlier events were
-        if self._fleet.kind is not Learner.ANOMALY:
+        if not self._fleet.learner.learns_normal:
             if now.events > known.events:
                 yield f"senses {self._name(now.event)}"
             return
@@ -124,7 +121,7 @@ class Statuses:
     def _describe(self, board: int) -> dict[str, Any]:
         here = self._there.get(board)
         status = self.last.get(board) or Status(samples=here.samples if here else 0)
-        has_distance = here is not None and status.guess >= 0 and self._fleet.kind is not Learner.NETWORK
+        has_distance = here is not None and status.guess >= 0 and not self._fleet.learner.trains
         now = self._name(status.guess) or ("no guess" if board in self.last else "online")
         if status.learning_s:
             now = f"learning what is normal, {status.learning_s} s left"

@@ -14,7 +14,6 @@ from gossamer.fleet._status import NORMAL_MS, requests_of
 from gossamer.fleet.owner import TROUBLES
 from gossamer.spec._learners.anomaly import ANOMALY
 from gossamer.spec._spotting import UNKNOWN
-from gossamer.spec.constants import Learner
 
 _UNKNOWN: Final = "unknown class"
 
@@ -39,7 +38,7 @@ def discovery(fleet: Fleet, name: str, board: int, about_ms: int) -> tuple[str, 
         ),
     }
     components |= _of_learner(fleet)
-    teaches, asks = fleet.own.home == "teach" and fleet.kind is not Learner.ANOMALY, requests_of(fleet)
+    teaches, asks = fleet.own.home == "teach" and not fleet.learner.learns_normal, requests_of(fleet)
     presses = {
         **{f"label{label}": (f"That was {text}", f"{label} {about_ms}", teaches) for label, text in enumerate(classes)},
         "normal": ("This is normal, too", f"normal {NORMAL_MS}", "normal" in asks),
@@ -81,16 +80,16 @@ def _of_learner(fleet: Fleet) -> dict[str, dict[str, Any]]:
         "learning": {"platform": "sensor"},
         "anomaly": {"platform": "binary_sensor"},
     }
-    if fleet.kind is not Learner.NETWORK:
+    if not fleet.learner.trains:
         distance = "value_json.distance / 1000 if value_json.guess >= 0 else None"
         found["distance"] = _sensor("Distance", distance, state_class="measurement", suggested_display_precision=2)
         found["accuracy"] = found["rounds"] = {"platform": "sensor"}
-    if fleet.kind is Learner.ANOMALY:
+    if fleet.learner.learns_normal:
         rings = f"('ON' if value_json.guess == {ANOMALY} else 'OFF') if value_json.guess >= 0 else None"
         found["anomaly"] = _sensor("Anomaly", rings, device_class="problem") | {"platform": "binary_sensor"}
         time = {"device_class": "duration", "unit_of_measurement": "s"}
         found["learning"] = _sensor("Learning time left", "value_json.learning_s", **time)
-    elif fleet.kind is not Learner.NETWORK or fleet.own.unknown_below:
+    elif not fleet.learner.trains or fleet.own.unknown_below:
         last = f"{_literal(fleet.own.classes)}[value_json.event] if value_json.event >= 0 else None"
         found["event"] = _sensor("Last event", last, device_class="enum", options=fleet.own.classes)
         found["events"] = _sensor("Events", "value_json.events", state_class="total_increasing")

@@ -30,7 +30,6 @@ from gossamer.spec.constants import (
     Block,
     FeatureType,
     Home,
-    Learner,
     Meaning,
 )
 from gossamer.spec.errors import MalformedError
@@ -63,7 +62,7 @@ def build_fleet_image(
     numbers = b"".join(table.astype("<f4").tobytes() for table in tables)
     model, options = fleet.rules.network, front_block(front)
     shape = struct.pack("<5I", front.number, front.channels, front.rate_hz, front.window, front.step)
-    learns = str(sorted(model.words().items())) if fleet.kind is Learner.NETWORK else fleet.kind.name
+    learns = str(sorted(model.words().items())) if fleet.learner.trains else fleet.kind.name
     start = b"" if given is None else given.astype("<f4").tobytes()  # boards drop what they learned from other ones
     words = {
         "format": FLEET_VERSION,
@@ -88,14 +87,14 @@ def build_fleet_image(
     behind = pack_block(Block.FLEET, block) + pack_block(Block.CLASSES, names) + boards_block(fleet.rules.boards)
     if options:
         behind += pack_block(Block.FRONT, options)
-    if fleet.kind is not Learner.NETWORK or own.unknown_below:
+    if fleet.kind or own.unknown_below:  # an image without the block has learner 0
         behind += pack_block(Block.LEARNER, struct.pack("<If", fleet.kind, own.unknown_below) + fleet.learner.options())
     behind += asking_blocks(fleet, voters)
 
     def image_with(roles: Roles) -> bytes:
         return build_node_image(fleet, behind=behind + roles.block(), given=given)
 
-    if fleet.kind is not Learner.NETWORK or not fleet.rules.boards.groups:
+    if not fleet.learner.trains or not fleet.rules.boards.groups:
         return image_with(Roles())
     backbone_bytes = check_backbone(fleet)[0]
     return image_with(choose_roles(fleet.rules, lambda trial: board_sizes(image_with(trial), 0)[0] + backbone_bytes))

@@ -12,7 +12,7 @@ from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import F32
 from gossamer.fleet.journal import CHAPTER, SAMPLE, Entry, NoJournalError, read_journal
 from gossamer.fleet.twin import KEY, SolvingTwin, Twin, tensor_crcs
-from gossamer.spec.constants import Learner, Note
+from gossamer.spec.constants import Note
 from gossamer.spec.errors import FrameError, MalformedError
 from gossamer.spec.messages import Metrics
 from gossamer.spec.wire import Header, pack_frame, parse_frame
@@ -52,7 +52,7 @@ class Replayed:
 
 def replay(folder: FleetFolder) -> list[Replayed]:
     """Replay every board, then hold the frames that it took against those of the others' twins. Raises RunError."""
-    if folder.fleet.kind is not Learner.NETWORK and SolvingTwin(folder.fleet.learner, ()).weights() is None:
+    if not folder.fleet.learner.trains and SolvingTwin(folder.fleet.learner, ()).weights() is None:
         what = f"the learner '{folder.fleet.kind.name.lower()}' has no weights to recompute"
         raise RunError(what, str(folder.path), "run its traces with `gossamer fleet try`")
     sent: dict[Header, set[int]] = defaultdict(set)  # a number that never left a board may come again
@@ -104,7 +104,7 @@ class _Life:
 
     def _new_twin(self) -> Twin | SolvingTwin:
         fleet = self._edition.fleet
-        if fleet.kind is Learner.NETWORK:
+        if fleet.learner.trains:
             return Twin(self._edition.image, fleet.rules.network, self._made, self._edition.rules)
         return SolvingTwin(fleet.learner, self._samples.values())
 

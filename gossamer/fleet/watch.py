@@ -22,7 +22,7 @@ from gossamer.fleet.owner import TROUBLES, Here, Owner
 from gossamer.fleet.rows import Rows, open_record
 from gossamer.record import Recorder, is_run, recorded_engine
 from gossamer.spec._spotting import UNKNOWN
-from gossamer.spec.constants import Ask, Learner, Note, Trouble
+from gossamer.spec.constants import Ask, Note, Trouble
 from gossamer.spec.messages import Metrics
 from gossamer.words import counted
 
@@ -75,7 +75,7 @@ class Watcher:
                 report = Metrics.parse(entry.data)
                 self.rows.add(board, report, (ms - self._begun_ms) / 1000)
                 done, right, asked = (report.words[name] for name in ("round", "test_correct", "test_count"))
-                if self._folder.fleet.kind is Learner.NETWORK:
+                if self._folder.fleet.learner.trains:
                     known = f", {right} of {asked} held-out samples right" if asked else ""
                     self.say(board, f"round {done + 1}{known}")
             elif entry.kind is Note.STATUS:
@@ -89,7 +89,7 @@ class Watcher:
     def see(self, event: Event) -> None:
         """Take a window of a board on this PC, whose answers are shown even if it would not publish them."""
         fleet, here = self._folder.fleet, self.there.get(event.board)
-        is_plain = fleet.kind is Learner.NETWORK and not fleet.own.unknown_below
+        is_plain = fleet.learner.trains and not fleet.own.unknown_below
         if event.kind != "W" or fleet.own.home != "off" or is_plain or here is None:
             return
         (label, _, rounds), (distance, _, spotted) = event.values, event.more
@@ -103,7 +103,7 @@ class Watcher:
     def requests(self) -> Iterator[tuple[int, str]]:
         """Yield what was asked on the live page: a board that is there, and the text for its topic `label`."""
         for board, what in self.statuses.requests():
-            others = self.there if self._folder.fleet.kind is not Learner.ANOMALY else ()  # any of them can forget it
+            others = self.there if self._folder.fleet.learner.shares_samples else ()  # any of them can forget it
             carrier = board if board in self.there else min(others, default=None)
             if carrier is None:
                 self._tell(board, "is offline, so the request is dropped")

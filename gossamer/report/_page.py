@@ -18,6 +18,7 @@ from gossamer.report._nodes import Nodes, ending, log_section
 from gossamer.report._numbers import clock_time, compact, option_text, percent, score_writer, size
 from gossamer.report._tally import Tally, noun, run_names
 from gossamer.report._words import score_heading
+from gossamer.spec._learners import learner_named
 from gossamer.spec._metric import Metric
 from gossamer.words import counted
 
@@ -65,7 +66,7 @@ def _single(tallies: Sequence[Tally], options: str, has_buttons: bool = False) -
     boards = boards_section(status, has_buttons) if status else ""
     guesses = read_guesses(run.folder) if run.of_fleet else None
     confusion, timeline = (confusion_card(guesses), timeline_card(guesses)) if guesses else ("", "")
-    if status and status["learner"] != "network":  # which has no rounds of training to draw
+    if status and not learner_named(status["learner"]).trains:  # there are no rounds of training to draw
         facts = [f"fleet of {counted(len(status['boards']), 'board')}", f"learner {status['learner']}"]
         top = heading(name, facts, ending(run, events)) + grid([confusion, timeline])
         return top + boards + log_section(run, events, by_time=True) + _footer(run)

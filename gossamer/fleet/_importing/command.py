@@ -21,7 +21,6 @@ from gossamer.fleet._recordings import say_once
 from gossamer.fleet._traces.cells import need_class
 from gossamer.fleet._traces.formats import CAPTURES
 from gossamer.fleet._traces.media import listens
-from gossamer.spec.constants import Learner
 
 
 @dataclass(frozen=True)
@@ -84,7 +83,7 @@ def import_recordings(request: ImportRequest, say: Callable[[str], None]) -> Imp
     if not any(one.name for board in boards for one in board.judged):
         raise RunError("has no example left for testing", where, "record at least two of each class")
     taught = sum(len(board.taught) for board in boards)
-    if fleet and fleet.kind is Learner.EXAMPLES and taught > fleet.own.keep:
+    if fleet and fleet.learner.shares_samples and taught > fleet.own.keep:
         say(f"warning: the boards are taught {taught:,} examples, but keep {fleet.own.keep}; raise fleet.keep")
     with replacing(request.out) as folder:
         seconds = write_traces(folder, [board for board in boards if board.taught or board.judged], target)

@@ -21,6 +21,7 @@ class FleetLearner:
     """Describe a `gs_learner_t` of the firmware.
 
     The fields that a subclass adds are its options in the section [fleet] of a fleet file; each needs a default.
+    Other modules ask for the properties below, and never which learner a fleet has.
     """
 
     features: int  # of a window
@@ -28,6 +29,12 @@ class FleetLearner:
     keep: int  # samples
 
     unused: ClassVar[tuple[str, ...]] = ()  # the options of [fleet] that have no effect with this learner
+    # Boards train the layers of [model] in rounds. They have checkpoints, held-out samples and training settings, and
+    # a guess is judged by its probability. Otherwise they learn from their samples at once, and judge by a distance.
+    trains: ClassVar[bool] = False
+    learns_normal: ClassVar[bool] = False  # boards need no labels, and their classes are "normal" and "anomaly"
+    shares_samples: ClassVar[bool] = False  # all boards hold the same samples, so each can withdraw another's
+    requests: ClassVar[tuple[str, ...]] = ()  # which of `normal` and `forget` the firmware's table has
 
     def problems(self) -> Iterator[tuple[str, str]]:
         """Yield each field that has a wrong value, with the values that are allowed."""
@@ -48,3 +55,8 @@ class FleetLearner:
 def learner_class(kind: Learner) -> type[FleetLearner]:
     """Return the class of a learner."""
     return implementation(FleetLearner, kind)
+
+
+def learner_named(name: object) -> type[FleetLearner]:
+    """Return the class of the learner that a file names; the base class if there is no such learner."""
+    return next((learner_class(kind) for kind in Learner if kind.name.lower() == name), FleetLearner)

@@ -29,6 +29,8 @@ class Anomaly(FleetLearner):
     learn_normal_s: int = 400
 
     unused = ("labels", "background", "held_out", "round_new", "round_every_s", "peers", "links", "unknown_below")
+    learns_normal = True
+    requests = ("normal", "forget")
 
     def problems(self) -> Iterator[tuple[str, str]]:
         if self.keep < LESSON:

@@ -24,6 +24,8 @@ class Examples(FleetLearner):
     """Solve a shrunk linear discriminant, which is one dense layer."""
 
     unused = ("held_out", "round_new")
+    shares_samples = True
+    requests = ("forget",)
 
     def problems(self) -> Iterator[tuple[str, str]]:
         record_bytes = _RECORD_BYTES + self.features + -self.features % 4

@@ -7,3 +7,5 @@ from gossamer.spec._learners import FleetLearner
 
 class Network(FleetLearner):
     """Take all settings from the node's words of the image; the arithmetic is that of any node."""
+
+    trains = True
