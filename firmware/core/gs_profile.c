@@ -1,6 +1,7 @@
 #include "gs_profile.h"
 
 #include "gs_bytes.h"
+#include "gs_memory_internal.h"
 
 #ifdef GS_PARTS /* a part of gs_memory.c */
 

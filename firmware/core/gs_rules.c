@@ -1,14 +1,5 @@
-#include "gs_own_rules.h"
 #include "gs_pull.h"
-#include "gs_rank.h"
-#include "gs_rules_math.h"
-
-#define CLASSES 2u /* the policy's, the schedule's: the order of their options, and of their memory */
-
-/* A fault may make rules go on with the first element of an array that has none. */
-#define SLACK_BYTES 8u
-
-#define INFINITY_BITS 0x7f800000u /* those of a NaN without its sign are greater */
+#include "gs_rules_internal.h"
 
 /* Whether there are any. In a build for one experiment without them, most of this file vanishes. */
 static bool has_rules(const gs_config_t *config)
@@ -19,11 +10,6 @@ static bool has_rules(const gs_config_t *config)
 #else
     return config->rules.hash != 0;
 #endif
-}
-
-static const gs_rules_class_t *class_of(const gs_node_t *node, uint32_t number)
-{
-    return number ? &node->port.rules->schedule : &node->port.rules->policy;
 }
 
 void gs_rules_names(const gs_rules_t *rules, char *text, size_t len)
@@ -41,26 +27,6 @@ void gs_rules_names(const gs_rules_t *rules, char *text, size_t len)
 
 /* --- memory ----------------------------------------------------------------------------------------------------- */
 
-/* Of this round; ahead of the classes' scratch memory, and zeros at its start as that is. */
-typedef struct {
-    const char *failed_at; /* NULL: nowhere */
-    uint32_t fault;
-    uint32_t next[CLASSES]; /* draws */
-    uint32_t packed;        /* parts */
-    size_t packed_bytes;    /* of the part in node->message */
-    bool has_packed;        /* a part, which may be empty */
-} round_t;
-
-static size_t aligned(size_t bytes)
-{
-    return (bytes + 7) / 8 * 8;
-}
-
-static size_t room_for(uint32_t bytes)
-{
-    return bytes ? aligned((size_t)bytes + SLACK_BYTES) : 0;
-}
-
 size_t gs_rules_kept_bytes(const gs_config_t *config)
 {
     return room_for(config->rules.kept[0]) + room_for(config->rules.kept[1]);
@@ -72,30 +38,6 @@ size_t gs_rules_scratch_bytes(const gs_config_t *config)
     return has_rules(config) ? aligned(sizeof(round_t)) + room_for(rules->scratch[0]) + room_for(rules->scratch[1]) : 0;
 }
 
-static uint8_t *kept_of(const gs_node_t *node, uint32_t number)
-{
-    return node->rules + (number ? room_for(node->config.rules.kept[0]) : 0);
-}
-
-/* What the core keeps for a class behind its own `kept`, and behind its own `scratch`. */
-static size_t senders_bytes(const gs_node_t *node, uint32_t number)
-{
-    return class_of(node, number)->needs_senders ? (node->config.fifo + 1) / 2 * sizeof(uint32_t) : 0;
-}
-
-static size_t targets_bytes(const gs_node_t *node, uint32_t number)
-{
-    const gs_config_t *config = &node->config;
-    return class_of(node, number)->needs_targets ? 2 * sizeof(float) * config->batch * config->model.classes : 0;
-}
-
-/* The id of the node that sent a waiting message. Ids, because places change with the list of peers. */
-static uint16_t *sender_of(const gs_node_t *node, uint32_t message)
-{
-    uint8_t *senders = node->rules + node->config.rules.kept[0] - senders_bytes(node, 0);
-    return (uint16_t *)(void *)senders + (node->state->fifo_head + message) % node->config.fifo;
-}
-
 /* Note the sender of the message that is about to wait. In a full FIFO it takes the place of the oldest. */
 static void note_sender(const gs_node_t *node, uint32_t place)
 {
@@ -104,102 +46,7 @@ static void note_sender(const gs_node_t *node, uint32_t place)
     }
 }
 
-static round_t *round_of(const gs_node_t *node)
-{
-    return (round_t *)(void *)(node->policy + node->facts.rules_at);
-}
-
-/* Nothing is packed any more. */
-static void forget_part(const gs_node_t *node)
-{
-    round_of(node)->has_packed = false;
-    round_of(node)->packed_bytes = 0;
-}
-
 /* --- calls ------------------------------------------------------------------------------------------------------ */
-
-static uint32_t trained_layers(const gs_model_t *model)
-{
-    uint32_t count = 0;
-    for (uint32_t l = 0; l < model->layers; ++l) {
-        count += gs_layer_learns(&model->layer[l]);
-    }
-    return count;
-}
-
-/* Show the node to a class of rules. Verbs that change it are only in functions that get a node which is not const. */
-static gs_rules_node_t seen(const gs_node_t *node, uint32_t number)
-{
-    const gs_config_t *config = &node->config;
-    uint8_t *scratch = (uint8_t *)round_of(node) + aligned(sizeof(round_t));
-    gs_rules_node_t view = {.peers = node->state->peers,
-                            .peers_max = config->peers_max,
-                            .nodes = config->nodes,
-                            .round = node->round,
-                            .rounds = config->rounds,
-                            .parameters = config->model.parameters,
-                            .samples = node->n_train,
-                            .success = node->success,
-                            .validation_loss = node->val_loss,
-                            .rate = node->state->rate.lr,
-                            .floor = config->lr_floor,
-                            .first_rate = config->lr,
-                            .id = node->id,
-                            .lies = node->lies,
-                            .layers = trained_layers(&config->model),
-                            .batch = config->batch,
-                            .batch_outputs = config->batch * config->model.classes,
-                            .options = config->rules.options + (number ? class_of(node, 0)->option_words : 0),
-                            .kept = kept_of(node, number),
-                            .scratch = scratch + (number ? room_for(config->rules.scratch[0]) : 0),
-                            .w = node->w,
-                            .start = node->start,
-                            .importance = node->gradient,
-                            .gradient = node->gradient,
-                            .order = gs_rank_order(node),
-                            .next = round_of(node)->next[number],
-                            .node = (void *)(uintptr_t)node};
-    gs_rng_init(&view.rng, config->seed, number ? GS_STREAM_SCHEDULE : GS_STREAM_SHARE, node->round, node->id);
-    return view;
-}
-
-/* Keep what a call leaves behind. */
-static void keep(const gs_node_t *node, uint32_t number, const gs_rules_node_t *view)
-{
-    round_t *round = round_of(node);
-    round->next[number] = view->next;
-    if (view->failed_at && !round->failed_at) {
-        round->fault = view->fault;
-        round->failed_at = view->failed_at;
-    }
-}
-
-/* The greatest magnitude in two arrays, as bits. Without a branch, the loop becomes vectors. */
-static uint32_t greatest_magnitude(const float *a, const float *b, uint32_t count)
-{
-    uint32_t greatest = 0;
-    for (uint32_t i = 0; i < count; ++i) {
-        greatest = gs_rules_max(greatest, gs_rules_max(gs_bits_of(a[i]) << 1, gs_bits_of(b[i]) << 1));
-    }
-    return greatest >> 1;
-}
-
-/* After a function that writes weights at `where`, unless that is NULL. */
-static void check_weights(gs_rules_node_t *view, const char *where)
-{
-    if (where && greatest_magnitude(view->w, view->w, view->parameters) >= INFINITY_BITS) {
-        gs_rules_fail(view, GS_RULES_FAULT_WEIGHT, where);
-    }
-}
-
-/* Whether an array of `len` has room for all parameters. */
-static bool holds_model(gs_rules_node_t *view, uint32_t len, const char *where)
-{
-    if (len < view->parameters) {
-        gs_rules_fail(view, GS_RULES_FAULT_SHORT, where);
-    }
-    return !view->failed_at;
-}
 
 #define GS_PARTS
 #include "gs_rules_packing.c"

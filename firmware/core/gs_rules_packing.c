@@ -1,6 +1,6 @@
 /* How an author's rules pack the weights, or an array of their own (SPEC.md 14.5). */
-#include "gs_own_rules.h"
 #include "gs_rank.h"
+#include "gs_rules_internal.h"
 
 #ifdef GS_PARTS /* a part of gs_rules.c */
 

@@ -1,5 +1,5 @@
 /* What an author's rules know of the model, and do in a local step (SPEC.md 14.1, 14.5). */
-#include "gs_own_rules.h"
+#include "gs_rules_internal.h"
 
 #ifdef GS_PARTS /* a part of gs_rules.c */
 

@@ -1,6 +1,6 @@
 /* An author's own merge, and the messages that it reads (SPEC.md 14.1, 14.5). */
 #include "gs_fifo.h"
-#include "gs_own_rules.h"
+#include "gs_rules_internal.h"
 
 #ifdef GS_PARTS /* a part of gs_rules.c */
 
