@@ -150,7 +150,7 @@ def _as_it_was(port: Port, regions: Sequence[tuple[int, int]], told: Told, folde
     older = [(at, str(path)) for at, _, path in kept if path.exists()]
     if len(older) == len(kept):
         told(port, "restoring the flash from an interrupted check")
-        flash_board(port, older, FLASH_BAUD, True, told)
+        flash_board(port, older, FLASH_BAUD, True, told, is_backup=True)
     told(port, "backing up the flash")
     with contextlib.ExitStack() as stack:
         partial = [(at, size_bytes, str(stack.enter_context(whole_file(path)))) for at, size_bytes, path in kept]
@@ -168,7 +168,7 @@ def _as_it_was(port: Port, regions: Sequence[tuple[int, int]], told: Told, folde
 def _write_back(port: Port, parts: Sequence[tuple[int, str]], told: Told, folder: Path) -> None:
     for left in reversed(range(_WRITE_BACK_TRIES)):
         try:
-            flash_board(port, parts, FLASH_BAUD, True, told)
+            flash_board(port, parts, FLASH_BAUD, True, told, is_backup=True)
             return
         except RunError as error:
             told(port, error.what)

@@ -27,7 +27,7 @@ _GONE: Final = _Sign(
 # The first that fits tells; esptool's words stand ahead of the board's, which are those of the chip's ROM.
 # Boot codes: ESP32-S3 Technical Reference Manual, "Chip Boot Control".
 _SIGNS: Final = (
-    _Sign("not installed", "{error}", "pip install 'esptool>=5'"),
+    _Sign("not installed", "{error}", "pip install 'esptool>=5.4'"),
     _Sign("it is an ", "{error}", "that chip is not supported; use an ESP32-S3"),
     _Sign(
         "(?i)permission denied|no permission to open",
@@ -59,7 +59,7 @@ _SIGNS: Final = (
     ),
     _Sign("took more than", "{error}", "press RESET; use another cable or hub"),
     _Sign(
-        "(?i)MD5|verify|hash of data",
+        "does not match data in flash|written flash region is empty",  # esptool also reports each good verification
         "the data read back differs from what was written",
         "flash again; the board's flash may be worn, or its power weak",
     ),

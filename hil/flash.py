@@ -99,10 +99,16 @@ def side_by_side(work: Callable[[Port], Result], ports: Collection[Port]) -> lis
             raise
 
 
-def flash_board(port: Port, parts: Sequence[tuple[int, str]], baud: int, stub: bool, told: Told) -> None:
-    """Write parts (address, file) to one board; it starts anew. Raises RunError."""
+def flash_board(
+    port: Port, parts: Sequence[tuple[int, str]], baud: int, stub: bool, told: Told, *, is_backup: bool = False
+) -> None:
+    """Write parts (address, file) to one board; it starts anew. Raises RunError.
+
+    A backup was read from this board, and is written back even if esptool takes it for another chip's program. That
+    also turns off esptool's guards for an encrypted flash, so nothing else may be written in this way.
+    """
     size_bytes = sum(Path(file).stat().st_size for _, file in parts)
-    _with_loader({"do": "flash", "parts": list(parts)}, port, size_bytes, baud, stub, told)
+    _with_loader({"do": "flash", "parts": list(parts), "force": is_backup}, port, size_bytes, baud, stub, told)
     told(port, "ready")
 
 
@@ -136,8 +142,7 @@ def _with_loader(
                 shown = quarter
                 told(port, f"{25 * quarter} %")
 
-    if user := user_of(port.path):
-        raise in_use(str(port), user)
+    _require_unused(port)
     timeout_s = _CONNECT_S + _SLOWER * _BITS_A_BYTE * size_bytes / rate
     try:
         try:
@@ -151,6 +156,12 @@ def _with_loader(
     return known
 
 
+def _require_unused(port: Port) -> None:
+    """Raise RunError if another program has the port open. esptool would reset the board before it noticed that."""
+    if user := user_of(port.path):
+        raise in_use(str(port), user)
+
+
 def returns(path: str, time_s: float = RETURN_S) -> bool:
     """Wait for a port that went away; return whether it is there again."""
     deadline_s = time.monotonic() + time_s
@@ -160,7 +171,11 @@ def returns(path: str, time_s: float = RETURN_S) -> bool:
 
 
 def ask_chip(port: Port) -> tuple[str, str]:
-    """Return what chip a board's loader says it is, and its MAC address; the board starts anew. Raises EsptoolError."""
+    """Return what chip a board's loader says it is, and its MAC address; the board starts anew.
+
+    Raises EsptoolError, or RunError if another program has the port open.
+    """
+    _require_unused(port)
     found = "", ""
 
     def heard(facts: Mapping[str, Any]) -> None:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import time
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Final
+from typing import Any, Final
 
 from gossamer.errors import RunError
 from gossamer.hil.bench import Contents, Port, as_mac
@@ -17,6 +18,7 @@ from gossamer.hil.stream import SerialStream
 from gossamer.toolchain import EsptoolError
 
 _LOOK_AGAIN_S: Final = 0.05
+_LISTINGS: Final = 10
 BAUD: Final = 115200  # as the chip's ROM leaves its UART; USB has no rate
 # Makers of what ESP32-S3 boards have between USB and UART: Espressif, Silicon Labs, WCH, FTDI.
 _MAKERS: Final = (0x303A, 0x10C4, 0x1A86, 0x0403)
@@ -134,12 +136,7 @@ def find_ports(paths: Iterable[str] = (), wanted: Collection[str] = ()) -> list[
 
     Raises RunError: pyserial is missing.
     """
-    try:
-        from serial.tools import list_ports
-    except ImportError as missing:
-        mend = "pip install 'gossamer-twin[hil]'"
-        raise RunError("pyserial is not installed", "boards", mend) from missing
-    infos = list_ports.comports()
+    infos = _list_ports()
     sharing = Counter(info.serial_number for info in infos)
     known = {}
     for info in infos:
@@ -156,6 +153,20 @@ def find_ports(paths: Iterable[str] = (), wanted: Collection[str] = ()) -> list[
     found = [port for port in known.values() if port.path in boards or any(map(port.is_called, wanted))]
     found += [port for port in named(name for name in wanted if name.startswith("/")) if port not in found]
     return sorted(found, key=lambda port: (port.serial, port.mac or _LAST, port.location, port.path))
+
+
+def _list_ports() -> list[Any]:
+    """Return pyserial's descriptions of all ports. Raises RunError."""
+    try:
+        from serial.tools import list_ports
+    except ImportError as missing:
+        mend = "pip install 'gossamer-twin[hil]'"
+        raise RunError("pyserial is not installed", "boards", mend) from missing
+    for _ in range(_LISTINGS):
+        with contextlib.suppress(TypeError):  # pyserial 3.5 raises it if a USB device goes away during the listing
+            return list(list_ports.comports())
+        time.sleep(_LOOK_AGAIN_S)
+    raise RunError("the ports cannot be listed, because a USB device keeps disappearing", "boards", "check its cable")
 
 
 def _with_mac(port: Port) -> Port:

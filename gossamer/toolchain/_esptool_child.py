@@ -57,11 +57,12 @@ def loader(request: dict[str, Any]) -> Iterator[Any]:
 
 
 def flash(request: dict[str, Any]) -> None:
-    """Write `parts` (address, file) to a board, but those that it has."""
+    """Write `parts` (address, file) to a board, but those that it has; with `force`, whatever they contain."""
     from esptool.cmds import write_flash
 
     with loader(request) as board:
-        write_flash(board, [(at, file) for at, file in request["parts"]], skip_flashed=True)
+        parts = [(at, file) for at, file in request["parts"]]
+        write_flash(board, parts, skip_flashed=True, force=request.get("force", False))
 
 
 def read(request: dict[str, Any]) -> None:

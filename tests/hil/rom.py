@@ -23,6 +23,8 @@ SYNC, FLASH_BEGIN, FLASH_DATA, FLASH_END, REG_READ, MD5, SECURITY = 0x08, 0x02, 
 MEM_END, PACKED_BEGIN, PACKED_DATA, PACKED_END, READ_FLASH = 0x06, 0x10, 0x11, 0x12, 0xD2
 FLASH_BYTES = 4 << 20
 MAC = bytes.fromhex("348518aabbcc")
+# The smallest image for the original ESP32, whose chip id is 0: two headers, one segment of four zeros, and a checksum.
+ESP32_PROGRAM = struct.pack("<4BIB15xII4x11xB", 0xE9, 1, 2, 0x20, 0x40080000, 0xEE, 0x40080000, 4, 0xEF)
 
 
 def slip(data: bytes) -> bytes:

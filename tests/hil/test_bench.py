@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
 from typing import NamedTuple
+from unittest.mock import Mock
 
 import pytest
 
@@ -102,6 +103,17 @@ def test_boards_whose_serial_numbers_are_none_of_their_own_are_known_by_their_ma
         assert [port.id for port in ports] == ["1-b", "1-c", "1-a", "1-0", "34:85:18:AA:BB:CC"]
         assert ports[0].mac == "02:00:00:00:00:aa" and ports[4].mac == "34:85:18:aa:bb:cc"
         assert assign(ports, {0: "02:00:00:00:00:bb"}, 1)[0].path == str(tmp_path / "c")
+
+
+def test_ports_are_listed_again_if_a_device_goes_away_meanwhile(monkeypatch: pytest.MonkeyPatch) -> None:
+    board = Listed("/dev/ttyACM0", "34:85:18:AA:BB:CC", "1-4", 0x303A)
+    vanished = TypeError("int() can't convert non-string with explicit base")  # pyserial could not read idVendor
+    monkeypatch.setattr("gossamer.hil.usb._LOOK_AGAIN_S", 0)
+    monkeypatch.setattr("serial.tools.list_ports.comports", Mock(side_effect=[vanished, vanished, [board]]))
+    assert [port.path for port in find_ports()] == ["/dev/ttyACM0"]
+    monkeypatch.setattr("serial.tools.list_ports.comports", Mock(side_effect=vanished))
+    with pytest.raises(RunError, match="cannot be listed"):
+        find_ports()
 
 
 def test_a_desk(tmp_path: Path) -> None:

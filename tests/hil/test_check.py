@@ -24,7 +24,7 @@ from gossamer.hil.usb import UsbBench
 from gossamer.toolchain import ToolchainError, find, find_emulator
 from gossamer.twin_emu._checks.selftest import on_qemu
 from tests.hil.measure_here import build_measure
-from tests.hil.rom import FLASH_BYTES, Rom
+from tests.hil.rom import ESP32_PROGRAM, FLASH_BYTES, Rom
 
 pytestmark = pytest.mark.long
 
@@ -152,7 +152,8 @@ def test_what_an_ended_check_left_is_written_back_by_the_next(tmp_path: Path) ->
     with Rom(tmp_path / "port") as board:
         port = Port(str(board.path))
         for at, size_bytes in regions:
-            (kept / f"{at:06x}").write_bytes(os.urandom(size_bytes))
+            # esptool writes another chip's program only by force
+            (kept / f"{at:06x}").write_bytes(ESP32_PROGRAM + os.urandom(size_bytes - len(ESP32_PROGRAM)))
         held = {at: (kept / f"{at:06x}").read_bytes() for at, _ in regions}
         with pytest.raises(KeyboardInterrupt), _as_it_was(port, regions, lambda port, text: None, kept):
             assert board.flash[:8192] == held[0]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import os
 import re
+import struct
 import subprocess
 import threading
 import time
@@ -17,9 +18,9 @@ import pytest
 from gossamer.errors import RunError
 from gossamer.hil import Port
 from gossamer.hil.diagnosis import explain
-from gossamer.hil.flash import flash_board
+from gossamer.hil.flash import ask_chip, flash_board
 from gossamer.toolchain import EsptoolError
-from tests.hil.rom import FLASH_BEGIN, FLASH_DATA, MAC, MD5, SECURITY, SYNC, Rom
+from tests.hil.rom import ESP32_PROGRAM, FLASH_BEGIN, FLASH_DATA, MAC, MD5, SECURITY, SYNC, Rom, slip
 
 pytestmark = pytest.mark.long
 
@@ -246,3 +247,31 @@ def test_a_program_that_reads_the_port_too_is_named(rom: Rom, parts: list[tuple[
             assert f"another program has it open: cat (process {other.pid})" in said
         finally:
             other.kill()
+
+
+def test_a_failure_after_a_verified_part_is_not_blamed_on_the_flash(rom: Rom, parts: list[tuple[int, str]]) -> None:
+    def refuse_second_part(command: int, times: int, data: bytes) -> bytes:
+        is_refused = command == FLASH_BEGIN and len(rom.written) > 1
+        return slip(struct.pack("<BBHI4B", 1, command, 4, 0, 1, 6, 0, 0)) if is_refused else data
+
+    rom.spoil = refuse_second_part
+    with rom:
+        said = failure(rom, parts)
+    assert holds(rom, parts[:1]) and "flash download mode" in said and "worn" not in said
+
+
+def test_only_a_backup_may_hold_the_program_of_another_chip(rom: Rom, tmp_path: Path) -> None:
+    (tmp_path / "program").write_bytes(ESP32_PROGRAM)
+    with rom:
+        assert "not an ESP32-S3 image" in failure(rom, [(0, str(tmp_path / "program"))])
+        assert not rom.written
+
+
+def test_a_board_that_another_program_reads_is_not_asked(rom: Rom) -> None:
+    with rom, rom.path.open("rb") as port, subprocess.Popen(["sleep", "60"], stdin=port) as other:
+        try:
+            with pytest.raises(RunError, match=rf"sleep \(process {other.pid}\)"):
+                ask_chip(Port(str(rom.path)))
+        finally:
+            other.kill()
+    assert not rom.commands
