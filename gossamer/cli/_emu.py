@@ -102,12 +102,16 @@ def clean(images: bool) -> None:
     from gossamer.twin_emu._containers._docker import connect, sweep
 
     client = connect()
+    refusals: list[str] = []
     try:
-        removed = [f"container {name}" for name in sweep(client)]
-        removed += [f"image {name}" for name in remove_unused(client)] if images else []
+        removed = [f"container {name}" for name in sweep(client, refusals.append)]
+        removed += [f"image {name}" for name in remove_unused(client, refusals.append)] if images else []
     finally:
         client.close()
-    print("\n".join(f"removed {what}" for what in removed) or "nothing is left over from finished runs")
+    if removed or not refusals:
+        print("\n".join(f"removed {what}" for what in removed) or "nothing is left over from finished runs")
+    if refusals:
+        raise GossamerError("\n".join(refusals), mend="see the daemon's log, and run this command again")
 
 
 def split_address(text: str, option: str) -> tuple[str, int]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 import io
 import os
@@ -10,7 +9,8 @@ import re
 import shlex
 import subprocess
 import tarfile
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final
 
@@ -53,15 +53,19 @@ def ensure_image(client: Any, given: str | None) -> str:
     return name
 
 
-def remove_unused(client: Any) -> list[str]:
-    """Remove the images that we made and no container uses; return their names."""
+def remove_unused(client: Any, failed: Callable[[str], object] = lambda why: None) -> list[str]:
+    """Remove the images that we made and no container uses; return their names. `failed` is told of each refusal."""
     from docker.errors import APIError
 
     removed = []
     for image in client.images.list(filters={"label": LABEL}):
-        with contextlib.suppress(APIError):  # in use
+        name = (image.tags or [image.id])[0]
+        try:
             client.images.remove(image.id)
-            removed.append((image.tags or [image.id])[0])
+            removed.append(name)
+        except APIError as error:
+            if error.status_code not in (HTTPStatus.CONFLICT, HTTPStatus.NOT_FOUND):  # in use, or gone already
+                failed(f"Docker cannot remove image {name}: {error.explanation}")
     return removed
 
 

@@ -13,6 +13,8 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
+from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final
 
@@ -39,12 +41,10 @@ def connect() -> Any:
     except ImportError as error:
         mend = f"pip install 'gossamer-twin[emu]', {INSTEAD}"
         raise RunError("Docker's Python package is missing", 'emu.backend = "docker"', mend) from error
-    where = os.environ.get("DOCKER_HOST") or "unix:///var/run/docker.sock"
-    if not where.startswith("unix://"):
-        what = "containers share sockets with this machine, so their daemon must run on it, behind a Unix socket"
-        raise RunError(what, f"DOCKER_HOST={where}", f"unset DOCKER_HOST, {INSTEAD}")
+    where = _local_address()
     try:
-        client = docker.from_env(timeout=_API_TIMEOUT_S, max_pool_size=_CONNECTIONS)
+        environment = {"DOCKER_HOST": where}  # some versions of the SDK would otherwise choose another address
+        client = docker.from_env(environment=environment, timeout=_API_TIMEOUT_S, max_pool_size=_CONNECTIONS)
         client.ping()
     except (docker.errors.DockerException, OSError) as error:
         if "PermissionError" in repr(error) or "Permission denied" in str(error):
@@ -53,6 +53,29 @@ def connect() -> Any:
         mend = f"start it, as with `sudo systemctl start docker`, {INSTEAD}"
         raise RunError("no Docker daemon answers", where, mend) from error
     return client
+
+
+def _local_address() -> str:
+    """Return DOCKER_HOST, or else the address of the current context. Raises RunError unless it is a Unix socket."""
+    from docker.context import ContextAPI
+
+    if address := os.environ.get("DOCKER_HOST"):
+        where, mend = f"DOCKER_HOST={address}", f"unset DOCKER_HOST, {INSTEAD}"
+    else:
+        name = os.environ.get("DOCKER_CONTEXT")
+        mend = f"{'unset DOCKER_CONTEXT' if name else 'run `docker context use default`'}, {INSTEAD}"
+        try:
+            context = ContextAPI.get_context(name)
+        except Exception as error:  # the SDK raises a bare Exception for a damaged file
+            raise RunError(f"it cannot be read: {error}", "Docker's current context", mend) from error
+        if context is None or not context.Host:
+            raise RunError("it does not exist, or names no daemon", "Docker's current context", mend)
+        address = str(context.Host).removeprefix("http+")
+        where = f"Docker's context {context.name} ({address})"
+    if not address.startswith("unix://"):
+        what = "containers share sockets with this machine, so their daemon must run on it, behind a Unix socket"
+        raise RunError(what, where, mend)
+    return address
 
 
 def confined(user: tuple[int, int], memory_mib: int, cpus: float) -> dict[str, Any]:
@@ -71,10 +94,11 @@ def confined(user: tuple[int, int], memory_mib: int, cpus: float) -> dict[str, A
     }
 
 
-def sweep(client: Any) -> list[str]:
+def sweep(client: Any, failed: Callable[[str], object] = lambda why: None) -> list[str]:
     """Remove the containers of runs whose process is gone, and their folders; return the containers' names.
 
     Only those that this machine started from the same view of processes: whether others live cannot be seen from here.
+    `failed` is told of each container that stays; the next sweep tries it again.
     """
     removed = []
     for container in client.containers.list(all=True, filters={"label": OWNER_LABEL}, ignore_removed=True):
@@ -82,8 +106,10 @@ def sweep(client: Any) -> list[str]:
         boot, _, process = label.partition(" ")
         pid = process.partition(" ")[0]
         if boot == machine() and pid.isdigit() and owner(int(pid)) != label:
-            remove(container)
-            removed.append(container.name)
+            if refusal := remove(container):
+                failed(refusal)
+            else:
+                removed.append(container.name)
             for mount in container.attrs["Mounts"]:
                 folder = Path(mount["Source"]).parent
                 if folder.parent in _places() and folder.name.startswith(RUN_FOLDER):
@@ -147,10 +173,15 @@ def _places() -> list[Path]:
     return [*memory, Path(tempfile.gettempdir())]
 
 
-def remove(container: Any) -> None:
-    """End a container by force and remove it; one that is gone already is fine."""
-    with contextlib.suppress(*errors()):
+def remove(container: Any) -> str | None:
+    """End a container by force and remove it. Return why it stays; None if it is gone or is being removed."""
+    try:
         container.remove(force=True)
+    except errors() as error:
+        why = explanation(error)
+        if getattr(error, "status_code", None) != HTTPStatus.NOT_FOUND and "already in progress" not in why:
+            return f"Docker cannot remove container {container.name}: {why}"
+    return None
 
 
 def words(container: Any) -> str:

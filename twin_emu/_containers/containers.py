@@ -233,7 +233,8 @@ class ContainerBody:
     def _remove(self) -> None:
         if said := words(self._container):
             self._log.note(said.encode())
-        remove(self._container)
+        if refusal := remove(self._container):
+            self._log.note(refusal.encode())
 
 
 def check(image: str | None) -> None:

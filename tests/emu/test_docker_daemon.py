@@ -1,0 +1,117 @@
+"""The real Docker SDK against a stand-in daemon: which address is used, and what `emu clean` reports."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import re
+import socketserver
+import tempfile
+import threading
+from http.server import BaseHTTPRequestHandler
+from pathlib import Path
+
+import pytest
+
+from gossamer.cli import main
+from gossamer.twin_emu._containers import _docker
+
+pytest.importorskip("docker", reason="Docker's Python package is missing: pip install 'gossamer-twin[emu]'")
+# Docker's package leaves a socket open where no daemon answers.
+pytestmark = pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
+
+
+class Daemon(BaseHTTPRequestHandler):
+    """Offer one container of an ended process for each of the server's `removals`, and one image."""
+
+    def do_GET(self):
+        path = re.sub(r"^/v[\d.]+|\?.*", "", self.path)
+        labels = {_docker.OWNER_LABEL: f"{_docker.machine()} 4194305 5"}
+        answers = {
+            "/version": {"ApiVersion": "1.41"},
+            "/_ping": "OK",
+            "/containers/json": [{"Id": name} for name in self.server.removals if name != "image"],
+            "/images/json": [{"Id": "image"}],
+            "/images/image/json": {"Id": "image", "RepoTags": ["gossamer:old"]},
+        }
+        for name in self.server.removals:
+            container = {"Id": name, "Name": f"/{name}", "Config": {"Labels": labels}, "Mounts": []}
+            answers[f"/containers/{name}/json"] = container
+        self.answer(200, answers[path])
+
+    def do_DELETE(self):
+        status, message = self.server.removals[re.search(r"/(\w+)\?", self.path)[1]]
+        self.answer(status, {"message": message})
+
+    def answer(self, status, content):
+        body = json.dumps(content).encode()
+        self.send_response_only(status)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+
+@pytest.fixture
+def server(tmp_path, monkeypatch):
+    """Run the daemon, and hide the user's own settings of Docker."""
+    monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
+    for name in ("DOCKER_HOST", "DOCKER_CONTEXT"):
+        monkeypatch.delenv(name, raising=False)
+    with tempfile.TemporaryDirectory() as short, socketserver.UnixStreamServer(f"{short}/socket", Daemon) as server:
+        server.removals, server.url = {}, f"unix://{short}/socket"
+        threading.Thread(target=server.serve_forever, args=[0.01]).start()
+        yield server
+        server.shutdown()
+
+
+def add_context(folder: Path, name: str, address: str) -> None:
+    """Store a context and make it the current one, as `docker context create` and `use` do."""
+    meta = folder / "contexts" / "meta" / hashlib.sha256(name.encode()).hexdigest()
+    meta.mkdir(parents=True)
+    endpoints = {"docker": {"Host": address, "SkipTLSVerify": False}}
+    (meta / "meta.json").write_text(json.dumps({"Name": name, "Metadata": {}, "Endpoints": endpoints}))
+    (folder / "config.json").write_text(json.dumps({"currentContext": name}))
+
+
+def test_the_address_of_a_context_is_checked_used_and_named(server, tmp_path, monkeypatch, capsys):
+    def clean():
+        return main(["emu", "clean"]), "".join(capsys.readouterr())
+
+    server.removals["left"] = 200, ""
+    add_context(tmp_path, "rootless", server.url)
+    assert clean() == (0, "removed container left\n")
+
+    add_context(tmp_path, "dead", f"unix://{tmp_path}/none")
+    code, said = clean()
+    assert code == 2 and f"unix://{tmp_path}/none: no Docker daemon answers" in said
+
+    with socketserver.TCPServer(("127.0.0.1", 0), Daemon) as remote:
+        address = f"tcp://127.0.0.1:{remote.server_address[1]}"
+        monkeypatch.setattr(_docker, "_API_TIMEOUT_S", 1)
+        add_context(tmp_path, "remote", address)
+        code, said = clean()
+    assert code == 2 and address in said and "Unix socket" in said and "docker context use default" in said
+
+    monkeypatch.setenv("DOCKER_CONTEXT", "rootless")
+    assert clean()[0] == 0
+    monkeypatch.setenv("DOCKER_CONTEXT", "misspelt")
+    code, said = clean()
+    assert code == 2 and "unset DOCKER_CONTEXT" in said
+    monkeypatch.setenv("DOCKER_HOST", server.url)
+    assert clean()[0] == 0
+
+
+@pytest.mark.parametrize(("image_status", "is_image_reported"), [(409, False), (500, True)])
+def test_a_failed_removal_is_reported(image_status, is_image_reported, server, tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv("DOCKER_HOST", server.url)
+    server.removals |= {
+        "stuck": (500, "device or resource busy"),
+        "fine": (200, ""),
+        "gone": (404, "No such container"),
+        "going": (409, "removal of container going is already in progress"),
+        "image": (image_status, "refused"),
+    }
+    assert main(["emu", "clean", "--images"]) == 2
+    out, err = capsys.readouterr()
+    assert re.findall(r"removed \w+ (\S+)", out) == ["fine", "gone", "going"]
+    assert "stuck: device or resource busy" in err and ("gossamer:old" in err) == is_image_reported
