@@ -13,6 +13,7 @@ from gossamer.native import CHECKED, FIRMWARE, core_sources, find_compiler, shar
 HERE: Final = Path(__file__).parent
 STUBS: Final = HERE / "stubs"
 PROJECT: Final = FIRMWARE / "port" / "esp_idf"
+CORE: Final = (*core_sources(), FIRMWARE / "core" / "gs_gist.c")  # packages take the whole folder
 NODE: Final = PROJECT / "components" / "gossamer_node"
 PORTABLE: Final = NODE / "portable"
 FLEET: Final = PROJECT / "components" / "gossamer_fleet"

@@ -13,9 +13,9 @@ import pytest
 import gossamer
 from gossamer import cli
 from gossamer.codegen.arduino import main
-from gossamer.native import FIRMWARE, core_sources
+from gossamer.native import FIRMWARE
 from tests.conformance.random_experiments import RULES
-from tests.hil.idf.project import NODE, STUBS, WARNINGS, kconfig, sources
+from tests.hil.idf.project import CORE, NODE, STUBS, WARNINGS, kconfig, sources
 from tests.hil.idf.test_project import needs_cmake, registered
 from tests.link_fakes import small_job
 
@@ -47,7 +47,7 @@ def test_what_esp_idf_copies_of_the_folder_is_whole(tmp_path: Path) -> None:
             shutil.copyfile(path, target)
     said = registered(copy, {})
     own = [Path(path) for path in said["SRCS"] if "/core/" not in path]
-    assert len(said["SRCS"]) == len(core_sources()) + len(OWN)
+    assert len(said["SRCS"]) == len(CORE) + len(OWN)
     assert all(Path(path).is_relative_to(copy) for path in (*said["SRCS"], *said["KCONFIG"]))
     folders = [f"-I{folder}" for folder in (*said["INCLUDE_DIRS"], *said["PRIV_INCLUDE_DIRS"])]
     compile_all(own, tmp_path, *folders)
@@ -64,7 +64,7 @@ def test_platformio_builds_the_same(tmp_path: Path) -> None:
     for sign, pattern in (re.fullmatch(r"([+-])<(.*)>", each).groups() for each in PIO["build"]["srcFilter"]):  # type: ignore[union-attr]
         found = set(FIRMWARE.rglob(pattern) if pattern == "*" else FIRMWARE.glob(pattern))
         taken = taken | found if sign == "+" else taken - found
-    assert taken == {*core_sources(), *OWN, PIO_RULES}
+    assert taken == {*CORE, *OWN, PIO_RULES}
     exported = [FIRMWARE / name for name in PIO["export"]["include"]]
     assert all(any(path.is_relative_to(each) for each in exported) for path in taken)
     assert PIO["version"] == gossamer.__version__
@@ -96,7 +96,7 @@ def test_the_arduino_library_is_whole(tmp_path: Path) -> None:
     assert main([str(folder)]) == 0
     assert main([str(folder)]) == 0  # over the one before
     made = sorted((folder / "src").glob("*.c"))
-    assert {path.name for path in made} == {path.name for path in (*core_sources(), *OWN)}
+    assert {path.name for path in made} == {path.name for path in (*CORE, *OWN)}
     compile_all([folder / "src" / path.name for path in OWN], tmp_path, f"-I{folder / 'src'}")
     words = ["gcc", "-std=gnu17", "-O2", "-march=haswell", "-S", f"-I{folder / 'src'}", folder / "src" / "gs_dense.c"]
     subprocess.run([*words, "-o", tmp_path / "dense.s"], check=True, timeout=60)

@@ -14,9 +14,20 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.keys import kept_key
-from gossamer.native import core_sources
 from tests.hil.idf.nodes import EXPERIMENT_AT, FLASH_BYTES, IDENTITY_AT
-from tests.hil.idf.project import ETHERNET, IDF_FLAGS, NODE, PROJECT, RADIO, SERIAL, STUBS, command, kconfig, sources
+from tests.hil.idf.project import (
+    CORE,
+    ETHERNET,
+    IDF_FLAGS,
+    NODE,
+    PROJECT,
+    RADIO,
+    SERIAL,
+    STUBS,
+    command,
+    kconfig,
+    sources,
+)
 from tests.link_fakes import small_job
 
 pytestmark = pytest.mark.long
@@ -105,7 +116,7 @@ def test_cmake_registers_what_every_configuration_needs(component: Path) -> None
     for changes, _ in CONFIGURATIONS.values():
         said = registered(component, kconfig() | changes)
         own = [path for path in sources() if path.name != "main.c"]
-        assert set(said["SRCS"]) == {str(path) for path in (*core_sources(), *own)}
+        assert set(said["SRCS"]) == {str(path) for path in (*CORE, *own)}
         assert all(Path(folder).is_dir() for key in ("INCLUDE_DIRS", "PRIV_INCLUDE_DIRS") for folder in said[key])
         assert said["KCONFIG"] == [str(NODE / "Kconfig")]
         assert [Path(path).name for path in said["EMBED_TXTFILES"]] == ["ca.pem"] * (changes.get(CA) == "y")
