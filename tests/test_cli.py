@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 import gossamer
-from gossamer import native
+from gossamer import __version__, native
 from gossamer.cli import main
 from gossamer.experiment import Experiment
 from gossamer.place import Row
@@ -95,7 +95,7 @@ def test_help_loads_nothing_heavy() -> None:
 
 def test_version(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--version"]) == 0
-    assert capsys.readouterr().out == "gossamer 0.2.0 (spec 6, wire 5)\n"
+    assert capsys.readouterr().out == f"gossamer {__version__} (spec 6, wire 5)\n"
 
 
 @pytest.mark.parametrize(
@@ -287,7 +287,8 @@ def test_a_long_build_says_how_far_it_is(
         (tmp_path / f"{name}.c").write_text(f"int {name}(void)\n{{\n    return 0;\n}}\n")
     with building("not this", every_s=0):
         native.executable("two", [tmp_path / "one.c", tmp_path / "main.c"])
-    assert capsys.readouterr().err.splitlines()[-2:] == ["compiled 1 of 2 files", "compiled 2 of 2 files"]
+    said = capsys.readouterr().err  # on a busy machine, the timer's own line may come at any point
+    assert [said.count(f"{done} of 2") for done in (1, 2)] == [1, 1] and said.index("1 of 2") < said.index("2 of 2")
 
 
 def test_the_core_is_built_before_a_record_is_begun(places: Places, monkeypatch: pytest.MonkeyPatch) -> None:

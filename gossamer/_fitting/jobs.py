@@ -11,7 +11,6 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-import gossamer
 from gossamer._fitting import trainer
 from gossamer._fitting.limits import Size, compiled, quantized, ranges_of, size_of
 from gossamer._fitting.samples import Samples
@@ -27,6 +26,7 @@ Arrays = tuple[NDArray[Any], ...]
 Call = tuple[Any, ...]
 
 _REVISION: Final = 2  # raise it when one of the functions below gives other results
+_FIRST_RELEASE: Final = "0.2.0"  # a part of every key; it stays, so that a search continues after an upgrade
 
 
 def predict_size(architecture: Architecture, samples: Samples, timed: bool) -> Arrays:
@@ -88,7 +88,7 @@ class Jobs:
 
 
 def _key(function: Callable[..., Any], call: Call) -> str:
-    parts = [gossamer.__version__, _REVISION, function.__name__]
+    parts = [_FIRST_RELEASE, _REVISION, function.__name__]
     for argument in call:
         if isinstance(argument, np.ndarray):
             parts.append((argument.shape, hashlib.sha256(argument.tobytes()).hexdigest()))
