@@ -22,7 +22,7 @@ demo: setup ## Run one experiment as a simulation, as processes and emulated; co
 	gossamer run $(DIGITS) --on sim --engine numpy --out runs/demo-sim </dev/null
 	gossamer run $(DIGITS) --on host --out runs/demo-host </dev/null
 	gossamer compare runs/demo-sim runs/demo-host --report runs/demo.html </dev/null
-	gossamer quantize-run runs/demo-sim --name digits --out runs/demo-model </dev/null
+	gossamer codegen runs/demo-sim --name digits --out runs/demo-model </dev/null
 	@if gossamer toolchain install </dev/null; then $(MAKE) --no-print-directory demo-emu; \
 		else echo "demo: done, but for the emulated nodes (see above)"; fi
 

@@ -71,7 +71,7 @@ def kept_key(image: bytes) -> bytes:
     path = _path(image)
     if not path.exists():
         what = "this user has not flashed any board for the current version of this experiment"
-        raise RunError(what, str(path), "run without --no-flash, or: gossamer flash EXPERIMENT.toml")
+        raise RunError(what, str(path), "run without --no-flash, or: gossamer board flash EXPERIMENT.toml")
     return read_key(path, "flash the boards again")
 
 

@@ -55,7 +55,7 @@ STARTS: Final[Mapping[str, Start]] = {
     ),
     "csv": Start(
         "your own table",
-        ("gossamer data show {file}", "gossamer run {file}", "gossamer quantize-run {run}-sim --out {folder}/c"),
+        ("gossamer experiment data show {file}", "gossamer run {file}", "gossamer codegen {run}-sim --out {folder}/c"),
     ),
     "rules": Start(
         "rules of your own: what nodes send, and to whom",

@@ -1,4 +1,4 @@
-"""Find out what a board does that no emulator can tell, and leave it as it was: `gossamer boards --check`.
+"""Find out what a board does that no emulator can tell, and leave it as it was: `gossamer board list --check`.
 
 Two programs are flashed one after the other, each for two clocks: the self-test of the arithmetic
 (firmware/selftest/main.c), and what measures flash and line and writes checkpoints (firmware/selftest/measure.c).

@@ -34,7 +34,7 @@ _SIGNS: Final = (
         "you have no permission to open it",
         "join the group that owns it (often dialout), or check its udev rule",
     ),
-    _Sign("Inappropriate ioctl", "it is not a serial port", "list the boards with: gossamer boards"),
+    _Sign("Inappropriate ioctl", "it is not a serial port", "list the boards with: gossamer board list"),
     _GONE,
     _Sign("(?i)busy|exclusively lock|another program", "another program has it open", "find it with: fuser {path}"),
     _Sign(

@@ -52,7 +52,7 @@ class SerialStream:
             if code in (errno.EBUSY, errno.EWOULDBLOCK) or "exclusively lock" in str(error):
                 raise in_use(path, user_of(path)) from error
             if "Inappropriate ioctl" in str(error):
-                raise RunError("is not a serial port", path, "list the boards with: gossamer boards") from error
+                raise RunError("is not a serial port", path, "list the boards with: gossamer board list") from error
             number = code or errno.EIO  # it went away while it was set up
             raise OSError(number, os.strerror(number), path) from error
         self._port: Any = port

@@ -181,7 +181,7 @@ def test_every_problem_is_reported_at_once_with_its_line(write) -> None:
         "11: model.layers[1]: is 0; allowed >= 1",
         "14: train.batch: is 8.5; allowed a whole number",
         "18: policy.name: is 'dpgsd'; allowed gist, segmented_gossip, gossipfl, dpsgd, epidemic, topk, choco, fedavg, "
-        "local; did you mean 'dpsgd'?; or a class of yours, FILE.py:CLASS; or one of `gossamer methods`",
+        "local; did you mean 'dpsgd'?; or a class of yours, FILE.py:CLASS; or one of `gossamer experiment methods`",
     ]
 
 

@@ -176,16 +176,22 @@ def test_every_command_and_parameter_has_help() -> None:
     page, commands = (PAGES / "commands.md").read_text("utf-8"), [("gossamer", typer.main.get_command(app))]
     for path, command in commands:
         assert command.help and all(parameter.help for parameter in command.params), path
-        commands += [(f"{path} {name}", inner) for name, inner in getattr(command, "commands", {}).items()]
+        commands += [
+            (f"{path} {name}", inner) for name, inner in getattr(command, "commands", {}).items() if not inner.hidden
+        ]
         assert hasattr(command, "commands") or f"### `{path}`" in page
 
 
 def test_help_lists_each_command_once_under_a_heading(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--help"]) == 0
-    text = capsys.readouterr().out.partition("Common commands:\n")[2]
+    text = capsys.readouterr().out.partition("Getting started:\n")[2]
     names = re.findall(r"^  ([a-z-]+)  +[A-Z]", text, re.MULTILINE)
-    assert names[:2] == ["new", "run"] and "..." not in text
-    assert sorted(names) == sorted(typer.main.get_command(app).commands)
+    assert (
+        " ".join(names)
+        == "new toolchain fleet codegen fit models run study experiment report live compare logs board emu"
+    )
+    assert "..." not in text
+    assert set(names) == {name for name, one in typer.main.get_command(app).commands.items() if not one.hidden}
 
 
 def test_the_api_pages_have_every_supported_name() -> None:

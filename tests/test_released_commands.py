@@ -14,7 +14,7 @@ from typing import Annotated, Any, get_args, get_type_hints
 import pytest
 import typer
 
-from gossamer.cli import app
+from gossamer.cli import app, main
 
 LIST = Path(__file__).with_name("released_commands.txt")
 LEGEND = """\
@@ -75,6 +75,32 @@ def test_every_released_command_line_still_parses() -> None:
 
 def test_the_list_has_every_command_and_parameter() -> None:
     assert grown(listed(), declared(app)) == listed(), "run: python tests/test_released_commands.py"
+
+
+MOVED = {
+    "fleet": "backbone",
+    "models": "esphome",
+    "experiment": "data methods worst replay track schema examples",
+    "board": "monitor build flash selftest bench calibrate",
+}
+
+
+def test_an_older_spelling_is_the_same_command() -> None:
+    commands = typer.main.get_command(app).commands
+    pairs = [(commands[name], commands[group].commands[name]) for group in MOVED for name in MOVED[group].split()]
+    pairs += [(commands["boards"], commands["board"].commands["list"])]
+    for older, newer in pairs:
+        assert older.hidden and not newer.hidden
+        if older.name == "data":
+            older, newer = older.commands["show"], newer.commands["show"]  # noqa: PLW2901
+        assert inspect.unwrap(older.callback) is inspect.unwrap(newer.callback)
+
+
+def test_an_older_spelling_prints_the_same_and_no_warning(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["methods"]) == 0
+    older = capsys.readouterr()
+    assert main(["experiment", "methods"]) == 0
+    assert capsys.readouterr() == older and "fedavg" in older.out and not older.err
 
 
 def flash(file: str, port: str = "", ask: Annotated[bool, typer.Option("--ask")] = False) -> None: ...

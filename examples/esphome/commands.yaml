@@ -1,5 +1,5 @@
 # Spoken commands on a XIAO ESP32S3 Sense. Say a word and press its "Teach" button within two seconds, three times each.
-# Make the backbone first: gossamer backbone words -o speech.zip
+# Make the backbone first: gossamer fleet backbone words -o speech.zip
 esphome:
   name: commands
 

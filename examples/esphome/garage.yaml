@@ -1,5 +1,5 @@
 # The camera of a XIAO ESP32S3 Sense, facing a garage door. Teach each class by day, by night, with and without the car.
-# Make the backbone first: gossamer backbone pictures -o eye.zip
+# Make the backbone first: gossamer fleet backbone pictures -o eye.zip
 esphome:
   name: garage
 

@@ -1,1 +1,1 @@
-"""Do the work of `gossamer codegen`, `gossamer quantize-run` and `gossamer.export`: compile, write, report, check."""
+"""Do the work of `gossamer codegen` and `gossamer.export`: compile, write, report, check."""

@@ -221,8 +221,6 @@ def _settings(request: ModelRequest) -> Settings:
 
 
 def _check_chip_options(request: ModelRequest, target: Target) -> None:
-    if request.cores not in (1, 2):
-        raise GossamerError(f"the ESP32-S3 has two cores, not {request.cores}", "--cores", "give 1 or 2")
     if target is Target.PORTABLE and request.cores == 2:
         what = "two cores need an operating system, and the portable C assumes none"
         raise GossamerError(what, "--cores", "add --target esp32s3 and build with ESP-IDF, or leave --cores out")

@@ -118,7 +118,8 @@ def _last_weights(run: Run, job: Job, listener: Listener) -> NDArray[np.float32]
     listener.say(f"{run.folder}: computing {counted(run.rounds, 'round')} again to recover the weights")
     weights = replay(run, job).weights if run.in_real_time else _simulated(job, run.rounds)
     if weights is None or not run.is_last(weights):
-        mend = "gossamer replay names the first difference" if run.in_real_time else "compare it with a run on sim"
+        replaying = "gossamer experiment replay names the first difference"
+        mend = replaying if run.in_real_time else "compare it with a run on sim"
         raise RunError("the simulator's final weights differ from the recorded ones", str(run.folder), mend)
     return weights
 

@@ -15,28 +15,25 @@ import typer
 
 from gossamer import __version__
 from gossamer.cli._options import ERROR_EXIT, INTERRUPTED_EXIT, Commands
-from gossamer.cli.groups import data, emu, experiment, fleet, models, toolchain
-from gossamer.cli.groups._backbones import backbone
-from gossamer.cli.groups._esphome import esphome
-from gossamer.cli.groups._fit import fit
-from gossamer.cli.groups._methods import methods
-from gossamer.cli.groups._schema import schema
-from gossamer.cli.groups.boards import boards_, flash, monitor, selftest
-from gossamer.cli.groups.exporting import bench, codegen, quantize_run
-from gossamer.cli.groups.results import compare, examples, live, logs, replay, report, study, track
-from gossamer.cli.groups.running import build, calibrate, new, run, worst
+from gossamer.cli.groups import boards, data, emu, experiment, exporting, fleet, models, results, running, toolchain
 
 _REFUSED: Final[Any] = typer.BadParameter.__mro__[2]  # typer names what all its complaints are only from 0.28 on
 
 # What `gossamer --help` lists, in this order: a function is a command, and a Typer is a group of commands.
 _COMMANDS: Final[dict[str, tuple[Callable[..., Any], ...]]] = {
-    "Common commands": (new, run, report, live, examples),
-    "For board owners (boards that learn from their sensors)": (fleet.app, backbone, boards_, monitor),
-    "For deploying a model": (fit, codegen, quantize_run, esphome, bench, models.app),
-    "For researchers": (study, compare, experiment.app, data.app, methods, worst, replay, logs, track),
-    "For experiments on emulators and boards": (build, flash, calibrate, selftest, emu.app),
-    "Setup": (toolchain.app, schema),
+    "Getting started": (running.new, toolchain.app),
+    "Boards that learn from their sensors": (fleet.app,),
+    "Deploying a model": (exporting.codegen, models.fit, models.app),
+    "Experiments": (running.run, results.study, experiment.app),
+    "Recorded runs": (results.report, results.live, results.compare, results.logs),
+    "Hardware and emulators": (boards.app, emu.app),
 }
+# These were released at the top level, so they stay there, hidden. `quantize-run` is now `codegen RUN`.
+_HIDDEN: Final[tuple[Callable[..., Any], ...]] = (
+    *(fleet.backbone, exporting.quantize_run, models.esphome),
+    *(data.app, experiment.methods, running.worst, results.replay, results.track, experiment.schema, results.examples),
+    *(boards.boards_, boards.monitor, running.build, boards.flash, boards.selftest, exporting.bench, running.calibrate),
+)
 
 
 def _name(command: Callable[..., Any]) -> str:
@@ -57,7 +54,7 @@ class _UnderHeadings(Commands):
         return list(chain(*headings().values()))
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:
-        width = max(map(len, self.commands))  # aligns the descriptions across headings
+        width = max(map(len, self.list_commands(ctx)))  # aligns the descriptions across headings
         for heading, names in headings().items():
             rows = [(name.ljust(width), self.get_command(ctx, name).short_help) for name in names]
             with formatter.section(heading):
@@ -92,11 +89,11 @@ def _root(
     pass
 
 
-for _command in chain(*_COMMANDS.values()):
+for _command in chain(*_COMMANDS.values(), _HIDDEN):
     if isinstance(_command, typer.Typer):
-        app.add_typer(_command)
+        app.add_typer(_command, hidden=_command in _HIDDEN)
     else:
-        app.command(_name(_command))(_command)
+        app.command(_name(_command), hidden=_command in _HIDDEN)(_command)
 
 
 def main(arguments: list[str] | None = None) -> int:

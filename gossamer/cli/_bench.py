@@ -1,4 +1,4 @@
-"""Do `gossamer bench`: measure a model on a board, beside the cycle model's prediction."""
+"""Do `gossamer board bench`: measure a model on a board, beside the cycle model's prediction."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def _check_out(out: Path) -> None:
         with contextlib.suppress(ValueError, TypeError, KeyError, OSError):
             if json.loads(out.read_bytes())["bench"] in ("emulator", "board"):
                 return
-        raise GossamerError("exists and is not a report of gossamer bench", str(out), "give another --out")
+        raise GossamerError("exists and is not a report of gossamer board bench", str(out), "give another --out")
 
 
 def _on_board(image: Image, path: str) -> bytes:
@@ -74,7 +74,7 @@ def _on_board(image: Image, path: str) -> bytes:
     with contextlib.closing(UsbBench([path])) as desk:
         port = next(iter(desk.ports()), None)
         if port is None:
-            raise RunError("does not exist", path, "list the boards with: gossamer boards")
+            raise RunError("does not exist", path, "list the boards with: gossamer board list")
         loaded = esp32s3.write_program(image, image.elf.parent)
         used = [(0, -(-loaded.stat().st_size // _SECTOR_BYTES) * _SECTOR_BYTES)]
         with _as_it_was(port, used, print_board, backup_folder(port, "benched-boards")):

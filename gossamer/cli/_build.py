@@ -1,4 +1,4 @@
-"""Do `gossamer build`."""
+"""Do `gossamer board build`."""
 
 from __future__ import annotations
 
@@ -7,8 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from gossamer.cli._check import prepare
-from gossamer.cli._size import print_groups
+from gossamer.cli._check import prepare, print_groups
 from gossamer.files import write_together
 from gossamer.native import rules_sources, rules_text
 from gossamer.runs._profiles import write_module_files

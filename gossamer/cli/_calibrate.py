@@ -1,4 +1,4 @@
-"""Do `gossamer calibrate`."""
+"""Do `gossamer board calibrate`."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 
 from gossamer.cli._check import prepare
-from gossamer.cli._notes import note
+from gossamer.cli._printing import note
 from gossamer.job import Job
 from gossamer.runs import _calibrating
 from gossamer.runs._calibrating import Means
@@ -50,7 +50,7 @@ def show(request: Request, measure: bool) -> None:
     if measure:
         if not _calibrating.is_current(table):
             what = "a different firmware, compiler or emulator"
-            note(f"the cost table was measured with {what}; `gossamer calibrate --fit` makes a current one")
+            note(f"the cost table was measured with {what}; `gossamer board calibrate --fit` makes a current one")
         measured = _calibrating.emulated(job, numbers)
     print(f"{'phase':<10}{'predicted':>15}{'ms':>10}" + (f"{'measured':>15}{'ratio':>8}" if measure else ""))
     for name, expected, found in _rows(predicted, measured):

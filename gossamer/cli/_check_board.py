@@ -1,4 +1,4 @@
-"""Do `gossamer boards --check`."""
+"""Do `gossamer board list --check`."""
 
 from __future__ import annotations
 

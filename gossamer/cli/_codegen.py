@@ -1,37 +1,46 @@
-"""Print what `gossamer codegen` and `gossamer quantize-run` report; `gossamer._exporting` does their work."""
+"""Do `gossamer codegen` and `gossamer models`; `gossamer._exporting` writes the files."""
 
 from __future__ import annotations
 
 import sys
+from collections.abc import Mapping
 from dataclasses import asdict
+from enum import Enum
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
-from gossamer._exporting import networks, rewriting
 from gossamer._exporting.common import Listener
-from gossamer._exporting.networks import ModelRequest
-from gossamer.cli._notes import note
-
-__all__ = ["CONSOLE", "ModelRequest", "export_model", "print_cuts", "print_operators"]
+from gossamer._exporting.options import Kind, checked, export_source, kind_of
+from gossamer.cli._printing import note
+from gossamer.errors import GossamerError
 
 CONSOLE: Final = Listener(say=print, warn=lambda text: print(f"warning: {text}", file=sys.stderr), note=note)
 
 
-def export_model(request: ModelRequest, *, as_json: bool = False) -> bool:
-    """Export a model and print the report; return False if a check found a difference."""
+def export(
+    source: Path, out: Path, options: Mapping[str, Any], samples_file: Path | None = None, *, as_json: bool = False
+) -> bool:
+    """Export what a path holds and print the report; return False if a check found a difference."""
+    kind = kind_of(source)
+    plain = {key: value.value if isinstance(value, Enum) else value for key, value in options.items()}
+    given = checked(kind, plain, lambda key: f"--{key.replace('_', '-')}")
+    if samples_file is not None:
+        if kind is not Kind.TREES:
+            raise GossamerError("only trees take a second file", str(samples_file), "name one model, run or experiment")
+        given["data"] = samples_file
+    if given.get("cut") == ["list"]:
+        from gossamer._exporting.rewriting import list_cuts
+
+        print(*list_cuts(source), sep="\n")
+        return True
     if not as_json:
-        return networks.export_model(request, CONSOLE).equal
+        return export_source(kind, source, out, given, CONSOLE).equal
     from gossamer.cli._judge import aside, print_object
 
     with aside(True):
-        written = networks.export_model(request, CONSOLE)
-    print_object(asdict(written) | {"equal": written.equal if request.check or request.layers else None})
+        written = export_source(kind, source, out, given, CONSOLE)
+    print_object(asdict(written) | {"equal": written.equal if given.keys() & {"check", "layers"} else None})
     return written.equal
-
-
-def print_cuts(model: Path) -> None:
-    """Print where a model can be cut."""
-    print(*rewriting.list_cuts(model), sep="\n")
 
 
 def print_operators() -> None:
@@ -40,3 +49,34 @@ def print_operators() -> None:
 
     for kind, only in catalog().items():
         print(f"{kind} ({only})" if only else kind)
+
+
+def list_models() -> None:
+    """Print the models of the zoo."""
+    from gossamer.models import zoo
+
+    width = max(map(len, zoo.names()))
+    for name in zoo.names():
+        entry = zoo.get(name)
+        print(f"{name:<{width}}  {entry.tflite.stat().st_size:>9,} bytes  {entry.title}")
+
+
+def train_model(name: str, out: Path) -> None:
+    """Train a model of the zoo with TensorFlow."""
+    from gossamer.models.train import train
+
+    print(f"wrote {train(name, out)}")
+
+
+def quantize_model(name: str, out: Path) -> None:
+    """Turn a trained model into an int8 .tflite file with TensorFlow."""
+    from gossamer.models.quantize import quantize
+
+    print(f"wrote {quantize(name, out)}")
+
+
+def export_zoo_model(name: str, out: Path, check: bool) -> bool:
+    """Write a model of the zoo as C; return False when a check found a difference."""
+    from gossamer.models import zoo
+
+    return export(zoo.get(name).tflite, out, {"name": name, "check": check})

@@ -1,4 +1,4 @@
-"""Do `gossamer compare` and `gossamer report`."""
+"""Do `gossamer compare`, `report`, `logs` and `experiment track`, which read run folders."""
 
 from __future__ import annotations
 
@@ -9,8 +9,10 @@ from xml.etree import ElementTree
 
 from gossamer.comparison import Comparison, compare
 from gossamer.errors import RunError
+from gossamer.logs import merged
 from gossamer.record import Run, read_run
 from gossamer.report import describe, figures_table, render, write_page
+from gossamer.track import Tracker
 
 _NAMED = 4  # runs in the name of a report
 
@@ -75,3 +77,17 @@ def save_report(runs: Sequence[Run], path: Path) -> str:
             raise RunError("already exists and is not a report", str(path), "name another file with --out")
     write_page(text, path)
     return f"{path}, replacing an earlier report" if before and before != text.encode() else str(path)
+
+
+def print_logs(run: Path, node: int | None) -> None:
+    """Print the lines of all nodes, or of one, and what happened in the run, in order of time."""
+    for entry in merged(run, node):
+        print(f"{entry.time:<29}  {entry.who:<8}  {entry.text}")
+
+
+def track_runs(folders: Sequence[Path], uri: str, experiment: str) -> None:
+    """Log recorded runs, in the order given: so that a run is known before one that started from its weights."""
+    runs = [read_run(folder) for folder in folders]
+    tracker = Tracker(uri, experiment)
+    for run in runs:
+        print(f"{run.folder}: {tracker.run(run)}")

@@ -1,4 +1,4 @@
-"""Do `gossamer data`."""
+"""Do `gossamer experiment data`."""
 
 from __future__ import annotations
 

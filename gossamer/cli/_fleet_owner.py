@@ -1,23 +1,40 @@
-"""Do `gossamer fleet watch`, `fetch` and `announce`."""
+"""Do the commands of `gossamer fleet` that prepare real boards or talk to them."""
 
 from __future__ import annotations
 
 import math
+import os
 import re
+import shlex
+import sys
+import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
+from queue import SimpleQueue
+from typing import Final
 
-from gossamer.cli._emu import ending_on_signals
-from gossamer.cli._notes import note
+from gossamer.cli._printing import note
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
+from gossamer.experiment import Fleet, load_fleet
+from gossamer.files import write_together
+from gossamer.fleet._answering import AnsweringBroker
+from gossamer.fleet._forget import Forgetter
+from gossamer.fleet._importing.command import ImportRequest, import_recordings
+from gossamer.fleet._importing.target import Sense
+from gossamer.fleet._person import Interview
+from gossamer.fleet._questions import Answerer, Question
+from gossamer.fleet._releases.review import history
+from gossamer.fleet._releases.rollout import Plan, Rollout
+from gossamer.fleet._releases.signing import HEAD_BYTES
+from gossamer.fleet._releases.store import Store
 from gossamer.fleet._status import requests_of
 from gossamer.fleet.at_broker import FleetBroker
 from gossamer.fleet.fetch import Learned, write_fetched
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import FEATURE_SCALE
+from gossamer.fleet.partitions import build_folder, places_of, restore_release
 from gossamer.fleet.recall import recall
 from gossamer.fleet.watch import watching
 from gossamer.record import check_free, is_run
@@ -25,12 +42,16 @@ from gossamer.spec._learners.anomaly import NEAREST
 from gossamer.words import counted
 
 _REBUILD = "under [fleet], then build and flash again"
+_FOR_CABLE = "release.bin"
+_GATHER_S: Final = 1.0  # for the broker to deliver every board's last HERE
 
 
 def watch_boards(
     folder: Path, broker: str, name: str | None, out: Path | None, records: bool, seconds: int | None
 ) -> None:
     """Print what boards tell and keep it in a run folder, for so long or until Ctrl-C or SIGTERM."""
+    from gossamer.cli._emu import ending_on_signals
+
     built = FleetFolder.read(folder)
     key, out = built.key(), out or Path("runs") / f"{built.fleet.name}-watch"
     if records and built.fleet.own.journal != "broker":
@@ -122,3 +143,164 @@ def announce_boards(folder: Path, broker: str, name: str | None, prefix: str, ab
     with closing(FleetBroker(broker, name or built.fleet.name)) as met:
         met.announce(built, prefix, about_ms, remove)
     print(f"{'removed' if remove else 'announced'} {built.boards} boards under {prefix}/device/")
+
+
+def build_partitions(
+    file: Path,
+    overrides: Sequence[str],
+    boards: int | None,
+    out: Path,
+    flash_mb: int | None,
+    *,
+    replace: bool,
+    rescale: bool,
+    new_key: bool,
+) -> None:
+    """Write the partitions of a fleet's boards, and how to flash them; what is not given stays as the folder has it."""
+    fleet = load_fleet(file, overrides)
+    for line in build_folder(fleet, out, boards, flash_mb, replace=replace, rescale=rescale, new_key=new_key):
+        print(line)
+
+
+def print_imported(request: ImportRequest) -> None:
+    """Import the recordings, and print what each board gets and what to do next."""
+    imported = import_recordings(request, lambda text: print(text, file=sys.stderr))
+    target, width = imported.target, max(len(board.name) for board in imported.boards)
+    print(f"{request.out}: {counted(len(imported.boards), 'trace')} of up to {imported.seconds:,.0f} s")
+    for board in imported.boards:
+        taught = f"is taught with {counted(len(board.taught), 'example')}" if board.taught else "is never taught"
+        known = sum(one.name is not None for one in board.judged)
+        others = f" and {len(board.judged) - known:,} without a class" if known < len(board.judged) else ""
+        first = f"learns for {target.learn_s:,} s" if target.learn_s else taught
+        print(f"  {board.name:{width}}  {first}, and is judged on {counted(known, 'example')}{others}")
+    if target.fleet is None:
+        form = f"{target.rate_hz:,} Hz" if target.sense is Sense.SOUND else "{1} x {0} pixels".format(*target.shape)
+        print(f"There is no fleet file beside {request.out}, so the traces have {form}. A fleet for them needs")
+        print(f"  classes = {imported.classes}")
+        return
+    is_home = (target.fleet.path.parent / target.fleet.own.scaling).resolve() == request.out.resolve()
+    options = [] if is_home else ["--trace", str(request.out)]
+    options += [f"--set={text}" for text in request.overrides if not text.startswith("fleet.traces.")]
+    print("next:", f"  gossamer fleet try {shlex.join([str(request.fleet or target.fleet.path), *options])}", sep="\n")
+
+
+def list_releases(folder: Path) -> None:
+    """Print a folder's releases. Raises RunError."""
+    if not (store := Store(folder)).releases:
+        raise RunError("has no releases", str(folder), "name the folder of `gossamer fleet build`, or build it again")
+    for line in history(store):
+        print(line)
+
+
+def update_boards(folder: Path, broker: str | None, name: str | None, to: int | None, plan: Plan) -> None:
+    """Send a release through a broker, or without one write it to a file. Raises RunError."""
+    built = FleetFolder.read(folder)
+    if broker is None:
+        _write_for_cable(_restored(built, to), plan)
+        return
+    with closing(FleetBroker(broker, name or built.fleet.name)) as met:
+        for line in Rollout(_restored(built, to), plan).run(met.converse):
+            print(line, flush=True)
+
+
+def _restored(built: FleetFolder, to: int | None) -> FleetFolder:
+    if to is None:
+        return built
+    if (number := restore_release(built, to)) != to:
+        print(f"release {number} repeats release {to}, and is now the image in {built.path}")
+    return FleetFolder.read(built.path)
+
+
+def _write_for_cable(built: FleetFolder, plan: Plan) -> None:
+    rollout = Rollout(built, plan)
+    offset, size = places_of(built.path / "partitions.csv")["experiment"]
+    write_together(built.path, {_FOR_CABLE: rollout.for_cable(size // 2 - HEAD_BYTES)})
+    for line in rollout.cable_warnings():
+        print(line)
+    path = built.path / _FOR_CABLE
+    print(f"wrote {path}; flash it onto board {plan.nodes[0]}, into the half that its log calls free:")
+    for half, at in ("first", offset), ("second", offset + size // 2):
+        print(f"  {half + ':':7} python -m esptool --chip esp32s3 write_flash {at:#x} {path}")
+
+
+def answer_boards(
+    folder: Path, broker: str, name: str | None, model: Path | None, *, person: bool, seconds: int | None
+) -> None:
+    """Answer questions for so long, or until Ctrl-C or SIGTERM. Raises GossamerError."""
+    from gossamer.cli._emu import ending_on_signals
+    from gossamer.runs._teacher import ModelTeacher, require_asking  # loads the compiler
+
+    built = FleetFolder.read(folder)
+    own, key, asked = built.fleet.own, built.key(), 0
+    require_asking(built.fleet, str(folder))
+    if person and own.ask is not None and not own.ask.learn:
+        print("warning: with fleet.ask.learn = false, boards learn nothing from a person's answers; set it to true")
+    teacher = None if model is None else ModelTeacher(model, built.fleet, built.image)
+    answerer = Answerer(built.image, key, teacher)
+    interview = Interview(own.classes, answerer, _say) if person else None
+
+    def on_question(question: Question, label: int | None) -> None:
+        nonlocal asked
+        asked += 1
+        if teacher is not None:
+            outcome = "the model's output is not finite" if label is None else own.classes[label]
+            _say(f"board {question.board}  question {question.number + 1}: {outcome}")
+        if interview is not None:
+            interview.add(question)
+
+    answerer.on_question = on_question
+    with closing(AnsweringBroker(broker, name or built.fleet.name)) as met:
+        with suppress(KeyboardInterrupt), ending_on_signals():
+            if teacher is not None:
+                print(f"{model} {teacher.role}")
+            if person:
+                print(f"type {', '.join(own.classes)}, or only Enter to skip a question")
+            typed = _typed_lines() if person else list
+            end_s = time.monotonic() + (seconds or math.inf)
+            in_home = person and own.home == "teach"
+            met.answer(answerer, interview, typed, lambda: time.monotonic() > end_s, _say, in_home=in_home)
+        labelled = f", of which a person answered {interview.labelled}" if interview is not None else ""
+        print(f"received {counted(asked, 'question')}{labelled}")
+
+
+def _typed_lines() -> Callable[[], list[str]]:
+    """Return a function that gives the lines typed since its last call. The input may end, as in a service."""
+    lines: SimpleQueue[str] = SimpleQueue()
+
+    def read() -> None:
+        rest = b""
+        with suppress(OSError):
+            while data := os.read(0, 4096):  # sys.stdin has a lock, which a blocked thread would hold at the exit
+                *whole, rest = (rest + data).split(b"\n")
+                for line in whole:
+                    lines.put(line.decode(errors="replace"))
+
+    threading.Thread(target=read, daemon=True).start()
+    return lambda: [lines.get() for _ in range(lines.qsize())]
+
+
+def forget_board(folder: Path, board: int, broker: str, name: str | None, timeout_s: float) -> None:
+    """Withdraw everything that a board was taught, on all boards. Raises RunError."""
+    built = FleetFolder.read(folder)
+    if not built.fleet.learner.shares_samples:
+        what = f"the learner '{built.fleet.kind.name.lower()}' cannot forget a board"
+        raise RunError(what, str(folder), 'only a fleet with kind = "examples" under [model] can')
+    if board >= built.boards:
+        raise RunError(f"there is no board {board}", str(folder), f"choose one of 0 to {built.boards - 1}")
+    asker, begun_s = Forgetter(built.key(), board), time.monotonic()
+
+    def is_done() -> bool:
+        waited_s = time.monotonic() - begun_s
+        have_all = bool(asker.withdrawn) and asker.there.keys() <= asker.withdrawn.keys()
+        return waited_s > timeout_s or (have_all and waited_s > _GATHER_S)
+
+    with closing(FleetBroker(broker, name or built.fleet.name)) as met:
+        met.converse(asker, is_done)
+    if not asker.there:
+        raise RunError("no board of this fleet is online", broker, "switch one on, or give its `run` as --name")
+    if not asker.withdrawn:
+        raise RunError("no board answers", broker, "the broker's ACL must allow do/+ and tell/+; or raise --timeout")
+    samples = counted(max(asker.withdrawn.values()), "sample")
+    print(f"forgot board {board}: {samples} withdrawn; {len(asker.withdrawn)} of {built.boards} boards confirmed")
+    if len(asker.withdrawn) < built.boards:
+        print("the others will hear about it from their neighbours")

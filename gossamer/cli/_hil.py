@@ -1,4 +1,4 @@
-"""Do `gossamer boards`, `flash` and `monitor`, and lay out the bench for `gossamer run --on hil`."""
+"""Do `gossamer board list`, `flash` and `monitor`, and lay out the bench for `gossamer run --on hil`."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def list_boards(paths: Sequence[str], ask: bool, time_s: float) -> list[dict[str
             print(f"{path:<16} is not there")
         if not ports:
             if not paths:
-                print("no boards found; to check another kind of port, name it: gossamer boards --port /dev/ttyS0")
+                print("no boards found; to check another kind of port, name it: gossamer board list --port /dev/ttyS0")
             return []
         chips = dict(zip(ports, side_by_side(_chip, ports), strict=True)) if ask else {}
         found: list[dict[str, Any]] = []
@@ -82,7 +82,7 @@ def check_modules(paths: Sequence[str], module: str) -> None:
     except ValueError as error:
         raise RunError("unknown module", f"--module {module}", f"allowed {', '.join(MODULES)}") from error
     for path in missing_ports(paths):
-        raise RunError("does not exist", path, "list the boards with: gossamer boards")
+        raise RunError("does not exist", path, "list the boards with: gossamer board list")
     with _bench(paths) as bench:
         if not (ports := bench.ports()):
             raise RunError("no board found", "--module", "plug one in, or name its port with --port")
@@ -121,7 +121,7 @@ def monitor(paths: Sequence[str], time_s: float | None) -> None:
         told: dict[Port, str] = {}
         look_s = 0.0
         if not paths and not bench.ports():
-            mend = "plug one in, or name the port to wait for: gossamer monitor --port /dev/ttyACM0"
+            mend = "plug one in, or name the port to wait for: gossamer board monitor --port /dev/ttyACM0"
             raise RunError("no board found", "monitor", mend)
         for path in missing_ports(paths):
             print(f"{path}: not there yet", file=sys.stderr, flush=True)

@@ -1,4 +1,4 @@
-"""Do `gossamer methods`."""
+"""Do `gossamer experiment methods`."""
 
 from __future__ import annotations
 

@@ -16,7 +16,7 @@ INTERRUPTED_EXIT = 130
 
 
 class Hurt(StrEnum):
-    """What `gossamer worst` harms."""
+    """What `gossamer experiment worst` harms."""
 
     ACCURACY = "accuracy"
     TIME = "time"
@@ -152,6 +152,16 @@ Tracked = Annotated[
     str | None,
     typer.Option(
         "--track", metavar="URI", help="Also log the results to this MLflow server or store.", show_default=False
+    ),
+]
+Jobs = Annotated[
+    int | None, typer.Option(min=1, help="Number of parallel processes [default: one per core].", show_default=False)
+]
+WorkersEngine = Annotated[Workers, typer.Option(help="Run on this machine's cores or on a Ray cluster.")]
+RayAddress = Annotated[
+    str | None,
+    typer.Option(
+        metavar="HOST:PORT", help="Address of the Ray cluster [default: a cluster on this machine].", show_default=False
     ),
 ]
 Json = Annotated[

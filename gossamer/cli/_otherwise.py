@@ -1,4 +1,4 @@
-"""Print what would have been beside what was: `--set` and `--seeds` of `gossamer replay` and `fleet replay`."""
+"""Print what would have been beside what was: `--set` and `--seeds` of `experiment replay` and `fleet replay`."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Final, TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.cli._columns import print_table
+from gossamer.cli._printing import print_table
 from gossamer.outcome import Outcome
 from gossamer.spec._metric import ACCURACY, Metric
 

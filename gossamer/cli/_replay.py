@@ -1,4 +1,4 @@
-"""Do `gossamer replay`."""
+"""Do `gossamer experiment replay`."""
 
 from __future__ import annotations
 

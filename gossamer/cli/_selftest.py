@@ -1,4 +1,4 @@
-"""Do `gossamer selftest`: find out whether a chip computes as SPEC.md says."""
+"""Do `gossamer board selftest`: find out whether a chip computes as SPEC.md says."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def _board(path: str, clock_mhz: int) -> Verdict:
     with contextlib.closing(bench), tempfile.TemporaryDirectory(prefix="gossamer-") as made:
         port = next(iter(bench.ports()), None)
         if port is None:
-            raise RunError("does not exist", path, "list the boards with: gossamer boards")
+            raise RunError("does not exist", path, "list the boards with: gossamer board list")
         loaded = esp32s3.write_program(esp32s3.build_selftest(clock_mhz), Path(made))
         flash_board(port, [(0, str(loaded))], FLASH_BAUD, True, print_board)
         with contextlib.closing(bench.open(port, reset=True)) as stream:

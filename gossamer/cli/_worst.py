@@ -1,4 +1,4 @@
-"""Do `gossamer worst`."""
+"""Do `gossamer experiment worst`."""
 
 from __future__ import annotations
 

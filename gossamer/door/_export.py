@@ -6,10 +6,9 @@ import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from numbers import Integral
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Any, Final, Literal, TypedDict, Unpack
+from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -24,6 +23,7 @@ from gossamer.runs.watching import Terminal
 
 if TYPE_CHECKING:  # the compiler is imported when it is used, so that `gossamer.run` does not wait for it
     from gossamer._exporting.common import Listener, Written
+    from gossamer._exporting.options import Kind
 
 Samples = str | Path | Mapping[str, ArrayLike] | ArrayLike  # an .npz file, its arrays by name, or its array x
 
@@ -57,21 +57,6 @@ class _Options(TypedDict, total=False):
     set: Mapping[str, Any] | None
 
 
-_NETWORK, _TREES, _RUN, _EXPERIMENT = "a neural network", "trees", "a run", "an experiment"
-_SHARED: Final = ("name", "target", "check", "data", "flash_limit", "plan", "samples")
-_FILES: Final = ("with_core", "weights_file", "camera", "boxes")
-_CHIP: Final = ("fast_bytes", "cores", "sdkconfig")
-_REWRITING: Final = ("cut", "integer_ends", "split", "stream", "stream_rows")
-_TAKES: Final = {
-    _NETWORK: (*_SHARED, "weights", "quantize", "ram_limit", "psram", "layers", *_FILES, *_REWRITING, *_CHIP),
-    _TREES: (*_SHARED, "input", "layout", "votes"),
-    _RUN: ("name", "target", "check", "node"),
-    _EXPERIMENT: ("set",),
-}
-_DEFAULTS: Final[dict[str, Any]] = {"name": "model", "target": "portable", "check": False}
-_SAMPLES_MOST: Final = 100_000
-
-
 @dataclass(frozen=True)
 class Export:
     """The result of `export`. Printing it shows the report of `gossamer codegen`."""
@@ -103,22 +88,23 @@ def export(
     check: bool = False,
     **options: Unpack[_Options],
 ) -> Export:
-    """Write C into the folder `out`, as `gossamer codegen` and `gossamer quantize-run` do.
+    """Write C into the folder `out`, as `gossamer codegen` does.
 
     `source` is a file that `gossamer codegen` takes, the bytes of a .tflite model, a Keras model, a PyTorch module
     or exported program, a fitted estimator of scikit-learn, XGBoost or LightGBM, a run or its folder, or an experiment.
     A PyTorch module needs an `example` of its input, which fixes the shape: a tensor, or a tuple of them. `options` are
-    the commands' other options, with underscores: `ram_limit="64k"`. `quantize` and `data` take an .npz file, a mapping
+    the command's other options, with underscores: `ram_limit="64k"`. `quantize` and `data` take an .npz file, a mapping
     of its arrays, or the array x alone.
 
     Raises: GossamerError, also if `check` finds a difference; TypeError for an unknown option.
     """
     from gossamer._exporting.common import Listener
+    from gossamer._exporting.options import checked
 
     if isinstance(source, str | os.PathLike):
         source = Path(source)
     kind = _kind_of(source)
-    given = _given(kind, {"name": name, "target": target, "check": check, **options})
+    given = checked(kind, {"name": name, "target": target, "check": check, **options})
     lines: list[str] = []
     terminal = Terminal()
     listener = Listener(lines.append, terminal.warn, lambda text: terminal.say(f"note: {text}"))
@@ -135,95 +121,42 @@ def export(
     return Export(done.files, done.arena_bytes, done.flash_bytes, report, done.fast_bytes, done.cycles)
 
 
-def _kind_of(source: Any) -> str:
+def _kind_of(source: Any) -> Kind:
     """Tell what a source is. Raises GossamerError if it is nothing that can be exported."""
-    from gossamer.codegen.forests.files import holds_trees
+    from gossamer._exporting.options import Kind, kind_of
 
     if isinstance(source, Path):
-        if source.is_dir():
-            return _RUN
-        return _EXPERIMENT if source.suffix == ".toml" else _TREES if holds_trees(source) else _NETWORK
+        return kind_of(source)
     if isinstance(source, Run):
-        return _RUN
+        return Kind.RUN
     if isinstance(source, Experiment | Mapping):
-        return _EXPERIMENT
+        return Kind.EXPERIMENT
     if isinstance(source, bytes | bytearray) or keras.is_model(source) or is_exportable(source):
-        return _NETWORK
+        return Kind.NETWORK
     if hasattr(source, "predict"):
-        return _TREES
+        return Kind.TREES
     fix = "give a model file, a Keras or PyTorch model, a fitted estimator, a run or an experiment"
     raise GossamerError(f"an object of type {type(source).__name__} cannot be exported", "source", fix)
 
 
-def _given(kind: str, options: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the options that were given. Raises GossamerError for those that are wrong or would be ignored."""
-    from gossamer.codegen.forests.program import Layout
-    from gossamer.codegen.forests.splits import Input
-    from gossamer.codegen.program import Target
+def _export(kind: Kind, source: Any, out: Path, given: Mapping[str, Any], listener: Listener) -> Written:
+    """Write what was given as an object to a file, and export that."""
+    from gossamer._exporting.options import Kind, export_source
 
-    choices = {
-        "weights": (8, 4, 2, 1),
-        "cores": (1, 2),
-        "target": tuple(Target),
-        "input": tuple(Input),
-        "layout": tuple(Layout),
-    }
-    given = {}
-    for key, value in options.items():
-        if not any(key in taken for taken in _TAKES.values()):
-            raise TypeError(f"export() got an unexpected keyword argument {key!r}")
-        if value is None or value is False or (key in _DEFAULTS and value == _DEFAULTS[key]):
-            continue
-        if kind == _RUN and key in _FILES:
-            raise GossamerError("does not apply to a run", key, "export the run without it, then its .tflite with it")
-        if key not in _TAKES[kind]:
-            raise GossamerError(f"does not apply to {kind}", key, f"its options are {', '.join(_TAKES[kind])}")
-        if key in choices and value not in choices[key]:
-            raise GossamerError(f"{value!r} is not allowed", key, f"choose one of {', '.join(map(str, choices[key]))}")
-        if key == "samples" and not (isinstance(value, Integral) and 1 <= int(value) <= _SAMPLES_MOST):
-            raise GossamerError(f"{value!r} is not allowed", key, f"give a whole number from 1 to {_SAMPLES_MOST:,}")
-        if key in ("camera", "boxes") and not isinstance(value, str):
-            raise GossamerError(f"{value!r} is not allowed", key, 'give a string, as in camera="0..1", boxes="fomo"')
-        if key == "stream_rows" and not isinstance(value, Integral):
-            raise GossamerError(f"{value!r} is not allowed", key, "give a whole number")
-        if key in ("integer_ends", "split", "stream", "weights_file") and value is not True:
-            raise GossamerError(f"{value!r} is not allowed", key, "give True or False")
-        given[key] = value
-    return given
-
-
-def _export(kind: str, source: Any, out: Path, given: Mapping[str, Any], listener: Listener) -> Written:
-    if kind == _EXPERIMENT:
-        return _export_experiment(source, out, given.get("set"), listener)
-    options = _DEFAULTS | dict(given)
-    if kind == _RUN:
-        from gossamer._exporting.runs import quantize_run
-
-        folder = source.folder if isinstance(source, Run) else source
-        return quantize_run(folder, out, **{"node": None, **options}, listener=listener)
+    if kind is Kind.EXPERIMENT:
+        files = as_files(source, given.get("set"))
+        if files.others:
+            what = "the exported experiment.toml cannot refer to arrays, models or classes that only this program has"
+            raise GossamerError(what, "source", "run it, then export the experiment.toml in the run's folder")
+        with written(files) as (path, _):
+            return export_source(kind, path, out, {"set": overrides(given.get("set"))}, listener)
     with _scratch() as scratch:
-        options = {key: _as_option(key, value, scratch) for key, value in options.items()}
-        if kind == _TREES:
-            from gossamer._exporting.forests import ForestRequest, export_forest
-
-            return export_forest(ForestRequest(source, out, **options), listener)
-        from gossamer._exporting.networks import ModelRequest, export_model
-
-        bits = int(options.pop("weights", 8))
-        model = _as_file(source, scratch)
-        origin = ("PyTorch", source.run) if isinstance(source, TorchModel) else None
-        return export_model(ModelRequest(model, out, weight_bits=bits, origin=origin, **options), listener)
-
-
-def _export_experiment(source: Any, out: Path, options: Mapping[str, Any] | None, listener: Listener) -> Written:
-    from gossamer._exporting.experiments import export_experiment
-
-    files = as_files(source, options)
-    if files.others:
-        what = "the exported experiment.toml cannot refer to arrays, models or classes that exist only in this program"
-        raise GossamerError(what, "source", "run it, then export the experiment.toml in the run's folder")
-    with written(files) as (path, _):
-        return export_experiment(path, overrides(options), out, listener)
+        options = {key: _as_option(key, value, scratch) for key, value in given.items()}
+        if isinstance(source, TorchModel):
+            options["origin"] = ("PyTorch", source.run)
+        if kind is Kind.NETWORK:
+            source = _as_file(source, scratch)
+        return export_source(kind, source.folder if isinstance(source, Run) else source, out, options, listener)
 
 
 @contextmanager

@@ -87,7 +87,7 @@ class DataSection(Section):
     """The samples, and how they are split among the nodes. Give either `set` or `file`."""
 
     set: Word | None = None
-    """Name of a built-in data set. `gossamer data list` shows them."""
+    """Name of a built-in data set. `gossamer experiment data list` shows them."""
     file: _OneOrMore = None
     """Your data file, relative to the experiment file. Parquet, LEAF, CIFAR and boxes can be a list of files."""
     format: Literal[

@@ -18,7 +18,7 @@ from gossamer.spec.constants import Front
 
 STORED_BACKBONE: Final = "backbone.tflite"  # in the folder of a fleet
 _MEAN_OF_MAX: Final = 64
-_MAKE: Final = "`gossamer backbone` makes one"
+_MAKE: Final = "`gossamer fleet backbone` makes one"
 _KINDS: Final = {kind.name.lower(): front_class(kind) for kind in Front}
 # A dump names the file's content, so that a copy equals the original and an edited file does not.
 _File = Annotated[InstanceOf[Backbone], PlainSerializer(lambda file: f"{file.name} (CRC {file.crc:08x})")]

@@ -53,7 +53,7 @@ def other_choices(section: str, given: Any, mend: str) -> str:
         return f"{mend}; {own}"
     if close := get_close_matches(str(given).lower(), METHODS, 1, 0.8):
         mend = f"{mend.partition('; did you mean')[0]}; did you mean {close[0]!r}?"
-    return f"{mend}; {own}; or one of `gossamer methods`"
+    return f"{mend}; {own}; or one of `gossamer experiment methods`"
 
 
 def _method_or_source(text: str) -> str:

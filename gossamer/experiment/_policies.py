@@ -166,7 +166,7 @@ class LocalPolicy(_Policy):
 class RulesPolicy(_Policy, OwnRules):
     """A published method, or a policy from your own rule file, such as `"one_peer.py:OnePeer"`.
 
-    The class can declare further options. `gossamer methods NAME` lists those of a published method.
+    The class can declare further options. `gossamer experiment methods NAME` lists those of a published method.
     """
 
     name: PolicySource

@@ -1,4 +1,4 @@
-"""Predict and measure the instructions of a node's phases, and fit the cost table: `gossamer calibrate`."""
+"""Predict and measure the instructions of a node's phases, and fit the cost table: `gossamer board calibrate`."""
 
 from __future__ import annotations
 

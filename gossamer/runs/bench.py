@@ -126,7 +126,7 @@ def known_boards(request: BenchRequest, nodes: int) -> Mapping[int, str]:
 
     wanted = wanted_boards(request)
     for path in missing_ports(request.ports):
-        raise RunError("does not exist", path, "list the boards with: gossamer boards")
+        raise RunError("does not exist", path, "list the boards with: gossamer board list")
     names = [name for node, name in wanted.items() if node < nodes]
     if request.flash and (len(names) < nodes or any(map(as_mac, names))):
         tell_apart(names, request.ports)

@@ -1,4 +1,4 @@
-"""Draw schedules of faults, and vary them: what `gossamer worst` searches among."""
+"""Draw schedules of faults, and vary them: what `gossamer experiment worst` searches among."""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ F64 = NDArray[np.float64]
 
 STANDARD: Final = Path(__file__).with_name("table.json")
 _FORMAT: Final = 1
-_MEND: Final = "regenerate it with: gossamer calibrate --fit"
+_MEND: Final = "regenerate it with: gossamer board calibrate --fit"
 _FLOOR: Final = 2000.0  # instructions below which an error counts as if of this many
 
 

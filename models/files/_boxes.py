@@ -129,7 +129,9 @@ def _as_labelled(opened: Image, least: int, image: Annotated, listing: Listing) 
     if image.frame is not None and _in_proportion(image.frame, stored) and not _in_proportion(image.frame, upright):
         listing.note("EXIF rotation is ignored where the declared size is that of the stored pixels", image.path.name)
         return opened, stored
-    listing.note("images with EXIF rotation are turned upright; check the boxes with `data show`", image.path.name)
+    listing.note(
+        "images with EXIF rotation are turned upright; check the boxes with `experiment data show`", image.path.name
+    )
     return ImageOps.exif_transpose(opened), upright
 
 

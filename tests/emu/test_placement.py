@@ -56,7 +56,7 @@ def test_a_small_model_takes_ram_only_within_the_limit() -> None:
         ("--target esp32s3 --fast-bytes -1", "not a number of bytes"),
         ("--fast-bytes 8k", "add --target esp32s3"),
         ("--cores 2", "two cores need an operating system"),
-        ("--target esp32s3 --cores 3", "give 1 or 2"),
+        ("--target esp32s3 --cores 3", "--cores: 3 is not allowed"),
         ("--target esp32s3 --sdkconfig sdkconfig", "add --target esp32s3 --check"),
     ],
 )

@@ -1,4 +1,4 @@
-"""`gossamer esphome` writes one file, the same every time, and replaces only its own."""
+"""`gossamer models esphome` writes one file, the same every time, and replaces only its own."""
 
 from __future__ import annotations
 

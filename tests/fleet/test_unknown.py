@@ -13,7 +13,7 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.cli._fleet_scores import print_limits, print_scores
+from gossamer.cli._fleet import print_limits, print_scores
 from gossamer.experiment import load_fleet
 from gossamer.fleet._events import Outcome
 from gossamer.fleet._status import requests_of

@@ -20,10 +20,10 @@ from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import MinMaxScaler, RobustScaler, StandardScaler
 
 from gossamer.cli import main
-from gossamer.cli._forest import is_forest
 from gossamer.codegen.forests import check
 from gossamer.codegen.forests.branches import can_branch
 from gossamer.codegen.forests.export import compile_source, export_forest
+from gossamer.codegen.forests.files import holds_trees
 from gossamer.codegen.forests.layout import BYTES, HALVES, WIDE, Format
 from gossamer.codegen.forests.plan_page import forest_page
 from gossamer.codegen.forests.program import ForestProgram, ForestSettings, Layout
@@ -357,7 +357,7 @@ def test_votes_of_other_models_are_refused(forest: Path, capsys: pytest.CaptureF
     numbers = save(ensemble.RandomForestRegressor(2).fit(*PATIENTS))()
     for model in numbers, str(SAMPLES / "xgboost_three.json"), "a.tflite":
         assert main(["codegen", model, "--votes", "--check"]) == 2
-        assert ("--votes is for trees" if model == "a.tflite" else "leave out --votes") in capsys.readouterr().err
+        assert ("--votes: does not apply" if model == "a.tflite" else "leave out --votes") in capsys.readouterr().err
     assert not Path("generated").exists()
 
 
@@ -378,7 +378,7 @@ def test_content_tells_the_library(sample: str, name: str, tmp_path: Path) -> No
 @pytest.mark.parametrize("name", ["a.model", "a.bin"])
 def test_a_tflite_model_may_have_such_a_name(name: str, tmp_path: Path) -> None:
     (tmp_path / name).write_bytes(b"\x80\x04\0\0TFL3")
-    assert not is_forest(tmp_path / name)
+    assert not holds_trees(tmp_path / name)
 
 
 @pytest.mark.parametrize(("x", "lost"), [([0, 1, 2, 3], 0), ([0.1, 0.2, 0.3, 0.4], 2), ([0, 100, 200, 300], 2)])

@@ -1,4 +1,4 @@
-"""Build measure_here.c: the program of `gossamer boards --check`, for this machine."""
+"""Build measure_here.c: the program of `gossamer board list --check`, for this machine."""
 
 from __future__ import annotations
 

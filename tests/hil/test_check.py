@@ -1,4 +1,4 @@
-"""`gossamer boards --check`, on a loader behind a pty that lets the firmware's own program run on this machine."""
+"""`gossamer board list --check`, on a loader behind a pty that lets the firmware's own program run on this machine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`gossamer flash` and `gossamer selftest` as users type them, with loaders of ours behind ptys."""
+"""`gossamer board flash` and `gossamer board selftest` as users type them, with loaders of ours behind ptys."""
 
 from __future__ import annotations
 

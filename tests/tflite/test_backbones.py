@@ -1,4 +1,4 @@
-"""`gossamer backbone`: finding and checking the source, and the features against the originals'."""
+"""`gossamer fleet backbone`: finding and checking the source, and the features against the originals'."""
 
 from __future__ import annotations
 
@@ -127,7 +127,7 @@ def test_words_stream_like_the_original(options: list[str], embedding: Path, cap
         ("words timm/resnet18.a1_in1k", "nor a known model for words"),
         ("pictures", "have no mobilenet_v1_0.25_128_quant.tflite"),
         ("pictures package", "has no mobilenet_v1"),
-        (f"pictures package/{IN_WHEEL}", "run `gossamer backbone words`"),
+        (f"pictures package/{IN_WHEEL}", "run `gossamer fleet backbone words`"),
         ("words package -o speech.bin", "does not end in .tflite"),
         (f"words package -o package/{IN_WHEEL}", "will not replace it"),
         ("words package --calibrate nowhere", "no such file or folder"),

@@ -270,10 +270,10 @@ def test_the_command_line(model: Path, tmp_path: Path, capsys: pytest.CaptureFix
     written = (tmp_path / "out" / "net.c").read_text()
     for wrong, message in (
         (["--ram-limit", "2x"], "'2x' is not a number of bytes; write it as 65536, 64k or 2M"),
-        (["--weights", "3"], "--weights is 8, 4, 2 or 1"),
+        (["--weights", "3"], "--weights: 3 is not allowed"),
         (["--psram"], "--psram: needs to know how much of the arena stays in internal RAM; add --ram-limit"),
         (["--name", "a-b"], "is not a valid prefix for C functions"),
-        (["--set", "train.lr=1"], "--set is for an experiment's .toml"),
+        (["--set", "train.lr=1"], "--set: does not apply"),
         (
             ["--data", str(model)],
             "--data: only measures the accuracy lost to fewer weight bits; add --weights 4, 2 or 1",
@@ -284,7 +284,7 @@ def test_the_command_line(model: Path, tmp_path: Path, capsys: pytest.CaptureFix
         assert message in capsys.readouterr().err
     assert (tmp_path / "out" / "net.c").read_text() == written, "a refused command writes nothing"
     assert main(["codegen", "examples/digits_gist.toml", "--weights", "4", "-o", str(tmp_path / "none")]) == 2
-    assert "--weights is for a .tflite model" in capsys.readouterr().err
+    assert "--weights: does not apply" in capsys.readouterr().err
     (tmp_path / "cut.tflite").write_bytes(model.read_bytes()[:200])
     assert main(["codegen", str(tmp_path / "cut.tflite"), "-o", str(tmp_path / "none")]) == 2
     assert len(capsys.readouterr().err.splitlines()) == 1 and not (tmp_path / "none").exists()

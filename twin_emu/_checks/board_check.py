@@ -1,4 +1,4 @@
-"""Do `gossamer boards --check` with the chip of Espressif's esp-emu: its control channel flashes and resets it."""
+"""Do `gossamer board list --check` with the chip of Espressif's esp-emu: its control channel flashes and resets it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Build the program of `gossamer bench`, and compare what a board reports with the cycle model's prediction."""
+"""Build the program of `gossamer board bench`, and compare what a board reports with the cycle model's prediction."""
 
 from __future__ import annotations
 

@@ -98,7 +98,7 @@ class Report:
             yield f"{'':<5}{name:<{width + 30}}{cycles:>12,}{cycles / total:>8.1%}"
         if self.program.arena.peak_bytes > DATA_RAM_BYTES:
             yield "The arena does not fit into internal RAM, so these times are too short: add --psram and --ram-limit."
-        yield "No board has confirmed these times; expect an error of about 10 %. `gossamer bench` measures your board."
+        yield "No board has confirmed these times; expect an error of about 10 %. `gossamer board bench` measures them."
 
     def _named(self, board: Board) -> str:
         return f"{board}, tensors in {board.psram} PSRAM" if self.program.psram.peak_bytes else str(board)

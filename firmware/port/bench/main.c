@@ -1,5 +1,5 @@
-/* The program of `gossamer bench`: times short sequences of instructions and the layers of a model, and writes the
-   numbers as lines of hexadecimal words. It runs on a board, on QEMU and, for the prediction, on the cycle model.
+/* The program of `gossamer board bench`: times short sequences of instructions and the layers of a model, and writes
+   the numbers as lines of hexadecimal words. It runs on a board, on QEMU and, for the prediction, on the cycle model.
 
    "job.h" is as for firmware/port/xtensa_infer/main.c. "bench.h" defines BENCH_MARKS, BENCH_PROBES, and BENCH_ON_BOARD
    as 0 or 1. */

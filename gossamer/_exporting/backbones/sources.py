@@ -146,7 +146,7 @@ def _recognize(path: Path, sources: list[Source]) -> Found:
     digest = hashlib.sha256(content).hexdigest()
     for source in SOURCES:
         if source.sha256 == digest and source.kind != kind:
-            raise GossamerError(f"is {source.name}", str(path), f"run `gossamer backbone {source.kind}`")
+            raise GossamerError(f"is {source.name}", str(path), f"run `gossamer fleet backbone {source.kind}`")
     for source in sources:
         if source.sha256 == digest or (source is MOBILENET_V3 and timm.is_mobilenet_v3(content, str(path))):
             return Found(source, str(path), content, digest)

@@ -1,4 +1,4 @@
-"""Declare what is for boards alone: `boards`, `flash`, `monitor`, `selftest`."""
+"""Declare `gossamer board`."""
 
 from __future__ import annotations
 
@@ -6,7 +6,10 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Desk, ExperimentFile, Json, Overrides, Ports
+from gossamer.cli._options import PARTED_EXIT, Commands, Desk, ExperimentFile, Json, Overrides, Ports
+from gossamer.cli.groups import exporting, running
+
+app = typer.Typer(cls=Commands, name="board", help="List, flash, test and measure boards.", rich_markup_mode=None)
 
 
 def boards_(
@@ -117,3 +120,8 @@ def selftest(
         raise typer.BadParameter("--machine is for an emulator: leave out --port")
     if not examine(port, clock_mhz, machine):
         raise typer.Exit(PARTED_EXIT)
+
+
+app.command("list")(boards_)
+for _command in (monitor, running.build, flash, selftest, exporting.bench, running.calibrate):
+    app.command()(_command)

@@ -1,4 +1,4 @@
-"""Declare `gossamer data`."""
+"""Declare `gossamer experiment data`."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
-"""Declare what turns models and experiments into C: `codegen`, `quantize-run`, and `bench`, which times it."""
+"""Declare what turns models and experiments into C: `codegen`, and `board bench`, which times it."""
 
 from __future__ import annotations
 
-from collections.abc import Set
 from pathlib import Path
 from typing import Annotated
 
@@ -10,15 +9,23 @@ import typer
 
 from gossamer.cli._options import PARTED_EXIT, Feature, ForestLayout, Json, ModelTarget, Overrides, Target
 
+Node = Annotated[
+    int | None,
+    typer.Option(
+        help="Runs only: the node whose weights are exported, and whose data calibrates them [default: the first].",
+        show_default=False,
+    ),
+]
+
 
 def codegen(
     context: typer.Context,
     source: Annotated[
         Path | None,
         typer.Argument(
-            metavar="MODEL|EXPERIMENT.toml",
+            metavar="MODEL|RUN|EXPERIMENT.toml",
             help="A .tflite model (also as a C array), an .onnx model, a Keras model (.keras, .h5), a tree ensemble"
-            " (.joblib, or a file saved by XGBoost or LightGBM), or an experiment file.",
+            " (.joblib, or a file saved by XGBoost or LightGBM), a run folder, or an experiment file.",
             show_default=False,
         ),
     ] = None,
@@ -178,78 +185,31 @@ def codegen(
             show_default=False,
         ),
     ] = None,
+    node: Node = None,
 ) -> None:
-    """Compile a model or an experiment to C.
+    """Compile a model, a run's result or an experiment to C.
 
-    The model can be a neural network (TensorFlow Lite, ONNX, Keras) or a tree ensemble. The exit code is 1 if a check
-    fails.
+    The model can be a neural network (TensorFlow Lite, ONNX, Keras) or a tree ensemble. From a run folder, a node's
+    trained model is exported as int8 .tflite and C. The exit code is 1 if a check fails.
     """
-    from gossamer.cli import _codegen, _forest
+    given = {key.rstrip("_"): value for key, value in locals().items() if _is_typed(context, key)}
+    from gossamer.cli import _codegen
 
     if json_ and (operators or cut == ["list"]):
         raise typer.BadParameter("--json reports an export, not a list")
     if operators:
         _codegen.print_operators()
-        return
-    if source is None:
-        raise typer.BadParameter("name a .tflite model or an experiment's .toml")
-    if weights not in (8, 4, 2, 1):
-        raise typer.BadParameter("--weights is 8, 4, 2 or 1")
-    is_experiment = source.suffix == ".toml"
-    if not is_experiment:
-        _refuse_given(context, {"set_"}, "an experiment's .toml")
-    if _forest.is_forest(source):
-        _refuse_given(context, context.params.keys() - _forest.PARAMETERS, "a .tflite model")
-        from gossamer._exporting.forests import ForestRequest, export_forest
-
-        types = input_.value, layout.value
-        data = samples_file or data
-        wanted = ForestRequest(source, out, name, *types, flash_limit, plan, data, check_, samples, target.value, votes)
-        if not export_forest(wanted, _codegen.CONSOLE).equal:
-            raise typer.Exit(PARTED_EXIT)
-        return
-    _refuse_given(context, _forest.OWN, "trees")
-    if is_experiment:
-        if cores == 2:
-            raise typer.BadParameter("--cores is for a .tflite model under ESP-IDF: a node computes on one core")
-        _refuse_given(context, context.params.keys() - {"source", "out", "set_"}, "a .tflite model")
-        from gossamer._exporting.experiments import export_experiment
-
-        export_experiment(source, set_ or [], out, _codegen.CONSOLE)
-        return
-    if cut == ["list"]:
-        _codegen.print_cuts(source)
-        return
-    request = _codegen.ModelRequest(
-        source,
-        out,
-        name,
-        weights,
-        ram_limit,
-        flash_limit,
-        psram,
-        with_core,
-        plan,
-        data,
-        check_,
-        layers,
-        samples,
-        target.value,
-        quantize,
-        cut=tuple(cut or ()),
-        integer_ends=integer_ends,
-        split=split,
-        stream=stream,
-        stream_rows=stream_rows,
-        fast_bytes=fast_bytes,
-        cores=cores,
-        sdkconfig=sdkconfig,
-        weights_file=weights_file,
-        camera=camera,
-        boxes=boxes,
-    )
-    if not _codegen.export_model(request, as_json=json_):
+    elif source is None:
+        raise typer.BadParameter("name a model file, a run folder or an experiment's .toml")
+    elif not _codegen.export(source, out, given, samples_file, as_json=json_):
         raise typer.Exit(PARTED_EXIT)
+
+
+def _is_typed(context: typer.Context, parameter: str) -> bool:
+    """Tell whether the command line gives an option that says how to export."""
+    source = context.get_parameter_source(parameter)
+    is_option = parameter not in ("source", "samples_file", "out", "json_")
+    return is_option and source is not None and source.name == "COMMANDLINE"
 
 
 def bench(
@@ -277,31 +237,17 @@ def bench(
         raise typer.Exit(PARTED_EXIT)
 
 
-def _refuse_given(context: typer.Context, names: Set[str], what: str) -> None:
-    """Refuse options that would be ignored. Raises BadParameter."""
-    for parameter in context.command.params:
-        source = context.get_parameter_source(parameter.name or "")
-        if parameter.name in names and source is not None and source.name == "COMMANDLINE":
-            raise typer.BadParameter(f"{parameter.opts[0]} is for {what}")
-
-
 def quantize_run(
     run: Annotated[Path, typer.Argument(metavar="RUN", help="The run folder.", show_default=False)],
     out: Annotated[Path, typer.Option("--out", "-o", metavar="DIR", help="Output folder.")] = Path("generated"),
     name: Annotated[str, typer.Option(help="Prefix of the generated files and functions.")] = "model",
-    node: Annotated[
-        int | None,
-        typer.Option(
-            help="Node whose weights are exported, and whose data is used for calibration [default: the first].",
-            show_default=False,
-        ),
-    ] = None,
+    node: Node = None,
     check_: Annotated[
         bool, typer.Option("--check", help="Compare the generated C with TensorFlow Lite Micro on random inputs.")
     ] = False,
     target: ModelTarget = Target.PORTABLE,
 ) -> None:
-    """Export a node's trained model as int8 .tflite and C."""
+    """Export a node's trained model, as `gossamer codegen RUN` does."""
     from gossamer._exporting.runs import quantize_run as quantize
     from gossamer.cli._codegen import CONSOLE
 

@@ -9,9 +9,6 @@ from typing import Annotated
 import typer
 
 from gossamer.cli._options import PARTED_EXIT, Commands, Json, Overrides, Seeds
-from gossamer.cli.groups._fleet_answer import answer_fleet
-from gossamer.cli.groups._fleet_build import build_fleet
-from gossamer.cli.groups._fleet_update import update_fleet
 
 app = typer.Typer(
     cls=Commands,
@@ -30,6 +27,9 @@ Name = Annotated[
     str | None,
     typer.Option(help="The value of `run` in the boards' NVS [default: the fleet's name].", show_default=False),
 ]
+Seconds = Annotated[
+    int | None, typer.Option(min=1, help="Stop after this many seconds [default: at Ctrl-C].", show_default=False)
+]
 RunFolder = Annotated[
     Path | None,
     typer.Option("--out", "-o", metavar="DIR", help="The run folder [default: a folder in runs/].", show_default=False),
@@ -41,6 +41,13 @@ class Machine(StrEnum):
 
     HERE = "here"
     EMU = "emu"
+
+
+class Sense(StrEnum):
+    """What a backbone reads."""
+
+    WORDS = "words"
+    PICTURES = "pictures"
 
 
 @app.command("try")
@@ -157,14 +164,90 @@ def import_traces(
 
     `fleet try` and `fleet build` read these traces.
     """
-    from gossamer.cli._fleet_traces import print_imported
+    from gossamer.cli._fleet_owner import print_imported
     from gossamer.fleet._importing.command import ImportRequest
 
     print_imported(ImportRequest(recordings, out, fleet, set_ or [], boards, untaught, labels, judged, class_ or []))
 
 
-app.command("build")(build_fleet)
-app.command("update")(update_fleet)
+@app.command("build")
+def build_fleet(
+    fleet: Annotated[Path, typer.Argument(metavar="FLEET.toml", help="The fleet file.", show_default=False)],
+    boards: Annotated[
+        int | None, typer.Option(min=1, max=65534, help="Number of boards [default: as in the previous build, or 2].")
+    ] = None,
+    out: Annotated[Path, typer.Option("--out", "-o", metavar="DIR", help="Output folder.")] = Path("out"),
+    flash_mb: Annotated[
+        int | None,
+        typer.Option(metavar="4|8", help="Flash size of the boards in MB [default: as in the previous build, or 4]."),
+    ] = None,
+    set_: Overrides = None,
+    replace: Annotated[
+        bool, typer.Option("--replace", help="Replace the previous image even if flashed boards would lose data.")
+    ] = False,
+    rescale: Annotated[
+        bool,
+        typer.Option("--rescale", help="Recompute the feature scaling from the traces. Boards lose their samples."),
+    ] = False,
+    new_key: Annotated[
+        bool, typer.Option("--new-key", help="Generate a new key. Boards are locked out until they are flashed again.")
+    ] = False,
+) -> None:
+    """Write the files to flash onto the boards.
+
+    These are the partition table, the fleet's image, and one identity per board.
+    """
+    from gossamer.cli._fleet_owner import build_partitions
+
+    if flash_mb not in (None, 4, 8):
+        raise typer.BadParameter("--flash-mb is 4 or 8")
+    build_partitions(fleet, set_ or [], boards, out, flash_mb, replace=replace, rescale=rescale, new_key=new_key)
+
+
+@app.command("update")
+def update_fleet(
+    built: Built,
+    broker: Annotated[
+        str | None, typer.Option(metavar="URI", help="The boards' MQTT broker, as mqtt[s]://[USER@]HOST[:PORT].")
+    ] = None,
+    name: Name = None,
+    first: Annotated[
+        int, typer.Option(min=0, help="How many boards try the release before the others: those with most samples.")
+    ] = 1,
+    node: Annotated[
+        list[int] | None, typer.Option(min=0, help="Number of a board that tries it first. Can be repeated.")
+    ] = None,
+    tolerance: Annotated[
+        int | None,
+        typer.Option(
+            min=0, max=100, help="Points of accuracy that such a board may lose without rolling back [default: 5]."
+        ),
+    ] = None,
+    anew: Annotated[bool, typer.Option("--anew", help="Send it even if boards lose weights or samples.")] = False,
+    to: Annotated[
+        int | None, typer.Option(min=1, metavar="RELEASE", help="Go back to a release, under a new number.")
+    ] = None,
+    cable: Annotated[
+        bool, typer.Option("--cable", help="Write a file to flash onto one board (--node), which passes it on.")
+    ] = False,
+    list_: Annotated[bool, typer.Option("--list", help="List the releases, their parents and what differs.")] = False,
+    timeout: Annotated[float, typer.Option(min=0.1, help="Seconds to wait for a board that makes no progress.")] = 60,
+) -> None:
+    """Send the newest release to running boards.
+
+    One board tries it first, and rolls back if it gets less accurate. Then the others get it.
+    """
+    from gossamer.cli._fleet_owner import list_releases, update_boards
+    from gossamer.fleet._releases.rollout import Plan
+
+    if (broker is not None) + cable + list_ != 1:
+        raise typer.BadParameter("give one of --broker, --cable and --list")
+    if cable and len(node or []) != 1:
+        raise typer.BadParameter("--cable needs one --node: the board that you will flash")
+    if list_:
+        list_releases(built)
+    else:
+        update_boards(built, broker, name, to, Plan(first, node or [], tolerance, anew, timeout))
 
 
 @app.command("replay")
@@ -200,9 +283,7 @@ def watch_fleet(
         Path | None,
         typer.Option(metavar="DIR", help="Like --out, but also save the boards' journals.", show_default=False),
     ] = None,
-    seconds: Annotated[
-        int | None, typer.Option(min=1, help="Stop after this many seconds [default: at Ctrl-C].", show_default=False)
-    ] = None,
+    seconds: Seconds = None,
 ) -> None:
     """Monitor running boards through their MQTT broker.
 
@@ -245,14 +326,41 @@ def fetch_fleet(
 ) -> None:
     """Download the boards' trained models.
 
-    The result is a run folder for `report`, `compare` and `quantize-run`.
+    The result is a run folder for `report`, `compare` and `codegen`.
     """
     from gossamer.cli._fleet_owner import fetch_boards
 
     fetch_boards(built, broker, name, node or [], out, timeout)
 
 
-app.command("answer")(answer_fleet)
+@app.command("answer")
+def answer_fleet(
+    built: Built,
+    broker: Broker,
+    model: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="FILE",
+            help="Answer with this model: a folder of `fit`, a .tflite or .onnx file, or the tail of the backbone.",
+            show_default=False,
+        ),
+    ] = None,
+    person: Annotated[
+        bool, typer.Option("--person", help="Ask a person, in this terminal and in Home Assistant.")
+    ] = False,
+    name: Name = None,
+    seconds: Seconds = None,
+) -> None:
+    """Answer the questions of unsure boards.
+
+    This works for fleets with `ask` under [fleet]. With both --model and --person, the model answers at once, and the
+    person can correct it.
+    """
+    from gossamer.cli._fleet_owner import answer_boards
+
+    if model is None and not person:
+        raise typer.BadParameter("say who answers: --model FILE, --person, or both")
+    answer_boards(built, broker, name, model, person=person, seconds=seconds)
 
 
 @app.command("forget")
@@ -269,7 +377,7 @@ def forget_fleet(
 
     This works for fleets with model.kind = "examples", whose boards share their samples.
     """
-    from gossamer.cli._fleet_forget import forget_board
+    from gossamer.cli._fleet_owner import forget_board
 
     forget_board(built, board, broker, name, timeout)
 
@@ -292,3 +400,45 @@ def announce_fleet(
     from gossamer.cli._fleet_owner import announce_boards
 
     announce_boards(built, broker, name, prefix, about_ms, remove)
+
+
+@app.command()
+def backbone(
+    kind: Annotated[
+        Sense, typer.Argument(metavar="words|pictures", help="What the backbone takes as input.", show_default=False)
+    ],
+    out: Annotated[
+        Path,
+        typer.Option(
+            "--out", "-o", metavar="FILE.tflite", help="Output file. Use FILE.zip for ESPHome.", show_default=False
+        ),
+    ],
+    source: Annotated[
+        str | None,
+        typer.Argument(
+            metavar="[SOURCE]",
+            help="The pretrained file, or a folder that contains it. For words: the wheel of openwakeword 0.5.1. For"
+            " pictures: mobilenet_v1_0.25_128_quant.tflite from google-coral/test_data, or the hub name"
+            " timm/resnet18.a1_in1k or timm/mobilenetv3_small_050.lamb_in1k. By default, the current folder and"
+            " the installed packages are searched.",
+            show_default=False,
+        ),
+    ] = None,
+    calibrate: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="PATH",
+            help="Your own recordings or pictures, used to calibrate the int8 ranges [default: synthetic data].",
+            show_default=False,
+        ),
+    ] = None,
+) -> None:
+    """Build an int8 feature extractor from a pretrained model.
+
+    A fleet uses the result as its front end. The command verifies the SHA-256 of the source file and prints its
+    licence.
+    """
+    from gossamer._exporting.backbones.build import build_backbone
+    from gossamer.cli._codegen import CONSOLE
+
+    build_backbone(kind.value, source, out, calibrate, CONSOLE)

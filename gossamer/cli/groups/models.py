@@ -1,4 +1,4 @@
-"""Declare `gossamer models`."""
+"""Declare `gossamer models`, and `fit`, which searches for the best model within a chip's limits."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Commands
+from gossamer.cli._options import PARTED_EXIT, Commands, Jobs, Json, RayAddress, Workers, WorkersEngine
 
 app = typer.Typer(
-    cls=Commands, name="models", help="List, train and export the bundled int8 models.", rich_markup_mode=None
+    cls=Commands, name="models", help="Work with the bundled models, or export one for ESPHome.", rich_markup_mode=None
 )
 
 
@@ -23,7 +23,7 @@ ModelFolder = Annotated[Path, typer.Option("--out", "-o", metavar="DIR", help="O
 @app.command("list")
 def list_() -> None:
     """List the bundled models."""
-    from gossamer.cli._models import list_models
+    from gossamer.cli._codegen import list_models
 
     list_models()
 
@@ -31,7 +31,7 @@ def list_() -> None:
 @app.command()
 def train(name: ModelName, out: ModelFolder = Path("build")) -> None:
     """Retrain a bundled model. Needs TensorFlow."""
-    from gossamer.cli._models import train_model
+    from gossamer.cli._codegen import train_model
 
     train_model(name, out)
 
@@ -39,7 +39,7 @@ def train(name: ModelName, out: ModelFolder = Path("build")) -> None:
 @app.command()
 def quantize(name: ModelName, out: ModelFolder = Path("build")) -> None:
     """Convert the output of `train` to int8 .tflite. Needs TensorFlow."""
-    from gossamer.cli._models import quantize_model
+    from gossamer.cli._codegen import quantize_model
 
     quantize_model(name, out)
 
@@ -53,7 +53,89 @@ def export(
     ] = False,
 ) -> None:
     """Compile a bundled model to C."""
-    from gossamer.cli._models import export_zoo_model
+    from gossamer.cli._codegen import export_zoo_model
 
     if not export_zoo_model(name, out, check_):
         raise typer.Exit(PARTED_EXIT)
+
+
+@app.command()
+def esphome(
+    model: Annotated[Path, typer.Argument(metavar="MODEL.tflite", help="The int8 model.", show_default=False)],
+    out: Annotated[Path, typer.Option("--out", "-o", metavar="FILE.zip", help="Output file.", show_default=False)],
+    ram_limit: Annotated[
+        str | None,
+        typer.Option(
+            metavar="BYTES", help="Maximum arena size, such as 64k. Works as in `gossamer codegen`.", show_default=False
+        ),
+    ] = None,
+) -> None:
+    """Export an int8 model as one file for ESPHome.
+
+    ESPHome can run the model by itself, or use it as a fleet's backbone.
+    """
+    from gossamer._exporting.common import number_of_bytes
+    from gossamer._exporting.esphome import export_bundle
+
+    print(export_bundle(model, out, number_of_bytes(ram_limit, "--ram-limit")))
+
+
+def fit(
+    source: Annotated[
+        Path,
+        typer.Argument(
+            metavar="DATA|EXPERIMENT.toml|FLEET.toml|FOLDER",
+            help="A data file or built-in set, a folder with a folder of pictures per class, an experiment, a fleet"
+            " with labelled traces, or a folder with a fleet's journals.",
+            show_default=False,
+        ),
+    ],
+    out: Annotated[
+        Path | None,
+        typer.Option("--out", "-o", metavar="DIR", help="Output folder [default: runs/NAME-fit].", show_default=False),
+    ] = None,
+    ram: Annotated[
+        str | None,
+        typer.Option(
+            metavar="BYTES",
+            help="Limit on RAM, such as 16k: the arena with input and output, or what a fleet's board needs to learn.",
+            show_default=False,
+        ),
+    ] = None,
+    flash: Annotated[
+        str | None, typer.Option(metavar="BYTES", help="Limit on the int8 model's constants.", show_default=False)
+    ] = None,
+    ms: Annotated[
+        float | None,
+        typer.Option(help="Limit on one int8 inference, in milliseconds on the cycle model.", show_default=False),
+    ] = None,
+    overrides: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--set",
+            metavar="KEY=VALUE",
+            help="Set an option, such as data.label=kind or model.input=[28,28,1]. Can be repeated.",
+        ),
+    ] = None,
+    seed: Annotated[int, typer.Option(help="The same seed gives the same files.")] = 1,
+    effort: Annotated[float, typer.Option(help="Amount of work; 1 is at most about a minute on two cores.")] = 1.0,
+    boards: Annotated[int, typer.Option(help="Also train this many variants, whose votes add up.")] = 1,
+    together: Annotated[
+        bool, typer.Option("--together", help="With --boards: train shards of one model, whose logits add up.")
+    ] = False,
+    jobs: Jobs = None,
+    engine: WorkersEngine = Workers.LOCAL,
+    ray_address: RayAddress = None,
+    json_: Json = False,
+) -> None:
+    """Find the best int8 model within limits on RAM, flash and time.
+
+    It writes the model as .tflite and C, its weights, and a report. Repeat an interrupted command to continue. Given a
+    folder with a fleet's journals, it tunes the fleet's settings instead.
+    """
+    from gossamer._fitting.run import FitRequest
+    from gossamer.cli._fit import run_fit
+
+    limits = ram, flash, ms
+    where = jobs, engine.value, ray_address
+    run_fit(FitRequest(source, out, *limits, tuple(overrides or ()), seed, effort, boards, together, *where), json_)

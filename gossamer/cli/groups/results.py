@@ -7,7 +7,18 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Folders, Json, Overrides, Seeds, Tracked, Workers
+from gossamer.cli._options import (
+    PARTED_EXIT,
+    Folders,
+    Jobs,
+    Json,
+    Overrides,
+    RayAddress,
+    Seeds,
+    Tracked,
+    Workers,
+    WorkersEngine,
+)
 
 StudyOut = Annotated[
     Path | None,
@@ -116,7 +127,7 @@ def track(
     experiment: Annotated[str, typer.Option(metavar="NAME", help="Name of the MLflow experiment.")] = "gossamer",
 ) -> None:
     """Log recorded runs and their models to MLflow."""
-    from gossamer.cli._track import track_runs
+    from gossamer.cli._compare import track_runs
 
     track_runs(runs, to, experiment)
 
@@ -126,7 +137,7 @@ def logs(
     node: Annotated[int | None, typer.Option(help="Show only this node.", show_default=False)] = None,
 ) -> None:
     """Print a run's node logs and events in time order."""
-    from gossamer.cli._logs import print_logs
+    from gossamer.cli._compare import print_logs
 
     print_logs(run, node)
 
@@ -137,7 +148,7 @@ def examples(
     ] = Path(),
 ) -> None:
     """Copy the bundled examples and studies to a folder."""
-    from gossamer.cli._examples import copy_examples
+    from gossamer.cli._new import copy_examples
 
     copy_examples(out)
 
@@ -146,18 +157,9 @@ def study(
     study: Annotated[Path, typer.Argument(metavar="STUDY.toml", help="The study file.", show_default=False)],
     out: StudyOut = None,
     cache: StudyCache = None,
-    jobs: Annotated[
-        int | None, typer.Option(min=1, help="Number of parallel runs [default: one per core].", show_default=False)
-    ] = None,
-    engine: Annotated[Workers, typer.Option(help="Run on this machine's cores or on a Ray cluster.")] = Workers.LOCAL,
-    ray_address: Annotated[
-        str | None,
-        typer.Option(
-            metavar="HOST:PORT",
-            help="Address of the Ray cluster [default: a cluster on this machine].",
-            show_default=False,
-        ),
-    ] = None,
+    jobs: Jobs = None,
+    engine: WorkersEngine = Workers.LOCAL,
+    ray_address: RayAddress = None,
     track: Tracked = None,
     json_: Json = False,
     live: Annotated[bool, typer.Option("--live", help="Show the study's progress in the browser.")] = False,

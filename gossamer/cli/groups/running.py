@@ -13,6 +13,7 @@ from gossamer.cli._options import (
     Engine,
     ExperimentFile,
     Hurt,
+    Jobs,
     Json,
     Overrides,
     Ports,
@@ -156,9 +157,7 @@ def worst(
         ),
     ] = (Hurt.ACCURACY),
     seed: Annotated[int, typer.Option(help="Seed of the search. The same seed gives the same result.")] = 1,
-    jobs: Annotated[
-        int | None, typer.Option(min=1, help="Number of parallel runs [default: one per core].", show_default=False)
-    ] = None,
+    jobs: Jobs = None,
     set_: Overrides = None,
     out: Annotated[
         Path | None,

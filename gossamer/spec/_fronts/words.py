@@ -23,7 +23,7 @@ class Words(Sound):
     """Average the last outputs of a streaming speech embedding, which reads log10(power) + 2 of each mel band."""
 
     file: Backbone | None = None
-    """The speech embedding that `gossamer backbone words` writes, relative to the fleet file."""
+    """The speech embedding that `gossamer fleet backbone words` writes, relative to the fleet file."""
     mel: bool = False
     """Append the features of the front end `mel`."""
 
@@ -33,7 +33,7 @@ class Words(Sound):
     def refuses(cls, backbone: Backbone) -> str | None:
         if [size for size in backbone.shape if size > 1] == [_FRAMES, BANDS]:
             return None
-        return f"`words` needs a streaming model of {list(cls.INPUT)}; `gossamer backbone words` makes one"
+        return f"`words` needs a streaming model of {list(cls.INPUT)}; `gossamer fleet backbone words` makes one"
 
     @property
     def backbone(self) -> Backbone:

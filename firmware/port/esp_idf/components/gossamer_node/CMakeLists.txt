@@ -30,7 +30,7 @@ if(CONFIG_GOSSAMER_EMBED_CA)
     set(texts "${here}/ca.pem")
 endif()
 
-# An author's rules, as `gossamer build EXP.toml --target esp_idf -o DIR` writes them: idf.py -DGOSSAMER_RULES=DIR/rules.c build
+# An author's rules, as `gossamer board build EXP.toml --target esp_idf -o DIR` writes them: idf.py -DGOSSAMER_RULES=DIR/rules.c build
 set(rules)
 if(GOSSAMER_RULES)
     get_filename_component(rules "${GOSSAMER_RULES}" ABSOLUTE BASE_DIR "${CMAKE_SOURCE_DIR}")

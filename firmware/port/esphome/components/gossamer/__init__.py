@@ -116,7 +116,7 @@ def _add_buttons(config: ConfigType) -> ConfigType:
 
 def _check_options(config: ConfigType) -> ConfigType:
     if CONF_CAMERA in config and CONF_BACKBONE not in config:
-        raise cv.Invalid("A camera needs a `backbone`; make one with `gossamer backbone pictures -o FILE.zip`")
+        raise cv.Invalid("A camera needs a `backbone`; make one with `gossamer fleet backbone pictures -o FILE.zip`")
     if CONF_SENSORS in config and CONF_BACKBONE in config:
         raise cv.Invalid(
             "Sensors need no backbone; remove it, or run the model with `gossamer_model:`", [CONF_BACKBONE]

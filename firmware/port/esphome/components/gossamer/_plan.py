@@ -80,7 +80,7 @@ def sound_front(bundle: Bundle | None) -> Front:
         mean, gain = zip(*levels, *[_MEL_SPREAD] * tables.BANDS, *[_MEL_CHANGE] * tables.BANDS, strict=True)
         return Front("mel", *shape, mean, gain, constant)
     if bundle.shape != _SPEECH_INPUT or bundle.scaling is None:
-        raise ValueError(f"{bundle.name} is no speech embedding; make one with `gossamer backbone words -o FILE.zip`")
+        raise ValueError(f"{bundle.name} is no speech embedding; run `gossamer fleet backbone words -o FILE.zip`")
     constant.append(tables.log_mel_quantization(*bundle.input_quantization))
     return Front(
         "words", *shape, *bundle.scaling, constant, backbone_crc=bundle.crc, options={"file": "backbone.tflite"}

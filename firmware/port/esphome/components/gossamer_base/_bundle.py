@@ -1,4 +1,4 @@
-"""Read a model that `gossamer esphome` exported; gossamer/_exporting/esphome.py describes the file."""
+"""Read a model that `gossamer models esphome` exported; gossamer/_exporting/esphome.py describes the file."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from esphome.core import CORE
 from ._sources import FIRMWARE, add_sources
 
 _FORMAT: Final = 1
-_EXPORT: Final = "export it with `gossamer esphome MODEL -o FILE.zip`"
+_EXPORT: Final = "export it with `gossamer models esphome MODEL -o FILE.zip`"
 _UPDATE: Final = "comes from a newer Gossamer; update the component with `refresh: 0s` under external_components"
 _SIDE_MIN: Final = 8  # of a picture; [1, 128, 6, 1] is a window of six sensors
 # Estimates for ESPHome with Wi-Fi and its API: the static RAM that it leaves, and the flash that it takes.

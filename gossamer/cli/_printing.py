@@ -1,7 +1,8 @@
-"""Print tables for people."""
+"""Print tables and notes for people."""
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 
 
@@ -10,3 +11,8 @@ def print_table(rows: Sequence[Sequence[str]]) -> None:
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
         print("  ".join(cell.rjust(width) for cell, width in zip(row, widths, strict=True)))
+
+
+def note(text: str) -> None:
+    """Print a line to standard error, where it disturbs no program that reads the result."""
+    print(f"note: {text}", file=sys.stderr)

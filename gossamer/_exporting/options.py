@@ -1,0 +1,111 @@
+"""Check the options of `gossamer codegen` and `gossamer.export`, and pass them to the export that they are for."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from enum import StrEnum
+from numbers import Integral
+from pathlib import Path
+from typing import Any, Final
+
+from gossamer._exporting.common import Listener, Written
+from gossamer.codegen.forests.files import holds_trees
+from gossamer.codegen.forests.program import Layout
+from gossamer.codegen.forests.splits import Input
+from gossamer.codegen.program import Target
+from gossamer.errors import GossamerError
+
+
+class Kind(StrEnum):
+    """What can be exported, as messages name it."""
+
+    NETWORK = "a neural network"
+    TREES = "trees"
+    RUN = "a run"
+    EXPERIMENT = "an experiment"
+
+
+_SHARED: Final = ("name", "target", "check", "data", "flash_limit", "plan", "samples")
+_FILES: Final = ("with_core", "weights_file", "camera", "boxes")
+_CHIP: Final = ("fast_bytes", "cores", "sdkconfig")
+_REWRITING: Final = ("cut", "integer_ends", "split", "stream", "stream_rows")
+_TAKES: Final = {
+    Kind.NETWORK: (*_SHARED, "weights", "quantize", "ram_limit", "psram", "layers", *_FILES, *_REWRITING, *_CHIP),
+    Kind.TREES: (*_SHARED, "input", "layout", "votes"),
+    Kind.RUN: ("name", "target", "check", "node"),
+    Kind.EXPERIMENT: ("set",),
+}
+_DEFAULTS: Final[dict[str, Any]] = {"name": "model", "target": "portable", "check": False}
+_CHOICES: Final[dict[str, tuple[object, ...]]] = {
+    "weights": (8, 4, 2, 1),
+    "cores": (1, 2),
+    "target": tuple(Target),
+    "input": tuple(Input),
+    "layout": tuple(Layout),
+}
+_SAMPLES_MOST: Final = 100_000
+
+
+def kind_of(path: Path) -> Kind:
+    """Tell what a file or a folder holds."""
+    if path.is_dir():
+        return Kind.RUN
+    return Kind.EXPERIMENT if path.suffix == ".toml" else Kind.TREES if holds_trees(path) else Kind.NETWORK
+
+
+def checked(kind: Kind, options: Mapping[str, Any], spell: Callable[[str], str] = str) -> dict[str, Any]:
+    """Return the options that ask for something. `spell` writes an option's name as the user does.
+
+    Raises: GossamerError for an option that is wrong or would be ignored; TypeError for an unknown one.
+    """
+    given = {}
+    for key, value in options.items():
+        if not any(key in taken for taken in _TAKES.values()):
+            raise TypeError(f"export() got an unexpected keyword argument {key!r}")
+        if value is None or value is False or (key in _DEFAULTS and value == _DEFAULTS[key]):
+            continue
+        if key not in _TAKES[kind]:
+            fix = f"its options are {', '.join(map(spell, _TAKES[kind]))}"
+            if kind is Kind.RUN and key in _TAKES[Kind.NETWORK]:
+                fix = "export the run without it, then its .tflite with it"
+            raise GossamerError(f"does not apply to {kind}", spell(key), fix)
+        if fix := _fix_for(key, value):
+            raise GossamerError(f"{value!r} is not allowed", spell(key), fix)
+        given[key] = value
+    return given
+
+
+def _fix_for(key: str, value: Any) -> str:
+    """Say what to give in place of a wrong value; the text is empty for a right one."""
+    if key in _CHOICES and value not in _CHOICES[key]:
+        return f"choose one of {', '.join(map(str, _CHOICES[key]))}"
+    if key == "samples" and not (isinstance(value, Integral) and 1 <= int(value) <= _SAMPLES_MOST):
+        return f"give a whole number from 1 to {_SAMPLES_MOST:,}"
+    if key in ("camera", "boxes") and not isinstance(value, str):
+        return 'give a string, as in camera="0..1", boxes="fomo"'
+    if key == "stream_rows" and not isinstance(value, Integral):
+        return "give a whole number"
+    if key in ("integer_ends", "split", "stream", "weights_file") and value is not True:
+        return "give True or False"
+    return ""
+
+
+def export_source(kind: Kind, source: Any, out: Path, given: Mapping[str, Any], listener: Listener) -> Written:
+    """Export a path, or a fitted estimator, with checked options in the types that the command line gives them."""
+    options = _DEFAULTS | dict(given)
+    if kind is Kind.EXPERIMENT:
+        from gossamer._exporting.experiments import export_experiment
+
+        return export_experiment(source, options.get("set", ()), out, listener)
+    if kind is Kind.RUN:
+        from gossamer._exporting.runs import quantize_run
+
+        return quantize_run(source, out, **{"node": None, **options}, listener=listener)
+    if kind is Kind.TREES:
+        from gossamer._exporting.forests import ForestRequest, export_forest
+
+        return export_forest(ForestRequest(source, out, **options), listener)
+    from gossamer._exporting.networks import ModelRequest, export_model
+
+    bits, cut = int(options.pop("weights", 8)), tuple(options.pop("cut", ()))
+    return export_model(ModelRequest(source, out, weight_bits=bits, cut=cut, **options), listener)
