@@ -54,7 +54,7 @@ test-tf: ## Test what needs TensorFlow (2 GB in .venv-tf): train, quantize, and 
 	.venv-tf/bin/python -m tests.tflite.tf_corpus --seed $(TF_SEED) --count 30 --out build/corpus.zip </dev/null
 	GOSSAMER_TF_CORPUS=build/corpus.zip .venv-tf/bin/python -m pytest $(PYTEST_OPTIONS) tests/tflite/test_tf_corpus.py </dev/null
 
-test-esphome: setup-dev ## Test the ESPHome components with the real ESPHome (in .venv-esphome)
+test-esphome: setup-dev ## Test the ESPHome components with the oldest and the newest ESPHome
 	@scripts/setup esphome
 	python -m pytest $(PYTEST_OPTIONS) tests/esphome </dev/null
 
@@ -96,7 +96,7 @@ soak: setup ## Let emulated nodes run under faults for MINUTES (60), and watch m
 	python scripts/soak.py --minutes $(or $(MINUTES),60) </dev/null
 
 clean: ## Remove what make made; your runs stay
-	rm -rf .venv .venv-tf .venv-esphome build dist runs/demo-* runs/demo.html .mypy_cache .pytest_cache .ruff_cache .hypothesis
+	rm -rf .venv .venv-tf .venv-esphome .venv-esphome-newest build dist runs/demo-* runs/demo.html .mypy_cache .pytest_cache .ruff_cache .hypothesis
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 setup:
