@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Final
 
 from gossamer.errors import GossamerError
 from gossamer.experiment._explain import Finding
+from gossamer.experiment._setup import Setup
 from gossamer.spec import topology
 
 if TYPE_CHECKING:
-    from gossamer.experiment._model import Experiment
     from gossamer.rules import Program
 
 Breach = tuple[str, str] | None  # how the experiment differs, and the fix
@@ -22,7 +22,7 @@ _PUBLIC_NOISE: Final = "noise drawn from the experiment's seed protects nobody o
 @dataclass(frozen=True)
 class _Assumption:
     text: str  # completes "CLASS assumes"
-    breach: Callable[[Experiment], Breach]
+    breach: Callable[[Setup], Breach]
     is_required: bool = False  # refused without it; otherwise a warning, since failure may be what is studied
     on_boards: str | None = None  # why it cannot hold in a fleet
 
@@ -34,19 +34,19 @@ def assumed_by(program: Program) -> tuple[str, ...]:
     return tuple(name for name in names if isinstance(name, str)) if isinstance(names, tuple | list) else ()
 
 
-def unmet_requirements(experiment: Experiment) -> Iterator[Finding]:
+def unmet_requirements(experiment: Setup) -> Iterator[Finding]:
     """Find the assumptions without which the policy cannot run."""
     for what, mend in _breaches(experiment, required=True):
         yield ("policy", "name"), what, mend
 
 
-def unmet_assumptions(experiment: Experiment) -> Iterator[str]:
+def unmet_assumptions(experiment: Setup) -> Iterator[str]:
     """Warn of the other assumptions that do not hold."""
     for what, mend in _breaches(experiment, required=False):
         yield f"policy.name: {what}; {mend}"
 
 
-def unfit_for_fleets(settings: Experiment) -> Iterator[Finding]:
+def unfit_for_fleets(settings: Setup) -> Iterator[Finding]:
     """Find the first assumption that a fleet does not meet: nobody reads a board's warnings, so all are required."""
     if (program := settings.policy.program) is None:
         return
@@ -59,7 +59,7 @@ def unfit_for_fleets(settings: Experiment) -> Iterator[Finding]:
             return
 
 
-def _breaches(experiment: Experiment, required: bool) -> Iterator[tuple[str, str]]:
+def _breaches(experiment: Setup, required: bool) -> Iterator[tuple[str, str]]:
     if (program := experiment.policy.program) is None:
         return
     for name in assumed_by(program):
@@ -70,13 +70,13 @@ def _breaches(experiment: Experiment, required: bool) -> Iterator[tuple[str, str
             yield f"{program.name} assumes {assumption.text}, but {breach[0]}", breach[1]
 
 
-def _lockstep(e: Experiment) -> Breach:
+def _lockstep(e: Setup) -> Breach:
     if e.experiment.pace == "lockstep":
         return None
     return "nodes run at their own pace", 'set experiment.pace = "lockstep"'
 
 
-def _no_loss(e: Experiment) -> Breach:
+def _no_loss(e: Setup) -> Breach:
     causes = {
         "link.loss": e.link.loss,
         "link.corruption": e.link.corruption,
@@ -90,17 +90,17 @@ def _no_loss(e: Experiment) -> Breach:
     return (f"some are lost to {', '.join(named)}", "the error is permanent, so remove the cause") if named else None
 
 
-def _fixed_graph(e: Experiment) -> Breach:
+def _fixed_graph(e: Setup) -> Breach:
     if e.plan().constant and not (e.radio.on and e.field.moves):
         return None
     return "the links change", "choose a topology that stays the same"
 
 
-def _symmetric_graph(e: Experiment) -> Breach:
+def _symmetric_graph(e: Setup) -> Breach:
     return ("the topology is directed", "choose an undirected one, or push_sum") if e.plan().topology.directed else None
 
 
-def _tree(e: Experiment) -> Breach:
+def _tree(e: Setup) -> Breach:
     plan, nodes = e.plan(), e.experiment.nodes
     for graph in range(plan.graphs):
         links = plan.links(graph * plan.topology.every)
@@ -109,25 +109,25 @@ def _tree(e: Experiment) -> Breach:
     return _symmetric_graph(e)
 
 
-def _plain_sgd(e: Experiment) -> Breach:
+def _plain_sgd(e: Setup) -> Breach:
     if e.train.optimizer != "sgd":
         return f"train.optimizer is {e.train.optimizer!r}", 'set it to "sgd"'
     return (f"train.momentum is {e.train.momentum:g}", "set it to 0") if e.train.momentum else None
 
 
-def _one_step(e: Experiment) -> Breach:
+def _one_step(e: Setup) -> Breach:
     return (f"train.local_steps is {e.train.local_steps}", "set it to 1") if e.train.local_steps > 1 else None
 
 
-def _full_precision(e: Experiment) -> Breach:
+def _full_precision(e: Setup) -> Breach:
     return (f"policy.bits is {e.policy.bits}", "set it to 32, or use beer") if e.policy.bits < 32 else None
 
 
-def _liars(e: Experiment) -> Breach:
+def _liars(e: Setup) -> Breach:
     return None if e.faults.liars else ("faults.liars is 0", "raise it, or no node attacks")
 
 
-def _honest_majority(e: Experiment) -> Breach:
+def _honest_majority(e: Setup) -> Breach:
     suspects = e.own_values("policy").get("suspects", 0)
     fewest = e.experiment.nodes - 1 if e.topology.kind == "full" else min(map(len, e.plan().senders(0)))
     needed = 2 * suspects + 2
@@ -136,14 +136,14 @@ def _honest_majority(e: Experiment) -> Breach:
     return f"a node has {fewest} neighbours, not {needed}", "add links, or lower policy.suspects"
 
 
-def _shared_layers(e: Experiment) -> Breach:
+def _shared_layers(e: Setup) -> Breach:
     personal, layers = e.own_values("policy").get("personal", 0), len(e.network.blocks) - len(e.network.frozen)
     if personal < layers:
         return None
     return f"policy.personal is {personal} and the model trains {layers}", "lower it, or train more layers"
 
 
-def _secret_noise(e: Experiment) -> Breach:
+def _secret_noise(e: Setup) -> Breach:
     from gossamer.rules.methods._privacy import DELTA, epsilon
 
     if (noise := e.own_values("policy").get("noise")) is None:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
 
 from gossamer.experiment._explain import Finding
-from gossamer.experiment._learning import GroupLearning
+from gossamer.experiment._group_learning import GroupLearning
 from gossamer.experiment._section import Section
 from gossamer.spec.constants import NODE_ID_MAX
 

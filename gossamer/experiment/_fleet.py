@@ -34,8 +34,9 @@ from gossamer.experiment._free_checks import FREE_POLICIES
 from gossamer.experiment._learning import given_options
 from gossamer.experiment._load import OtherLoader, Tables, _frozen, _keys
 from gossamer.experiment._model import Experiment
-from gossamer.experiment._own_rules import complete, misplanned, selects_rules, short, split
+from gossamer.experiment._own_rules import complete, selects_rules, short, split
 from gossamer.experiment._policies import BuiltInPolicy, RulesPolicy
+from gossamer.experiment._rules_plan import misplanned
 from gossamer.experiment._section import U32_MAX, Section
 from gossamer.experiment._topologies import FileTopology, Link
 from gossamer.experiment._words import fifo_places

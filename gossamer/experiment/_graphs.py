@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
 import numpy as np
 
 from gossamer.experiment._explain import Finding, Key
 from gossamer.experiment._policies import RulesPolicy
-from gossamer.experiment._topologies import ExponentialTopology, FileTopology, TopologySection
+from gossamer.experiment._setup import Setup, graph_of
+from gossamer.experiment._topologies import FileTopology
 from gossamer.spec import topology
 from gossamer.spec.constants import PolicyKind
-from gossamer.spec.plan import Plan, Topology
-
-if TYPE_CHECKING:
-    from gossamer.experiment._model import Experiment
+from gossamer.spec.plan import Plan
 
 _BOTH_WAYS = {
     PolicyKind.SEGMENTED_GOSSIP: "asks peers for segments, and needs their answers",
@@ -23,16 +20,6 @@ _BOTH_WAYS = {
     PolicyKind.CHOCO: "needs symmetric mixing weights",
 }
 _CHOOSE = "choose a policy that only pushes, such as push_sum, or an undirected graph"
-
-
-def graph_of(section: TopologySection, nodes: int) -> Topology:
-    """Return the plan's form of [topology]."""
-    options = section.model_dump(exclude={"path"}, exclude_none=True)
-    if isinstance(section, ExponentialTopology):
-        options |= {"directed": True, "period": max(1, topology.hops(nodes)) if section.one_peer else 1}
-    if isinstance(section, FileTopology) and section.sequence:
-        options["period"] = len(section.sequence)
-    return Topology.of(**options)
 
 
 def all_arcs(plan: Plan) -> topology.Links:
@@ -62,7 +49,7 @@ def _check_links(links: Sequence[tuple[int, int]], nodes: int, at: Key) -> Itera
             yield (*at, number), f"there is no node {max(a, b)}", f"allowed 0 .. {nodes - 1}"
 
 
-def misfits(experiment: Experiment) -> Iterator[Finding]:
+def misfits(experiment: Setup) -> Iterator[Finding]:
     """Yield what the policy, the pace or the radio cannot do on the experiment's graphs."""
     graph = graph_of(experiment.topology, experiment.experiment.nodes)
     if experiment.experiment.nodes == 1 or (graph.period == 1 and not graph.directed):
@@ -92,7 +79,7 @@ def misfits(experiment: Experiment) -> Iterator[Finding]:
             return
 
 
-def unreachable(experiment: Experiment) -> list[str]:
+def unreachable(experiment: Setup) -> list[str]:
     """Warn if a directed graph, taken over all its rounds, is not strongly connected."""
     plan = experiment.plan()
     if not plan.topology.directed or plan.policy is PolicyKind.EPIDEMIC:

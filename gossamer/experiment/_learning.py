@@ -4,42 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any
 
+from gossamer.experiment._boards import BoardsSection
 from gossamer.experiment._explain import Finding, Key
-from gossamer.experiment._section import Count, Section
+from gossamer.experiment._group_learning import GroupLearning
+from gossamer.experiment._policies import PolicySection
+from gossamer.experiment._setup import Setup
 from gossamer.spec._roles import Method, Roles
 from gossamer.spec.constants import Among
 from gossamer.spec.nn._recompute import best_cuts
-
-if TYPE_CHECKING:
-    from gossamer.experiment._boards import BoardsSection
-    from gossamer.experiment._model import Experiment
-    from gossamer.experiment._policies import PolicySection
-
-
-class GroupLearning(Section):
-    """Hold the options of a group of boards that say how its nodes learn."""
-
-    recompute: bool | None = None
-    """Compute activations again in the backward pass instead of keeping them. It takes longer and gives the same
-    weights. By default, a group recomputes if it does not fit otherwise."""
-    frugal: bool | None = None
-    """Merge each frame as it arrives, which needs about a third of the memory. By default, a group is frugal if it
-    does not fit otherwise. Only for the policy `dpsgd`, without `robust` and `merge_momentum`."""
-    last_layers: Count | None = None
-    """Train only this many layers, counting those with parameters from the end, and get the others from neighbours.
-    A larger number than the model has means all. By default, a group trains as many as fit.
-    Setting it makes the group frugal."""
-    merge_among: Literal["all", "trainers"] = "all"
-    """Whose values count in the mean of a layer: those of `all` neighbours, or only of the `trainers` of that layer,
-    as in DSparse. `trainers` makes the group frugal."""
-
-    @property
-    def frugal_option(self) -> str | None:
-        """Name an option that makes the group frugal, if one is set."""
-        given = {"frugal": self.frugal, "last_layers": self.last_layers, "merge_among": self.merge_among != "all"}
-        return next((name for name, value in given.items() if value), None)
 
 
 def given_options(table: Any) -> Iterator[Key]:
@@ -73,7 +47,7 @@ def check_learning(boards: BoardsSection, policy: PolicySection) -> Iterator[Fin
             yield ("boards", at, option), f"frugal nodes merge on arrival, but {what}", f"{mend}, or remove {option}"
 
 
-def _methods(experiment: Experiment, group: GroupLearning) -> list[Method]:
+def _methods(experiment: Setup, group: GroupLearning) -> list[Method]:
     """List the methods that a group's options allow, the richest first."""
     model = experiment.network
     layers = [block.layer for block in model.trainable]
@@ -97,14 +71,14 @@ def _first_fitting(methods: Sequence[Method], memory_bytes: int, needed: Callabl
     return min(sizes, key=sizes.__getitem__, default=methods[0])
 
 
-def choose_roles(experiment: Experiment, needed: Callable[[Roles], int]) -> Roles:
+def choose_roles(experiment: Setup, needed: Callable[[Roles], int]) -> Roles:
     """Choose each group's method. `needed` returns the bytes that node 0 takes in an image with the given roles."""
     boards = experiment.boards
     chosen = [_first_fitting(_methods(experiment, it), it.profile.memory_bytes, needed) for it in boards.groups]
     return Roles(tuple((nodes, chosen[at]) for nodes, at in boards.spans() if chosen[at] != Method()))
 
 
-def describe_choices(experiment: Experiment, roles: Roles) -> Iterator[str]:
+def describe_choices(experiment: Setup, roles: Roles) -> Iterator[str]:
     """Name the groups whose memory makes them compute other weights than their options alone would."""
     boards = experiment.boards
     methods = {boards.group_of(nodes.start): method for nodes, method in roles.entries}
@@ -114,7 +88,7 @@ def describe_choices(experiment: Experiment, roles: Roles) -> Iterator[str]:
             yield f"boards[{at}]: for lack of memory on {group.profile}, the method is '{method}'"
 
 
-def describe_untrained(experiment: Experiment, roles: Roles, nodes: int) -> Iterator[str]:
+def describe_untrained(experiment: Setup, roles: Roles, nodes: int) -> Iterator[str]:
     """Tell if there are layers that start at random, and that none of the first `nodes` nodes trains."""
     if experiment.model.weights is not None or experiment.model.node_weights is not None:
         return
@@ -127,7 +101,7 @@ def describe_untrained(experiment: Experiment, roles: Roles, nodes: int) -> Iter
         )
 
 
-def why_not_frugal(experiment: Experiment, group: GroupLearning) -> str | None:
+def why_not_frugal(experiment: Setup, group: GroupLearning) -> str | None:
     """Say what keeps a group from saving memory, unless its own options do."""
     if group.frugal is False or not (obstacle := _obstacle(experiment.policy)):
         return None

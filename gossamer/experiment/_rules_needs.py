@@ -6,24 +6,24 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Final
 
 from gossamer.experiment._explain import Finding
+from gossamer.experiment._setup import Setup
 from gossamer.place import is_column_name
 from gossamer.spec.constants import LAYERS_MAX, Task
 
 if TYPE_CHECKING:
-    from gossamer.experiment._model import Experiment
     from gossamer.rules import Program
 
 _KEYS: Final = (("policy", "name"), ("schedule", "policy"))  # that name a class
 
 
-def unmet(experiment: Experiment) -> Iterator[Finding]:
+def unmet(experiment: Setup) -> Iterator[Finding]:
     """Find where the classes of an experiment and its other options do not go together."""
     yield from _misnamed_metrics(experiment)
     if experiment.policy.program is not None:
         yield from _conflicts(experiment)
 
 
-def add_core_bytes(words: dict[str, int], experiment: Experiment, fifo: int) -> None:
+def add_core_bytes(words: dict[str, int], experiment: Setup, fifo: int) -> None:
     """Add to the words of an image what the core keeps behind the memory of the class of [policy] (SPEC.md 14.4)."""
     program = experiment.policy.program
     assert program is not None
@@ -33,7 +33,7 @@ def add_core_bytes(words: dict[str, int], experiment: Experiment, fifo: int) -> 
         words["rules_policy_scratch"] += 2 * 4 * experiment.train.batch * experiment.network.classes
 
 
-def _conflicts(experiment: Experiment) -> Iterator[Finding]:
+def _conflicts(experiment: Setup) -> Iterator[Finding]:
     """Find the options that the class of [policy] would silently ignore, and what it needs but does not get."""
     policy: Any = experiment.policy
     program: Program = policy.program
@@ -56,7 +56,7 @@ def _conflicts(experiment: Experiment) -> Iterator[Finding]:
         yield ("policy", "name"), what, "use other rules, or another train.task"
 
 
-def _misnamed_metrics(experiment: Experiment) -> Iterator[Finding]:
+def _misnamed_metrics(experiment: Setup) -> Iterator[Finding]:
     """Find the kept fields that cannot be columns of the metrics."""
     room = 2 * (LAYERS_MAX - len(experiment.network.trainable))  # in METRICS (SPEC.md 14.4)
     taken: set[str] = set()
@@ -77,7 +77,7 @@ def _misnamed_metrics(experiment: Experiment) -> Iterator[Finding]:
             taken.add(field)
 
 
-def metrics_of(experiment: Experiment) -> dict[str, str]:
+def metrics_of(experiment: Setup) -> dict[str, str]:
     """Return the kept fields that are metrics with their types, in the order of METRICS."""
     programs = [getattr(experiment, name).program for name, _ in _KEYS]
     return {field: kind for program in programs if program for field, kind in program.metrics.items()}

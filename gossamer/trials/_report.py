@@ -9,7 +9,7 @@ from html import escape
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment._own_rules import rules_warnings
+from gossamer.experiment._rules_plan import rules_warnings
 from gossamer.report import COLORS, SCRIPT, Series, document, size
 from gossamer.report._chart import measured_chart, scale_note, score_chart, spread
 from gossamer.report._extra import extra_charts

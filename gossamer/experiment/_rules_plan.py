@@ -1,0 +1,114 @@
+"""Plan the memory, messages and image words of an experiment's rule classes, and warn about their use."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from gossamer.experiment._assumptions import unmet_assumptions, unmet_requirements
+from gossamer.experiment._explain import Finding
+from gossamer.experiment._own_rules import TAGS, OwnRules
+from gossamer.experiment._rules_needs import add_core_bytes, unmet
+from gossamer.experiment._setup import Setup
+from gossamer.spec.constants import RULES_OPTIONS_MAX, RULES_WORDS
+
+if TYPE_CHECKING:
+    from gossamer.rules import Plan, Program
+
+
+_EVERYBODY_MESSAGES: Final = 20  # in a round, where any node may send to any other
+_PLACES_MAX: Final = 65535
+
+
+def plan_of(experiment: Setup, name: str, peers_max: int) -> Plan:
+    """Return the memory and messages of a section's class."""
+    head = experiment.experiment
+    return getattr(experiment, name).program.plan(  # type: ignore[no-any-return]
+        experiment.own_values(name),
+        nodes=head.nodes,
+        peers=peers_max,
+        parameters=experiment.network.parameters,
+        rounds=head.rounds,
+        model=experiment.network,
+    )
+
+
+def misplanned(experiment: Setup) -> Iterator[Finding]:
+    """Find what classes need that no node can have: it depends on the whole experiment."""
+    named = [name for name in TAGS if isinstance(getattr(experiment, name), OwnRules)]
+    if not named:
+        return
+    from gossamer.rules import RulesError
+
+    yield from unmet_requirements(experiment)
+    peers_max = experiment.plan().peers_max
+    for name in named:
+        try:
+            plan_of(experiment, name, peers_max)
+        except RulesError as error:
+            for problem in error.problems:
+                where = f"{problem.file}:{problem.line}: " if problem.line else ""
+                yield (name, TAGS[name]), where + problem.what, problem.mend
+    yield from unmet(experiment)
+
+
+def rules_warnings(experiment: Setup) -> Iterator[str]:
+    """Name what the experiment's classes may say but rarely mean. Raises RulesError if they cannot be read."""
+    for name in TAGS:
+        if (program := getattr(experiment, name).program) is not None:
+            yield from (f"{one.file}:{one.line}: {one.what}; {one.mend}" for one in program.warnings)
+            yield from _negative_weights(experiment, program)
+    yield from unmet_assumptions(experiment)
+
+
+def _negative_weights(experiment: Setup, program: Program) -> Iterator[str]:
+    """Ask a fresh node how it weighs an ordinary message: a merge takes a negative weight as 0, and counts nothing."""
+    from gossamer.rules import RulesFaultError
+
+    entries = [entry for entry in ("message_weight", "own_weight") if entry in program.entries]
+    if not entries or "merge" in program.entries:
+        return
+    head, peers = experiment.experiment, max(1, experiment.plan().peers_max)
+    sizes = {"nodes": head.nodes, "peers": peers, "parameters": experiment.network.parameters, "rounds": head.rounds}
+    values, network = experiment.own_values("policy"), experiment.network
+    node = program.node(values, **sizes, seed=head.seed, id=0, model=network, batch=experiment.train.batch)
+    rates = dict.fromkeys(("rate", "first_rate"), experiment.train.lr)
+    node.begin(peers=peers, round=0, samples=1, success=1, validation_loss=1, floor=experiment.schedule.floor, **rates)
+    for entry in entries:
+        with suppress(RulesFaultError):  # the run will tell
+            if (weight := node.call(entry, 1.0)) < 0:
+                what = f"{program.name}.{entry}(1.0) returns {weight:g}, and a merge takes a negative weight as 0"
+                yield f"policy.name: {what}; return 0 or more"
+
+
+def most_messages(experiment: Setup, peers_max: int) -> int:
+    """Return how many messages a round can bring a node; those beyond push out the oldest."""
+    plan = plan_of(experiment, "policy", peers_max)
+    everybody = getattr(experiment.policy, "everybody", False)
+    senders = min(peers_max, _EVERYBODY_MESSAGES) if everybody else peers_max
+    return min(max(1, plan.messages or senders * plan.parts), _PLACES_MAX)
+
+
+def rules_words(experiment: Setup, peers_max: int) -> dict[str, int]:
+    """Return the words of `RULES_WORDS`; none without an author's rules."""
+    from gossamer.rules import rules_hash
+
+    programs = [getattr(experiment, name).program for name in TAGS]
+    if not any(programs):
+        return {}
+    words = {**dict.fromkeys(RULES_WORDS, 0), "rules_parts": 1, "rules_hash": rules_hash(*programs)}
+    options: list[int] = []
+    for name, program in zip(TAGS, programs, strict=True):
+        if program is None:
+            continue
+        plan = plan_of(experiment, name, peers_max)
+        options += program.words(experiment.own_values(name))
+        words |= {f"rules_{name}_kept": plan.kept, f"rules_{name}_scratch": plan.scratch}
+        if name == "policy":
+            words |= {"rules_indexed": program.indexed, "rules_asks": program.asks}
+            words |= {"rules_parts": plan.parts, "rules_values": plan.largest_part}
+            add_core_bytes(words, experiment, experiment.policy.fifo or most_messages(experiment, peers_max))
+    assert len(options) <= RULES_OPTIONS_MAX
+    words |= {f"rules_option{i}": word for i, word in enumerate(options)}
+    return {name: int(words[name]) for name in RULES_WORDS}
