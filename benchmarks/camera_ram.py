@@ -2,7 +2,7 @@
 
 Run: python benchmarks/camera_ram.py MODEL.tflite 64k 36k
 
-Every output is compared with tflite-micro. docs/camera-ram.md has the results.
+Every output is compared with tflite-micro. docs/models/camera.md has the results.
 """
 
 from __future__ import annotations

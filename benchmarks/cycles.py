@@ -3,7 +3,7 @@
 Run: python benchmarks/cycles.py [FOLDER]   (FOLDER holds .tflite files, which are timed as whole models)
 
 Our figures come from the cycle model; the peers' were measured on chips by Espressif. Every output is compared with
-tflite-micro. docs/kernel-speed.md has the results and the limits of the comparison.
+tflite-micro. docs/results/speed.md has the results and the limits of the comparison.
 """
 
 from __future__ import annotations

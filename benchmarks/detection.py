@@ -1,4 +1,4 @@
-"""Measure FOMO and MobileNet after training on four nodes, in float32 and as int8 C (docs/detection.md).
+"""Measure FOMO and MobileNet after training on four nodes, in float32 and as int8 C (docs/experiments/tasks.md).
 
     python benchmarks/detection.py [--yolo data.yaml CLASSES] [--cifar FILE] [--weights]
 

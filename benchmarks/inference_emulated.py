@@ -8,7 +8,7 @@ counts for ours only. "vectors" is the C and assembly of --target esp32s3, whose
 processor carries out. Instructions of an emulator are not cycles of a board: nothing here waits for memory.
 
 Then it counts single layers of the shapes for which ESP-NN publishes cycles on an ESP32-S3. The two units differ: a
-board takes more cycles than instructions, so docs/codegen.md compares these layers in modelled cycles.
+board takes more cycles than instructions, so docs/models/codegen.md compares these layers in modelled cycles.
 """
 
 from __future__ import annotations

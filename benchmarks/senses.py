@@ -2,7 +2,7 @@
 
 Run: python benchmarks/senses.py DATA [--only digits fan ...] [--draws 4] [--keep DIR]
 
-docs/senses.md describes the folder DATA, the method and the results. The figures come from the commands
+docs/results/senses.md describes the folder DATA, the method and the results. The figures come from the commands
 `gossamer fleet traces` and `gossamer fleet try`, except for the false alarms of `stream`.
 """
 

@@ -1,4 +1,4 @@
-"""Model the cycles of a node's local steps and test on the ESP32-S3, with and without GS_TUNED (docs/speed.md).
+"""Model the cycles of a node's local steps and test on the ESP32-S3, with and without GS_TUNED (docs/results/speed.md).
 
 Run: python benchmarks/training_cycles.py [EXPERIMENT.toml ...] [--functions] [--calibration-set]
 """

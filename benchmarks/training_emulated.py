@@ -1,4 +1,4 @@
-"""Count the instructions of a node's round on the emulated chip, as emulated nodes and as boards train (docs/speed.md).
+"""Count a round's instructions on the emulated chip, as emulated nodes and as boards train (docs/results/speed.md).
 
 A handler carries out every ee.ldf.128, so this takes some minutes.
 """

@@ -1,4 +1,4 @@
-"""Compile models, forests and experiments to C. docs/compiler.md follows a model through the stages."""
+"""Compile models, forests and experiments to C. docs/contributing/extending.md follows a model through the stages."""
 
 from gossamer import older_names as _older_names
 

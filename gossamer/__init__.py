@@ -4,7 +4,7 @@
 
     run = gs.run("exp.toml", on="sim")
 
-docs/python.md has the rest.
+docs/experiments/python.md has the rest.
 """
 
 from __future__ import annotations

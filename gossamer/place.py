@@ -55,7 +55,7 @@ class Row(TypedDict):
     test_score: NotRequired[float]
     at_s: NotRequired[float]  # of free nodes: when it was reported, since the first round began
     ticks: list[int]  # by PHASES; the place's facts name the unit, `ticks_unit`
-    extra: NotRequired[dict[str, float]]  # columns that only some runs have (docs/metrics.md)
+    extra: NotRequired[dict[str, float]]  # columns that only some runs have (docs/experiments/studies.md)
 
 
 def is_column_name(name: object, metric: str = "accuracy") -> bool:

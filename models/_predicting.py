@@ -59,7 +59,8 @@ class Predictor:
         """Return samples [n, d] as the model sees them."""
         dataset, width = self._dataset, self._dataset.x.shape[1]
         if self._experiment.data.set is not None and dataset.x.dtype != np.uint8 and dataset.scaling is None:
-            mend = "predict in a callback, which has the scaled samples (docs/metrics.md), or train on your own file"
+            mend = "predict in a callback, which has the scaled samples (docs/experiments/studies.md)"
+            mend += ", or train on your own file"
             raise GossamerError(f"the set {dataset.name!r} uses its own built-in scaling", "predict", mend)
         try:
             values = self._arranged(np.asarray(x.detach() if hasattr(x, "detach") else self._in_order(x), np.float64))

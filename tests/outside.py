@@ -1,4 +1,4 @@
-"""Find test data that the repository does not contain (docs/test-data.md)."""
+"""Find test data that the repository does not contain (docs/contributing/extending.md)."""
 
 import hashlib
 import os
@@ -18,7 +18,7 @@ def outside(name: str) -> Path:
     folder = os.environ.get(VARIABLE)
     for file in files:
         if not folder or not (Path(folder) / file).is_file():
-            pytest.skip(f"${VARIABLE}/{file} is missing (docs/test-data.md)")
+            pytest.skip(f"${VARIABLE}/{file} is missing (docs/contributing/extending.md)")
         found = hashlib.sha256((Path(folder) / file).read_bytes()).hexdigest()
         assert found == LISTED[file]["sha256"], f"${VARIABLE}/{file} is not the file that tests/outside.toml lists"
     return Path(folder).resolve() / name

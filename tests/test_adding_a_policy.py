@@ -1,4 +1,4 @@
-"""Do what docs/adding-a-policy.md says: write the class, name it, run it; as Python and as C it learns the same."""
+"""Do what docs/experiments/rules.md says: write the class, name it, run it; as Python and as C it learns the same."""
 
 from __future__ import annotations
 
@@ -9,13 +9,14 @@ import pytest
 
 from gossamer import native
 from gossamer.cli import main
+from tests.pages import read_section
 
 ROOT = Path(__file__).parents[1]
 
 
 @pytest.mark.skipif(not native.available(), reason="no C compiler")
 def test_the_example_of_the_page_works(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    page = (ROOT / "docs" / "adding-a-policy.md").read_text("utf-8")
+    page = read_section("experiments/rules.md", "Adding a policy")
     (rules,) = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     (policy,) = re.findall(r"```toml\n(.*?)```", page, re.DOTALL)
     (tmp_path / "one_peer.py").write_text(rules, "utf-8")

@@ -1,4 +1,4 @@
-"""The job of docs/ci.md works as printed, where gossamer is installed."""
+"""The job of docs/experiments/python.md works as printed, where gossamer is installed."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import yaml
 from gossamer import native
 from gossamer.cli import main
 
-PAGE = Path(__file__).parents[1] / "docs" / "ci.md"
+PAGE = Path(__file__).parents[1] / "docs" / "experiments" / "python.md"
 
 
 @pytest.mark.skipif(not native.available(), reason="no C compiler")

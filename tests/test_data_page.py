@@ -1,4 +1,4 @@
-"""docs/data.md: its files are made, and each of its [data] sections prepares as it stands."""
+"""docs/experiments/data.md: its files are made, and each of its [data] sections prepares as it stands."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from gossamer.experiment import load_experiment
 from gossamer.experiment._dump import dump
 
 ROOT = Path(__file__).parents[1]
-PAGE = (ROOT / "docs" / "data.md").read_text("utf-8")
+PAGE = (ROOT / "docs" / "experiments" / "data.md").read_text("utf-8")
 SECTIONS = re.findall(r"^```toml\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
 PROGRAMS = re.findall(r"^```python\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
 

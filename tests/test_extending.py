@@ -1,4 +1,4 @@
-"""Add the loss and the front end of docs/extending.md to a copy of the repository, and use them in numpy and in C.
+"""Add the loss and the front end of docs/contributing/extending.md to a copy of the tree, and use them in numpy and C.
 
 Each takes one Python file, one C file and a line or two. The second half of this file runs inside the copy.
 """
@@ -45,7 +45,7 @@ def apply_page(page: str, copy: Path) -> list[str]:
 def test_the_examples_of_the_page_work(tmp_path: Path) -> None:
     for folder in FOLDERS:
         shutil.copytree(ROOT / folder, tmp_path / folder, symlinks=True)
-    assert len(apply_page((ROOT / "docs" / "extending.md").read_text("utf-8"), tmp_path)) == 3 + 4
+    assert len(apply_page((ROOT / "docs" / "contributing" / "extending.md").read_text("utf-8"), tmp_path)) == 3 + 4
     compiler = tmp_path / "quick-cc"  # the whole core is compiled again, and optimization changes no result
     compiler.write_text(f'#!/bin/sh\nexec {native.find_compiler()} "$@" -O0\n')
     compiler.chmod(0o755)

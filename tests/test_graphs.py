@@ -1,4 +1,4 @@
-"""Directed and time-varying graphs, networkx, a single node, and weights of each node's own (docs/graphs.md)."""
+"""Directed and time-varying graphs, networkx, a single node, and weights per node (docs/experiments/faults.md)."""
 
 from __future__ import annotations
 

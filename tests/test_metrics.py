@@ -1,4 +1,4 @@
-"""Extra metrics, callbacks and `Run.predict` (docs/metrics.md)."""
+"""Extra metrics, callbacks and `Run.predict` (docs/experiments/studies.md)."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ from gossamer.cli import main
 from gossamer.experiment import dump
 from gossamer.runs import driving
 from gossamer.twin_sim import open_place
+from tests.pages import read_section
 
 ALL = ["consensus_distance", "mean_model", "macro_f1", "local_test"]
 BASE: dict[str, Any] = {
@@ -271,10 +272,16 @@ def test_free_nodes_are_measured_as_each_ends_the_round() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("page", ["metrics.md", "graphs.md"])
-def test_the_examples_of_the_pages_run(page: str, capsys: pytest.CaptureFixture[str]) -> None:
+@pytest.mark.parametrize(
+    ("page", "heading"),
+    [
+        ("experiments/studies.md", "Metrics of your own"),
+        ("experiments/faults.md", "Graphs, starting weights and a central baseline"),
+    ],
+)
+def test_the_examples_of_the_pages_run(page: str, heading: str, capsys: pytest.CaptureFixture[str]) -> None:
     pytest.importorskip("networkx")
-    text = (Path(__file__).parents[1] / "docs" / page).read_text("utf-8")
+    text = read_section(page, heading)
     programs, names = re.findall(r"^```python\n(.*?)^```", text, re.MULTILINE | re.DOTALL), {}
     for program in programs:
         exec(program, names)

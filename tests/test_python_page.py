@@ -1,4 +1,4 @@
-"""docs/python.md: its examples run, one after the other, and print what stands behind them."""
+"""docs/experiments/python.md: its examples run, one after the other, and print what stands behind them."""
 
 from __future__ import annotations
 
@@ -10,9 +10,10 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
+from tests.pages import read_until
 
 ROOT = Path(__file__).parents[1]
-PAGE = (ROOT / "docs" / "python.md").read_text("utf-8")
+PAGE = read_until("experiments/python.md", "Continuous integration")
 PROGRAMS = re.findall(r"^```python\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
 
 
@@ -21,7 +22,7 @@ def test_the_examples_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsy
     shutil.copytree(ROOT / "examples", "examples")
     names: dict[str, object] = {"__name__": "page"}
     for number, program in enumerate(PROGRAMS):
-        cell = f"<cell {number} of docs/python.md>"  # as notebooks keep what their cells say
+        cell = f"<cell {number} of docs/experiments/python.md>"  # as notebooks keep what their cells say
         linecache.cache[cell] = (len(program), None, program.splitlines(True), cell)
         exec(compile(program, cell, "exec"), names)
     said = capsys.readouterr().out

@@ -15,13 +15,14 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
+from tests.pages import read_section
 from tests.test_taken_models import Net, pretrained
 
 torch = pytest.importorskip("torch")
 pytest.importorskip("onnxscript")
 nn = torch.nn
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning", "ignore::FutureWarning")  # within PyTorch
-PAGE = (Path(__file__).parents[1] / "docs" / "pytorch.md").read_text("utf-8")
+PAGE = read_section("models/onnx.md", "PyTorch")
 
 
 def largest_differences(report: str) -> list[float]:

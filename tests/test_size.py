@@ -29,7 +29,7 @@ def test_the_page_shows_what_the_command_prints(
     capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(ROOT)
-    page = (ROOT / "docs" / "experiment.md").read_text("utf-8")
+    page = (ROOT / "docs" / "experiments" / "experiment.md").read_text("utf-8")
     _, shown = page.split("$ gossamer experiment size examples/digits_gist.toml\n")
     assert main(["experiment", "size", "examples/digits_gist.toml"]) == 0
     assert capfd.readouterr().out == shown.split("```")[0]

@@ -22,6 +22,7 @@ from gossamer.job import Job
 from gossamer.runs.jobs import prepare
 from gossamer.trials import Outcome, TimedOutcome, load_study
 from tests.fleet.sensors import write_fleet
+from tests.pages import read_until
 
 ROOT = Path(__file__).parents[1]
 DIABETES = load_diabetes(scaled=False)
@@ -295,7 +296,7 @@ def test_an_exported_model_keeps_its_score(task: str, y: Any, width: int, capsys
 
 @pytest.mark.long
 def test_the_page_runs_and_prints_what_it_shows(capsys: pytest.CaptureFixture[str]) -> None:
-    page = (ROOT / "docs" / "tasks.md").read_text("utf-8")
+    page = read_until("experiments/tasks.md", "Object detection")
     programs, names = re.findall(r"^```python\n(.*?)^```", page, re.MULTILINE | re.DOTALL), {}
     for program in programs:
         exec(program, names)

@@ -17,7 +17,7 @@ import pytest
 
 from tests.emu.conftest import chain  # noqa: F401
 
-TUTORIALS = Path(__file__).parents[1] / "docs" / "tutorials"
+TUTORIALS = Path(__file__).parents[1] / "docs" / "start"
 BLOCK = re.compile(r"(?:Save it as `(\S+)`:\n\n)?```(\w+)\n(.*?)```", re.DOTALL)
 NEXT = "--- next command ---"
 

@@ -36,5 +36,5 @@ def undefined_results(program: Program) -> Iterator[str]:
             yield (
                 f"  operator {call.operator.index} (DIV) may be the cause, which --layers can confirm: "
                 "tflite-micro's int8 result is undefined for a divisor of 0 and for a quotient below half a step "
-                "(docs/operators.md)"
+                "(docs/reference/operators.md)"
             )

@@ -23,7 +23,7 @@ class Refusal:
 
 _ONE_PATH: Final = "generated code runs each layer once, in memory that is planned for that"
 
-# All the operators that tflite-micro has and the exporter lacks. docs/operators.md is generated from this table.
+# The operators that tflite-micro has and the exporter lacks. docs/reference/operators.md is generated from this table.
 EXCEPTIONS: Final[Mapping[str, Refusal]] = {
     "IF": Refusal(_ONE_PATH, "compute both branches and choose with tf.where, or export each branch as a model"),
     "WHILE": Refusal(_ONE_PATH, "unroll the loop (unroll=True in Keras), or give an LSTM a fixed batch and length"),

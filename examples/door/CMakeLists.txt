@@ -1,4 +1,4 @@
-# An ESP-IDF project: `export GOSSAMER=/path/to/gossamer`, then `idf.py build` (docs/fleets.md).
+# An ESP-IDF project: `export GOSSAMER=/path/to/gossamer`, then `idf.py build` (docs/fleets/fleets.md).
 cmake_minimum_required(VERSION 3.16)
 
 include($ENV{GOSSAMER}/firmware/port/esp_idf/fleet.cmake)

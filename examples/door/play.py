@@ -1,4 +1,4 @@
-"""Run a door's board in Espressif's esp-emu, with accelerometer and button from a trace: docs/esp-emu.md.
+"""Run a door's board in Espressif's esp-emu, with accelerometer and button from a trace: docs/hardware/emulation.md.
 
 Run: python play.py board-0.bin traces/0.csv
 """

@@ -1,4 +1,4 @@
-/* Tasks: what a model is trained for (SPEC.md 3.5). docs/extending.md shows how to add one. */
+/* Tasks: what a model is trained for (SPEC.md 3.5). docs/contributing/extending.md shows how to add one. */
 #ifndef GS_TASK_H
 #define GS_TASK_H
 

@@ -2,7 +2,7 @@
    loops over vectors of floats (gs_loops.h) and shorter routines for division and square root (gs_short_math.h).
 
    It changes speed, never results. Builds for the chip have it. Emulated nodes do not, because the cost table describes
-   their loops, and it can only do so while the work does not depend on the data (docs/timing.md). A build may set it to
+   their loops, which requires that the work does not depend on the data (docs/results/speed.md). A build may set it to
    0 or, with GS_LANES 1, to 1; other processors then get the same algorithms in plain C. */
 #ifndef GS_TUNED_H
 #define GS_TUNED_H

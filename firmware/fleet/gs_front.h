@@ -1,4 +1,4 @@
-/* Front ends: what a window of sensor readings becomes (SPEC.md 15.2). docs/extending.md shows how to add one.
+/* Front ends: what a window of sensor readings becomes (SPEC.md 15.2). To add one: docs/contributing/extending.md.
    They read the image and their arguments and know nothing else of a board, so a board calls them without its lock. */
 #ifndef GS_FRONT_H
 #define GS_FRONT_H

@@ -1,4 +1,5 @@
-/* How a board learns: one table per member of `Learner` in gossamer/spec/constants.py (SPEC.md 15.11, docs/extending.md).
+/* How a board learns: one table per member of `Learner` in gossamer/spec/constants.py (SPEC.md 15.11).
+   docs/contributing/extending.md shows how to add one.
 
    The board senses, queues labels, greets its neighbours and reports its status. The learner does the rest. Every image
    describes a model with the fleet's features as inputs and its classes as outputs; a learner without a network gets one dense

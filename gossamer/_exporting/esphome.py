@@ -1,4 +1,4 @@
-"""Export a model as one file for the ESPHome components, which cannot run the compiler (docs/esphome.md).
+"""Export a model as one file for the ESPHome components, which cannot run the compiler (docs/fleets/esphome.md).
 
 The file is a zip archive with `model.tflite`, a folder of generated C for each target, and `model.json`. That has the
 format, the shape and quantization of `input` and `output`, and for each of the `targets` its files, the kernels that

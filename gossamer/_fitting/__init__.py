@@ -1,1 +1,1 @@
-"""Implement `gossamer fit`: search for the best int8 model within a chip's limits (docs/fit.md)."""
+"""Implement `gossamer fit`: search for the best int8 model within a chip's limits (docs/models/fit.md)."""

@@ -1,4 +1,4 @@
-"""Write the folder of a search (docs/fit.md)."""
+"""Write the folder of a search (docs/models/fit.md)."""
 
 from __future__ import annotations
 

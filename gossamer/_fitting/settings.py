@@ -1,4 +1,4 @@
-"""Tune a fleet's training settings on its journals (docs/fleet-tuning.md)."""
+"""Tune a fleet's training settings on its journals (docs/fleets/fleet-tuning.md)."""
 
 from __future__ import annotations
 

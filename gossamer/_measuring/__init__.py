@@ -1,1 +1,1 @@
-"""Compute extra metrics from all nodes' weights at each evaluation (docs/metrics.md)."""
+"""Compute extra metrics from all nodes' weights at each evaluation (docs/experiments/studies.md)."""

@@ -1,4 +1,4 @@
-"""Let free nodes share one channel: carrier sense, backoff, and collisions (docs/radio.md states the model)."""
+"""Let free nodes share one channel: carrier sense, backoff, and collisions (docs/experiments/faults.md)."""
 
 from __future__ import annotations
 

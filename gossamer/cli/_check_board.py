@@ -40,7 +40,7 @@ def check_board(paths: Sequence[str]) -> bool:
     _report(found)
     print(
         "The board's flash was restored. Please submit this report with the name that is printed on the board "
-        "(docs/boards.md)."
+        "(docs/hardware/boards.md)."
     )
     return not found.faults
 

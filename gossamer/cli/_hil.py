@@ -98,7 +98,7 @@ def flash_boards(path: Path, overrides: Sequence[str], request: BenchRequest) ->
 
     job = prepare(path, overrides)
     if job.experiment.hil.backend == "remote":
-        mend = 'build the ESP-IDF project for them (docs/esp-idf.md), or set hil.backend = "lines"'
+        mend = 'build the ESP-IDF project for them (docs/hardware/esp-idf.md), or set hil.backend = "lines"'
         raise RunError("flash writes the program only for boards on serial lines", "hil.backend", mend)
     check_fits(job)
     wanted = known_boards(request, job.experiment.experiment.nodes)

@@ -1,4 +1,4 @@
-"""Be what `import gossamer` offers to programs and notebooks; docs/python.md describes it."""
+"""Be what `import gossamer` offers to programs and notebooks; docs/experiments/python.md describes it."""
 
 from gossamer.door._compare import Comparisons, compare
 from gossamer.door._export import Export, export

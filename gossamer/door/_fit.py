@@ -81,7 +81,8 @@ def fit(
 
     `source` is a pair of arrays `(x, y)`, a data file, a built-in set, a folder of pictures, an experiment as `run`
     takes it, or a fleet file. `ram` and `flash` are bytes, such as 16384 or "16k". For a folder with a fleet's
-    journals, the result is the tuned settings, with the attributes `settings` and `accuracy` (docs/fleet-tuning.md).
+    journals, the result is the tuned settings, with the attributes `settings` and `accuracy`
+    (docs/fleets/fleet-tuning.md).
 
     Models are trained in separate processes, so a script must call this under `if __name__ == "__main__":`. The same
     call continues an interrupted search. Raises GossamerError.

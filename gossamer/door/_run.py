@@ -40,7 +40,8 @@ def run(
     `experiment` is a file, or a mapping of its tables, which may contain arrays, models and rule classes. `set`
     overrides options, as in `{"train.lr": 0.1}`. `virtual`, `ports`, `boards` and `flash` apply to `on="hil"`.
     `show=False` hides the progress. `callback` receives an `Evaluation` with all nodes' weights at each evaluation. It
-    may return a dictionary of numbers or of arrays [nodes], which become columns of the run (docs/metrics.md).
+    may return a dictionary of numbers or of arrays [nodes], which become columns of the run
+    (docs/experiments/studies.md).
 
     The first Ctrl-C finishes the round and raises KeyboardInterrupt; the same call with `resume=True` continues.
 

@@ -1,4 +1,4 @@
-"""Check an experiment against what its class of rules declares in `assumes` (docs/methods.md)."""
+"""Check an experiment against what its class of rules declares in `assumes` (docs/experiments/methods.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Define `[[boards]]`: which nodes run on which modules, and how much memory each has (docs/profiles.md)."""
+"""Define `[[boards]]`: which nodes run on which modules, and how much memory each has (docs/hardware/profiles.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Read the file of a fleet: boards that learn from their own sensors (docs/fleets.md)."""
+"""Read the file of a fleet: boards that learn from their own sensors (docs/fleets/fleets.md)."""
 
 from __future__ import annotations
 

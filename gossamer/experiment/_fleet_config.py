@@ -1,4 +1,4 @@
-"""Define the options of a fleet file (docs/fleets.md), and translate them into the settings of a node.
+"""Define the options of a fleet file (docs/fleets/fleets.md), and translate them into the settings of a node.
 
 The sections list what a fleet supports. An option that is added to experiments is unknown here until it is listed.
 """

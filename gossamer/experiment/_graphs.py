@@ -1,4 +1,4 @@
-"""Check directed and time-varying graphs, alone and against the policy (docs/graphs.md)."""
+"""Check directed and time-varying graphs, alone and against the policy (docs/experiments/faults.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Choose how each group of `[[boards]]` learns: the richest method that fits its memory (docs/mixed-boards.md)."""
+"""Choose how each group of `[[boards]]` learns: the richest method that fits its memory (docs/hardware/profiles.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Define [metrics]: what is computed from all nodes' weights at each evaluation (docs/metrics.md)."""
+"""Define [metrics]: what is computed from all nodes' weights at each evaluation (docs/experiments/studies.md)."""
 
 from __future__ import annotations
 

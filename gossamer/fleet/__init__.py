@@ -1,1 +1,1 @@
-"""Run, build and judge fleets: boards that learn from their own sensors (docs/fleets.md)."""
+"""Run, build and judge fleets: boards that learn from their own sensors (docs/fleets/fleets.md)."""

@@ -1,4 +1,4 @@
-"""Carry questions and answers at a fleet's MQTT broker (topics: docs/fleet-asking.md)."""
+"""Carry questions and answers at a fleet's MQTT broker (topics: docs/fleets/fleet-tuning.md)."""
 
 from __future__ import annotations
 

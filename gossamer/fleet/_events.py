@@ -1,4 +1,4 @@
-"""Count the events that a board finds, and its false alarms, for every value of `unknown_below` (docs/unknown.md)."""
+"""Count a board's detected events and false alarms for each `unknown_below` (docs/fleets/fleet-examples.md)."""
 
 from __future__ import annotations
 

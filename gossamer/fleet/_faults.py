@@ -1,4 +1,4 @@
-"""Score a board that reports anomalies (docs/anomalies.md)."""
+"""Score a board that reports anomalies (docs/fleets/fleet-examples.md)."""
 
 from __future__ import annotations
 

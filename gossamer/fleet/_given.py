@@ -1,4 +1,4 @@
-"""Read the weights that `model.weights` names, and check that they fit the fleet (docs/fleet-weights.md)."""
+"""Read the weights that `model.weights` names, and check that they fit the fleet (docs/fleets/fleet-tuning.md)."""
 
 from __future__ import annotations
 

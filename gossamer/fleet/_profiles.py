@@ -1,4 +1,4 @@
-"""Check that a fleet's boards fit the modules of `[[boards]]`, and lay out their flash (docs/profiles.md)."""
+"""Check that a fleet's boards fit the modules of `[[boards]]`, and lay out their flash (docs/hardware/profiles.md)."""
 
 from __future__ import annotations
 

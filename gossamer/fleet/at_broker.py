@@ -1,4 +1,4 @@
-"""Meet the boards of a fleet at their MQTT broker (topics: docs/fleet-watching.md)."""
+"""Meet the boards of a fleet at their MQTT broker (topics: docs/fleets/fleet-watching.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Write what the flash of a fleet's boards needs (docs/fleets.md)."""
+"""Write what the flash of a fleet's boards needs (docs/fleets/fleets.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Read what a board sensed: a time, a column per channel, pins (`gpio0`), and what people said (docs/traces.md)."""
+"""Read what a board sensed: a time, a column per channel, pins (`gpio0`), and labels (docs/fleets/traces.md)."""
 
 from __future__ import annotations
 

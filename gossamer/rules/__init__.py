@@ -1,4 +1,4 @@
-"""Write what a node does once, in Python: it runs in the simulation and, as C, in the firmware (docs/rules.md)."""
+"""Write what a node does once, in Python, for the simulation and, as C, the firmware (docs/experiments/rules.md)."""
 
 from gossamer.rules._as_file import as_file
 from gossamer.rules.author import Rules

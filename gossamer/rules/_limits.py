@@ -1,4 +1,4 @@
-"""Limit the size of rules, so that checking them is quick and every call of a method ends (docs/rules.md)."""
+"""Limit the size of rules, so that checking them is quick and every call ends (docs/experiments/rules.md)."""
 
 from __future__ import annotations
 

@@ -94,7 +94,8 @@ class State:
 class Rules:
     """The base class of policies and schedules.
 
-    docs/rules.md describes the language and the methods that a subclass can define. A peer's *place* is its index in
+    docs/experiments/rules.md describes the language and the methods that a subclass can define.
+    A peer's *place* is its index in
     the node's list of peers, which is sorted by id.
     """
 
@@ -163,7 +164,7 @@ class Rules:
         return -(-int(self.parameters) // self._state.parts)
 
     def most_messages(self) -> int | None:
-        """Return the maximum number of messages that a node receives per round (docs/rules.md).
+        """Return the maximum number of messages that a node receives per round (docs/experiments/rules.md).
 
         The default, None, means `parts` messages per peer. Like `largest_part`, it runs on the PC.
         """

@@ -1,4 +1,4 @@
-"""Answer the questions of a fleet with a model file, which is compiled for this PC (docs/fleet-asking.md)."""
+"""Answer the questions of a fleet with a model file, which is compiled for this PC (docs/fleets/fleet-tuning.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Estimate how long a node waits for the parts of its memory that are in PSRAM or flash (docs/profiles.md).
+"""Estimate how long a node waits for the parts of its memory that are in PSRAM or flash (docs/hardware/profiles.md).
 
 A part that is larger than the data cache passes through it whenever a phase works through that part: once to be read,
 and once more if it is written. No board has confirmed these estimates.
@@ -19,7 +19,7 @@ from gossamer.timing._layers import is_perceptron
 from gossamer.timing._phases import held_out
 
 _CACHE_BYTES, _LINE_BYTES = 32 << 10, 64  # as in firmware/port/esp_idf/sdkconfig.defaults
-# To fill a line from a memory at 80 MHz; the cycle model's figures at 240 MHz (docs/cycles.md).
+# To fill a line from a memory at 80 MHz; the cycle model's figures at 240 MHz (docs/models/cycles.md).
 LINE_S: Final = {"octal": 170 / 240e6, "quad": 473 / 240e6, "flash": 473 / 240e6}
 
 

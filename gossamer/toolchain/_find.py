@@ -92,7 +92,7 @@ def find_espressif_emulator() -> str:
         if re.search(r"^esp32s3\b", _output([path, "-M", "help"]), re.MULTILINE):
             return path
     mend = "put Espressif's QEMU (esp-develop) on PATH, such as from ESP-IDF: idf_tools.py install qemu-xtensa"
-    mend += ", or Espressif's esp-emu 1.3 (docs/esp-emu.md)"
+    mend += ", or Espressif's esp-emu 1.3 (docs/hardware/emulation.md)"
     raise ToolchainError("no qemu-system-xtensa on PATH has the machine esp32s3", "toolchain", mend)
 
 

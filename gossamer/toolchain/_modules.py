@@ -1,4 +1,4 @@
-"""Write the partition table and the sdkconfig options that ESP-IDF needs for a module (docs/profiles.md)."""
+"""Write the partition table and the sdkconfig options that ESP-IDF needs for a module (docs/hardware/profiles.md)."""
 
 from __future__ import annotations
 

@@ -3,7 +3,7 @@
     esp_emu_stand_in.py GOSSAMER_NODE FLAGS...
 
 Source: espressif/esp-emulator, docs/guides/CLI.md and HOST-INTERFACES.md, version 1.3. The chip's flash is in memory:
-the file is read once. Where its parts are: docs/boards.md.
+the file is read once. Where its parts are: docs/hardware/boards.md.
 
 STAND_IN_PROGRAMS lists what runs for other images, as JSON: [image, command, environment] each; the command finds its
 line and the flash as tests/hil/measure_here.c does. With --cosim-tcp the board is that of esp_emu_bus.py.

@@ -169,7 +169,7 @@ def test_the_self_test_runs_there(
     assert re.search("ended with status 2: .*'esp32s3'.*; update to esp-emu 1.3", capsys.readouterr().err)
     monkeypatch.setenv("PATH", os.defpath)
     assert main(["selftest", "--machine", "esp32s3"]) == 2
-    assert "there is no esp-emu 1.3 or newer; see docs/esp-emu.md" in capsys.readouterr().err
+    assert "there is no esp-emu 1.3 or newer; see docs/hardware/emulation.md" in capsys.readouterr().err
 
 
 def test_the_check_of_boards_runs_there(

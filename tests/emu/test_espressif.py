@@ -19,7 +19,7 @@ from tests.link_fakes import small_job
 
 pytest.importorskip("esptool", reason="esptool is not installed")
 
-# What to do it reads from the command line and from the flash (docs/boards.md); then the host's node does it.
+# What to do it reads from the command line and from the flash (docs/hardware/boards.md); then the host's node does it.
 STAND_IN = """#!{python}
 import os, select, socket, struct, subprocess, sys, tempfile
 words = sys.argv[1:]

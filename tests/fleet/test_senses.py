@@ -1,4 +1,4 @@
-"""The targets of docs/senses.md that tell the most, on real recordings; benchmarks/senses.py measures them all."""
+"""The main targets of docs/results/senses.md, on real recordings; benchmarks/senses.py measures them all."""
 
 from __future__ import annotations
 

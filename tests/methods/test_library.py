@@ -22,7 +22,7 @@ from tests.conformance.test_equal import run as run_on
 from tests.methods.tiny import experiment, job_of
 
 ROOT = Path(__file__).parents[2]
-PAGE = (ROOT / "docs/methods.md").read_text("utf-8")
+PAGE = (ROOT / "docs/experiments/methods.md").read_text("utf-8")
 Said = pytest.CaptureFixture[str]
 
 

@@ -1,4 +1,4 @@
-"""LEAF's JSON, Hugging Face's parquet files and its `Dataset`s (docs/data.md)."""
+"""LEAF's JSON, Hugging Face's parquet files and its `Dataset`s (docs/experiments/data.md)."""
 
 from __future__ import annotations
 

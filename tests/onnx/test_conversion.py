@@ -190,7 +190,7 @@ def test_gather_counts_negative_indices_from_the_end() -> None:
 
 
 def test_the_page_lists_every_operator() -> None:
-    page = (Path(__file__).parents[2] / "docs" / "onnx.md").read_text("utf-8")
+    page = (Path(__file__).parents[2] / "docs" / "models" / "onnx.md").read_text("utf-8")
     table = page.partition("## Operators")[2].partition("\n## ")[0]
     listed = {name for row in re.findall(r"^\| ([A-Z].*?) \|", table, re.MULTILINE) for name in row.split(", ")}
     assert listed == {*CONVERTERS, *FORMS, "Upsample"}

@@ -9,13 +9,13 @@ import pytest
 
 from gossamer.rules import load
 from gossamer.rules._table import ARRAYS, ENTRIES, FACTS, FUNCTIONS, VERBS
+from tests.pages import read_until
 
-DOCS = Path(__file__).parents[2] / "docs"
-RULES = (DOCS / "rules.md").read_text("utf-8")
+RULES = read_until("experiments/rules.md", "Built-in rules")
 BLOCKS = [
     (page, block)
-    for page in ("rules.md", "adding-a-policy.md")
-    for block in re.findall(r"```python\n(.*?)```", (DOCS / page).read_text("utf-8"), re.DOTALL)
+    for page in ("rules.md",)
+    for block in re.findall(r"```python\n(.*?)```", RULES, re.DOTALL)
     if "import" in block
 ]
 

@@ -295,7 +295,7 @@ def test_the_headers_compile_as_cpp(library: Library) -> None:
 @pytest.mark.long
 def test_the_example_of_the_page_compiles(tmp_path: Path) -> None:
     gs.export(outside("exporter/public/fomo_mask.tflite"), out=tmp_path, name="mask", camera="0..1", boxes="fomo")
-    page = (FIRMWARE.resolve().parent / "docs/camera.md").read_text("utf-8")
+    page = (FIRMWARE.resolve().parent / "docs/models/camera.md").read_text("utf-8")
     (tmp_path / "main.c").write_text(re.findall(r"```c\n(.*?)```", page, re.DOTALL)[0])
     flags = ["-Wall", "-Wextra", "-Werror", f"-I{FIRMWARE / 'port/pc/include'}"]
     subprocess.run(["cc", "-fsyntax-only", *flags, tmp_path / "main.c"], check=True)

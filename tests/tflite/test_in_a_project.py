@@ -38,7 +38,7 @@ def test_the_examples_compile_and_shapes_have_macros(tmp_path: Path, compiler: s
     if shutil.which(compiler) is None:
         pytest.skip(f"{compiler} is not installed")
     gs.export(layer(), out=tmp_path, name="kws")
-    first, second = re.findall(r"```c\n(.*?)```", (DOCS / "codegen.md").read_text("utf-8"), re.DOTALL)[:2]
+    first, second = re.findall(r"```c\n(.*?)```", (DOCS / "models/codegen.md").read_text("utf-8"), re.DOTALL)[:2]
     includes, _, body = first.partition('#include "kws.h"')
     shapes = (
         "KWS_IN_RANK == 4 && KWS_IN_DIM0 == 1 && KWS_IN_DIM2 == 7 && KWS_IN_ROWS == 5 && KWS_IN_COLUMNS == 7 "

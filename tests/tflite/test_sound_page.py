@@ -1,4 +1,4 @@
-"""The program of docs/sound.md, built as the page says, against tflite-micro."""
+"""The program of docs/models/camera.md, built as the page says, against tflite-micro."""
 
 from __future__ import annotations
 
@@ -17,9 +17,10 @@ from gossamer.codegen._formats.write import write
 from gossamer.codegen._inspection import oracle
 from gossamer.codegen.ir import DenseOptions, DType, FusedOptions, Graph, Operator, Options, Tensor, Variable
 from tests.outside import outside
+from tests.pages import read_section
 from tests.tflite.single import int8, quantized
 
-PAGE = (Path(__file__).parents[2] / "docs" / "sound.md").read_text("utf-8")
+PAGE = read_section("models/camera.md", "Audio models and wake words")
 
 
 def loudness() -> Graph:

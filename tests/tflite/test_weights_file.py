@@ -18,13 +18,14 @@ from gossamer.codegen.emit import emit, weights_file
 from gossamer.codegen.ir import DType, FusedOptions, Graph, Operator
 from gossamer.codegen.kernels import Q8
 from gossamer.codegen.program import Program, Settings, compile_graph
+from tests.pages import read_section
 from tests.tflite.chains import Chain
 from tests.tflite.single import int8, random_inputs
 from tests.tflite.test_emit import WARNINGS
 from tests.tflite.test_recurrent import lstm
 from tests.tflite.test_variables import delays, total
 
-PAGE = (Path(__file__).parents[2] / "docs" / "weights-file.md").read_text("utf-8")
+PAGE = read_section("models/codegen.md", "Weights in a file or a flash partition")
 
 
 def trained(seed: int, channels: int = 4) -> Graph:

@@ -128,7 +128,7 @@ def _travelling(experiment: Experiment) -> tuple[Experiment, dict[str, str], lis
 
     data, model = experiment.data, experiment.model
     if data.kind in BOX_FORMATS:
-        mend = "give the images and their grids as an .npz file (docs/detection.md), or run it on this machine"
+        mend = "give the images and their grids as an .npz file (docs/experiments/tasks.md), or run it on this machine"
         raise RunError("a cluster cannot be given the images that a file of boxes lists", "data.file", mend)
     if data.file is not None:
         labels = None if data.labels_file is None else take(data.labels_file)

@@ -1,4 +1,4 @@
-"""Predict the cycles of programs on the ESP32-S3 with a model of its pipeline and caches (docs/cycles.md)."""
+"""Predict the cycles of programs on the ESP32-S3 with a model of its pipeline and caches (docs/models/cycles.md)."""
 
 from gossamer.twin_emu._cycles.board import DEFAULT, IN_RAM, Board
 from gossamer.twin_emu._cycles.chip import Counts, Invocation, Run, link, run

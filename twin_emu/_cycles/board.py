@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Final, Literal
 
 # Cycles at 240 MHz, with the memory at 80 MHz: to fill a cache line of 32 and of 64 bytes, and for each word of it.
-# docs/cycles.md says which of them were measured on chips and which are derived. They are never tuned to a target.
+# docs/models/cycles.md says which were measured on chips and which are derived. They are never tuned to a target.
 _SPEEDS: Final = {
     "qio": ({32: 266, 64: 473}, 24),
     "dio": ({32: 470, 64: 869}, 48),

@@ -33,7 +33,7 @@ def need_esp_emu() -> str:
     """Return the program. Raises ToolchainError."""
     emulator = find_esp_emu()
     if emulator is None:
-        raise ToolchainError("there is no esp-emu 1.3 or newer", "toolchain", "see docs/esp-emu.md")
+        raise ToolchainError("there is no esp-emu 1.3 or newer", "toolchain", "see docs/hardware/emulation.md")
     return emulator
 
 

@@ -45,7 +45,7 @@ def play(flash: Path, trace: Trace, sensor: Sensor, pins: Sequence[int] = ()) ->
     The trace begins when the board gets power, and goes on through its resets. Raises RunError, ToolchainError.
     """
     if not flash.is_file():
-        raise RunError("does not exist", str(flash), "make the image of the whole flash: docs/esp-emu.md")
+        raise RunError("does not exist", str(flash), "make the image of the whole flash: docs/hardware/emulation.md")
     emulator = need_esp_emu()
     with tempfile.TemporaryDirectory(prefix="gossamer-") as made:
         log = NodeLog(Path(made) / "esp-emu.log")

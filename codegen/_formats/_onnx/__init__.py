@@ -1,4 +1,4 @@
-"""Read ONNX files of float32, or quantized to eight bits. docs/onnx.md walks through the stages."""
+"""Read ONNX files of float32, or quantized to eight bits. docs/models/onnx.md walks through the stages."""
 
 from __future__ import annotations
 

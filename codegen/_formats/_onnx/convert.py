@@ -51,7 +51,7 @@ def _check_operators(kinds: Sequence[str], file: str) -> None:
     elif any("." in kind for kind in kinds):
         mend = "export the model with standard operators only, and before any runtime has optimized it"
     else:
-        mend = "replace them, or end the model before them with onnx.utils.extract_model (docs/onnx.md)"
+        mend = "replace them, or end the model before them with onnx.utils.extract_model (docs/models/onnx.md)"
     raise ModelError(f"unsupported operators: {_counted(kinds)}", file, mend)
 
 

@@ -1,4 +1,4 @@
-/* A board that learns from its own sensor and from other boards (docs/fleets.md). The comments below become
+/* A board that learns from its own sensor and from other boards (docs/fleets/fleets.md). The comments below become
    docs/reference/c-api.md.
 
        static const gossamer_app_t app = {.open = open_sensor, .read = read_sensor, .on_window = on_window};

@@ -1,5 +1,5 @@
 /* A cycle model of one core of the ESP32-S3. It runs a bare-metal program, computes what the program computes, and counts
-   what the chip would wait for. It has no interrupts. docs/cycles.md gives the source of every number.
+   what the chip would wait for. It has no interrupts. docs/models/cycles.md gives the source of every number.
 
    Anything that the model does not know (an instruction, a special register, a device) ends the process with an error. */
 #ifndef GS_CHIP_H

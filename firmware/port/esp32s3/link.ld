@@ -17,7 +17,7 @@ MEMORY
     data : ORIGIN = 0x3FC88000, LENGTH = 0x3FCED700 - 0x3FC88000
 }
 
-/* The flash, behind the program's own part: who the node is, the experiment, its checkpoints (docs/boards.md). */
+/* The flash behind the program: the node's identity, the experiment, its checkpoints (docs/hardware/boards.md). */
 gs_identity_offset = 0x000F0000;
 gs_experiment_offset = 0x00100000;
 gs_checkpoints_offset = 0x00300000;

@@ -17,7 +17,7 @@ from gossamer.codegen.ir import Array, Graph, LeakyOptions, Quantization
 
 _LEVELS: Final = (0.0, 13.0)  # log10(power) + 2 of a band, from silence to a full-scale tone
 _HEADROOM, _OUTPUT_HEADROOM = 1.15, 1.4  # clear speech exceeds the ranges of a hundred samples, most of all at the end
-_V1_LAST, _V1_INNER, _V1_INNER_CHANNELS = 26, 18, 64  # operators of MobileNet v1; docs/backbones.md has the choice
+_V1_LAST, _V1_INNER, _V1_INNER_CHANNELS = 26, 18, 64  # operators of MobileNet v1 (docs/fleets/front-ends.md)
 
 
 def mobilenet_v1(original: Graph) -> Graph:

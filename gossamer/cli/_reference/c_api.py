@@ -14,8 +14,8 @@ def c_api_page(header: str) -> Iterator[str]:
     yield "# C API (gossamer.h)"
     yield (
         "`gossamer.h` is the interface between your application and a board's learning tasks. The same application runs"
-        " under ESP-IDF and in `gossamer fleet try`. See [fleets](../fleets.md) for an example, and"
-        " [the exporter](../codegen.md) for the C interface of an exported model."
+        " under ESP-IDF and in `gossamer fleet try`. See [fleets](../fleets/fleets.md) for an example, and"
+        " [the exporter](../models/codegen.md) for the C interface of an exported model."
     )
     body = header.partition('extern "C" {\n#endif\n')[2].partition("#ifdef __cplusplus")[0]
     for block in re.split(r"\n\n(?=\S)", body.strip()):

@@ -11,11 +11,13 @@ from gossamer.cli._reference.markdown import prose, table
 from gossamer.experiment._dump import as_toml
 
 _INTRODUCTIONS: Final = {
-    "experiment": "An [experiment](../experiment.md) is a TOML file with the tables below. `gossamer experiment check"
+    "experiment": "An [experiment](../experiments/experiment.md) is a TOML file with the tables below."
+    " `gossamer experiment check"
     " FILE` validates it and prints it with all defaults. `--set TABLE.OPTION=VALUE` overrides an option for one run.",
-    "fleet": "A [fleet](../fleets.md) is a TOML file with a name and the tables below. `gossamer fleet try FILE`"
+    "fleet": "A [fleet](../fleets/fleets.md) is a TOML file with a name and the tables below. `gossamer fleet try FILE`"
     " validates and runs it. `--set TABLE.OPTION=VALUE` overrides an option for one command.",
-    "study": "A [study](../studies.md) is a TOML file with the tables below, and `gossamer study FILE` runs it. `set`"
+    "study": "A [study](../experiments/studies.md) is a TOML file with the tables below,"
+    " and `gossamer study FILE` runs it. `set`"
     ' and `[grid]` take the [options of experiments](experiment-options.md), in quotes as `"table.option"`.',
 }
 _HEAD: Final = ("Option", "Type", "Default", "Description")

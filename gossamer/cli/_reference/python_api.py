@@ -14,8 +14,10 @@ from gossamer.cli._reference.markdown import fenced, prose, table
 from gossamer.experiment import Experiment
 
 _PACKAGES: Final = {
-    "gossamer": "Run experiments and studies, read their results, and export models. See the [guide](../python.md).",
-    "gossamer.rules": "Write an algorithm that runs in Python and compiles to C. See the [guide](../rules.md).",
+    "gossamer": "Run experiments and studies, read their results, and export models."
+    " See the [guide](../experiments/python.md).",
+    "gossamer.rules": "Write an algorithm that runs in Python and compiles to C."
+    " See the [guide](../experiments/rules.md).",
 }
 _ALIASES: Final = "gossamer.rules.declare"  # defines the names that stand for types of numpy
 _WIDTH: Final = 88  # of a signature on one line
@@ -79,4 +81,4 @@ def _signature(node: ast.FunctionDef, width: int | None = None) -> str:
 
 def _text(docstring: str | None) -> str:
     """Turn a docstring into Markdown, with links to the pages that it names."""
-    return re.sub(r"\bdocs/([\w-]+\.md)", r"[\1](../\1)", prose(docstring or ""))
+    return re.sub(r"\bdocs/(\w+/([\w-]+\.md))", r"[\2](../\1)", prose(docstring or ""))

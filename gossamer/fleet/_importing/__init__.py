@@ -1,4 +1,4 @@
-"""Turn recordings into one trace per board: `gossamer fleet traces` (docs/traces.md).
+"""Turn recordings into one trace per board: `gossamer fleet traces` (docs/fleets/traces.md).
 
 command   the steps below, in order
 target    what the traces are for: the sensor, the classes, and the length of a window

@@ -1,1 +1,1 @@
-"""Store, sign and send the releases of a fleet (docs/fleet-releases.md, SPEC.md 15.20)."""
+"""Store, sign and send the releases of a fleet (docs/fleets/fleet-updating.md, SPEC.md 15.20)."""

@@ -1,4 +1,4 @@
-"""Take a release to a fleet's boards: first to those that judge it, then to all others (docs/fleet-releases.md)."""
+"""Take a release first to the boards that judge it, then to all others (docs/fleets/fleet-updating.md)."""
 
 from __future__ import annotations
 

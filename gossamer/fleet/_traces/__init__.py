@@ -1,4 +1,4 @@
-"""Turn recordings, as loggers and people save them, into the traces that boards on this PC sense (docs/traces.md).
+"""Turn recordings, as loggers and people save them, into traces for boards on this PC (docs/fleets/traces.md).
 
 folders   which files are recordings, and of which board or class
 formats   a file as a table; `logs` for what a serial port printed

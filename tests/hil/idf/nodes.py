@@ -13,7 +13,7 @@ from gossamer.toolchain._identity import pack_identity
 from tests.hil.idf.project import PROJECT
 
 FLASH_BYTES: Final = 4 << 20
-IDENTITY_AT: Final = 0x0F0000  # docs/boards.md
+IDENTITY_AT: Final = 0x0F0000  # docs/hardware/boards.md
 EXPERIMENT_AT: Final = 0x100000
 RESTARTED: Final = 42  # the exit code of a board that restarts
 

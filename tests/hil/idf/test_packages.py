@@ -76,7 +76,9 @@ def test_platformio_builds_the_same(tmp_path: Path) -> None:
 def test_platformio_takes_an_authors_rules_by_the_flags_of_the_page(tmp_path: Path) -> None:
     small_job(tmp_path, policy={"name": f"{RULES / 'one_peer.py'}:OnePeer"})
     assert cli.main(["build", str(tmp_path / "small.toml"), "--target", "esp_idf", "-o", str(tmp_path / "out")]) == 0
-    (given,) = re.findall(r"build_flags = (.*RULES.*)", (FIRMWARE.parent / "docs" / "esp-idf.md").read_text("utf-8"))
+    (given,) = re.findall(
+        r"build_flags = (.*RULES.*)", (FIRMWARE.parent / "docs" / "hardware" / "esp-idf.md").read_text("utf-8")
+    )
     for flags, has_rules in ((given.split(), True), ([], False)):
         words = ["gcc", *WARNINGS, f"-I{FIRMWARE / 'core'}", *flags, "-S", "-o", "-", PIO_RULES]
         made = subprocess.run(words, cwd=tmp_path, check=True, capture_output=True, text=True).stdout

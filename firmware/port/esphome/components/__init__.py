@@ -1,1 +1,1 @@
-"""External components for ESPHome (docs/esphome.md). They import only ESPHome and the standard library."""
+"""External components for ESPHome (docs/fleets/esphome.md). They import only ESPHome and the standard library."""

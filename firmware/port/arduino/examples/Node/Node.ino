@@ -1,4 +1,4 @@
-// The board is a Gossamer node: flash and NVS say which one (docs/esp-idf.md). partitions.csv belongs to it.
+// The board is a Gossamer node: flash and NVS say which one (docs/hardware/esp-idf.md). partitions.csv belongs to it.
 #include <gossamer_node.h>
 
 void setup() { gossamer_node_start(); }

@@ -1,4 +1,4 @@
-# Boards that learn from their own sensors: gossamer.h (docs/fleets.md). It stands on the component gossamer_node.
+# Boards that learn from their own sensors: gossamer.h (docs/fleets/fleets.md). It needs gossamer_node.
 set(here "${CMAKE_CURRENT_LIST_DIR}")
 get_filename_component(firmware "${here}/../../../.." ABSOLUTE)
 set(node "${here}/../gossamer_node")

@@ -1,4 +1,4 @@
-"""The block `gossamer:`: boards that learn from their own sensors, and teach each other (docs/esphome.md)."""
+"""The block `gossamer:`: boards that learn from their own sensors, and teach each other (docs/fleets/esphome.md)."""
 
 from __future__ import annotations
 

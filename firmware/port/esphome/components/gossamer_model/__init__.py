@@ -1,4 +1,4 @@
-"""The block `gossamer_model:`, which runs an exported model on sensors or the camera (docs/esphome.md)."""
+"""The block `gossamer_model:`, which runs an exported model on sensors or the camera (docs/fleets/esphome.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-/* Frames between the boards of a fleet over MQTT (docs/fleets.md): what is lost is lost, nothing is kept.
+/* Frames between the boards of a fleet over MQTT (docs/fleets/fleets.md): what is lost is lost, nothing is kept.
 
        gossamer/FLEET/to/M/from/N   frames of board N for board M
        gossamer/FLEET/here/N        board N is there: its last HERE, retained; emptied when it is gone

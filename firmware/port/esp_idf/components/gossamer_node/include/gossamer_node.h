@@ -1,4 +1,4 @@
-/* A Gossamer node as an ESP-IDF component: what it is stands in flash and NVS (docs/esp-idf.md). */
+/* A Gossamer node as an ESP-IDF component: what it is stands in flash and NVS (docs/hardware/esp-idf.md). */
 #ifndef GOSSAMER_NODE_H
 #define GOSSAMER_NODE_H
 

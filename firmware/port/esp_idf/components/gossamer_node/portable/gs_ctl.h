@@ -1,4 +1,5 @@
-/* What the ends of a run tell each other on gossamer/RUN/ctl/END (docs/mqtt.md): JSON, written and read without memory
+/* What the ends of a run tell each other on gossamer/RUN/ctl/END (docs/hardware/clusters.md): JSON,
+   written and read without memory
    for it.
 
        {"have": {"0": [SESSION, NUMBER], "7": [SESSION, NUMBER]}, "ask": true}

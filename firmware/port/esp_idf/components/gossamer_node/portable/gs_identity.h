@@ -1,4 +1,4 @@
-/* Who a node is, as its flash has it: the form of docs/boards.md, which all boards share. */
+/* Who a node is, as its flash has it: the form of docs/hardware/boards.md, which all boards share. */
 #ifndef GS_IDENTITY_H
 #define GS_IDENTITY_H
 

@@ -126,7 +126,7 @@ static _Noreturn void refuse_rules(const gs_rules_t *rules)
         gs_rules_names(rules, names, sizeof names);
     }
     (void)snprintf(what, sizeof what, "%s; it has %s", gs_err_text(GS_ERR_RULES), names);
-    gs_refuse(what, "build it with the rules.c of this experiment: docs/esp-idf.md");
+    gs_refuse(what, "build it with the rules.c of this experiment: docs/hardware/esp-idf.md");
 }
 
 static void load_experiment(gs_config_t *config, const gs_identity_t *identity, const uint8_t **image)
@@ -178,7 +178,8 @@ static void *take_arena(size_t bytes, bool is_external)
     if (!arena) {
         char what[96];
         (void)snprintf(what, sizeof what, "%s: %u bytes", gs_err_text(GS_ERR_ARENA), (unsigned)bytes);
-        gs_refuse(what, "choose a smaller model, batch, shard or FIFO, or a module with PSRAM: docs/profiles.md");
+        gs_refuse(what,
+                  "choose a smaller model, batch, shard or FIFO, or a module with PSRAM: docs/hardware/profiles.md");
     }
     return arena;
 }
@@ -219,7 +220,7 @@ static void start(void)
     gs_settings_load(&settings);
     if (!gs_store_identity(&identity)) {
         gs_refuse("no identity in flash: the node's number and experiment are unknown",
-                  "write the partitions: docs/esp-idf.md");
+                  "write the partitions: docs/hardware/esp-idf.md");
     }
     load_experiment(&config, &identity, &image);
     gs_config_select(&config, (uint16_t)identity.id);

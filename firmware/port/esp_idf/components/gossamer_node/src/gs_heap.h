@@ -43,7 +43,8 @@ static inline void gs_heap_require_psram(size_t declared_bytes)
 #else
     const size_t found_bytes = 0;
     const char *const holder = "a firmware without CONFIG_SPIRAM";
-    const char *const mend = "build it with the sdkconfig file that gossamer wrote for this module: docs/profiles.md";
+    const char *const mend =
+        "build it with the sdkconfig file that gossamer wrote for this module: docs/hardware/profiles.md";
 #endif
     if (found_bytes < declared_bytes) {
         (void)snprintf(what, sizeof what, "[[boards]] declares %u MB of PSRAM, but %s has %u MB",

@@ -98,7 +98,7 @@ void gs_network_join(const gs_settings_t *settings)
 {
     wifi_config_t config = {0};
     if (!settings->wifi_ssid[0]) {
-        gs_refuse("NVS: wifi_ssid is missing", "write it: docs/esp-idf.md, \"Secrets\"");
+        gs_refuse("NVS: wifi_ssid is missing", "write it: docs/hardware/esp-idf.md, \"Secrets\"");
     }
     memcpy(config.sta.ssid, settings->wifi_ssid, strlen(settings->wifi_ssid));
     memcpy(config.sta.password, settings->wifi_pass, strlen(settings->wifi_pass));

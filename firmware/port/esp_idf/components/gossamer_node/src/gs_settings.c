@@ -12,7 +12,7 @@
 
 #define NAMESPACE "gossamer"
 
-static const char mend[] = "write it anew: docs/esp-idf.md, \"Secrets\"";
+static const char mend[] = "write it anew: docs/hardware/esp-idf.md, \"Secrets\"";
 
 #ifdef CONFIG_GOSSAMER_EMBED_CA
 extern const char embedded_ca[] __asm__("_binary_ca_pem_start");
