@@ -10,6 +10,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from gossamer.codegen.ir import Graph, ModelError, Operator, ReshapeOptions, Tensor, Variable, shape_text
+from gossamer.words import aligned
 
 
 def candidates(graph: Graph) -> list[Operator]:
@@ -32,8 +33,7 @@ def candidates_table(graph: Graph) -> list[str]:
         for tensor in operator.outputs
     ]
     rows.insert(0, ("operator", "kind", "shape", "type", "tensor"))
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
+    return aligned(rows, left=range(5))
 
 
 def find(graph: Graph, place: str) -> list[Tensor]:

@@ -15,6 +15,7 @@ from gossamer._fitting.limits import Limits, Size
 from gossamer._fitting.problem import Problem
 from gossamer._fitting.search import Candidate, multiply_adds
 from gossamer._fitting.space import Architecture
+from gossamer.words import aligned
 
 
 @dataclass(frozen=True, eq=False)
@@ -118,9 +119,9 @@ class Found:
         return f"with {count:,} validation samples{overlap}, differences below {points} may be chance"
 
     def __str__(self) -> str:
-        lines = _aligned(self.finalist_table(), left={1, 7})
+        lines = aligned(self.finalist_table(), left={1, 7})
         if self.team is not None:
-            lines += ["", *_aligned(self.team_table(), left={0})]
+            lines += ["", *aligned(self.team_table(), left={0})]
         return "\n".join([*lines, "", self.chance_note(), *self.notes])
 
 
@@ -132,13 +133,3 @@ def _figures(architecture: Architecture, size: Size) -> dict[str, Any]:
 
 def _percent(share: float | None) -> str:
     return "-" if share is None else f"{100 * share:.1f} %"
-
-
-def _aligned(rows: Sequence[Sequence[str]], left: set[int]) -> list[str]:
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return [
-        "  ".join(
-            cell.ljust(widths[at]) if at in left else cell.rjust(widths[at]) for at, cell in enumerate(row)
-        ).rstrip()
-        for row in rows
-    ]

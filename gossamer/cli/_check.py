@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from gossamer.cli._printing import print_table
 from gossamer.experiment import READING, Experiment, ranges
 from gossamer.experiment._placement import MAPPED_FLASH_BYTES, Placement
 from gossamer.job import Job
@@ -114,10 +115,7 @@ def print_groups(job: Job) -> None:
     """Print the bytes of each part and the memory that holds it, and then how much of each memory is in use."""
     columns = [_column(job, at, placement) for at, placement in job.placements.items()]
     names = [name for name in columns[0] if any(column[name] for column in columns)]
-    widths = [max(map(len, column.values())) + 3 for column in columns]
-    for name in names:
-        cells = "".join(f"{column[name]:>{width}}" for column, width in zip(columns, widths, strict=True))
-        print(f"{name:<22}{cells}".rstrip())
+    print_table([[name, *(column[name] for column in columns)] for name in names], left={0}, least=[22], gap=3)
 
 
 def _column(job: Job, at: int, placement: Placement) -> dict[str, str]:

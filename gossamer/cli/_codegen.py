@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from gossamer._exporting.common import Listener
 from gossamer._exporting.options import Kind, checked, export_source, kind_of
-from gossamer.cli._printing import note
+from gossamer.cli._printing import note, print_table
 from gossamer.errors import GossamerError
 
 CONSOLE: Final = Listener(say=print, warn=lambda text: print(f"warning: {text}", file=sys.stderr), note=note)
@@ -55,10 +55,8 @@ def list_models() -> None:
     """Print the models of the zoo."""
     from gossamer.models import zoo
 
-    width = max(map(len, zoo.names()))
-    for name in zoo.names():
-        entry = zoo.get(name)
-        print(f"{name:<{width}}  {entry.tflite.stat().st_size:>9,} bytes  {entry.title}")
+    rows = [[one.name, f"{one.tflite.stat().st_size:>9,} bytes", one.title] for one in map(zoo.get, zoo.names())]
+    print_table(rows, left={0, 2})
 
 
 def train_model(name: str, out: Path) -> None:

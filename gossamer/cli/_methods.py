@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 from pathlib import Path
 
+from gossamer.cli._printing import print_table
 from gossamer.errors import GossamerError
 from gossamer.experiment._assumptions import assumed_by
 from gossamer.experiment._own_rules import split
@@ -14,9 +15,7 @@ from gossamer.rules.methods import METHODS, source_of
 
 def list_methods() -> None:
     """Print each method's name and what it does."""
-    width = max(map(len, METHODS))
-    for name in METHODS:
-        print(f"{name:<{width}}  {_summary(load(source_of(name)))}")
+    print_table([[name, _summary(load(source_of(name)))] for name in METHODS], left={0, 1})
 
 
 def show_method(name: str) -> None:

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
+
+from gossamer.words import aligned
 
 
-def print_table(rows: Sequence[Sequence[str]]) -> None:
-    """Print cells in columns, flush right."""
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row in rows:
-        print("  ".join(cell.rjust(width) for cell, width in zip(row, widths, strict=True)))
+def print_table(
+    rows: Sequence[Sequence[str]], *, left: Container[int] = (), least: Sequence[int] = (), gap: int = 2
+) -> None:
+    """Print cells in columns, as `aligned` lays them out."""
+    for line in aligned(rows, left=left, least=least, gap=gap):
+        print(line)
 
 
 def note(text: str) -> None:

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from gossamer.cli._judge import aside, print_object
+from gossamer.cli._printing import print_table
 from gossamer.cli._run import Printer
 from gossamer.errors import ExperimentError, Problem
 from gossamer.runs import studying
@@ -68,14 +69,14 @@ class _StudyPrinter(Printer):
     def sum_up(self, ending: StudyEnding) -> None:
         metric = ending.study.metric
         for where, cases in grouped(ending.found).items():
-            width = max(len(name) for name in (*cases, where or "case"))
-            headings = f"{metric.heading:<15}  {'gap to the best':<16}  {'p':<8}  MB sent per node"
-            print(f"\n{in_line(where) or 'case':<{width}}  {headings}")
+            rows = [[in_line(where) or "case", metric.heading, "gap to the best", "p", "MB sent per node"]]
             for place in ranking(cases):
                 behind = write_score(place.behind, metric) if place.p == place.p else "-"
                 value = write_score(place.value, metric)
                 sent = _node_bytes(cases[place.name]) / 1e6
-                print(f"{in_line(place.name):<{width}}  {value:<15}  {behind:<16}  {write_p(place.p):<8}  {sent:.3f}")
+                rows.append([in_line(place.name), value, behind, write_p(place.p), f"{sent:.3f}"])
+            print()
+            print_table(rows, left=range(5), least=[0, 15, 16, 8])
         out = ending.folder
         print(f"\ntable: {out / 'table.csv'}\ncurves: {out / 'curves.csv'}\nreport: {out / 'report.html'}")
 

@@ -11,7 +11,7 @@ import numpy as np
 from gossamer._recorded import Recorded
 from gossamer.comparison import Comparison, FreeDifference, mean
 from gossamer.report._numbers import with_interval
-from gossamer.words import counted
+from gossamer.words import aligned, counted
 
 _KEYS_SHOWN = 12
 _DIFFERENCES_SHOWN = 4
@@ -48,15 +48,7 @@ def figures_table(runs: Sequence[Recorded], comparisons: Sequence[Comparison]) -
         rounds = run.progress("/")
         seconds = f"{run.info['seconds']:.1f}"
         rows.append([str(run.folder), run.place, rounds, equal, accuracy_text(run), f"{run.bytes_sent:,}", seconds])
-    widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
-    right = {2, 3, 5, 6}
-    return "\n".join(
-        "  ".join(
-            cell.rjust(width) if column in right else cell.ljust(width)
-            for column, (cell, width) in enumerate(zip(row, widths, strict=True))
-        ).rstrip()
-        for row in rows
-    )
+    return "\n".join(aligned(rows, left={0, 1, 4}))
 
 
 def describe(comparison: Comparison) -> list[str]:
