@@ -2,9 +2,10 @@
 
 #include "gs_fleet_internal.h"
 #include "gs_nn.h"
+#include "gs_seal.h"
 #include "gs_voters.h"
 
-#ifdef GS_PARTS /* a part of gs_here.c, behind gs_sync.c, whose sealing it shares */
+#ifdef GS_PARTS /* a part of gs_here.c */
 
 #define ASKING_FORMAT 1u
 #define QUESTION_HEAD_BYTES 6u /* u32 number, u8 likeliest class, u8 the next; the features follow */
@@ -149,7 +150,7 @@ void gs_asking_open(gs_fleet_t *fleet, void *memory)
     asking->frame = at[A_FRAME];
     gs_reassembly_init(&asking->fragments, at[A_PLACES], at[A_HELD], longest_sealed_bytes(config),
                        asking_places(config));
-    derive_sealing_key(fleet, asking->key);
+    gs_seal_derive_key(fleet, asking->key);
     fleet->asking = asking;
 }
 
@@ -348,11 +349,11 @@ static void send_sealed(gs_fleet_t *fleet, uint8_t type, uint16_t to, const uint
 {
     gs_asking_t *asking = fleet->asking;
     const gs_frame_t way = {.type = type, .src = fleet->id, .dst = to};
-    const bool is_sealed =
-        asking->counter < UINT32_MAX && seal(fleet, asking->key, &way, ++asking->counter, message, len, asking->sealed);
+    const bool is_sealed = asking->counter < UINT32_MAX &&
+                           gs_seal_close(fleet, asking->key, &way, ++asking->counter, message, len, asking->sealed);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_CIPHER, !is_sealed);
     if (is_sealed) {
-        send_fragments(fleet, way, asking->sealed, (uint32_t)(len + GS_SEAL_BYTES), asking->frame);
+        gs_seal_send(fleet, way, asking->sealed, (uint32_t)(len + GS_SEAL_BYTES), asking->frame);
     }
 }
 
@@ -402,9 +403,9 @@ static void hear_sealed(gs_fleet_t *fleet, const gs_frame_t *way, const uint8_t 
     const size_t question_bytes = QUESTION_HEAD_BYTES + fleet->config->row_bytes;
     if (way->type == GS_MESSAGE_ANSWER) {
         const size_t most = longest_answer_bytes(fleet->config);
-        hear_answer(fleet, way->src, open_sealed(fleet, asking->key, way, sealed, len, asking->answer, most));
+        hear_answer(fleet, way->src, gs_seal_open(fleet, asking->key, way, sealed, len, asking->answer, most));
     } else if (fleet->id < asking->voters.count &&
-               open_sealed(fleet, asking->key, way, sealed, len, asking->question, question_bytes) == question_bytes) {
+               gs_seal_open(fleet, asking->key, way, sealed, len, asking->question, question_bytes) == question_bytes) {
         send_sealed(fleet, GS_MESSAGE_ANSWER, way->src, asking->answer, write_answer(fleet, sealed + 1));
     }
 }

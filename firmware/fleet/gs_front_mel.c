@@ -1,30 +1,14 @@
 /* The front end `mel`: each band's relative level, spread and change, in decibels (SPEC.md 15.2). */
-#include "gs_front.h"
+#include "gs_front_sound.h"
 
 #ifdef GS_PARTS /* a part of gs_front.c */
 
-#define MEL_DECIBELS 4.3429448f /* 10 / ln(10) */
-#define MEL_FEATURES (3 * SOUND_BANDS)
-
-typedef struct {
-    float level[SOUND_BANDS];
-    float square[SOUND_BANDS];
-    float change[SOUND_BANDS];
-} mel_sums_t;
-
-typedef struct {
-    float last[SOUND_BANDS]; /* the levels of the previous frame */
-    mel_sums_t window;
-    mel_sums_t steps[];
-} mel_t;
-
-static uint32_t mel_floats(const gs_fleet_config_t *fleet)
+#define MEL_DECIBELS 4.3429448f uint32_t gs_mel_floats(const gs_fleet_config_t *fleet)
 {
-    return FLOATS_OF(mel_t) + sound_steps(fleet) * FLOATS_OF(mel_sums_t);
+    return FLOATS_OF(mel_t) + gs_sound_steps(fleet) * FLOATS_OF(mel_sums_t);
 }
 
-/* Add the bands of a frame, which is number `frame` of its step. */
-static void mel_add_frame(mel_t *mel, const sound_t *sound, uint32_t frame, const float *bands)
+void gs_mel_add_frame(mel_t *mel, const sound_t *sound, uint32_t frame, const float *bands)
 {
     mel_sums_t *sums = &mel->steps[sound->place];
     const bool is_first = frame == 0 && !sound->has_begun;
@@ -53,13 +37,12 @@ static void mel_add_window(mel_t *mel, uint32_t oldest, uint32_t steps)
     }
 }
 
-/* After sound_end_step: write the window's statistics as the last MEL_FEATURES of the fleet's features. */
-static void mel_write(const gs_fleet_config_t *fleet, mel_t *mel, const sound_t *sound, uint8_t *features)
+void gs_mel_write(const gs_fleet_config_t *fleet, mel_t *mel, const sound_t *sound, uint8_t *features)
 {
     mel_sums_t *sums = &mel->window;
     const float frames = (float)(fleet->window / SOUND_HOP);
     float all = 0.0f;
-    mel_add_window(mel, sound->place, sound_steps(fleet));
+    mel_add_window(mel, sound->place, gs_sound_steps(fleet));
     for (uint32_t band = 0; band < SOUND_BANDS; ++band) {
         sums->level[band] = sums->level[band] / frames;
         all = all + sums->level[band];
@@ -78,9 +61,9 @@ static void mel_write(const gs_fleet_config_t *fleet, mel_t *mel, const sound_t 
 
 static gs_front_plan_t mel_plan(const gs_fleet_config_t *fleet)
 {
-    gs_front_plan_t plan = sound_plan(fleet);
+    gs_front_plan_t plan = gs_sound_plan(fleet);
     plan.features = MEL_FEATURES;
-    plan.room_floats = FLOATS_OF(sound_t) + mel_floats(fleet);
+    plan.room_floats = FLOATS_OF(sound_t) + gs_mel_floats(fleet);
     return plan;
 }
 
@@ -91,10 +74,10 @@ static float mel_read(const gs_fleet_config_t *fleet, const int16_t *readings, u
     mel_t *mel = (void *)(sound + 1);
     (void)oldest;
     for (uint32_t frame = 0; frame < fleet->step / SOUND_HOP; ++frame) {
-        mel_add_frame(mel, sound, frame, sound_frame(fleet, sound, readings + frame * SOUND_HOP));
+        gs_mel_add_frame(mel, sound, frame, gs_sound_frame(fleet, sound, readings + frame * SOUND_HOP));
     }
-    const float lively = sound_end_step(fleet, sound);
-    mel_write(fleet, mel, sound, features);
+    const float lively = gs_sound_end_step(fleet, sound);
+    gs_mel_write(fleet, mel, sound, features);
     return lively;
 }
 

@@ -1,16 +1,7 @@
 /* What the front ends for sound share: log-mel bands of 25 ms, every 10 ms (SPEC.md 15.2). */
-#include "gs_front.h"
+#include "gs_front_sound.h"
 
 #ifdef GS_PARTS /* a part of gs_front.c */
-
-#define SOUND_RATE_HZ 8000u
-#define SOUND_FRAME 200u /* samples */
-#define SOUND_HOP 80u    /* from one frame to the next */
-#define SOUND_BANDS 32u
-#define SOUND_POINTS 256u /* of the Fourier transform */
-#define SOUND_LINES (SOUND_POINTS / 2 + 1)
-#define SOUND_STEPS_MAX 64u /* in a window */
-#define FLOATS_OF(type) ((uint32_t)(sizeof(type) / sizeof(float)))
 
 typedef struct {
     float taper[SOUND_FRAME];
@@ -22,26 +13,14 @@ typedef struct {
     float weights[];            /* of the loudness of each step of a window */
 } sound_tables_t;
 
-typedef struct {
-    uint32_t place; /* of this step in rings that hold a window's steps */
-    uint32_t has_begun;
-    float power; /* of this step so far */
-    float frame[SOUND_FRAME];
-    float re[SOUND_POINTS];
-    float im[SOUND_POINTS];
-    float bands[1 + SOUND_BANDS + 1]; /* the outer two collect what belongs to no band */
-    float loudness[SOUND_STEPS_MAX];
-} sound_t;
-
-static uint32_t sound_steps(const gs_fleet_config_t *fleet)
+uint32_t gs_sound_steps(const gs_fleet_config_t *fleet)
 {
     return fleet->step ? fleet->window / fleet->step : 0;
 }
 
-/* The plan that a front end for sound adds its features, tables and room to. */
-static gs_front_plan_t sound_plan(const gs_fleet_config_t *fleet)
+gs_front_plan_t gs_sound_plan(const gs_fleet_config_t *fleet)
 {
-    const uint32_t steps = sound_steps(fleet);
+    const uint32_t steps = gs_sound_steps(fleet);
     return (gs_front_plan_t){
         .takes_window = fleet->channels == 1 && fleet->rate_hz == SOUND_RATE_HZ && fleet->step % SOUND_HOP == 0 &&
                         steps <= SOUND_STEPS_MAX && steps * fleet->step == fleet->window,
@@ -66,8 +45,7 @@ static void sound_transform(const sound_tables_t *tables, sound_t *sound)
     gs_front_transform(tables->cosine, tables->sine, SOUND_POINTS, sound->re, sound->im);
 }
 
-/* Take the next SOUND_HOP samples; returns the natural logarithms of the bands of the frame that ends with them. */
-static const float *sound_frame(const gs_fleet_config_t *fleet, sound_t *sound, const int16_t *samples)
+const float *gs_sound_frame(const gs_fleet_config_t *fleet, sound_t *sound, const int16_t *samples)
 {
     const sound_tables_t *tables = (const void *)fleet->tables;
     memmove(sound->frame, sound->frame + SOUND_HOP, (SOUND_FRAME - SOUND_HOP) * sizeof(float));
@@ -92,11 +70,10 @@ static const float *sound_frame(const gs_fleet_config_t *fleet, sound_t *sound, 
     return sound->bands + 1;
 }
 
-/* End a step, after which `place` is that of the window's oldest; returns how lively the window is. */
-static float sound_end_step(const gs_fleet_config_t *fleet, sound_t *sound)
+float gs_sound_end_step(const gs_fleet_config_t *fleet, sound_t *sound)
 {
     const sound_tables_t *tables = (const void *)fleet->tables;
-    const uint32_t steps = sound_steps(fleet);
+    const uint32_t steps = gs_sound_steps(fleet);
     float lively = 0.0f;
     sound->loudness[sound->place] = gs_sqrtf(sound->power);
     sound->power = 0.0f;

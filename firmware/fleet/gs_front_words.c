@@ -1,7 +1,7 @@
 /* The front end `words`: the mean of the last outputs of a streaming speech embedding (SPEC.md 15.2).
    After the tables of sound come the factor and the offset that turn a band's logarithm into the backbone's input. With
    the option `mel` a 1 follows them, and the features of `mel` follow those of the embedding. */
-#include "gs_front.h"
+#include "gs_front_sound.h"
 
 #ifdef GS_PARTS /* a part of gs_front.c */
 
@@ -16,7 +16,7 @@ typedef struct {
 
 static bool words_has_mel(const gs_fleet_config_t *fleet)
 {
-    return fleet->table_floats == sound_plan(fleet).table_floats + 3 && fleet->features > MEL_FEATURES;
+    return fleet->table_floats == gs_sound_plan(fleet).table_floats + 3 && fleet->features > MEL_FEATURES;
 }
 
 static uint32_t words_outputs(const gs_fleet_config_t *fleet)
@@ -33,13 +33,13 @@ static uint32_t words_floats(const gs_fleet_config_t *fleet)
 static gs_front_plan_t words_plan(const gs_fleet_config_t *fleet)
 {
     const bool has_mel = words_has_mel(fleet);
-    gs_front_plan_t plan = sound_plan(fleet);
+    gs_front_plan_t plan = gs_sound_plan(fleet);
     plan.takes_window = plan.takes_window && fleet->step == WORDS_FRAMES * SOUND_HOP;
     plan.features = fleet->features;
     plan.backbone_inputs = WORDS_FRAMES * SOUND_BANDS;
     plan.other_features = has_mel ? MEL_FEATURES : 0;
     plan.table_floats += has_mel ? 3 : 2;
-    plan.room_floats = words_floats(fleet) + (has_mel ? mel_floats(fleet) : 0);
+    plan.room_floats = words_floats(fleet) + (has_mel ? gs_mel_floats(fleet) : 0);
     return plan;
 }
 
@@ -49,7 +49,7 @@ static float words_read(const gs_fleet_config_t *fleet, const int16_t *readings,
     words_t *words = (void *)room;
     mel_t *mel = words_has_mel(fleet) ? (void *)(room + words_floats(fleet)) : NULL;
     const uint32_t outputs = words_outputs(fleet);
-    const float *own_tables = fleet->tables + sound_plan(fleet).table_floats;
+    const float *own_tables = fleet->tables + gs_sound_plan(fleet).table_floats;
     const float factor = own_tables[0];
     const float offset = own_tables[1];
     (void)oldest;
@@ -58,12 +58,12 @@ static float words_read(const gs_fleet_config_t *fleet, const int16_t *readings,
     }
     int8_t *input = fleet->backbone->input();
     for (uint32_t frame = 0; frame < WORDS_FRAMES; ++frame) {
-        const float *bands = sound_frame(fleet, &words->sound, readings + frame * SOUND_HOP);
+        const float *bands = gs_sound_frame(fleet, &words->sound, readings + frame * SOUND_HOP);
         for (uint32_t band = 0; band < SOUND_BANDS; ++band) {
             *input++ = gs_front_int8(bands[band] * factor + offset);
         }
         if (mel) {
-            mel_add_frame(mel, &words->sound, frame, bands);
+            gs_mel_add_frame(mel, &words->sound, frame, bands);
         }
     }
     memcpy(words->outputs + words->place * outputs, fleet->backbone->run(), outputs);
@@ -75,9 +75,9 @@ static float words_read(const gs_fleet_config_t *fleet, const int16_t *readings,
         }
         features[feature] = gs_front_byte(fleet, feature, (float)sum / (float)WORDS_POOLED);
     }
-    const float lively = sound_end_step(fleet, &words->sound);
+    const float lively = gs_sound_end_step(fleet, &words->sound);
     if (mel) {
-        mel_write(fleet, mel, &words->sound, features);
+        gs_mel_write(fleet, mel, &words->sound, features);
     }
     return lively;
 }

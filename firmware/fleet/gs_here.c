@@ -137,7 +137,7 @@ void gs_fleet_update_peers(gs_fleet_t *fleet)
 }
 
 #define GS_PARTS
-#include "gs_sync.c"
-/* These use the sealing of gs_sync.c. */
 #include "gs_asking.c"
+#include "gs_seal.c"
+#include "gs_sync.c"
 #include "gs_voters.c"

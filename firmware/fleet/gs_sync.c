@@ -1,6 +1,7 @@
 #include "gs_sync.h"
 
 #include "gs_fleet_internal.h"
+#include "gs_seal.h"
 
 #ifdef GS_PARTS /* a part of gs_here.c */
 
@@ -49,12 +50,6 @@ size_t gs_sync_bytes(const gs_config_t *config)
     return list_sync_parts(config, parts);
 }
 
-static void derive_sealing_key(const gs_fleet_t *fleet, uint8_t key[GS_SHA256_BYTES])
-{
-    static const uint8_t purpose[] = {'s', 'e', 'a', 'l'}; /* shorter than any frame, so no tag gives the key away */
-    gs_hmac(&fleet->key, purpose, sizeof purpose, key);
-}
-
 void gs_sync_open(gs_sync_t *sync, gs_fleet_t *fleet, gs_ledger_t *ledger, void *memory)
 {
     const uint32_t now_ms = gs_fleet_now(fleet);
@@ -73,50 +68,12 @@ void gs_sync_open(gs_sync_t *sync, gs_fleet_t *fleet, gs_ledger_t *ledger, void 
                         .said = at[SAID],
                         .sealed = at[SEALED],
                         .frame = at[FRAME]};
-    derive_sealing_key(fleet, sync->key);
+    gs_seal_derive_key(fleet, sync->key);
     gs_reassembly_init(&sync->fragments, at[PLACES], at[FRAGMENTS], sync->message_bytes + GS_SEAL_BYTES,
                        fragment_places(fleet->config));
 }
 
 /* --- sealing ---------------------------------------------------------------------------------------------------- */
-
-#define ENVELOPE_BYTES (1u + GS_NONCE_BYTES + 4u) /* GS_SEALED, the start's nonce, u32 counter */
-
-/* Run the port's cipher. Its nonce is the sender, its start and its counter; the type and the receiver are authenticated. */
-static bool run_cipher(const gs_fleet_t *fleet, const gs_frame_t *way, const uint8_t *envelope, gs_aead_t job)
-{
-    const gs_fleet_port_t *port = &fleet->port;
-    uint8_t nonce[GS_AEAD_NONCE_BYTES];
-    uint8_t aad[GS_AEAD_AAD_BYTES] = {way->type};
-    gs_store_u16(aad + 1, way->dst);
-    gs_store_u16(nonce, way->src);
-    memcpy(nonce + 2, envelope + 1, ENVELOPE_BYTES - 1);
-    job.nonce = nonce;
-    job.aad = aad;
-    return port->aead && port->aead(port->ctx, &job);
-}
-
-/* Write GS_SEAL_BYTES more than `len`; returns whether the cipher worked. A counter must not come twice in one start. */
-static bool seal(const gs_fleet_t *fleet, const uint8_t *key, const gs_frame_t *way, uint32_t counter,
-                 const uint8_t *message, size_t len, uint8_t *out)
-{
-    out[0] = GS_SEALED;
-    memcpy(out + 1, fleet->port.nonce, GS_NONCE_BYTES);
-    gs_store_u32(out + 1 + GS_NONCE_BYTES, counter);
-    return run_cipher(fleet, way, out, (gs_aead_t){.key = key, .in = message, .len = len, .out = out + ENVELOPE_BYTES});
-}
-
-/* Decrypt into `out`, which has room for `most`; returns the bytes, 0 if it fails. */
-static size_t open_sealed(const gs_fleet_t *fleet, const uint8_t *key, const gs_frame_t *way, const uint8_t *sealed,
-                          size_t len, uint8_t *out, size_t most)
-{
-    if (len <= GS_SEAL_BYTES || len - GS_SEAL_BYTES > most || sealed[0] != GS_SEALED) {
-        return 0;
-    }
-    const gs_aead_t job = {
-        .opens = true, .key = key, .in = sealed + ENVELOPE_BYTES, .len = len - GS_SEAL_BYTES, .out = out};
-    return run_cipher(fleet, way, sealed, job) ? job.len : 0;
-}
 
 /* The counter is in flash before it is used, so it does not repeat after a restart. If the flash was erased or fails, the
    start's random nonce keeps the cipher's nonces apart. */
@@ -127,8 +84,8 @@ size_t gs_sync_seal(gs_sync_t *sync, uint8_t type, uint16_t to, const uint8_t *m
         gs_ledger_reserve(sync->ledger, sync->counter + COUNTERS_AHEAD);
     }
     ++sync->counter;
-    const bool is_sealed =
-        sync->sealed_count < UINT32_MAX && seal(sync->fleet, sync->key, &way, sync->counter, message, len, out);
+    const bool is_sealed = sync->sealed_count < UINT32_MAX &&
+                           gs_seal_close(sync->fleet, sync->key, &way, sync->counter, message, len, out);
     sync->sealed_count += sync->sealed_count < UINT32_MAX;
     gs_fleet_set_trouble(sync->fleet, GS_TROUBLE_CIPHER, !is_sealed);
     return is_sealed ? len + GS_SEAL_BYTES : 0;
@@ -137,30 +94,17 @@ size_t gs_sync_seal(gs_sync_t *sync, uint8_t type, uint16_t to, const uint8_t *m
 /* Decrypt into `heard`; returns the bytes, 0 if it fails. */
 static size_t unseal(gs_sync_t *sync, const gs_frame_t *way, const uint8_t *sealed, size_t len)
 {
-    return open_sealed(sync->fleet, sync->key, way, sealed, len, sync->heard, sync->message_bytes);
+    return gs_seal_open(sync->fleet, sync->key, way, sealed, len, sync->heard, sync->message_bytes);
 }
 
 /* --- saying ----------------------------------------------------------------------------------------------------- */
-
-/* Send a message with the type, sender and receiver of `frame`; `packed` has room for one of its frames. */
-static void send_fragments(gs_fleet_t *fleet, gs_frame_t frame, const uint8_t *message, uint32_t bytes, uint8_t *packed)
-{
-    const uint32_t room = gs_wire_room(fleet->config->mtu, true);
-    frame.fragments = (uint16_t)((bytes + room - 1) / room);
-    for (uint32_t at = 0; at < bytes; at += room, ++frame.fragment) {
-        frame.seq = ++fleet->published;
-        frame.len = bytes - at < room ? bytes - at : room;
-        frame.payload = message + at;
-        fleet->port.send(fleet->port.ctx, packed, gs_wire_pack(&frame, &fleet->key, packed));
-    }
-}
 
 /* Send so many bytes of `said`. */
 static void say(gs_sync_t *sync, uint16_t to, size_t len)
 {
     const gs_frame_t way = {.type = GS_MESSAGE_LEDGER, .src = sync->fleet->id, .dst = to};
     const uint32_t bytes = (uint32_t)gs_sync_seal(sync, GS_MESSAGE_LEDGER, to, sync->said, len, sync->sealed);
-    send_fragments(sync->fleet, way, sync->sealed, bytes, sync->frame);
+    gs_seal_send(sync->fleet, way, sync->sealed, bytes, sync->frame);
 }
 
 static void say_summary(gs_sync_t *sync, uint16_t to, uint8_t flags)
