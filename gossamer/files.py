@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import itertools
 import os
+import re
 from collections.abc import Container, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 _numbers = itertools.count()
+_PARTIAL = re.compile(r"\.\d+-\d+-(.+)")
 
 
 @contextmanager
@@ -49,6 +51,11 @@ def write_together(folder: Path, files: Mapping[str, bytes], private: Container[
                     file.write(files[name])
             except OSError as error:
                 raise OSError(error.errno, error.strerror, str(folder / name)) from error
+
+
+def partial_files(folder: Path) -> dict[Path, str]:
+    """Return the unfinished files of `whole_file` in a folder, each with the name that it was to get."""
+    return {path: found[1] for path in folder.glob(".*") if (found := _PARTIAL.fullmatch(path.name))}
 
 
 def _create(path: Path, private: bool) -> int:

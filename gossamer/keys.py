@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 import secrets
 import zlib
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from fnmatch import fnmatch
 from pathlib import Path
 from typing import Final
 
+from gossamer._git import add_lines
 from gossamer.errors import RunError
-from gossamer.files import write_together, write_whole
+from gossamer.files import partial_files, write_whole
 from gossamer.spec.constants import KEY_BYTES
 
 KEY_FILE_VARIABLE: Final = "GOSSAMER_KEY_FILE"
@@ -40,13 +44,29 @@ def new_secret() -> bytes:
 
 def keep_out_of_git(folder: Path, patterns: Sequence[str]) -> None:
     """Add patterns of files with keys to a folder's `.gitignore`; call this before writing them. Raises OSError."""
-    path = folder / ".gitignore"
-    before = path.read_bytes() if path.exists() else b""
-    lines = [line for pattern in patterns if (line := f"/{pattern}".encode()) not in before.splitlines()]
-    if lines:
-        gap = b"\n" if before and not before.endswith(b"\n") else b""
-        added = b"\n".join([b"# These files hold secret keys.", *lines, b""])
-        write_together(folder, {path.name: before + gap + added})
+    unfinished = [f".*-{pattern}" for pattern in patterns if "/" not in pattern]  # as `whole_file` names them
+    add_lines(folder / ".gitignore", "These files hold secret keys.", [f"/{name}" for name in (*patterns, *unfinished)])
+
+
+@contextmanager
+def guarding(folder: Path, patterns: Sequence[str]) -> Iterator[list[str]]:
+    """Prepare a folder for files with keys, and keep other writers of keys out of it. Raises OSError.
+
+    The patterns go into `.gitignore`, and the copies of such files that a killed command has left are removed.
+    Yields the names of those copies if git did not ignore them until now.
+    """
+    handle, ignore = os.open(folder, os.O_RDONLY), folder / ".gitignore"
+    try:
+        with suppress(OSError):  # some network file systems have no locks
+            fcntl.flock(handle, fcntl.LOCK_EX)
+        was_covered = ignore.exists() and f"/.*-{patterns[0]}".encode() in ignore.read_bytes().splitlines()
+        keep_out_of_git(folder, patterns)
+        left = [path for path, name in partial_files(folder).items() if any(fnmatch(name, one) for one in patterns)]
+        for path in left:
+            path.unlink(missing_ok=True)
+        yield [] if was_covered else sorted(path.name for path in left)
+    finally:
+        os.close(handle)
 
 
 def new_key(image: bytes) -> bytes:
@@ -58,8 +78,8 @@ def new_key(image: bytes) -> bytes:
     path = _path(image)
     try:
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        keep_out_of_git(path.parent, ["*.key"])  # some people keep their home folder in a repository
-        write_whole(path, f"{key.hex()}\n", private=True)
+        with guarding(path.parent, ["*.key"]):  # some people keep their home folder in a repository
+            write_whole(path, f"{key.hex()}\n", private=True)
     except OSError as error:
         mend = "set XDG_STATE_HOME to a folder that can be written"
         raise RunError(f"the key cannot be saved: {error.strerror}", str(path), mend) from error

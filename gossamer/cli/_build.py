@@ -83,7 +83,7 @@ def build_partitions(experiment: Path, overrides: Sequence[str], out: Path) -> d
 
     The key is that of GOSSAMER_KEY_FILE, as for nodes behind a broker; else a new one, kept for boards behind lines.
     """
-    from gossamer.keys import given_key, is_key_given, keep_out_of_git, new_key
+    from gossamer.keys import given_key, guarding, is_key_given, new_key
     from gossamer.toolchain import pack_identity
 
     job = prepare(experiment, overrides)
@@ -103,8 +103,8 @@ def build_partitions(experiment: Path, overrides: Sequence[str], out: Path) -> d
         files += [written] if isinstance(written, Path) else []
     nodes = range(job.experiment.experiment.nodes)
     identities = {f"identity-{node}.bin": pack_identity(node, len(job.image), key) for node in nodes}
-    keep_out_of_git(out, ["identity-*.bin"])
-    write_together(out, identities, private=identities)
+    with guarding(out, ["identity-*.bin"]):
+        write_together(out, identities, private=identities)
     for name in identities:
         print(out / name)
         files.append(out / name)

@@ -11,6 +11,7 @@ from typing import Annotated, Any, Final, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field
 
+from gossamer._git import LINE_ENDS
 from gossamer.errors import Problem
 from gossamer.experiment._annotations import BOX_FORMATS, list_images
 from gossamer.experiment._editors import checked_as
@@ -319,6 +320,16 @@ def _found(folder: Path, names: tuple[str, ...], kind: str | None) -> tuple[str,
         is_pattern = kind in _SEVERAL and "*" in path.name and not path.exists()
         paths += (sorted(path.parent.glob(path.name.replace("**", "*"))) if is_pattern else []) or [path]
     return tuple(str(path.resolve()) for path in paths)
+
+
+def has_digest(files: tuple[str, ...], sha256: str) -> bool:
+    """Tell whether this is the files' `digest`, or was until git converted their line ends. Raises: OSError."""
+    totals = {form: hashlib.sha256() for form in LINE_ENDS}
+    for path in files:
+        content = Path(path).read_bytes()
+        for form, total in totals.items():
+            total.update(form(content))
+    return any(total.hexdigest() == sha256 for total in totals.values())
 
 
 def digest(files: tuple[str, ...]) -> str:

@@ -4,31 +4,32 @@ from __future__ import annotations
 
 import itertools
 import shutil
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from pathlib import Path
 from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.files import write_together
+from gossamer.files import partial_files, write_together
 from gossamer.fleet._changes import compare
 from gossamer.fleet._fit import check_backbone, check_fit
 from gossamer.fleet._given import describe_start, image_of
 from gossamer.fleet._profiles import fleet_module_files, module_advice
 from gossamer.fleet._releases.building import Draft
 from gossamer.fleet._releases.signing import OWNER_KEY
-from gossamer.fleet._releases.store import WEIGHTS, Release, Store
+from gossamer.fleet._releases.store import RELEASES, WEIGHTS, Release, Store
 from gossamer.fleet._rules import rules_text
 from gossamer.fleet._tables import TABLES
 from gossamer.fleet._tables import places_of as places_of
 from gossamer.fleet._voters import describe_asking
 from gossamer.fleet.folder import JOURNAL, KEY, FleetFolder, check_boards, is_fleet_folder
 from gossamer.fleet.image import has_same_front, scaling_of, without_class_names
-from gossamer.keys import keep_out_of_git, new_secret, read_key
+from gossamer.keys import guarding, keep_out_of_git, new_secret, read_key
 from gossamer.toolchain import pack_identity
 
 _TABLE, _RULES, _EARLIER = "partitions.csv", "rules.c", "earlier"
 _BOARDS: Final = 2
+_SECRETS: Final = (KEY, OWNER_KEY, "identity-*.bin")
 _READING: Final = (
     "channels",
     "counts_per_unit",
@@ -144,11 +145,12 @@ def _write(
     public = {_TABLE: TABLES[flash_mb].read_bytes()} | generated | FleetFolder(out, fleet, image, boards).files()
     public |= fleet_module_files(fleet)
     out.mkdir(parents=True, exist_ok=True)
-    keep_out_of_git(out, [KEY, OWNER_KEY, "identity-*.bin"])
-    if before is not None and (new_key or image != before.image):
-        lines.append(f"to watch or fetch boards that are not flashed yet, name the folder {_archive(before)}")
-    write_together(out, secret | public, private=secret)
-    draft.commit()
+    with guarding(out, _SECRETS) as exposed:
+        lines += _tidy(out, public, exposed)
+        if before is not None and (new_key or image != before.image):
+            lines.append(f"to watch or fetch boards that are not flashed yet, name the folder {_archive(before)}")
+        write_together(out, secret | public, private=secret)
+        draft.commit()
     for board in range(boards, before.boards if before else 0):
         (out / f"identity-{board}.bin").unlink(missing_ok=True)
 
@@ -165,6 +167,22 @@ def _write(
     yield f"copy {_TABLE} into your project; after `idf.py{options} flash`, for board N:"
     parts = f"{places['identity'][0]:#x} {out}/identity-N.bin {places['experiment'][0]:#x} {out}/experiment.bin"
     yield f"  python -m esptool --chip esp32s3 write_flash {parts}"
+
+
+def _tidy(out: Path, public: Container[str], exposed: list[str]) -> Iterator[str]:
+    """Remove what killed builds have left, and warn if git could see keys among it. Raises OSError."""
+    for folder in out.glob(f"{_EARLIER}/*/"):
+        with guarding(folder, [KEY]) as names:
+            exposed = exposed + [f"{_EARLIER}/{folder.name}/{name}" for name in names]
+    for folder in out, out / RELEASES, out / RELEASES / "blobs/sha256", *out.glob(f"{_EARLIER}/*/"):
+        for path, name in partial_files(folder).items():
+            if folder != out or name in public:  # other commands may be writing into `out`
+                path.unlink(missing_ok=True)
+    if exposed:
+        yield (
+            f"warning: removed copies of secret keys that an interrupted build had left, such as {out / exposed[0]}; "
+            f"if you have committed them, delete {OWNER_KEY}, build with --new-key and flash every board again"
+        )
 
 
 def _generated(fleet: Fleet, image: bytes, out: Path) -> tuple[dict[str, bytes], str]:

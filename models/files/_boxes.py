@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from gossamer.errors import Problem
 from gossamer.experiment import DataSection
 from gossamer.experiment._annotations import Annotated, Listing, list_images
-from gossamer.experiment._data import digest
+from gossamer.experiment._data import digest, has_digest
 from gossamer.models._dataset import Dataset, frozen
 from gossamer.models._objects import Objects
 from gossamer.models.files._bytes import BYTES_MAX
@@ -69,7 +69,7 @@ def _misfits(listing: Listing, data: DataSection, shape: tuple[int, int, int]) -
         found = digest(listing.all_files)
     except OSError as error:
         return [Problem(str(error.filename), "", f"cannot be read: {error.strerror}")]
-    if data.sha256 not in (None, found):
+    if data.sha256 and data.sha256 != found and not has_digest(listing.all_files, data.sha256):
         what = f"the SHA-256 of its labels and images is {found}, not data.sha256, {data.sha256}"
         return [Problem(listing.where, "", what, "restore the files, or start a new run without data.sha256")]
     return []

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import IO, Final, cast
 
+from gossamer.experiment._data import has_digest
 from gossamer.models.files._findings import Findings, UnreadableError
 
 BYTES_MAX: Final = 1 << 31  # of a file, unpacked
@@ -35,7 +36,7 @@ def read_bytes(files: Sequence[str], sha256: str | None, findings: Findings) -> 
         contents.append(_unpacked(file, content, findings))
     if findings:
         raise UnreadableError
-    if sha256 not in (None, total.hexdigest()):
+    if sha256 and sha256 != total.hexdigest() and not has_digest(tuple(files), sha256):
         what = f"its SHA-256 is {total.hexdigest()}, not data.sha256, {sha256}"
         findings.say(what, "restore the file, or start a new run without data.sha256")
         raise UnreadableError

@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -21,6 +22,7 @@ from tests.fleet.sensors import write_fleet
 Said = pytest.CaptureFixture[str]
 BETWEEN = '--set=fleet.classes=["quiet", "bell", "shaken"]', "--set=model.layers=[17, 8, 3]"
 OUT = Path("out")
+TINY = str(Path(__file__).parents[1] / "stored/tiny.toml")
 
 
 @pytest.fixture(autouse=True)
@@ -184,15 +186,62 @@ def test_git_takes_images_but_no_key(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("GOSSAMER_KEY_FILE", raising=False)
     Path(".gitignore").write_text("mine")
     assert build("--new-key") == build("-o", ".") == build("-o", ".") == 0
-    tiny = Path(__file__).parents[1] / "stored/tiny.toml"
-    assert main(["build", str(tiny), "--target", "esp_idf", "-o", "nodes"]) == 0
+    assert main(["build", TINY, "--target", "esp_idf", "-o", "nodes"]) == 0
     keys = [bytes.fromhex(path.read_text()) for path in Path().rglob("*.key") if path.name != "owner.key"]
     keys += [path.read_bytes() for path in Path().rglob("owner.key")]
     added = git_would_add(Path())
     assert len(keys) == 6 and {"out/experiment.bin", "out/earlier/1/experiment.bin"} <= added.keys()
     assert [name for name, data in added.items() for key in keys if key in data or key.hex().encode() in data] == []
-    ignored = "/fleet.key\n/owner.key\n/identity-*.bin\n"
-    assert Path(".gitignore").read_text() == f"mine\n# These files hold secret keys.\n{ignored}"
+    lines = Path(".gitignore").read_text().splitlines()
+    assert lines[0] == "mine" and len(lines) == len(set(lines))
+
+
+# Ends the command without any cleanup when it is about to rename a file with a key, as SIGKILL would.
+KILLED = """
+import os, pathlib, sys
+from gossamer.cli import main
+rename = pathlib.Path.replace
+pathlib.Path.replace = lambda old, new: os._exit(9) if new.match(sys.argv[1]) else rename(old, new)
+main(sys.argv[2:])
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("name", "words"),
+    [
+        ("new/identity-0.bin", ["fleet", "build", "fleet/fleet.toml", "-o", "new"]),
+        ("earlier/1/fleet.key", ["fleet", "build", "fleet/fleet.toml", "--set=train.lr=0.04"]),
+        ("nodes/identity-0.bin", ["build", TINY, "--target", "esp_idf", "-o", "nodes"]),
+        ("keys/*.key", ["build", TINY, "--target", "esp_idf", "-o", "nodes"]),
+    ],
+)
+def test_a_killed_command_leaves_no_key_to_git_and_the_next_one_removes_it(
+    name: str, words: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(Path("state").resolve()))
+    monkeypatch.delenv("GOSSAMER_KEY_FILE", raising=False)
+    assert subprocess.run([sys.executable, "-c", KILLED, name, *words], capture_output=True).returncode == 9
+    left = [*Path().rglob(".*.key"), *Path().rglob(".*-identity-*.bin")]
+    assert left and not git_would_add(Path()).keys() & set(map(str, left))
+    assert main(words) == 0
+    assert not list(Path().rglob(".[0-9]*"))
+
+
+def test_keys_that_a_killed_build_of_an_earlier_version_left_are_removed_with_a_warning(capfd: Said) -> None:
+    assert build("--set=train.lr=0.04") == 0
+    (OUT / ".gitignore").write_text("/fleet.key\n/owner.key\n/identity-*.bin\n")
+    (OUT / "earlier/1/.gitignore").write_text("/fleet.key\n")
+    left = [OUT / name for name in (".1-4-owner.key", ".1-9-identity-77.bin", "earlier/1/.1-0-fleet.key")]
+    for path in *left, OUT / ".1-2-notes.txt":
+        path.write_text("secret")
+    capfd.readouterr()
+    assert build("--set=train.lr=0.04") == 0
+    assert "--new-key" in capfd.readouterr().out
+    assert not any(path.exists() for path in left) and (OUT / ".1-2-notes.txt").exists()
+    for path in left:
+        path.write_text("secret")
+    assert not git_would_add(Path()).keys() & set(map(str, left))
 
 
 @pytest.mark.long

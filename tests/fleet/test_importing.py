@@ -264,6 +264,8 @@ def test_only_an_untouched_import_is_replaced(run: Import) -> None:
     write_clips("in/b", (2, 3))
     assert run("in")[0] == run("in", "--boards=2")[0] == 0
     assert sorted(path.name for path in Path("traces").glob("*.wav")) == ["0.wav", "1.wav"]
+    Path("traces/0.txt").write_bytes(Path("traces/0.txt").read_bytes().replace(b"\n", b"\r\n"))  # as git may
+    assert run("in", "--boards=2")[0] == 0
     Path("traces/0.txt").write_text("mine")
     assert "has 0.txt, which was changed after the import and would be lost" in run("in")[1]
     Path("traces/0.txt").rename("traces/mine.txt")

@@ -450,6 +450,8 @@ def test_a_run_goes_on_with_the_same_samples_only(own: Callable[..., Experiment]
         Recorder.resume(tmp_path / "run", own('file = "animals.csv"', *COLUMNS), "sim", "numpy")
     pinned = own('file = "animals.csv"', f'sha256 = "{first.data.sha256}"', *COLUMNS)
     assert f"not data.sha256, {first.data.sha256}" in problems(pinned)[0]
+    moved.write_bytes(TABLE.replace("\n", "\r\n").encode())  # as git checks it out with core.autocrlf
+    assert models.prepare(pinned) is not None
 
 
 # --- damaged files ----------------------------------------------------------------------------------------------------

@@ -90,7 +90,7 @@ def write(experiment: Experiment, kind: str, folder: Path, image: str) -> list[P
     texts |= {EXPERIMENT: remote.dumps(), BROKER_FILE: BROKER_CONTENTS, "Dockerfile": dockerfile(bool(files), rules)}
     extras = ["emu", "parquet"] if experiment.data.kind == "parquet" else ["emu"]
     texts |= {REQUIREMENTS: "".join(f"{line}\n" for line in requirements(extras))}
-    texts |= {**ignored_files(secret), _KEY_FILE: f"{key}\n"}
+    texts = {**ignored_files(secret), **texts, _KEY_FILE: f"{key}\n"}  # no key is written before .gitignore
     try:
         folder.mkdir(parents=True)
     except FileExistsError as error:

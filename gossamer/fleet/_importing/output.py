@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
+from gossamer._git import LINE_ENDS
 from gossamer.errors import RunError
 
 MANIFEST: Final = ".imported.json"
@@ -36,7 +37,7 @@ def check_output(folder: Path) -> None:
     for path in sorted(folder.rglob("*")):
         name = path.relative_to(folder).as_posix()
         if not path.is_dir() and path.name not in _LITTER:
-            if name not in written or written[name] != zlib.crc32(path.read_bytes()):
+            if name not in written or all(written[name] != zlib.crc32(form(path.read_bytes())) for form in LINE_ENDS):
                 how = "was changed after the import" if name in written else "was not imported"
                 raise RunError(f"has {name}, which {how} and would be lost", str(folder), fix)
 

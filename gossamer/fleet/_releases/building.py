@@ -35,7 +35,8 @@ class Draft:
         self.record = self.key.record(self._parcel.number, folder.image)
 
     def commit(self) -> None:
-        """Add the release to the store. Raises OSError."""
+        """Repair the store, and add the release to it. Raises OSError."""
+        self._store.repair(self._files.values())
         if self._is_new:
             self._store.add(self._parcel.number, self._files, self._parent)
 

@@ -8,14 +8,14 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-import shutil
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
 
+from gossamer._git import LINE_ENDS, add_lines
 from gossamer.errors import RunError
 from gossamer.files import write_together
 from gossamer.fleet.folder import FleetFolder
@@ -28,7 +28,7 @@ _ARTIFACT: Final = "application/vnd.gossamer.release.v1"
 _MANIFEST: Final = "application/vnd.oci.image.manifest.v1+json"
 _INDEX: Final = "index.json"
 _TAG, _TITLE, _PARENT = (f"org.opencontainers.image.{key}" for key in ("ref.name", "title", "base.digest"))
-_RESTORE: Final = "restore the folder, or pull the release again"
+_RESTORE: Final = f"restore the folder, or move {RELEASES} aside and pull the releases into a new one"
 
 
 def digest_of(data: bytes) -> str:
@@ -60,8 +60,9 @@ class Store:
         self.releases: dict[int, Release] = {}  # ascending
         try:
             if (self.path / _INDEX).exists():
-                self._entries = json.loads((self.path / _INDEX).read_bytes())["manifests"]
-            found = [release for entry in self._entries if (release := self._parse(entry["digest"]))]
+                self._entries = json.loads((self.path / _INDEX).read_bytes())["manifests"] or []  # oras writes null
+            manifests = [entry["digest"] for entry in self._entries if entry.get("mediaType", _MANIFEST) == _MANIFEST]
+            found = [release for digest in manifests if (release := self._parse(digest))]
         except (ValueError, TypeError, KeyError, AttributeError) as error:
             raise RunError(f"is damaged: {error}", str(self.path), _RESTORE) from error
         for release in sorted(found, key=lambda release: release.number):
@@ -89,7 +90,26 @@ class Store:
     def copy_to(self, folder: Path) -> None:
         """Give another fleet folder these releases. Raises OSError."""
         if self.releases and self.path.resolve() != (folder / RELEASES).resolve():
-            shutil.copytree(self.path, folder / RELEASES, dirs_exist_ok=True)
+            _keep_line_ends(folder)
+            for place in *self.path.glob("blobs/*/"), self.path:  # the index comes last
+                copy = folder / RELEASES / place.relative_to(self.path)
+                copy.mkdir(parents=True, exist_ok=True)
+                for file in filter(Path.is_file, place.iterdir()):  # replaced, since pulled blobs are read-only
+                    write_together(copy, {file.name: file.read_bytes()})
+
+    def repair(self, known: Iterable[bytes]) -> None:
+        """Protect the blobs from git's conversion of line ends, and rewrite those that it has changed. Raises OSError.
+
+        A blob that is missing or otherwise damaged is restored if its bytes are among `known`.
+        """
+        _keep_line_ends(self.path.parent)
+        originals = {digest_of(data): data for data in known}
+        for digest in {digest for release in self.releases.values() for digest in release.files.values()}:
+            if (path := self._path_of(digest)) is not None:
+                data = path.read_bytes() if path.is_file() else None
+                original = originals.get(digest) or _as_written(data, digest)
+                if original is not None and original != data:
+                    write_together(path.parent, {path.name: original})
 
     @contextmanager
     def checked_out(self, release: Release) -> Iterator[FleetFolder]:
@@ -127,10 +147,12 @@ class Store:
         self.releases[number] = release
         return release
 
+    def _path_of(self, digest: str) -> Path | None:
+        return self.path / "blobs" / digest.replace(":", "/") if re.fullmatch(r"sha256:[0-9a-f]{64}", digest) else None
+
     def _blob(self, digest: str) -> bytes:
-        path = self.path / "blobs" / digest.replace(":", "/")
-        data = path.read_bytes() if re.fullmatch(r"sha256:[0-9a-f]{64}", digest) and path.is_file() else None
-        if data is None or digest_of(data) != digest:
+        path = self._path_of(digest)
+        if (data := _as_written(path.read_bytes() if path and path.is_file() else None, digest)) is None:
             raise RunError(f"the blob {digest[:19]} is missing or damaged", str(self.path), _RESTORE)
         return data
 
@@ -145,6 +167,17 @@ class Store:
         if strange := [name for name in files if Path(name).name != name or name in ("", "..")]:
             raise ValueError(f"{strange[0]!r} is not the name of a file")
         return Release(int(config["number"]), digest, manifest.get("annotations", {}).get(_PARENT), files)
+
+
+def _as_written(data: bytes | None, digest: str) -> bytes | None:
+    """Return a blob with the line ends that its digest is of; None if it is damaged in another way."""
+    forms = () if data is None else (convert(data) for convert in LINE_ENDS)
+    return next((form for form in forms if digest_of(form) == digest), None)
+
+
+def _keep_line_ends(folder: Path) -> None:
+    lines = [f"{RELEASES}/** -text", "*.bin -text", "*.tflite -text"]
+    add_lines(folder / ".gitattributes", "These files have checksums, so git must not convert their line ends.", lines)
 
 
 def _dump(value: object) -> bytes:
