@@ -3,7 +3,9 @@
 
 #ifdef GS_PARTS /* a part of gs_front.c */
 
-#define MEL_DECIBELS 4.3429448f uint32_t gs_mel_floats(const gs_fleet_config_t *fleet)
+#define MEL_DECIBELS 4.3429448f /* 10 / ln(10) */
+
+uint32_t gs_mel_floats(const gs_fleet_config_t *fleet)
 {
     return FLOATS_OF(mel_t) + gs_sound_steps(fleet) * FLOATS_OF(mel_sums_t);
 }
