@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -48,6 +49,7 @@ class _Reader:
         self._fleet, self._wanted = fleet, Wanted.of(fleet)
         self._reference: Reference | None = None
         self._gravity: tuple[Path, float] | None = None
+        self._listing = Listing()
         self.notes: list[tuple[Path, str]] = []
         self.with_labels: list[Path] = []  # files with a column for labels, the truth or a pin
 
@@ -56,10 +58,22 @@ class _Reader:
             folder, self._wanted.classes, self._wanted.options.files
         )
         self.notes += found.notes
+        self._listing = found
         return found
 
     def read(self, paths: Iterable[Path]) -> dict[Path, Trace]:
-        return {path: self._trace(path) for path in paths}
+        """Read files of the last listing. Raises RunError."""
+        traces = {}
+        for path in paths:
+            try:
+                traces[path] = self._trace(path)
+            except RunError as error:
+                if path not in self._listing.spare:
+                    raise
+                self.notes.append((path, f"is not read, because it does not look like a trace ({error.what})"))
+        what = "is read as a trace like the .csv files, and so changes the scaling; move it away if it is none"
+        self.notes += [(path, what) for path in traces if path in self._listing.spare]
+        return traces
 
     def _trace(self, path: Path) -> Trace:
         if not is_media(path):
@@ -69,7 +83,8 @@ class _Reader:
         return trace
 
     def _read(self, path: Path) -> Recording:
-        recording = read_recording(path, self._wanted, self._reference)
+        may_be_board = not self._listing.classes or self._listing.is_by_name
+        recording = read_recording(path, replace(self._wanted, is_lenient=may_be_board), self._reference)
         layout = recording.layout
         if self._reference is None and layout.is_named:
             self._reference = Reference(path.name, layout.channels)
@@ -124,6 +139,9 @@ def read_recordings(fleet: Fleet, folder: Path | None, say: Say) -> Recordings:
     folder = folder or home
     with_labels = [path for path in reader.with_labels if path in files]
     if not listing.classes or (listing.is_by_name and with_labels):
+        if fleet.own.links and list(files) != sorted(files):
+            what = "its files go to the boards with their numbers in order (2.csv before 10.csv); check fleet.links"
+            reader.notes.append((folder, what))
         reader.warn(say)
         return Recordings(files, scaling)
     reader.notes += [
@@ -136,7 +154,7 @@ def read_recordings(fleet: Fleet, folder: Path | None, say: Say) -> Recordings:
     if absent := [name for place, name in enumerate(fleet.own.classes) if place not in listing.classes.values()]:
         reader.notes.append((folder, f"has no recordings of {', '.join(absent)}"))
     reader.warn(say)
-    clips = [Clip(files[path], label, is_held_out(path)) for path, label in listing.classes.items()]
+    clips = [Clip(files[path], label, is_held_out(path)) for path, label in listing.classes.items() if path in files]
     traces, told = deal_clips(fleet, clips, str(folder))
     say(told)
     return Recordings({folder / trace.name: trace for trace in traces}, scaling)

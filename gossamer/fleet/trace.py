@@ -14,17 +14,21 @@ from gossamer.fleet._traces.board import trace_of as trace_of
 from gossamer.fleet._traces.folders import list_recordings
 from gossamer.fleet._traces.formats import split_name
 from gossamer.fleet._traces.media import is_media, read_media
-from gossamer.fleet._traces.reading import Wanted, read_recording
+from gossamer.fleet._traces.plain import plain_layout
+from gossamer.fleet._traces.reading import Wanted, has_columns, read_recording
 from gossamer.fleet._traces.rows import NOBODY as NOBODY
 
 
 def find_traces(folder: Path) -> list[Path]:
     """Return the traces in a folder by name, numbers in names by value. Raises RunError."""
-    return list_recordings(folder, (), None).files
+    listing = list_recordings(folder, (), None)
+    plain = next(filter(None, map(plain_layout, listing.files)), None)
+    others = {path for path in listing.spare if plain and not has_columns(path, len(plain.channels))}
+    return [path for path in listing.files if path not in others]
 
 
 def read_trace(path: Path, channels: int, classes: Sequence[str]) -> Trace:
-    """Read a trace at its own rate; its time begins at the first row. Raises RunError, which names the line.
+    """Read a trace at its own rate. Raises RunError, which names the line.
 
     Without a fleet's file there is no factor for readings, so fractions are rounded, with a warning.
     """
@@ -45,7 +49,7 @@ def read_fleet_trace(fleet: Fleet, path: Path, *, any_rate: bool = False) -> Tra
 
 
 def _read(path: Path, wanted: Wanted) -> Trace:
-    recording = read_recording(path, wanted)
+    recording = read_recording(path, replace(wanted, is_lenient=True))
     _warn(path, recording.notes, 4)
     return trace_of(split_name(path)[0], recording.rows)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import islice
 from typing import Final
@@ -56,17 +56,24 @@ def in_blocks(rows: Iterator[Row]) -> Iterator[Block]:
         yield Block(lines, list(zip(*cells, strict=True)))
 
 
-def sheet_table(sheet: Sheet, findings: Findings) -> Table:
-    """Open delimited text. Reading its blocks raises RaggedError, csv.Error."""
-    return Table(sheet.names, lambda: in_blocks(_whole_rows(sheet, findings)), bool(sheet.header), sheet.units, sheet)
+def sheet_table(sheet: Sheet, findings: Findings, words: Container[str] = ()) -> Table:
+    """Open delimited text, in which `words` begin no comment. Reading its blocks raises RaggedError, csv.Error."""
+
+    def blocks() -> Iterator[Block]:
+        return in_blocks(_whole_rows(sheet, findings, words))
+
+    return Table(sheet.names, blocks, bool(sheet.header), sheet.units, sheet)
 
 
-def _whole_rows(sheet: Sheet, findings: Findings) -> Iterator[Row]:
+def _whole_rows(sheet: Sheet, findings: Findings, words: Container[str]) -> Iterator[Row]:
     """Yield rows of the table's width, without `#` comments and without a last line that was cut off."""
     width, rows = len(sheet.names), sheet.rows()
     for line, cells in rows:
         if len(cells) != width or "#" in cells[0] or "#" in cells[-1]:
-            cells = _uncommented(cells)
+            is_whole = len(cells) == width
+            if is_whole and cells[0].startswith("#") and cells[0] in words:
+                findings.note("rows that begin with a class whose name starts with # are readings, not comments")
+            cells = _uncommented(cells, words if is_whole else ())
             if not any(cell.strip() for cell in cells):
                 continue
             if any(cell.strip() for cell in cells[width:]) or any(sheet.names[len(cells) :]):
@@ -78,10 +85,16 @@ def _whole_rows(sheet: Sheet, findings: Findings) -> Iterator[Row]:
         yield line, cells
 
 
-def _uncommented(cells: list[str]) -> list[str]:
+def _uncommented(cells: list[str], words: Container[str]) -> list[str]:
     for place, cell in enumerate(cells):
         before, sign, after = cell.partition("#")
         is_comment = not before.strip() and place == 0 or after.startswith(" ") and before[-1:] in ("", " ")
-        if sign and is_comment and cell.strip().lower() not in MISSING:
+        if (
+            sign
+            and is_comment
+            and cell.strip().lower() not in MISSING
+            and cell not in words
+            and cell.strip() not in words
+        ):
             return [*cells[:place], before]
     return cells

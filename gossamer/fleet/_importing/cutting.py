@@ -121,7 +121,7 @@ class Cutter:
             yield replace(whole, values=values, end=len(values))
         else:
             notes, rate_hz = list[str](), self._target.rate_hz
-            spans = read_track(track.entry, len(values) / rate_hz, notes)
+            spans = read_track(track.entry, len(values) / rate_hz, notes, self._namer.classes)
             marks = [(round(span.begin_s * rate_hz), round(span.end_s * rate_hz), span.name) for span in spans]
             if not marks:
                 notes.append("has no labels")

@@ -92,7 +92,7 @@ def find_layout(
     """Give each column its role; `head` are the first rows, `count` the number of channels. Raises RunError."""
     where = findings.where
     units = (*table.units, *[""] * len(table.names))
-    columns = [_column(place, name, units[place]) for place, name in enumerate(table.names)]
+    columns = [column_of(place, name, units[place]) for place, name in enumerate(table.names)]
     named = [_named(name, columns, "channels", where) for name in options.channels] if table.is_named else []
     if not table.is_named and all(name.isdecimal() for name in options.channels):
         named = [_named(name, columns, "channels", where) for name in options.channels]
@@ -125,7 +125,8 @@ def _split_unit(name: str) -> tuple[str, str]:
     return (found[1], found[2]) if found else (name, "")
 
 
-def _column(place: int, name: str, unit_below: str) -> Column:
+def column_of(place: int, name: str, unit_below: str = "") -> Column:
+    """Return the column with this name; `unit_below` is from a row of units."""
     bare, unit = _split_unit(name)
     unit = folded(unit or unit_below.strip("()[]")).replace("^", "").replace(" ", "")
     return Column(place, name, folded(bare), unit)
@@ -224,7 +225,9 @@ def _matched(channels: list[Column], reference: Reference, findings: Findings) -
         for wanted in reference.channels
     ]
     if all(len(match) == 1 for match in matches) and len({match[0] for match in matches}) == len(channels):
-        return [match[0] for match in matches]
+        if (matched := [match[0] for match in matches]) != channels:
+            findings.note(f"its channels are in another order than in {reference.file}: matched by name")
+        return matched
     what = f"has the channels {_listed(channels)}, but {reference.file} has {_listed(reference.channels)}"
     fix = "give them the same names in all files"
     if any(match and column not in match for column, match in zip(channels, matches, strict=True)):

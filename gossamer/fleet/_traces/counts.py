@@ -29,7 +29,7 @@ class Counts:
         """Without `factors` the readings are counts, and fractions are an error unless `may_round`."""
         self._channels, self._factors, self._may_round = channels, np.array(factors), may_round
         self._rows = self._clipped = 0
-        self._is_rounded = False
+        self._is_rounded, self._fix = False, ""
         self._least, self._greatest = np.full(len(channels), np.inf), np.full(len(channels), -np.inf)
 
     def read(self, page: Page) -> tuple[NDArray[np.int16], NDArray[np.bool_]]:
@@ -50,11 +50,11 @@ class Counts:
             raise page.wrong(row, f"{name} is {value}", fix)
         if (fractions := counts != scaled).any():
             self._is_rounded = True
-            if not len(self._factors) and not self._may_round:
-                row, name, value = self._first(fractions, values)
-                what = f"{name} is {value:g}, but a board reads whole counts"
-                fix = f"set {_OPTION} to what its sensor returns per unit: {self._suggest(values[:, is_read])}"
-                raise page.wrong(row, what, fix)
+            if not len(self._factors) and not self._fix:
+                self._fix = f"set {_OPTION} to what its sensor returns per unit: {self._suggest(values[:, is_read])}"
+                if not self._may_round:
+                    row, name, value = self._first(fractions, values)
+                    raise page.wrong(row, f"{name} is {value:g}, but a board reads whole counts", self._fix)
         self._rows += int(is_read.sum())
         self._clipped += int((outside.any(axis=0) & is_read).sum())
         self._least = np.minimum(self._least, counts.min(axis=1, where=is_read, initial=np.inf))
@@ -72,9 +72,11 @@ class Counts:
                 fix = f"{self._channels[at]} reaches {peaks[at] / factor:.6g}, so allowed"
                 raise RunError(what, findings.where, f"{fix} {_HIGH * factor / peaks[at]:.4g} at most")
             findings.note(f"some readings exceed 16 bits: clipped, as they would be by a sensor with this {_OPTION}")
+        is_spoiled = self._rows >= _LEVELS_MIN and (self._greatest - self._least).max() < _LEVELS_MIN
         if self._is_rounded and not len(self._factors):
-            findings.note(f"has fractions, which were rounded to whole counts; state {_OPTION}")
-        elif self._is_rounded and self._rows >= _LEVELS_MIN and (self._greatest - self._least).max() < _LEVELS_MIN:
+            loss = ", and little of the signal is left" if is_spoiled else ""
+            findings.note(f"has fractions, which were rounded to whole counts{loss}; {self._fix}")
+        elif self._is_rounded and is_spoiled:
             findings.note(f"its readings vary by under {_LEVELS_MIN} counts after rounding; is {_OPTION} too small?")
 
     def _first(self, found: NDArray[np.bool_], values: NDArray[np.float64]) -> tuple[int, str, float]:

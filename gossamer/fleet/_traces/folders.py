@@ -13,6 +13,7 @@ from typing import Final
 from gossamer.errors import RunError
 from gossamer.fleet._traces.cells import find_class
 from gossamer.fleet._traces.formats import CAPTURES, TABLES, is_edge_impulse, is_imported, split_name
+from gossamer.fleet._traces.plain import plain_layout
 
 _PARTS: Final = ("training", "testing")  # the folders of an export from Edge Impulse
 _LABELS: Final = "info.labels"
@@ -24,11 +25,13 @@ class Listing:
     """Hold the recordings of a folder in order, and warnings by path.
 
     `classes` has the class of every file or of none. `is_by_name` tells that only the files' names suggest them.
+    `spare` are files of other formats beside plain tables; one that cannot be read is taken to be no trace.
     """
 
     files: list[Path] = field(default_factory=list)
     classes: dict[Path, int] = field(default_factory=dict)
     is_by_name: bool = False
+    spare: set[Path] = field(default_factory=set)
     notes: list[tuple[Path, str]] = field(default_factory=list)
 
 
@@ -44,6 +47,8 @@ def list_recordings(folder: Path, classes: Sequence[str], pattern: str | None) -
     listing = Listing()
     try:
         listing.files = _files(folder, pattern, listing)
+        if not pattern:
+            _review_beside_plain(folder, listing)
         inner = _folders(folder)
         parts = [part for name in _PARTS for part in inner if part.name == name]
         if listing.files:
@@ -62,6 +67,22 @@ def list_recordings(folder: Path, classes: Sequence[str], pattern: str | None) -
     if not listing.files:
         raise RunError(f"has no files named {pattern}" if pattern else "has no .csv files", str(folder), _KINDS)
     return listing
+
+
+def _review_beside_plain(folder: Path, listing: Listing) -> None:
+    """Look for files on which releases disagree; the first ones read all files named `*.csv`, and no others."""
+    hidden = sorted(path for path in folder.glob("*.csv") if path not in listing.files and plain_layout(path))
+    if not listing.files and not _folders(folder):
+        listing.files = hidden
+    else:
+        listing.notes += [(path, "is not read, because its name begins with . or __") for path in hidden]
+    if _are_plain(listing.files):
+        listing.spare = {path for path in listing.files if path.suffix != ".csv"}
+
+
+def _are_plain(files: Sequence[Path]) -> bool:
+    tables = [path for path in files if path.suffix == ".csv"]
+    return bool(tables) and all(map(plain_layout, tables))
 
 
 def in_order(paths: Iterable[Path]) -> list[Path]:
@@ -84,7 +105,7 @@ def _files(folder: Path, pattern: str | None, listing: Listing) -> list[Path]:
         named = [path for path in files if fnmatchcase(path.name.casefold(), pattern.casefold())]
         return named or [path for path in files if is_imported(path)]
     names = {path.name for path in files}
-    if "Metadata.csv" in names or {"Accelerometer.csv", "Gyroscope.csv"} <= names:
+    if ("Metadata.csv" in names or {"Accelerometer.csv", "Gyroscope.csv"} <= names) and not _are_plain(files):
         fix = 'choose the sensor, such as fleet.traces.files = "Accelerometer.csv"'
         raise RunError("is one recording of a phone, with a file per sensor", str(folder), fix)
     kinds = {path: split_name(path)[1] for path in files}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from pathlib import Path, PurePath
 from typing import Any, Final
 
@@ -49,7 +49,7 @@ def is_imported(path: Path) -> bool:
         return False  # reading it as a table gives the message
 
 
-def open_table(path: Path, wanted: frozenset[str], findings: Findings) -> Table:
+def open_table(path: Path, wanted: frozenset[str], findings: Findings, classes: Container[str] = ()) -> Table:
     """Open a file; `wanted` are names that mark a header. Raises RunError, UnreadableError, and what reading raises."""
     kind = split_name(path)[1]
     if kind == ".parquet":
@@ -63,7 +63,7 @@ def open_table(path: Path, wanted: frozenset[str], findings: Findings) -> Table:
     for note in sheet.notes:
         if sheet.header or "column names" not in note:  # loggers often write no names, and errors list the columns
             findings.note(note)
-    return sheet_table(sheet, findings)
+    return sheet_table(sheet, findings, classes)
 
 
 def _edge_impulse(path: Path) -> Table:

@@ -90,7 +90,7 @@ def read_picture_trace(folder: Path, shape: Shape, classes: Sequence[str]) -> tu
     """Return a trace with a row per picture and one per label, and warnings. Raises RunError."""
     spool, notes, said_ms = Spool(blank_rows(0, int(np.prod(shape))).dtype), list[str](), list[int]()
     free_ms = 0
-    for where, cells in _index(folder / INDEX):
+    for where, cells in _index(folder / INDEX, classes):
         ms = int(cells["ms"]) if cells["ms"].isdecimal() else -1
         if not free_ms <= ms < MS_MAX - _LABEL_MS:
             fix = f"write whole milliseconds that go up by more than {_LABEL_MS} per line"
@@ -110,9 +110,9 @@ def read_picture_trace(folder: Path, shape: Shape, classes: Sequence[str]) -> tu
     return trace_of(folder.name, spool.array(), said_ms=np.array(said_ms, np.uint32)), list(dict.fromkeys(notes))
 
 
-def _index(path: Path) -> Iterator[tuple[str, dict[str, str]]]:
+def _index(path: Path, classes: Sequence[str]) -> Iterator[tuple[str, dict[str, str]]]:
     """Yield the place and the cells of each line of an index. Raises RunError."""
-    lines = Entry(path).read_text().splitlines()
+    lines = list(io.StringIO(Entry(path).read_text(), newline=""))
     reader = csv.reader(lines, delimiter=";" if lines and ";" in lines[0] else ",")
     try:
         names = [name.strip().lower() for name in next(reader, [])]
@@ -121,7 +121,7 @@ def _index(path: Path) -> Iterator[tuple[str, dict[str, str]]]:
             raise RunError(what, f"{path}:1", "allowed ms and file, and optionally label and truth")
         for cells in reader:
             if any(cells):
-                found = dict(zip(names, map(str.strip, cells), strict=False))
+                found = dict(zip(names, (cell if cell in classes else cell.strip() for cell in cells), strict=False))
                 yield f"{path}:{reader.line_num}", dict.fromkeys(COLUMNS, "") | found
     except csv.Error as error:
         raise RunError(f"cannot be read: {error}", f"{path}:{reader.line_num}") from error

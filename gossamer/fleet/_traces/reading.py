@@ -5,7 +5,7 @@ from __future__ import annotations
 import csv
 import zlib
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from itertools import chain
 from pathlib import Path
@@ -21,6 +21,7 @@ from gossamer.fleet._traces.cells import Page
 from gossamer.fleet._traces.columns import HEADER_WORDS, Layout, Reference, find_layout
 from gossamer.fleet._traces.counts import Counts
 from gossamer.fleet._traces.formats import is_imported, open_table
+from gossamer.fleet._traces.plain import plain_layout, plain_table
 from gossamer.fleet._traces.rates import F64, Rate, measure_rate, resample
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, Rows, Spool, blank_rows, is_gap, spans
 from gossamer.fleet._traces.times import MS_PER, Clock
@@ -31,17 +32,22 @@ _SLOWEST: Final = 0.9  # of the fleet's rate; a slower recording lacks frequenci
 _FASTEST: Final = 200  # times the fleet's rate; beyond it, the time's unit is more likely wrong
 _BUNCHED_MAX: Final = 0.25
 _RISING_ROWS: Final = 100
+_LATE_MS, _UPTIME_MS = 1000, 600_000  # a plain table that begins later gets a warning, or is played from its first row
 
 
 @dataclass(frozen=True)
 class Wanted:
-    """Hold what a recording is read for. Without a fleet there is no rate, and fractions are rounded with a warning."""
+    """Hold what a recording is read for. Without a fleet there is no rate, and fractions are rounded with a warning.
+
+    With `is_lenient`, a plain table keeps its start time, and gets a warning where another file would be refused.
+    """
 
     channels: int
     classes: Sequence[str]
     options: TracesSection
     rate_hz: int | None = None
     window: int | None = None
+    is_lenient: bool = False
 
     @classmethod
     def of(cls, fleet: Fleet) -> Wanted:
@@ -67,13 +73,44 @@ def read_recording(path: Path, wanted: Wanted, reference: Reference | None = Non
     """Read a file; its channels are matched with those of `reference`. Raises RunError, which names the line."""
     if is_own := is_imported(path):
         wanted = replace(wanted, options=TracesSection())
+    options = wanted.options
+    is_stated = options.channels or options.time or options.time_unit or options.rate_hz
+    plain = plain_layout(path) if wanted.is_lenient and not is_stated else None
+    wanted = replace(wanted, is_lenient=plain is not None and len(plain.channels) == wanted.channels)
+    try:
+        found = _read(path, wanted, reference, None)
+    except RunError as error:
+        if plain is None or not wanted.is_lenient:
+            raise
+        try:
+            found = _read(path, wanted, reference, plain)
+        except (RunError, UnicodeDecodeError):
+            raise error from None
+        names = ", ".join(repr(column.name) for column in plain.channels)
+        what = f"is read as a plain table with the channels {names}, in this order"
+        found.notes.insert(0, f"{what}, because the usual reading fails ({error.what})")
+    return replace(found, notes=[note for note in found.notes if not (is_own and note.startswith("line 1 above"))])
+
+
+def has_columns(path: Path, channels: int) -> bool:
+    """Tell whether a file is a table with a time and so many channels."""
+    findings = Findings(str(path))
+    with suppress(RunError), _explained(path, findings):
+        table = open_table(path, HEADER_WORDS, findings)
+        if (head := next(table.blocks(), None)) is not None:
+            return find_layout(table, head, channels, TracesSection(), None, findings).time is not None
+    return False
+
+
+def _read(path: Path, wanted: Wanted, reference: Reference | None, plain: Layout | None) -> Recording:
     findings, options = Findings(str(path)), wanted.options
     with _explained(path, findings):
-        table = open_table(path, HEADER_WORDS | {name.casefold() for name in options.channels}, findings)
+        header = HEADER_WORDS | {name.casefold() for name in options.channels}
+        table = plain_table(path, wanted.classes) if plain else open_table(path, header, findings, wanted.classes)
         blocks = table.blocks()
         if (head := next(blocks, None)) is None:
             raise RunError("has no rows", str(path))
-        layout = find_layout(table, head, wanted.channels, options, reference, findings)
+        layout = plain or find_layout(table, head, wanted.channels, options, reference, findings)
         places = [column.place for column in (layout.time, *layout.channels) if column]
         mark = table.mark(places, "fleet.traces.decimal", findings) if options.decimal == "auto" else options.decimal
         clock = None
@@ -84,11 +121,37 @@ def read_recording(path: Path, wanted: Wanted, reference: Reference | None = Non
         pages = (Page(str(path), block, mark) for block in chain([head], blocks))
         rows, times_ms = _convert(pages, layout, clock, wanted, findings)
     if wanted.rate_hz is not None:
-        if wanted.window != 1:  # single readings have no rate
-            rows = _at_rate(rows, times_ms, clock, options, wanted.rate_hz, findings)
+        try:
+            if wanted.window != 1:  # single readings have no rate
+                rows = _at_rate(rows, times_ms, clock, wanted, wanted.rate_hz, findings)
+        except RunError as error:
+            if not wanted.is_lenient:
+                raise
+            findings.note(f"{error.what}: used as it is, so the features differ from a board's; {error.mend}")
         rows = _labels_after_readings(rows, wanted.rate_hz)
-    notes = [note for note in findings.notes if not (is_own and note.startswith("line 1 above"))]
-    return Recording(rows, layout, notes)
+    if clock and wanted.is_lenient:
+        rows = _from_start(rows, round(clock.first), findings)
+    return Recording(rows, layout, findings.notes)
+
+
+def _from_start(rows: Rows, start_ms: int, findings: Findings) -> Rows:
+    """Return the rows of a plain table at their own times, unless those look like a board's uptime."""
+    if not 0 < start_ms <= MS_MAX - int(rows["ms"][-1]):
+        return rows
+    begins = f"begins at {start_ms / 1000:,.0f} s"
+    if start_ms > _UPTIME_MS:
+        fix = "to keep the pause, add a first row with ms = 0 and empty cells"
+        findings.note(f"{begins}, which is taken for an uptime: it plays from its first row; {fix}")
+        return rows
+    if start_ms >= _LATE_MS:
+        fix = 'to play it from its first row, set fleet.traces.time = "ms"'
+        findings.note(f"{begins}, so its board senses nothing until then; {fix}")
+    spool = Spool(rows.dtype)
+    for span in spans(rows):
+        own = rows[span].copy()
+        own["ms"] += start_ms
+        spool.add(own)
+    return spool.array()
 
 
 def _note_rising(page: Page, layout: Layout, findings: Findings) -> None:
@@ -123,7 +186,8 @@ def _convert(
     if clock is None and not given_hz:
         fix = "name it in fleet.traces.time, or state the rate at which the rows were recorded in fleet.traces.rate_hz"
         raise RunError("has no time column, such as ms or time", findings.where, fix)
-    counts = Counts(layout.channels, wanted.options.counts_per_unit, may_round=wanted.rate_hz is None)
+    may_round = wanted.rate_hz is None or wanted.is_lenient
+    counts = Counts(layout.channels, wanted.options.counts_per_unit, may_round)
     spool, times = Spool(blank_rows(0, wanted.channels).dtype), Spool(np.float64)
     levels, done, read, labelled = np.uint64(RELEASED), 0, 0, 0
     for page in pages:
@@ -170,11 +234,9 @@ def _read_pins(rows: Rows, page: Page, layout: Layout, before: np.uint64) -> Non
         rows["pins"][np.where(newest >= 0, level[newest] <= 0.5, not before & bit)] &= ~bit
 
 
-def _at_rate(
-    rows: Rows, times_ms: F64, clock: Clock | None, options: TracesSection, rate_hz: int, findings: Findings
-) -> Rows:
+def _at_rate(rows: Rows, times_ms: F64, clock: Clock | None, wanted: Wanted, rate_hz: int, findings: Findings) -> Rows:
     """Return the rows at the fleet's rate. Raises RunError where they cannot be brought to it."""
-    rate = measure_rate(rows, times_ms)
+    rate, options = measure_rate(rows, times_ms), wanted.options
     if rate and rate.bunched > _BUNCHED_MAX:
         what = f"{rate.bunched:.0%} of its readings have about the time of the one before"
         if not options.rate_hz:
@@ -194,8 +256,11 @@ def _at_rate(
     what = f"is sampled at {float(f'{rate.hz:.3g}'):,g} Hz{unit}, but fleet.front.rate_hz is {rate_hz}"
     if not _SLOWEST * rate_hz <= rate.hz <= _FASTEST * rate_hz:
         raise RunError(what, findings.where, _rate_fix(rate, clock, rate_hz))
+    found = resample(rows, times_ms, rate.hz, rate_hz)
+    if wanted.is_lenient and found["is_read"].sum() < (wanted.window or 0) <= rows["is_read"].sum():
+        raise RunError(f"{what}, and it is too short to be resampled", findings.where, "record for longer")
     findings.note(f"{what}: resampled")
-    return resample(rows, times_ms, rate.hz, rate_hz)
+    return found
 
 
 def _rate_fix(rate: Rate, clock: Clock | None, rate_hz: int) -> str:

@@ -34,7 +34,7 @@ class Clock:
         self._day_s, self._of_day_s = 0.0, 0.0
         times = self._values(head)
         self._day_s, self._of_day_s = 0.0, 0.0
-        self._first = self._last = float(times[0])
+        self.first = self._last = float(times[0])
         stated = "s" if self._is_text else unit or column.time_unit
         self.is_inferred = stated is None
         self.unit = stated or _infer_unit(times, rate_hz, column.name, head.where)
@@ -47,7 +47,7 @@ class Clock:
             fix = "times must increase: sort the rows, or start a new file where the clock was reset"
             raise page.wrong(int(back.argmax()), f"{name} is less than in the line above", fix)
         self._last = float(times[-1])
-        ms = (times - self._first) * MS_PER[self.unit]
+        ms = (times - self.first) * MS_PER[self.unit]
         if ms[-1] > MS_MAX:
             fix = f"a trace lasts 49 days at most; if the unit is not {self.unit}, set fleet.traces.time_unit"
             raise page.wrong(int((ms > MS_MAX).argmax()), f"{name} is {ms[-1] / 1000 / _DAY_S:,.0f} days on", fix)
