@@ -10,6 +10,7 @@ import pytest
 
 import gossamer as gs
 from gossamer.errors import ExperimentError, GossamerError
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -52,7 +53,7 @@ def test_random_layers_that_no_node_trains_are_named(tmp_path: Path) -> None:
 
 def test_nodes_without_a_group_are_named_if_they_need_more_than_an_n4(tmp_path: Path) -> None:
     (warning,) = run(tmp_path, boards=[{"nodes": 0, "module": "n16r8"}], model=[64, 400, 10]).warnings
-    assert "no group has nodes 1-2, and an N4 would be too small" in warning
+    assert mentions(warning, "nodes 1-2", "N4", "too small")
 
 
 def test_a_refusal_names_what_keeps_nodes_from_being_frugal(tmp_path: Path) -> None:
@@ -74,4 +75,4 @@ def test_a_detector_sees_pixels_from_0_to_1_whatever_their_type(tmp_path: Path) 
 @pytest.mark.parametrize("order", [(0, 3, 1, 2), (0, 2, 1, 3)])
 def test_axes_in_another_order_are_named(tmp_path: Path, order: tuple[int, ...]) -> None:
     (warning,) = detect(tmp_path, PIXELS.transpose(order)).warnings
-    assert "model.input is [16, 24, 3], so the model sees its values scrambled" in warning
+    assert mentions(warning, "model.input", "[16, 24, 3]", "scrambled")

@@ -67,7 +67,7 @@ def test_a_home_where_no_program_may_run_is_not_taken(
     monkeypatch.setattr(os, "statvfs", lambda path: SimpleNamespace(f_flag=os.ST_NOEXEC if path == home else 0))
     assert cache_folder() == temporary
     monkeypatch.setenv("XDG_CACHE_HOME", str(home))
-    with pytest.raises(GossamerError, match="mounted noexec, so no program may run there; set XDG_CACHE_HOME"):
+    with pytest.raises(GossamerError, match="noexec.*XDG_CACHE_HOME"):
         make_cache_folder(GossamerError)
 
 

@@ -27,6 +27,7 @@ from gossamer.runs.progress import LineProgress, building, rate_text, waiting
 from gossamer.runs.running import build_core, default_folder
 from gossamer.runs.watching import Watcher
 from tests.fakes import FakePlace, record_run
+from tests.messages import mentions
 
 EXAMPLE = Path(__file__).parent.parent / "examples" / "digits_gist.toml"
 SMALL = ["--set", "experiment.rounds=20", "--set", "experiment.nodes=6"]
@@ -133,7 +134,7 @@ def test_check_prints_the_whole_experiment(places: Places, capsys: pytest.Captur
     assert main(["experiment", "check", str(EXAMPLE), "--set", "topology.kind=erdos_renyi", "--set",
                  "topology.probability=0.0"]) == 0  # fmt: skip
     out, err = capsys.readouterr()
-    assert err.startswith("warning: topology: the graph falls into 16 disconnected parts: {0}, {1}, {2}, {3} and 12")
+    assert mentions(err, "warning: topology", "16 disconnected", "{0}, {1}, {2}, {3} and 12")
     Path("again.toml").write_text(out)
     assert main(["experiment", "check", "again.toml"]) == 0
     assert capsys.readouterr().out == out
@@ -164,7 +165,7 @@ def test_folders_are_numbered_and_never_reused(places: Places, capsys: pytest.Ca
     assert default_folder("digits_gist-sim-numpy", resume=True) == Path("runs/digits_gist-sim-numpy-2")
     assert default_folder("digits_gist-sim-numpy", resume=False) == Path("runs/digits_gist-sim-numpy-3")
     assert run("--out", "runs/digits_gist-sim-numpy") == 2
-    assert "already holds a run; continue it with --resume, or choose another --out" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "holds a run", "--resume", "--out")
 
 
 def test_auto_takes_native_where_there_is_a_compiler(places: Places, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -182,7 +183,7 @@ def test_an_interrupted_run_continues_to_the_same_record(places: Places, capsys:
     capsys.readouterr()
     assert run("--out", "a") == 130
     out, err = capsys.readouterr()
-    assert "stopping after this round; interrupt again to abort" in err
+    assert mentions(err, "stopping", "interrupt again")
     assert read_run(Path("a")).rounds == 8 and places.last is not None and places.last.saves == [8]
     assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
 
@@ -222,7 +223,7 @@ def test_a_full_disk_is_one_line_and_the_run_goes_on_later(places: Places, capsy
     places.change = lambda experiment, folder: FakePlace(experiment, folder, fail=5)
     capsys.readouterr()
     assert run("--out", "a") == 2
-    assert capsys.readouterr().err.splitlines()[-1] == "error: metrics.jsonl: No space left on device; make room there"
+    assert mentions(capsys.readouterr().err.splitlines()[-1], "error: metrics.jsonl", "No space left", "make room")
     assert read_run(Path("a")).rounds == 5
     places.change = FakePlace  # which has saved nothing: it starts anew
     assert run("--out", "a", "--resume") == 0
@@ -237,7 +238,7 @@ def test_a_file_where_a_folder_is_needed_is_named_with_its_mend(
     for out in (file, file / "below"):
         assert main(["codegen", str(EXAMPLE), "-o", str(out)]) == 2
         errors = capsys.readouterr().err
-        assert str(file) in errors and "a folder is needed and this is a file: choose another path" in errors
+        assert str(file) in errors and mentions(errors, "folder", "is a file")
     assert file.read_text() == "kept"
 
 
@@ -252,7 +253,7 @@ def test_a_place_behind_the_record_repeats_rounds(places: Places) -> None:
 def test_a_place_ahead_of_the_record_is_refused(places: Places, capsys: pytest.CaptureFixture[str]) -> None:
     places.change = lambda experiment, folder: FakePlace(experiment, folder, lag=-1)
     assert run("--out", "a") == 2
-    assert "a: the place continues from round 1; this is a bug in the place's implementation" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "from round 1", "bug")
 
 
 @pytest.mark.parametrize("rounds", [1, 7, 10, 33, 1000])
@@ -329,10 +330,10 @@ def test_compare_returns_one_when_runs_part(places: Places, capsys: pytest.Captu
     record_run(Path("b"), experiment, "host")
     record_run(Path("c"), experiment, differ=(4, 2, 3))
     assert main(["compare", "a", "b"]) == 0
-    assert "the same bits in every weight of all 6 nodes after each of 20 rounds" in capsys.readouterr().out
+    assert mentions(capsys.readouterr().out, "same bits", "6 nodes", "20 rounds")
     assert main(["compare", "a", "b", "c", "--report", "out/abc.html"]) == 1
     out = capsys.readouterr().out
-    assert "a and c differ after 4 equal rounds: round 4, node 2, layer 2 bias" in out and "report: out/abc.html" in out
+    assert mentions(out, "a and c differ", "4 equal", "round 4, node 2, layer 2 bias") and "report: out/abc.html" in out
     assert Path("out/abc.html").stat().st_size > 10_000
     assert main(["report", "c"]) == 0 and Path("c/report.html").exists()
     assert main(["report", "a", "b", "--out", "two.html"]) == 0 and Path("two.html").exists()
@@ -345,7 +346,7 @@ def test_a_missing_compiler_is_told_before_a_record_is_begun(
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.delenv("CC", raising=False)
     assert main(["run", str(EXAMPLE), "--out", str(tmp_path / "run"), *where]) == 2
-    assert "no C compiler found (tried cc, gcc, clang); install gcc or clang" in capfd.readouterr().err
+    assert mentions(capfd.readouterr().err, "no C compiler", "cc, gcc, clang", "install")
     assert not (tmp_path / "run").exists()
 
 

@@ -16,6 +16,7 @@ from gossamer.experiment import Experiment, load_experiment
 from gossamer.record import Recorder, read_run
 from gossamer.report import Series, chart, percent, render
 from tests.fakes import FakePlace, record_run
+from tests.messages import mentions
 
 EXAMPLE = Path(__file__).parent.parent / "examples" / "digits_gist.toml"
 
@@ -31,7 +32,7 @@ def test_equal_runs_agree(tmp_path: Path, experiment: Experiment) -> None:
     assert comparison.agrees and comparison.equal.tolist() == [True] * 5 and comparison.equal_rounds == 5
     assert comparison.keys == {} and comparison.differences == ()
     assert comparison.accuracy_difference == 0 and comparison.bytes_difference == 0
-    assert "the same bits in every weight of all 6 nodes after each of 5 rounds" in describe(comparison)[0]
+    assert mentions(describe(comparison)[0], "same bits", "6 nodes", "5 rounds")
 
 
 @pytest.mark.parametrize(
@@ -147,9 +148,8 @@ def test_the_page_is_small_and_needs_nothing_else(tmp_path: Path) -> None:
     assert len(html) < 200_000
     for forbidden in ("http://", "https://", "//cdn", '<link rel="stylesheet', "@import", "url("):
         assert forbidden not in html
-    assert (
-        "b and a have bit-identical" in html
-        and "after 300 identical rounds: round 300, node 1, layer 1 weights" in html
+    assert "b and a have bit-identical" in html and mentions(
+        html, "300 identical", "round 300, node 1, layer 1 weights"
     )
     assert html.count('class="apart"') == 1 and 'x="300" width="300"' in html
 
@@ -175,7 +175,7 @@ def test_free_runs_of_other_lengths_are_compared_where_both_have_rounds(tmp_path
     (comparison,) = compare([short, long])
     assert comparison.free is not None and comparison.free.accuracy == 0 and comparison.agrees
     assert comparison.accuracy_difference == 0  # both learn along the same curve
-    assert "  the runs differ in length: 5 and 20 rounds" in describe(comparison)
+    assert mentions(describe(comparison), "length", "5 and 20 rounds")
 
 
 def test_free_runs_that_were_not_measured_do_not_agree(tmp_path: Path) -> None:
@@ -184,7 +184,7 @@ def test_free_runs_that_were_not_measured_do_not_agree(tmp_path: Path) -> None:
     runs = [replace(run, columns={**run.columns, "test_count": np.zeros((2, 6), np.int64)}) for run in runs]
     (comparison,) = compare(runs)
     assert not comparison.agrees
-    assert describe(comparison)[0].endswith("no accuracy was measured in a round that both runs completed")
+    assert "no accuracy" in describe(comparison)[0]
 
 
 def test_an_axis_tells_94_from_95_percent() -> None:

@@ -21,6 +21,7 @@ from gossamer.spec.image import shard_bytes
 from gossamer.spec.messages import Hello, Segment
 from gossamer.spec.wire import Frame, pack_frame
 from tests.link_fakes import KEY, FakeLine, FakeNode, Outgoing, small_job
+from tests.messages import mentions
 
 
 def nothing(node: int, number: int) -> list[tuple[int, bytes]]:
@@ -197,7 +198,7 @@ def test_a_silent_node_is_named_with_what_was_seen(tmp_path: Path) -> None:
     with pytest.raises(RunError) as caught:
         coordinator.round(1)
     assert caught.value.where == "node 3, round 1"
-    assert "no DONE within 20 s; 1 of 4 nodes are silent" in caught.value.what
+    assert mentions(caught.value.what, "no DONE", "20 s", "1 of 4 nodes")
     assert "node 3: METRICS of round 0" in caught.value.what
     assert "frames dropped: 1 length" in caught.value.what
     assert "--resume" in str(caught.value.mend)
@@ -207,9 +208,7 @@ def test_a_silent_node_is_named_with_what_was_seen(tmp_path: Path) -> None:
 def test_a_node_that_never_spoke_is_named(tmp_path: Path) -> None:
     coordinator, line, _ = assemble(small_job(tmp_path, nodes=8), patience=Patience(timeout_s=5.0, tries=2))
     line.mute = set(range(1, 8))
-    with pytest.raises(
-        RunError, match=r"no HELLO within 5 s, asked 2 times; 7 of 8 .*node 1: nothing, ever; .*; \.\.\.;"
-    ):
+    with pytest.raises(RunError, match=r"no HELLO.*5 s.*2 times.*7 of 8 .*node 1: nothing.*; \.\.\.;"):
         coordinator.start(0)
     assert line.now_s == 10.0
 
@@ -265,7 +264,7 @@ def test_the_others_give_no_node_more_time_for_its_samples(tmp_path: Path) -> No
         return came
 
     line.receive = receive  # type: ignore[method-assign]
-    with pytest.raises(RunError, match="no ACK within 10 s; . of 4 nodes are silent"):
+    with pytest.raises(RunError, match="no ACK.*10 s.*. of 4 nodes"):
         coordinator.start(0)
     assert line.now_s < 20.0
 

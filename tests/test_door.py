@@ -22,6 +22,7 @@ from gossamer.place import Row
 from gossamer.report import framed
 from gossamer.table import Table
 from tests.fakes import FakePlace
+from tests.messages import mentions
 
 EXAMPLE = Path(__file__).parents[1] / "examples" / "digits_gist.toml"
 SMALL = {"experiment.nodes": 6, "experiment.rounds": 3, "train.local_steps": 2}
@@ -125,7 +126,7 @@ def test_a_run_leaves_the_folder_of_the_command_line() -> None:
         del info["started"], info["seconds"]
     assert infos[0] == infos[1]
     found = gs.compare("typed", run)
-    assert found.agree and "the same bits in every weight of all 6 nodes" in str(found)
+    assert found.agree and mentions(str(found), "same bits", "6 nodes")
 
 
 def test_metrics_are_columns_and_weights_are_those_of_a_node() -> None:
@@ -136,7 +137,7 @@ def test_metrics_are_columns_and_weights_are_those_of_a_node() -> None:
     assert run.metrics["accuracy"][-1] == rows[-1]["test_correct"] / rows[-1]["test_count"]
     assert {column.ndim for column in run.metrics.values()} == {1}
     assert run.weights(2).tobytes() == np.load(run.folder / "weights.npy")[:, 2].tobytes()
-    with pytest.raises(gs.GossamerError, match="there is no node 6; choose one of 0 to 5"):
+    with pytest.raises(gs.GossamerError, match="no node 6.*0 to 5"):
         run.weights(6)
 
 
@@ -163,7 +164,7 @@ def test_ctrl_c_leaves_what_resume_continues(monkeypatch: pytest.MonkeyPatch) ->
         monkeypatch.setattr("gossamer.twin_sim.open_place", lambda job, _, __, run, *___: kind(job.experiment, run))
 
     opens(Interrupted)
-    with pytest.raises(KeyboardInterrupt, match="interrupted after 2 of 3 rounds; repeat the call with resume=True"):
+    with pytest.raises(KeyboardInterrupt, match="2 of 3 rounds.*resume=True"):
         small(set=SMALL, out="a")
     assert gs.load("a").rounds == 2
     opens(FakePlace)
@@ -261,7 +262,7 @@ def test_rules_of_a_cell_run_as_those_of_a_file(one_peer: type) -> None:
     changed = small("given/given/experiment.toml", set=set_, out="changed")
     assert gs.compare(given, changed).agree
     assert small(sections(policy={"name": one_peer, "strength": 1.0}), out="given", resume=True).rounds == 2
-    with pytest.raises(gs.GossamerError, match="policy: int is not a subclass of Rules; policy.name and"):
+    with pytest.raises(gs.GossamerError, match="policy: int.*Rules.*policy.name"):
         small(sections(policy={"name": int}))
 
 

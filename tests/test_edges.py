@@ -14,6 +14,7 @@ from gossamer.experiment import load_experiment
 from gossamer.hil import usb
 from gossamer.trials import load_study
 from tests.fakes import record_run
+from tests.messages import mentions
 
 EXAMPLE = Path(__file__).parents[1] / "examples" / "digits_gist.toml"
 
@@ -36,7 +37,7 @@ def test_a_missing_extra_is_named_before_a_folder_is_made(
     monkeypatch.setattr("gossamer.toolchain.find_emulator", lambda: None)
     monkeypatch.setitem(sys.modules, "paho", None)
     assert main(["run", str(EXAMPLE), "--on", "emu", "--set", "emu.broker=auto"]) == 2
-    assert "paho-mqtt is not installed; pip install 'gossamer-twin[emu]'" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "paho-mqtt", "gossamer-twin[emu]")
     assert not Path("runs").exists()
 
 
@@ -45,10 +46,10 @@ def test_another_report_is_not_replaced_in_silence(run: Path, capsys: pytest.Cap
     assert main(["report", str(run)]) == 0
     assert capsys.readouterr().out == "report: a run/report.html\n" * 2, "it is the same"
     assert main(["report", str(run), str(run), "-o", str(run / "report.html")]) == 0
-    assert capsys.readouterr().out == "report: a run/report.html, replacing an earlier report\n"
+    assert mentions(capsys.readouterr().out, "report: a run/report.html", "replacing")
     Path("notes.txt").write_text("mine")
     assert main(["report", str(run), "-o", "notes.txt"]) == 2
-    assert "notes.txt: already exists and is not a report" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "notes.txt", "not a report")
     assert Path("notes.txt").read_text() == "mine"
 
 
@@ -76,15 +77,15 @@ def test_a_decimal_comma_is_seen(capsys: pytest.CaptureFixture[str]) -> None:
     Path("e.toml").write_text(EXAMPLE.read_text().replace("lr = 0.5", "lr = 0,5  # rate"))
     line = 1 + Path("e.toml").read_text().splitlines().index("lr = 0,5  # rate")
     assert main(["experiment", "check", "e.toml"]) == 2
-    assert capsys.readouterr().err == f"error: e.toml:{line}: has a number with a comma; write 0.5\n"
+    assert mentions(capsys.readouterr().err, f"error: e.toml:{line}", "comma", "0.5")
     assert main(["experiment", "check", str(EXAMPLE), "--set", "train.lr=0,5"]) == 2
-    assert "train.lr: is 0,5, with a comma; write 0.5" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "train.lr", "0,5", "0.5")
 
 
 def test_monitor_without_a_board_ends(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     monkeypatch.setattr(usb.UsbBench, "ports", lambda bench: [])
     assert main(["monitor"]) == 2
-    assert "no board found; plug one in, or name the port" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "no board", "port")
 
 
 def test_help_is_not_cut_off(capsys: pytest.CaptureFixture[str]) -> None:

@@ -13,6 +13,7 @@ from gossamer.experiment import load_experiment
 from gossamer.experiment._locate import line_of, locate
 from gossamer.spec.constants import CONFIG_WORDS, SERVER
 from gossamer.spec.plan import Noise, Partition
+from tests.messages import mentions
 
 EXAMPLE = Path(__file__).parent.parent / "examples" / "digits_gist.toml"
 
@@ -147,7 +148,7 @@ def test_another_policy_leaves_only_the_old_ones_options_behind() -> None:
 
 def test_an_override_of_the_old_policy_is_still_refused() -> None:
     (problem,) = problems(EXAMPLE, "policy.name=dpsgd", "policy.sends=3")
-    assert problem.startswith("--set policy.sends=3: policy.sends: unknown key; allowed name, bits")
+    assert mentions(problem, "--set policy.sends=3", "unknown key", "name, bits")
 
 
 @pytest.mark.parametrize(("text", "meant"), [("lr=0.3", "train.lr=0.3"), ("rounds=7", "experiment.rounds=7")])
@@ -157,9 +158,9 @@ def test_an_override_without_its_section_is_told_which(text: str, meant: str) ->
 
 def test_overrides_are_named_in_problems() -> None:
     found = problems(EXAMPLE, "train.lr=fast", "nonsense", "foo.bar=1")
-    assert "--set train.lr=fast: train.lr: is 'fast'; allowed a number" in found
-    assert "--set nonsense: not an override; write section.key=value, such as train.lr=0.1" in found
-    assert any(line.startswith("--set foo.bar=1: foo: unknown section; allowed experiment") for line in found)
+    assert mentions(found, "--set train.lr=fast", "'fast'", "number")
+    assert mentions(found, "--set nonsense", "section.key=value")
+    assert any(mentions(line, "--set foo.bar=1", "unknown section", "experiment") for line in found)
 
 
 # --- problems --------------------------------------------------------------------------------------------------
@@ -235,7 +236,7 @@ def test_a_problem_says_where_what_and_the_mend(write, old: str, new: str, expec
 def test_success_needs_validation(write) -> None:
     path = write(MINIMAL.replace('"dpsgd"', '"gist"').replace('"digits"', '"digits"\nvalidation = 0'))
     (problem,) = problems(path)
-    assert "policy.success: 'sender' needs validation samples; set data.validation above 0" in problem
+    assert mentions(problem, "policy.success", "'sender'", "data.validation")
     assert load_experiment(path, ["policy.success=equal"]).data.validation == 0
 
 

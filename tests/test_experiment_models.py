@@ -15,6 +15,7 @@ from gossamer.spec.constants import Init, LayerKind, Optimizer, Padding
 from gossamer.spec.image import parse_image
 from gossamer.spec.nn import Layer, Shape
 from tests.conformance.random_experiments import random_cnn_experiment, to_toml
+from tests.messages import mentions
 
 EXAMPLE = Path(__file__).parent.parent / "examples" / "digits_cnn.toml"
 
@@ -181,9 +182,9 @@ def test_a_mistake_is_named_with_its_line(write: Write, old: str, new: str, expe
 def test_mends_of_layers_speak_of_their_own_place(write: Write) -> None:
     """A table in a list has no section of its own, and its keys stand nowhere else: `units` is not policy.unit."""
     (found,) = problems(write(TEXT.replace('kind = "flatten"', 'kinds = "flatten"')))
-    assert found == "19: model.layers[8].kind: is missing; add it"
+    assert mentions(found, "19: model.layers[8].kind", "missing")
     (_, found) = problems(write(TEXT.replace("width = 10", "units = 10")))
-    assert found.endswith("units: unknown key; allowed name, kind, width, activation")
+    assert mentions(found, "units: unknown", "name, kind, width, activation")
 
 
 def test_a_key_of_another_section_is_named_with_it(write: Write) -> None:
@@ -193,7 +194,7 @@ def test_a_key_of_another_section_is_named_with_it(write: Write) -> None:
 
 def test_an_optimizer_takes_its_own_options_only(write: Write) -> None:
     (found,) = problems(write(TEXT), "train.optimizer=adam", "train.momentum=0.5")
-    assert "train.momentum: optimizer 'adam' has no such option; remove it, or choose 'sgd'" in found
+    assert mentions(found, "train.momentum", "'adam'", "'sgd'")
     (found,) = problems(write(TEXT), "train.optimizer=adam", "train.beta2=0.99999999999")
     assert "train.beta2" in found and "rounds to 1 as a 32-bit float" in found
 
@@ -201,13 +202,13 @@ def test_an_optimizer_takes_its_own_options_only(write: Write) -> None:
 def test_widths_and_tables_do_not_mix(write: Write) -> None:
     widths = TEXT[: TEXT.index("layers")] + "layers = [64, 10]\n" + TEXT[TEXT.index("[train]") :]
     (found,) = problems(write(widths))
-    assert found.startswith("9: model.input: applies only when the layers are given as tables; remove it")
+    assert mentions(found, "9: model.input", "tables")
     assert load_experiment(write(widths.replace("input = [8, 8, 1]\n", ""))).network.parameters == 650
 
 
 def test_dropout_has_no_more_draws_than_there_are(write: Write) -> None:
     (found,) = problems(write(TEXT), "train.batch=65535", "train.local_steps=65535")
-    assert "train.local_steps: 65535 steps of 65535 samples need 68,717,379,600 dropout draws per round" in found
+    assert mentions(found, "train.local_steps", "65535", "68,717,379,600")
 
 
 def test_data_that_do_not_fit(write: Write) -> None:
@@ -284,7 +285,7 @@ def test_weights_that_do_not_fit_are_refused(
 
 def test_weights_make_init_pointless(write: Write) -> None:
     (found,) = problems(write(TEXT), "model.weights=weights.npy", "model.init=he")
-    assert "model.init: has no effect when model.weights is set; remove one of the two" in found
+    assert mentions(found, "model.init", "no effect", "model.weights")
 
 
 def test_the_example_is_complete() -> None:

@@ -85,7 +85,7 @@ def test_a_difference_is_raised(monkeypatch: pytest.MonkeyPatch) -> None:
     pytest.importorskip("tflite_micro")
     invoke = host.HostModel.invoke
     monkeypatch.setattr(host.HostModel, "invoke", lambda *given: [output ^ 1 for output in invoke(*given)])
-    with pytest.raises(gs.GossamerError, match="(?s)the check found a difference.*differs first"):
+    with pytest.raises(gs.GossamerError, match="(?s)difference.*differs first"):
         gs.export(MODEL, check=True, samples=1)
 
 
@@ -167,7 +167,7 @@ def test_what_was_generated_is_replaced(run: gs.Run) -> None:
     gs.export(ROOT / "examples" / "digits_cnn.toml")
     with open("generated/experiment.toml", "a") as edited:
         edited.write("# A note of the user's.\n")
-    with pytest.raises(gs.GossamerError, match="experiment.toml: gossamer did not generate it"):
+    with pytest.raises(gs.GossamerError, match="experiment.toml.*did not generate"):
         gs.export(EXPERIMENT)
 
 

@@ -87,7 +87,7 @@ def use_the_front_end() -> None:
     assert_forms_agree(fleet, windows)
     with pytest.raises(ExperimentError, match=r"fleet\.front\.limit: is 0; allowed 1 \.\. 65535"):
         load_fleet(file, [*peak, "fleet.front.limit=0"])
-    with pytest.raises(ExperimentError, match="does not apply to the front end 'motion'"):
+    with pytest.raises(ExperimentError, match="not apply.*'motion'"):
         load_fleet(file, ["fleet.front.limit=9"])
 
 

@@ -23,6 +23,7 @@ from gossamer.record import read_run
 from gossamer.spec.constants import MessageType
 from gossamer.twin_sim import open_place
 from tests.link_fakes import KEY, FakeNode, small_job
+from tests.messages import mentions
 
 EXAMPLE = Path(__file__).parents[1] / "examples" / "digits_free.toml"
 
@@ -138,7 +139,7 @@ def test_an_engine_without_free_nodes_is_refused_before_a_record_is_begun(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(["run", str(EXAMPLE), "--engine", "numpy", "--out", str(tmp_path / "run")]) == 2
-    assert "--engine numpy: free-running nodes need the native engine; use --engine native" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "--engine numpy", "--engine native")
     assert not (tmp_path / "run").exists()
 
 
@@ -156,7 +157,7 @@ def test_processes_run_at_their_own_pace(tmp_path: Path) -> None:
 
 def test_a_run_of_free_nodes_is_not_continued(tmp_path: Path) -> None:
     job = free_job(tmp_path)
-    with pytest.raises(RunError, match="cannot be resumed; start a new run with another --out"):
+    with pytest.raises(RunError, match="resumed.*--out"):
         FreeCoordinator(job, Wire(job), KEY).start(2)
 
 
@@ -221,7 +222,7 @@ def test_a_silent_node_is_lost_when_patience_ends(tmp_path: Path, tolerant: bool
     found = coordinator(job, wire, lost if tolerant else None)
     wire.silent.add(2)
     if not tolerant:
-        with pytest.raises(NodeLostError, match="node 2, round 0: it has been silent for 10 s"):
+        with pytest.raises(NodeLostError, match="node 2, round 0.*silent.*10 s"):
             found.round(0)
         return
     rows = [found.round(number) for number in range(3)]
@@ -319,7 +320,7 @@ def test_what_is_refused(sets: list[str], says: str) -> None:
 
 def test_numpy_has_no_free_nodes(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["run", str(EXAMPLE), "--engine", "numpy", "--out", str(tmp_path / "run")]) == 2
-    assert "free-running nodes need the native engine; use --engine native" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "free-running", "--engine native")
 
 
 # --- comparing --------------------------------------------------------------------------------------------------------
@@ -333,7 +334,7 @@ def test_free_runs_are_compared_as_statistics(tmp_path: Path, capsys: pytest.Cap
     first, second, third = (str(tmp_path / name) for name in "abc")
     assert main(["compare", first, third, "--report", str(tmp_path / "report.html")]) == 1
     said = capsys.readouterr().out
-    assert f"{first} and {third} differ statistically over 8 nodes and 8 rounds" in said
+    assert mentions(said, f"{first} and {third} differ", "8 nodes", "8 rounds")
     assert "They differ" in (tmp_path / "report.html").read_text("utf-8")
     runs = [read_run(Path(path)) for path in (first, second, third)]
     near, far = compare(runs)

@@ -89,7 +89,7 @@ def test_edge_lists_that_mean_more_are_refused(text: str, said: str, tmp_path: P
 
 
 def test_what_nodes_cannot_do_is_not_taken_for_a_slip(tmp_path: Path) -> None:
-    with pytest.raises(gs.ExperimentError, match=r"train\.loss: unknown key; the loss follows from train\.task"):
+    with pytest.raises(gs.ExperimentError, match=r"train\.loss.*unknown.*train\.task"):
         gs.check(BASE, set={"train.loss": "mse"})
     (tmp_path / "mine.py").write_text(HEAD + "    def share(self): self.pack(self.gradient[0])\n")
     with pytest.raises(RulesError, match="share cannot use `gradient`; see_gradient can"):

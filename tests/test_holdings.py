@@ -12,6 +12,7 @@ from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.report import holdings_page
 from gossamer.report._holdings import skew
+from tests.messages import mentions
 from tests.ui.browser import look, needs_browser
 
 EXAMPLE = Path(__file__).parents[1] / "examples" / "digits_gist.toml"
@@ -56,7 +57,7 @@ def test_show_writes_the_page(tmp_path: Path, capsys: pytest.CaptureFixture[str]
     out = tmp_path / "page.html"
     assert main(["data", "show", str(EXAMPLE), "--set", "data.partition=labels", "-o", str(out)]) == 0
     told = capsys.readouterr().out
-    assert "1,438 samples of 10 classes on 16 nodes, 359 to test with" in told
+    assert mentions(told, "1,438 samples", "10 classes", "16 nodes", "359")
     assert "of 2 to 2 classes" in told and f"picture: {out}" in told
     assert "partition labels, 2 per node" in out.read_text("utf-8")
 

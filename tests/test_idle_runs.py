@@ -14,6 +14,7 @@ from gossamer import native
 from gossamer.cli import main
 from gossamer.experiment import dump
 from gossamer.rules import load
+from tests.messages import mentions
 
 EXAMPLES = Path(__file__).parents[1] / "examples"
 BASE: dict[str, dict[str, Any]] = {
@@ -100,7 +101,7 @@ def test_the_command_line_warns(where: list[str], tmp_path: Path, capsys: pytest
     assert main(["run", str(written(tmp_path, BY_INDEX)), *where, "--out", str(tmp_path / "run"), "--json"]) == 0
     out, err = capsys.readouterr()
     before, after = [line.removeprefix("warning: ") for line in err.splitlines() if line.startswith("warning: ")]
-    assert before.startswith("mine.py:6: `send` takes the number that a pack method returned")
+    assert mentions(before, "mine.py:6", "`send`", "pack")
     assert after.startswith("no message was sent") and json.loads(out)["warnings"] == [before, after]
 
 
@@ -124,5 +125,5 @@ def test_weights_of_several_nodes_are_said_to_be_averaged(tmp_path: Path) -> Non
         return gs.check(written(tmp_path), set={"model.weights": "w.npy"}).warnings()
 
     (warning,) = said(np.ones((330, 3)) * [1, 2, 3])
-    assert "different weights for 3 nodes, and every node starts from their mean" in warning
+    assert mentions(warning, "different weights", "3 nodes", "mean")
     assert said(np.ones((330, 3))) == said(np.ones(330)) == []

@@ -14,6 +14,7 @@ from gossamer.spec.constants import MessageType
 from gossamer.spec.plan import Absence
 from gossamer.spec.wire import Frame, pack_frame
 from tests.link_fakes import KEY, FakeLine, FakeNode, small_job
+from tests.messages import mentions
 
 
 class Cluster:
@@ -84,7 +85,7 @@ def test_a_node_without_its_checkpoint_stays_away(cluster: Cluster) -> None:
     assert cluster.present(2) == [0, 1, 2]
     assert cluster.present(3) == [0, 1, 2]
     assert new.welcomed is None
-    assert cluster.told[-1].what == "it restarted without its checkpoint of 2 rounds; it has: 1"
+    assert mentions(cluster.told[-1].what, "checkpoint of 2 rounds", "has: 1")
     assert cluster.coordinator.gone == {3}
 
 

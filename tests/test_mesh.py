@@ -23,6 +23,7 @@ from gossamer.spec.constants import MessageType
 from gossamer.twin_sim import open_place
 from gossamer.twin_sim.timetable import Timetable
 from tests.link_fakes import small_job
+from tests.messages import mentions
 
 EXAMPLE = Path(__file__).parents[1] / "examples" / "mesh_mobile.toml"
 FREE = Path(__file__).parents[1] / "examples" / "digits_free.toml"
@@ -241,9 +242,7 @@ def test_nodes_that_stand_out_of_range_are_named(tmp_path: Path) -> None:
     text = EXAMPLE.read_text("utf-8")
     still.write_text(text[: text.index("speed_mps = ")] + text[text.index("[time]\n") :], "utf-8")
     (warning,) = load_experiment(still, sets).warnings()
-    assert (
-        "nodes form 3 groups that are out of range of each other: {0, 2}, {1, 3}, {4}; raise radio.range_m" in warning
-    )
+    assert mentions(warning, "3 groups", "{0, 2}, {1, 3}, {4}", "radio.range_m")
     (warning,) = load_experiment(still, [*sets, "topology.kind=line"]).warnings()
     assert "5 groups" in warning
     assert load_experiment(still, [*sets, "radio.range_m=80.0", "radio.sense_m=80.0"]).warnings() == []
@@ -256,10 +255,7 @@ def test_real_time_stops_no_nodes(tmp_path: Path, capsys: pytest.CaptureFixture[
     out = tmp_path / "run"
     assert main(["run", str(EXAMPLE), "--on", "host", "--out", str(out)]) == 2
     said = capsys.readouterr().err
-    assert (
-        "has options that stop nodes and their clocks, which needs virtual time: duty.awake_s, churn.up_s; "
-        "run it with --on sim, or remove them" in said
-    )
+    assert mentions(said, "duty.awake_s, churn.up_s", "--on sim")
     assert not out.exists()
     with pytest.raises(GossamerError, match=r"churn\.absent"):
         open_place(

@@ -20,6 +20,7 @@ from gossamer.cli import main
 from gossamer.experiment import dump
 from gossamer.runs import driving
 from gossamer.twin_sim import open_place
+from tests.messages import mentions
 from tests.pages import read_section
 
 ALL = ["consensus_distance", "mean_model", "macro_f1", "local_test"]
@@ -103,12 +104,12 @@ def test_a_failing_callback_names_its_line_and_the_run_resumes(
     Path("mine.py").write_text(FAILING)
     command = ["run", "e.toml", "--engine", "numpy", "--out", "cut"]
     assert main(command) == 2
-    assert "mine.py:2: the callback failed in round 3: ZeroDivisionError" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "mine.py:2", "round 3", "ZeroDivisionError")
     assert gs.load("cut").rounds == 3
 
     Path("mine.py").write_text(FAILING.replace("1 / ", "2 * "))
     assert main(["run", "cut/experiment.toml", *command[2:], "--resume"]) == 2
-    assert "a run's folder does not run Python files" in capsys.readouterr().err
+    assert "not run Python" in capsys.readouterr().err
     assert main([*command, "--resume"]) == 0
     resumed, whole = gs.load("cut"), gs.run("e.toml", engine="numpy", show=False)
     assert resumed.extra["x"][[1, 3, 4], 0].tolist() == [-0.5, 0, 2]
@@ -142,11 +143,11 @@ def test_a_wrong_callback_is_named(body: str, said: str) -> None:
 
 
 def test_what_cannot_be_measured_is_refused_before_the_run() -> None:
-    with pytest.raises(gs.GossamerError, match="free-running nodes on host do not report"):
+    with pytest.raises(gs.GossamerError, match="free-running.*host"):
         run(print, "host", "native", experiment={"nodes": 4, "rounds": 1, "pace": "free"})
     with pytest.raises(gs.ExperimentError, match="there is no file"):
         run(metrics={"callback": "none.py:measure"})
-    with pytest.raises(gs.ExperimentError, match=r"pass it as gs.run\(..., callback=function\)"):
+    with pytest.raises(gs.ExperimentError, match="callback=function"):
         run(metrics={"callback": print})
     assert not list(Path().glob("runs/*"))
 

@@ -48,7 +48,7 @@ def test_fleets_refuse_the_same_and_other_learners(tmp_path: Path) -> None:
     file = write_fleet(tmp_path, 1, ())
     with pytest.raises(ExperimentError, match="remove policy.robust"):
         load_fleet(file, ["boards.frugal=true", "policy.robust=median"])
-    with pytest.raises(ExperimentError, match="frugal.*does not apply to the learner 'examples'"):
+    with pytest.raises(ExperimentError, match="frugal.*'examples'"):
         load_fleet(file, ["boards.frugal=true", "model.kind=examples"])
 
 

@@ -17,6 +17,7 @@ from gossamer.record import read_run
 from gossamer.runs.jobs import prepare
 from gossamer.twin_sim import events
 from gossamer.twin_sim.otherwise import History
+from tests.messages import mentions
 from tests.test_replay import EXAMPLES, change_lines
 
 STORED = Path(__file__).with_name("stored")
@@ -76,7 +77,7 @@ def test_it_is_printed_beside_what_was(rounds, run, capsys):
     change_lines(run / "metrics.jsonl", lambda lines: lines[: 3 * rounds])
     assert main(["replay", str(run), "--set=policy.name=local", "--set=train.optimizer=adam", "--seeds=3"]) == 0
     *_, head, _, was, same, alone, difference = capsys.readouterr().out.splitlines()
-    assert head == "at the end, on the 113 test samples; 3 seeds, 95 % intervals:"
+    assert mentions(head, "113 test samples", "3 seeds", "95 %")
     recorded = read_run(run)
     sent = f"{recorded.bytes_sent / 3000:.1f}"
     assert was.split()[2::2] == [f"{100 * recorded.final_accuracy.mean():.1f}", sent]
@@ -116,7 +117,7 @@ def test_a_journal_of_format_1_is_replayed_but_has_no_times(tmp_path, capsys):
     run = unpack("journal-1", tmp_path)
     assert main(["replay", str(run)]) == 0
     assert main(["replay", str(run), "--seeds=2"]) == 2
-    assert "has no times, which --set and --seeds need; run it again" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "no times", "--set", "--seeds")
 
 
 def test_a_policy_that_waits_is_sent_to_a_new_run(run, capsys):

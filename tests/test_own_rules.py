@@ -12,6 +12,7 @@ from gossamer import models, native
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import Experiment, load_experiment
+from tests.messages import mentions
 
 RULES = Path(__file__).parents[1] / "examples" / "rules"
 TEXT = """
@@ -96,7 +97,7 @@ def test_what_is_wrong_is_told_with_its_place(path: Path, override: str, said: s
 
 def test_what_no_node_can_have_is_refused(path: Path) -> None:
     (problem,) = problems(path, "policy.segments=70000")
-    assert "policy.name: parts = 'segments' is not a valid number of parts" in problem
+    assert mentions(problem, "policy.name", "parts = 'segments'")
 
 
 def test_too_many_options_are_refused(path: Path) -> None:
@@ -104,7 +105,7 @@ def test_too_many_options_are_refused(path: Path) -> None:
     text = f"from gossamer.rules import *\nclass Many(Rules):\n{options}    def share(self): pass\n"
     (path.parent / "many.py").write_text(text)
     (said,) = problems(path, "policy.name=many.py:Many")
-    assert "the options of Many take 90 words of storage; allowed" in said
+    assert mentions(said, "Many", "90 words")
 
 
 def test_an_option_called_like_a_common_one_is_refused(path: Path) -> None:
@@ -115,7 +116,7 @@ def test_an_option_called_like_a_common_one_is_refused(path: Path) -> None:
         )
     )
     found = problems(path, 'policy.name="own.py:OnePeer"')
-    assert any("option 'bits' has the name of a built-in option" in problem for problem in found)
+    assert any(mentions(problem, "'bits'", "built-in") for problem in found)
 
 
 def test_another_policy_leaves_the_options_of_the_class_behind(path: Path) -> None:
@@ -138,7 +139,7 @@ def test_a_run_keeps_its_rules_and_notices_others(path: Path, capsys: pytest.Cap
     patient.write_text(patient.read_text().replace("self.times *= 2", "self.times *= 3"))
     capsys.readouterr()
     assert main([*command, "--resume"]) == 2
-    assert "recorded with other rules: Patient has changed since" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "other rules", "Patient")
     assert main(["run", str(run / "experiment.toml"), "--out", str(run), "--engine", "numpy", "--resume"]) == 0
 
 

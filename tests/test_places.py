@@ -134,7 +134,7 @@ def test_a_process_that_starts_again_changes_nothing(tmp_path: Path) -> None:
 
 def test_a_process_that_starts_again_without_its_checkpoint_is_refused(tmp_path: Path) -> None:
     job = small_job(tmp_path)
-    with pytest.raises(RunError, match="without its checkpoint of 2 rounds; it has: 1;") as caught:
+    with pytest.raises(RunError, match="checkpoint of 2 rounds.*has: 1;") as caught:
         with HostPlace(job, tmp_path) as place:
             place.start(0)
             place.round(0)

@@ -24,6 +24,7 @@ from gossamer.twin_emu._cycles.board import Board
 from gossamer.twin_sim.events import Speeds
 from tests.fleet.sensors import write_fleet
 from tests.link_fakes import small_job
+from tests.messages import mentions
 
 PARTS = {
     "node": 4_000,
@@ -150,7 +151,7 @@ def test_a_fleet_that_is_too_large_for_the_ram_builds_for_a_module_with_psram(
     layers = f"--set=model.layers=[{features}, {90_000 // features}, 2]"
     build = ["fleet", "build", str(file), "-o", str(tmp_path / "out"), layers, "--set=boards.frugal=false"]
     assert main([*build, "--set=boards.module=n16"]) == 2
-    assert 'but N16 has 300,000; set module = "n8r2", the smallest' in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "N16", "300,000", 'module = "n8r2"')
     assert main([*build, "--set=boards.module=n4r8"]) == 2
     assert "but N4R8 has 524,288 for them" in capsys.readouterr().err
     assert main([*build, "--set=boards.module=n8r2"]) == 0

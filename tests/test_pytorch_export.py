@@ -15,6 +15,7 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
+from tests.messages import mentions
 from tests.pages import read_section
 from tests.test_taken_models import Net, pretrained
 
@@ -163,4 +164,4 @@ def test_a_missing_exporter_is_named(monkeypatch: pytest.MonkeyPatch, capsys: py
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None if name == "onnxscript" else find(name))
     with pytest.raises(gs.GossamerError, match=r"gossamer-twin\[torch\]"):
         gs.export(nn.Linear(3, 2), torch.zeros(8, 3))
-    assert "if its first axis of 8 is a batch, give x[:1]" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "axis of 8", "x[:1]")

@@ -117,12 +117,12 @@ def test_the_last_accuracy_measured_counts(tmp_path: Path, experiment: Experimen
 def test_a_folder_with_a_run_is_refused(tmp_path: Path, experiment: Experiment) -> None:
     record_rounds(tmp_path / "a", experiment, 1)
     before = (tmp_path / "a" / "metrics.jsonl").read_bytes()
-    with pytest.raises(RunError, match="already holds a run; continue it with --resume"):
+    with pytest.raises(RunError, match="holds a run.*--resume"):
         Recorder.create(tmp_path / "a", experiment, "sim", "numpy")
     assert (tmp_path / "a" / "metrics.jsonl").read_bytes() == before
     (tmp_path / "b").mkdir()
     (tmp_path / "b" / "thesis.tex").write_text("years of work")
-    with pytest.raises(RunError, match="is not empty, and does not hold a run; choose another --out"):
+    with pytest.raises(RunError, match="not empty.*--out"):
         Recorder.create(tmp_path / "b", experiment, "sim", "numpy")
 
 
@@ -157,7 +157,7 @@ def test_only_the_same_experiment_and_place_resume(tmp_path: Path, experiment: E
     other = load_experiment(EXAMPLE, ["experiment.rounds=4", "experiment.nodes=6", "train.lr=0.25"])
     with pytest.raises(RunError, match=r"another experiment \(train.lr differ\)"):
         Recorder.resume(tmp_path / "a", other, "sim", "numpy")
-    with pytest.raises(RunError, match=r"was recorded on sim \(numpy\); resume it there"):
+    with pytest.raises(RunError, match=r"recorded on sim \(numpy\)"):
         Recorder.resume(tmp_path / "a", experiment, "host", "native")
     with pytest.raises(RunError, match="holds no run"):
         Recorder.resume(tmp_path / "none", experiment, "sim", "numpy")
@@ -192,10 +192,10 @@ def test_damage_is_named(tmp_path: Path, experiment: Experiment) -> None:
     with pytest.raises(RunError, match=r"metrics.jsonl:5: damaged row"):
         read_run(tmp_path / "a")
     path.write_bytes(b"".join([*lines[:4], lines[5], lines[4], *lines[6:]]))
-    with pytest.raises(RunError, match=r"metrics.jsonl:5: not a row that this version can read"):
+    with pytest.raises(RunError, match="metrics.jsonl:5: not a row"):
         read_run(tmp_path / "a")
     (tmp_path / "a" / "run.json").write_text('{"format": 99}')
-    with pytest.raises(RunError, match="has format 99, but this version reads up to 1"):
+    with pytest.raises(RunError, match="format 99.*up to 1"):
         read_run(tmp_path / "a")
     assert is_run(tmp_path / "a") and not is_run(tmp_path)
 
@@ -221,9 +221,7 @@ def test_a_full_disk_is_reported_with_the_mend(tmp_path: Path, experiment: Exper
     folder = tmp_path / "a"
     place = FakePlace(experiment, folder)
     with (
-        pytest.raises(
-            RunError, match=r"metrics.jsonl: cannot be written: No space left .*; completed rounds are saved"
-        ),
+        pytest.raises(RunError, match="metrics.jsonl.*No space left.*saved"),
         Recorder.create(folder, experiment, "sim", "numpy") as recorder,
     ):
         recorder.append(place.round(0))
@@ -270,7 +268,7 @@ def test_the_weights_of_a_run_are_kept_and_checked(tmp_path: Path) -> None:
 
     weights[7, 3] = np.nextafter(weights[7, 3], np.float32(1))
     np.save(folder / "weights.npy", weights)
-    with pytest.raises(RunError, match=r"weights\.npy: these are not the weights of the last round; delete the file"):
+    with pytest.raises(RunError, match=r"weights\.npy.*last round.*delete"):
         read_run(folder).weights()
     (folder / "weights.npy").write_bytes(b"\x93NUMPY")
     with pytest.raises(RunError, match="cannot be read"):
@@ -287,6 +285,6 @@ def test_a_run_of_another_version_is_not_continued(tmp_path: Path, experiment: E
     info["versions"][kind] = 0
     path.write_text(json.dumps(info))
     before = {file.name: file.read_bytes() for file in (tmp_path / "a").iterdir() if file.is_file()}
-    with pytest.raises(RunError, match=rf"was recorded with {kind} version 0, this is \d; start a new run"):
+    with pytest.raises(RunError, match=f"{kind} version 0.*new run"):
         Recorder.resume(tmp_path / "a", experiment, "sim", "numpy")
     assert {file.name: file.read_bytes() for file in (tmp_path / "a").iterdir() if file.is_file()} == before

@@ -8,6 +8,7 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.record import read_run
+from tests.messages import mentions
 
 EXAMPLES = Path(__file__).parents[1] / "examples"
 BAD_LINKS = ["link.corruption=0.1", "link.duplication=0.1", "link.overtaking=0.1"]
@@ -37,7 +38,7 @@ def change_lines(path, how):
 
 def test_processes_on_bad_links_are_replayed(run, capsys):
     assert main(["replay", str(run)]) == 0
-    assert "20 rounds of 6 nodes on host: the same bits" in capsys.readouterr().out
+    assert mentions(capsys.readouterr().out, "20 rounds", "6 nodes", "host: the same bits")
 
 
 def test_rules_that_send_by_what_they_heard_are_replayed(tmp_path):

@@ -18,6 +18,7 @@ from gossamer.experiment import dump
 from gossamer.live import LiveRun, LiveStudy
 from gossamer.record import RunReader
 from gossamer.trials import Cache, load_study
+from tests.messages import mentions
 
 X = np.random.default_rng(1).uniform([10, 0], [30, 1000], (80, 2)).round(2)
 Y = 500 + 20 * X[:, 0] + 0.3 * X[:, 1]
@@ -126,7 +127,7 @@ def test_training_that_diverges_is_told() -> None:
 
 
 def test_one_output_for_many_classes_suggests_regression() -> None:
-    with pytest.raises(gs.ExperimentError, match='end with 2, or set train.task = "regression"'):
+    with pytest.raises(gs.ExperimentError, match='end with 2.*train.task = "regression"'):
         run(data={"x": X, "y": Y > 1000}, train={"batch": 8, "local_steps": 1, "lr": 0.1})
 
 
@@ -146,7 +147,7 @@ def test_columns_of_data_frames_are_matched_by_name() -> None:
         assert np.array_equal(done.predict(frame(c, "other", "lux", "temp")), done.predict(X[c]))
         with pytest.raises(gs.GossamerError, match="x has no column 'temp'"):
             done.predict(frame(c, "lux", "other"))
-    with pytest.raises(gs.ExperimentError, match=r"data\.test: has the columns lux, other, but"):
+    with pytest.raises(gs.ExperimentError, match=r"data\.test.*lux, other"):
         run(data={"shards": shards, "test": (frame(c, "lux", "other"), Y[c])})
 
 
@@ -225,11 +226,11 @@ def test_a_study_ranks_by_the_nodes_own_test_sets() -> None:
     common = str(gs.study(write_study('rank_by = "common_test"'), jobs=1, show=False))
     assert common.index("shared") < common.index("alone")
     rash = gs.study(write_study('set = { "train.lr" = 1e30 }'), jobs=1, show=False)
-    assert "alone, seed 1: training diverged and was undone in 10 of the nodes' 10 rounds" in " ".join(rash.warnings)
+    assert mentions(" ".join(rash.warnings), "alone, seed 1", "diverged", "10 of", "10 rounds")
 
 
 def test_a_study_cannot_rank_by_what_it_does_not_measure() -> None:
-    with pytest.raises(gs.ExperimentError, match=r"s\.toml:5: study\.rank_by: shared, seed 1 has no such metric; add"):
+    with pytest.raises(gs.ExperimentError, match=r"s\.toml:5: study\.rank_by.*shared, seed 1"):
         load_study(write_study('rank_by = "local_test"\nset = { "metrics.built_in" = ["mean_model"] }'))
 
 

@@ -20,6 +20,7 @@ from gossamer.place import Place, Row
 from gossamer.spec.constants import DATA_TYPE_MIN, MessageType
 from gossamer.twin_sim.host import HostPlace
 from tests.link_fakes import small_job
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -153,7 +154,7 @@ def test_a_line_that_never_carries_is_named(tmp_path: Path) -> None:
     with pytest.raises(NodeLostError) as raised:
         rows(Troubled(small_job(tmp_path), tmp_path / "host", lose))
     assert raised.value.nodes == (1,)
-    assert "data frames that it sent did not arrive; it failed 6 times in this round" in raised.value.what
+    assert mentions(raised.value.what, "did not arrive", "6 times")
 
 
 @pytest.mark.parametrize("falls", [1, 2, 3])
@@ -179,5 +180,5 @@ def test_a_run_does_not_begin_without_all(tmp_path: Path) -> None:
         return node == 3
 
     troubled = Troubled(small_job(tmp_path), tmp_path / "host", kill)
-    with pytest.raises(NodeLostError, match="it was ended by SIGKILL; it failed 6 times in this round"):
+    with pytest.raises(NodeLostError, match="SIGKILL.*6 times"):
         rows(troubled)

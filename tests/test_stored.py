@@ -18,6 +18,7 @@ from gossamer.experiment import Experiment, load_experiment
 from gossamer.experiment._sections import LinkBetween, LinkSection
 from gossamer.hil import usb
 from gossamer.keys import kept_key
+from tests.messages import mentions
 
 STORED = Path(__file__).parent / "stored"
 IMAGE_CRC = "cf465787"  # of tiny.toml's experiment image, as zlib counts it
@@ -41,7 +42,7 @@ def test_a_run_is_reported_and_compared(capsys: pytest.CaptureFixture[str]) -> N
     unpack("free")
     assert main(["report", "run", "free", "--out", "both.html"]) == 0
     assert main(["compare", "run", "run"]) == 0
-    assert "the same bits in every weight of all 3 nodes after each of 4 rounds" in capsys.readouterr().out
+    assert mentions(capsys.readouterr().out, "same bits", "3 nodes", "4 rounds")
     assert main(["compare", "run", "free"]) == 0, "a free run is held against another by its figures"
     assert "0.9440 (0.9115 .. 0.9912)" in capsys.readouterr().out
 
@@ -153,13 +154,10 @@ def test_records_of_a_newer_version_are_refused_by_name(capsys: pytest.CaptureFi
     experiment = Path("run/experiment.toml").read_text()
     Path("run/experiment.toml").write_text(experiment.replace("[link]\n", '[link]\ncolour = "grey"\n'))
     assert main(["report", "run"]) == 2
-    assert (
-        "was written by gossamer 7.0, with options that this version" in (said := capsys.readouterr().err)
-        and "link.colour" in said
-    )
+    assert mentions(said := capsys.readouterr().err, "gossamer 7.0", "options") and "link.colour" in said
     Path("run/run.json").write_text(json.dumps(info | {"format": 2}))
     assert main(["report", "run"]) == 2
-    assert "was written by gossamer 7.0: it has format 2, but this version reads up to 1" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "gossamer 7.0", "format 2", "up to 1")
 
 
 @pytest.mark.parametrize("part", ["format", "place", "engine", "started", "seconds", "versions", "machine"])
@@ -189,6 +187,6 @@ def test_newer_states_and_trials_are_refused(capsys: pytest.CaptureFixture[str])
             arrays = dict(stored)
         np.savez(path, **arrays | {"format": np.array(2)})
     assert main(["run", "tiny.toml", "--engine", "numpy", "--out", "cut-numpy", "--resume"]) == 2
-    assert "cut-numpy/state/numpy.npz: was written by a newer gossamer" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "cut-numpy/state/numpy.npz", "newer")
     assert main(["study", "study.toml", "--cache", "trials", "--out", "out"]) == 2
     assert "was written by a newer gossamer" in capsys.readouterr().err

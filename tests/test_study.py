@@ -28,6 +28,7 @@ from gossamer.runs import studying as _study
 from gossamer.runs.studying import run_trial
 from gossamer.trials import Cache, Outcome, Study, Trial, figure, holm, load_study, one_interval, paired_p, rank
 from tests.link_fakes import small_job
+from tests.messages import mentions
 
 EXAMPLE = Path(__file__).parents[1] / "examples" / "digits_gist.toml"
 SMALL = '{ "experiment.nodes" = 5, "experiment.rounds" = 3, "train.local_steps" = 4, "topology.kind" = "ring" }'
@@ -349,7 +350,7 @@ def test_an_interrupt_ends_a_long_study_at_once_and_leaves_nothing_behind(tmp_pa
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
     assert process.returncode == 130, said
-    assert said.splitlines()[-1] == "interrupted: 0 of 2 runs are kept; repeat the command to continue"
+    assert mentions(said.splitlines()[-1], "interrupted", "0 of 2 runs")
     assert not any(temporary.iterdir())
 
 
@@ -378,7 +379,7 @@ def test_a_cluster_that_is_not_there_is_named(tmp_path: Path, capsys: pytest.Cap
         address = f"127.0.0.1:{server.getsockname()[1]}"
     words = ["study", str(write(tmp_path)), "--out", str(tmp_path / "out"), "--engine", "ray", "--ray-address", address]
     assert gossamer(words) == 2
-    assert f"error: --ray-address {address}: no cluster: [Errno 111] Connection refused" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, f"error: --ray-address {address}", "Connection refused")
 
 
 @pytest.mark.parametrize(

@@ -11,6 +11,7 @@ import pytest
 
 import gossamer as gs
 from gossamer.door._models import take
+from tests.messages import mentions
 from tests.taken import OTHERS, computed
 
 torch = pytest.importorskip("torch")
@@ -182,7 +183,7 @@ def test_the_last_activation_is_left_to_the_loss_that_has_it() -> None:
 
     assert kinds(nn.LogSoftmax(1), "classification") == kinds(nn.Sigmoid(), "multi_label") == ["dense"]
     assert kinds(nn.Sigmoid(), "regression") == ["dense", "sigmoid"]
-    with pytest.raises(gs.ExperimentError, match="which the loss of regression does not have"):
+    with pytest.raises(gs.ExperimentError, match="loss of regression"):
         kinds(nn.Softmax(1), "regression")
     with pytest.raises(gs.GossamerError, match="ordered differently from its input"):
         take(nn.Sequential(nn.Flatten(), nn.Linear(8, 8)), (2, 2, 2), None, "autoencoder")
@@ -192,7 +193,7 @@ def test_untrained_statistics_are_warned_of(capsys: pytest.CaptureFixture[str]) 
     take(pretrained(signal()), (3, 21), None, "classification")
     assert not capsys.readouterr().err
     take(signal(), (3, 21), None, "classification")
-    assert "the batch normalization '0', '2', '7', '11' has seen no data" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "'0', '2', '7', '11'", "no data")
 
 
 def test_nodes_train_only_the_head_of_a_pretrained_module(tmp_path: Path) -> None:

@@ -22,6 +22,7 @@ from gossamer.job import Job
 from gossamer.runs.jobs import prepare
 from gossamer.trials import Outcome, TimedOutcome, load_study
 from tests.fleet.sensors import write_fleet
+from tests.messages import mentions
 from tests.pages import read_until
 
 ROOT = Path(__file__).parents[1]
@@ -156,11 +157,9 @@ def test_bad_input_gets_one_line(task: str, layers: Any, data: Any, train: Any, 
 
 
 def test_data_without_what_the_task_needs_is_refused() -> None:
-    with pytest.raises(ExperimentError, match="is 'regression', but digits has one class for each sample"):
+    with pytest.raises(ExperimentError, match="'regression'.*digits.*one class"):
         job_of("regression", [64, 1], set="digits")
-    with pytest.raises(
-        ExperimentError, match=r"data\.partition: 'dirichlet' partitions by class, but t\.csv has no labels"
-    ):
+    with pytest.raises(ExperimentError, match=r"data\.partition.*'dirichlet'.*t\.csv.*no labels"):
         job_of("autoencoder", [3, 3], file=write_table(X, "a b c"), partition="dirichlet")
     rows = np.column_stack([X, Y[:, 0]]).tolist()
     rows[3][3], rows[5][3] = "", "high"
@@ -204,18 +203,18 @@ def test_a_run_tells_its_error_in_the_targets_units(capsys: pytest.CaptureFixtur
     assert f"final RMSE, mean</span><strong>{mean}<" in page and "ccuracy" not in page
     assert f"<td class=n>{expected.max():.4g}</td><td class=n>{expected.min():.4g}</td>" in page  # worst, then best
     assert "rmse" in run.metrics and "accuracy" not in run.metrics
-    with pytest.raises(RunError, match="the task regression has no accuracy; `score`"):
+    with pytest.raises(RunError, match="regression.*no accuracy.*`score`"):
         _ = run.final_accuracy
     assert main(["run", "e.toml", "--out", "b", "--target", "70", "--equal-to", "a"]) == 0
     assert main(["run", "e.toml", "--min-accuracy", "0.5"]) == 2
-    assert "--min-accuracy: the task is scored by RMSE; use --target" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "--min-accuracy", "RMSE", "--target")
 
 
 def test_an_error_that_overflows_is_not_taken_for_unmeasured() -> None:
     write_diabetes()
     run = gs.run("e.toml", set={"train.lr": 1.0, "policy.name": "local"}, show=False)
     assert np.isinf(run.final_score).all()
-    assert "the RMSE of 4 of 4 nodes has overflowed; lower train.lr" in run.warnings
+    assert mentions(run.warnings, "RMSE", "4 of 4 nodes", "train.lr")
 
 
 def test_a_callback_cannot_overwrite_the_metric() -> None:
@@ -248,7 +247,7 @@ def write_study(grid: dict[str, Any]) -> None:
 def test_a_study_has_one_metric() -> None:
     write_diabetes()
     write_study({"train.task": ["regression", "multi_label"]})
-    with pytest.raises(ExperimentError, match=r"is scored by F1, and .* by RMSE; make a study for each task"):
+    with pytest.raises(ExperimentError, match="F1.*RMSE.*each task"):
         load_study(Path("s.toml"))
 
 

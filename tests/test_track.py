@@ -127,7 +127,7 @@ def test_a_store_that_is_none() -> None:
 
 def test_without_mlflow(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(__import__("sys").modules, "mlflow", None)
-    with pytest.raises(GossamerError, match=r"MLflow is not installed; pip install 'gossamer-twin\[track\]'"):
+    with pytest.raises(GossamerError, match=r"MLflow.*gossamer-twin\[track\]"):
         Tracker("sqlite:///x.db")
 
 

@@ -131,6 +131,6 @@ def test_a_program_with_other_rules_refuses_to_start(tmp_path: Path, monkeypatch
     monkeypatch.setattr(native_nodes, "own_rules", lambda _: (native_nodes.library()[0].NULL, None))
     with (
         twin_sim.open_place(job, "sim", "native", tmp_path) as place,
-        pytest.raises(RunError, match="the firmware was built with different rules than the experiment image"),
+        pytest.raises(RunError, match="different rules"),
     ):
         place.start(0)

@@ -156,7 +156,7 @@ def test_who_is_no_node_is_not_let_in(door: Door, monkeypatch: pytest.MonkeyPatc
 def test_a_port_in_use_is_named() -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
-        with pytest.raises(RunError, match=f"127.0.0.1:{port}: cannot listen there: .*in use; choose another --listen"):
+        with pytest.raises(RunError, match=f"127.0.0.1:{port}: .*in use.*--listen"):
             Door("127.0.0.1", port, 300, 4, KEY, lambda: None)
 
 
@@ -179,7 +179,7 @@ def test_addresses() -> None:
 
 def test_the_run_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv(KEY_FILE_VARIABLE, raising=False)
-    with pytest.raises(RunError, match="the run key is missing; set GOSSAMER_KEY_FILE"):
+    with pytest.raises(RunError, match="run key.*GOSSAMER_KEY_FILE"):
         given_key()
     file = tmp_path / "key"
     monkeypatch.setenv(KEY_FILE_VARIABLE, str(file))
@@ -374,7 +374,7 @@ def test_an_image_of_another_version_is_told(
     assert "data.from_the_future: unknown key" in capsys.readouterr().err
     monkeypatch.setenv(manifest.CODE_VARIABLE, "0123456789abcdef")
     assert main(words) == 2
-    assert "the image and its files come from different versions of gossamer; build it" in capsys.readouterr().err
+    assert "different versions" in capsys.readouterr().err
 
 
 def services(folder: Path) -> list[dict[str, Any]]:

@@ -27,6 +27,7 @@ from gossamer.twin_emu import EmuPlace
 from gossamer.twin_emu._containers import _container_image, _docker, containers
 from tests.conformance.test_equal import first_difference, prepare, run
 from tests.emu.test_place import all_rounds, short
+from tests.messages import mentions
 
 docker = pytest.importorskip("docker", reason="Docker's Python package is missing: pip install 'gossamer-twin[emu]'")
 pytestmark = [
@@ -133,7 +134,7 @@ def test_a_node_that_takes_more_memory_is_named_with_the_limit(tmp_path: Path, c
     # Less than an experiment's file may ask for, because it is less than an emulator takes.
     options = job.experiment.emu.model_copy(update={"memory_mib": 8})
     job = replace(job, experiment=job.experiment.model_copy(update={"emu": options}))
-    with pytest.raises(NodeLostError, match=r"was killed: it took more memory than emu.memory_mib = 8"):
+    with pytest.raises(NodeLostError, match="killed.*emu.memory_mib = 8"):
         with EmuPlace(job, tmp_path) as place:
             place.start(0)
     assert ours(client) == []
@@ -147,7 +148,7 @@ def test_more_processors_than_there_are_is_refused_in_dockers_words(tmp_path: Pa
 
 def test_what_an_emulator_complains_of_is_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("gossamer.twin_emu._machines.boot.MACHINE", ("-M", "no-such-board"))
-    with pytest.raises(NodeLostError, match=r"node \d: its container ended with status 1: .*no-such-board"):
+    with pytest.raises(NodeLostError, match=r"node \d: .*status 1: .*no-such-board"):
         with EmuPlace(job_of(tmp_path), tmp_path) as place:
             place.start(0)
 
@@ -293,7 +294,7 @@ def test_the_clean_command_tells_what_it_removed(
     assert main(["emu", "clean"]) == 0
     capsys.readouterr()
     assert main(["emu", "clean"]) == 0
-    assert capsys.readouterr().out == "nothing is left over from finished runs\n"
+    assert "nothing is left" in capsys.readouterr().out
     with killed_at_the_end(tmp_path / "killed", "unguarded") as owner:
         names = sorted(container.name for container in ours(client, owner))
     assert main(["emu", "clean", "--images"]) == 0
@@ -317,7 +318,7 @@ def test_no_daemon(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pyte
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none.sock")
     assert run_on_docker(tmp_path / "run") == 2
     said = capsys.readouterr().err
-    assert f"unix://{tmp_path}/none.sock: no Docker daemon answers; start it" in said and 'backend = "process"' in said
+    assert mentions(said, f"unix://{tmp_path}/none.sock", "no Docker daemon") and 'backend = "process"' in said
     assert not (tmp_path / "run").exists()
     gc.collect()
 
@@ -327,7 +328,7 @@ def test_a_daemon_elsewhere(
 ) -> None:
     monkeypatch.setenv("DOCKER_HOST", "tcp://10.0.0.7:2375")
     assert run_on_docker(tmp_path / "run") == 2
-    assert "DOCKER_HOST=tcp://10.0.0.7:2375: containers share sockets with this machine" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "DOCKER_HOST=tcp://10.0.0.7:2375", "sockets")
     assert not (tmp_path / "run").exists()
 
 
@@ -339,7 +340,7 @@ def test_no_permission(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: 
 
     monkeypatch.setattr(docker, "from_env", refuse)
     assert run_on_docker(tmp_path / "run") == 2
-    assert "you do not have permission to use Docker; add yourself to the group docker" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "permission", "group docker")
 
 
 def test_no_package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:

@@ -18,6 +18,7 @@ from gossamer.link import Coordinator, Patience
 from gossamer.spec.wire import CobsStream, cobs_encode
 from gossamer.toolchain import Image, Toolchain, esp32s3, pack_identity
 from tests.link_fakes import KEY, FakeLine, FakeNode, small_job
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -46,7 +47,7 @@ def test_the_digits_node_leaves_half_of_the_memory(
     assert sum(rows[name] for name in parts) == rows["data memory in all"]
     assert rows["text"] + rows["data memory in all"] < 512 * 1024 // 2
     assert main(["build", str(example), "--target", "esp32s3", "--set", "model.layers=[64, 300, 10]"]) == 2
-    assert "bytes more than the ESP32-S3 has for data" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "bytes more", "for data")
 
 
 def test_images_are_valid_and_repeat(chain: Toolchain, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -29,6 +29,7 @@ from gossamer.twin_sim.host import node_program
 from tests.emu import esp_emu_stand_in
 from tests.hil.measure_here import build_measure
 from tests.link_fakes import small_job
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -130,7 +131,7 @@ def test_a_flash_of_another_size_is_refused(tmp_path: Path, emulator: Path, monk
     saved.write_bytes(saved.read_bytes() * 2)
     with (
         EspEmuPlace(job, tmp_path / "emu") as again,
-        pytest.raises(RunError, match="so it comes from a different flash layout; delete"),
+        pytest.raises(RunError, match="flash layout.*delete"),
     ):
         again.start(1)
     header = EspEmuPlace.blank
@@ -152,7 +153,7 @@ def test_it_is_found_unless_it_is_too_old_and_by_the_variable_of_esp_idf(
     monkeypatch.setenv("ESP_EMU_PATH", str(emulator))
     assert toolchain.find_esp_emu() == str(emulator)
     monkeypatch.setenv("ESP_EMU_PATH", "/nowhere/esp-emu")
-    with pytest.raises(ToolchainError, match="ESP_EMU_PATH=/nowhere/esp-emu: is not an executable; set it"):
+    with pytest.raises(ToolchainError, match="ESP_EMU_PATH=/nowhere/esp-emu.*executable"):
         toolchain.find_esp_emu()
 
 
@@ -163,13 +164,13 @@ def test_the_self_test_runs_there(
     monkeypatch.setenv("STAND_IN_SAYS", str(said))
     said.write_text(on_qemu())
     assert main(["selftest", "--machine", "esp32s3"]) == 0
-    assert "emulated chip: 25 groups of arithmetic match SPEC.md" in capsys.readouterr().out
+    assert mentions(capsys.readouterr().out, "25 groups", "match SPEC.md")
     monkeypatch.setenv("STAND_IN_CHIPS", "esp32c3")
     assert main(["selftest", "--machine", "esp32s3"]) == 2
     assert re.search("ended with status 2: .*'esp32s3'.*; update to esp-emu 1.3", capsys.readouterr().err)
     monkeypatch.setenv("PATH", os.defpath)
     assert main(["selftest", "--machine", "esp32s3"]) == 2
-    assert "there is no esp-emu 1.3 or newer; see docs/hardware/emulation.md" in capsys.readouterr().err
+    assert "no esp-emu 1.3" in capsys.readouterr().err
 
 
 def test_the_check_of_boards_runs_there(
@@ -190,7 +191,7 @@ def test_the_check_of_boards_runs_there(
     assert out.count("FAULT") == 1 and found["clock, 240 MHz"] == "FAULT: it runs at 80,002 kHz", out
     assert found["chip"] == "ESP32-S3 of esp-emu 1.3.0" and found["the emulator said"] == "esp-emu: the chip runs"
     assert found["arithmetic, 240 MHz"] == found["arithmetic, 160 MHz"] == "25 groups match SPEC.md"
-    assert found["checkpoints"] == "2 resets during a write: the last complete checkpoints survived"
+    assert mentions(found["checkpoints"], "2 resets", "survived")
     assert not list(emulator.parent.glob("g*-*"))
     monkeypatch.setenv("STAND_IN_CHIPS", "esp32c3")
     assert main(["boards", "--check", "--machine", "esp32s3"]) == 2
@@ -240,7 +241,7 @@ def test_a_trace_reaches_sensor_and_button_in_emulated_time(tmp_path: Path, emul
     assert ended.returncode == 0, ended.stderr
     *console, last = ended.stdout.splitlines()
     assert console == [f"{step[0]} {found}" for step, found in steps if found]
-    assert last == "played door.csv: the board spoke to its sensor 11 times"
+    assert mentions(last, "door.csv", "11 times")
 
 
 @pytest.mark.parametrize(

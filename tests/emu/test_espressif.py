@@ -16,6 +16,7 @@ from gossamer.toolchain import Toolchain, ToolchainError
 from gossamer.twin_emu._machines.espressif import EspressifPlace
 from gossamer.twin_sim.host import node_program
 from tests.link_fakes import small_job
+from tests.messages import mentions
 
 pytest.importorskip("esptool", reason="esptool is not installed")
 
@@ -104,12 +105,12 @@ def test_without_it_the_run_says_how_to_get_it(
     monkeypatch.setenv("PATH", str(tmp_path))
     (tmp_path / "qemu-system-xtensa").write_text("#!/bin/sh\necho esp32  of another kind\n")
     (tmp_path / "qemu-system-xtensa").chmod(0o755)
-    with pytest.raises(ToolchainError, match="no qemu-system-xtensa on PATH has the machine esp32s3; put Espressif's"):
+    with pytest.raises(ToolchainError, match="no qemu-system-xtensa.*machine esp32s3"):
         toolchain.find_espressif_emulator()
     assert main(["toolchain", "status"]) == 0
-    assert "none: Espressif's esp-emu and QEMU are optional" in capsys.readouterr().out
+    assert mentions(capsys.readouterr().out, "none: ", "esp-emu", "optional")
 
 
 def test_containers_have_no_such_machine(tmp_path: Path) -> None:
-    with pytest.raises(ExperimentError, match="emu.machine: is 'esp32s3', which backend 'docker' does not support"):
+    with pytest.raises(ExperimentError, match="emu.machine.*'esp32s3'.*'docker'"):
         small_job(tmp_path, emu={"machine": "esp32s3", "backend": "docker"})

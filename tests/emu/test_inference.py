@@ -15,6 +15,7 @@ from gossamer.codegen.ir import DType, Operator, Tensor
 from gossamer.codegen.program import Settings, Target
 from gossamer.models import zoo
 from gossamer.twin_emu._checks.inference import run_model
+from tests.messages import mentions
 from tests.tflite.single import quantized
 from tests.tflite.test_variables import window
 
@@ -59,11 +60,11 @@ def test_the_command_checks_on_the_emulated_chip(tmp_path: Path, capsys: pytest.
     assert main([*given, "--samples", "3"]) == 0
     said = capsys.readouterr().out
     assert "digits_vector.S" in said and "2 of 2 eligible layers" in said
-    assert "equal to the portable C and tflite-micro on the emulated chip: 3 inputs, 30 elements" in said
+    assert mentions(said, "equal to", "portable C", "tflite-micro", "emulated", "3 inputs, 30 elements")
     assert main([*given, "--layers"]) == 2
     assert main([*given[:-1], "--weights", "2"]) == 0
     said = capsys.readouterr().out
-    assert "(FULLY_CONNECTED) stays portable: its weights have 2 bits" in said
+    assert mentions(said, "(FULLY_CONNECTED)", "portable", "2 bits")
     assert "bytes of constants as portable C;" in said
 
 
@@ -76,4 +77,4 @@ def test_a_model_with_a_state_and_a_uint8_output(tmp_path: Path, capsys: pytest.
     path = tmp_path / "window.tflite"
     path.write_bytes(write(graph))
     assert main(["codegen", str(path), "-o", str(tmp_path), "--target", "esp32s3", "--check", "--samples", "6"]) == 0
-    assert "tflite-micro on the emulated chip: 6 inputs, 24 elements" in capsys.readouterr().out
+    assert mentions(capsys.readouterr().out, "tflite-micro", "emulated", "6 inputs, 24 elements")

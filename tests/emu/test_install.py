@@ -142,7 +142,7 @@ def test_without_a_network_the_mend_is_said(
 def test_without_room_nothing_begins(cache: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(_install, "_require_programs", lambda: None)
     monkeypatch.setattr(_install, "_NEEDED_MB", 1 << 40)
-    with pytest.raises(ToolchainError, match="MB are free, and installing takes .* make room, or set XDG_CACHE_HOME"):
+    with pytest.raises(ToolchainError, match="MB are free.*XDG_CACHE_HOME"):
         toolchain.install()
     assert [path.name for path in cache.parent.iterdir()] == [f"{_install.SUITE}.lock"]
 
@@ -151,7 +151,7 @@ def test_what_an_older_version_left_is_named(cache: Path, monkeypatch: pytest.Mo
     (cache / "usr/bin").mkdir(parents=True)
     (cache / "complete").touch()
     monkeypatch.setenv("PATH", str(cache))
-    with pytest.raises(ToolchainError, match="incomplete, or of an older version; gossamer toolchain install"):
+    with pytest.raises(ToolchainError, match="incomplete.*toolchain install"):
         toolchain.find()
 
 

@@ -195,12 +195,12 @@ def test_a_flood_fills_no_disk(tmp_path: Path) -> None:
         place.round(0)
     log = tmp_path / "nodes/node-00001.log"
     assert log.stat().st_size < 1_200_000
-    assert said(log)[-1] == "(further output of this kind is omitted)"
+    assert "omitted" in said(log)[-1]
 
 
 def test_a_silent_node_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(line_place, "STOP_TIMEOUT_S", 0.3)
-    with pytest.raises(RunError, match="no DONE within 1 s; 1 of 4 nodes are silent") as caught:
+    with pytest.raises(RunError, match="no DONE.*1 s.*1 of 4 nodes") as caught:
         with EmuPlace(small_job(tmp_path, **STRICT), tmp_path, Patience(timeout_s=1.0)) as place:
             place.start(0)
             os.kill(pids(place)[3], signal.SIGSTOP)

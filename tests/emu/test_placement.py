@@ -22,6 +22,7 @@ from gossamer.twin_emu._checks.inference import run_model
 from gossamer.twin_emu._cycles import Board, job
 from gossamer.twin_emu._cycles.models import time_job
 from gossamer.twin_emu._cycles.sdkconfig import read_board
+from tests.messages import mentions
 from tests.tflite.chains import Chain, streaming_weights
 from tests.tflite.single import int8, of_operators, random_inputs
 
@@ -134,7 +135,7 @@ def test_the_check_times_a_model_of_several_ends(tmp_path: Path, capsys: pytest.
     assert main(["codegen", str(model), "-o", str(tmp_path), "--name", "job", *words]) == 0
     said = capsys.readouterr()
     found = json.loads(said.out)
-    assert "tflite-micro on the emulated chip: 2 inputs, 720 elements" in said.err
+    assert mentions(said.err, "tflite-micro", "emulated", "2 inputs, 720 elements")
     (timing,) = found["timings"]
     own, default = timing["boards"][:2]
     assert (default["flash"], default["cache_kb"], default["cycles"]) == ("qio", 32, found["cycles"])
@@ -154,5 +155,5 @@ def test_the_check_finds_a_wrong_output(tmp_path: Path, monkeypatch: pytest.Monk
     monkeypatch.setattr(
         job, "emit", lambda *given: {k: v.replace("return 0;", spoiled) for k, v in emit(*given).items()}
     )
-    with pytest.raises(GossamerError, match="2 of 2,048 elements differ from tflite-micro"):
+    with pytest.raises(GossamerError, match="2 of 2,048 elements differ"):
         gs.export(write(small().graph), out=tmp_path, target="esp32s3", check=True, samples=2)

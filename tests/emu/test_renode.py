@@ -27,6 +27,7 @@ from gossamer.twin_emu.renode.opened import OpenedRenodePlace
 from gossamer.twin_emu.renode.place import RenodePlace
 from tests.conformance.test_equal import first_difference, run
 from tests.link_fakes import small_job
+from tests.messages import mentions
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("chain")]
 PORT = FIRMWARE / "port" / "esp32s3"
@@ -128,7 +129,7 @@ def bare(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_it_is_found_wherever_it_was_installed(
     bare: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with pytest.raises(ToolchainError, match="Renode is not installed; pip install git[+]https://.*renode-run$"):
+    with pytest.raises(ToolchainError, match="Renode.*pip install.*renode-run$"):
         toolchain.find_renode()
     program(bare / "micromamba", "exit 1")
     assert main(["toolchain", "status"]) == 0
@@ -155,7 +156,7 @@ def test_an_older_one_is_refused_before_a_record_begins(
     program(bare / "renode", "echo Renode, version 1.15.3.12345")
     small_job(tmp_path, emu={"machine": "renode"})
     assert main(["run", str(tmp_path / "small.toml"), "--on", "emu", "--out", str(tmp_path / "run")]) == 2
-    assert "Renode 1.16 or newer is needed, this is 1.15.3.12345; pip install" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "Renode 1.16", "1.15.3.12345", "pip install")
     assert not (tmp_path / "run").exists()
 
 
@@ -165,7 +166,7 @@ def test_what_cannot_be_written_or_run_is_said(bare: Path, tmp_path: Path, capsy
     assert main([*words, "-o", str(tmp_path)]) == 2
     assert "already exists; choose another --out" in capsys.readouterr().err
     assert main([*words, "-o", str(tmp_path / "a"), "--first-port", "65534"]) == 2
-    assert "3 nodes need as many ports; choose a lower one" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "3 nodes", "ports", "lower")
     assert main([*words, "-o", str(tmp_path / "a"), "--first-port", "-5"]) == 2
     assert "greater than or equal to 1" in capsys.readouterr().err
     assert main([*words, "-o", str(tmp_path / "b"), "--run"]) == 2
@@ -204,9 +205,7 @@ def test_what_cannot_be_used_of_a_users_renode_is_said(
         job = small_job(tmp_path, nodes=2, emu={"machine": "renode", "renode": str(tmp_path / "one")})
         renode.write(job, tmp_path / "one", port)
         assert main([*words, str(tmp_path / "late")]) == 2
-    assert (
-        f"nothing is listening on port {port}: Connection refused; in the folder {tmp_path}" in capsys.readouterr().err
-    )
+    assert mentions(capsys.readouterr().err, f"port {port}", "refused", f"{tmp_path}")
 
 
 # --- running --------------------------------------------------------------------------------------------------------

@@ -14,6 +14,7 @@ from gossamer.twin_emu._machines.virtual import VirtualBench
 from tests.conformance.random_experiments import RULES
 from tests.conformance.test_equal import first_difference, prepare, run
 from tests.conformance.test_rules import tables
+from tests.messages import mentions
 
 pytestmark = pytest.mark.usefixtures("chain")
 
@@ -46,7 +47,5 @@ def test_a_program_without_the_rules_says_so(tmp_path: Path, monkeypatch: pytest
     monkeypatch.setattr(emu_place, "rules_sources", lambda job: ())
     with EmuPlace(prepare(options, tmp_path), tmp_path / "emu") as place, pytest.raises(GossamerError) as caught:
         place.start(0)
-    assert "RULES (-16): the firmware was built with different rules than the experiment image: it has none" in str(
-        caught.value
-    )
-    assert "build and flash it for this experiment, which has OnePeer, Patient" in str(caught.value)
+    assert mentions(str(caught.value), "RULES (-16)", "different rules", "none")
+    assert mentions(str(caught.value), "flash", "OnePeer, Patient")

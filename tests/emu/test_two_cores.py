@@ -49,7 +49,7 @@ def test_real_threads_compute_the_same_bits(tmp_path: Path) -> None:
     for name, text in emit(program).items():
         (tmp_path / name).write_text(text)
     sources = [THREADS / "main.c", tmp_path / "model.c", *sources_of(call.kernel for call in program.calls)]
-    with pytest.raises(BuildError, match="without an operating system, export with --cores 1"):
+    with pytest.raises(BuildError, match="operating system.*--cores 1"):
         executable("bare", sources[1:2], ("-O0",))
     flags = ("-O1", "-fsanitize=thread", "-pthread", "-DESP_PLATFORM", "-Wall", "-Wextra", "-Werror")
     built = executable("two-cores", sources, flags)

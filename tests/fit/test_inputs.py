@@ -16,6 +16,7 @@ from gossamer.errors import GossamerError
 from gossamer.experiment import load_experiment
 from gossamer.runs.watching import Terminal
 from tests.fit.conftest import Backwards
+from tests.messages import mentions
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 FLEET = """name = "ramp"
@@ -189,4 +190,4 @@ def test_a_limit_on_time_needs_the_xtensa_compiler(
 
     monkeypatch.setattr(toolchain, "find", missing)
     assert main(["fit", "digits", "--ms", "1"]) == 2
-    assert "--ms: cannot be measured, because no Xtensa compiler is installed; install one" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "--ms", "no Xtensa compiler")

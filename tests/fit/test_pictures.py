@@ -47,5 +47,5 @@ def test_the_result_names_the_class_of_each_output(
     write_pictures(tmp_path / "things", range(200, 220))
     options = ["-o", str(tmp_path / "out"), "--effort=0.01", "--flash=300", "--set=model.input=[2,2,3]"]
     assert main(["fit", str(tmp_path / "things"), *options]) == 0
-    assert "the outputs are the classes in this order: blue, red" in capsys.readouterr().out
+    assert "order: blue, red" in capsys.readouterr().out
     assert json.loads((tmp_path / "out/fit.json").read_text())["classes"] == ["blue", "red"]

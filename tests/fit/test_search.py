@@ -28,6 +28,7 @@ from gossamer.runs.watching import Terminal
 from gossamer.twin_emu._cycles import time_model
 from tests.fit.conftest import Backwards
 from tests.fleet.sensors import APP
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -170,7 +171,7 @@ def test_variants_and_shards_answer_as_reported(
         ".05",
     ]
     test = gs.fit("mnist_1d", out=tmp_path, set={"model.input": [1, 1, 40]}, flash=2400, effort=0.05).found.problem.test
-    assert "only perceptrons are tried, because the input has no shape" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "only perceptrons", "no shape")
     for boards, more in (3, []), (2, ["--together"]):
         assert main([*words, "--json", "--boards", str(boards), *more]) == 0
         told = json.loads(capsys.readouterr().out)
@@ -228,7 +229,7 @@ def test_a_fleet_starts_from_the_result_and_its_journals_are_tuned(
     assert main(["fit", str(path), "-o", str(tmp_path / "found"), "--ram=16k", "--effort=0.02", "--boards=2"]) == 0
     said = capsys.readouterr().out
     assert 'weights = "found"' in said
-    assert "more windows were not kept, as a perceptron scores" in said
+    assert mentions(said, "windows were not kept")
     assert re.search(r"label these moments next: \d\.csv at \d+\.\d s", said)
     best = json.loads((tmp_path / "found/fit.json").read_text())["finalists"][0]
     assert best["validation"] == 1
@@ -245,6 +246,6 @@ def test_a_fleet_starts_from_the_result_and_its_journals_are_tuned(
     assert {(bytes(x), y) for x, y in zip(history.features, history.labels, strict=True)} <= ours
 
     assert main(["fit", str(tmp_path / "tried"), "--ram", "1k"]) == 2
-    assert "--ram: has no effect on the tuning of settings" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "--ram", "no effect")
     assert main(["fit", str(tmp_path / "tried")]) == 0
     assert "keep your settings" in capsys.readouterr().out

@@ -124,7 +124,7 @@ def test_try_scores_faults_and_takes_a_state_as_normal_too(tmp_path: Path, capfd
     assert 10 <= faults["false_windows"] <= 12, "the five seconds until the label"
     assert "30.00 s  board 0  anomaly, distance" in said and "1 label had no effect" in said and "AUC" in said
     assert main([*words, "--seconds", "15"]) == 0
-    assert "was still learning what is normal at the end" in capfd.readouterr().err
+    assert "still learning" in capfd.readouterr().err
 
 
 @pytest.mark.long

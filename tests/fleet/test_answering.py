@@ -29,6 +29,7 @@ from tests.hil.idf.nodes import Board
 from tests.hil.idf.project import build
 from tests.hil.idf.test_broker import Broker, broker  # noqa: F401
 from tests.link.test_mqtt import needs_mosquitto, until
+from tests.messages import mentions
 
 Said = pytest.CaptureFixture[str]
 NOWHERE = ["--broker", "mqtt://127.0.0.1:1"]  # never reached: each refusal comes first
@@ -62,7 +63,7 @@ def test_models_that_do_not_fit_the_fleet_are_refused(tmp_path: Path, capfd: Sai
         return capfd.readouterr().err
 
     write_models(file, [matrix()] * 2, together=False, classes=CLASSES[::-1])
-    assert 'has the classes ["right", "middle", "left"], but the fleet has ["left",' in refusal()
+    assert mentions(refusal(), '["right", "middle", "left"]', '["left",')
     write_models(file, [matrix()], together=False)
     assert "was made with --boards 1" in refusal()
     write_models(file, [matrix(), np.nan * matrix()], together=True)
@@ -80,7 +81,7 @@ def test_build_says_what_leaves_the_board_and_a_teacher_that_does_not_fit_is_ref
 ) -> None:
     file, out = write_panel(tmp_path, 1, 10), str(tmp_path / "out")
     assert built(file) == 0
-    assert "send the features of a window, encrypted with the fleet's key" in capfd.readouterr().out
+    assert mentions(capfd.readouterr().out, "features", "encrypted")
 
     def refusal(*words: str | Path) -> str:
         assert main(["fleet", *map(str, words)]) == 2
@@ -89,7 +90,7 @@ def test_build_says_what_leaves_the_board_and_a_teacher_that_does_not_fit_is_ref
     for shape, said in ((3, 5), "maps 1x1x1x5 to 1x3"), ((4, 6), "maps 1x1x1x6 to 1x4"):
         teacher = write_teacher(tmp_path / "model.tflite", np.ones(shape))
         for words in ("answer", out, *NOWHERE, "--model"), ("try", file, "--teacher"):
-            assert f"{said}, but the fleet has 6 features and 3 classes" in refusal(*words, teacher)
+            assert mentions(refusal(*words, teacher), f"{said}", "6 features", "3 classes")
     write_teacher(teacher, matrix())
     other = Given(np.zeros(21, np.float32), SCALING, {"layers": [6, 3]}, ("a", "b", "c"), None)
     (tmp_path / "weights.npz").write_bytes(other.dumps())

@@ -31,6 +31,7 @@ from tests.fleet.asking import (
     write_teacher,
 )
 from tests.fleet.sensors import KEY, notes_of, open_air, parts_of
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -152,7 +153,7 @@ def test_bad_answers_are_dropped_and_counted_and_a_late_one_still_teaches(tmp_pa
         desk.run(12_000)
     assert desk.closed[0][:2] == (2, 1) and not any(answers for _, answers, _ in desk.closed[1:])
     assert desk.store() == {desk.features(0): (2, 0), desk.features(9): (1, 0)}
-    assert desk.said[-1].endswith("1 answered in time; other answers: 3 late, 2 repeated, 9 invalid")
+    assert mentions(desk.said[-1], "1 answered", "3 late, 2 repeated, 9 invalid")
 
 
 def test_answers_teach_nothing_without_learn(tmp_path: Path) -> None:

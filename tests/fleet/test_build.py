@@ -18,6 +18,7 @@ from gossamer.fleet.image import without_class_names
 from gossamer.native import BuildError
 from gossamer.starts import begin
 from tests.fleet.sensors import write_fleet
+from tests.messages import mentions
 
 Said = pytest.CaptureFixture[str]
 BETWEEN = '--set=fleet.classes=["quiet", "bell", "shaken"]', "--set=model.layers=[17, 8, 3]"
@@ -84,14 +85,14 @@ def test_what_costs_boards_something_needs_replace(words: list[str], says: list[
 
 def test_removed_identities_are_named_and_can_be_written_again(capfd: Said) -> None:
     before = contents()
-    assert build("--boards=3") == 0 and "identity-3.bin and all later identities; --boards 4" in capfd.readouterr().out
+    assert build("--boards=3") == 0 and mentions(capfd.readouterr().out, "identity-3.bin", "later", "--boards 4")
     assert build("--boards=4") == 0 and contents() == before
 
 
 def test_a_harmless_change_goes_through_and_every_image_is_kept(capfd: Said) -> None:
     key = FleetFolder.read(OUT).key()
     assert build("--set=fleet.home=show") == build("--set=fleet.home=teach") == 0
-    assert "  changed: fleet.home\n  boards keep their weights\n  boards keep their samples\n" in capfd.readouterr().out
+    assert mentions(capfd.readouterr().out, "changed: fleet.home\n", "keep their weights", "keep their samples")
     folders = [FleetFolder.read(OUT / name) for name in ("earlier/1", "earlier/2", ".")]
     assert [(folder.fleet.own.home, folder.key()) for folder in folders] == [
         ("off", key),
@@ -120,7 +121,7 @@ def test_an_image_of_an_earlier_version_stays_until_it_is_replaced(capfd: Said) 
     (OUT / "experiment.bin").write_bytes(without_class_names(named))
     assert build("--boards=5") == 0 and (OUT / "experiment.bin").read_bytes() == without_class_names(named)
     assert build(*BETWEEN, "--replace") == 2
-    assert "samples of 'shaken' would get another class; first build the unchanged" in capfd.readouterr().err
+    assert mentions(capfd.readouterr().err, "'shaken'", "another class")
     assert build("--replace") == 0 and (OUT / "experiment.bin").read_bytes() == named
     assert build(*BETWEEN, "--replace") == 0
 

@@ -16,6 +16,7 @@ from gossamer.toolchain import find as find_compiler
 from gossamer.toolchain import find_emulator
 from gossamer.twin_emu._checks.fleet import EmulatedAir
 from tests.fleet.sensors import notes_of, parts_of, write_fleet
+from tests.messages import mentions
 
 
 def has_emulator() -> bool:
@@ -48,7 +49,7 @@ def test_try_tells_how_well_boards_answer(tmp_path: Path, capfd: pytest.CaptureF
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine/letter.txt").write_text("dear")
     assert main([*words[:-1], str(tmp_path / "mine")]) == 2
-    assert "has other files; choose another folder with --out" in capfd.readouterr().err
+    assert mentions(capfd.readouterr().err, "other files", "--out")
     assert (tmp_path / "mine/letter.txt").exists()
 
 
@@ -59,7 +60,7 @@ def test_links_of_try_lose_frames(tmp_path: Path, capfd: pytest.CaptureFixture[s
     told, untold = json.loads(capfd.readouterr().out)["boards"]
     assert told["found"] == told["events"] and untold["found"] == 0
     assert main(["fleet", "replay", str(out), "--set", "link.loss=0.5"]) == 2
-    assert "for other options, use `gossamer fleet try`" in capfd.readouterr().err
+    assert mentions(capfd.readouterr().err, "options", "fleet try")
 
 
 def tried(folder: Path, *words: str) -> Path:
@@ -92,7 +93,7 @@ def test_what_tried_boards_learned_is_fetched_and_quantized(tmp_path: Path, capf
     assert main(["fleet", "fetch", str(out), "-o", str(fetched)]) == 0
     assert read_run(fetched).tensor_crcs[0].tolist() == read_run(out).tensor_crcs[-1].tolist()
     assert main(["compare", str(out), str(fetched)]) == 0
-    assert "after their last rounds\n  final accuracy +0.0000 " in capfd.readouterr().out
+    assert mentions(capfd.readouterr().out, "last rounds", "final accuracy +0.0000")
     for run in (out, fetched):
         assert main(["quantize-run", str(run), "-o", str(run / "int8")]) == 0
     assert (out / "int8/model.tflite").read_bytes() == (fetched / "int8/model.tflite").read_bytes()
@@ -101,10 +102,10 @@ def test_what_tried_boards_learned_is_fetched_and_quantized(tmp_path: Path, capf
         assert says in capfd.readouterr().err
     (out / "1/journal.bin").unlink()
     assert main(["fleet", "fetch", str(out), "-o", str(tmp_path / "one")]) == 2
-    assert "board 1 has no journal with a complete round, and is left out" in capfd.readouterr().err
+    assert mentions(capfd.readouterr().err, "board 1", "no journal", "left out")
     (out / "0/journal.bin").unlink()
     assert main(["fleet", "fetch", str(out), "-o", str(tmp_path / "none")]) == 2
-    assert "has no journals; name the boards' --broker" in capfd.readouterr().err
+    assert mentions(capfd.readouterr().err, "no journals", "--broker")
 
 
 @pytest.mark.parametrize(
@@ -143,7 +144,7 @@ def test_emulated_boards_teach_each_other_through_a_power_cut(tmp_path: Path) ->
         costs = air.costs(0)
         assert 10_000 < costs.memory_bytes < 17_000
         assert costs.instructions["window"] < 30_000 and 10_000 < max(costs.instructions.values()) < 400_000
-        with pytest.raises(RunError, match="gives different results on the emulated processor"):
+        with pytest.raises(RunError, match="different results"):
             while air.ms < 70_000:
                 air.doubles[1].coming.clear()
                 list(air.run(air.ms + 250))

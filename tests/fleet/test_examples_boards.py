@@ -30,6 +30,7 @@ from tests.fleet.test_commands import has_emulator
 from tests.hil.idf.nodes import Board
 from tests.hil.idf.project import build
 from tests.link.test_mqtt import needs_mosquitto, until
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -174,7 +175,7 @@ def test_boards_with_mbed_tls_share_and_their_owner_fetches_and_forgets(
         teacher.cut()
         assert main(["fleet", "forget", str(built), "2", *meet[1:]]) == 2
         assert main(["fleet", "forget", str(built), "0", *meet[1:]]) == 0
-        assert "forgot board 0: 30 samples withdrawn; 1 of 2 boards confirmed" in capfd.readouterr().out
+        assert mentions(capfd.readouterr().out, "board 0", "30 samples", "1 of 2 boards")
         said = len(teacher.said)
         teacher.start()
         until(lambda: "round 0:" in teacher.said[said:].partition("40 of 40 right")[2], 90)

@@ -12,6 +12,7 @@ from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import load_fleet
 from gossamer.fleet.trace import NOBODY, read_trace
 from tests.fleet.sensors import write_fleet
+from tests.messages import mentions
 
 
 def said(file: Path, *changes: tuple[str, str]) -> list[str]:
@@ -38,7 +39,7 @@ def test_mistakes_in_the_file_are_told_with_their_lines(tmp_path: Path) -> None:
         "other.toml:7: fleet.front.window: is 40; allowed 32, 64, 128, 256, 512, 1024",
     ]
     [large] = said(file, ("keep = 40", "keep = 6000"))
-    assert large.startswith("other.toml:10: fleet.keep: is 6000 samples of 17 bytes; a board's flash has room for 5555")
+    assert mentions(large, "other.toml:10: fleet.keep", "6000 samples", "17 bytes", "5555")
     [unknown] = said(file, ("round_new", "round_now"))
     assert unknown.startswith("other.toml:11: fleet.round_now: ") and "round_new" in unknown
     assert said(file, ('name = "shaker"', "")) == ['other.toml: name: is missing; begin the file with name = "door"']

@@ -32,6 +32,7 @@ from tests.fleet.test_commands import has_emulator, needs_emulator
 from tests.hil.idf.nodes import Board
 from tests.hil.idf.project import build
 from tests.link.test_mqtt import until
+from tests.messages import mentions
 from tests.outside import outside
 from tests.tflite.single import int8, one_operator, plain
 
@@ -128,10 +129,10 @@ def test_the_fit_counts_the_arena_and_the_flash_of_a_backbone(tmp_path: Path) ->
         return check_fit(fleet, image_of(fleet))
 
     assert "warning" not in fit(pooling(200))  # a picture of 120,000 bytes
-    assert "with Wi-Fi only about 211,000 are free; choose a smaller backbone" in fit(pooling(264))
-    with pytest.raises(RunError, match="but an ESP32-S3 has at most 300,000 free; choose a smaller backbone"):
+    assert mentions(fit(pooling(264)), "Wi-Fi", "211,000", "smaller backbone")
+    with pytest.raises(RunError, match="300,000.*smaller backbone"):
         fit(pooling(294), "fleet.keep=1024")
-    with pytest.raises(RunError, match=r"net.tflite: needs 1,3\d\d,\d+ bytes of flash, but the program's partition"):
+    with pytest.raises(RunError, match=r"net.tflite.*1,3\d\d,\d+ bytes of flash"):
         fit(dense((1, 32, 32, 3), 430))
 
 

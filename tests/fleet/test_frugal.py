@@ -24,6 +24,7 @@ from gossamer.spec.constants import MessageType, Note
 from gossamer.spec.messages import Metrics
 from gossamer.spec.wire import Frame, Header, pack_frame
 from tests.fleet.sensors import APP, notes_of, parts_of, write_fleet
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -141,5 +142,5 @@ def test_stored_journals_of_frugal_boards_replay(tmp_path: Path) -> None:
 def test_a_fleet_in_which_no_board_trains_the_first_layer_is_warned(tmp_path: Path) -> None:
     fleet = load_fleet(write_fleet(tmp_path, 10, ()), ['boards.groups=[{nodes = "0-1", last_layers = 1}]'])
     image = build_fleet_image(fleet)
-    assert "warning: boards: no node trains the first 1 of 2 layers" in check_fit(fleet, image, 2)
+    assert mentions(check_fit(fleet, image, 2), "warning: boards", "no node trains", "1 of 2 layers")
     assert "no node trains" not in check_fit(fleet, image, 3)

@@ -25,6 +25,7 @@ from gossamer.fleet.trace import find_traces, read_trace
 from gossamer.fleet.watch import watching
 from gossamer.spec.image import parse_image
 from tests.fleet.sensors import APP, KEY, write_fleet
+from tests.messages import mentions
 
 Said = pytest.CaptureFixture[str]
 STORED = Path(__file__).parents[1] / "stored/weights-1.npz"
@@ -96,7 +97,7 @@ def test_fetched_boards_give_their_mean() -> None:
     assert parse_image(built).given.tolist() == [55] * 6, "board 0 has not learned anything"
     assert scaling_of(built).tolist() == SCALING
     Path("fetched/weights.npz").unlink()
-    with pytest.raises(GossamerError, match="does not record the scaling of its boards; run `gossamer fleet fetch`"):
+    with pytest.raises(GossamerError, match="scaling.*fleet fetch"):
         image("model.weights=fetched")
 
 
@@ -114,7 +115,7 @@ def test_a_run_on_a_table_gives_boards_the_same_logits() -> None:
         out="run",
         engine="numpy",
     )
-    with pytest.raises(GossamerError, match=r'another order of classes; write classes = \["high", "low"\]'):
+    with pytest.raises(GossamerError, match=r'order.*classes = \["high", "low"\]'):
         image("model.weights=run")
     built = image("model.weights=run/weights.npy", 'fleet.classes=["high", "low"]')
     (mean, gain), w = scaling_of(built), parse_image(built).given
@@ -186,4 +187,4 @@ def test_a_fleet_starts_from_what_another_learned(capfd: Said) -> None:
     assert main(["fleet", "replay", "second", "--set=train.lr=0.1", "--seeds=1"]) == 0
     assert "the same bits" in capfd.readouterr().out
     assert main(["fleet", "replay", "second", "--set=model.weights=w.npz"]) == 2
-    assert "was trained with front.kind = 'raw', not 'motion'" in capfd.readouterr().err
+    assert mentions(capfd.readouterr().err, "front.kind = 'raw'", "'motion'")

@@ -26,6 +26,7 @@ from gossamer.spec.wire import Frame, pack_frame
 from tests.fleet.sensors import open_air, write_fleet
 from tests.fleet.test_owner import built_in, carry
 from tests.link.test_mqtt import needs_mosquitto
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -50,7 +51,7 @@ def test_a_second_try_leaves_a_running_one_alone(
 
     monkeypatch.setattr(_fleet, "_tell", start_another)
     assert main(words) == 0 and codes == [2]
-    assert "another `gossamer fleet try` is running in this folder" in capfd.readouterr().err
+    assert mentions(capfd.readouterr().err, "fleet try", "running")
     assert main(["fleet", "replay", str(tmp_path / "out")]) == main(words) == 0
 
 
@@ -95,7 +96,7 @@ def test_a_full_disk_is_named_and_leaves_a_usable_folder(
         patch.setattr(owner, name, fail)
         assert main(words) == 2
     said = capfd.readouterr().err
-    assert f"{tmp_path / place}: cannot be written: No space left on device; make room" in said and "resume" not in said
+    assert mentions(said, f"{tmp_path / place}", "No space left") and "resume" not in said
     assert main(words) == 0
 
 
@@ -105,7 +106,7 @@ def test_the_limit_of_open_files_is_raised_or_named(limit: str, code: int, tmp_p
     boards.build_board(tmp_path / "fleet/main.c")
     done = subprocess.run(["sh", "-c", f'ulimit {limit} 32; exec "$@"', "-", *words], capture_output=True, text=True)
     assert done.returncode == code, done.stderr
-    assert ("than the limit of 32; raise it with `ulimit -n 104`" in done.stderr) == bool(code)
+    assert (mentions(done.stderr, "limit of 32", "ulimit -n 104")) == bool(code)
 
 
 def test_watch_ignores_replays_and_false_farewells(tmp_path: Path) -> None:

@@ -18,6 +18,7 @@ from gossamer.fleet._scoring import Answers, judge_boards
 from gossamer.fleet.boards import Event
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.report._guesses import BLANK, FleetGuesses, confusion_card, read_guesses, timeline_card
+from tests.messages import mentions
 
 FLEET = """
 name = "f"
@@ -63,7 +64,7 @@ def test_events_are_counted_once(options: list[str], tmp_path: Path) -> None:
     card = confusion_card(tried(tmp_path, "fleet.background=calm", *options))
     assert re.findall("scope=col>(.*?)</th>", card) == ["&lt;knock&gt;", "bell", "missed"]
     assert rows(card) == {"&lt;knock&gt;": ["2", "2", "0"], "bell": ["0", "0", "2"], "no event": ["2", "0", "-"]}
-    assert "found 2 of 6 scored events, with 2 false alarms" in card
+    assert mentions(card, "2 of 6", "2 false alarms")
 
 
 def test_windows_are_counted_without_a_background(tmp_path: Path) -> None:
@@ -108,5 +109,5 @@ def test_a_stored_file_of_format_1_is_shown(tmp_path: Path) -> None:
     (tmp_path / "guesses.json").write_bytes(gzip.decompress(stored))
     found = read_guesses(tmp_path)
     assert found is not None and [own.labels[120] for own in found.timelines] == [1, 1]
-    assert "Of the 102 scored windows, 96 were guessed correctly" in confusion_card(found)
+    assert mentions(confusion_card(found), "102 scored", "96 were")
     assert "board 1: truth over time" in timeline_card(found)

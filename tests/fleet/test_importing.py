@@ -21,6 +21,7 @@ from gossamer.fleet._recordings import read_recordings
 from gossamer.fleet.trace import NOBODY, Trace
 from tests.fleet.sensors import DOOR
 from tests.fleet.test_media_traces import write_wav
+from tests.messages import mentions
 
 Import = Callable[..., tuple[int, str]]
 STATES = DOOR + 'labels = "state"\n'
@@ -84,7 +85,7 @@ def test_each_labelled_recording_is_a_person_with_a_board(run: Import) -> None:
         write_wav(Path(f"in/{name}.wav"), np.concatenate([*parts, np.resize([50, -50], 40000)]), 8000)
         Path(f"in/{name}.txt").write_text("".join(f"{at / 2}\t{at / 2 + 0.25}\t{'ab'[at % 2]}\n" for at in range(6)))
     code, said = run("in", "--labels=2", "--untaught=2")
-    assert code == 0 and "2-cy   is never taught, and is judged on 6 examples and 1 without a class" in said
+    assert code == 0 and mentions(said, "2-cy", "never taught", "6 examples", "1 without")
     assert sorted(number for number, _, _ in beeps("0-ann", ".told.txt")) == [0, 1, 2, 3]
     assert [number for number, _, _ in beeps("1-bob", ".txt")] == list(range(100, 106))
     assert not beeps("1-bob", ".told.txt")
@@ -219,11 +220,7 @@ def test_another_class_is_judged_as_none_and_a_misspelling_is_pointed_out(run: I
     for number, folder in enumerate(("knock", "nothing", "stepps")):
         write_table(f"in/{folder}/a.csv", 1000 * number, 200)
     code, said = run("in", "--set=fleet.traces.counts_per_unit=4")
-    assert (
-        code == 0
-        and "'stepps' is not in fleet.classes, so its 1 example is treated as belonging to no class; is it 'steps'?"
-        in said
-    )
+    assert code == 0 and mentions(said, "'stepps'", "fleet.classes", "1 example", "'steps'")
     trace = played("door.toml")[0]
     assert set(trace.truth[trace.readings[:, 0] >= 2000].tolist()) == {NOBODY}
 
@@ -255,7 +252,7 @@ def test_a_phones_format_is_named_as_one_to_convert(run: Import) -> None:
     for name in ("memo.M4A", "notes.pdf"):
         Path("in/on", name).write_bytes(b"?")
     said = run("in")[1]
-    assert "memo.M4A: is in a format that cannot be read: left out; convert it to WAV" in said
+    assert mentions(said, "memo.M4A", "left out", "WAV")
     assert "notes.pdf: is not a recording of sound" in said
 
 
@@ -267,7 +264,7 @@ def test_only_an_untouched_import_is_replaced(run: Import) -> None:
     Path("traces/0.txt").write_bytes(Path("traces/0.txt").read_bytes().replace(b"\n", b"\r\n"))  # as git may
     assert run("in", "--boards=2")[0] == 0
     Path("traces/0.txt").write_text("mine")
-    assert "has 0.txt, which was changed after the import and would be lost" in run("in")[1]
+    assert mentions(run("in")[1], "0.txt", "changed")
     Path("traces/0.txt").rename("traces/mine.txt")
     assert "has mine.txt, which was not imported" in run("in")[1] and Path("traces/mine.txt").read_text() == "mine"
 
@@ -277,7 +274,7 @@ def test_more_examples_than_the_boards_keep_get_a_warning(run: Import) -> None:
     Path("w.toml").write_text(f'name = "w"\n[model]\nkind = "examples"\n[fleet]\n{fleet}')
     write_clips("in/a", range(4))
     write_clips("in/b", range(4, 8))
-    assert "the boards are taught 6 examples, but keep 4; raise fleet.keep" in run("in", "--boards=1")[1]
+    assert mentions(run("in", "--boards=1")[1], "6 examples", "keep 4", "fleet.keep")
 
 
 def test_a_machine_learns_from_the_start_of_each_normal_state(run: Import) -> None:

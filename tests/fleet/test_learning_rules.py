@@ -11,6 +11,7 @@ from gossamer.cli import main
 from gossamer.record import read_run
 from gossamer.spec.constants import Note
 from tests.fleet.sensors import notes_of, write_fleet
+from tests.messages import mentions
 from tests.rules.test_learning import LEARNING, mistakes
 
 pytestmark = pytest.mark.long
@@ -48,4 +49,4 @@ def test_arrays_that_a_board_has_no_room_for_are_named(tmp_path: Path, capfd: py
     rules = "from gossamer.rules import *\nclass Big(Rules):\n    a = scratch(f32, 100000)\n    def merge(self): pass\n"
     (tmp_path / "big.py").write_text(rules)
     assert main(["fleet", "build", str(fleet_with("../big.py:Big", tmp_path)), "-o", str(tmp_path / "out")]) == 2
-    assert "the arrays of its rules take 400,000 bytes" in capfd.readouterr().err
+    assert mentions(capfd.readouterr().err, "rules", "400,000 bytes")

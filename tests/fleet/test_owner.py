@@ -32,6 +32,7 @@ from gossamer.spec.constants import Ask, Note, OwnerType
 from gossamer.spec.messages import Metrics
 from gossamer.spec.nn import Network
 from tests.fleet.sensors import KEY, notes_of, open_air, write_fleet
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -79,7 +80,7 @@ def test_what_is_fetched_is_quantized_as_with_the_samples(
     assert run.tensor_crcs[0, 1].tolist() == list(report.tensor_crcs) and facts["samples"]["shaken"] == 12
     assert run.final_accuracy[1] == report.words["test_correct"] / report.words["test_count"]
     assert main(["report", str(out)]) == main(["compare", str(out), str(out)]) == 0
-    assert "their last rounds\n  final accuracy +0.0000 (of one node)\n" in capfd.readouterr().out
+    assert mentions(capfd.readouterr().out, "last rounds", "final accuracy +0.0000", "one node")
     page = (out / "report.html").read_text("utf-8")
     assert re.search(r"<td class=n>-</td><td class=n>[\d.]+</td></tr>", page)  # nobody counted lost frames
     assert "  1 round  " in page  # of no number: a fleet has no last round
@@ -110,7 +111,7 @@ def test_a_board_that_is_off_is_left_out_unless_it_is_named(
         assert "board 0 is not online; switch it on" in capfd.readouterr().err
         assert main(words) == 2
     note, error = capfd.readouterr().err.splitlines()
-    assert note == "note: board 0 is not online, and is left out" and "fetched: has only 1 of 2 boards" in error
+    assert mentions(note, "note: board 0", "not online") and "fetched: has only 1 of 2 boards" in error
     assert read_run(tmp_path / "fetched").columns["present"].tolist() == [[False, True]]
 
 

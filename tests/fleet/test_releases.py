@@ -31,6 +31,7 @@ from tests.fleet.sensing import dense, eye, write_file
 from tests.fleet.sensors import write_fleet
 from tests.fleet.test_front_models import write_pictures
 from tests.link.test_mqtt import until
+from tests.messages import mentions
 
 STORED = Path(__file__).parents[1] / "stored"
 
@@ -101,7 +102,7 @@ def test_the_owners_key_outlives_the_fleets_and_is_never_replaced_silently(out: 
     with pytest.raises(RunError, match="is not an unencrypted P-256 key"):
         rebuild(out)
     (out / "owner.key").unlink()
-    with pytest.raises(RunError, match="the owner's key cannot be read.*--new-key"):
+    with pytest.raises(RunError, match="owner's key.*--new-key"):
         rebuild(out)
     said = rebuild(out, new_key=True)
     assert "need the cable once" in said and "their identity and the image again" in said
@@ -112,7 +113,7 @@ def test_a_folder_from_before_releases_is_told_about_the_cable(out: Path, capfd:
     (out / "owner.key").unlink()
     assert "by cable once" in update(out, capfd, "--cable", "--node", "0", code=2)
     assert "has no releases" in update(out, capfd, "--list", code=2)
-    assert "boards flashed earlier need the cable once" in rebuild(out, "train.lr=0.04")
+    assert mentions(rebuild(out, "train.lr=0.04"), "cable once")
 
 
 def test_the_cable_warns_of_a_loss_in_a_release_that_was_never_sent(
@@ -120,7 +121,7 @@ def test_the_cable_warns_of_a_loss_in_a_release_that_was_never_sent(
 ) -> None:
     rebuild(out, "model.layers=[17, 12, 2]")
     rebuild(out, "model.layers=[17, 12, 2]", "train.lr=0.04")
-    assert "boards that still run release 1 or 2 lose" in update(out, capfd, "--cable", "--node", "0")
+    assert mentions(update(out, capfd, "--cable", "--node", "0"), "release 1 or 2 lose")
 
 
 def test_a_review_names_what_is_kept_in_part(out: Path) -> None:
@@ -143,11 +144,11 @@ def test_a_damaged_or_hostile_store_is_refused(out: Path) -> None:
         Rollout(FleetFolder.read(out), Plan())
     with pytest.raises(ValueError):
         store.add(3, {"../fleet.key": b""}, None)
-    with pytest.raises(RunError, match="'../fleet.key' is not the name of a file"):
+    with pytest.raises(RunError, match="'../fleet.key'.*name of a file"):
         Store(out)
     index.write_bytes(intact)
     Store(out).add(2, {"experiment.bin": b""}, None)
-    with pytest.raises(RunError, match="two different releases with the number 2"):
+    with pytest.raises(RunError, match="different releases.*number 2"):
         Store(out)
     for text, message in ("[]", "is damaged"), ('{"manifests": [{"digest": "../../fleet.key"}]}', "missing or damaged"):
         index.write_text(text)

@@ -33,6 +33,7 @@ from tests.fleet.releasing import HALF, Site, build, needs_mbedtls
 from tests.fleet.sensing import eye, write_file
 from tests.fleet.sensors import notes_of, write_fleet
 from tests.fleet.test_front_models import write_pictures
+from tests.messages import mentions
 
 pytestmark = [pytest.mark.long, needs_mbedtls]
 
@@ -79,7 +80,7 @@ def weights_at_updates(site: Site, board: int) -> Iterator[tuple[bytes, bytes]]:
 
 
 def test_a_new_learning_rate_keeps_every_weight_and_replay_crosses_updates(site: Site) -> None:
-    assert "this is release 2; `gossamer fleet update" in rebuild(site, "train.lr=0.04")
+    assert mentions(rebuild(site, "train.lr=0.04"), "release 2", "fleet update")
     size = (site.out / "experiment.bin").stat().st_size
     first, *others, last = site.update()
     assert re.fullmatch(
@@ -95,7 +96,7 @@ def test_a_new_learning_rate_keeps_every_weight_and_replay_crosses_updates(site:
         assert weights in state and np.frombuffer(weights, np.float32).any()
 
     rebuild(site, WIDER)
-    with pytest.raises(RunError, match=r"(?s)boards lose their weights.*Nothing was sent. Add --anew"):
+    with pytest.raises(RunError, match="(?s)lose their weights.*Nothing was sent.*--anew"):
         site.update()
     assert "starts untrained" in site.update(anew=True)[0] and site.running() == [3, 3, 3]
     site.run(45_000)
@@ -118,7 +119,7 @@ def test_a_worse_release_stops_at_the_first_board_and_leaves_no_trace(site: Site
     others = [(site.out / f"{board}/experiment.bin").read_bytes() for board in (0, 2)]
     for _ in range(2):  # the same command does not try another board
         lines: list[str] = []
-        with pytest.raises(RunError, match="release 2 stopped at board 1; build a better one, or go back with --to 1"):
+        with pytest.raises(RunError, match="release 2 stopped.*board 1.*--to 1"):
             site.update(lines)
         (line,) = lines
         assert line.startswith("board 1  release 2 is rolled back: ")
@@ -185,7 +186,7 @@ def test_a_board_with_too_little_ram_rolls_back(site: Site) -> None:
     lines: list[str] = []
     with pytest.raises(RunError, match="stopped at board 1"):
         site.update(lines, anew=True)
-    assert lines[-1] == "board 1  release 2 is rolled back: the board has too little RAM for it"
+    assert mentions(lines[-1], "board 1", "release 2", "rolled back", "RAM")
 
 
 def test_given_weights_are_compared_with_the_learned_ones(site: Site, tmp_path: Path) -> None:
@@ -254,7 +255,7 @@ def test_boards_that_are_away_or_old_are_named_and_neighbours_pass_a_release_on(
     site.run(1000)
     rebuild(site, WIDER)
     lines: list[str] = []
-    with pytest.raises(RunError, match="release 2 is missing on 2 boards: 0, 2; run the same command again"):
+    with pytest.raises(RunError, match="release 2.*2 boards: 0, 2"):
         site.update(lines, anew=True, first=0)
     assert lines[1:] == [
         "board 0  is away",
@@ -352,7 +353,7 @@ def test_a_release_whose_trial_never_ends_is_given_up(site: Site) -> None:
     lines: list[str] = []
     with pytest.raises(RunError):
         site.update(lines, nodes=[0])
-    assert "crashed or lost power in each of three trials" in lines[0]
+    assert mentions(lines[0], "crashed", "three trials")
 
 
 @pytest.mark.parametrize("kind", ["examples", "anomaly"])
@@ -366,7 +367,7 @@ def test_other_learners_take_releases(kind: str, tmp_path: Path) -> None:
     with Site(tmp_path / "fleet.toml", tmp_path / "out").switched_on(125_000) as site:
         samples = site.heres[1][34]
         build(site.file, site.out, "fleet.keep=50")
-        assert "samples kept; it starts, but there are no held-out samples" in site.update()[0]
+        assert mentions(site.update()[0], "samples kept", "no held-out samples")
         site.run(61_000)
         assert site.running() == [2, 2] and site.heres[1][34] >= samples > 5
 

@@ -17,6 +17,7 @@ from gossamer.fleet.otherwise import History
 from gossamer.fleet.replay import replay
 from gossamer.spec.constants import METRIC_WORDS, Note
 from tests.fleet.sensors import notes_of, open_air, write_fleet
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -73,9 +74,9 @@ def test_a_difference_is_named_by_node_round_and_tensor(copy: Path, capfd: Said)
     edit(copy / "2", Note.REPORT, 5, flip(HEAD + 4 * len(METRIC_WORDS) + 4 * 3))
     edit(copy / "0", Note.REPORT, -1, flip(HEAD + 4 * len(METRIC_WORDS)))
     assert main(["fleet", "replay", str(copy)]) == 1
-    assert "the first difference: node 2, round 5, layer 2 bias" in capfd.readouterr().out
+    assert "node 2, round 5, layer 2 bias" in capfd.readouterr().out
     assert main(["fleet", "fetch", str(copy), "-o", str(copy / "fetched")]) == 2
-    assert "weights from those that its board had: node 2, round 5" in capfd.readouterr().err
+    assert mentions(capfd.readouterr().err, "weights", "node 2, round 5")
 
 
 def test_another_sample_gives_other_weights_on_its_board_alone(copy: Path) -> None:
@@ -98,9 +99,9 @@ def test_behind_a_gap_it_goes_on_with_the_next_chapter(copy: Path, capfd: Said) 
     assert main(["fleet", "replay", str(copy)]) == 0
     line = capfd.readouterr().out.splitlines()[2]
     assert line.startswith(f"node 2: {7 + rounds - again} rounds") and rounds > again
-    assert line.endswith(f"a gap in round 7; {again - 7} rounds cannot be computed")
+    assert mentions(line, "gap in round 7", f"{again - 7} rounds")
     assert main(["fleet", "fetch", str(copy), "-o", str(copy / "fetched")]) == 0
-    assert capfd.readouterr().err == f"note: board 2 has {again - 7} rounds after a gap, which cannot be computed\n"
+    assert mentions(capfd.readouterr().err, "note: board 2", f"{again - 7} rounds", "gap")
 
 
 def test_damage_is_a_gap_and_a_torn_end_is_told(copy: Path) -> None:

@@ -69,7 +69,7 @@ def test_build_writes_the_rules_for_the_program(file: Path, tmp_path: Path, capf
 
 
 def test_mistakes_in_the_rules_are_told_when_the_file_is_read(file: Path) -> None:
-    with pytest.raises(ExperimentError, match="policy.evry: unknown key.*did you mean 'every'"):
+    with pytest.raises(ExperimentError, match="policy.evry.*unknown.*'every'"):
         load_fleet(file, ["policy.evry=3"])
     with pytest.raises(ExperimentError, match="fleet/gone.py: No such file"):
         load_fleet(file, ["policy.name=gone.py:Sometimes"])

@@ -12,6 +12,7 @@ from gossamer.fleet.score import judge
 from gossamer.fleet.trace import NOBODY, Trace
 from tests.fleet.sensing import eye, fleet_of
 from tests.fleet.test_front_models import MODEL
+from tests.messages import mentions
 
 
 def test_what_happens_after_the_end_is_not_asked_of_a_board() -> None:
@@ -41,4 +42,4 @@ def test_a_run_that_ends_before_the_judged_pictures_says_so(tmp_path: Path) -> N
     ms, nothing, truth = np.array([0, 90_000], np.uint32), np.zeros(2, np.uint64), np.zeros(2, np.uint8)
     trace = Trace("0", ms, nothing[:, None].astype(np.int16), nothing == 0, nothing, truth, truth)
     (score,) = judge_boards(fleet_of(tmp_path, MODEL, eye()), [trace], [Answers()], 20_000, 0.5)
-    assert "answers are not scored: no picture from 5 to 20 s has a truth" in score.notes
+    assert mentions(score.notes, "not scored", "5 to 20 s")

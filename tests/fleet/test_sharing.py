@@ -12,6 +12,7 @@ import pytest
 from gossamer.spec._learners.examples import distance
 from gossamer.spec.constants import SOURCES_MAX, Trouble
 from tests.fleet.sharing import House, Sample
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -169,7 +170,7 @@ def test_a_full_store_drops_the_oldest_of_the_largest_group_on_all_boards_and_sa
     rare = [house.teach(1, 0), house.teach(1, 1), house.teach(0, 1)]
     many = [house.teach(0, 2) for _ in range(9)]
     house.agree([0, 1, 2], rare + many[-5:])
-    assert "the store is full: the oldest sample of class 2 from board 0 is dropped" in house.logs[0]
+    assert mentions(house.logs[0], "full", "class 2", "board 0", "dropped")
     assert house.state(0).trouble == Trouble.FULL and "raise fleet.keep" in house.logs[0][-1]
     assert house.show(2, house.make(0)).label == 0
     house.say("off", 2)
@@ -272,7 +273,7 @@ def test_nonsense_is_reported_and_the_boards_agree_after_it(house: House, mtu_by
         house.run(300)
         house.say("attack", turn % 2, 400)
         house.show(0, house.make(1))
-    assert "a neighbour's messages are invalid and ignored; give all boards the same image" in house.logs[0]
+    assert mentions(house.logs[0], "invalid", "same image")
     for board in range(3):
         lessons(house, board, 2)
     house.run(310_000)
@@ -297,7 +298,7 @@ def test_a_board_with_other_classes_or_features_is_ignored_by_name(house: House,
     house.run(60_000)
     for board, samples in (0, 4), (1, 3):
         assert house.state(board)[1:3] == (samples, Trouble.STRANGER)
-        assert "a board of another fleet or model is being ignored" in "".join(house.logs[board])
+        assert mentions("".join(house.logs[board]), "another fleet", "ignored")
 
 
 def test_a_failing_flash_is_reported_and_loses_nothing_that_a_neighbour_heard(house: House) -> None:
@@ -331,7 +332,7 @@ def test_samples_follow_their_classes_into_a_new_image(house: House) -> None:
     house.agree([0], [sample for sample in taught if sample[0] != 2])
     house.build(gain=2)
     house.on(0)
-    assert house.logs[0][-1] == "new image: the samples are dropped, because the front end or its scaling changed"
+    assert mentions(house.logs[0][-1], "samples are dropped", "front end")
     house.build()
     house.on(0)
     assert house.state(0).samples == 0

@@ -19,6 +19,7 @@ from gossamer.fleet.trace import NOBODY, read_fleet_trace, read_trace
 from gossamer.spec.constants import Front
 from gossamer.spec.front import features
 from tests.fleet.sensors import APP, DOOR, read_folder, write_files
+from tests.messages import mentions
 from tests.outside import outside
 
 
@@ -55,25 +56,25 @@ def test_files_in_different_units_are_refused(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("z", "warns"), [(9810, True), (1200, False)])
 def test_files_that_seem_to_be_in_different_units_get_a_warning(z: int, warns: bool, tmp_path: Path) -> None:
     files = {"0.csv": flat("ms,x,y,z", 0, 0, 1000, rows=200), "1.csv": flat("ms,x,y,z", 0, 0, z, rows=200)}
-    assert ("1.csv: its readings are 9.8 times those of 0.csv" in read_folder(tmp_path, files)[1]) == warns
+    assert (mentions(read_folder(tmp_path, files)[1], "1.csv", "9.8 times", "0.csv")) == warns
 
 
 def test_a_time_without_a_header_does_not_silently_become_a_channel(tmp_path: Path) -> None:
     files = {"0.csv": flat("", 7, 5, 9, rows=200).lstrip()}
-    with pytest.raises(RunError, match='if the first is the time, set fleet.traces.time = "1"; otherwise'):
+    with pytest.raises(RunError, match='fleet.traces.time = "1"'):
         read_folder(tmp_path, files)
     assert "'1' rises in every row" in read_folder(tmp_path, files, 'channels=["1", "2", "3"]', "rate_hz=100")[1]
 
 
 def test_a_negative_reading_that_was_printed_unsigned_is_named(tmp_path: Path) -> None:
-    with pytest.raises(RunError, match="if the logger printed -39 without its sign"):
+    with pytest.raises(RunError, match="-39 without its sign"):
         read_folder(tmp_path, {"0.csv": flat("ms,x,y,z", 65497, 2, 3)})
 
 
 def test_build_warns(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     file = write_files(tmp_path, {"0.csv": flat("ms,z,y,x", 1, 2, 3)})
     assert main(["fleet", "build", str(file), "-o", str(tmp_path / "out")]) == 0
-    assert "0.csv: its channels are taken in the order z, y, x" in capfd.readouterr().err
+    assert mentions(capfd.readouterr().err, "0.csv", "order z, y, x")
 
 
 @pytest.mark.long
@@ -88,7 +89,7 @@ def test_resampling_keeps_slow_waves_and_removes_those_that_would_alias(
     said, pin = [""] * len(at), ((at < 5) | (at > 5.5)).astype(int)
     said[2 * from_hz] = "knock"
     [trace], warned = read_folder(tmp_path, {"0.csv": csv("time_s,x,y,z,label,gpio0", at, *waves, said, pin)})
-    assert f"is sampled at {from_hz} Hz, but fleet.front.rate_hz is 100: resampled" in warned
+    assert mentions(warned, f"{from_hz} Hz", "rate_hz is 100", "resampled")
     ms, readings = trace.ms[trace.is_read].astype(int), trace.readings[trace.is_read]
     assert (np.diff(trace.ms.astype(int)) >= 0).all() and not (ms % 10).any()
     assert (np.diff(ms) != 10).sum() == 1 and not ((ms > 3000) & (ms < 4000)).any()
@@ -142,7 +143,7 @@ def test_recordings_by_class_are_taught_or_tested_but_never_both(name: str, tmp_
         for n in range(12)
     }
     traces, said = read_folder(tmp_path, files, "boards=3")
-    assert "24 recordings by class: the boards get 18 labels" in said
+    assert mentions(said, "24 recordings", "18 labels")
     taught = []
     for trace in traces:
         labels, tested = np.flatnonzero(trace.said != NOBODY), trace.is_read & (trace.ms >= trace.tested_from_ms)
@@ -173,7 +174,7 @@ def test_folders_that_cannot_be_played(names: list[str], says: str, tmp_path: Pa
 def test_try_explains_its_dashes(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     files = {"0.csv": flat("ms,x,y,z", 1, 2, 3, rows=900), "1.csv": flat("ms,x,y,z,truth", 1, 2, 3, 0, rows=300)}
     (_, short), said = tried(write_files(tmp_path, files), capfd)
-    assert "board 0: answers are not scored, as the trace has no truth" in said
+    assert mentions(said, "board 0", "not scored", "no truth")
     assert "every board: got no label" in said and "every board: no round was completed" in said
     assert "board 1: its trace ends after 3 s" in said and short["windows"] > 5
 

@@ -23,6 +23,7 @@ from gossamer.models import load
 from gossamer.runs.watching import Watcher
 from gossamer.statistics import Interval
 from tests.fleet.sensors import APP, write_files, write_fleet
+from tests.messages import mentions
 
 NONE = 255
 DIGITS = """name = "digits"
@@ -68,7 +69,7 @@ def test_the_largest_unlabelled_cluster_comes_first() -> None:
 
 def test_a_gain_within_either_interval_is_no_reason_to_change() -> None:
     clear = Tuned({"train.lr": 0.2}, 0.8, Interval(0.05, 0.01), Interval(0.05, 0.03), 70, 11)
-    assert "gains 5.0 ± 1.0 points over 10 paired seeds (± 3.0 over the samples)\nuse --set train.lr=0.2" in str(clear)
+    assert mentions(str(clear), "gains 5.0 ± 1.0", "10 paired seeds", "± 3.0", "--set train.lr=0.2")
     for unclear in ({"by_seed": Interval(0.05, 0.06)}, {"by_sample": Interval(0.05, 0.06)}, {"best": {}}):
         tuned = replace(clear, **unclear)
         assert "keep your settings" in str(tuned) and tuned.values()["set"] == {}

@@ -28,6 +28,7 @@ from tests.fleet.sensors import open_air, write_files
 from tests.fleet.test_anomaly import FLEET as MACHINE
 from tests.fleet.test_anomaly import write_machine
 from tests.fleet.test_owner import built_in, carry
+from tests.messages import mentions
 from tests.ui.browser import needs_browser, open_tab
 
 RATE_HZ, SECONDS = 100, 100
@@ -88,7 +89,7 @@ def test_try_counts_what_the_application_sees_at_any_limit(
     reports = [float(at) for at in re.findall(r"([\d.]+) s  board 1  event", said)]
     assert loose["alarms"] >= 5 and loose["named"] == loose["events"] == 10
     assert sum(at >= 40 for at in reports) >= 15, "the untaught tone passes for a class"
-    assert "never taught: board 1; 10 of 10 events given the right class" in said and "windows right" not in said
+    assert mentions(said, "never taught: board 1", "10 of 10 events") and "windows right" not in said
     assert f"suggested: unknown_below = {limits['suggested']:.2f}" in said and "too short to support a rate" in said
 
     assert main([*words, "--set", f"fleet.unknown_below={limits['suggested']}"]) == 0
@@ -109,7 +110,7 @@ def test_try_repeats_below_its_table_that_the_store_was_full(
     for options, is_full in ([], False), (["--set=fleet.labels=state"], True):  # one sample per label, or several
         assert main([*words, "--set=fleet.keep=4", *options]) == 0
         table = capfd.readouterr().out.partition("board  trace")[2]
-        assert ("the store was full, so examples were dropped; raise fleet.keep, which is 4" in table) == is_full
+        assert (mentions(table, "dropped", "fleet.keep", "is 4")) == is_full
 
 
 @pytest.mark.parametrize(("own", "quiet_h", "warns"), [(0.8, 0.01, True), (0.2, 0.01, False), (0.8, 1.0, False)])

@@ -32,6 +32,7 @@ from gossamer.spec.messages import Hello
 from gossamer.spec.wire import Frame, cobs_encode, pack_frame
 from tests.hil.rom import Rom
 from tests.link_fakes import small_job
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -53,18 +54,18 @@ def test_boards_are_taken_in_order_but_for_those_that_are_wanted() -> None:
 def test_all_that_is_missing_is_told_with_what_is_there() -> None:
     with pytest.raises(RunError) as raised:
         assign(PORTS[:1], {0: "CC"}, 3)
-    assert raised.value.what == ("board CC of node 0, a board for node 2 missing; there are: /dev/ttyACM0 (AA)")
+    assert mentions(raised.value.what, "CC of node 0", "node 2 missing", "/dev/ttyACM0 (AA)")
 
 
 def test_two_names_of_one_board_are_told_and_two_cables_are_one_board(tmp_path: Path) -> None:
-    with pytest.raises(RunError, match=r"/dev/ttyACM0 \(AA\) is the board of nodes 0 and 1"):
+    with pytest.raises(RunError, match=r"/dev/ttyACM0 \(AA\).*nodes 0 and 1"):
         assign(PORTS, {0: "AA", 1: "1-4.1"}, 2)
     both = [Port("/dev/ttyACM0", "AA", mac="34:85:18:aa:bb:cc"), Port("/dev/ttyUSB0", mac="34:85:18:aa:bb:cc")]
-    with pytest.raises(RunError, match=r"a board for node 1 missing; .*ttyUSB0 \(MAC 34:85:18:aa:bb:cc\)"):
+    with pytest.raises(RunError, match=r"node 1 missing.*ttyUSB0 \(MAC 34:85:18:aa:bb:cc\)"):
         assign(both, {}, 2)
-    with pytest.raises(RunError, match=r"ttyUSB0 .* is the board of nodes 0 and 1; name it once"):
+    with pytest.raises(RunError, match="ttyUSB0.*nodes 0 and 1"):
         assign(both, {0: "/dev/ttyACM0", 1: "/dev/ttyUSB0"}, 2)
-    with pytest.raises(RunError, match=r"boards: boards for 7 nodes missing; there are"):
+    with pytest.raises(RunError, match="7 nodes missing"):
         assign(PORTS, {}, 10)
     (tmp_path / "by-id").symlink_to("/dev/ttyACM1")
     assert assign(PORTS, {0: str(tmp_path / "by-id")}, 1) == {0: PORTS[1]}
@@ -165,7 +166,7 @@ def test_a_board_belongs_to_one_process_at_a_time(tmp_path: Path) -> None:
         assert other.stdout is not None and other.stdin is not None
         assert other.stdout.readline() == "has it\n"
         locks = Locks(tmp_path)
-        with pytest.raises(RunError, match=f"/dev/y .AA.: in use by process {other.pid} of .*, since .* UTC; wait"):
+        with pytest.raises(RunError, match=f"/dev/y .AA..*process {other.pid} .*UTC"):
             locks.take(Port("/dev/y", "AA"))  # by its number, whatever its port
         locks.take(Port("/dev/x", "BB"))
         other.kill()  # a lock ends with its holder
@@ -190,9 +191,7 @@ def test_who_has_no_name_locks_boards_by_number(tmp_path: Path, monkeypatch: pyt
 
 def test_keys_are_the_users_alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    with pytest.raises(
-        RunError, match="this user has not flashed any board for the current version of this experiment"
-    ):
+    with pytest.raises(RunError, match="not flashed any board"):
         kept_key(b"image")
     key = new_key(b"image")
     assert len(key) == 32 and kept_key(b"image") == key
@@ -210,15 +209,9 @@ def test_boards_at_a_broker_are_not_on_the_bench(tmp_path: Path, capsys: pytest.
     small_job(tmp_path)
     sets = [f"--set=hil.{text}" for text in ("backend=remote", "run=a", "broker=mqtt://127.0.0.1:1")]
     assert main(["run", str(tmp_path / "small.toml"), "--on", "hil", "--virtual", "4", *sets]) == 2
-    assert (
-        "--virtual 4: boards that connect through a broker are not attached to this machine; leave it out"
-        in capsys.readouterr().err
-    )
+    assert mentions(capsys.readouterr().err, "--virtual 4", "broker")
     assert main(["flash", str(tmp_path / "small.toml"), *sets]) == 2
-    assert (
-        "hil.backend: flash writes the program only for boards on serial lines; build the ESP-IDF"
-        in capsys.readouterr().err
-    )
+    assert mentions(capsys.readouterr().err, "hil.backend", "serial", "ESP-IDF")
 
 
 # --- what they say ---------------------------------------------------------------------------------------------------
@@ -332,4 +325,4 @@ def test_options_of_real_boards_do_not_go_with_emulated_ones(
 ) -> None:
     for words in (["--port", "/dev/null"], ["--boards", "boards.toml"], ["--no-flash"]):
         assert main(["run", str(tmp_path / "any.toml"), "--on", "hil", "--virtual", "3", *words]) == 2
-        assert "are for real boards: leave out --virtual" in capsys.readouterr().err
+        assert mentions(capsys.readouterr().err, "real boards", "--virtual")

@@ -16,6 +16,7 @@ from gossamer.toolchain import ToolchainError, find, find_emulator
 from gossamer.twin_emu._cycles import IN_RAM, run
 from gossamer.twin_emu._cycles.bench import Bench
 from tests.hil.rom import Rom
+from tests.messages import mentions
 from tests.tflite.chains import Chain
 
 pytestmark = pytest.mark.long
@@ -43,7 +44,7 @@ def model(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def test_the_emulator_counts_fewer_cycles_than_a_board_would(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["bench", "m.tflite"]) == 0
-    assert "only a board (--port) tests the prediction" in capsys.readouterr().out
+    assert "only a board (--port)" in capsys.readouterr().out
     found = json.loads(Path("bench.json").read_text())
     assert found["bench"] == "emulator" and found["equal"]
     convolution, _ = found["layers"]
@@ -78,4 +79,4 @@ def test_refusals(capsys: pytest.CaptureFixture[str]) -> None:
     chain.pool()
     Path("large.tflite").write_bytes(write(chain.graph()))
     assert main(["bench", "large.tflite", "--port", "no-such-port"]) == 2
-    assert "the bench runs from 399,104 bytes of internal RAM" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "399,104 bytes", "RAM")

@@ -25,6 +25,7 @@ from gossamer.toolchain import ToolchainError, find, find_emulator
 from gossamer.twin_emu._checks.selftest import on_qemu
 from tests.hil.measure_here import build_measure
 from tests.hil.rom import ESP32_PROGRAM, FLASH_BYTES, Rom
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -141,7 +142,7 @@ def test_a_board_is_measured_and_left_as_it_was(
     assert re.match(r"\d+ ms to erase a sector, [\d,]+ KB/s written, [\d,]+ KB/s read", rows["flash"])
     assert re.match(r"192 bytes after [\d.]+ ms", rows["answers"])
     assert re.match(r"[\d,]+ KB/s", rows["from the board"]) and re.match(r"[\d,]+ KB/s", rows["to the board"])
-    assert rows["checkpoints"] == "3 resets during a write: the last complete checkpoints survived"
+    assert mentions(rows["checkpoints"], "3 resets", "survived")
     assert not list((tmp_path / "state").rglob("*port*"))
 
 

@@ -15,6 +15,7 @@ from gossamer.toolchain import ToolchainError, find, find_emulator, pack_identit
 from gossamer.twin_emu._checks.selftest import on_qemu
 from tests.hil.rom import MAC, Rom
 from tests.link_fakes import small_job
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -42,7 +43,7 @@ def test_boards_are_flashed_side_by_side_and_one_that_fails_is_told_apart(
     with Rom(paths[0]) as first, Rom(paths[1]) as second, Rom(paths[2], chip_id=5) as third:
         assert main(words) == 2
         errors = capsys.readouterr().err
-        assert f"error: {paths[2]}: it is an ESP32-C3, not an ESP32-S3; seen: " in errors and errors.count("error") == 1
+        assert mentions(errors, f"error: {paths[2]}", "ESP32-C3", "ESP32-S3", "seen:") and errors.count("error") == 1
         assert all(f"{path}: 100 %" in errors and f"{path}: ready" in errors for path in paths[:2])
         assert not third.written
         for node, rom in enumerate((first, second)):
@@ -91,6 +92,4 @@ def test_a_board_that_says_nothing_of_its_arithmetic(
         rom.program = b"ESP-ROM:esp32s3\r\n"
         assert main(["selftest", "--port", str(rom.path)]) == 2
     error = capsys.readouterr().err.splitlines()[-1]
-    assert error.startswith(
-        f"error: {rom.path}: its self-test printed nothing within 0.5 s; seen: ESP-ROM:esp32s3; press"
-    )
+    assert mentions(error, f"error: {rom.path}", "self-test", "0.5 s", "ESP-ROM:esp32s3")

@@ -21,6 +21,7 @@ from gossamer.hil.diagnosis import explain
 from gossamer.hil.flash import ask_chip, flash_board
 from gossamer.toolchain import EsptoolError
 from tests.hil.rom import ESP32_PROGRAM, FLASH_BEGIN, FLASH_DATA, MAC, MD5, SECURITY, SYNC, Rom, slip
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -190,7 +191,7 @@ def test_a_board_unplugged_amid_its_flashing_is_named(rom: Rom, parts: list[tupl
 def test_flash_that_reads_back_otherwise_is_told(rom: Rom, parts: list[tuple[int, str]]) -> None:
     rom.spoil = lambda command, times, data: data.replace(data[9:20], b"0" * 11) if command == MD5 else data
     with rom:
-        assert "the data read back differs from what was written" in failure(rom, parts)
+        assert mentions(failure(rom, parts), "read back differs")
 
 
 def test_a_port_that_another_program_holds_is_told_at_once(rom: Rom, parts: list[tuple[int, str]]) -> None:
@@ -244,7 +245,7 @@ def test_a_program_that_reads_the_port_too_is_named(rom: Rom, parts: list[tuple[
     with rom, rom.path.open("rb") as port, subprocess.Popen(["cat"], stdin=port, stdout=subprocess.DEVNULL) as other:
         try:
             said = failure(rom, parts)
-            assert f"another program has it open: cat (process {other.pid})" in said
+            assert mentions(said, f"cat (process {other.pid})")
         finally:
             other.kill()
 

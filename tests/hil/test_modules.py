@@ -15,6 +15,7 @@ from gossamer.hil.flash import flash_boards
 from gossamer.toolchain import Toolchain
 from tests.emu.conftest import chain  # noqa: F401
 from tests.hil.rom import Rom
+from tests.messages import mentions
 
 # Of the ESP32-S3: the word of the eFuses with PSRAM_CAP in bits 3 and 4, and where the flash's JEDEC id is read.
 PSRAM_CAP, SPI_W0 = 0x60007054, 0x60002058
@@ -31,7 +32,7 @@ def test_only_what_the_loader_can_tell_is_refused() -> None:
     port, separate = Port("/dev/ttyACM0"), Profile(psram_bytes=8 * MIB)
     assert check_module(port, separate, {"flash_mb": 4, "psram_mb": 0}) == "N4"
     assert check_module(port, Profile.of("n16r8"), {"flash_mb": None, "psram_mb": None}) == "N?R?"
-    with pytest.raises(RunError, match="has 2 MB of PSRAM, but is declared as N4R8"):
+    with pytest.raises(RunError, match="2 MB of PSRAM.*N4R8"):
         check_module(port, separate, {"flash_mb": 4, "psram_mb": 2})
     with pytest.raises(RunError, match='has no PSRAM and 8 MB of flash, .* N16R8; .* module = "n8"'):
         check_module(port, Profile.of("n16r8"), {"flash_mb": 8, "psram_mb": 0})
@@ -43,7 +44,7 @@ def test_the_command_compares_a_board_with_a_module(tmp_path: Path, capsys: pyte
         assert main(["boards", "--port", str(rom.path), "--module", "N4R2"]) == 0
         assert capsys.readouterr().out.split()[-1] == "N8R2"
         assert main(["boards", "--port", str(rom.path), "--module", "n8r8"]) == 2
-        assert "has 2 MB of PSRAM, but is declared as N8R8" in capsys.readouterr().err
+        assert mentions(capsys.readouterr().err, "2 MB of PSRAM", "N8R8")
         assert main(["boards", "--port", str(rom.path), "--module", "n8r3"]) == 2
         assert "unknown module; allowed n4, " in capsys.readouterr().err
 

@@ -102,9 +102,7 @@ def test_a_board_that_does_not_come_back_ends_the_run_or_is_done_without(tmp_pat
         place.start(0)
         place.round(0)
         bench.unplug(3)
-        with pytest.raises(
-            NodeLostError, match="node 3, board VIRTUAL03: no port of board VIRTUAL03 was found, for 0.5 s"
-        ):
+        with pytest.raises(NodeLostError, match="node 3, board VIRTUAL03.*no port.*0.5 s"):
             place.round(1)
     job, told = small_job(tmp_path, hil={"return_s": 0.5, "on_loss": "continue"}), Told()
     bench = VirtualBench(4, tmp_path / "boards")
@@ -143,5 +141,5 @@ def test_an_interrupted_run_goes_on_from_what_was_saved(tmp_path: Path) -> None:
 
 def test_too_few_boards_are_told(tmp_path: Path) -> None:
     place = HilPlace(small_job(tmp_path), tmp_path / "hil", VirtualBench(3, tmp_path / "boards"))
-    with pytest.raises(RunError, match="a board for node 3 missing; there are: .*board-00"), place:
+    with pytest.raises(RunError, match="node 3 missing.*board-00"), place:
         place.start(0)

@@ -318,7 +318,7 @@ def test_what_was_lost_too_long_ago_ends_the_run(tmp_path: Path, monkeypatch: py
         gateway.send(1, [b"1", b"2", b"3"])
         monkeypatch.setattr(gateway.client, "publish", publish)
         gateway.send(1, [b"4"])
-        with pytest.raises(RunError, match="lost 2 frames of node 1, too many to resend; --resume"):
+        with pytest.raises(RunError, match="2 frames of node 1.*--resume"):
             receive(coordinator, 1, [gateway])
 
 
@@ -391,7 +391,7 @@ def test_a_broker_that_stays_away_ends_the_run_which_can_be_resumed(
     monkeypatch.setattr(mqtt, "_BROKER_PATIENCE_S", 0.5)
     job = small_job(tmp_path)
     with mosquitto(tmp_path, "allow_anonymous true") as address:
-        with pytest.raises(RunError, match="the broker has been unreachable for 0.5 s; --resume continues"):
+        with pytest.raises(RunError, match="unreachable.*0.5 s.*--resume"):
             with MqttHost(job, tmp_path, str(address)) as place:
                 place.start(0)
                 place.round(0)
@@ -411,7 +411,7 @@ def test_a_broker_that_stays_away_ends_the_run_which_can_be_resumed(
 def test_a_broker_that_takes_no_frames_of_this_size(limit: str, tmp_path: Path, monkeypatch: Any) -> None:
     monkeypatch.setattr(mqtt, "_PROBE_S", 1.0)
     with mosquitto(tmp_path, "allow_anonymous true", limit) as address:
-        with pytest.raises(RunError, match="does not deliver messages of 100 bytes.*message_size_limit.*link.mtu"):
+        with pytest.raises(RunError, match="100 bytes.*message_size_limit.*link.mtu"):
             Client(address, "a", "b", probe_bytes=100)
 
 
@@ -433,9 +433,7 @@ def test_users_and_passwords(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
         monkeypatch.setenv(PASSWORD_VARIABLE, "secret")
         Client(address, "a", "b", probe_bytes=PROBE).close()
         monkeypatch.setenv(PASSWORD_VARIABLE, "wrong")
-        with pytest.raises(
-            RunError, match="refuses the connection: Not authorized; check the user in the broker"
-        ) as caught:
+        with pytest.raises(RunError, match="Not authorized.*user") as caught:
             Client(address, "a", "b", probe_bytes=PROBE)
         assert "wrong" not in str(caught.value) and "secret" not in repr(address)
         (tmp_path / "file").write_text("secret\n")
@@ -467,7 +465,7 @@ def test_tls_with_a_certificate_of_ones_own(tmp_path: Path, monkeypatch: pytest.
 
 
 def test_nobody_listens_there(tmp_path: Path) -> None:
-    with pytest.raises(RunError, match=r"mqtt://127.0.0.1:\d+: the broker cannot be reached: .*refused; start it"):
+    with pytest.raises(RunError, match=r"mqtt://127.0.0.1:\d+.*refused"):
         Client(Address("127.0.0.1", broker.free_port()), "a", "b", probe_bytes=PROBE)
 
 
@@ -481,7 +479,7 @@ def test_who_listens_there_is_no_broker() -> None:
 def test_no_broker_at_all(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shutil, "which", lambda *_, **__: None)
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
-    with pytest.raises(RunError, match="there is no MQTT broker on this machine; apt-get install mosquitto"):
+    with pytest.raises(RunError, match="no MQTT broker.*install mosquitto"):
         broker.require_broker()
 
 

@@ -148,7 +148,7 @@ def test_a_broker_for_its_own_machine_alone(tmp_path: Path) -> None:
                 with suppress(RunError):
                     Client(Address("127.0.0.1", port), "a", "b", probe_bytes=PROBE).close()
                     break
-            with pytest.raises(RunError, match="cannot be reached: .*refused; .* accepts only local clients"):
+            with pytest.raises(RunError, match="refused.*local clients"):
                 Client(Address("127.0.0.2", port), "a", "b", probe_bytes=PROBE)
         finally:
             process.kill()

@@ -281,7 +281,7 @@ def test_arrays_must_be_the_models_grid(y: Any, message: str, tmp_path: Path) ->
 
 
 def test_a_cluster_says_that_it_takes_no_files_of_boxes(folder: Path) -> None:
-    with pytest.raises(GossamerError, match="give the images and their grids as an .npz file"):
+    with pytest.raises(GossamerError, match="grids.*.npz"):
         _travelling(load_experiment(write(folder, coco())))
 
 

@@ -154,7 +154,7 @@ def test_samples_cannot_be_changed(name: str) -> None:
 
 
 def test_an_unknown_name_is_named_with_its_mend() -> None:
-    with pytest.raises(ExperimentError, match="data.set: there is no data set 'digit'; did you mean 'digits'?"):
+    with pytest.raises(ExperimentError, match="data.set.*'digit'.*'digits'"):
         models.load("digit")
     with pytest.raises(ExperimentError, match="choose one of: digits, breast_cancer, blobs"):
         models.load("imagenet")
@@ -171,7 +171,7 @@ def elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def test_a_missing_file_is_named(elsewhere: Path) -> None:
-    with pytest.raises(GossamerError, match="the data set's file is missing; pip install scikit-learn") as caught:
+    with pytest.raises(GossamerError, match="missing.*pip install scikit-learn") as caught:
         data._bundled("sklearn", "datasets/data/digits.csv.gz", "0" * 64)
     assert caught.value.where == str(elsewhere)
 

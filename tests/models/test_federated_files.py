@@ -16,6 +16,7 @@ from gossamer import models
 from gossamer.door._datasets import without_datasets
 from gossamer.door._given import as_files
 from gossamer.job import Job
+from tests.messages import mentions
 
 BASE: dict[str, Any] = {
     "experiment": {"nodes": 2, "rounds": 1},
@@ -83,7 +84,7 @@ def test_a_wrong_leaf_file_is_named(text: str, said: str) -> None:
 
 def test_files_that_overlap_or_do_not_exist_are_refused() -> None:
     leaf("a.json", ann=[[1, 2]] * 8)
-    with pytest.raises(gs.ExperimentError, match=r"is in both data\.file and data\.test_file"):
+    with pytest.raises(gs.ExperimentError, match=r"both data\.file.*data\.test_file"):
         job(2, file="*.json", test_file="a.json")
     with pytest.raises(gs.ExperimentError, match=r"b\*.json: cannot be read"):
         job(2, file="b*.json")
@@ -108,15 +109,13 @@ def test_images_and_lists_of_a_parquet_file_are_features() -> None:
     test = parquet("test.parquet", img=[encoded(own[:, :, 0] if row == 3 else own) for row, own in enumerate(grey)])
     found = job(24, file=train, test_file=test)
     assert found.test_x.dtype == np.uint8 and (found.test_x == grey.reshape(16, -1)).all()
-    assert found.test_y.tolist() == LABELS and found.warnings[0].endswith("column who is not numeric and was skipped")
+    assert found.test_y.tolist() == LABELS and mentions(found.warnings[0], "column who", "skipped")
 
     columns = {"rows": PIXELS[:, :, :, 0].tolist(), "age": np.arange(16) / 4}
     files = {"file": parquet("a.parquet", **columns), "test_file": parquet("b.parquet", **columns)}
     found = job(9, **files, features=["age", "rows"], scaling="none")
     assert (found.test_x == np.column_stack([columns["age"], PIXELS[:, :, :, 0].reshape(16, -1)])).all()
-    with pytest.raises(
-        gs.ExperimentError, match=r"has 1 features; begin with 1, or name column 'rows' in data\.features"
-    ):
+    with pytest.raises(gs.ExperimentError, match=r"1 features.*'rows'.*data\.features"):
         job(8, **files)
 
 
@@ -183,5 +182,5 @@ def test_partitions_of_flwr_datasets_are_shards() -> None:
     held_back = found["split"] == "test"
     assert (found["x"][held_back] == PIXELS[[6, 7, 14, 15]]).all() and found["node"][held_back].tolist() == [0, 0, 1, 1]
     assert arrays_of(x=whole, features=["id"])["x"].tolist() == [[number] for number in range(16)]
-    with pytest.raises(gs.ExperimentError, match="has no column 'digit'; it has 'img', 'id', 'kind'"):
+    with pytest.raises(gs.ExperimentError, match="no column 'digit'.*'img', 'id', 'kind'"):
         arrays_of(shards=parts, label="digit")

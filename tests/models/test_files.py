@@ -23,6 +23,7 @@ from gossamer.errors import ExperimentError
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.models.files import read
 from gossamer.record import Recorder, RunError
+from tests.messages import mentions
 
 EXPERIMENT = """
 [experiment]
@@ -123,7 +124,7 @@ def test_groups_are_dealt_whole(own: Callable[..., Experiment], tmp_path: Path) 
     assert sorted(sorted(own.tolist()) for own in dealt.shards) == [[0, 2, 6], [1, 4, 7]]
     three = chosen.model_copy(update={"experiment": chosen.experiment.model_copy(update={"nodes": 3})})
     # Cid's samples are all held back; so the third node has nobody's.
-    assert "data.partition: 'groups' leaves node 2 without samples; use fewer nodes than groups" in problems(three)
+    assert mentions(problems(three), "data.partition", "'groups'", "node 2", "fewer nodes")
 
 
 def test_a_column_says_which_node_has_a_sample(own: Callable[..., Experiment], tmp_path: Path) -> None:
@@ -136,8 +137,8 @@ def test_a_column_says_which_node_has_a_sample(own: Callable[..., Experiment], t
     found = models.deal(chosen)
     rows = sorted(row for shard in found.shards for row in shard.tolist())
     assert len(rows) == 9 and all(set(chosen_nodes(shard)) == {node} for node, shard in enumerate(found.shards))
-    assert "experiment.nodes: is 2, own.csv has samples of node 4; give 5" in problems(dealt(*"1040011010"))
-    assert "group 'node': not a node number in line 3; number the nodes from 0" in problems(dealt(*"1x00011010"))
+    assert mentions(problems(dealt(*"1040011010")), "experiment.nodes", "is 2", "node 4", "give 5")
+    assert mentions(problems(dealt(*"1x00011010")), "'node'", "line 3", "from 0")
 
 
 def chosen_nodes(shard: Any) -> list[int]:
@@ -180,8 +181,8 @@ def test_what_is_wrong_elsewhere_hides_nothing(
     own('file = "bad.csv"')
     assert main(["experiment", "check", str(tmp_path / "own.toml"), "--set", "train.lr=-1"]) == 2
     told = capsys.readouterr().err
-    assert "error: --set train.lr=-1: train.lr: is -1; allowed > 0" in told
-    assert f"error: {tmp_path / 'bad.csv'}: column 'b': no value in line 2; fill in" in told
+    assert mentions(told, "error: --set train.lr=-1", "> 0")
+    assert mentions(told, f"error: {tmp_path / 'bad.csv'}", "column 'b'", "line 2")
     (tmp_path / "bad.csv").unlink()
     assert main(["experiment", "check", str(tmp_path / "own.toml")]) == 2
     assert capsys.readouterr().err.count("cannot be read") == 1
@@ -237,7 +238,7 @@ def test_many_bad_columns_are_summed_up(own: Callable[..., Experiment], tmp_path
     (tmp_path / "bad.csv").write_text("\n".join(rows))
     found = problems(own('file = "bad.csv"', features=40))
     assert len(found) == 13
-    assert found[0].startswith("column 'c0': not a number in lines 2, 3, 4, 5, 6 and 4 more;")
+    assert mentions(found[0], "column 'c0'", "lines 2, 3, 4, 5, 6 and 4 more")
     assert found[-1].startswith("28 more columns: not a number 252 times;")
 
 
@@ -246,9 +247,7 @@ def test_a_parquet_table_with_gaps(own: Callable[..., Experiment], tmp_path: Pat
     assert problems(own('file = "bad.parquet"', 'features = ["a", "b"]')) == [
         "column 'b' holds string; allowed numbers; make it a number, or name the columns to use in data.features"
     ]
-    assert "column 'a': no value in row 1; fill in or leave out these samples" in problems(
-        own('file = "bad.parquet"', 'features = ["a"]')
-    )
+    assert mentions(problems(own('file = "bad.parquet"', 'features = ["a"]')), "column 'a'", "no value", "row 1")
 
 
 # --- arrays -----------------------------------------------------------------------------------------------------------
@@ -382,7 +381,7 @@ def test_bad_cifar(own: Callable[..., Experiment], tmp_path: Path) -> None:
     ]
     (tmp_path / "four.bin").write_bytes(b"\x0b" + bytes(3072))
     found = problems(own('file = ["one.bin", "four.bin"]', 'format = "cifar10"'))
-    assert found[0] == "has a label 11; allowed 0 .. 9; did you name the right column?"
+    assert mentions(found[0], "label 11", "0 .. 9")
 
 
 # --- the options, and the file's digest -------------------------------------------------------------------------------

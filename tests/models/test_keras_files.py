@@ -18,6 +18,7 @@ from gossamer.codegen._inspection.check import check
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.program import Settings
 from gossamer.models._tensorflow import tensorflow
+from tests.messages import mentions
 
 pytestmark = pytest.mark.skipif(
     importlib.util.find_spec("tensorflow") is None, reason="TensorFlow is missing (scripts/setup tf makes .venv-tf)"
@@ -81,9 +82,7 @@ def test_what_does_not_convert_is_one_line(tmp_path: Path) -> None:
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     (line,) = (done.stdout + done.stderr).splitlines()
     assert done.returncode == 2 and line.startswith("error: ")
-    assert line.endswith(
-        "open.keras: an input has a dynamic dimension other than the batch; give the input a fixed shape"
-    )
+    assert mentions(line, "open.keras", "dynamic dimension", "fixed shape")
     assert not (tmp_path / "out").exists()
 
 

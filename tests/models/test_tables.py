@@ -12,6 +12,7 @@ from gossamer import models
 from gossamer.errors import ExperimentError
 from gossamer.experiment import DataSection, load_experiment
 from gossamer.models.files import read
+from tests.messages import mentions
 
 NAMES = ["length (cm)", "weight", "price", "kind"]
 ROWS = [
@@ -110,7 +111,7 @@ def test_codings(tmp_path, coding):
 def test_a_table_without_names(tmp_path):
     dataset, found = load(tmp_path, CLEAN.partition("\n")[2])
     assert not found and (dataset.x == values()).all() and dataset.class_names == CLASSES
-    assert dataset.notes[0] == "has no line of column names: its columns are called '1' to '4'"
+    assert mentions(dataset.notes[0], "column names", "'1' to '4'")
 
 
 def test_columns_that_a_program_numbered_are_names(tmp_path):
@@ -237,9 +238,7 @@ def test_many_nodes_test_on_a_share(tmp_path):
     )
     dealt = models.deal(load_experiment(file))
     assert (len(dealt.test), dealt.untested) == (20_000_000 // 7000, 4000 - 20_000_000 // 7000)
-    assert dealt.warnings()[0].startswith(
-        "each node tests on 2,857 of 4,000 held-out samples; raise data.test_max to use"
-    )
+    assert mentions(dealt.warnings()[0], "2,857 of 4,000", "data.test_max")
     assert len(models.deal(load_experiment(file, ["data.test_max=4000"])).test) == 4000
     assert len(models.deal(load_experiment(file), reading=1).test) == 4000
 

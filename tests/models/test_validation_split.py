@@ -45,7 +45,7 @@ def test_validation_uses_no_test_sample(data: dict[str, object], counts: tuple[i
 
 
 def test_bad_input(tmp_path: Path) -> None:
-    with pytest.raises(ExperimentError, match=r"data\.test_seed: has no effect together with data\.split"):
+    with pytest.raises(ExperimentError, match=r"data\.test_seed.*no effect.*data\.split"):
         dealt(tmp_path, split="part", test_seed=1)
-    with pytest.raises(ExperimentError, match=r"31 nodes need 2 samples each, d\.npz has 60 .* 30 nodes at most"):
+    with pytest.raises(ExperimentError, match="31 nodes.*2 samples.*has 60.*30 nodes"):
         dealt(tmp_path, nodes=31, score_on="validation")

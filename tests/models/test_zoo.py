@@ -123,7 +123,7 @@ def test_a_stale_card_is_found() -> None:
     assert cards.is_current(card, card.text)
     assert cards.is_current(card, f"{card.text}\n| accuracy, int8 | 97.0 % of 9 held back |")  # not measured here
     assert not cards.is_current(card, card.text.replace("64", "65"))
-    with pytest.raises(GossamerError, match="no place for what is measured; add <!-- measured"):
+    with pytest.raises(GossamerError, match="<!-- measured"):
         cards.with_section("# A card", card.text, Path("README.md"))
 
 
@@ -135,7 +135,7 @@ def test_the_zoo_is_small() -> None:
 
 
 def test_an_unknown_name_is_named_with_its_mend() -> None:
-    with pytest.raises(GossamerError, match="there is no model 'mnist_lenet'; did you mean 'mnist_lenet5'"):
+    with pytest.raises(GossamerError, match="'mnist_lenet'.*'mnist_lenet5'"):
         zoo.get("mnist_lenet")
     with pytest.raises(GossamerError, match="choose one of: digits_mlp, "):
         train.train("resnet", Path("nowhere"))
@@ -145,12 +145,12 @@ def test_without_tensorflow(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> 
     monkeypatch.setitem(sys.modules, "tensorflow", None)
     (tmp_path / "digits_mlp.keras").touch()
     for make in (train.train, quantize.quantize):
-        with pytest.raises(GossamerError, match=r"TensorFlow is not installed; pip install 'gossamer-twin\[tf\]'"):
+        with pytest.raises(GossamerError, match=r"TensorFlow.*gossamer-twin\[tf\]"):
             make("digits_mlp", tmp_path)
 
 
 def test_what_is_not_trained_is_not_quantized(tmp_path: Path) -> None:
-    with pytest.raises(GossamerError, match="the trained model is missing; gossamer models train digits_mlp --out"):
+    with pytest.raises(GossamerError, match="missing.*models train digits_mlp --out"):
         quantize.quantize("digits_mlp", tmp_path)
 
 

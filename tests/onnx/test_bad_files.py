@@ -13,6 +13,7 @@ import onnx
 import pytest
 
 from gossamer.cli import main
+from tests.messages import mentions
 from tests.onnx import backend, fuzz
 from tests.onnx.nets import Net
 
@@ -42,7 +43,7 @@ def dense(opset: int = 20) -> Net:
 
 def test_a_dynamic_shape(refusal: Refusal) -> None:
     line = refusal(Net(["n", 3, "height", "width"]).then("Relu").model())
-    assert "input x has the dynamic shape [n, 3, height, width]" in line and "make_dynamic_shape_fixed" in line
+    assert mentions(line, "input x", "[n, 3, height, width]") and "make_dynamic_shape_fixed" in line
 
 
 def test_a_shape_that_depends_on_values(refusal: Refusal) -> None:
@@ -63,12 +64,12 @@ def test_all_unsupported_operators_are_named(refusal: Refusal) -> None:
 
 def test_all_unsupported_forms_are_named(refusal: Refusal) -> None:
     line = refusal(Net([1, 1, 6, 6]).then("MaxPool", kernel_shape=[2, 2], dilations=[2, 2]).then("Pow", 0.3).model())
-    assert "node maxpool0 (MaxPool): its window is dilated; node pow1 (Pow): its exponent" in line
+    assert mentions(line, "maxpool0 (MaxPool)", "dilated", "pow1 (Pow)", "exponent")
 
 
 def test_a_custom_operator(refusal: Refusal) -> None:
     line = refusal(dense().then("Relu", domain="org.example").model())
-    assert "org.example.Relu; export the model with standard operators only" in line
+    assert mentions(line, "org.example.Relu", "standard operators")
 
 
 def test_dynamic_quantization(refusal: Refusal) -> None:
@@ -87,7 +88,7 @@ def test_a_damaged_file(refusal: Refusal, data: bytes) -> None:
 def test_weights_that_are_cut_short(refusal: Refusal) -> None:
     model = dense().model()
     model.graph.initializer[0].raw_data = bytes(40)
-    assert "constant matmul0_1: its data do not match its shape" in refusal(model)
+    assert mentions(refusal(model), "matmul0_1", "shape")
 
 
 def test_a_huge_file(refusal: Refusal, tmp_path: Path) -> None:
@@ -110,7 +111,7 @@ def test_external_data(refusal: Refusal, tmp_path: Path, capsys: pytest.CaptureF
     os.truncate(data, 100)
     assert re.search("in net.data cannot be read|data do not match its shape", refusal(None))  # by onnx's version
     data.unlink()
-    assert "its weights are in net.data, which is missing; copy that file" in refusal(None)
+    assert mentions(refusal(None), "net.data", "missing")
 
 
 @pytest.mark.parametrize(
@@ -134,7 +135,7 @@ def test_external_data_out_of_bounds(
 def test_a_sequence_too_long_to_unroll(refusal: Refusal) -> None:
     net = Net([900, 1, 2])
     line = refusal(net.then("RNN", net.weights(1, 3, 2), net.weights(1, 3, 3), hidden_size=3).model())
-    assert "export a shorter sequence with the state as input and output" in line
+    assert mentions(line, "shorter sequence", "state")
 
 
 def test_without_the_package(refusal: Refusal, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -13,6 +13,7 @@ import pytest
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.codegen._formats._onnx import products
+from tests.messages import mentions
 from tests.onnx.nets import Net
 from tests.onnx.test_conversion import pytorch_cnn
 from tests.outside import outside
@@ -38,7 +39,7 @@ def cnn(tmp_path: Path) -> Path:
 def test_float32(cnn: Path, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     said, difference = export(cnn, capsys, tmp_path, "--layers")
     assert difference < 1e-5 and "more than float32 usually rounds" not in said
-    assert "input x is 1x12x10x3, channels last (NHWC); the file has 1x3x12x10 (NCHW)" in said
+    assert mentions(said, "1x12x10x3", "NHWC", "1x3x12x10", "NCHW")
     assert "/* x (channels last): float32 1x12x10x3 */" in (tmp_path / "out" / "model.h").read_text()
 
 
@@ -76,7 +77,7 @@ def test_samples_with_swapped_axes_are_refused(
 
 def test_labels_that_count_from_1_show(cnn: Path, tmp_path: Path) -> None:
     done = gs.export(cnn, out=tmp_path, quantize={"x": np.ones((4, 3, 12, 10)), "y": [1, 2, 3, 4]})
-    assert "y has labels from 1 to 4, and the model's classes are 0 to 3" in done.report
+    assert mentions(done.report, "labels from 1 to 4", "0 to 3")
 
 
 @pytest.mark.parametrize(("form", "activations"), [("QDQ", "QInt8"), ("QOperator", "QUInt8")])

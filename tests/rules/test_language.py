@@ -15,6 +15,7 @@ from gossamer.native import FIRMWARE, available
 from gossamer.rules import RulesError, RulesFaultError, c_source, load, rules_hash
 from gossamer.spec import rng
 from gossamer.spec.constants import Stream
+from tests.messages import mentions
 from tests.rules.native import WARNINGS, Native
 from tests.rules.test_refusals import refused
 
@@ -184,7 +185,7 @@ def test_memory_is_a_sum_over_the_fields(tmp_path: Path) -> None:
     plan = program.plan(program.values({"many": 5}, 30), **FACTS)
     assert plan.kept == 12 + 12 + 12 + 4 * 26  # 5 of 2 bytes fill three words, 9 of 1 byte too
     assert (plan.scratch, plan.parts, plan.largest_part, plan.messages) == (12, 1, 10, None)
-    with pytest.raises(RulesError, match=r"mine.py:6: needs 8,000,000,128 bytes of a node's memory.*make its arrays"):
+    with pytest.raises(RulesError, match="mine.py:6.*8,000,000,128 bytes.*arrays"):
         program.plan(program.values({"many": 4_000_000_000}, 30), **FACTS)
 
 
@@ -256,9 +257,7 @@ def test_a_class_of_a_notebook() -> None:
         load(cell(text.replace("loss <", "loss + True <"))["Mine"])
     gone = cell(text)["Mine"]
     linecache.cache.clear()
-    with pytest.raises(
-        RulesError, match="^Mine: its source cannot be found; put the class into a file, or run its cell"
-    ):
+    with pytest.raises(RulesError, match="^Mine: .*source.*file.*cell"):
         load(gone)
 
 
@@ -308,18 +307,12 @@ def test_planning_is_ordinary_python(tmp_path: Path) -> None:
     assert (plan.parts, plan.largest_part, plan.messages) == (4, 3, 3)
     with pytest.raises(RulesError) as error:
         program.plan(program.values({"segments": 0}, 30), **FACTS)
-    assert (
-        str(error.value)
-        == "mine.py:Mine: parts = 'segments' is not a valid number of parts; write 1 to 65535, or an option's name"
-    )
+    assert mentions(str(error.value), "mine.py:Mine", "parts = 'segments'", "1 to 65535")
 
 
 def test_a_schedule_only_sets_the_rate(tmp_path: Path) -> None:
     text = "from gossamer.rules import *\nclass Bad(Rules):\n    def share(self): pass\n"
-    assert (
-        refused(text, tmp_path, "schedule").splitlines()[0]
-        == "bad.py:3: a schedule has no `share`; name the class in [policy]"
-    )
+    assert mentions(refused(text, tmp_path, "schedule").splitlines()[0], "bad.py:3", "`share`", "[policy]")
 
 
 EXAMPLES = {

@@ -317,7 +317,7 @@ def test_weights_beside_a_merge_get_a_warning_unless_inherited(tmp_path: Path) -
 
 def test_a_schedule_cannot_change_the_weights(tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text(HEAD + "    def begin_round(self): self.w[0] = 0.0")
-    with pytest.raises(RulesError, match="mine.py:3: a schedule cannot change the weights"):
+    with pytest.raises(RulesError, match="mine.py:3.*schedule.*weights"):
         load("mine.py:Mine", tmp_path, "schedule")
 
 

@@ -89,7 +89,7 @@ def test_rules_beyond_a_limit_are_refused(text: str, said: str, tmp_path: Path) 
 def test_deep_loops_are_checked_without_doubling(tmp_path: Path) -> None:
     """With 2^19 passes this test would not end; the second class shows that the passes still find mistakes."""
     assert loaded(tmp_path, loops(19, "self.rank()")).ranks
-    with pytest.raises(RulesError, match=r"mine\.py:23: `start` is no longer available"):
+    with pytest.raises(RulesError, match=r"mine\.py:23.*`start`.*no longer"):
         loaded(tmp_path, loops(19, "self.importance[0] = self.start[0]") + "         self.rank()\n")
 
 

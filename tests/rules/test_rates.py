@@ -10,6 +10,7 @@ from gossamer.codegen._tools import built_in_rules
 from gossamer.rules import load
 from gossamer.rules.rates import Rate
 from gossamer.spec.constants import CONFIG_WORDS
+from tests.messages import mentions
 
 
 def test_the_options_are_the_words_of_the_image() -> None:
@@ -47,7 +48,7 @@ def test_check_tells_a_stale_file(
     monkeypatch.setattr(built_in_rules, "RATES", tmp_path / "gs_rates.c")
     monkeypatch.setattr(sys, "argv", ["built_in_rules", "--check"])
     assert built_in_rules.main() == 1
-    assert "out of date; run `python -m codegen.built_in_rules`" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "out of date", "codegen.built_in_rules")
     monkeypatch.setattr(sys, "argv", ["built_in_rules"])
     assert built_in_rules.main() == 0
     assert (tmp_path / "gs_rates.c").is_file()

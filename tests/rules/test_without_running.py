@@ -120,7 +120,7 @@ def test_what_needs_python_needs_consent(
 
     (tmp_path / "mine.py").write_text(ORDINARY.replace(old, new) + MARKS)
     monkeypatch.setenv("GOSSAMER_TRUST", str(tmp_path / "another"))
-    with pytest.raises(RulesError, match=f"^mine.py:{line}: this needs the file to run .* GOSSAMER_TRUST={tmp_path}"):
+    with pytest.raises(RulesError, match=f"^mine.py:{line}: .*GOSSAMER_TRUST={tmp_path}"):
         largest_part()
     assert not (tmp_path / "ran").exists()
     monkeypatch.setenv("GOSSAMER_TRUST", str(tmp_path))

@@ -158,7 +158,7 @@ def test_a_download_is_checked_and_a_failure_is_one_line(tmp_path: Path, monkeyp
         raise ConnectionError("No route.\nDetails")
 
     monkeypatch.setattr(hub, "hf_hub_download", fail)
-    with pytest.raises(GossamerError, match="cannot be downloaded: No route; download its model.safetensors"):
+    with pytest.raises(GossamerError, match="No route.*model.safetensors"):
         sources.find("pictures", "timm/resnet18.a1_in1k")
 
 

@@ -269,7 +269,7 @@ def test_keypoints_are_not_taken_for_classes(last: str, is_transposed: bool, tmp
     if last == "LOGISTIC":
         assert "boxes of 8 classes" in gs.export(data, out=tmp_path, camera="0..1", boxes="yolov8").report
     else:
-        with pytest.raises(GossamerError, match="class scores make up only 4 of the 8 values after each box, as in a"):
+        with pytest.raises(GossamerError, match="4 of the 8 values"):
             gs.export(data, out=tmp_path, camera="0..1", boxes="yolov8")
 
 

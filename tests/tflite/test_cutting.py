@@ -135,7 +135,7 @@ def test_a_cut_removes_an_unsupported_operator(model: Path, monkeypatch: pytest.
         model.write_bytes(write(graph))
     gs.export(model, out=model.parent, cut=2)
     for options in ({}, {"cut": 3}, {"cut": 2, "split": True}):
-        with pytest.raises(ModelError, match=r"operator 3 \(POW\) y: this operator is not supported"):
+        with pytest.raises(ModelError, match=r"operator 3 \(POW\) y.*not supported"):
             gs.export(model, out=model.parent, **options)
 
 

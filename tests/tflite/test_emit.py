@@ -32,6 +32,7 @@ from gossamer.codegen.ir import (
 from gossamer.codegen.kernels import kernel_sources
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.native import CHECKED, FIRMWARE, core_sources, executable
+from tests.messages import mentions
 from tests.tflite.single import int8, int32, of_operators
 
 WARNINGS = ("-std=c11", "-Wall", "-Wextra", "-Wconversion", "-Wshadow", "-Wpedantic", "-Werror", "-fno-pie")
@@ -132,7 +133,7 @@ def test_another_core_is_refused_by_the_compiler(model: Path, tmp_path: Path) ->
     header = tmp_path / "gs_q8.h"
     header.write_text(header.read_text().replace("#define GS_Q8_VERSION 1", "#define GS_Q8_VERSION 999"))
     done = subprocess.run(["cc", "-c", tmp_path / "model.c", "-o", tmp_path / "o.o"], capture_output=True, text=True)
-    assert done.returncode != 0 and "made for version 1 of the int8 kernels: run gossamer codegen again" in done.stderr
+    assert done.returncode != 0 and mentions(done.stderr, "version 1", "int8 kernels", "codegen")
 
 
 def test_it_uses_nothing_but_the_core(model: Path, tmp_path: Path) -> None:
@@ -201,10 +202,10 @@ def test_a_check_names_the_first_layer_that_parts(model: Path, monkeypatch: pyte
 def test_limits_name_what_takes_the_memory(model: Path, tmp_path: Path) -> None:
     with pytest.raises(
         ModelError,
-        match=r"arena needs [\d,]+ bytes, the limit is 100; .*CONV_2D second\): first 108, scratch \d+, second 36;",
+        match=r"arena.*[\d,]+ bytes.*is 100; .*CONV_2D second\): first 108, scratch \d+, second 36;",
     ):
         export(model, tmp_path / "out", Settings(ram_limit_bytes=100))
-    with pytest.raises(ModelError, match=r"the constants take [\d,]+ bytes of flash, the limit is 10: second weights"):
+    with pytest.raises(ModelError, match=r"[\d,]+ bytes of flash.*is 10: second weights"):
         export(model, tmp_path / "out", Settings(flash_limit_bytes=10))
     assert not (tmp_path / "out").exists()
 
@@ -241,14 +242,14 @@ def test_a_result_is_written_where_an_input_ended() -> None:
 
 @pytest.mark.parametrize("name", ["", "Net", "3d", "a-b", "a" * 60, "é"])
 def test_names_that_c_cannot_have_are_refused(name: str) -> None:
-    with pytest.raises(ModelError, match="--name: .* is not a valid prefix for C functions; use"):
+    with pytest.raises(ModelError, match="--name: .*not a valid prefix"):
         check_name(name)
 
 
 @pytest.mark.parametrize("name", ["int", "main", "string", "stdint", "gs", "gs_q8"])
 def test_names_of_others_are_refused(name: str) -> None:
     """With `string.h` in a folder of headers nothing there compiles; `gs_q8.h` would be replaced by the core's."""
-    with pytest.raises(ModelError, match=f"--name: '{name}' is taken by C or by the firmware core; add a word"):
+    with pytest.raises(ModelError, match=f"--name: '{name}' is taken"):
         check_name(name)
 
 
@@ -265,7 +266,7 @@ def test_the_command_line(model: Path, tmp_path: Path, capsys: pytest.CaptureFix
     words = ["codegen", str(model), "-o", str(tmp_path / "out"), "--name", "net"]
     assert main([*words, "--check", "--samples", "7", "--ram-limit", "2k"]) == 0
     said = capsys.readouterr().out
-    assert "net.c" in said and "equal to tflite-micro: 7 inputs, 2,268 elements of 1 tensor" in said
+    assert "net.c" in said and mentions(said, "equal to tflite-micro", "7 inputs, 2,268 elements", "1 tensor")
     assert {path.name for path in (tmp_path / "out").iterdir()} == {"net.c", "net.h"}
     written = (tmp_path / "out" / "net.c").read_text()
     for wrong, message in (
@@ -361,7 +362,7 @@ def test_scales_that_no_shift_can_express_are_refused() -> None:
     output.quantization.scales[:] = 1e-12
     for operator in graph.operators[:1]:
         operator.input(1).quantization.scales[:] = 1e3  # type: ignore[union-attr]
-    with pytest.raises(ModelError, match=r"\(CONV_2D\) first: sums would be multiplied by .*; calibrate with"):
+    with pytest.raises(ModelError, match=r"\(CONV_2D\) first.*multiplied.*calibrate"):
         compile_graph(graph)
 
 

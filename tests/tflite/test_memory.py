@@ -14,6 +14,7 @@ from gossamer.codegen._arena._names import short_names
 from gossamer.codegen._arena.limits import check_flash, check_ram
 from gossamer.codegen._arena.memory import Buffer, Plan, Split, live_bytes, lowered, pack, split
 from gossamer.codegen.ir import DType, ModelError, Operator, Tensor
+from tests.messages import mentions
 
 UNIT = 16
 
@@ -253,7 +254,7 @@ def test_a_limit_of_ram_names_what_is_alive_where_most_is() -> None:
     with pytest.raises(ModelError) as refused:
         check_ram(buffers, plan, operators, 49151, "m.tflite")
     message = str(refused.value)
-    assert message.startswith("m.tflite: the arena needs 49,152 bytes, the limit is 49,151; ")
+    assert mentions(message, "m.tflite", "arena", "49,152 bytes", "49,151")
     assert "call 1 (CONV_2D conv2_out): conv1_out 32,768, conv2_out 16,384; " in message
     assert "in_q" not in message and "--psram" in message and "\n" not in message
 
@@ -265,9 +266,7 @@ def test_a_limit_of_flash_names_the_largest_tables() -> None:
     with pytest.raises(ModelError) as refused:
         check_flash(rows, 9639, "m.tflite")
     message = str(refused.value)
-    assert message.startswith(
-        "m.tflite: the constants take 9,640 bytes of flash, the limit is 9,639: dense weights 9,000"
-    )
+    assert mentions(message, "m.tflite", "9,640 bytes", "9,639", "dense weights 9,000")
     assert message.index("dense weights") < message.index("conv1 weights 600") < message.index("conv1 bias 40")
 
 

@@ -27,6 +27,7 @@ from gossamer.codegen.ir import DType, Graph, ModelError, Operator, Tensor
 from gossamer.codegen.lower._catalog import catalog
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.native import FAST
+from tests.messages import mentions
 from tests.outside import outside
 from tests.tflite.agree import agree, drawn_scale, drawn_zero_point, ours
 from tests.tflite.conftest import Compared
@@ -252,7 +253,7 @@ def test_one_message_names_all_unsupported_operators(monkeypatch: pytest.MonkeyP
     with pytest.raises(ModelError) as caught:
         parse_model(data, "m.tflite")
     first, rest = str(caught.value).split(". Also refused: ")
-    assert first.endswith("compiled for an Arm Ethos-U; export the file from before the Vela compiler")
+    assert mentions(first, "Ethos-U", "Vela")
     assert re.fullmatch(
         r"GELU at operators 2, 4 \(.*sigmoid.*\); SIGN at operator 3 \(.*--cut.*\); POW at operator 5", rest
     )

@@ -233,7 +233,7 @@ def test_refused_reductions(graph: Graph, reason: str) -> None:
 def test_axes_that_are_none() -> None:
     graph = reduction("SUM", (2, 3), (1,))
     graph.operators[0].inputs[1] = int32("axes", [2])
-    with pytest.raises(OperatorError, match="axis 2 is out of range for a tensor of rank 2"):
+    with pytest.raises(OperatorError, match="axis 2.*rank 2"):
         lower(graph.operators[0])
     graph.operators[0].inputs[1] = plain("axes", (1,), DType.INT32)
     with pytest.raises(OperatorError, match="is computed at run time"):

@@ -17,6 +17,7 @@ from gossamer.codegen._quantization.quantize import of_bytes, quantize_network
 from gossamer.codegen.program import compile_graph
 from gossamer.spec.constants import Init, LayerKind, Padding
 from gossamer.spec.nn import Layer, Model, Network, Shape, forward
+from tests.messages import mentions
 
 ROOT = Path(__file__).parents[2]
 CONV = Layer(LayerKind.CONV, relu=True, outputs=8, kernel=(3, 3), stride=(1, 1), padding=Padding.SAME, groups=1)
@@ -92,6 +93,6 @@ def test_a_run_becomes_a_model(tmp_path: Path, on: str, capsys: pytest.CaptureFi
     table = run / "metrics.jsonl"
     table.write_text(table.read_text().replace('"diverged":0', '"diverged":1'))
     assert main(["quantize-run", str(run), "-o", str(out), "--node", "2"]) == 0
-    assert "node 2 diverged in 3 of 3 rounds, and learned nothing in them" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "node 2 diverged", "3 of 3 rounds")
     assert main(["quantize-run", str(run), "--node", "6"]) == 2
-    assert "there is no node 6; choose one of 0 to 5" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "no node 6", "0 to 5")

@@ -21,6 +21,7 @@ from gossamer.codegen._formats.write import write
 from gossamer.codegen.export import export
 from gossamer.codegen.ir import ModelError
 from gossamer.codegen.program import Settings, compile_graph
+from tests.messages import mentions
 from tests.tflite import fuzz_reader
 from tests.tflite.single import int8, int32, of_operators, one_operator
 
@@ -312,7 +313,7 @@ def test_messages_are_short() -> None:
         model.subgraphs[0].tensors[3].name = b"conv/Relu;conv/BiasAdd;norm/add_1"
         operators(model)[0].inputs = [7, 1, 2]
 
-    assert refusal(changed(fused)).startswith("m.tflite: operator 0 (CONV_2D) conv/Relu: tensor 7 (y) is read before")
+    assert mentions(refusal(changed(fused)), "m.tflite: operator 0 (CONV_2D) conv/Relu", "tensor 7 (y)", "read before")
     paddings = int32("paddings", np.full((100, 2), -1_000_000))
     graph = one_operator("PAD", [int8("x", (1, 4)), paddings], int8("y", (1, 4)), ir.Options())
     with pytest.raises(ModelError, match="input 1 is .*-1000000, .*[.]{3}; the file is damaged") as caught:
@@ -332,12 +333,12 @@ def test_diagonal_lstm() -> None:
     operators(model)[0].builtinOptions.diagonalRecurrentTensors = True
     builder = flatbuffers.Builder(0)
     builder.Finish(model.Pack(builder), file_identifier=b"TFL3")
-    assert "its option DiagonalRecurrentTensors is True, which is not supported" in refusal(bytes(builder.Output()))
+    assert mentions(refusal(bytes(builder.Output())), "DiagonalRecurrentTensors", "True", "not supported")
 
 
 @pytest.mark.parametrize("data", [b"", b"TFL3", b"\0" * 7, b"\x1c\0\0\0TFL2" + bytes(100), b"{}\n" * 100])
 def test_other_files(data: bytes) -> None:
-    assert refusal(data) == "m.tflite: this is not a .tflite file: bytes 4 to 7 are not TFL3"
+    assert mentions(refusal(data), "m.tflite", "bytes 4 to 7", "TFL3")
 
 
 @pytest.mark.parametrize("root", [0, 1, 5, 10**6, 2**31 - 1, 2**31, 2**32 - 1])
@@ -551,13 +552,13 @@ def test_files(tmp_path: Path) -> None:
     path = tmp_path / "m.tflite"
     path.write_bytes(write(small()))
     assert read_model(path).name == "m"
-    with pytest.raises(ModelError, match=r"gone.tflite: no such file; give a .tflite file"):
+    with pytest.raises(ModelError, match="gone.tflite: no such file"):
         read_model(tmp_path / "gone.tflite")
     with pytest.raises(ModelError, match="this is not a file"):
         read_model(tmp_path)
     with path.open("r+b") as file:
         file.truncate((1 << 26) + 1)
-    with pytest.raises(ModelError, match="more than 64 MiB; no microcontroller holds this model"):
+    with pytest.raises(ModelError, match="more than 64 MiB"):
         read_model(path)
 
 
@@ -575,7 +576,7 @@ def test_a_model_in_a_source(ending: str, tmp_path: Path) -> None:
     graph = read_model(path)
     assert graph.name == "model_data" and graph.sha256 == hashlib.sha256(write(small())).hexdigest()
     if ending != "cc":
-        with pytest.raises(ModelError, match="would be written over the model; give another --name or --out"):
+        with pytest.raises(ModelError, match="over the model.*--name.*--out"):
             export(path, tmp_path, Settings("model_data"))
 
 

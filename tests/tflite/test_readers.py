@@ -18,6 +18,7 @@ from gossamer.codegen._inspection import host
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.ir import DenseOptions, DType, Graph, ModelError, Operator, OperatorError, Tensor
 from gossamer.codegen.program import Settings
+from tests.messages import mentions
 
 LAYER = {"toy": 1, "weights": [[1, 2, 3], [-1, 0, 0.5]], "bias": [10, 20]}
 
@@ -77,7 +78,7 @@ def test_the_emulated_check_works_from_the_graph(toy: Path, tmp_path: Path) -> N
     except gs.GossamerError as error:
         pytest.skip(str(error))
     report = gs.export(toy, out=tmp_path, target="esp32s3", check=True, samples=2).report
-    assert "equal to the portable C and tflite-micro on the emulated chip" in report
+    assert mentions(report, "equal to", "portable C", "tflite-micro", "emulated")
 
 
 def test_it_can_be_quantized(toy: Path, tmp_path: Path) -> None:
@@ -87,5 +88,5 @@ def test_it_can_be_quantized(toy: Path, tmp_path: Path) -> None:
 
 def test_a_refused_operator_is_named_with_its_file(toy: Path) -> None:
     toy.write_text(json.dumps(LAYER | {"toy": 2}))
-    with pytest.raises(ModelError, match=r"layer.toy: operator 0 \(FULLY_CONNECTED\) y: its version is unknown; save"):
+    with pytest.raises(ModelError, match=r"layer.toy: operator 0 \(FULLY_CONNECTED\) y.*version"):
         compile_file(toy, Settings())

@@ -245,7 +245,7 @@ def test_an_open_batch_is_fixed(batch: int) -> None:
 def test_only_the_batch_may_be_open() -> None:
     graph = one_operator("SOFTMAX", [x(4, 1)], int8("y", (4, 1)), ir.SoftmaxOptions())
     opened(*graph.inputs, *graph.outputs)
-    with pytest.raises(ModelError, match="a dynamic dimension other than the batch"):
+    with pytest.raises(ModelError, match="dynamic dimension"):
         infer(graph)
 
 

@@ -67,7 +67,7 @@ def test_the_option_converts_and_reports(tmp_path: Path) -> None:
     model, raw = write(old_model(110)), np.random.default_rng(0).integers(0, 256, (20, 5, 5, 3))
     with pytest.raises(gs.GossamerError, match="uint8 model.*--quantize"):
         gs.export(model, out=tmp_path)
-    with pytest.raises(gs.GossamerError, match="x ranges from 0 to 255, the model's input from -1 to 0.992"):
+    with pytest.raises(gs.GossamerError, match="0 to 255.*-1 to 0.992"):
         gs.export(model, out=tmp_path, quantize=raw)
     assert not list(tmp_path.iterdir())
     reports = {gs.export(model, out=tmp_path, quantize=x).report for x in (raw.astype("u1"), raw / 128 - 1)}

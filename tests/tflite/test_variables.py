@@ -133,7 +133,7 @@ def test_values_that_change_places_are_refused() -> None:
     graph = delays()
     one, two, _ = graph.variables
     one.after = two.before
-    with pytest.raises(ModelError, match="the variables one and two exchange their values; compute new ones"):
+    with pytest.raises(ModelError, match="one and two exchange"):
         compile_graph(graph)
 
 

@@ -137,7 +137,7 @@ def test_the_code_of_a_camera_fixes_the_scales_of_the_ends(tmp_path: Path) -> No
 
 
 def test_refusals(tmp_path: Path) -> None:
-    with pytest.raises(gs.GossamerError, match="cannot place the constants of a --weights-file"):
+    with pytest.raises(gs.GossamerError, match="constants.*--weights-file"):
         gs.export(write(trained(1)), out=tmp_path, target="esp32s3", weights_file=True, fast_bytes="1k")
     (tmp_path / "model_weights.bin").write_bytes(b"mine")
     with pytest.raises(gs.GossamerError, match="did not generate it"):

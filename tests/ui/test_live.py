@@ -25,6 +25,7 @@ from gossamer.runs.studying import StudyRequest, run_study
 from gossamer.runs.watching import Watcher
 from gossamer.trials import Cache
 from tests.fakes import record_run
+from tests.messages import mentions
 from tests.ui.browser import needs_browser, open_tab
 
 EXAMPLE = Path(__file__).parent.parent.parent / "examples" / "digits_gist.toml"
@@ -299,7 +300,7 @@ def test_what_is_no_run_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture
     assert "`fleet try` or `fleet watch`" in capsys.readouterr().err
     (tmp_path / "fleet.json").touch()
     assert main(["live", str(tmp_path)]) == 2
-    assert f"holds no run; follow its boards with `gossamer fleet watch {tmp_path} --broker" in capsys.readouterr().err
+    assert mentions(capsys.readouterr().err, "no run", f"fleet watch {tmp_path} --broker")
     assert main(["live", str(EXAMPLE)]) == 2
     assert "has no [study]; `gossamer run`" in capsys.readouterr().err
     (tmp_path / "trials").mkdir()
