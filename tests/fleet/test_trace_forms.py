@@ -166,16 +166,16 @@ def test_parquet(tmp_path: Path) -> None:
 
 
 REFUSED: dict[str, tuple[str | bytes, ...]] = {
-    "per unit: 16384 for readings in g": (valued(lambda n: f"{n / 16384:.6f}"),),
+    "per unit: 16384 for readings in g": (valued(lambda n: f"{n / 16384:.6f}").replace("ms", "t_ms", 1),),
     "per unit: 1670.7 for readings in m/s2": (phyphox(",", "."),),
     "100% of its readings exceed 16 bits": (table(), IN_G),
-    '100,000 Hz, but .* is 100; .* fleet.traces.time_unit = "s"': (timed("ms", lambda ms: ms / 1000),),
-    "is sampled at 50 Hz, but fleet.front.rate_hz is 100": (timed("ms", lambda ms: 2 * ms),),
+    '100,000 Hz, but .* is 100; .* fleet.traces.time_unit = "s"': (timed("t_ms", lambda ms: ms / 1000),),
+    "is sampled at 50 Hz, but fleet.front.rate_hz is 100": (timed("t_ms", lambda ms: 2 * ms),),
     "'time' goes up by 1 per row": (timed("time", lambda ms: ms // 10),),
-    "have about the time of the one before": (timed("ms", lambda ms: ms // 50 * 50),),
+    "have about the time of the one before": (timed("t_ms", lambda ms: ms // 50 * 50),),
     "time is '01/02/2026 10:00'": (timed("time", lambda ms: "01/02/2026 10:00"),),
     "has no time column": (table(HEAD[1:], lambda row: row[1:]),),
-    r"has 2 channels \(x, y\)": (table(["ms", "x", "y", "GPIO0", "truth"]),),
+    r"has 2 channels \(x, y\)": (table(["t_ms", "x", "y", "GPIO0", "truth"]),),
     r"has 4 channels .*fleet.traces.channels = \[": (table([*HEAD, "temp"], lambda row: [*row, "21"]),),
     "has 2 columns 'truth'": (table([*HEAD, "Truth"], lambda row: [*row, "knock"]),),
     "has no column 'w'": (table(), 'channels=["x", "y", "w"]'),

@@ -42,15 +42,15 @@ def test_channels_are_matched_by_name_and_boards_are_ordered_by_number(tmp_path:
     files = {"1.csv": flat("ms,x,y,z", 1, 2, 3), "10.csv": flat("ms,Z,X,Y", 3, 1, 2)}
     traces, said = read_folder(tmp_path, {**files, "2.csv": flat("ms,acc y,acc z,acc x", 2, 3, 1)})
     assert [(trace.name, trace.readings[0].tolist()) for trace in traces] == [(n, [1, 2, 3]) for n in ("1", "2", "10")]
-    assert said == ""
+    assert "2.csv and 1 more: its channels are in another order" in said
     assert "a, b, c, but 1.csv has x, y, z" in read_folder(tmp_path, {"2.csv": flat("ms,a,b,c", 1, 2, 3)})[1]
     with pytest.raises(RunError, match="has the channels z, b, c, but"):
-        read_folder(tmp_path, {"2.csv": flat("ms,z,b,c", 1, 2, 3)})
+        read_folder(tmp_path, {"2.csv": flat("time_ms,z,b,c", 1, 2, 3)})
 
 
 def test_files_in_different_units_are_refused(tmp_path: Path) -> None:
     with pytest.raises(RunError, match="in m/s2, but 0.csv has it in g"):
-        read_folder(tmp_path, {"0.csv": flat("ms,x (g),y,z", 1, 2, 3), "1.csv": flat("ms,x (m/s^2),y,z", 1, 2, 3)})
+        read_folder(tmp_path, {"0.csv": flat("ms,x (g),y,z", 1, 2, 3), "1.csv": flat("t_ms,x (m/s^2),y,z", 1, 2, 3)})
 
 
 @pytest.mark.parametrize(("z", "warns"), [(9810, True), (1200, False)])
@@ -168,7 +168,7 @@ def test_recordings_by_class_are_taught_or_tested_but_never_both(name: str, tmp_
 )
 def test_folders_that_cannot_be_played(names: list[str], says: str, tmp_path: Path) -> None:
     with pytest.raises(RunError, match=says):
-        read_folder(tmp_path, dict.fromkeys(names, flat("ms,x,y,z", 1, 2, 3)))
+        read_folder(tmp_path, dict.fromkeys(names, flat("time_ms,x,y,z", 1, 2, 3)))
 
 
 def test_try_explains_its_dashes(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:

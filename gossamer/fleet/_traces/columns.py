@@ -225,9 +225,7 @@ def _matched(channels: list[Column], reference: Reference, findings: Findings) -
         for wanted in reference.channels
     ]
     if all(len(match) == 1 for match in matches) and len({match[0] for match in matches}) == len(channels):
-        if (matched := [match[0] for match in matches]) != channels:
-            findings.note(f"its channels are in another order than in {reference.file}: matched by name")
-        return matched
+        return [match[0] for match in matches]
     what = f"has the channels {_listed(channels)}, but {reference.file} has {_listed(reference.channels)}"
     fix = "give them the same names in all files"
     if any(match and column not in match for column, match in zip(channels, matches, strict=True)):

@@ -89,6 +89,9 @@ def read_recording(path: Path, wanted: Wanted, reference: Reference | None = Non
         names = ", ".join(repr(column.name) for column in plain.channels)
         what = f"is read as a plain table with the channels {names}, in this order"
         found.notes.insert(0, f"{what}, because the usual reading fails ({error.what})")
+    places = [column.place for column in found.layout.channels]
+    if reference and wanted.is_lenient and places != sorted(places):
+        found.notes.append(f"its channels are in another order than in {reference.file}: matched by name")
     return replace(found, notes=[note for note in found.notes if not (is_own and note.startswith("line 1 above"))])
 
 

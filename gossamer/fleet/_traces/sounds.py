@@ -32,7 +32,8 @@ def read_sound_trace(fleet: Fleet, path: Path) -> tuple[Trace, list[str]]:
     audio = read_audio(Entry(path), front.rate_hz, front.channels)
     notes, duration_s = [*audio.changes, *audio.faults], len(audio.samples) / front.rate_hz
     tracks = [path.with_name(name + ending) for ending in (TRUTH, TOLD)]
-    true, told = (read_track(Entry(track), duration_s, notes) if track.exists() else [] for track in tracks)
+    classes = fleet.own.classes
+    true, told = (read_track(Entry(track), duration_s, notes, classes) if track.exists() else [] for track in tracks)
     row_ms = math.lcm(_ROW_MS, 1000 // math.gcd(1000, front.rate_hz))  # whole samples, in whole milliseconds
     block = front.rate_hz * row_ms // 1000
     if not (count := len(audio.samples) // block):

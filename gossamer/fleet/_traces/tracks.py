@@ -64,7 +64,7 @@ def _parse(line: str, where: str, classes: Sequence[str]) -> Span:
 
 
 def _name(text: str, classes: Sequence[str]) -> str:
-    """Return the name that a label's text stands for: the first reading of it that is a class, or else the likeliest."""
+    """Return the first reading of a label's text that is a class, or else the likeliest one."""
     bare = text.strip()
     readings = [bare, text, bare.strip('"').strip()]
     if len(bare) > 1 and bare[0] == bare[-1] == '"':
