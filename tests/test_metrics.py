@@ -21,7 +21,6 @@ from gossamer.experiment import dump
 from gossamer.runs import driving
 from gossamer.twin_sim import open_place
 from tests.messages import mentions
-from tests.pages import read_section
 
 ALL = ["consensus_distance", "mean_model", "macro_f1", "local_test"]
 BASE: dict[str, Any] = {
@@ -273,16 +272,10 @@ def test_free_nodes_are_measured_as_each_ends_the_round() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    ("page", "heading"),
-    [
-        ("experiments/studies.md", "Metrics of your own"),
-        ("experiments/faults.md", "Graphs, starting weights and a central baseline"),
-    ],
-)
-def test_the_examples_of_the_pages_run(page: str, heading: str, capsys: pytest.CaptureFixture[str]) -> None:
+@pytest.mark.parametrize("page", ["studies.md", "faults.md"])
+def test_the_examples_of_the_pages_run(page: str, capsys: pytest.CaptureFixture[str]) -> None:
     pytest.importorskip("networkx")
-    text = read_section(page, heading)
+    text = (Path(__file__).parents[1] / "docs" / "experiments" / page).read_text("utf-8")
     programs, names = re.findall(r"^```python\n(.*?)^```", text, re.MULTILINE | re.DOTALL), {}
     for program in programs:
         exec(program, names)
