@@ -5,7 +5,7 @@
 
 #include "gs_node_internal.h"
 
-/* What distinguishes the policies. Add a row in gs_policy.c to add one; see docs/experiments/rules.md. */
+/* What distinguishes the policies. Add a row in gs_policy.c to add one; see docs/contributing/extending.md. */
 typedef struct {
     /* Make and send this round's messages; called with at least one peer. NULL: nothing is sent. */
     void (*share)(gs_node_t *node);

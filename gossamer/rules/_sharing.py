@@ -1,7 +1,7 @@
 """Carry out the policies of SPEC.md 6 for many nodes at once; their rules are in `gossamer.rules.policies`.
 
 A policy is one class: `offer` cuts the nodes' parameters into parts, `send` lists the copies, `own_weight` and
-`message_weight` say how a receiver mixes. To add one, see docs/experiments/rules.md.
+`message_weight` say how a receiver mixes. To add one, see docs/contributing/extending.md.
 """
 
 from __future__ import annotations
