@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import codecs
+import json
 import os
 import subprocess
 import sys
@@ -69,10 +70,39 @@ def test_the_result_has_the_sizes() -> None:
 
 
 def test_a_run_is_quantized(run: gs.Run) -> None:
-    assert main(["quantize-run", str(run.folder), "--node", "3", "-o", "command"]) == 0
+    assert main(["quantize-run", str(run.folder), "--node", "3", "-o", "older"]) == 0
+    assert main(["codegen", str(run.folder), "--node", "3", "-o", "command"]) == 0
     gs.export(run, node=3, out="object")
     gs.export(run.folder, out="first")
-    assert contents("object") == contents("command") != contents("first")
+    assert contents("object") == contents("command") == contents("older") != contents("first")
+
+
+@pytest.mark.parametrize(
+    ("source", "words", "named"),
+    [
+        (MODEL, "--node 0", "--node"),
+        (MODEL, "--input float32", "--input"),
+        (MODEL, "--cores 3", "--cores"),
+        (MODEL, "data.npz", "data.npz"),
+        (TREES, "--ram-limit 4k", "--ram-limit"),
+        (TREES, "--cut list", "--cut"),
+        (EXPERIMENT, "--check", "--check"),
+        (SAMPLES, "--with-core", "--with-core"),
+        (SAMPLES, "--set train.lr=1", "--set"),
+    ],
+)
+def test_the_command_names_the_option_that_it_refuses(
+    source: Path, words: str, named: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main(["codegen", str(source), *words.split()]) == 2
+    assert capsys.readouterr().err.startswith(f"error: {named}: ") and not contents()
+
+
+def test_json_reports_any_export(run: gs.Run, capsys: pytest.CaptureFixture[str]) -> None:
+    for source, out in (run.folder, "run"), (TREES, "trees"):
+        assert main(["codegen", str(source), "--json", "-o", out]) == 0
+        found = json.loads(capsys.readouterr().out)
+        assert sorted(found["files"]) == sorted(map(str, Path(out).iterdir())) and found["equal"] is None
 
 
 def test_an_estimator_is_checked_on_an_array() -> None:

@@ -33,6 +33,7 @@ from gossamer.errors import GossamerError
 from gossamer.fleet._fit import _HEAP_BYTES_WITH_WIFI
 from gossamer.fleet.folder import is_fleet_folder
 from gossamer.processors import processors
+from gossamer.runs._engines import check_engine
 from gossamer.runs.cores import Workers, on_cores
 from gossamer.runs.watching import Watcher
 from gossamer.twin_emu._cycles.chip import simulator
@@ -133,12 +134,7 @@ def _check(request: FitRequest) -> Limits:
         raise GossamerError(f"is {request.boards}", "--boards", f"allowed 1 .. {BOARDS_MAX}")
     if request.together and request.boards == 1:
         raise GossamerError("needs several boards to share the model", "--together", "add --boards, such as --boards 4")
-    if request.engine not in ("local", "ray"):
-        raise GossamerError(f"is {request.engine!r}", "--engine", "allowed local or ray")
-    if request.engine == "local" and request.address is not None:
-        raise GossamerError("applies only to a Ray cluster", "--ray-address", "add --engine ray")
-    if request.jobs is not None and (request.engine == "ray" or request.jobs < 1):
-        raise GossamerError("counts the cores of this machine to use", "--jobs", "give 1 or more, without --engine ray")
+    check_engine(request.engine, request.jobs, request.address)
     return limits
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer import __version__, toolchain
-from gossamer.cli._check_board import backup_folder
+from gossamer.cli._check_board import backup_folder, board_at, run_program
 from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.program import Settings, Target
@@ -68,19 +68,12 @@ def _on_board(image: Image, path: str) -> bytes:
     """Flash a program, return what it says, and restore the flash. Raises RunError."""
     from gossamer.hil.check import _as_it_was
     from gossamer.hil.diagnosis import readable
-    from gossamer.hil.flash import FLASH_BAUD, flash_board
-    from gossamer.hil.usb import UsbBench
 
-    with contextlib.closing(UsbBench([path])) as desk:
-        port = next(iter(desk.ports()), None)
-        if port is None:
-            raise RunError("does not exist", path, "list the boards with: gossamer board list")
+    with board_at(path) as (desk, port):
         loaded = esp32s3.write_program(image, image.elf.parent)
         used = [(0, -(-loaded.stat().st_size // _SECTOR_BYTES) * _SECTOR_BYTES)]
         with _as_it_was(port, used, print_board, backup_folder(port, "benched-boards")):
-            flash_board(port, [(0, str(loaded))], FLASH_BAUD, True, print_board)
-            with contextlib.closing(desk.open(port, reset=True)) as stream:
-                said = stream.gather(_LISTEN_S, lambda said: END in said, prompt=b"\n")
+            said = run_program(desk, port, loaded, END, _LISTEN_S)
     if b"bench begins" not in said:
         what = (
             f"the program did not start within {_LISTEN_S:g} s; seen: {readable(said.decode('latin-1')) or 'nothing'}"

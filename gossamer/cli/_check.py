@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from gossamer.cli._printing import print_table
+from gossamer.cli._printing import print_table, warn
 from gossamer.experiment import READING, Experiment, ranges
 from gossamer.experiment._placement import MAPPED_FLASH_BYTES, Placement
 from gossamer.job import Job
@@ -26,7 +25,7 @@ def prepare(
 
     With `must_fit`, nodes that are too large for their `[[boards]]` are refused.
     """
-    job = jobs.prepare(path, overrides, _ignore if quiet else _warn, reading)
+    job = jobs.prepare(path, overrides, _ignore if quiet else warn, reading)
     if must_fit:
         check_profiles(job)
     return job
@@ -101,11 +100,6 @@ def _print_parts(columns: Sequence[Mapping[str, int]]) -> None:
         sizes = [column[name] for column in columns]
         if any(sizes):
             print(f"{' '.join(f'{size_bytes:>9,}' for size_bytes in sizes)}  {name}")
-
-
-def _warn(text: str) -> None:
-    """Print what is allowed but rarely meant."""
-    print(f"warning: {text}", file=sys.stderr)
 
 
 def _ignore(text: str) -> None: ...

@@ -1,4 +1,4 @@
-"""Do `gossamer board list --check`."""
+"""Do `gossamer board list --check`, and run the programs of `board selftest` and `board bench` on a board."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ import contextlib
 import os
 import platform
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
 from gossamer import __version__
 from gossamer.errors import RunError
-from gossamer.hil.bench import Port
+from gossamer.hil.bench import Bench, Port
 from gossamer.hil.check import Findings
 from gossamer.hil.check import check_board as check
 from gossamer.runs.progress import print_board
@@ -25,6 +25,26 @@ def backup_folder(port: Port, purpose: str) -> Path:
     return state / "gossamer" / purpose / "".join(letter if letter.isalnum() else "-" for letter in port.id)
 
 
+@contextlib.contextmanager
+def board_at(path: str) -> Iterator[tuple[Bench, Port]]:
+    """Yield the board at a serial port. Raises RunError if there is none."""
+    from gossamer.hil.usb import UsbBench
+
+    with contextlib.closing(UsbBench([path])) as bench:
+        if (port := next(iter(bench.ports()), None)) is None:
+            raise RunError("does not exist", path, "list the boards with: gossamer board list")
+        yield bench, port
+
+
+def run_program(bench: Bench, port: Port, program: Path, end: bytes, timeout_s: float) -> bytes:
+    """Flash a program, and return what it prints up to `end`. Raises RunError."""
+    from gossamer.hil.flash import FLASH_BAUD, flash_board
+
+    flash_board(port, [(0, str(program))], FLASH_BAUD, True, print_board)
+    with contextlib.closing(bench.open(port, reset=True)) as stream:
+        return stream.gather(timeout_s, lambda said: end in said, prompt=b"\n")  # it answers on the line that prompts
+
+
 def check_board(paths: Sequence[str]) -> bool:
     """Measure the one board that is there, or the one named, and print what was found; return whether all is well."""
     from gossamer.hil.usb import UsbBench
@@ -34,7 +54,7 @@ def check_board(paths: Sequence[str]) -> bool:
         if len(ports) != 1:
             there = ", ".join(map(str, ports)) or "none"
             raise RunError(
-                f"only one board can be checked at a time; found: {there}", "boards", "name its port: --port PATH"
+                f"only one board can be checked at a time; found: {there}", "--check", "name its port: --port PATH"
             )
         found = check(bench, ports[0], print_board, backup_folder(ports[0], "checked-boards"))
     _report(found)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Mapping
 from dataclasses import asdict
 from enum import Enum
@@ -11,10 +10,10 @@ from typing import Any, Final
 
 from gossamer._exporting.common import Listener
 from gossamer._exporting.options import Kind, checked, export_source, kind_of
-from gossamer.cli._printing import note, print_table
+from gossamer.cli._printing import note, print_table, warn
 from gossamer.errors import GossamerError
 
-CONSOLE: Final = Listener(say=print, warn=lambda text: print(f"warning: {text}", file=sys.stderr), note=note)
+CONSOLE: Final = Listener(say=print, warn=warn, note=note)
 
 
 def export(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -10,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.cli._printing import warn
 from gossamer.errors import ExperimentError, GossamerError
 from gossamer.experiment import Experiment, place_problems
 from gossamer.report import holdings_page, write_page
@@ -33,7 +33,7 @@ def show(path: Path, overrides: Sequence[str], out: Path | None) -> None:
     except ExperimentError as error:
         raise place_problems(error, path, overrides) from error
     for text in dealt.warnings():
-        print(f"warning: {text}", file=sys.stderr)
+        warn(text)
     task, sizes = experiment.network.objective, np.array([len(own) for own in dealt.shards])
     counts, names = (
         _objects_held(dealt, task.shape[2]) if task.has_grid else (dealt.counts(), dealt.dataset.class_names)

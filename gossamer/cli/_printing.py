@@ -1,4 +1,4 @@
-"""Print tables and notes for people."""
+"""Print tables, notes and warnings for people."""
 
 from __future__ import annotations
 
@@ -19,3 +19,8 @@ def print_table(
 def note(text: str) -> None:
     """Print a line to standard error, where it disturbs no program that reads the result."""
     print(f"note: {text}", file=sys.stderr)
+
+
+def warn(text: str) -> None:
+    """Print what is allowed but rarely meant."""
+    print(f"warning: {text}", file=sys.stderr)

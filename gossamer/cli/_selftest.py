@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import contextlib
 import tempfile
 from pathlib import Path
 from typing import Final
 
+from gossamer.cli._check_board import board_at, run_program
 from gossamer.errors import RunError
-from gossamer.runs.progress import print_board
 from gossamer.selftest import GROUPS, Verdict, judge
 from gossamer.toolchain import esp32s3
 
@@ -37,19 +36,10 @@ def _emulated(machine: str) -> Verdict:
 def _board(path: str, clock_mhz: int) -> Verdict:
     """Flash the self-test to a board and listen; the board has no node then. Raises RunError."""
     from gossamer.hil.diagnosis import readable
-    from gossamer.hil.flash import FLASH_BAUD, flash_board
-    from gossamer.hil.usb import UsbBench
 
-    bench = UsbBench([path])
-    with contextlib.closing(bench), tempfile.TemporaryDirectory(prefix="gossamer-") as made:
-        port = next(iter(bench.ports()), None)
-        if port is None:
-            raise RunError("does not exist", path, "list the boards with: gossamer board list")
-        loaded = esp32s3.write_program(esp32s3.build_selftest(clock_mhz), Path(made))
-        flash_board(port, [(0, str(loaded))], FLASH_BAUD, True, print_board)
-        with contextlib.closing(bench.open(port, reset=True)) as stream:
-            # The line that it is spoken to on is the one it speaks on.
-            said = stream.gather(_LISTEN_S, lambda said: b"selftest ends" in said, prompt=b"\n")
+    with board_at(path) as (bench, port), tempfile.TemporaryDirectory(prefix="gossamer-") as made:
+        program = esp32s3.write_program(esp32s3.build_selftest(clock_mhz), Path(made))
+        said = run_program(bench, port, program, b"selftest ends", _LISTEN_S)
     text = said.decode("latin-1")
     if "selftest" not in text:
         what = f"its self-test printed nothing within {_LISTEN_S:g} s; seen: {readable(text) or 'nothing'}"

@@ -177,11 +177,9 @@ def study(
     Runs that already have a result are not repeated.
     """
     from gossamer.cli._study import StudyRequest, run_studies
+    from gossamer.runs._engines import check_engine
 
-    if engine is Workers.LOCAL and ray_address is not None:
-        raise typer.BadParameter("--ray-address goes with --engine ray")
-    if engine is Workers.RAY and jobs is not None:
-        raise typer.BadParameter("--jobs is for the cores of this machine; a Ray cluster takes what it has free")
+    check_engine(engine.value, jobs, ray_address)
     request = StudyRequest(study, out, cache, jobs, engine.value, ray_address, track, live)
     if not run_studies(request, more or (), json_):
         raise typer.Exit(PARTED_EXIT)
