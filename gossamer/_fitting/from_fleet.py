@@ -16,9 +16,9 @@ from gossamer._fitting.space import Architecture
 from gossamer._fitting.windows import Labels, Windows
 from gossamer.errors import GossamerError
 from gossamer.experiment import Fleet, FleetSection
-from gossamer.experiment._fleet import _FleetLoader
+from gossamer.experiment._fleet import FleetLoader
 from gossamer.experiment._load import Tables
-from gossamer.fleet._recordings import Recordings, _Reader, measure_scaling
+from gossamer.fleet._recordings import Recordings, TraceReader, measure_scaling
 from gossamer.fleet._traces.folders import is_held_out
 from gossamer.fleet._weights_file import Given
 from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
@@ -35,7 +35,7 @@ _LABELLED_MAX, _UNLABELLED_MAX = 20_000, 2_000
 _MEDIA_SHARE: Final = 4  # of those numbers, as sound and pictures cost far more per window
 
 
-class _Loader(_FleetLoader):
+class _Loader(FleetLoader):
     """Read a fleet file without its models, which may be missing, or be the ones that are about to be written."""
 
     input: Any = None
@@ -112,7 +112,7 @@ def fleet_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wa
 
 def _read(fleet: Fleet, folder: Path, watcher: Watcher) -> tuple[dict[Path, Trace], dict[Path, int]]:
     """Return the traces, and the class of each if they are recordings by class."""
-    reader = _Reader(fleet)
+    reader = TraceReader(fleet)
     listing = reader.listing(folder)
     traces = reader.read(listing.files)
     reader.warn(watcher.say)

@@ -16,7 +16,7 @@ import numpy as np
 from gossamer._fitting.from_data import data_problem
 from gossamer._fitting.problem import Problem
 from gossamer.errors import GossamerError, RunError
-from gossamer.fleet._importing.finding import _TESTING
+from gossamer.fleet._importing.finding import TEST_FOLDERS
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.folders import in_order
 from gossamer.fleet._traces.pictures import INDEX, PICTURES, Shape, read_picture
@@ -68,9 +68,9 @@ def picture_problem(folder: Path, overrides: Sequence[str], seed: int, watcher: 
 def _list(folder: Path) -> list[tuple[Path, str, str]]:
     """Return each picture with its part, "train" or "test", and its class."""
     inner = _folders(folder)
-    parts = inner if {one.name.lower() for one in inner} <= _TRAINING | _TESTING else [folder]
+    parts = inner if {one.name.lower() for one in inner} <= _TRAINING | TEST_FOLDERS else [folder]
     return [
-        (path, "test" if part != folder and part.name.lower() in _TESTING else "train", own.name)
+        (path, "test" if part != folder and part.name.lower() in TEST_FOLDERS else "train", own.name)
         for part in parts
         for own in _folders(part)
         for path in in_order(own.iterdir())

@@ -11,7 +11,8 @@ import numpy as np
 from gossamer._fitting.limits import Size
 from gossamer._fitting.result import Found
 from gossamer._fitting.search import Candidate
-from gossamer.report import _chart, document, percent, size
+from gossamer.report import document, percent, size
+from gossamer.report._chart import framed_plot, log_axes
 from gossamer.report._markup import card, grid, heading
 from gossamer.words import counted
 
@@ -87,10 +88,7 @@ def _front(found: Found, name: str, cost_of: Callable[[Size], float | None], sho
     if not dots:
         return ""
     costs, accuracies = (np.array([dot[at] for dot in dots], np.float64) for at in (0, 1))
-    first, last = costs.min() / 1.1, costs.max() * 1.1
-    marks = tuple(float(f"{mark:.2g}") for mark in np.geomspace(first, last, 6)[1:-1])
-    x = _chart.Axis(first, last, _chart._LEFT, _chart._WIDTH - _chart._RIGHT, marks, np.log)
-    y = _chart._y_axis(min(accuracies.min(), 0.99), accuracies.max(), log=False)
+    x, y = log_axes(costs.min() / 1.1, costs.max() * 1.1, min(accuracies.min(), 0.99), accuracies.max())
     order = np.argsort(costs, kind="stable")
     steps = np.column_stack([x(costs[order]), y(np.maximum.accumulate(accuracies[order]))]).repeat(2, axis=0)
     steps[:-1, 0] = steps[1:, 0]
@@ -101,5 +99,4 @@ def _front(found: Found, name: str, cost_of: Callable[[Size], float | None], sho
         for cost, accuracy, architecture, style in dots
     )
     title = f"Accuracy against {name}"
-    frame = f'viewBox="0 0 {_chart._WIDTH} {_chart._HEIGHT}" role="img" aria-label="{title}"'
-    return card(title, _KEY, f"<svg {frame}>{_chart._grid(x, y, percent, name, show)}{front}{circles}</svg>")
+    return card(title, _KEY, framed_plot(title, x, y, name, show, front + circles))

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import Fleet
-from gossamer.fleet._front import _runnable
+from gossamer.fleet._front import runnable_front
 from gossamer.fleet._traces.lessons import SAID_MS
 from gossamer.fleet._traces.rows import NOBODY, is_gap
 from gossamer.fleet.trace import Trace
@@ -60,7 +60,7 @@ class Windows:
 
     def _read(self, which: I64, part: int) -> tuple[F32, F32]:
         front = self._own.front
-        definition, starts = _runnable(front), self.starts[which] + part * front.step
+        definition, starts = runnable_front(front), self.starts[which] + part * front.step
         found = [(np.zeros((0, front.features), np.float32), np.zeros(0, np.float32))]
         batch = max(1, _BATCH_READINGS // (front.window * front.channels))
         for at in range(0, len(starts), batch):

@@ -32,7 +32,7 @@ from gossamer.experiment._fleet_traces import TracesSection
 from gossamer.experiment._fleet_weights import SOURCES, layers_of
 from gossamer.experiment._free_checks import FREE_POLICIES
 from gossamer.experiment._learning import given_options
-from gossamer.experiment._load import OtherLoader, Tables, _frozen, _keys
+from gossamer.experiment._load import OtherLoader, Tables, _keys, frozen_tables
 from gossamer.experiment._model import Experiment
 from gossamer.experiment._own_rules import complete, selects_rules, short, split
 from gossamer.experiment._policies import BuiltInPolicy, RulesPolicy
@@ -90,7 +90,7 @@ def load_fleet(path: Path | str, overrides: Sequence[str] = ()) -> Fleet:
 
     Raises ExperimentError, which names every problem with its line.
     """
-    return _FleetLoader(Path(path)).load(overrides)
+    return FleetLoader(Path(path)).load(overrides)
 
 
 def load_stored_fleet(path: Path, overrides: Sequence[str], known: Mapping[str, Any] | None = None) -> Fleet:
@@ -99,10 +99,10 @@ def load_stored_fleet(path: Path, overrides: Sequence[str], known: Mapping[str, 
     `known` holds the options of [policy] that its rule file gave when the folder was written;
     with them, that file is not even parsed.
     """
-    return _FleetLoader(path, run_files=False).load(overrides, known)
+    return FleetLoader(path, run_files=False).load(overrides, known)
 
 
-class _FleetLoader(OtherLoader):
+class FleetLoader(OtherLoader):
     own = {
         "fleet": FleetSection,
         "model": FleetModel,
@@ -217,8 +217,8 @@ class _FleetLoader(OtherLoader):
             return None
         try:
             if not selects_rules("policy", name):
-                return _BUILT_IN.validate_python(_frozen(table))
-            policy = RulesPolicy.model_validate(_frozen({**(known or {}), **table}))
+                return _BUILT_IN.validate_python(frozen_tables(table))
+            policy = RulesPolicy.model_validate(frozen_tables({**(known or {}), **table}))
         except ValidationError as error:
             self._explain("policy", table, error)
             return None

@@ -44,7 +44,7 @@ def front_sources(front: FrontSection, *, for_chip: bool = False) -> tuple[Path,
 
 def front_features(front: FrontSection, windows: NDArray[np.int16]) -> F32:
     """Return the features [n, features] of single windows [n, window, channels], before scaling and `mean_of`."""
-    definition = _runnable(front)
+    definition = runnable_front(front)
     if isinstance(definition, Model) and not definition.picture:
         _warn_about_units(definition, windows)
     return definition.read(windows)[0]
@@ -62,13 +62,13 @@ def _warn_about_units(model: Model, windows: NDArray[np.int16]) -> None:
 
 def stream_features(front: FrontSection, samples: NDArray[np.int16]) -> F32:
     """Return such features of every window of a sound without gaps, which is at least a window long."""
-    definition = _runnable(front)
+    definition = runnable_front(front)
     assert isinstance(definition, Sound)
     features: F32 = definition.stream(samples.reshape(1, -1))[0][0]
     return features
 
 
-def _runnable(front: FrontSection) -> FrontEnd:
+def runnable_front(front: FrontSection) -> FrontEnd:
     if front.file is None:
         return front.definition
     from gossamer.fleet._backbone import runnable

@@ -42,7 +42,7 @@ class Recordings(dict[Path, Trace]):
         self.scaling = scaling
 
 
-class _Reader:
+class TraceReader:
     """Read files for one fleet: the first with named columns sets the order of the channels."""
 
     def __init__(self, fleet: Fleet) -> None:
@@ -130,7 +130,7 @@ def _to_stderr(text: str) -> None:
 
 def read_recordings(fleet: Fleet, folder: Path | None, say: Say) -> Recordings:
     """Return one trace per board from a folder, by default `fleet.scaling`; `say` gets warnings. Raises RunError."""
-    reader, home = _Reader(fleet), fleet.path.parent / fleet.own.scaling
+    reader, home = TraceReader(fleet), fleet.path.parent / fleet.own.scaling
     listing = reader.listing(home)
     files = scaling = reader.read(listing.files)
     if folder is not None and folder.resolve() != home.resolve():
@@ -169,7 +169,7 @@ def measure_scaling(fleet: Fleet, read: Mapping[Path, Trace], say: Say = _to_std
     if isinstance(read, Recordings):
         traces = read.scaling
     else:
-        reader = _Reader(fleet)
+        reader = TraceReader(fleet)
         paths = reader.listing(folder).files
         traces = {path: read[path] for path in paths if path in read}
         traces = {**traces, **reader.read(path for path in paths if path not in read)}

@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment, Fleet
 from gossamer.experiment._fleet_weights import WEIGHTS_FILE as WEIGHTS_FILE
-from gossamer.experiment._load import _frozen
+from gossamer.experiment._load import frozen_tables
 from gossamer.experiment._network import MisfitError, network
 from gossamer.experiment._sections import ModelSection, TrainSection
 from gossamer.formats import check_format
@@ -65,7 +65,7 @@ class Given:
     @property
     def network(self) -> Model:
         """The layers, none of them frozen. Raises ValueError, MisfitError."""
-        return network(ModelSection(**_frozen(self.model)), TrainSection(batch=1, local_steps=1, lr=1.0))
+        return network(ModelSection(**frozen_tables(self.model)), TrainSection(batch=1, local_steps=1, lr=1.0))
 
     def dumps(self) -> bytes:
         """Return the contents of a weights file. Equal values give equal bytes."""

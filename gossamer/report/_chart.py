@@ -190,6 +190,18 @@ def _x_axis(first: float, last: float, *, whole: bool) -> Axis:
     return Axis(first, last, _LEFT, _WIDTH - _RIGHT, marks)
 
 
+def log_axes(first: float, last: float, least: float, greatest: float) -> tuple[Axis, Axis]:
+    """Return a logarithmic x axis from `first` to `last`, and a linear y axis."""
+    marks = tuple(float(f"{mark:.2g}") for mark in np.geomspace(first, last, 6)[1:-1])
+    return Axis(first, last, _LEFT, _WIDTH - _RIGHT, marks, np.log), _y_axis(least, greatest, log=False)
+
+
+def framed_plot(label: str, x: Axis, y: Axis, axis: str, show_x: Callable[[float], str], shapes: str) -> str:
+    """Return the SVG of a caller's shapes on a grid whose y axis shows percentages."""
+    grid = _grid(x, y, percent, axis, show_x)
+    return f'<svg viewBox="0 0 {_WIDTH} {_HEIGHT}" role="img" aria-label="{label}">{grid}{shapes}</svg>'
+
+
 def _y_axis(least: float, greatest: float, log: bool) -> Axis:
     top, bottom = _TOP, _HEIGHT - _BOTTOM
     if log and least > 0 and greatest / least >= _LOG_SPAN:

@@ -17,6 +17,7 @@ from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.experiment._dump import as_toml, as_toml_line
 from gossamer.experiment._explain import explain, explain_unknown
+from gossamer.experiment._load import frozen_tables
 from gossamer.experiment._locate import line_of, locate
 from gossamer.experiment._section import NonNegative, Section
 from gossamer.spec._metric import ACCURACY, Metric
@@ -210,7 +211,7 @@ def _read(path: Path) -> tuple[dict[str, Any], dict[tuple[str | int, ...], int]]
 
 def _validate(path: Path, tables: dict[str, Any], lines: dict[tuple[str | int, ...], int]) -> StudyFile:
     try:
-        return StudyFile.model_validate(_frozen(tables))
+        return StudyFile.model_validate(frozen_tables(tables))
     except ValidationError as error:
         problems = []
         for detail in error.errors(include_url=False):
@@ -278,12 +279,6 @@ def _drawn(folder: Path, file: StudyFile) -> Iterator[Trial]:
                 overrides = tuple(f"{key}={as_toml_line(value)}" for key, value in options.items())
                 source = folder / (case.experiment or head.experiment)
                 yield Trial(name, situation, seed, _NOT_LOADED, source, overrides, case.place)
-
-
-def _frozen(value: Any) -> Any:
-    if isinstance(value, dict):
-        return {key: _frozen(item) for key, item in value.items()}
-    return tuple(map(_frozen, value)) if isinstance(value, list) else value
 
 
 _PARTS: dict[str, type[Section]] = {"study": Head, "case": Case}

@@ -19,7 +19,7 @@ from gossamer.fleet._traces.folders import in_order
 from gossamer.fleet._traces.formats import split_name
 
 _TEACHING: Final = frozenset({"train", "training"})
-_TESTING: Final = frozenset({"test", "testing", "val", "valid", "validation"})
+TEST_FOLDERS: Final = frozenset({"test", "testing", "val", "valid", "validation"})
 _PAPERS: Final = re.compile(r"(?i)(readme|licen[cs]e|copying|credits|notice|thumbs\.db|desktop\.ini)")
 _SYSTEM: Final = re.compile(r"\..*|__MACOSX|__pycache__")
 
@@ -44,7 +44,7 @@ class Found:
     @property
     def is_held_out(self) -> bool:
         """Tell whether the owner has set the file aside for testing."""
-        return any(name.lower() in _TESTING for name in self.folders[1:])
+        return any(name.lower() in TEST_FOLDERS for name in self.folders[1:])
 
 
 def find_files(roots: Sequence[Path], stack: ExitStack) -> list[Found]:
@@ -113,7 +113,7 @@ class Namer:
 
     def of_path(self, folders: Sequence[str], stem: str) -> tuple[str | None, str]:
         """Return the class of a file, which may be none of the fleet's, and its group: the folders above its class."""
-        names = [name for name in folders[1:] if name.lower() not in _TEACHING | _TESTING]
+        names = [name for name in folders[1:] if name.lower() not in _TEACHING | TEST_FOLDERS]
         for name, pattern in self.patterns:  # the first pattern that fits wins, wherever in the path
             for depth, word in reversed(list(enumerate([*names, stem]))):
                 if fnmatchcase(word.casefold(), pattern.casefold()):
