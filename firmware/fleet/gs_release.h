@@ -1,7 +1,7 @@
 /* Releases: signed images and backbone weights that reach a board without a cable (SPEC.md 15.20).
 
    The partition `experiment` has two halves. A board runs from one, and receives into the other. A half counts once its
-   ticket is written, which happens last, and the board runs from it once a trial has accepted it. Nothing else is ever
+   ticket is written, which happens last, and the board runs from it once a trial has accepted it. The running half is never
    written, so a power cut leaves the old release or the new one. All calls belong to the learning task. */
 #ifndef GS_RELEASE_H
 #define GS_RELEASE_H

@@ -10,8 +10,10 @@
 #define HEAD_BYTES GS_FLASH_SECTOR_BYTES /* of a half: the ticket and the attempts, erased in one step */
 #define ATTEMPTS 3u
 #define ATTEMPTS_AT GS_FLASH_PAGE_BYTES
-#define VERDICT_BYTES 16u                  /* u32 verdict, two scores, CRC */
-#define ATTEMPT_BYTES (4u + VERDICT_BYTES) /* a word that is cleared when it begins, then its verdict */
+#define VERDICT_BYTES 16u                      /* u32 verdict, two scores, CRC */
+#define ATTEMPT_BYTES (4u + VERDICT_BYTES)     /* a word that is cleared when it begins, then its verdict */
+#define RECEIVED_AT (2u * GS_FLASH_PAGE_BYTES) /* a word that is cleared unless the release came by cable */
+#define VOID_AT (RECEIVED_AT + 4u)             /* void_mark of a ticket whose signature is destroyed */
 
 /* Offsets in a ticket. */
 enum { AT_FORMAT = 4, AT_IS_OPEN, AT_TOLERANCE, AT_NUMBER = 8, AT_JUDGE = 12, AT_BACKBONE = 16, AT_LAYERS = 20 };
@@ -20,6 +22,11 @@ enum { AT_FORMAT = 4, AT_IS_OPEN, AT_TOLERANCE, AT_NUMBER = 8, AT_JUDGE = 12, AT
 static uint32_t ticket_number(const uint8_t *ticket)
 {
     return gs_load_u32(ticket + AT_NUMBER);
+}
+
+static uint16_t ticket_judge(const uint8_t *ticket)
+{
+    return gs_load_u16(ticket + AT_JUDGE);
 }
 
 static uint32_t layer_len(const uint8_t *ticket, uint32_t layer)
@@ -132,16 +139,57 @@ static void end_attempt(const gs_releases_t *releases, uint8_t verdict)
                       sizeof bytes); /* after a failure the next start makes another attempt */
 }
 
+/* --- releases that came by cable -------------------------------------------------------------------------------- */
+
+/* It takes the signature's place in showing that a ticket is intact, and never looks like erased flash. */
+static uint32_t void_mark(const uint8_t *ticket)
+{
+    return gs_crc32(0, ticket, GS_RELEASE_SIGNED_BYTES) >> 1;
+}
+
+static bool is_void(const uint8_t *ticket)
+{
+    return gs_load_u32(ticket + VOID_AT) == void_mark(ticket);
+}
+
+/* Whether a release waits for its trial on a board that is not its judge, although no board has passed it on. */
+static bool is_misplaced(const gs_release_t *half, uint16_t id)
+{
+    return half->verdict == GS_VERDICT_ON_TRIAL && gs_load_u32(half->ticket + RECEIVED_AT) != 0 &&
+           ticket_judge(half->ticket) != GS_COORDINATOR && ticket_judge(half->ticket) != id;
+}
+
+/* A ticket for the cable is open before its trial, so that the judge can pass it on. If the release has failed, destroy
+   the signature: whoever reads this flash could otherwise offer it to every board. The next start repeats what fails. */
+static void void_if_failed(const gs_releases_t *releases)
+{
+    const gs_release_t *half = releases->other;
+    const uint8_t zeros[GS_RELEASE_SIGNATURE_BYTES] = {0};
+    uint8_t mark[4];
+    if (!half->ticket || half->verdict == GS_VERDICT_ON_TRIAL || half->verdict == GS_VERDICT_ACCEPTED ||
+        !half->ticket[AT_IS_OPEN] || ticket_judge(half->ticket) == GS_COORDINATOR ||
+        memcmp(half->ticket + GS_RELEASE_SIGNED_BYTES, zeros, sizeof zeros) == 0) {
+        return;
+    }
+    gs_store_u32(mark, void_mark(half->ticket));
+    (void)write_other(releases, VOID_AT, mark, sizeof mark);
+    (void)write_other(releases, GS_RELEASE_SIGNED_BYTES, zeros, sizeof zeros);
+}
+
 /* --- starting --------------------------------------------------------------------------------------------------- */
 
 static void read_half(const gs_releases_t *releases, gs_release_t *half)
 {
     const uint8_t *ticket = releases->port.mapped + half_at(releases, half);
     *half = (gs_release_t){0};
-    if (is_signed(releases, ticket) && fits_half(releases, ticket) && find_layers(releases, half, ticket)) {
+    if ((is_void(ticket) || is_signed(releases, ticket)) && fits_half(releases, ticket) &&
+        find_layers(releases, half, ticket)) {
         half->ticket = ticket;
         half->number = ticket_number(ticket);
         read_attempts(half);
+        if (is_void(ticket) && (half->verdict == GS_VERDICT_ON_TRIAL || half->verdict == GS_VERDICT_ACCEPTED)) {
+            half->verdict = GS_VERDICT_FOR_ANOTHER; /* what has no signature never runs */
+        }
     }
 }
 

@@ -71,9 +71,11 @@ static void append(gs_releases_t *releases, const gs_fleet_t *own, const uint8_t
 static void finish_download(gs_releases_t *releases, const gs_fleet_t *own)
 {
     gs_download_t *download = &releases->download;
+    const uint8_t cleared[4] = {0};
     if (!find_layers(releases, releases->other, download->ticket)) {
         fail_download(releases, own, GS_VERDICT_DAMAGED);
-    } else if (!write_other(releases, 0, download->ticket, sizeof download->ticket)) {
+    } else if (!write_other(releases, RECEIVED_AT, cleared, sizeof cleared) ||
+               !write_other(releases, 0, download->ticket, sizeof download->ticket)) {
         fail_download(releases, own, GS_VERDICT_FLASH_FAILS);
     } else {
         download->verdict = GS_VERDICT_NONE;
@@ -176,7 +178,7 @@ static uint8_t hear_offer(gs_releases_t *releases, const gs_fleet_t *own, const 
     if (!is_signed(releases, ticket)) {
         return GS_VERDICT_NOT_SIGNED;
     }
-    if (!ticket[AT_IS_OPEN] && gs_load_u16(ticket + AT_JUDGE) != own->id) {
+    if (!ticket[AT_IS_OPEN] && ticket_judge(ticket) != own->id) {
         return GS_VERDICT_FOR_ANOTHER;
     }
     if (!fits_half(releases, ticket)) {

@@ -121,7 +121,7 @@ static size_t memory_of(uint16_t id, const gs_release_t *release, size_t *frame_
 static uint8_t judge(trial_t *trial, const gs_release_t *running, gs_release_t *candidate)
 {
     const uint8_t tolerance = candidate->ticket[AT_TOLERANCE];
-    const bool judges = gs_load_u16(candidate->ticket + AT_JUDGE) == trial->board->id;
+    const bool judges = ticket_judge(candidate->ticket) == trial->board->id;
     size_t frames_now, frames_then;
     const size_t bytes_now = memory_of(trial->board->id, running, &frames_now);
     const size_t bytes_then = memory_of(trial->board->id, candidate, &frames_then);
@@ -169,6 +169,14 @@ static const char *verdict_text(uint8_t verdict)
 static void hold_trial(gs_releases_t *releases, trial_t trial)
 {
     const gs_fleet_port_t *port = &trial.board->port;
+    if (is_misplaced(releases->other, trial.board->id)) {
+        releases->other->verdict = GS_VERDICT_FOR_ANOTHER;
+    }
+    void_if_failed(releases);
+    if (releases->other->verdict == GS_VERDICT_FOR_ANOTHER) {
+        port->log(port->ctx, "the flashed release is for another board, and is ignored; flash it onto that of --node");
+        *releases->other = (gs_release_t){0}; /* so that it is received once its judge has accepted it */
+    }
     if (releases->other->verdict != GS_VERDICT_ON_TRIAL) {
         return;
     }

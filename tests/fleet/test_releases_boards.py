@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import shutil
+import struct
 import zlib
 from collections.abc import Iterator
 from dataclasses import replace
@@ -286,6 +287,52 @@ def test_a_release_by_cable_spreads_only_if_its_board_accepts_it(site: Site) -> 
         flash_by_cable(site, 1, 1)
         site.run(70_000)
         assert site.running() == running
+
+
+def ticket_on(site: Site, board: int) -> bytes:
+    return (site.out / f"{board}/experiment.bin").read_bytes()[HALF : HALF + 156]
+
+
+def test_a_release_by_cable_waits_for_its_board_and_is_of_no_use_once_it_has_failed(site: Site) -> None:
+    rebuild(site, FORGETFUL)
+    assert main(["fleet", "update", str(site.out), "--cable", "--node", "1"]) == 0
+    parcel = Parcel(2, (site.out / "experiment.bin").read_bytes())
+    for board in 0, 1:
+        flash_by_cable(site, board, 1)
+        site.run(70_000)
+        assert site.running() == [1, 1, 1]
+        assert offer(site, 2, parcel, ticket_on(site, board)) is Verdict.NOT_SIGNED
+    site.air.stop(site.air.boards[1])
+    site.air.start(site.air.boards[1])
+    assert offer(site, 1, parcel, (site.out / "release.bin").read_bytes()[:156]) is Verdict.WORSE, "it remembers"
+
+    rebuild(site, "train.lr=0.04")
+    assert main(["fleet", "update", str(site.out), "--cable", "--node", "1"]) == 0
+    flash_by_cable(site, 0, 1)
+    site.run(70_000)
+    assert site.running() == [1, 1, 1]
+    site.said.clear()
+    site.air.stop(site.air.boards[0])
+    site.air.start(site.air.boards[0])
+    flash_by_cable(site, 1, 1)
+    site.run(70_000)
+    assert site.running() == [3, 3, 3]
+    assert [line[0] for line in site.said if "for another board" in line] == ["0"], "it says so at every start"
+
+
+def test_a_void_ticket_never_runs(site: Site) -> None:
+    """Its mark needs no key, and neither does the verdict ACCEPTED."""
+    rebuild(site, "train.lr=0.04")
+    assert main(["fleet", "update", str(site.out), "--cable", "--node", "1"]) == 0
+    half = bytearray((site.out / "release.bin").read_bytes())
+    half[92:156], half[516:520] = bytes(64), struct.pack("<I", zlib.crc32(half[:92]) >> 1)
+    accepted = struct.pack("<I8x", Verdict.ACCEPTED)
+    for attempt in b"\xff" * 20, bytes(4) + accepted + struct.pack("<I", zlib.crc32(accepted)):
+        half[256:276] = attempt
+        (site.out / "release.bin").write_bytes(half)
+        flash_by_cable(site, 1, 1)
+        site.run(2000)
+        assert site.running() == [1, 1, 1]
 
 
 @pytest.mark.parametrize("number", [2, 3], ids=["into the empty half", "over the image from the cable"])
