@@ -65,7 +65,7 @@ plugins:
       docs/free-running.md: docs/experiments/faults.md#free-running-nodes
       docs/front-ends.md: docs/fleets/front-ends.md
       docs/glossary.md: docs/reference/glossary.md
-      docs/graphs.md: docs/experiments/faults.md#graphs-starting-weights-and-a-central-baseline
+      docs/graphs.md: docs/experiments/faults.md#graphs
       docs/hil.md: docs/hardware/boards.md#boards-on-a-bench
       docs/installing.md: docs/start/installing.md
       docs/kernel-speed.md: docs/results/speed.md#speed-of-the-convolution-kernels

@@ -1,7 +1,7 @@
 """Read a plain table: a .csv file whose first line names `ms`, the channels, and optionally pins, `label` and `truth`.
 
 The first releases read only this form. They guessed nothing, so they accepted files that the detection of formats and
-columns refuses. Those files must keep working (docs/traces.md).
+columns refuses. Those files must keep working (docs/fleets/traces.md).
 """
 
 from __future__ import annotations
