@@ -60,6 +60,8 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
     moved = [name for name, now in zip(names, fleet.own.classes, strict=False) if name != now]
     if any(name in fleet.own.classes and fleet.own.classes.index(name) != at for at, name in enumerate(names)):
         costs.append("classes get other numbers: change them in the application, and flash the program too")
+    if names != fleet.own.classes and before.fleet.own.home != "off":
+        kept.append("Home Assistant has the old classes: run `gossamer fleet announce` when boards run the new image")
     if new.config.get("rules_hash") not in (None, old.config.get("rules_hash")):
         costs.append("the rules are part of the program: build and flash that too")
     if Block.LEARNER in new.blocks and Block.LEARNER not in old.blocks:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 from gossamer import __version__
+from gossamer.fleet._entities import STATE_CHARACTERS_MAX, class_key, numbered_removals
 from gossamer.fleet._questions import Answerer, Question
 from gossamer.spec.constants import QUESTIONS_KEPT
 
@@ -14,7 +15,7 @@ QUESTION_TOPIC, REPLY_TOPIC = "ask/question", "ask/reply"
 REPEAT_S: Final = 30  # of the question's topic; Home Assistant shows no question after three times as long
 SKIP: Final = "skip"
 _NONE: Final = "no question"
-_STATE_CHARACTERS_MAX: Final = 255  # of a sensor in Home Assistant
+_NAMED: Final = "class "  # begins a reply that names a class
 _PATIENCE_MS: Final = 60_000  # after which a newer question replaces the one that is shown
 _REACTION_MS: Final = 2000  # a reply so soon after such a replacement was meant for the previous question
 
@@ -37,7 +38,7 @@ class Interview:
         when = time.strftime("%H:%M:%S", time.localtime(question.ms / 1000))
         names = [self._classes[label] for label in question.likeliest if label < len(self._classes)]
         hint = f" Perhaps {' or '.join(names)}." if names else ""
-        return f"What did board {question.board} sense at {when}?{hint}"[:_STATE_CHARACTERS_MAX]
+        return f"What did board {question.board} sense at {when}?{hint}"[:STATE_CHARACTERS_MAX]
 
     def add(self, question: Question) -> None:
         """Take a new question, and drop those that its board has forgotten by now."""
@@ -62,10 +63,14 @@ class Interview:
             self._reply(ms, self._classes.index(name) if name else None)
 
     def press(self, ms: int, payload: bytes) -> None:
-        """Take a message from Home Assistant: the position of a class, or "skip"."""
+        """Take a message from Home Assistant: "class NAME", the position of a class, or "skip"."""
         choices = {str(label).encode(): label for label in range(len(self._classes))} | {SKIP.encode(): None}
+        choices |= {f"{_NAMED}{name}".encode(): label for label, name in enumerate(self._classes)}
         if payload in choices:
             self._reply(ms, choices[payload])
+        elif payload.startswith(_NAMED.encode()):
+            name = payload.decode(errors="replace").removeprefix(_NAMED)[:60]
+            self._say(f"the reply {name!r} is ignored, because there is no such class; run `gossamer fleet announce`")
         else:
             self._say(f"{payload[:20]!r} on {REPLY_TOPIC} is ignored; send 0 to {len(self._classes) - 1}, or {SKIP}")
 
@@ -92,12 +97,13 @@ def questions_discovery(classes: Sequence[str], name: str) -> tuple[str, dict[st
     device, topics = f"gossamer-{name.replace('.', '_')}-questions", f"gossamer/{name}"
     shown = {"name": "Question", "state_topic": f"{topics}/{QUESTION_TOPIC}", "expire_after": 3 * REPEAT_S}
     components: dict[str, dict[str, Any]] = {"question": {"platform": "sensor", **shown}}
-    buttons = {str(label): f"That was {text}" for label, text in enumerate(classes)} | {SKIP: "Skip"}
-    for payload, text in buttons.items():
+    buttons = {class_key("reply", text): (f"That was {text}", f"{_NAMED}{text}") for text in classes}
+    for key, (text, payload) in (buttons | {f"reply_{SKIP}": ("Skip", SKIP)}).items():
         button = {"name": text, "command_topic": f"{topics}/{REPLY_TOPIC}", "payload_press": payload}
-        components[f"reply_{payload}"] = {"platform": "button", **button}
+        components[key] = {"platform": "button", **button}
+    components = {key: {**part, "unique_id": f"{device}-{key}"} for key, part in components.items()}
     return f"device/{device}/config", {
         "device": {"identifiers": [device], "name": f"{name} questions", "model": "gossamer fleet answer"},
         "origin": {"name": "gossamer", "sw_version": __version__},
-        "components": {key: {**part, "unique_id": f"{device}-{key}"} for key, part in components.items()},
+        "components": numbered_removals("reply_", len(classes)) | components,
     }

@@ -10,6 +10,7 @@ from typing import Final
 
 from gossamer.broker import Address
 from gossamer.errors import RunError
+from gossamer.fleet._entities import replacing
 from gossamer.fleet._forget import Forgetter
 from gossamer.fleet._person import questions_discovery
 from gossamer.fleet._releases.courier import Courier
@@ -89,13 +90,35 @@ class FleetBroker:
             pass
 
     def announce(self, built: FleetFolder, prefix: str, about_ms: int, remove: bool) -> None:
-        """Leave a message a board for Home Assistant, or take them away."""
-        for board in range(built.boards):
-            topic, message = discovery(built.fleet, self._name, board, about_ms)
-            self._client.leave(f"{prefix}/{topic}", b"" if remove else json.dumps(message).encode())
-        if (ask := built.fleet.own.ask) is not None and ask.models is None and built.fleet.own.home == "teach":
-            topic, message = questions_discovery(built.fleet.own.classes, self._name)
-            self._client.leave(f"{prefix}/{topic}", b"" if remove else json.dumps(message).encode())
+        """Leave a message a board for Home Assistant, or take away all that were ever left for this fleet."""
+        own, earlier = built.fleet.own, self._retained(f"{prefix}/device/+/config")
+        devices = dict(discovery(built.fleet, self._name, board, about_ms) for board in range(built.boards))
+        questions, device = questions_discovery(own.classes, self._name)
+        if own.ask is not None and own.ask.models is None and own.home == "teach":
+            devices[questions] = device
+        payloads = {f"{prefix}/{questions}": b""}  # even if the broker has lost it, Home Assistant may still show it
+        for topic, device in devices.items():
+            successor = replacing(earlier.get(f"{prefix}/{topic}", b""), device)
+            payloads[f"{prefix}/{topic}"] = json.dumps(successor).encode()
+        if remove:
+            of_board = re.escape(f"{prefix}/{questions}".removesuffix("questions/config")) + r"\d+/config"
+            payloads = dict.fromkeys([*payloads, *(topic for topic in earlier if re.fullmatch(of_board, topic))], b"")
+        for topic, payload in payloads.items():
+            self._client.leave(topic, payload)
+        if any(payload and payload != earlier.get(topic, payload) for topic, payload in payloads.items()):
+            self._repeat_states()
+
+    def _repeat_states(self) -> None:
+        """Publish each board's status again: Home Assistant applies changed templates only to the next message."""
+        for topic, status in self._retained(f"{self._client.prefix}/state/+").items():
+            self._client.publish(topic.removeprefix(f"{self._client.prefix}/"), status)
+
+    def _retained(self, topic: str) -> dict[str, bytes]:
+        """Return the retained messages; none where the broker's ACL refuses the wildcard."""
+        try:
+            return self._client.retained(topic)
+        except RunError:
+            return {}
 
     def _now_ms(self) -> int:
         """Return Unix time by a clock that does not jump."""

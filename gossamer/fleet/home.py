@@ -6,25 +6,31 @@ Source: the documentation of its MQTT integration, "Device discovery payload".
 from __future__ import annotations
 
 import json
+import struct
+import zlib
 from typing import Any, Final
 
 from gossamer import __version__
 from gossamer.experiment import Fleet
+from gossamer.experiment._fleet_config import class_crc
+from gossamer.fleet._entities import class_key, class_states, numbered_removals
 from gossamer.fleet._status import NORMAL_MS, requests_of
 from gossamer.fleet.owner import TROUBLES
 from gossamer.spec._learners.anomaly import ANOMALY
 from gossamer.spec._spotting import UNKNOWN
 
 _UNKNOWN: Final = "unknown class"
+_OTHER_CLASSES: Final = "has other classes than those announced (run gossamer fleet announce)"
 
 
 def discovery(fleet: Fleet, name: str, board: int, about_ms: int) -> tuple[str, dict[str, Any]]:
     """Return the topic below the discovery prefix and the message of a board; a button is about so many ms."""
     device = f"gossamer-{name.replace('.', '_')}-{board}"
     classes = fleet.own.classes
-    troubles = ", ".join(
-        f"{_literal(text)} if value_json.trouble // {int(bit)} % 2 else ''" for bit, text in TROUBLES.items()
-    )
+    has_classes = f"value_json.classes | default(0) in (0, {_classes_crc(classes)})"  # older firmware does not say
+    signs = {_OTHER_CLASSES: f"not ({has_classes})"}
+    signs |= {text: f"value_json.trouble // {int(bit)} % 2" for bit, text in TROUBLES.items()}
+    troubles = ", ".join(f"{_literal(text)} if {sign} else ''" for text, sign in signs.items())
     counted = {"state_class": "measurement"}
     components: dict[str, dict[str, Any]] = {
         "guess": _guess(fleet),
@@ -37,10 +43,14 @@ def discovery(fleet: Fleet, name: str, board: int, about_ms: int) -> tuple[str, 
             "Trouble", f"[{troubles}] | select | join(', ') or 'no trouble'", entity_category="diagnostic"
         ),
     }
-    components |= _of_learner(fleet)
+    components |= _of_learner(fleet) | numbered_removals("label", len(classes))
     teaches, asks = fleet.own.home == "teach" and not fleet.learner.learns_normal, requests_of(fleet)
+    labels = {
+        class_key("label", text): (f"That was {text}", f"{label} {about_ms}", teaches)
+        for label, text in enumerate(classes)
+    }
     presses = {
-        **{f"label{label}": (f"That was {text}", f"{label} {about_ms}", teaches) for label, text in enumerate(classes)},
+        **labels,
         "normal": ("This is normal, too", f"normal {NORMAL_MS}", "normal" in asks),
         "forget": ("Forget all that this board was taught", f"forget {board}", "forget" in asks),
     }
@@ -48,23 +58,40 @@ def discovery(fleet: Fleet, name: str, board: int, about_ms: int) -> tuple[str, 
         button = {"name": text, "command_topic": f"gossamer/{name}/label/{board}", "payload_press": payload}
         button |= {"entity_category": "config"} if key == "forget" else {}  # not on dashboards: it asks no question
         components[key] = {"platform": "button", **(button if is_offered else {})}
+    state_topic = f"gossamer/{name}/state/{board}"
+    is_here = _available(f"gossamer/{name}/here/{board}", "value")
     for key, component in components.items():
         if len(component) > 1:  # a platform alone takes away what was announced before
             component["unique_id"] = f"{device}-{key}"
             component["encoding"] = "latin-1"  # HERE is no UTF-8; as a shared option, 2026.2 passes this over
+            if key in ("guess", "event", *labels):  # they translate between a class's name and its position
+                component["availability"] = [is_here, _available(state_topic, has_classes)]
+                component["availability_mode"] = "all"
     return f"device/{device}/config", {
         "device": {"identifiers": [device], "name": f"{name} {board}", "model": "Gossamer board"},
         "origin": {"name": "gossamer", "sw_version": __version__},
-        "state_topic": f"gossamer/{name}/state/{board}",
-        "availability_topic": f"gossamer/{name}/here/{board}",
-        "availability_template": "{{ 'online' if value else 'offline' }}",
+        "state_topic": state_topic,
+        "availability": [is_here],
         "components": components,
     }
 
 
+def _classes_crc(classes: tuple[str, ...]) -> int:
+    """Return the CRC-32 of the image's block CLASSES, which a board publishes as `classes`."""
+    return zlib.crc32(struct.pack(f"<{len(classes)}I", *map(class_crc, classes)))
+
+
+def _available(topic: str, condition: str) -> dict[str, str]:
+    return {"topic": topic, "value_template": f"{{{{ 'online' if {condition} else 'offline' }}}}"}
+
+
+def _states(fleet: Fleet) -> tuple[str, ...]:
+    return tuple(class_states(fleet.own.classes, [_UNKNOWN] if fleet.own.unknown_below else []))
+
+
 def _guess(fleet: Fleet) -> dict[str, Any]:
     """Describe the last guess. Home Assistant reserves the state "unknown" for a sensor that has no value."""
-    classes = fleet.own.classes
+    classes = _states(fleet)
     value = f"{_literal(classes)}[value_json.guess] if value_json.guess >= 0 else None"
     if fleet.own.unknown_below:
         classes, value = (*classes, _UNKNOWN), f"{_literal(_UNKNOWN)} if value_json.guess == {UNKNOWN} else ({value})"
@@ -90,8 +117,8 @@ def _of_learner(fleet: Fleet) -> dict[str, dict[str, Any]]:
         time = {"device_class": "duration", "unit_of_measurement": "s"}
         found["learning"] = _sensor("Learning time left", "value_json.learning_s", **time)
     elif not fleet.learner.trains or fleet.own.unknown_below:
-        last = f"{_literal(fleet.own.classes)}[value_json.event] if value_json.event >= 0 else None"
-        found["event"] = _sensor("Last event", last, device_class="enum", options=fleet.own.classes)
+        last = f"{_literal(_states(fleet))}[value_json.event] if value_json.event >= 0 else None"
+        found["event"] = _sensor("Last event", last, device_class="enum", options=_states(fleet))
         found["events"] = _sensor("Events", "value_json.events", state_class="total_increasing")
     return found
 

@@ -44,6 +44,7 @@ _LAST_WORDS_S: Final = 5.0
 _PROBE_S: Final = 10.0
 _BROKER_PATIENCE_S: Final = 120.0  # with one that is away
 _POLL_S: Final = 0.5
+_RETAINED_PAUSE_S: Final = 1.0
 _CHANGE: Final = "change"  # below ctl/, where ends have their names
 _QUIET_S: Final = 2.0  # without a frame, until ends compare what they have; then twice as long, and so on
 _QUIET_MOST_S: Final = 60.0
@@ -78,6 +79,7 @@ class Client:
         self.prefix = f"gossamer/{run}"
         self.name = end
         self._standing = standing
+        self._matches = mqtt.topic_matches_sub
         self.connections = 0
         self.away_since_s: float | None = None
         self.on_arrival: Callable[[], None] = lambda: None
@@ -136,6 +138,22 @@ class Client:
         while self.take(_POLL_S) != (topic.removeprefix(f"{self.prefix}/"), payload):
             if time.monotonic() > end_s:
                 raise RunError(f"the broker does not accept messages on {topic}", str(self.address), _ACL_MEND)
+
+    def retained(self, topic: str) -> dict[str, bytes]:
+        """Return the retained messages that a whole topic filter matches, by their whole topics. Raises RunError.
+
+        MQTT does not mark the last one, so this waits for a pause. The client must be `standing`.
+        """
+        self._subscribe(topic)
+        found: dict[str, bytes] = {}
+        end_s = time.monotonic() + _RETAINED_PAUSE_S
+        while (message := self.take(end_s - time.monotonic())) is not None:
+            for whole in (message[0], f"{self.prefix}/{message[0]}"):
+                if self._matches(topic, whole):
+                    end_s = end_s if whole in found else time.monotonic() + _RETAINED_PAUSE_S
+                    found[whole] = message[1]
+        self._mqtt.unsubscribe(self._topics.pop())
+        return {whole: payload for whole, payload in found.items() if payload}  # an empty one clears its topic
 
     def take(self, timeout_s: float) -> tuple[str, bytes] | None:
         """Return the next message, its topic below the run's. Raises RunError: the broker stays away."""

@@ -227,7 +227,7 @@ def test_a_board_under_esp_idf_asks_a_person_and_a_model_at_the_example_broker(
             time.sleep(0.5)
             return False
 
-        button = entities["reply_2"]
+        button = next(part for part in entities.values() if part.get("name") == "That was right")
         until(lambda: has_replied("right", lambda: home.publish(button["command_topic"], button["payload_press"])), 60)
         until(lambda: has_replied("middle", lambda: (person.stdin.write(b"middle\n"), person.stdin.flush())), 60)
         until(lambda: "round 1" in board.said, 60)  # only a sample starts a round

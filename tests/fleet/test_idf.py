@@ -6,9 +6,12 @@ import json
 import os
 import re
 import signal
+import struct
 import subprocess
+import zlib
 from contextlib import ExitStack, closing
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -143,7 +146,7 @@ def test_a_fleet_works_at_the_example_broker_and_learns_while_that_is_silent(bro
             device = json.loads(heard[0])
             client.subscribe(device["state_topic"])
             until(lambda: '"samples":30' in heard[-1])
-            button = device["components"]["label1"]
+            button = teaching_button(device)
             client.publish(button["command_topic"], button["payload_press"])
             until(lambda: "the last 4321 ms are class 1" in teacher.said, 90)
 
@@ -161,6 +164,10 @@ def fetch(meet: list[str], out: Path, capfd: pytest.CaptureFixture[str]) -> None
     assert read_run(out).weights(1).any()
 
 
+def teaching_button(device: dict[str, Any]) -> dict[str, Any]:
+    return next(part for part in device["components"].values() if part.get("name") == "That was shaken")
+
+
 def be_home_assistant(meet: list[str], client: Client, home: Home) -> None:
     """Find the teacher by the retained message, read its state, and press a button."""
     assert main(["fleet", "announce", *meet, "--prefix", f"{client.prefix}/found", "--about-ms", "4321"]) == 0
@@ -168,7 +175,9 @@ def be_home_assistant(meet: list[str], client: Client, home: Home) -> None:
     device = json.loads((client.take(90) or ("", b""))[1])
     client.subscribe(device["state_topic"].removeprefix(f"{client.prefix}/"))
     until(lambda: json.loads((client.take(90) or ("", b""))[1])["samples"] == 30, 90)
-    button = device["components"]["label1"]
+    button = teaching_button(device)
+    classes_crc = zlib.crc32(struct.pack("<2I", zlib.crc32(b"quiet"), zlib.crc32(b"shaken")))
+    until(lambda: json.loads((client.take(90) or ("", b""))[1])["classes"] == classes_crc, 90)
     for payload, says in ((button["payload_press"], "the last 4321 ms are class 1"), ("knock", "invalid label")):
         client.publish(button["command_topic"].removeprefix(f"{client.prefix}/"), payload.encode())
         until(lambda says=says: says in home.boards[0].said, 90)  # type: ignore[misc]

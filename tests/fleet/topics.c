@@ -93,7 +93,7 @@ static uint32_t published(void)
     gs_store_u16(here + 6, GS_COORDINATOR);
     broker.published = 0;
     gs_topics_send(here, sizeof here);
-    gs_topics_show(&(gs_status_t){0});
+    gs_topics_show(&(gs_status_t){0}, 0);
     return broker.published;
 }
 
@@ -127,10 +127,10 @@ static void check_requests(const gs_settings_t *settings)
     request("normal 60000", false);
     CHECK(forgotten == 0 && normal_ms == 60000);
 
-    gs_topics_show(&(gs_status_t){255, -1, UINT32_MAX, 18, 0, 412, 1, 7, 0});
+    gs_topics_show(&(gs_status_t){255, -1, UINT32_MAX, 18, 0, 412, 1, 7, 0}, UINT32_MAX);
     CHECK(strcmp(strchr(broker.last, ','),
                  ",\"guess\":255,\"accuracy\":-1,\"rounds\":4294967295,\"samples\":18,\"trouble\":0,"
-                 "\"distance\":412,\"event\":1,\"events\":7,\"learning_s\":0}") == 0);
+                 "\"distance\":412,\"event\":1,\"events\":7,\"learning_s\":0,\"classes\":4294967295}") == 0);
 }
 
 int main(void)

@@ -246,7 +246,7 @@ void gs_topics_send(const uint8_t *frame, size_t len)
     (void)esp_mqtt_client_publish(open, topic, (const char *)frame, (int)len, 0, is_here);
 }
 
-void gs_topics_show(const gs_status_t *status)
+void gs_topics_show(const gs_status_t *status, uint32_t classes_crc)
 {
     char topic[TOPIC_BYTES];
     char text[256];
@@ -255,12 +255,13 @@ void gs_topics_show(const gs_status_t *status)
         return;
     }
     name_topic(topic, "state");
-    const int len = snprintf(text, sizeof text,
-                             "{\"format\":%u,\"guess\":%d,\"accuracy\":%d,\"rounds\":%u,\"samples\":%u,\"trouble\":%u,"
-                             "\"distance\":%u,\"event\":%d,\"events\":%u,\"learning_s\":%u}",
-                             GS_FLEET_VERSION, (int)status->guess, (int)status->percent, (unsigned)status->rounds,
-                             (unsigned)status->samples, (unsigned)status->trouble, (unsigned)status->distance,
-                             (int)status->event, (unsigned)status->events, (unsigned)status->learning_s);
+    const int len =
+        snprintf(text, sizeof text,
+                 "{\"format\":%u,\"guess\":%d,\"accuracy\":%d,\"rounds\":%u,\"samples\":%u,\"trouble\":%u,"
+                 "\"distance\":%u,\"event\":%d,\"events\":%u,\"learning_s\":%u,\"classes\":%u}",
+                 GS_FLEET_VERSION, (int)status->guess, (int)status->percent, (unsigned)status->rounds,
+                 (unsigned)status->samples, (unsigned)status->trouble, (unsigned)status->distance, (int)status->event,
+                 (unsigned)status->events, (unsigned)status->learning_s, (unsigned)classes_crc);
     (void)esp_mqtt_client_publish(open, topic, text, len, 0, true);
 }
 

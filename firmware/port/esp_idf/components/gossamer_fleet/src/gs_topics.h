@@ -21,7 +21,7 @@ void gs_topics_open(const gs_settings_t *settings, uint16_t board, uint32_t mtu,
 /* Send a frame, to the board that it names, to the owner or, HERE, to all; it is lost where the broker is away. */
 void gs_topics_send(const uint8_t *frame, size_t len);
 
-/* Publish how the board is. */
-void gs_topics_show(const gs_status_t *status);
+/* Publish how the board is. `classes_crc` is of the image's block CLASSES: it says what the classes' numbers mean. */
+void gs_topics_show(const gs_status_t *status, uint32_t classes_crc);
 
 #endif
