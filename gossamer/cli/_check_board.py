@@ -9,14 +9,18 @@ import sys
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from gossamer import __version__
 from gossamer.errors import RunError
-from gossamer.hil.bench import Bench, Port
+from gossamer.hil.bench import Port
 from gossamer.hil.check import Findings
 from gossamer.hil.check import check_board as check
 from gossamer.runs.progress import print_board
 from gossamer.spec.constants import SPEC_VERSION, WIRE_VERSION
+
+if TYPE_CHECKING:  # it needs pyserial, which is an extra
+    from gossamer.hil.usb import UsbBench
 
 
 def backup_folder(port: Port, purpose: str) -> Path:
@@ -26,7 +30,7 @@ def backup_folder(port: Port, purpose: str) -> Path:
 
 
 @contextlib.contextmanager
-def board_at(path: str) -> Iterator[tuple[Bench, Port]]:
+def board_at(path: str) -> Iterator[tuple[UsbBench, Port]]:
     """Yield the board at a serial port. Raises RunError if there is none."""
     from gossamer.hil.usb import UsbBench
 
@@ -36,7 +40,7 @@ def board_at(path: str) -> Iterator[tuple[Bench, Port]]:
         yield bench, port
 
 
-def run_program(bench: Bench, port: Port, program: Path, end: bytes, timeout_s: float) -> bytes:
+def run_program(bench: UsbBench, port: Port, program: Path, end: bytes, timeout_s: float) -> bytes:
     """Flash a program, and return what it prints up to `end`. Raises RunError."""
     from gossamer.hil.flash import FLASH_BAUD, flash_board
 
