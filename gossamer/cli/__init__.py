@@ -5,6 +5,7 @@ Commands import what they need when they run: `gossamer --help` loads neither nu
 
 from __future__ import annotations
 
+import copy
 import io
 import sys
 from collections.abc import Callable
@@ -15,7 +16,7 @@ import typer
 
 from gossamer import __version__
 from gossamer.cli._options import ERROR_EXIT, INTERRUPTED_EXIT, Commands
-from gossamer.cli.groups import boards, data, emu, experiment, exporting, fleet, models, results, running, toolchain
+from gossamer.cli.groups import boards, emu, experiment, exporting, fleet, models, results, running, toolchain
 
 _REFUSED: Final[Any] = typer.BadParameter.__mro__[2]  # typer names what all its complaints are only from 0.28 on
 
@@ -28,12 +29,14 @@ _COMMANDS: Final[dict[str, tuple[Callable[..., Any], ...]]] = {
     "Recorded runs": (results.report, results.live, results.compare, results.logs),
     "Hardware and emulators": (boards.app, emu.app),
 }
-# These were released at the top level, so they stay there, hidden. `quantize-run` is now `codegen RUN`.
-_HIDDEN: Final[tuple[Callable[..., Any], ...]] = (
-    *(fleet.backbone, exporting.quantize_run, models.esphome),
-    *(data.app, experiment.methods, running.worst, results.replay, results.track, experiment.schema, results.examples),
-    *(boards.boards_, boards.monitor, running.build, boards.flash, boards.selftest, exporting.bench, running.calibrate),
-)
+# These were released at the top level, so they stay there, hidden. The values say where they are listed now.
+_MOVED: Final = {
+    "backbone": ("fleet", "backbone"),
+    "esphome": ("models", "esphome"),
+    **{name: ("experiment", name) for name in ("data", "methods", "worst", "replay", "track", "schema", "examples")},
+    "boards": ("board", "list"),
+    **{name: ("board", name) for name in ("monitor", "build", "flash", "selftest", "bench", "calibrate")},
+}
 
 
 def _name(command: Callable[..., Any]) -> str:
@@ -48,7 +51,14 @@ def headings() -> dict[str, list[str]]:
 
 
 class _UnderHeadings(Commands):
-    """List the commands under the headings of `_COMMANDS`."""
+    """List the commands under the headings of `_COMMANDS`, and keep the older spellings."""
+
+    def __init__(self, **settings: Any) -> None:
+        super().__init__(**settings)
+        commands: Any = self.commands
+        for older, (group, name) in _MOVED.items():
+            commands[older] = copy.copy(commands[group].commands[name])
+            commands[older].name, commands[older].hidden = older, True
 
     def list_commands(self, ctx: Any) -> list[str]:
         return list(chain(*headings().values()))
@@ -89,11 +99,12 @@ def _root(
     pass
 
 
-for _command in chain(*_COMMANDS.values(), _HIDDEN):
+for _command in chain(*_COMMANDS.values()):
     if isinstance(_command, typer.Typer):
-        app.add_typer(_command, hidden=_command in _HIDDEN)
+        app.add_typer(_command)
     else:
-        app.command(_name(_command), hidden=_command in _HIDDEN)(_command)
+        app.command(_name(_command))(_command)
+app.command("quantize-run", hidden=True)(exporting.quantize_run)  # now `codegen RUN`
 
 
 def main(arguments: list[str] | None = None) -> int:
