@@ -1,5 +1,5 @@
-/* CRC-32 and SHA-256 by the processor's own instructions, where it has them: ahead of every file of the
-   core (-include). They change speed, never results. */
+/* CRC-32 and SHA-256 by the processor's own instructions, where it has them: ahead of gs_crc.c and
+   gs_sha256.c (-include). They change speed, never results. */
 #ifndef GS_NATIVE_DIGEST_H
 #define GS_NATIVE_DIGEST_H
 
