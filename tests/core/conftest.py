@@ -9,9 +9,11 @@ import pytest
 from tests.core.parts import BUILDS, Parts, load
 
 
-def _chosen() -> list[str]:
-    named = os.environ.get("GOSSAMER_PARTS", "")
-    return [named] if named else [name for name, build in BUILDS.items() if not build.checked]
+def _chosen() -> list[object]:
+    if named := os.environ.get("GOSSAMER_PARTS", ""):
+        return [named]
+    plain = [name for name, build in BUILDS.items() if not build.checked]
+    return [name if name == "gcc-O2" else pytest.param(name, marks=pytest.mark.long) for name in plain]
 
 
 @pytest.fixture(scope="session", params=_chosen())

@@ -18,7 +18,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.native import CHECKED, core_sources, find_compiler, shared_library
+from gossamer.native import CHECKED, FAST, core_sources, find_compiler, shared_library
 from gossamer.spec.constants import CONFIG_WORDS, COORDINATOR, CORE_ERRORS, METRIC_WORDS, Init, MessageType
 from gossamer.spec.image import build_image, shard_bytes
 from gossamer.spec.messages import Metrics, Peers, Provision
@@ -115,7 +115,7 @@ def library(*flags: str) -> tuple[Any, Any]:
         flags = CHECKED if sanitizer == "gcc" else (*CHECKED, "-shared-libasan")
     sources = [*core_sources(), Path(__file__).with_name("probe.c")]
     cdef = _CDEF.replace("typedef struct { ...; } gs_hmac_key_t;\n", "")
-    return shared_library("probe", sources, cdef, flags or ("-O2",), compiler=find_compiler(sanitizer))
+    return shared_library("probe", sources, cdef, flags or FAST, compiler=find_compiler(sanitizer))
 
 
 def words(**changes: Any) -> dict[str, int | float]:
