@@ -9,6 +9,11 @@ unexport PYTHONDONTWRITEBYTECODE
 FIRMWARE_C = $(shell find firmware -name '*.[ch]' -o -name '*.cpp')
 PYTEST_OPTIONS ?= -q -n auto --dist loadfile
 TF_SEED ?= $(shell date +%Y%m%d)
+TF_MODELS ?= 30
+TF_TESTS = tests/models/test_keras_files.py tests/models/test_taken_keras.py tests/models/test_zoo.py::test_train_quantize_export
+# SHARE=3/10 runs the third tenth of the exhaustive cases. REPORTS names a folder for JUnit files.
+SHARE ?= 1/1
+pytest = -m pytest $(PYTEST_OPTIONS) $(if $(REPORTS),--junitxml=$(REPORTS)/$(1).xml)
 
 help: ## Print what there is to make
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name what; do \
@@ -37,22 +42,24 @@ demo-emu: # of demo, where there is an emulator
 		--check --samples 5 </dev/null
 
 test: setup-dev ## Run the quick tests
-	python -m pytest $(PYTEST_OPTIONS) -m 'not long and not slow' </dev/null
+	python $(call pytest,quick) --quick </dev/null
 
 test-long: setup-dev ## Run the others: sanitizers, emulators, containers, brokers, exhaustive ones
 	-gossamer toolchain install </dev/null
-	python -m pytest $(PYTEST_OPTIONS) -m 'long or slow' </dev/null
+	python $(call pytest,long) -m 'long or slow' --share=$(SHARE) </dev/null
 
 test-all: setup-dev ## Run both
 	-gossamer toolchain install </dev/null
-	python -m pytest $(PYTEST_OPTIONS) -m '' </dev/null
+	python $(call pytest,all) -m '' </dev/null
 
 test-tf: ## Test what needs TensorFlow (2 GB in .venv-tf): train, quantize, and compare freshly converted models
 	@scripts/setup tf
+	.venv-tf/bin/python $(call pytest,tf) $(TF_TESTS) </dev/null
+ifneq ($(TF_MODELS),0)
 	@mkdir -p build
-	.venv-tf/bin/python -m pytest $(PYTEST_OPTIONS) tests/models </dev/null
-	.venv-tf/bin/python -m tests.tflite.tf_corpus --seed $(TF_SEED) --count 30 --out build/corpus.zip </dev/null
-	GOSSAMER_TF_CORPUS=build/corpus.zip .venv-tf/bin/python -m pytest $(PYTEST_OPTIONS) tests/tflite/test_tf_corpus.py </dev/null
+	.venv-tf/bin/python -m tests.tflite.tf_corpus --seed $(TF_SEED) --count $(TF_MODELS) --out build/corpus.zip </dev/null
+	GOSSAMER_TF_CORPUS=build/corpus.zip .venv-tf/bin/python $(call pytest,corpus) tests/tflite/test_tf_corpus.py </dev/null
+endif
 
 test-esphome: setup-dev ## Test the ESPHome components with the oldest and the newest ESPHome
 	@scripts/setup esphome

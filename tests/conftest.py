@@ -1,11 +1,15 @@
-"""Make every run of the tests the same, and skip what needs a package or a program that is not here."""
+"""Make every run of the tests the same, select cases, and skip what needs a package or a program that is not here."""
 
 from __future__ import annotations
 
 import importlib.util
+import re
 import shutil
 import signal
+import zlib
+from collections import defaultdict
 from collections.abc import Generator
+from pathlib import Path
 from typing import Final
 
 import pytest
@@ -35,6 +39,52 @@ OPTIONAL: Final = {
     "serial": "pip install 'gossamer-twin[hil]'",
 }
 PROGRAMS: Final = {"cc", "gcc", "g++", "clang", "nm", "objdump", "openssl", "mosquitto", "mosquitto_passwd", "pkill"}
+_ALL_LONG: Final = re.compile(r"^pytestmark = (\[\s+|.*)pytest\.mark\.(long|slow)\b", re.MULTILINE)
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--quick", action="store_true", help="run only the tests that are neither long nor slow")
+    parser.addoption("--share", default="1/1", metavar="K/N", help="of the slow cases, run the K-th of N shares")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if config.option.quick:
+        config.option.markexpr = "not long and not slow"
+    _share(config)
+
+
+def _share(config: pytest.Config) -> tuple[int, int]:
+    found = re.fullmatch(r"(\d+)/(\d+)", config.option.share)
+    if not found or not 1 <= int(found[1]) <= int(found[2]):
+        raise pytest.UsageError(f"--share {config.option.share}: give K/N with K from 1 to N, such as 3/10")
+    return int(found[1]), int(found[2])
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Save the time of importing files that have no quick test."""
+    if config.option.quick and collection_path.match("test_*.py"):
+        return bool(_ALL_LONG.search(collection_path.read_text("utf-8"))) or None
+    return None
+
+
+@pytest.hookimpl(tryfirst=True)  # before -m looks at the markers
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    cases = defaultdict(list)
+    for item in items:
+        cases[item.nodeid.partition("[")[0]].append(item)
+    others = set()
+    for name, own in cases.items():
+        for place, item in enumerate(own):  # long(after=2) and slow(after=2) leave a test's first two cases unmarked
+            item.own_markers = [mark for mark in item.own_markers if place >= mark.kwargs.get("after", 0)]
+        others |= _of_other_shares(name, [item for item in own if item.get_closest_marker("slow")], *_share(config))
+    config.hook.pytest_deselected(items=list(others))
+    items[:] = [item for item in items if item not in others]
+
+
+def _of_other_shares(name: str, cases: list[pytest.Item], share: int, shares: int) -> set[pytest.Item]:
+    """Deal a test's cases evenly into shares, in an order that depends only on their names."""
+    shuffled = sorted(cases, key=lambda item: zlib.crc32(item.nodeid.encode()))
+    return {item for place, item in enumerate(shuffled, zlib.crc32(name.encode())) if place % shares != share - 1}
 
 
 def missing(error: Exception) -> str | None:

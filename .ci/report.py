@@ -1,0 +1,129 @@
+"""Sum up a run of .ci/run: the slowest tests, each step's duration, and the skips that skips.toml does not list.
+
+Exits with 1 if a step failed or such a skip occurred. Reads pytest's JUnit files, and needs only the standard library.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import re
+import sys
+import tomllib
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import Final
+from xml.etree import ElementTree
+
+LISTED: Final = Path(__file__).with_name("skips.toml")
+SLOWEST: Final = 25
+
+
+@dataclass(frozen=True)
+class Case:
+    """Describe a test, or a file that was skipped as a whole."""
+
+    report: str
+    name: str
+    duration_s: float
+    skip: str | None  # its message
+
+
+@dataclass(frozen=True)
+class Permit:
+    """Hold an entry of skips.toml, which describes the fields."""
+
+    tests: Sequence[str]
+    message: str
+    reason: str
+    reports: Sequence[str] = ()
+    without: str | None = None
+
+    def covers(self, case: Case, without: Sequence[str]) -> bool:
+        """Tell whether a case may skip on a machine that is `without` some things."""
+        return (
+            any(fnmatchcase(case.name, pattern) for pattern in self.tests)
+            and self.message in (case.skip or "")
+            and (not self.reports or case.report in self.reports)
+            and self.without in (None, *without)
+        )
+
+
+def read_cases(path: Path) -> Iterator[Case]:
+    """Yield the cases of a JUnit file, under the names that pytest takes as arguments."""
+    for case in ElementTree.parse(path).iter("testcase"):
+        module, name = case.get("classname", ""), case.get("name", "")
+        name = f"{module.replace('.', '/')}.py::{name}" if module else f"{name.replace('.', '/')}.py"
+        skipped = case.find("skipped")
+        message = None
+        if skipped is not None:  # that of a whole file is in the text, as (path, line, message)
+            message = skipped.get("message", "") if module else re.sub(r".*?Skipped: |..$", "", skipped.text or "")
+        yield Case(path.stem, name, float(case.get("time", 0)), message)
+
+
+def print_durations(cases: Sequence[Case], table: Path) -> None:
+    """Print the slowest tests and files, and write the durations of all tests into a table."""
+    ordered = sorted(cases, key=lambda case: -case.duration_s)
+    table.write_text("".join(f"{case.duration_s:.2f}\t{case.report}\t{case.name}\n" for case in ordered), "utf-8")
+    files: defaultdict[tuple[str, str], float] = defaultdict(float)
+    for case in cases:
+        files[case.report, case.name.partition("::")[0]] += case.duration_s
+    print(f"\n=== the slowest tests (all are in {table})")
+    for case in ordered[:SLOWEST]:
+        print(f"{case.duration_s:7.1f} s  {case.report:6} {case.name}")
+    print("\n=== the slowest files")
+    for report, file in sorted(files, key=lambda key: -files[key])[:SLOWEST]:
+        print(f"{files[report, file]:7.1f} s  {report:6} {file}")
+
+
+def print_steps(folder: Path) -> bool:
+    """Print each step's duration, and return whether all succeeded."""
+    print("\n=== steps")
+    rows = [line.split() for line in (folder / "steps.txt").read_text("utf-8").splitlines()]
+    for name, code, wall_s, user_s, system_s in rows:
+        outcome = "ok" if code == "0" else f"FAILED, see {folder / name}.log"
+        print(f"{name.replace('_', ' '):20} {wall_s:>5} s, CPU {int(user_s) + int(system_s):5} s  {outcome}")
+    return all(code == "0" for _, code, *_ in rows)
+
+
+def print_unlisted(cases: Sequence[Case]) -> None:
+    """Print skips by file and message, each in the form of an entry of the list."""
+    print(f"\n=== skips that are not listed: {len(cases)}")
+    print(f"Install what is missing. If a skip must stay, add its entry to .ci/{LISTED.name} and give the reason.")
+    groups = Counter((case.name.partition("::")[0], case.skip) for case in cases)
+    for (file, message), count in sorted(groups.items()):
+        first = next(case for case in cases if case.name.startswith(file) and case.skip == message)
+        print(f"\n[[skip]] # {count} in the report {first.report}, such as {first.name}")
+        print(f"tests = {json.dumps([first.name.partition('[')[0] + '*' if count == 1 else file + '*'])}")
+        print(f'message = {json.dumps(message)}\nreason = ""')
+
+
+def main() -> int:
+    """Print the summary, and return the exit code."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("folder", type=Path)
+    parser.add_argument("--without", action="append", default=[])
+    parser.add_argument("--list", type=Path, default=LISTED)
+    options = parser.parse_args()
+    permits = [Permit(**entry) for entry in tomllib.loads(options.list.read_text("utf-8")).get("skip", [])]
+    if not all(permit.reason and permit.message for permit in permits):
+        parser.error(f"every entry of {options.list} needs a message and a reason")
+
+    cases = [case for path in sorted(options.folder.glob("*.xml")) for case in read_cases(path)]
+    if cases:
+        print_durations(cases, options.folder / "durations.tsv")
+    succeeded = print_steps(options.folder)
+    skips = [case for case in cases if case.skip is not None]
+    unlisted = [case for case in skips if not any(permit.covers(case, options.without) for permit in permits)]
+    if cases:
+        print(f"\ntests: {len(cases) - len(skips)} run, {len(skips) - len(unlisted)} skipped as listed")
+    if unlisted:
+        print_unlisted(unlisted)
+    return 0 if succeeded and not unlisted else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
