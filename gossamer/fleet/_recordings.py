@@ -49,7 +49,7 @@ class TraceReader:
         self._fleet, self._wanted = fleet, Wanted.of(fleet)
         self._reference: Reference | None = None
         self._gravity: tuple[Path, float] | None = None
-        self._listing = Listing()
+        self._folder, self._spare = Path(), set[Path]()  # of the last listing
         self.notes: list[tuple[Path, str]] = []
         self.with_labels: list[Path] = []  # files with a column for labels, the truth or a pin
 
@@ -58,7 +58,7 @@ class TraceReader:
             folder, self._wanted.classes, self._wanted.options.files
         )
         self.notes += found.notes
-        self._listing = found
+        self._folder, self._spare = folder, found.spare
         return found
 
     def read(self, paths: Iterable[Path]) -> dict[Path, Trace]:
@@ -68,11 +68,11 @@ class TraceReader:
             try:
                 traces[path] = self._trace(path)
             except RunError as error:
-                if path not in self._listing.spare:
+                if path not in self._spare:
                     raise
                 self.notes.append((path, f"is not read, because it does not look like a trace ({error.what})"))
         what = "is read as a trace like the .csv files, and so changes the scaling; move it away if it is none"
-        self.notes += [(path, what) for path in traces if path in self._listing.spare]
+        self.notes += [(path, what) for path in traces if path in self._spare]
         return traces
 
     def _trace(self, path: Path) -> Trace:
@@ -83,8 +83,7 @@ class TraceReader:
         return trace
 
     def _read(self, path: Path) -> Recording:
-        may_be_board = not self._listing.classes or self._listing.is_by_name
-        recording = read_recording(path, replace(self._wanted, is_lenient=may_be_board), self._reference)
+        recording = read_recording(path, replace(self._wanted, is_lenient=path.parent == self._folder), self._reference)
         layout = recording.layout
         if self._reference is None and layout.is_named:
             self._reference = Reference(path.name, layout.channels)

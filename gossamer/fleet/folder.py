@@ -40,13 +40,10 @@ def is_fleet_folder(path: Path) -> bool:
 
 
 def check_boards(fleet: Fleet, boards: int) -> None:
-    """Raise RunError if a link names a board that does not exist, or if `peers` would leave every board alone."""
+    """Raise RunError if a link names a board that does not exist."""
     if (last := max((high for _, high in fleet.own.pairs), default=0)) >= boards:
         what = f"fleet.links names board {last}, but the boards are 0 to {boards - 1}"
         raise RunError(what, str(fleet.path), "remove the link, or add boards")
-    if fleet.own.peers == 1 and not fleet.own.links and boards > 2:
-        what = f"fleet.peers is 1, which gives none of {boards} boards a neighbour: a ring takes one on each side"
-        raise RunError(what, str(fleet.path), "set it to 2 or more, or pair the boards with fleet.links")
 
 
 @dataclass(frozen=True)

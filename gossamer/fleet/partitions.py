@@ -11,6 +11,7 @@ from typing import Final
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.files import partial_files, write_together
+from gossamer.fleet._cautions import cautions, settle_bits
 from gossamer.fleet._changes import compare
 from gossamer.fleet._fit import check_backbone, check_fit
 from gossamer.fleet._given import describe_start, image_of
@@ -60,6 +61,8 @@ def build_folder(
     """
     check_backbone(fleet)
     before, scaling = _read_if_fleet(out), None
+    fleet, warnings = settle_bits(fleet, before)
+    yield from warnings
     if (weights := fleet.rules.model.weights) is not None:
         if rescale:
             fix = "leave it out, or remove model.weights"
@@ -131,6 +134,7 @@ def _write(
         raise RunError(what, None, "choose a smaller model or window")
     check_boards(fleet, boards)
     lines = [check_fit(fleet, image, boards)]
+    lines += cautions(fleet, image, boards)
     lines += describe_asking(fleet, image, boards, fleet.path.parent)
     if before is not None and not replace and before.image == without_class_names(image):
         image = before.image  # boards with the firmware of an earlier version go on running it

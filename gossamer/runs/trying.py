@@ -13,6 +13,7 @@ from typing import Final
 from gossamer.air.shaping import LinkModel
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._cautions import cautions, settle_bits
 from gossamer.fleet._espnow import RadioModel, RadioReport, fits_radio
 from gossamer.fleet._fit import check_backbone, check_fit
 from gossamer.fleet._front import front_sources
@@ -81,6 +82,8 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
     for line in describe_start(fleet):
         say(line)
     say(check_fit(fleet, image, len(traces)))
+    for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces)):
+        say(line)
     rules = rules_sources(fleet, image)
     program = build_board(app, (*rules, *front_sources(fleet.own.front)))
     if request.emulate:

@@ -141,9 +141,9 @@ def test_a_full_disk_changes_nothing(out: str, monkeypatch: pytest.MonkeyPatch, 
     assert after == {".gitignore": after[".gitignore"]} | before
 
 
-def test_one_peer_is_refused_where_it_gives_no_neighbour(capfd: Said) -> None:
-    assert build("--set=fleet.peers=1") == 2 and "gives none of 4 boards a neighbour" in capfd.readouterr().err
-    assert build("--set=fleet.peers=1", "--boards=2") == 0
+def test_one_peer_gets_a_warning_where_it_gives_no_neighbour(capfd: Said) -> None:
+    assert build("--set=fleet.peers=1") == 0 and "warning: fleet.peers" in capfd.readouterr().out
+    assert build("--set=fleet.peers=1", "--boards=2") == 0 and "warning: fleet.peers" not in capfd.readouterr().out
 
 
 @pytest.mark.parametrize(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import io
+import json
 import re
 import wave
 import zipfile
@@ -18,6 +19,7 @@ from PIL import Image
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
 from gossamer.fleet._recordings import read_recordings
+from gossamer.fleet._traces.pictures import read_picture_trace
 from gossamer.fleet.trace import NOBODY, Trace
 from tests.fleet.sensors import DOOR
 from tests.fleet.test_media_traces import write_wav
@@ -289,3 +291,46 @@ def test_a_machine_learns_from_the_start_of_each_normal_state(run: Import) -> No
     assert learned == {*range(256), *range(1000, 1256)} and (trace.said == NOBODY).all()
     assert judged == {*range(256, 640), *range(1256, 1640), *range(2000, 2640)}
     assert "too few to learn for 13 s and then test" in run("in", "--set=fleet.learn_normal_s=13")[1]
+
+
+NAMES = [
+    '6"',
+    '"a"',
+    "a",
+    " a ",
+    "two\nlines",
+    "cr\rlf",
+    "tab\there",
+    "#1",
+    "x # y",
+    "a,b;c",
+    "\\n",
+    "\u2028",
+    "none",
+    "7",
+]
+NAMES += ["train", "test"]
+
+
+@pytest.mark.parametrize("kind", ["wav", "png", "csv"])
+def test_any_class_name_survives(kind: str, run: Import) -> None:
+    for place, name in enumerate(NAMES):
+        Path("in", name).mkdir(parents=True)
+        for number in 2 * place, 2 * place + 1:
+            path = Path("in", name, f"n{number}.{kind}")
+            if kind == "wav":
+                write_wav(path, beep(number), 8000)
+            elif kind == "png":
+                Image.new("RGB", (96, 96), (number, 0, 0)).save(path)
+            else:
+                path.write_text("ms,x,y,z\n" + "".join(f"{10 * at},{number},{at % 5},0\n" for at in range(40)))
+    fronts = {"wav": 'kind = "mel"', "csv": 'kind = "motion", channels = 3, rate_hz = 100, window = 32, step = 16'}
+    if kind in fronts:
+        fleet = f'classes = {json.dumps(NAMES)}\nfront = {{ {fronts[kind]} }}\nscaling = "traces"'
+        Path("fleet.toml").write_text(f'name = "names"\n[model]\nkind = "examples"\n[fleet]\n{fleet}\n')
+    assert run("in", "--boards=1", "--untaught=0")[0] == 0
+    if kind in fronts:
+        [trace], names = read_recordings(load_fleet("fleet.toml"), None, print).values(), NAMES
+    else:  # without a fleet file, train and test are no classes
+        trace, names = read_picture_trace(Path("traces/0"), (96, 96, 3), NAMES)[0], NAMES[:-2]
+    assert set(trace.said.tolist()) == set(trace.truth.tolist()) | {NOBODY} == {*range(len(names)), NOBODY}

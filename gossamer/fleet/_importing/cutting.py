@@ -66,7 +66,7 @@ class Cutter:
             track = tracks.get(one.entry.path.with_name(one.stem)) if self._target.sense is Sense.SOUND else None
             name, group = self._name(one)
             is_whole = track or name is None or one.kind == ARRAYS or self._target.learn_s
-            shelves[one.entry.path if is_whole else (name, group, one.is_held_out)].append((one, track))
+            shelves[one.entry.path if is_whole else (name, group, self._namer.is_held_out(one))].append((one, track))
         used = {one.entry.path for shelf in shelves.values() for pair in shelf for one in pair if one}
         strays = [one for one in files if one.entry.path not in used and self._is_asked(one)]
         self.notes += [(str(one.entry), self._why_stray(one)) for one in strays]
@@ -108,7 +108,9 @@ class Cutter:
 
     def _read(self, one: Found, track: Found | None) -> Iterator[Example]:
         name, group = self._name(one)
-        whole = Example(np.zeros(0, np.int16), 0, 0, name, group, str(one.entry.path.parent), one.is_held_out)
+        whole = Example(
+            np.zeros(0, np.int16), 0, 0, name, group, str(one.entry.path.parent), self._namer.is_held_out(one)
+        )
         if self._target.sense is Sense.READINGS:
             yield from self._arrays(one, whole) if one.kind == ARRAYS else self._table(one, whole)
         elif (values := self._decode(one)) is None:
@@ -220,7 +222,7 @@ class Cutter:
                 ] * _GAP_ROWS
             name = self._namer.of_path(("",), key)[0] or whole.name or key
             for run in self._runs(self._rows("array.csv", "\n".join(lines).encode() + b"\n", path, has_no_time=True)):
-                yield Example(run["readings"], 0, len(run), name, str(one.entry), str(path), one.is_held_out)
+                yield Example(run["readings"], 0, len(run), name, str(one.entry), str(path), whole.is_held_out)
 
     def _rows(self, name: str, content: bytes | None, path: Path, *, has_no_time: bool = False) -> Rows:
         """Read a table in counts and at the fleet's rate; `content` is for one that is not a file on disk."""

@@ -41,11 +41,6 @@ class Found:
         """Return the extension that tells the format."""
         return split_name(self.entry.path)[1]
 
-    @property
-    def is_held_out(self) -> bool:
-        """Tell whether the owner has set the file aside for testing."""
-        return any(name.lower() in TEST_FOLDERS for name in self.folders[1:])
-
 
 def find_files(roots: Sequence[Path], stack: ExitStack) -> list[Found]:
     """Return the files of folders and zip files in order; `stack` closes the zip files. Raises RunError."""
@@ -111,9 +106,23 @@ class Namer:
         place = find_class(word, self.classes)
         return None if place is None else self.classes[place]
 
+    def is_held_out(self, file: Found) -> bool:
+        """Tell whether the owner has set a file aside for testing."""
+        return any(file.folders[depth].lower() in TEST_FOLDERS for depth in self._splits(file.folders, file.stem))
+
+    def _splits(self, folders: Sequence[str], stem: str) -> list[int]:
+        """Return the depths of folders such as `train` and `test`, unless the last one is the file's only class."""
+        found = [depth for depth, name in enumerate(folders) if depth and name.lower() in _TEACHING | TEST_FOLDERS]
+        others = [*(name for depth, name in enumerate(folders) if depth and depth not in found), *_beginnings(stem)]
+        if len(folders) - 1 in found and find_class(folders[-1], self.classes) is not None:
+            if all(find_class(name, self.classes) is None for name in others):
+                found.pop()
+        return found
+
     def of_path(self, folders: Sequence[str], stem: str) -> tuple[str | None, str]:
         """Return the class of a file, which may be none of the fleet's, and its group: the folders above its class."""
-        names = [name for name in folders[1:] if name.lower() not in _TEACHING | TEST_FOLDERS]
+        splits = self._splits(folders, stem)
+        names = [name for depth, name in enumerate(folders) if depth and depth not in splits]
         for name, pattern in self.patterns:  # the first pattern that fits wins, wherever in the path
             for depth, word in reversed(list(enumerate([*names, stem]))):
                 if fnmatchcase(word.casefold(), pattern.casefold()):
@@ -123,10 +132,14 @@ class Namer:
         for depth in reversed(range(1, len(names))):
             if found := self.of_word(names[depth]):
                 return found, "/".join(names[:depth])
-        ends = [len(stem), *reversed([cut.start() for cut in re.finditer(r"[._ -]|(?<=\D)\d+$", stem)])]
-        by_name = next(filter(None, (self.of_word(stem[:end]) for end in ends)), None)
+        by_name = next(filter(None, map(self.of_word, _beginnings(stem))), None)
         if by_name and not (stem.isdecimal() and len(names) > 1):  # `noise/1.wav` is no recording of the class 1
             return by_name, "/".join(names)
         if len(names) > 1:
             return names[-1], "/".join(names[:-1])
         return self.of_word(names[0]), ""
+
+
+def _beginnings(stem: str) -> list[str]:
+    """Return a file's name and its leading words, longest first."""
+    return [stem, *reversed([stem[: cut.start()] for cut in re.finditer(r"[._ -]|(?<=\D)\d+$", stem)])]

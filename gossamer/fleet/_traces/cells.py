@@ -67,7 +67,7 @@ def find_class(word: str, classes: Sequence[str]) -> int | None:
     """Return the place of the class with this name, else of the only one that differs in case or spaces alone."""
     if word in classes:
         return classes.index(word)
-    alike = [place for place, name in enumerate(classes) if folded(name) == folded(word)]
+    alike = [place for place, name in enumerate(classes) if word and folded(name) == folded(word)]
     return alike[0] if len(alike) == 1 else None
 
 

@@ -54,7 +54,12 @@ def list_recordings(folder: Path, classes: Sequence[str], pattern: str | None) -
         if listing.files:
             if ignored := [one.name for one in inner if find_class(one.name, classes) is not None]:
                 listing.notes.append((folder, f"has a trace per board, so {', '.join(ignored)} is not read"))
-            _label_by_name(folder, classes, listing, is_sure=False)
+            try:
+                _label_by_name(folder, classes, listing, is_sure=False)
+            except RunError as error:
+                if not _are_plain(listing.files):
+                    raise
+                listing.notes.append((folder, f"is taken to have a trace per board, as {_LABELS} is unusable: {error}"))
         elif parts and len(parts) == len(inner):
             for part in parts:
                 _list_part(part, classes, pattern, listing)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import gzip
 import json
+import zlib
 from collections.abc import Container, Iterator
 from pathlib import Path, PurePath
 from typing import Any, Final
@@ -35,8 +37,11 @@ def split_name(path: PurePath) -> tuple[str, str]:
 
 def is_edge_impulse(path: Path) -> bool:
     """Tell whether a JSON file begins as a recording of Edge Impulse does. Raises OSError."""
-    with open_unpacked(path) as stream:
-        head = stream.read(4096).replace(b"\0", b"")
+    try:
+        with open_unpacked(path) as stream:
+            head = stream.read(4096).replace(b"\0", b"")
+    except (EOFError, gzip.BadGzipFile, zlib.error):
+        return True  # reading it as a table gives the message
     return b'"payload"' in head or b'"interval_ms"' in head
 
 

@@ -1,0 +1,51 @@
+"""Warn about settings of a fleet that are valid, but may not do what their author expects."""
+
+from __future__ import annotations
+
+import tomllib
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Final
+
+from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._wear import wear_warnings
+from gossamer.fleet.folder import FleetFolder
+
+_FIRST_BITS: Final = 32  # in the first releases, the default of a file that names its policy
+
+
+def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
+    """Yield the warnings of `fleet build` and `fleet try`."""
+    if fleet.own.peers == 1 and not fleet.own.links and boards > 2:
+        yield (
+            f"warning: fleet.peers is 1, which gives none of {boards} boards a neighbour while all are on, because a "
+            "ring takes one on each side; set it to 2 or more, or pair the boards with fleet.links"
+        )
+    yield from wear_warnings(fleet, image, boards)
+
+
+def settle_bits(fleet: Fleet, before: FleetFolder | None) -> tuple[Fleet, list[str]]:
+    """Choose `policy.bits` where releases disagree on its default; return the fleet, and warnings.
+
+    Flashed boards keep what they have. Other fleets get today's default, with which everything fits that did before.
+    """
+    given = _policy_options(fleet.path, fleet.overrides)
+    if "name" not in given or "bits" in given:
+        return fleet, []
+    bits, earlier = fleet.rules.policy.bits, before and before.fleet.rules.policy.bits
+    if earlier == bits:
+        return fleet, []
+    fix = "write the value that you want under [policy]"
+    if before and earlier == _FIRST_BITS and "bits" not in _policy_options(before.fleet.path, ()):
+        warning = (
+            f"warning: policy.bits is not set, so it stays {earlier}, as in {before.path}, instead of {bits}; {fix}"
+        )
+        return load_fleet(fleet.path, [*fleet.overrides, f"policy.bits={earlier}"]), [warning]
+    return fleet, [f"warning: policy.bits is not set, so it is {bits}; the first releases took {_FIRST_BITS}; {fix}"]
+
+
+def _policy_options(file: Path, overrides: Sequence[str]) -> set[str]:
+    """Return the options of [policy] that a valid fleet file or its overrides state."""
+    names = (text.partition("=")[0].strip() for text in overrides)
+    stated = tomllib.loads(file.read_text("utf-8-sig")).get("policy", {})
+    return {*stated, *(name.removeprefix("policy.") for name in names if name.startswith("policy."))}

@@ -1,0 +1,102 @@
+"""Estimate how long the flash under a board's journal lasts (SPEC.md 15.7)."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Final
+
+from gossamer.experiment import Fleet
+from gossamer.fleet._fit import board_sizes
+from gossamer.fleet._tables import TABLES, places_of
+from gossamer.native import BuildError
+from gossamer.spec.constants import HEADER_BYTES, SEGMENT_HEADER_BYTES, TAG_BYTES
+
+_YEARS_MIN: Final = 10
+_EVERY_S_MAX: Final = 4_000_000
+_ERASES: Final = 100_000  # that a sector of NOR flash usually stands
+_YEAR_S: Final = 365 * 86_400
+_FILLED: Final = 0.9  # of a sector: the log leaves room for one longest record, and records are not split (gs_log.c)
+_PIECE_BYTES, _PIECE_HEAD_BYTES = 263, 27  # of a note in one record, and what the journal and the log add to them
+_ROUND_BYTES: Final = 250  # of a round's own notes: its beginning, its merge and its report
+_CHAPTER_BYTES: Final = 0x20000  # after so many, a board notes its whole state again (gs_notes.c)
+_BACKGROUND_CHANCE: Final = 1 / 20  # that a window without a label becomes a sample (gs_fleet.c)
+
+
+def wear_warnings(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
+    """Warn if the journal wears out its flash within ten years, and name options that avoid it."""
+    if (years := journal_years(fleet, image, boards)) >= _YEARS_MIN:
+        return
+    fix = "raise fleet.front.step or lower fleet.keep, since the samples of the background alone are too many"
+    for factor in 2, 3, 5, 10, 20, 50, 100, 1000:
+        slower = {"round_every_s": min(factor * fleet.own.round_every_s, _EVERY_S_MAX)}
+        if fleet.own.background is not None:
+            slower["round_new"] = factor * fleet.own.round_new
+        if journal_years(replace(fleet, own=fleet.own.model_copy(update=slower)), image, boards) >= _YEARS_MIN:
+            options = " and ".join(f"fleet.{name} = {value}" for name, value in slower.items())
+            fix = f"set {options}, or lower fleet.peers, policy.bits or the size of the model"
+            break
+    yield (
+        f"warning: boards that are always on wear out the flash of their journal in about {years:.2g} years "
+        f"(modelled, for {_ERASES:,} erases), because it holds every sample and message that they get; {fix}"
+    )
+
+
+def journal_years(fleet: Fleet, image: bytes, boards: int) -> float:
+    """Return the years that the journal of the board with the most neighbours lasts while nobody gives labels."""
+    if not fleet.learner.trains:  # the others get no weights, and at rest at most one sample per round_every_s
+        return math.inf
+    own, link = fleet.own, fleet.rules.link
+    messages, message_bytes = _received(fleet, min(own.peers_max, boards - 1))
+    frames = math.ceil(message_bytes / (link.mtu_bytes - HEADER_BYTES - TAG_BYTES))
+    round_bytes = _ROUND_BYTES + messages * frames * _noted(message_bytes / frames + HEADER_BYTES + TAG_BYTES)
+    sample_bytes, samples_hz = _noted(4 + own.front.features), _samples_hz(fleet)
+    rate_bytes_s = round_bytes / _round_s(samples_hz, own.round_new, own.round_every_s) + samples_hz * sample_bytes
+    try:
+        checkpoint_bytes = board_sizes(image)[1]
+    except BuildError:
+        checkpoint_bytes = 4 * fleet.rules.network.parameters
+    state_bytes = _noted(checkpoint_bytes + link.reassembly * message_bytes) + own.keep * sample_bytes
+    rate_bytes_s *= 1 + state_bytes / (_CHAPTER_BYTES + round_bytes / 2)  # a chapter ends only between rounds
+    return _ERASES * _FILLED * places_of(TABLES[4])["journal"][1] / rate_bytes_s / _YEAR_S
+
+
+def _received(fleet: Fleet, neighbours: int) -> tuple[float, float]:
+    """Return the messages that a board gets per round, and the bytes of one. Rule files count as sending everything."""
+    options, parameters = dict(fleet.rules.policy), fleet.rules.network.parameters
+    messages, share = float(neighbours), 1.0
+    match options["name"]:
+        case "local":
+            messages = 0
+        case "epidemic":
+            messages = min(neighbours, options["fanout"])
+        case "topk":
+            share = options["ratio"]
+        case "gist":
+            messages = options["sends"] + (neighbours if options["head"] else 0) if neighbours else 0
+            share = 1 / options["segments"]
+    index_bits = min(1, share * (1.5 - math.log2(share))) if share < 1 else 0  # per parameter
+    return messages, SEGMENT_HEADER_BYTES + parameters * (share * options["bits"] + index_bits) / 8
+
+
+def _samples_hz(fleet: Fleet) -> float:
+    """Return how often a board takes a sample of the background. Of a sound, it looks at two windows per length."""
+    front = fleet.own.front
+    readings = front.step * (max(1, front.window // front.step // 2) if front.is_sound else 1)
+    return 0 if fleet.own.background is None else _BACKGROUND_CHANCE * front.rate_hz / readings
+
+
+def _round_s(samples_hz: float, round_new: int, every_s: int) -> float:
+    """Return the mean time from round to round: until `round_new` samples have come at random, or `every_s`."""
+    if not (mean := samples_hz * every_s):
+        return every_s
+    # The time is the mean of min(N, round_new) over the rate, where N, the samples in every_s, is Poisson distributed.
+    if abs(round_new - mean) > 6 * math.sqrt(mean) + 6:
+        return min(round_new, mean) / samples_hz
+    chances = [math.exp(count * math.log(mean) - mean - math.lgamma(count + 1)) for count in range(round_new)]
+    return (round_new - sum((round_new - count) * chance for count, chance in enumerate(chances))) / samples_hz
+
+
+def _noted(size_bytes: float) -> float:
+    return size_bytes + math.ceil(size_bytes / _PIECE_BYTES) * _PIECE_HEAD_BYTES
