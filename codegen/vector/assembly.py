@@ -225,6 +225,8 @@ def narrow(channels: int) -> Routine:
     # q0 ends with what is ahead of the next byte, a5 is the address there, a6 says where the vector that has it goes.
     is_begun = r.label()
     r.ops("ee.ld.128.usar.ip q0, a2, 0", "ee.src.q q0, q0, q0", "addi a5, a2, -1", "neg a7, a2", "mov a6, a5")
+    # SAR_BYTE has four bits. Espressif's QEMU keeps eight, and above 16 its ee.src.q overwrites QEMU's own stack.
+    r.op("extui", "a7", "a7", 0, 4)
     r.ops("extui a2, a2, 0, 4", f"bnez a2, {is_begun}", "mov a6, a1")
     r.lines.append(f"{is_begun}:")
     rest = channels % 16
@@ -234,6 +236,9 @@ def narrow(channels: int) -> Routine:
             r.ops("ee.vld.128.ip q1, a3, 16", "wur.sar_byte a7", "ee.src.q q2, q0, q1", "ee.src.q q3, q1, q1")
             # Both may go to one vector: then the second store counts, which has what is ahead.
             r.ops(f"addi a5, a5, {size}", "ee.vst.128.ip q3, a5, 0", "ee.vst.128.ip q2, a6, 0")
-            r.ops("mov a6, a5", f"addi a7, a7, {-size}")
-            r.ops(*(("ee.orq q0, q1, q1",) if size == 16 else ("wur.sar_byte a2", "ee.src.q q0, q0, q1")))
+            r.op("mov", "a6", "a5")
+            if size == 16:
+                r.ops("ee.orq q0, q1, q1")
+            else:
+                r.ops(f"addi a7, a7, {-size}", "extui a7, a7, 0, 4", "wur.sar_byte a2", "ee.src.q q0, q0, q1")
     return r
