@@ -53,6 +53,10 @@ def run_checks(name: str, folder: Path, changes: dict[str, str], *sources: str) 
     subprocess.run([folder / "checks"], check=True, timeout=60)
 
 
+def test_the_activity_example_tolerates_classes_that_it_has_no_name_for(tmp_path: Path) -> None:
+    run_checks("activity_names.c", tmp_path, {})
+
+
 def test_a_pause_is_rounded_up_to_whole_ticks(tmp_path: Path) -> None:
     run_checks("pauses.c", tmp_path, {})
 

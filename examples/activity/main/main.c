@@ -54,7 +54,11 @@ static void on_window(void *ctx, const gossamer_guess_t *guess)
     static uint8_t last = UINT8_MAX;
     if (guess->label != last && guess->probability > 0.8f) {
         last = guess->label;
-        ESP_LOGI("activity", "%s", activities[last]);
+        if (last < sizeof activities / sizeof *activities) {
+            ESP_LOGI("activity", "%s", activities[last]);
+        } else if (last != GOSSAMER_UNKNOWN) { /* a release can bring classes that this program has no name for */
+            ESP_LOGI("activity", "class %d", last + 1);
+        }
     }
 }
 
