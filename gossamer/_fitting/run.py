@@ -30,7 +30,7 @@ from gossamer._fitting.result import Found
 from gossamer._fitting.search import CHILDREN, Search, best
 from gossamer._fitting.settings import Tuned, tune_settings
 from gossamer.errors import GossamerError
-from gossamer.experiment._boards import FREE_RAM_BYTES_WITH_WIFI
+from gossamer.experiment._room import BLOCK_BYTES_WITH_WIFI
 from gossamer.fleet.folder import is_fleet_folder
 from gossamer.processors import processors
 from gossamer.runs._engines import check_engine
@@ -74,7 +74,7 @@ def fit_model(request: FitRequest, watcher: Watcher) -> Found:
     read = picture_problem if request.source.is_dir() else fleet_problem if _is_fleet(request.source) else data_problem
     problem = read(request.source, request.overrides, request.seed, watcher)
     if problem.fleet is not None and limits.ram_bytes is None:
-        limits = replace(limits, ram_bytes=FREE_RAM_BYTES_WITH_WIFI)
+        limits = replace(limits, ram_bytes=BLOCK_BYTES_WITH_WIFI)
     _describe(problem, watcher)
     folder = request.out or Path("runs") / f"{problem.name}-fit"
     claim(folder)

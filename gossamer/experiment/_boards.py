@@ -13,14 +13,13 @@ from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
 
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._group_learning import GroupLearning
+from gossamer.experiment._room import FREE_RAM_BYTES
 from gossamer.experiment._section import Section
 from gossamer.spec.constants import NODE_ID_MAX
 
 KIB: Final = 1 << 10
 MIB: Final = 1 << 20
 CHIP_RAM_BYTES: Final = 512 * KIB
-FREE_RAM_BYTES: Final = 300_000  # what ESP-IDF leaves of the chip's RAM, without Wi-Fi
-FREE_RAM_BYTES_WITH_WIFI: Final = 211_000  # with Wi-Fi, MQTT and TLS
 # Espressif's ESP32-S3-WROOM-1 and WROOM-2 modules, smallest first. N is the flash in MB, and R the PSRAM.
 MODULES: Final = ("n4", "n8", "n16", "n4r2", "n8r2", "n16r2", "n4r8", "n8r8", "n16r8", "n32r8", "n16r16", "n32r16")
 _FLASH_MIB: Final = (4, 8, 16, 32)

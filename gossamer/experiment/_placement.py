@@ -8,7 +8,8 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final, Literal
 
-from gossamer.experiment._boards import FREE_RAM_BYTES, KIB, MIB, MODULES, BoardsSection, Profile, size_text
+from gossamer.experiment._boards import KIB, MIB, MODULES, BoardsSection, Profile, size_text
+from gossamer.experiment._room import FREE_RAM_BYTES
 from gossamer.spec.constants import Block
 from gossamer.spec.image import pack_block
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.experiment._boards import FREE_RAM_BYTES_WITH_WIFI, MIB, Profile
+from gossamer.experiment._boards import MIB, Profile
 from gossamer.experiment._placement import MAPPED_FLASH_BYTES, Partitions, checkpoints_bytes, remedies, shortage
 from gossamer.fleet._tables import TABLES, places_of
 from gossamer.toolchain._modules import build_options, module_files
@@ -53,23 +53,26 @@ class Needs:
         return self.fits_memory(profile) and checkpoints_bytes(self.checkpoint_bytes) <= room_bytes
 
 
-def check_group(fleet: Fleet, at: int, needs: Needs) -> str:
-    """Return a line about the memory of a group's boards. Raises RunError if they do not fit."""
+def check_group(fleet: Fleet, at: int, needs: Needs, room_bytes: int) -> str:
+    """Return a line about the memory of a group's boards, of which Wi-Fi leaves `room_bytes`. Raises RunError."""
     profile, group = fleet.rules.boards.groups[at].profile, f"boards[{at}]"
     what = f"a board needs {needs.ram_bytes:,} bytes of RAM"
     if not needs.fits(profile):
         mend = ", or ".join([*remedies(profile, needs.ram_bytes, needs.fits), _SMALLER])
         if not needs.fits_memory(profile):
             raise RunError(f"{group}: {what}, but {shortage(profile)}", str(fleet.path), mend)
-        room_bytes = fleet_partitions(profile)["checkpoints"][1]
+        flash_bytes = fleet_partitions(profile)["checkpoints"][1]
         what = f"checkpoints need {checkpoints_bytes(needs.checkpoint_bytes):,} bytes of flash"
-        raise RunError(f"{group}: {what}, but {profile} has {room_bytes:,} for them", str(fleet.path), mend)
-    if needs.ram_bytes > profile.ram_bytes:
+        raise RunError(f"{group}: {what}, but {profile} has {flash_bytes:,} for them", str(fleet.path), mend)
+    tight = f"with Wi-Fi only about {room_bytes:,} are free"
+    if profile.psram_bytes and needs.backbone_bytes > room_bytes:
+        inside = f"its backbone needs {needs.backbone_bytes:,} bytes of internal RAM"
+        return f"warning: {group}: {inside}, and {tight}; choose a smaller backbone or input"
+    if profile.psram_bytes and needs.ram_bytes > min(profile.ram_bytes, room_bytes):
         return f"{group}: {what}, which {profile} takes from its PSRAM"
-    if needs.ram_bytes > FREE_RAM_BYTES_WITH_WIFI and not profile.psram_bytes:
-        wifi = replace(profile, stated_ram_bytes=FREE_RAM_BYTES_WITH_WIFI)
-        mend = ", or ".join([*remedies(wifi, 0, needs.fits), _SMALLER])
-        return f"warning: {group}: {what}, and with Wi-Fi only about {wifi.ram_bytes:,} are free; {mend}"
+    if needs.ram_bytes > room_bytes:
+        mend = ", or ".join([*remedies(replace(profile, stated_ram_bytes=room_bytes), 0, needs.fits), _SMALLER])
+        return f"warning: {group}: {what}, and {tight}; {mend}"
     return f"{group}: {what}, of {profile.ram_bytes:,} on {profile}"
 
 

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from gossamer.errors import ExperimentError, Problem
-from gossamer.experiment._boards import FREE_RAM_BYTES_WITH_WIFI
 from gossamer.experiment._learning import why_not_frugal
 from gossamer.experiment._placement import Partitions, Placement
+from gossamer.experiment._room import BLOCK_BYTES, BLOCK_BYTES_WITH_WIFI
 from gossamer.job import Job
 
 
@@ -43,14 +43,15 @@ def write_module_files(job: Job, out: Path) -> Iterator[Path | str]:
             yield out / file
         defaults = f'-D SDKCONFIG_DEFAULTS="sdkconfig.defaults;sdkconfig.{name}"'
         yield f"for {name}, copy both into the project, and run: idf.py {build_options(profile)} {defaults} flash"
-        if (
-            not profile.psram_bytes
-            and (most := max(it.least_ram_bytes for it in placements)) > FREE_RAM_BYTES_WITH_WIFI
-        ):
-            yield (
-                f"warning: a node on {name} needs {most:,} bytes of RAM, and with Wi-Fi only about "
-                f'{FREE_RAM_BYTES_WITH_WIFI:,} are free; use the serial line, or state ram = "200k"'
-            )
+        if not profile.psram_bytes and (most := max(it.least_ram_bytes for it in placements)) > BLOCK_BYTES_WITH_WIFI:
+            yield f"warning: a node on {name} needs {most:,} bytes of RAM, and {_shortage(most)}"
+
+
+def _shortage(ram_bytes: int) -> str:
+    mend = f"choose a module with PSRAM, or state ram = {BLOCK_BYTES_WITH_WIFI}"
+    if ram_bytes > BLOCK_BYTES:
+        return f"even without Wi-Fi only about {BLOCK_BYTES:,} are free in one piece; {mend}"
+    return f"with Wi-Fi only about {BLOCK_BYTES_WITH_WIFI:,} are free in one piece; use the serial line, {mend}"
 
 
 def _shared_partitions(placements: list[Placement]) -> Partitions:

@@ -76,6 +76,7 @@ REFUSED = {
 ACCEPTED = {
     "tested with ESPHome 2026.6, not 2027.1.0": f"# as 2027.1.0\n{FAST}",
     "Sensor 'calm' is so slow that only its present value counts": FAST.replace("[fast]", "[calm]"),
+    "only about 180,000 are free in one piece": f"{CAMERA}gossamer_model: {{model: tight.zip, camera: eye}}\n",
     "name: Teach 关 (2)": FAST.replace("[a, b]", "[开, 关]"),
     "partitions: ": f"{FAST}{CHIP}, partitions: whole.csv}}\n",
     "will get black as -2 and white as 3.1": f"{CAMERA}gossamer_model: {{model: normalized.zip, camera: eye}}\n",
@@ -101,6 +102,7 @@ def folder(tmp_path_factory, installed):
     changed(folder, "newer.zip", format_=2)
     changed(folder, "wide.zip", ram_bytes=400_000)
     changed(folder, "heavy.zip", flash_bytes=900_000)
+    changed(folder, "tight.zip", ram_bytes=190_000)
     changed(folder, "half.zip", ram_bytes=150_000)
     changed(folder, "normalized.zip", input_={"scale": 0.02, "zero_point": -28})
     (folder / "own.csv").write_text("app0, app, factory, , 2M\n# gs_samples, 0x40, 0, , 0x40000\n")

@@ -129,7 +129,11 @@ def test_the_fit_counts_the_arena_and_the_flash_of_a_backbone(tmp_path: Path) ->
         return check_fit(fleet, image_of(fleet))
 
     assert "warning" not in fit(pooling(200))  # a picture of 120,000 bytes
-    assert mentions(fit(pooling(264)), "Wi-Fi", "211,000", "smaller backbone")
+    assert mentions(fit(pooling(264)), "Wi-Fi", "180,000", "smaller backbone")
+    assert "PSRAM" not in fit(pooling(200)) and "warning" not in (said := fit(pooling(220)))
+    assert mentions(said, "135,000", "PSRAM")
+    assert mentions(fit(pooling(264), "boards.module=n8r8"), "warning", "backbone", "180,000")
+    assert mentions(fit(dense((1, 32, 32, 3), 140)), "warning", "flash", "405,000")  # 430,080 bytes of weights
     with pytest.raises(RunError, match="300,000.*smaller backbone"):
         fit(pooling(294), "fleet.keep=1024")
     with pytest.raises(RunError, match=r"net.tflite.*1,3\d\d,\d+ bytes of flash"):

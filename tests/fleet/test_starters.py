@@ -22,8 +22,7 @@ pytestmark = pytest.mark.long
 
 STARTS = Path(__file__).parents[2] / "examples/start"
 DRIVERS = ("words/main/microphone.c", "camera/main/camera.c", "machine/main/mpu6050.c", "xiao/main/controls.c")
-FREE_BYTES = 211_000  # of internal RAM beside Wi-Fi
-OWN_BYTES = 45_000  # at most, of a starter's drivers, DMA buffers and stacks
+ROOM_BYTES = {"words": 184_096, "camera": 139_104, "machine": 204_800}  # measured under ESP-IDF 5.5.4
 
 
 def drive(what: str, given: bytes = b"", is_pdm: bool = True) -> bytes:
@@ -108,7 +107,7 @@ def test_a_starter_learns_and_its_commands_work(
     assert main(replay) == main(["fleet", "fetch", "runs/mine-try", "-o", "fetched"]) == main(build) == 0
     assert read_run(Path("fetched")).rounds > 0
     (needs,) = re.findall(r"a board needs ([\d,]+) bytes of RAM", capfd.readouterr().out)
-    assert int(needs.replace(",", "")) + OWN_BYTES < FREE_BYTES
+    assert int(needs.replace(",", "")) < ROOM_BYTES[kind]
     listed = re.findall(r'"(\w+\.c)"', Path("mine/main/CMakeLists.txt").read_text())
     assert sorted(listed) == sorted(path.name for path in Path("mine/main").glob("*.c"))
     named = re.findall(r"out/[\w.-]*\w", Path("mine/README.md").read_text())

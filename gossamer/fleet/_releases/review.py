@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from gossamer.errors import RunError
+from gossamer.experiment._room import FREE_RAM_BYTES_WITH_WIFI
 from gossamer.fleet._changes import Changes, compare
 from gossamer.fleet._fit import board_sizes, check_fit
 from gossamer.fleet._profiles import needs_other_psram
@@ -53,7 +54,8 @@ def review(store: Store, before: Release, after: Release) -> Review:
     with store.checked_out(before) as old, store.checked_out(after) as new:
         changes = compare(old, new.fleet, new.image)
         backbone, earlier = new.fleet.own.front.file, old.fleet.own.front.file
-        fit = check_fit(new.fleet, new.image, new.boards).splitlines()
+        # Whether less than that is free in one piece depends on the program, so the trial decides.
+        fit = check_fit(new.fleet, new.image, new.boards, FREE_RAM_BYTES_WITH_WIFI).splitlines()
     if parse_image(new.image).config.get("rules_hash") not in (None, parse_image(old.image).config.get("rules_hash")):
         raise RunError("has other rules, which are part of the program", where, _BY_CABLE)
     if needs_other_psram(old.fleet, new.fleet, new.boards):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import logging
 import math
 import zipfile
 import zlib
@@ -25,6 +26,7 @@ _SIDE_MIN: Final = 8  # of a picture; [1, 128, 6, 1] is a window of six sensors
 # Estimates for ESPHome with Wi-Fi and its API: the static RAM that it leaves, and the flash that it takes.
 _FREE_RAM_BYTES: Final = {"ESP32S3": 200_000, "ESP32": 90_000}
 _FREE_RAM_BYTES_ELSEWHERE: Final = 120_000
+_BLOCK_BYTES: Final = 180_000  # of that in one piece: BLOCK_BYTES_WITH_WIFI of gossamer/experiment/_room.py
 _PROGRAM_BYTES, _OTHER_PARTITIONS_BYTES = 1_100_000, 0x80000
 
 
@@ -115,6 +117,13 @@ def check_fit(bundle: Bundle | None, heap_bytes: int = 0, partition_bytes: int =
     if static_bytes + heap_bytes > free and "psram" not in config:
         what = f"This needs about {static_bytes + heap_bytes:,} bytes of RAM, but ESPHome leaves about {free:,}"
         raise cv.Invalid(f"{what}; lower `keep`, or add `psram:`")
+    if (inside := static_bytes + heap_bytes * ("psram" not in config)) > _BLOCK_BYTES:
+        logging.getLogger(__name__).warning(
+            "Gossamer needs about %s bytes of internal RAM, and only about %s are free in one piece; %s",
+            f"{inside:,}",
+            f"{_BLOCK_BYTES:,}",
+            "choose a smaller model" if static_bytes > _BLOCK_BYTES else "lower `keep`, or add `psram:`",
+        )
     size = config["esp32"]["flash_size"]
     app_bytes = (int(size.removesuffix("MB")) * 2**20 - _OTHER_PARTITIONS_BYTES - partition_bytes) // 2
     if (needed := _PROGRAM_BYTES + flash_bytes) > app_bytes and "partitions" not in config["esp32"]:
