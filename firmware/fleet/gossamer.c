@@ -140,11 +140,14 @@ static bool open(void)
     const size_t bytes = gs_fleet_bytes_of(board.id, board.image, board.image_len, &bad_word);
     void *memory = bytes ? gs_os_memory(bytes) : NULL;
     const gs_err_t err =
-        memory  ? gs_fleet_init(&fleet, board.id, board.key, &board.port, board.image, board.image_len, memory, bytes)
-        : bytes ? GS_ERR_ARENA
-                : GS_ERR_CONFIG;
+        memory ? gs_fleet_init(&fleet, board.id, board.key, &board.port, board.image, board.image_len, memory, bytes)
+               : GS_ERR_CONFIG;
+    const char *const text =
+        bytes && !memory
+            ? "there is not enough free RAM; choose a smaller backbone, model or fleet.keep, or enable PSRAM"
+            : gs_err_text(err);
     while (err || refusal()) { /* repeated, because a console is often attached long after the start */
-        board.port.log(board.port.ctx, refusal() ? refusal() : gs_err_text(err));
+        board.port.log(board.port.ctx, refusal() ? refusal() : text);
         gs_os_sleep_until_us(gs_os_now_us() + AGAIN_US);
     }
     return true;

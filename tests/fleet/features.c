@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../hil/idf/stubs/stub.h"
 #include "esp_log.h"
 #include "freertos/FreeRTOS.h"
 #include "freertos/task.h"
@@ -39,6 +40,7 @@ void app_main(void)
     static const gossamer_app_t dead = {.open = open_dead, .read = read_dead};
     uint8_t features[FEATURES];
     gossamer_start(getenv("DEAD_SENSOR") ? &dead : &app);
+    stub_use_converter();
     for (uint32_t number = 0; getenv("TEACHES") && number < SAMPLES;) {
         make(number, features);
         if (gossamer_add(features, (uint8_t)(number % 2)) == GOSSAMER_OK) {

@@ -58,7 +58,8 @@ typedef enum {
     GOSSAMER_NO_USE,    /* the learner does not support the call, or data is fed although `read` is set */
 } gossamer_err_t;
 
-/* Start the background tasks that sense, learn and share, and return immediately. `app` must stay valid. */
+/* Start the background tasks that sense, learn and share, without waiting for them to get ready. `app` must stay
+   valid. Under ESP-IDF this call borrows the ADC for random numbers, so set up the ADC and Wi-Fi after it. */
 void gossamer_start(const gossamer_app_t *app);
 
 /* Label the last `last_ms` milliseconds. `label` is a position in `classes` of the fleet file, counted from 0.

@@ -113,6 +113,8 @@ def build(folder: Path, changes: Mapping[str, str], app: Path | None = None, *fl
     if app is not None:
         files = [*(path for path in files if path.name != "main.c"), *fleet_sources(), app]
         words += FLEET_FOLDERS
+    if "-DGS_HAS_PSA" in flags:
+        words += [f"-Wl,--wrap={name}" for name in re.findall(r"__wrap_(\w+)", (STUBS / "psa.c").read_text("utf-8"))]
     words += [*map(str, files), str(core), *flags, "-pthread", "-o", str(program)]
     subprocess.run(words, check=True, timeout=300)
     return program

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 import re
 from contextlib import ExitStack
 from pathlib import Path
@@ -9,12 +10,13 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
+from gossamer.fleet._releases.signing import OwnerKey, Parcel
 from gossamer.job import Job
 from gossamer.runs._profiles import write_module_files
 from tests.conformance.test_equal import first_difference, run
 from tests.fleet.sensors import write_fleet
 from tests.fleet.test_idf import KNOWS
-from tests.hil.idf.nodes import Board
+from tests.hil.idf.nodes import EXPERIMENT_AT, IDENTITY_AT, RESTARTED, Board
 from tests.hil.idf.project import RADIO, SERIAL, build
 from tests.hil.idf.test_run import KEY, SerialHost
 from tests.link.test_mqtt import until
@@ -77,13 +79,24 @@ def test_a_node_without_its_psram_says_so(
         until(lambda: f"[[boards]] declares 2 MB of PSRAM, but {said}; " in board.said)
 
 
-def test_a_board_of_a_fleet_learns_in_psram(tmp_path: Path) -> None:
-    out, sets = tmp_path / "out", ["--set=fleet.round_every_s=1", "--set=boards.module=n4r2"]
-    assert main(["fleet", "build", str(write_fleet(tmp_path / "fleet", 20, ())), "-o", str(out), *sets]) == 0
+@pytest.fixture(scope="module")
+def radio_board(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    if not Path("/usr/include/psa/crypto.h").exists():
+        pytest.skip("libmbedtls-dev is missing")
     app = Path(__file__).parents[2] / "fleet" / "features.c"
-    program = build(tmp_path, {**SERIAL, **RADIO}, app, "-DCONFIG_SPIRAM=1")
-    board = Board(tmp_path, program, 0, (out / "experiment.bin").read_bytes(), KEY, out / "partitions.n4r2.csv")
-    (tmp_path / "air").mkdir()
+    flags = "-DCONFIG_SPIRAM=1", "-DGS_HAS_PSA", "-lmbedcrypto"
+    return build(tmp_path_factory.mktemp("radio"), {**SERIAL, **RADIO}, app, *flags)
+
+
+def fleet_board(folder: Path, program: Path, option: str, table: str = "partitions.csv") -> Board:
+    out, sets = folder / "out", ["--set=fleet.round_every_s=1", f"--set={option}"]
+    assert main(["fleet", "build", str(write_fleet(folder / "fleet", 20, ())), "-o", str(out), *sets]) == 0
+    (folder / "air").mkdir()
+    return Board(folder, program, 0, (out / "experiment.bin").read_bytes(), KEY, out / table)
+
+
+def test_a_board_of_a_fleet_learns_in_psram(radio_board: Path, tmp_path: Path) -> None:
+    board = fleet_board(tmp_path, radio_board, "boards.module=n4r2", "partitions.n4r2.csv")
     environment = {"TEACHES": "1", "STUB_AIR": str(tmp_path / "air")}
     with ExitStack() as stack:
         stack.callback(board.cut)
@@ -93,3 +106,44 @@ def test_a_board_of_a_fleet_learns_in_psram(tmp_path: Path) -> None:
         board.start(environment | R2)  # of 100,000 bytes, all but 1,696 stay free for the radio
         until(lambda: KNOWS in board.said, 90)
     assert "bytes in PSRAM" in board.said
+
+
+def test_a_fleet_that_fits_no_block_uses_undeclared_psram_or_says_why_it_cannot_start(
+    radio_board: Path, tmp_path: Path
+) -> None:
+    board = fleet_board(tmp_path, radio_board, "fleet.keep=1024")
+    divided = {"TEACHES": "1", "STUB_AIR": str(tmp_path / "air"), "STUB_RAM": ",".join(["30000"] * 7)}
+    with_psram = divided | {"STUB_PSRAM": R2["STUB_PSRAM"]}
+    sizes = r"(\d+) bytes are needed .* (\d+) free, at most (\d+) in one block"
+    with ExitStack() as stack:
+        stack.callback(board.cut)
+        board.start(divided)
+        until(lambda: "not enough free RAM" in board.said)
+        needed, free, block = map(int, re.findall(sizes, board.said)[0])
+        assert block == 30_000 < needed < free - 32_768
+        board.cut()
+        board.start(with_psram)
+        until(lambda: KNOWS in board.said, 90)
+        assert board.said.count("uses PSRAM") == 1
+        board.cut()
+        board.start(with_psram | {"STUB_RAM": str(needed + 80_000)})  # it would fit, and leave the radio too little
+        until(lambda: board.said.count("uses PSRAM") == 2)
+        assert int(re.findall(sizes, board.said)[-1][2]) > needed
+
+
+def test_a_release_with_a_layer_above_the_largest_block_is_accepted(radio_board: Path, tmp_path: Path) -> None:
+    board, out = fleet_board(tmp_path, radio_board, "train.lr=0.04"), tmp_path / "out"
+    parcel = Parcel(2, (out / "experiment.bin").read_bytes(), random.Random(0).randbytes(362_752))
+    ticket = OwnerKey.read(out / "owner.key").ticket(parcel, is_open=True, judge=0)
+    with (board.folder / "flash.bin").open("r+b") as flash:
+        flash.seek(IDENTITY_AT)
+        flash.write((out / "identity-0.bin").read_bytes())
+        flash.seek(EXPERIMENT_AT + 0x80000)
+        flash.write(ticket.ljust(4096, b"\xff") + parcel.content)
+    environment = {"STUB_AIR": str(tmp_path / "air")}
+    with ExitStack() as stack:
+        stack.callback(board.cut)
+        assert board.start(environment).wait(30) == RESTARTED, board.said
+        board.start(environment)
+        until(lambda: "running release 2" in board.said)
+    assert "accepted" in board.said and "numbers without noise" not in board.said

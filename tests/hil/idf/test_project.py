@@ -40,7 +40,8 @@ CONFIGURATIONS: dict[str, tuple[dict[str, str], tuple[str, ...]]] = {
     "wifi": ({}, ()),
     "wifi, all": ({**RADIO, CA: "y", "GOSSAMER_AGAIN": "n"}, (NEW, "-DCONFIG_SPIRAM=1")),
     "ethernet": (ETHERNET, ("-DCONFIG_FREERTOS_UNICORE=1",)),
-    "ethernet, new": (ETHERNET, (NEWEST,)),
+    "ethernet, new": (ETHERNET, (NEW,)),
+    "ethernet, newest": (ETHERNET, (NEWEST,)),
     "serial": (SERIAL, ("-DGS_HAS_RULES",)),
     "serial, air": ({**SERIAL, **RADIO}, ()),
 }

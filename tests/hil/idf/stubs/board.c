@@ -1,11 +1,11 @@
-/* The rest of a board: log, memory, flash, NVS, restart; and the program's begin.
+/* The rest of a board: log, flash, NVS, restart; and the program's begin.
 
    STUB_FLASH: a file, the whole flash. STUB_PARTITIONS: the project's partitions.csv. STUB_NVS: a file of the form that
-   ESP-IDF's nvs_partition_gen reads; none: NVS is empty. STUB_RAM, STUB_PSRAM: the bytes that are free inside, by
-   default without limit, and those of the PSRAM, by default 0. */
+   ESP-IDF's nvs_partition_gen reads; none: NVS is empty. */
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,18 +19,18 @@
 
 #include "bootloader_random.h"
 #include "esp_cpu.h"
-#include "esp_heap_caps.h"
 #include "esp_log.h"
 #include "esp_partition.h"
-#include "esp_psram.h"
 #include "esp_random.h"
 #include "esp_system.h"
+#include "esp_timer.h"
 #include "nvs.h"
 #include "nvs_flash.h"
 #include "stub.h"
 
 #define RESTARTED 42 /* the exit code of a board that restarts */
 #define SECTOR 4096u
+#define CONSOLE_US 50000 /* that a console with a driver may hold a line */
 
 void app_main(void);
 
@@ -58,6 +58,8 @@ const char *stub_environment(const char *name)
     return value;
 }
 
+static _Thread_local int64_t logged_us;
+
 void stub_log(char level, const char *tag, const char *format, ...)
 {
     char text[512];
@@ -66,6 +68,7 @@ void stub_log(char level, const char *tag, const char *format, ...)
     (void)vsnprintf(text, sizeof text, format, more);
     va_end(more);
     fprintf(stderr, "%c (%s) %s\n", level, tag, text);
+    logged_us = esp_timer_get_time();
 }
 
 const char *esp_err_to_name(esp_err_t code)
@@ -84,7 +87,8 @@ const char *esp_err_to_name(esp_err_t code)
 
 /* Random numbers are as good as the noise: without any, each start of a chip may have the same. */
 static bool has_radio;
-static bool has_converter;
+static atomic_bool has_converter;
+static atomic_bool app_has_converter;
 
 bool stub_start_radio(void)
 {
@@ -92,9 +96,20 @@ bool stub_start_radio(void)
     return !has_converter;
 }
 
+void stub_use_converter(void)
+{
+    app_has_converter = true;
+    if (has_converter) {
+        fail("the application uses the ADC while it is a source of noise");
+    }
+}
+
 void bootloader_random_enable(void)
 {
     has_converter = true;
+    if (app_has_converter) {
+        fail("the ADC is taken from the application");
+    }
 }
 
 void bootloader_random_disable(void)
@@ -128,40 +143,10 @@ esp_cpu_cycle_count_t esp_cpu_get_cycle_count(void)
 
 void esp_restart(void)
 {
-    _exit(RESTARTED);
-}
-
-void *heap_caps_malloc(size_t size, uint32_t caps)
-{
-    (void)caps;
-    return malloc(size);
-}
-
-static size_t taken_bytes[2]; /* inside, and of the PSRAM */
-
-size_t esp_psram_get_size(void)
-{
-    return getenv("STUB_PSRAM") ? strtoul(getenv("STUB_PSRAM"), NULL, 0) : 0;
-}
-
-size_t heap_caps_get_free_size(uint32_t caps)
-{
-    const size_t ram_bytes = getenv("STUB_RAM") ? strtoul(getenv("STUB_RAM"), NULL, 0) : SIZE_MAX;
-    return caps & MALLOC_CAP_SPIRAM ? esp_psram_get_size() - taken_bytes[1] : ram_bytes - taken_bytes[0];
-}
-
-size_t heap_caps_get_largest_free_block(uint32_t caps)
-{
-    return heap_caps_get_free_size(caps);
-}
-
-void *heap_caps_aligned_alloc(size_t alignment, size_t size, uint32_t caps)
-{
-    if (size > heap_caps_get_free_size(caps)) {
-        return NULL;
+    if (esp_timer_get_time() - logged_us < CONSOLE_US) {
+        fail("the restart lost the last line of the log");
     }
-    taken_bytes[(caps & MALLOC_CAP_SPIRAM) != 0] += size;
-    return aligned_alloc(alignment, (size + alignment - 1) / alignment * alignment);
+    _exit(RESTARTED);
 }
 
 /* --- flash ------------------------------------------------------------------------------------------------------ */

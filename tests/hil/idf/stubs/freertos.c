@@ -232,6 +232,11 @@ EventBits_t xEventGroupWaitBits(EventGroupHandle_t xEventGroup, const EventBits_
 
 /* --- mutexes: queues with one item ------------------------------------------------------------------------------ */
 
+SemaphoreHandle_t xSemaphoreCreateBinary(void)
+{
+    return xQueueCreate(1, 1);
+}
+
 SemaphoreHandle_t xSemaphoreCreateMutex(void)
 {
     SemaphoreHandle_t mutex = xQueueCreate(1, 1);

@@ -13,6 +13,7 @@ esp_event_base_t const IP_EVENT = "IP_EVENT";
 esp_event_base_t const WIFI_EVENT = "WIFI_EVENT";
 
 #define HANDLERS 8
+#define WIFI_BYTES 50000u /* that esp_wifi_init of ESP-IDF 5 allocates */
 
 static struct {
     esp_event_base_t base;
@@ -104,6 +105,9 @@ esp_netif_t *esp_netif_create_default_wifi_sta(void)
 
 esp_err_t esp_wifi_init(const wifi_init_config_t *config)
 {
+    if (!stub_take_ram(WIFI_BYTES)) {
+        return ESP_ERR_NO_MEM;
+    }
     return config->magic == 0x1F2F3F4F ? ESP_OK : ESP_ERR_INVALID_ARG;
 }
 
@@ -159,7 +163,7 @@ esp_eth_mac_t *esp_eth_mac_new_openeth(const eth_mac_config_t *config)
     return config ? (esp_eth_mac_t *)(void *)&parts[0] : NULL;
 }
 
-#if ESP_IDF_VERSION >= ESP_IDF_VERSION_VAL(5, 4, 0)
+#if ESP_IDF_VERSION >= ESP_IDF_VERSION_VAL(6, 0, 0)
 esp_eth_phy_t *esp_eth_phy_new_generic(const eth_phy_config_t *config)
 #else
 esp_eth_phy_t *esp_eth_phy_new_dp83848(const eth_phy_config_t *config)

@@ -1,6 +1,7 @@
 /* What the stubs need of each other. */
 #pragma once
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 #include <time.h>
 
@@ -11,6 +12,12 @@ const char *stub_environment(const char *name);
 
 /* Note that the radio makes noise; false: the other source of it is on, which disturbs the radio. */
 bool stub_start_radio(void);
+
+/* Note that the application uses the ADC from now on. */
+void stub_use_converter(void);
+
+/* Take internal RAM for good, for a part of ESP-IDF; false: there is not so much. It need not be in one piece. */
+bool stub_take_ram(size_t bytes);
 
 /* Call the handlers of an event, as the event loop's task does. */
 void stub_post(esp_event_base_t base, int32_t id, void *data);

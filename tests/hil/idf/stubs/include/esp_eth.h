@@ -47,7 +47,7 @@ typedef struct {
     }
 
 esp_eth_mac_t *esp_eth_mac_new_openeth(const eth_mac_config_t *config);
-#if ESP_IDF_VERSION >= ESP_IDF_VERSION_VAL(5, 4, 0)
+#if ESP_IDF_VERSION >= ESP_IDF_VERSION_VAL(6, 0, 0)
 esp_eth_phy_t *esp_eth_phy_new_generic(const eth_phy_config_t *config);
 #endif
 #if ESP_IDF_VERSION < ESP_IDF_VERSION_VAL(6, 0, 0)

@@ -5,11 +5,21 @@
 #include "gs_release.h"
 #include "psa/crypto.h"
 
+#define GS_PSA_PIECE_BYTES 1024u
+
+/* In pieces, because Mbed TLS 3.6 copies the input of each PSA call to the heap, where a large layer has no room. */
 static inline bool gs_psa_digest(const uint8_t *data, size_t len, uint8_t out[GS_SHA256_BYTES])
 {
+    psa_hash_operation_t hash = psa_hash_operation_init();
     size_t written;
-    return psa_crypto_init() == PSA_SUCCESS &&
-           psa_hash_compute(PSA_ALG_SHA_256, data, len, out, GS_SHA256_BYTES, &written) == PSA_SUCCESS;
+    bool works = psa_crypto_init() == PSA_SUCCESS && psa_hash_setup(&hash, PSA_ALG_SHA_256) == PSA_SUCCESS;
+    for (size_t at = 0; works && at < len; at += GS_PSA_PIECE_BYTES) {
+        const size_t some = len - at < GS_PSA_PIECE_BYTES ? len - at : GS_PSA_PIECE_BYTES;
+        works = psa_hash_update(&hash, data + at, some) == PSA_SUCCESS;
+    }
+    works = works && psa_hash_finish(&hash, out, GS_SHA256_BYTES, &written) == PSA_SUCCESS;
+    (void)psa_hash_abort(&hash);
+    return works;
 }
 
 static inline bool gs_psa_verify(const uint8_t key[GS_RELEASE_PUBLIC_BYTES], const uint8_t digest[GS_SHA256_BYTES],

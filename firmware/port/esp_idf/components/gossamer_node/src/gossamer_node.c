@@ -7,7 +7,6 @@
 #include "esp_cpu.h"
 #include "esp_log.h"
 #include "esp_random.h"
-#include "esp_system.h"
 #include "freertos/FreeRTOS.h"
 #include "freertos/task.h"
 #include "gs_bytes.h"
@@ -165,19 +164,12 @@ static gs_placement_t follow_profile(const gs_config_t *config, uint16_t id, gs_
     return placement;
 }
 
-/* Internal memory if there is enough of it; it is several times as fast as what is behind the cache. */
 static void *take_arena(size_t bytes, bool is_external)
 {
-    void *arena = gs_heap_take(bytes, is_external);
-#ifdef CONFIG_SPIRAM
-    if (!arena) {
-        ESP_LOGW("gossamer", "the node's memory is external, and slow");
-        arena = gs_heap_take(bytes, true);
-    }
-#endif
+    void *arena = gs_heap_take_arena(bytes, is_external, GS_HEAP_RESERVE_BYTES);
     if (!arena) {
         char what[96];
-        (void)snprintf(what, sizeof what, "%s: %u bytes", gs_err_text(GS_ERR_ARENA), (unsigned)bytes);
+        (void)snprintf(what, sizeof what, "there is not enough free RAM for %u bytes in one piece", (unsigned)bytes);
         gs_refuse(what,
                   "choose a smaller model, batch, shard or FIFO, or a module with PSRAM: docs/hardware/profiles.md");
     }
@@ -302,7 +294,7 @@ static void run(void *arg)
     ESP_LOGI("gossamer", "the run is over");
     gs_way_close();
 #ifdef CONFIG_GOSSAMER_AGAIN
-    esp_restart();
+    gs_restart();
 #else
     vTaskDelete(NULL);
 #endif

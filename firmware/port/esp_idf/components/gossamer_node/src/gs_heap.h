@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "esp_heap_caps.h"
+#include "esp_log.h"
 #include "gs_options.h"
 #include "gs_profile.h"
 #include "gs_refuse.h"
@@ -13,11 +14,14 @@
 #include "esp_psram.h"
 #endif
 
+#define GS_HEAP_INTERNAL (MALLOC_CAP_INTERNAL | MALLOC_CAP_8BIT)
+
 /* Internal RAM that stays free for what starts later: stacks and the inbox, and Wi-Fi, MQTT and TLS. */
+#define GS_HEAP_LEAST_RESERVE_BYTES (32u * 1024)
 #if defined(CONFIG_GOSSAMER_WAY_MQTT) || defined(CONFIG_GOSSAMER_RADIO)
 #define GS_HEAP_RESERVE_BYTES (96u * 1024)
 #else
-#define GS_HEAP_RESERVE_BYTES (32u * 1024)
+#define GS_HEAP_RESERVE_BYTES GS_HEAP_LEAST_RESERVE_BYTES
 #endif
 
 /* Allocate for good, aligned to 16. NULL: there is not so much, or `bytes` is 0. */
@@ -25,6 +29,30 @@ static inline void *gs_heap_take(size_t bytes, bool is_external)
 {
     const uint32_t where = is_external ? MALLOC_CAP_SPIRAM : MALLOC_CAP_INTERNAL;
     return bytes ? heap_caps_aligned_alloc(16, bytes, where | MALLOC_CAP_8BIT) : NULL;
+}
+
+/* Allocate the memory of a node or board; NULL: there is not so much. Internal RAM is several times as fast as PSRAM, but
+   it is several blocks, so the largest decides. Any PSRAM, declared or not, is also preferred to using up the reserve. */
+static inline void *gs_heap_take_arena(size_t bytes, bool is_external, size_t reserve_bytes)
+{
+    if (is_external) {
+        return gs_heap_take(bytes, true);
+    }
+    const size_t free_bytes = heap_caps_get_free_size(GS_HEAP_INTERNAL);
+    const size_t block_bytes = heap_caps_get_largest_free_block(GS_HEAP_INTERNAL);
+    void *memory = bytes + reserve_bytes <= free_bytes ? gs_heap_take(bytes, false) : NULL;
+    if (memory) {
+        return memory;
+    }
+    void *external = gs_heap_take(bytes, true);
+    memory = external ? external : gs_heap_take(bytes, false);
+    if (external || !memory) {
+        ESP_LOGW("gossamer",
+                 "%u bytes are needed in one piece; the internal RAM has %u free, at most %u in one block%s",
+                 (unsigned)bytes, (unsigned)free_bytes, (unsigned)block_bytes,
+                 external ? ", so the board uses PSRAM, which is slower" : "");
+    }
+    return memory;
 }
 
 /* Refuse to start unless the board has the PSRAM that the image declares. */
@@ -60,10 +88,10 @@ static inline bool gs_heap_profile(const gs_config_t *config, uint16_t id, gs_pr
         return false;
     }
     gs_heap_require_psram(profile->psram_bytes);
-    const uint32_t caps = MALLOC_CAP_INTERNAL | MALLOC_CAP_8BIT;
-    const size_t free_bytes = heap_caps_get_free_size(caps);
+    const size_t free_bytes = heap_caps_get_free_size(GS_HEAP_INTERNAL);
     const size_t spare_bytes = free_bytes > GS_HEAP_RESERVE_BYTES ? free_bytes - GS_HEAP_RESERVE_BYTES : 0;
-    const size_t block_bytes = heap_caps_get_largest_free_block(caps) / 16 * 15; /* the allocator rounds requests up */
+    /* The allocator rounds requests up. */
+    const size_t block_bytes = heap_caps_get_largest_free_block(GS_HEAP_INTERNAL) / 16 * 15;
     const size_t room_bytes = spare_bytes < block_bytes ? spare_bytes : block_bytes;
     profile->ram_bytes = room_bytes < profile->ram_bytes ? room_bytes : profile->ram_bytes;
     return true;

@@ -118,8 +118,9 @@ void gs_network_join(const gs_settings_t *settings)
 
 #define NEGOTIATION_MS 100u /* QEMU's Ethernet never negotiates */
 
-/* QEMU's looks like a DP83848. ESP-IDF 6 has no driver for that chip, ESP-IDF 5.3 none for any chip. */
-#if ESP_IDF_VERSION >= ESP_IDF_VERSION_VAL(5, 4, 0)
+/* QEMU's looks like a DP83848. For this Ethernet, ESP-IDF 5 compiles only that chip's driver, although 5.4 declares
+   the generic one; ESP-IDF 6 has only the generic one. */
+#if ESP_IDF_VERSION >= ESP_IDF_VERSION_VAL(6, 0, 0)
 #define new_phy esp_eth_phy_new_generic
 #else
 #define new_phy esp_eth_phy_new_dp83848

@@ -1,10 +1,12 @@
 #include "gs_refuse.h"
 
 #include "esp_log.h"
+#include "esp_system.h"
 #include "freertos/FreeRTOS.h"
 #include "freertos/task.h"
 
 #define AGAIN_MS 10000u
+#define LAST_WORDS_MS 100u
 
 _Noreturn void gs_refuse(const char *what, const char *mend)
 {
@@ -12,6 +14,12 @@ _Noreturn void gs_refuse(const char *what, const char *mend)
         ESP_LOGE("gossamer", "%s; %s", what, mend);
         vTaskDelay(pdMS_TO_TICKS(AGAIN_MS));
     }
+}
+
+_Noreturn void gs_restart(void)
+{
+    vTaskDelay(pdMS_TO_TICKS(LAST_WORDS_MS));
+    esp_restart();
 }
 
 void gs_require(esp_err_t err, const char *what)

@@ -1,4 +1,4 @@
-/* What a board does that cannot run: it says why, for whoever looks, and does nothing else. */
+/* What a board does that cannot go on: it says why, for whoever looks, and then waits or restarts. */
 #ifndef GS_REFUSE_H
 #define GS_REFUSE_H
 
@@ -9,5 +9,8 @@ _Noreturn void gs_refuse(const char *what, const char *mend);
 
 /* Refuse unless all went well; `what` names what was tried. */
 void gs_require(esp_err_t err, const char *what);
+
+/* Restart once the console has sent the reason. With a driver, as the starters install one, it sends in the background. */
+_Noreturn void gs_restart(void);
 
 #endif

@@ -9,7 +9,6 @@
 #include "esp_heap_caps.h"
 #include "esp_log.h"
 #include "esp_random.h"
-#include "esp_system.h"
 #include "freertos/FreeRTOS.h"
 #include "freertos/task.h"
 #include "gs_client.h"
@@ -218,7 +217,7 @@ static void give_again(gs_mark_t has)
     }
     if (!gs_numbers_missing(&numbers, has, &first, &count)) {
         ESP_LOGE("gossamer", "the broker lost more messages than are kept; starting again");
-        esp_restart();
+        gs_restart();
     }
     for (uint32_t i = 0; i < count; ++i) {
         size_t len;

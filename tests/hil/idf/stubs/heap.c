@@ -1,0 +1,95 @@
+/* The heap, divided as on the chip: an allocation must fit one block.
+
+   STUB_RAM: the free bytes of each block of internal RAM, with commas between them. STUB_PSRAM: the bytes of the PSRAM, by
+   default 0; only a program with CONFIG_SPIRAM can allocate them. The port frees nothing, so blocks only shrink. */
+#include <pthread.h>
+#include <stdlib.h>
+
+#include "esp_heap_caps.h"
+#include "esp_psram.h"
+#include "stub.h"
+
+#define CHIP_BLOCKS "260000,32000,8000" /* 300,000 bytes are free before Wi-Fi starts, 40,000 of them in small blocks */
+#define PSRAM 7u                        /* its place, after the internal blocks */
+
+static size_t blocks[PSRAM + 1];
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+
+size_t esp_psram_get_size(void)
+{
+    return getenv("STUB_PSRAM") ? strtoul(getenv("STUB_PSRAM"), NULL, 0) : 0;
+}
+
+__attribute__((constructor)) static void read_blocks(void)
+{
+    const char *text = getenv("STUB_RAM") ? getenv("STUB_RAM") : CHIP_BLOCKS;
+    for (size_t i = 0; i < PSRAM && *text; ++i) {
+        char *end;
+        blocks[i] = strtoul(text, &end, 10);
+        text = end + (*end == ',');
+    }
+#ifdef CONFIG_SPIRAM
+    blocks[PSRAM] = esp_psram_get_size();
+#endif
+}
+
+static size_t free_in(size_t block, uint32_t caps)
+{
+    return caps & (block == PSRAM ? MALLOC_CAP_INTERNAL : MALLOC_CAP_SPIRAM) ? 0 : blocks[block];
+}
+
+size_t heap_caps_get_free_size(uint32_t caps)
+{
+    size_t sum = 0;
+    pthread_mutex_lock(&lock);
+    for (size_t i = 0; i <= PSRAM; ++i) {
+        sum += free_in(i, caps);
+    }
+    pthread_mutex_unlock(&lock);
+    return sum;
+}
+
+size_t heap_caps_get_largest_free_block(uint32_t caps)
+{
+    size_t most = 0;
+    pthread_mutex_lock(&lock);
+    for (size_t i = 0; i <= PSRAM; ++i) {
+        most = free_in(i, caps) > most ? free_in(i, caps) : most;
+    }
+    pthread_mutex_unlock(&lock);
+    return most;
+}
+
+static bool take(size_t size, uint32_t caps)
+{
+    size_t i = 0;
+    pthread_mutex_lock(&lock);
+    while (i <= PSRAM && free_in(i, caps) < size) {
+        ++i;
+    }
+    if (i <= PSRAM) {
+        blocks[i] -= size;
+    }
+    pthread_mutex_unlock(&lock);
+    return i <= PSRAM;
+}
+
+bool stub_take_ram(size_t bytes)
+{
+    const size_t piece = 1000;
+    size_t taken = 0;
+    while (taken < bytes && take(piece, MALLOC_CAP_INTERNAL)) {
+        taken += piece;
+    }
+    return taken >= bytes;
+}
+
+void *heap_caps_malloc(size_t size, uint32_t caps)
+{
+    return take(size, caps) ? malloc(size) : NULL;
+}
+
+void *heap_caps_aligned_alloc(size_t alignment, size_t size, uint32_t caps)
+{
+    return take(size, caps) ? aligned_alloc(alignment, (size + alignment - 1) / alignment * alignment) : NULL;
+}
