@@ -219,7 +219,7 @@ def _load(experiment: Experiment, reading: int) -> tuple[Dataset | None, list[Pr
     if data.kind in BOX_FORMATS:
         if not experiment.network.objective.has_grid:
             return None, [needs_detection(experiment)]
-        return read_boxes(data, experiment.network.input)
+        return read_boxes(data, experiment.network.input, reading)
     held_back = data.test_fraction if data.split is None else 0.5
     room = Room(int(nodes * _SHARD_MAX / (1 - held_back)), nodes)
     return read(data, reading, room, experiment.network.objective) if data.set is None else (load(data.set), [])

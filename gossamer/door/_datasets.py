@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -9,16 +10,17 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import ExperimentError, Problem
+from gossamer.experiment import READING
 from gossamer.models.files._pictures import is_picture, pixels_of
 
 
-def without_datasets(given: Mapping[str, Any], channels_first: bool) -> dict[str, Any]:
+def without_datasets(given: Mapping[str, Any], channels_first: bool, reading: int = READING) -> dict[str, Any]:
     """Return [data] with pairs of arrays in the place of the data sets in `x`, `shards` and `test`.
 
     `features` and `label` then name their columns. Raises: ExperimentError.
     """
     data = dict(given)
-    reader = _Reader(data, channels_first)
+    reader = _Reader(data, channels_first, reading)
     if "shards" in data:
         data["shards"] = shards = _partitions(data["shards"])
         if isinstance(shards, list):
@@ -37,6 +39,8 @@ def without_datasets(given: Mapping[str, Any], channels_first: bool) -> dict[str
         data["test"] = [reader.pair(one, f"test[{number}]") for number, one in enumerate(test)]
     elif test is not None:
         data["test"] = reader.pair(test, "test")
+    for change in dict.fromkeys(reader.changes):
+        warnings.warn(f"an image of the data set {change}", stacklevel=1)
     if reader.has_pictures:
         data.setdefault("scaling", "bytes")  # also for a model of PyTorch or Keras, which expects 0 to 1
     return {key: value for key, value in data.items() if not (reader.was_used and key in ("features", "label"))}
@@ -62,10 +66,11 @@ def _partitions(value: Any) -> Any:
 class _Reader:
     """Read the columns that [data] names, or else the obvious ones."""
 
-    def __init__(self, data: Mapping[str, Any], channels_first: bool) -> None:
+    def __init__(self, data: Mapping[str, Any], channels_first: bool, reading: int) -> None:
         self._features, self._label = data.get("features"), data.get("label")
         self._others = [data[key] for key in ("split", "group") if isinstance(data.get(key), str)]
-        self._channels_first = channels_first
+        self._channels_first, self._reading = channels_first, reading
+        self.changes: list[str] = []
         self.was_used = self.has_pictures = False
 
     def pair(self, dataset: Any, key: str) -> Any:
@@ -96,7 +101,7 @@ class _Reader:
         try:
             if not isinstance(values, list) or not is_picture(values[0]):
                 return np.asarray(values)
-            pixels = pixels_of(values)
+            pixels = pixels_of(values, self.changes, self._reading)
         except ValueError as error:
             mend = error.args[1] if len(error.args) > 1 else "give all samples one shape"
             raise _refusal(key, f"column {name!r}: {error.args[0]}", mend) from error

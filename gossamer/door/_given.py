@@ -23,11 +23,11 @@ from gossamer.door._frames import Frames
 from gossamer.door._graphs import topology_options
 from gossamer.door._models import Taken, is_model, take
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
-from gossamer.experiment import Experiment, load_experiment
+from gossamer.experiment import READING, Experiment, load_experiment
 from gossamer.experiment._data import CLASS_PARTITIONS
 from gossamer.experiment._dump import as_toml_line, dump
 from gossamer.experiment._own_rules import TAGS, names_rules
-from gossamer.record import GIVEN, check_free, different_keys, is_run
+from gossamer.record import GIVEN, check_free, different_keys, is_run, recorded_reading
 from gossamer.runs.running import RunRequest, folder_of
 from gossamer.spec._tasks import task_of
 from gossamer.spec.constants import Task
@@ -75,7 +75,7 @@ class Files:
 @contextmanager
 def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator[RunRequest]:
     """Yield the request with the experiment's file and options; what was made in Python stands in the run's folder."""
-    files = as_files(experiment, options)
+    files, given = as_files(experiment, options), options
     options = from_here(files, options)
     if files.file is not None and not files.others:
         yield replace(request, experiment=files.file, overrides=overrides(options))
@@ -85,6 +85,9 @@ def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator
         load_experiment(path, asked.overrides)  # what is wrong is told before a folder is made
         folder = folder_of(asked)
         if request.resume and is_run(folder):
+            if _changed_file(files, folder / GIVEN) and (reading := recorded_reading(folder)) < READING:
+                files = as_files(experiment, given, reading)  # it decoded the pictures of a data set in another way
+                files.write(made)
             _check_same(files, path, folder / GIVEN)
         else:
             check_free(folder)
@@ -138,14 +141,20 @@ def _without_places(folder: Path) -> Iterator[None]:
         raise ExperimentError(replace(p, where="") if p.where.startswith(own) else p for p in error.problems) from None
 
 
+def _changed_file(files: Files, before: Path) -> str | None:
+    """Name a file of data or weights that a folder lacks, or has with other bytes."""
+    for name, content in files.others.items():
+        is_data = not name.endswith(".py") and name != FORM_FILE
+        if is_data and (not (old := before / name).is_file() or old.read_bytes() != content):
+            return name
+    return None
+
+
 def _check_same(files: Files, path: Path, before: Path) -> None:
     """Raise RunError where a run that shall go on began with other files; rules are told apart by what they mean."""
     mend = "use the original inputs, or start a new run with another out"
-    for name, content in files.others.items():
-        if name.endswith(".py") or name == FORM_FILE:
-            continue
-        if not (old := before / name).is_file() or old.read_bytes() != content:
-            raise RunError(f"was recorded with another {name}", str(before.parent), mend)
+    if name := _changed_file(files, before):
+        raise RunError(f"was recorded with another {name}", str(before.parent), mend)
     if files.file is not None:
         return
     info = read_info(before.parent)
@@ -182,19 +191,19 @@ def _rules(cls: type, section: str) -> dict[str, bytes]:
     return {f"{cls.__name__}.py": as_file(cls, "policy" if section == "policy" else "schedule").encode()}
 
 
-def as_files(experiment: Given, options: Options = None) -> Files:
+def as_files(experiment: Given, options: Options = None, reading: int = READING) -> Files:
     """Turn sections, or an experiment that was read, into files; so, too, the classes among options that change it.
 
     Raises: GossamerError.
     """
-    files = _as_files(experiment)
+    files = _as_files(experiment, reading)
     for key, value in (options or {}).items():
         if isinstance(value, type):
             files.others |= _rules(value, key.partition(".")[0])
     return files
 
 
-def _as_files(experiment: Given) -> Files:
+def _as_files(experiment: Given, reading: int) -> Files:
     if isinstance(experiment, str | Path):
         return Files({}, file=Path(experiment))
     if isinstance(experiment, Experiment):
@@ -209,7 +218,7 @@ def _as_files(experiment: Given) -> Files:
     if isinstance(given := sections.get("data"), Mapping):
         model = sections.get("model")
         is_torch = hasattr(model.get("layers") if isinstance(model, Mapping) else model, "named_modules")
-        sections["data"] = without_datasets(given, channels_first=is_torch)
+        sections["data"] = without_datasets(given, is_torch, reading)
     if isinstance(given := sections.get("data"), Mapping) and not _has_targets(sections.get("train")):
         sections["data"] = _with_blank_labels(given)
     if isinstance(given := sections.get("data"), Mapping) and "shards" in given:

@@ -47,7 +47,8 @@ def read(
     """Read the files of [data] and check every sample.
 
     `reading` 1 reads as the first release did, for runs that began with it: every column is a feature, names stand in
-    the first line, bytes are divided by 255. `room` is what the nodes hold: a table with many more lines is not read.
+    the first line, bytes are divided by 255. Below 3, transparent pictures keep their hidden colours.
+    `room` is what the nodes hold: a table with many more lines is not read.
     `task` says what the labels are; without one, they are classes.
 
     Returns: the data set and everything that is wrong with the files. Where something is, the data set serves only to

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
@@ -16,7 +15,7 @@ from gossamer.experiment._data import digest, has_digest
 from gossamer.models._dataset import Dataset, frozen
 from gossamer.models._objects import Objects
 from gossamer.models.files._bytes import BYTES_MAX
-from gossamer.models.files._pictures import DEEP_MODES, IMAGE_FORMATS
+from gossamer.models.files._pictures import PictureError, as_shown, opened_picture
 from gossamer.models.files._raw import meant
 
 if TYPE_CHECKING:
@@ -27,7 +26,7 @@ _ORIENTATION: Final = 0x0112  # EXIF's tag; from 5 on, width and height are swap
 _SLACK: Final = 0.01  # of an image's side: labelling tools round
 
 
-def read_boxes(data: DataSection, shape: tuple[int, int, int]) -> tuple[Dataset | None, list[Problem]]:
+def read_boxes(data: DataSection, shape: tuple[int, int, int], reading: int) -> tuple[Dataset | None, list[Problem]]:
     """Return the images of [data], stretched to `shape`, with their objects; or everything that is wrong."""
     listing = list_images(str(data.kind), data.file or (), data.test_file or ())
     if problems := listing.problems or _misfits(listing, data, shape):
@@ -36,7 +35,7 @@ def read_boxes(data: DataSection, shape: tuple[int, int, int]) -> tuple[Dataset 
     x = np.zeros((len(listing.images), *shape), np.uint8)
     found: list[tuple[float, ...]] = []
     for number, image in enumerate(listing.images):
-        if (frame := _decode(image, x[number], listing)) is not None:
+        if (frame := _decode(image, x[number], listing, reading)) is not None:
             found += [(number, names.index(label), *box) for label, box in _fitted(image, frame, names, listing)]
     if all(image.in_pixels and max(box.right, box.bottom) <= 1 for image in listing.images for box in image.boxes):
         listing.refuse("has all its boxes within the first pixel", "give boxes in pixels, not in fractions")
@@ -89,21 +88,21 @@ def _classes(listing: Listing, data: DataSection) -> tuple[str, ...]:
     return names
 
 
-def _decode(image: Annotated, pixels: NDArray[np.uint8], listing: Listing) -> Size | None:
+def _decode(image: Annotated, pixels: NDArray[np.uint8], listing: Listing, reading: int) -> Size | None:
     """Fill `pixels` with an image; return the width and height that its boxes refer to, or None if it is unfit."""
     from PIL import Image
 
     height, width, channels = pixels.shape
+    changes: list[str] = []
     try:
-        with warnings.catch_warnings(action="ignore"), Image.open(image.path, formats=IMAGE_FORMATS) as opened:
-            if opened.mode.startswith(DEEP_MODES):
-                listing.refuse("has an image with more than 8 bits per channel", "convert it", image.path.name)
-                return None
+        with opened_picture(image.path) as opened:
             picture, size = _as_labelled(opened, 2 * max(width, height), image, listing)
-            small = picture.convert("L" if channels == 1 else "RGB").resize((width, height), Image.Resampling.BOX)
-    except (OSError, ValueError, SyntaxError, TypeError, EOFError, Image.DecompressionBombError):
+            small = as_shown(picture, channels, changes, reading).resize((width, height), Image.Resampling.BOX)
+    except PictureError:
         listing.refuse("has an image that cannot be decoded", "restore it, or remove it", image.path.name)
         return None
+    for change in changes:
+        listing.note(f"an image {change}", image.path.name)
     pixels[:] = np.asarray(small).reshape(pixels.shape)
     if image.frame is not None and not _in_proportion(image.frame, size):
         place = f"{image.path.name}: {image.frame[0]:g} x {image.frame[1]:g} for {size[0]} x {size[1]}"

@@ -46,16 +46,20 @@ def with_nested(pa: Any, schema: Any, columns: Columns, data: DataSection, findi
     return replace(columns, features=features, left=(*left, *((name, "holds no numbers") for name in words)))
 
 
-def nested_values(pa: Any, name: str, column: Any, findings: Findings) -> NDArray[Any]:
+def nested_values(pa: Any, name: str, column: Any, findings: Findings, reading: int) -> NDArray[Any]:
     """Return a column for which `is_nested` holds as [n, features], uint8 or float64; null numbers are NaN."""
+    changes: list[str] = []
     try:
         if pa.types.is_struct(column.type):
-            values: NDArray[Any] = pixels_of(cell for chunk in column.chunks for cell in chunk.to_pylist())
+            cells = (cell for chunk in column.chunks for cell in chunk.to_pylist())
+            values: NDArray[Any] = pixels_of(cells, changes, reading)
         else:
             values = _flattened(pa, column.combine_chunks())
     except ValueError as error:
         findings.say(f"column {name!r}: {error.args[0]}", *error.args[1:])
         return np.zeros(0)
+    for change in dict.fromkeys(changes):
+        findings.note(f"an image in column {name!r} {change}")
     return values.reshape(len(column), values.size // max(1, len(column)))
 
 

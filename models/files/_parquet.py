@@ -32,7 +32,7 @@ def read_parquet(
             raise UnreadableError
         table = file.read(columns=list(columns.all), use_threads=False)
     findings.rows = range(table.num_rows)
-    values = [_numbers(pa, name, table.column(name), findings) for name in columns.features]
+    values = [_numbers(pa, name, table.column(name), findings, reading) for name in columns.features]
     targets = {name: _targets(name, table.column(name), findings) for name in columns.targets}
     if findings:
         raise UnreadableError
@@ -90,10 +90,10 @@ def _pyarrow(findings: Findings) -> Iterator[tuple[Any, Any]]:
         raise UnreadableError from error
 
 
-def _numbers(pa: Any, name: str, column: Any, findings: Findings) -> NDArray[Any]:
+def _numbers(pa: Any, name: str, column: Any, findings: Findings, reading: int) -> NDArray[Any]:
     kind = column.type
     if is_nested(pa, kind):
-        return nested_values(pa, name, column, findings)
+        return nested_values(pa, name, column, findings, reading)
     if kind == pa.uint8() and not column.null_count:
         whole: NDArray[np.uint8] = column.to_numpy()
         return whole

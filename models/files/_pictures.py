@@ -1,20 +1,74 @@
-"""Turn the images of Hugging Face's data sets into one array of bytes."""
+"""Decode pictures as viewers show them, and turn the images of Hugging Face's data sets into one array of bytes."""
 
 from __future__ import annotations
 
 import io
 import warnings
-from collections.abc import Iterable, Mapping
-from typing import Any, Final
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.experiment import READING
 from gossamer.models.files._bytes import BYTES_MAX
 
-IMAGE_FORMATS: Final = ("JPEG", "PNG", "BMP", "GIF", "WEBP", "TIFF", "PPM")
+if TYPE_CHECKING:
+    from PIL.Image import Image
+
+_FORMATS: Final = ("JPEG", "PNG", "BMP", "GIF", "WEBP", "TIFF", "PPM")
 _GREY: Final = ("1", "L", "LA")
-DEEP_MODES: Final = ("I", "F")  # how Pillow's modes of more than 8 bits begin
+_DEEP: Final = ("I", "F")  # how Pillow's modes of more than 8 bits begin
+
+
+class PictureError(Exception):
+    """Report a picture that cannot be decoded."""
+
+
+@contextmanager
+def opened_picture(source: bytes | Path) -> Iterator[Image]:
+    """Open a picture. Pillow decodes it when its pixels are first used, so use them within the block.
+
+    Raises PictureError.
+    """
+    from PIL import Image, UnidentifiedImageError
+
+    try:
+        with (
+            warnings.catch_warnings(action="ignore"),  # about damaged metadata, and about large pictures
+            Image.open(io.BytesIO(source) if isinstance(source, bytes) else source, formats=_FORMATS) as opened,
+        ):
+            yield opened
+    except UnidentifiedImageError as error:
+        raise PictureError("is not a picture, or its header is damaged") from error
+    except (OSError, ValueError, SyntaxError, TypeError, EOFError, Image.DecompressionBombError) as error:
+        raise PictureError(f"is a damaged picture: {error}") from error
+
+
+def as_shown(picture: Image, colours: int, changes: list[str], reading: int = READING) -> Image:
+    """Return a picture with 1 or 3 colours of 8 bits, on white where it is transparent; `changes` gets what was done.
+
+    Runs that began with a `reading` below 3 keep the colours that are stored under transparent parts, mostly black.
+    """
+    from PIL.Image import alpha_composite, fromarray, new
+
+    if picture.mode.startswith(_DEEP):  # Pillow's own conversion would clip these at 255
+        levels = np.nan_to_num(np.asarray(picture, np.float64))
+        white = 65535 if picture.mode != "F" else 1 if levels.max() <= 1 else 255
+        changes.append("has more than 8 bits per pixel: scaled to 8")
+        if levels.max() < white / 16:
+            changes.append(f"is almost black, as white is taken to be {white:,}; export it with 8 bits per pixel")
+        picture = fromarray(np.rint(levels * 255 / white).clip(0, 255).astype(np.uint8))
+    if picture.has_transparency_data and np.asarray((layer := picture.convert("RGBA")).getchannel("A")).min() < 255:
+        if reading < 3:
+            changes.append("has transparent parts: they keep their hidden colours, as when this run began")
+        else:
+            changes.append("has transparent parts: they become white")
+            picture = alpha_composite(new("RGBA", picture.size, "white"), layer)
+    with warnings.catch_warnings(action="ignore"):  # about a palette's transparency, which is dealt with
+        return picture.convert("RGB" if colours == 3 else "L")
 
 
 def is_picture(value: Any) -> bool:
@@ -22,14 +76,14 @@ def is_picture(value: Any) -> bool:
     return "bytes" in value if isinstance(value, Mapping) else hasattr(value, "getbands")
 
 
-def pixels_of(pictures: Iterable[Any]) -> NDArray[np.uint8]:
-    """Return images of one size as [n, height, width, channels]: grey if all are, else RGB; alpha is dropped.
+def pixels_of(pictures: Iterable[Any], changes: list[str], reading: int = READING) -> NDArray[np.uint8]:
+    """Return images of one size as [n, height, width, channels]: grey if all are, else RGB. See `as_shown`.
 
     Raises: ValueError with what is wrong and the fix.
     """
     arrays: list[NDArray[np.uint8]] = []
     for row, picture in enumerate(pictures):
-        arrays.append(_pixels(picture, row))
+        arrays.append(_pixels(picture, row, changes, reading))
         (height, width, _), (first_height, first_width, _) = arrays[-1].shape, arrays[0].shape
         if (height, width) != (first_height, first_width):
             what = f"row {row} has {width} x {height} pixels, and row 0 has {first_width} x {first_height}"
@@ -41,8 +95,8 @@ def pixels_of(pictures: Iterable[Any]) -> NDArray[np.uint8]:
     return np.stack(full) if full else np.zeros((0, 1, 1, 1), np.uint8)
 
 
-def _pixels(picture: Any, row: int) -> NDArray[np.uint8]:
-    from PIL import Image, ImageOps
+def _pixels(picture: Any, row: int, changes: list[str], reading: int) -> NDArray[np.uint8]:
+    from PIL import ImageOps
 
     if picture is None:
         raise ValueError(f"row {row} has no image", "leave out this sample")
@@ -51,11 +105,10 @@ def _pixels(picture: Any, row: int) -> NDArray[np.uint8]:
             mend = "load the data set in Python and give it as data.x, or embed the images with push_to_hub"
             raise ValueError(f"row {row} has only the path of its image", mend)
         try:
-            with warnings.catch_warnings(action="ignore"):  # about damaged metadata
-                picture = ImageOps.exif_transpose(Image.open(io.BytesIO(picture["bytes"]), formats=IMAGE_FORMATS))
-        except (OSError, ValueError, SyntaxError, TypeError, EOFError, Image.DecompressionBombError) as error:
+            with opened_picture(picture["bytes"]) as opened:
+                picture = ImageOps.exif_transpose(opened)
+        except PictureError as error:
             raise ValueError(f"row {row} has no image that can be decoded", "leave out this sample") from error
-    if picture.mode.startswith(DEEP_MODES):
-        raise ValueError(f"row {row} has more than 8 bits per pixel", "store the images as arrays of numbers")
-    array = np.asarray(picture.convert("L" if picture.mode in _GREY else "RGB"), np.uint8)
+    colours = 1 if picture.mode in _GREY or picture.mode.startswith(_DEEP) else 3
+    array = np.asarray(as_shown(picture, colours, changes, reading), np.uint8)
     return array.reshape(*array.shape[:2], -1)

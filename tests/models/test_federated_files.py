@@ -125,11 +125,10 @@ def test_images_and_lists_of_a_parquet_file_are_features() -> None:
         (encoded(PIXELS[0, :1]), "row 7 has 4 x 1 pixels, and row 0 has 4 x 2; resize"),
         ({"bytes": b"text", "path": None}, "row 7 has no image that can be decoded"),
         ({"bytes": None, "path": "a.png"}, "row 7 has only the path of its image"),
-        (encoded(PIXELS[0, :, :, 0].astype(np.uint16)), "row 7 has more than 8 bits"),
         (None, "row 7 has no image"),
         ([[1.0], [2.0, 3.0]], "row 7 has no list, or its length"),
     ],
-    ids=range(6),
+    ids=range(5),
 )
 def test_a_wrong_cell_is_named(cell: Any, said: str) -> None:
     cells = [[[1.0], [2.0]]] * 16 if isinstance(cell, list) else [*map(encoded, PIXELS)]

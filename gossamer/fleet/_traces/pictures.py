@@ -1,13 +1,12 @@
-"""Decode pictures, and read a board's folder of them with its index, pictures.csv."""
+"""Bring pictures to a model's size, and read a board's folder of them with its index, pictures.csv."""
 
 from __future__ import annotations
 
 import csv
 import io
-import warnings
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -17,14 +16,11 @@ from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.cells import need_class
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, Spool, blank_rows
-
-if TYPE_CHECKING:
-    from PIL.Image import Image
+from gossamer.models.files._pictures import PictureError, as_shown, opened_picture
 
 PICTURES: Final = (".jpg", ".jpeg", ".png", ".bmp", ".gif", ".webp", ".tif", ".tiff", ".ppm", ".pgm")
 INDEX: Final = "pictures.csv"
 COLUMNS: Final = ("ms", "file", "label", "truth")
-_FORMATS: Final = ("JPEG", "PNG", "BMP", "GIF", "WEBP", "TIFF", "PPM")
 _LABEL_MS: Final = 10  # from a picture to its label
 
 Shape = tuple[int, int, int]  # height, width, and 1 or 3 colours
@@ -32,22 +28,18 @@ Shape = tuple[int, int, int]  # height, width, and 1 or 3 colours
 
 def read_picture(entry: Entry, shape: Shape, changes: list[str]) -> NDArray[np.uint8]:
     """Return the middle of a picture, upright and scaled to `shape`; `changes` gets what was done. Raises RunError."""
-    from PIL import Image, ImageOps, UnidentifiedImageError
+    from PIL import Image, ImageOps
 
-    content, (height, width, colours) = entry.read(), shape
+    height, width, colours = shape
     try:
-        with warnings.catch_warnings(action="ignore"):  # about damaged metadata, and about large pictures
-            opened = Image.open(io.BytesIO(content), formats=_FORMATS)
+        with opened_picture(entry.read()) as opened:
             if opened.size != (width, height):
                 changes.append(f"has a different size: its centre is scaled to {width} x {height}")
             opened.draft(None, (4 * max(width, height),) * 2)  # a camera's JPEG decodes much faster at a smaller size
             opened.load()
-            picture = ImageOps.exif_transpose(opened)
-    except UnidentifiedImageError as error:
-        raise RunError("is not a picture, or its header is damaged", str(entry), "replace or remove it") from error
-    except (OSError, ValueError, SyntaxError, TypeError, EOFError, Image.DecompressionBombError) as error:
-        raise RunError(f"is a damaged picture: {error}", str(entry), "replace or remove it") from error
-    picture = _opaque(_in_bytes(picture, changes), changes).convert("RGB" if colours == 3 else "L")
+            picture = as_shown(ImageOps.exif_transpose(opened), colours, changes)
+    except PictureError as error:
+        raise RunError(str(error), str(entry), "replace or remove it") from error
     if picture.size != (width, height):
         picture = ImageOps.fit(picture, (width, height), Image.Resampling.LANCZOS)
     return np.asarray(picture, np.uint8).reshape(shape)
@@ -58,32 +50,6 @@ def write_picture(path: Path, pixels: NDArray[np.uint8]) -> None:
     from PIL.Image import fromarray
 
     fromarray(pixels).save(path)
-
-
-def _in_bytes(picture: Image, changes: list[str]) -> Image:
-    """Scale deep grey levels to 8 bits; Pillow's own conversion would clip them at 255."""
-    from PIL.Image import fromarray
-
-    if picture.mode[0] not in "IF":
-        return picture
-    levels = np.nan_to_num(np.asarray(picture, np.float64))
-    white = 65535 if picture.mode != "F" else 1 if levels.max() <= 1 else 255
-    changes.append("has more than 8 bits per pixel: scaled to 8")
-    if levels.max() < white / 16:
-        changes.append(f"is almost black, as white is taken to be {white:,}; export it with 8 bits per pixel")
-    return fromarray(np.rint(levels * 255 / white).clip(0, 255).astype(np.uint8))
-
-
-def _opaque(picture: Image, changes: list[str]) -> Image:
-    """Put a transparent picture on white, as viewers show it; the hidden pixels may hold anything."""
-    from PIL.Image import alpha_composite, new
-
-    if not picture.has_transparency_data:
-        return picture
-    picture = picture.convert("RGBA")
-    if np.asarray(picture.getchannel("A")).min() < 255:
-        changes.append("has transparent parts: they become white")
-    return alpha_composite(new("RGBA", picture.size, "white"), picture)
 
 
 def read_picture_trace(folder: Path, shape: Shape, classes: Sequence[str]) -> tuple[Trace, list[str]]:
