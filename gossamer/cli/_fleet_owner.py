@@ -34,7 +34,7 @@ from gossamer.fleet.at_broker import FleetBroker
 from gossamer.fleet.fetch import Learned, write_fetched
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import FEATURE_SCALE
-from gossamer.fleet.partitions import build_folder, places_of, restore_release
+from gossamer.fleet.partitions import build_folder, places_of, planned_release, restore_release
 from gossamer.fleet.recall import recall
 from gossamer.fleet.watch import watching
 from gossamer.record import check_free, is_run
@@ -195,26 +195,25 @@ def list_releases(folder: Path) -> None:
 def update_boards(folder: Path, broker: str | None, name: str | None, to: int | None, plan: Plan) -> None:
     """Send a release through a broker, or without one write it to a file. Raises RunError."""
     built = FleetFolder.read(folder)
+    rollout = Rollout(built, plan, None if to is None else planned_release(built, to))
+
+    def restore() -> None:  # last, so that a refused command leaves the folder as it was
+        if to is not None and (number := restore_release(built, to)) != to:
+            print(f"release {number} repeats release {to}, and is now the image in {built.path}")
+
     if broker is None:
-        _write_for_cable(_restored(built, to), plan)
+        _write_for_cable(built, plan, rollout, restore)
         return
     with closing(FleetBroker(broker, name or built.fleet.name)) as met:
-        for line in Rollout(_restored(built, to), plan).run(met.converse):
+        for line in rollout.run(met.converse, restore):
             print(line, flush=True)
 
 
-def _restored(built: FleetFolder, to: int | None) -> FleetFolder:
-    if to is None:
-        return built
-    if (number := restore_release(built, to)) != to:
-        print(f"release {number} repeats release {to}, and is now the image in {built.path}")
-    return FleetFolder.read(built.path)
-
-
-def _write_for_cable(built: FleetFolder, plan: Plan) -> None:
-    rollout = Rollout(built, plan)
+def _write_for_cable(built: FleetFolder, plan: Plan, rollout: Rollout, restore: Callable[[], None]) -> None:
     offset, size = places_of(built.path / "partitions.csv")["experiment"]
-    write_together(built.path, {_FOR_CABLE: rollout.for_cable(size // 2 - HEAD_BYTES)})
+    half_partition = rollout.for_cable(size // 2 - HEAD_BYTES)
+    restore()
+    write_together(built.path, {_FOR_CABLE: half_partition})
     for line in rollout.cable_warnings():
         print(line)
     path = built.path / _FOR_CABLE

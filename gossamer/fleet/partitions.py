@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import itertools
 import shutil
 from collections.abc import Container, Iterator
@@ -18,7 +19,7 @@ from gossamer.fleet._given import describe_start, image_of
 from gossamer.fleet._profiles import fleet_module_files, module_advice
 from gossamer.fleet._releases.building import Draft
 from gossamer.fleet._releases.signing import OWNER_KEY
-from gossamer.fleet._releases.store import RELEASES, WEIGHTS, Release, Store
+from gossamer.fleet._releases.store import IMAGE, RELEASES, WEIGHTS, Release, Store
 from gossamer.fleet._rules import rules_text
 from gossamer.fleet._tables import TABLES
 from gossamer.fleet._tables import places_of as places_of
@@ -95,8 +96,8 @@ def write_partitions(
     yield from _write(folder, _read_if_fleet(out), flash_mb, replace=replace, new_key=new_key)
 
 
-def restore_release(built: FleetFolder, number: int) -> int:
-    """Make a stored release the folder's image again, and return its number from now on. Raises RunError, OSError.
+def planned_release(built: FleetFolder, number: int) -> Release:
+    """Return a stored release with the number that `restore_release` would give it. Raises RunError.
 
     Boards refuse a number that does not rise, so only the newest release keeps its own, and only if it was pulled.
     Going back to the same release twice in a row makes one copy, so that an interrupted command can be repeated.
@@ -104,13 +105,20 @@ def restore_release(built: FleetFolder, number: int) -> int:
     store = Store(built.path)
     if (release := store.releases.get(number)) is None:
         raise RunError(f"has no release {number}", str(store.path), "--list shows those that it has")
-    newest = store.releases[max(store.releases)]
-    with store.checked_out(release) as stored:
-        if newest.parent == release.digest and newest.layers == release.layers and stored.image == built.image:
-            return newest.number
-        copy_of = None if release == newest and stored.image != built.image else release
-        folder = FleetFolder(built.path, stored.fleet, stored.image, built.boards)
-        list(_write(folder, built, flash_mb_of(built.path), replace=True, new_key=False, copy_of=copy_of))
+    newest, is_current = store.releases[max(store.releases)], store.read(release, IMAGE) == built.image
+    if is_current and newest.parent == release.digest and newest.layers == release.layers:
+        return newest
+    return newest if release == newest and not is_current else dataclasses.replace(release, number=newest.number + 1)
+
+
+def restore_release(built: FleetFolder, number: int) -> int:
+    """Make a stored release the folder's image again, and return its number from now on. Raises RunError, OSError."""
+    planned, store = planned_release(built, number), Store(built.path)
+    copy_of = None if planned == store.newest else store.releases[number]
+    if copy_of is not None or store.read(planned, IMAGE) != built.image:
+        with store.checked_out(store.releases[number]) as stored:
+            folder = FleetFolder(built.path, stored.fleet, stored.image, built.boards)
+            list(_write(folder, built, flash_mb_of(built.path), replace=True, new_key=False, copy_of=copy_of))
     return max(Store(built.path).releases)
 
 

@@ -77,6 +77,22 @@ def test_releases_are_listed_with_their_parents_and_differences(out: Path, capfd
     assert "there is no board 2" in update(out, capfd, "--cable", "--node", "2", code=2)
 
 
+def test_a_refused_way_back_leaves_the_folder_as_it_was(out: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    def contents() -> dict[Path, bytes]:
+        return {path: path.read_bytes() for path in out.rglob("*") if path.is_file()}
+
+    rebuild(out, "model.layers=[17, 12, 2]")
+    before = contents()
+    assert "--anew" in update(out, capfd, "--to", "1", "--cable", "--node", "0", code=2)
+    update(out, capfd, "--to", "1", "--cable", "--node", "9", "--anew", code=2)
+    assert contents() == before
+    update(out, capfd, "--to", "1", "--cable", "--node", "0", "--anew")
+    image = (out / "earlier/1/experiment.bin").read_bytes()
+    half = (out / "release.bin").read_bytes()
+    assert (out / "experiment.bin").read_bytes() == image and half[4096:].startswith(image)
+    assert struct.unpack_from("<I", half, 8)[0] == max(Store(out).releases) == 4
+
+
 def test_no_secret_enters_the_store_and_the_public_key_checks_a_ticket(
     out: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:

@@ -10,7 +10,7 @@ from gossamer.errors import RunError
 from gossamer.fleet._releases.courier import Courier, Status
 from gossamer.fleet._releases.review import Review, loses, review
 from gossamer.fleet._releases.signing import HEAD_BYTES, OWNER_KEY, OwnerKey, Parcel
-from gossamer.fleet._releases.store import IMAGE, WEIGHTS, Store
+from gossamer.fleet._releases.store import IMAGE, WEIGHTS, Release, Store
 from gossamer.fleet.folder import KEY, FleetFolder
 from gossamer.fleet.image import image_crc
 from gossamer.keys import read_key
@@ -50,17 +50,17 @@ class Plan:
 
 
 class Rollout:
-    """Deliver the newest release of a folder. Every method raises RunError."""
+    """Deliver the newest release of a folder, or one that is `planned` to become it. Every method raises RunError."""
 
-    def __init__(self, built: FleetFolder, plan: Plan) -> None:
+    def __init__(self, built: FleetFolder, plan: Plan, planned: Release | None = None) -> None:
         self._built, self._plan, self._store = built, plan, Store(built.path)
         where = str(built.path)
-        if (newest := self._store.newest) is None:
+        if (newest := planned or self._store.newest) is None:
             mend = "run `gossamer fleet build` again, and flash the program, the identity and the image by cable once"
             raise RunError("has no releases, so its boards cannot take any", where, mend)
         self._release = newest
         self._parcel = Parcel(newest.number, self._store.read(newest, IMAGE), self._store.read(newest, WEIGHTS))
-        if self._parcel.image != built.image:
+        if planned is None and self._parcel.image != built.image:
             what = f"its image is not that of its newest release, {newest.number}"
             raise RunError(what, where, f"add --to {newest.number} to send that, or run `gossamer fleet build` again")
         if max(plan.nodes, default=0) >= built.boards:
@@ -82,14 +82,14 @@ class Rollout:
 
     def cable_warnings(self) -> Iterator[str]:
         """Name older releases from which boards lose something. Without a broker, nobody knows what boards run."""
-        older = list(self._store.releases.values())[:-2]
+        older = [release for release in self._store.releases.values() if release.number < self._release.number][:-1]
         if numbers := [str(release.number) for release in older if loses(self._store, release, self._release)]:
             yield (
                 f"warning: boards that still run release {' or '.join(numbers)} lose weights or samples; "
                 "a board logs its release at every start, and --list shows what changed"
             )
 
-    def run(self, converse: Converse) -> Iterator[str]:
+    def run(self, converse: Converse, before_sending: Callable[[], None] = lambda: None) -> Iterator[str]:
         """Yield what happens. The error at the end names the boards that lack the release."""
         courier, number = self.courier, self._release.number
         self._gather(converse)
@@ -102,7 +102,9 @@ class Rollout:
         yield from (self._describe(board, status) for board, status in statuses.items() if status.is_final)
         if worse := [board for board, status in statuses.items() if status.verdict in _JUDGED]:
             raise self._stopped(worse[0])
-        for board in self._judges(statuses, waiting):
+        judges = self._judges(statuses, waiting)
+        before_sending()
+        for board in judges:
             tolerance = self._tolerance([self._reviews[statuses[board].image_crc]])
             if tolerance == _UNCOMPARED:
                 yield f"board {board}  the new model starts untrained, so it is not rolled back for its accuracy"
