@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import struct
 import sys
 import types
 import zlib
@@ -99,3 +100,12 @@ def test_as_many_examples_as_a_fleet_file_allows(features):
     most = plan.most_examples(features)
     assert not list(Examples(features, 2, most).problems())
     assert list(Examples(features, 2, most + 1).problems())
+
+
+def test_each_interval_is_another_model():
+    fronts = [plan.sensor_front([G], interval_ms) for interval_ms in range(20, 1001)]
+    kinds = {(front.rate_hz, struct.pack(f"<{len(front.mean)}f", *front.mean)) for front in fronts}
+    assert len(kinds) == len(fronts)
+    for first, second in ((700, 1000), (400, 600)):
+        images = [image.Fleet(["a", "b"], fronts[ms - 20], False, 20).image() for ms in (first, second)]
+        assert fleet_words(images[0])["model"] != fleet_words(images[1])["model"]

@@ -67,7 +67,10 @@ def sensor_front(ranges: Sequence[Sequence[float]], interval_ms: int) -> Front:
     # Readings do not show their ranges. Shifting one mean by under a quarter step makes other ranges another model, so
     # that boards neither mix their examples nor keep those from before a change.
     mark = zlib.crc32(b"".join(struct.pack("<2f", *ends) for ends in ranges)) % 4096 / 16384
-    return replace(front, mean=[front.mean[0] + mark / front.gain[0], *front.mean[1:]])
+    means = [front.mean[0] + mark / front.gain[0], *front.mean[1:]]
+    if interval_ms and 1000 % interval_ms:  # the rate in whole hertz does not tell it from other intervals either
+        means[1] += interval_ms / (4 * HELD_ABOVE_MS) / front.gain[1]
+    return replace(front, mean=means)
 
 
 def sound_front(bundle: Bundle | None) -> Front:
