@@ -6,6 +6,8 @@ import configparser
 import hashlib
 import json
 import os
+import re
+import shutil
 import socket
 import subprocess
 import threading
@@ -19,7 +21,7 @@ HERE = Path(__file__).parent
 PATIENCE_S = 90
 
 
-def build(folder: Path, block: dict) -> Path:
+def build(folder: Path, block: dict, python: Path = PYTHON) -> Path:
     """Compile host.yaml with a block `gossamer:`. Builds in one folder share their objects."""
     config = {
         "substitutions": {"components": str(COMPONENTS), "test_components": str(HERE / "components")},
@@ -29,9 +31,15 @@ def build(folder: Path, block: dict) -> Path:
     options = "".join(f"  {name}: {json.dumps(value)}\n" for name, value in config["gossamer"].items())
     text = f"substitutions: {json.dumps(config['substitutions'])}\ngossamer:\n{options}{heard}"
     (folder / "board.yaml").write_text(text + (HERE / "host.yaml").read_text())
+    project = folder / ".esphome" / "build" / "board"
+    if python != PYTHON:  # the newest ESPHome compiles for `host` without PlatformIO itself
+        done = esphome("compile", "board.yaml", cwd=folder, python=python)
+        assert done.returncode == 0 and not re.search(r"gossamer\S+ warning:", done.stdout), done.stdout
+        (program,) = project.glob(".*/board/program")
+        shutil.copy(program, project)
+        return project
     done = esphome("compile", "--only-generate", "board.yaml", cwd=folder)
     assert done.returncode == 0, done.stdout
-    project = folder / ".esphome" / "build" / "board"
     settings = configparser.ConfigParser()
     settings.read(project / "platformio.ini")
     flags = settings["env:board"]["build_flags"].split()

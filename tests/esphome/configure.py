@@ -18,7 +18,7 @@ for name in ("esp32", "esp32_camera", "sensor", "text_sensor", "button", "microp
 
 for path in map(Path, sys.argv[1:]):
     if os.fork() == 0:
-        out = os.open(f"{path}.out", os.O_WRONLY | os.O_CREAT)
+        out = os.open(f"{path}.out", os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
         os.dup2(out, 1)
         os.dup2(out, 2)
         if (first := path.read_text().splitlines()[0]).startswith("# as "):

@@ -6,6 +6,7 @@ import json
 import re
 import shutil
 import zipfile
+import zlib
 from pathlib import Path
 
 import pytest
@@ -74,10 +75,11 @@ REFUSED = {
     "needs ESPHome 2026.6 or newer, and this is 2025.12.1": f"# as 2025.12.1\n{FAST}",
 }
 ACCEPTED = {
-    "tested with ESPHome 2026.6, not 2027.1.0": f"# as 2027.1.0\n{FAST}",
+    "tested with ESPHome 2026.10, not 2027.1.0": f"# as 2027.1.0\n{FAST}",
     "Sensor 'calm' is so slow that only its present value counts": FAST.replace("[fast]", "[calm]"),
     "only about 180,000 are free in one piece": f"{CAMERA}gossamer_model: {{model: tight.zip, camera: eye}}\n",
-    "name: Teach 关 (2)": FAST.replace("[a, b]", "[开, 关]"),
+    f"name: Teach 关 ({zlib.crc32('关'.encode()):08x})": FAST.replace("[a, b]", "[开, 关]"),
+    "name: Teach stop\n": FAST.replace("[a, b]", "[开, stop, 关]"),
     "partitions: ": f"{FAST}{CHIP}, partitions: whole.csv}}\n",
     "will get black as -2 and white as 3.1": f"{CAMERA}gossamer_model: {{model: normalized.zip, camera: eye}}\n",
     "name: Teach normal": f"gossamer: {{key: {KEY}, learn_normal: 9s, sensors: [{{id: odd, range: [0, 9]}}]}}\n",
@@ -111,12 +113,12 @@ def folder(tmp_path_factory, installed):
 
 
 @pytest.fixture(scope="module")
-def answers(folder):
+def answers(folder, python):
     cases = {expected: folder / f"case{number}.yaml" for number, expected in enumerate(REFUSED | ACCEPTED)}
     for expected, path in cases.items():
         text = (REFUSED | ACCEPTED)[expected]
         path.write_text(text + HEAD + ("" if CHIP in text else f"{CHIP}}}\n"))
-    done = esphome(str(Path(__file__).with_name("configure.py")), *cases.values(), cwd=folder)
+    done = esphome(str(Path(__file__).with_name("configure.py")), *cases.values(), cwd=folder, python=python)
     assert done.returncode == 0, done.stdout
     return {expected: Path(f"{path}.out").read_text() for expected, path in cases.items()}
 
@@ -129,7 +131,7 @@ def test_esphome_config(expected, answers):
 
 
 @pytest.mark.parametrize("name", ["washer", "commands", "garage"])
-def test_an_example_generates_a_project(name, folder, tmp_path):
+def test_an_example_generates_a_project(name, folder, python, tmp_path):
     shutil.copytree(EXAMPLES, tmp_path, dirs_exist_ok=True)
     board = tmp_path / "board.yaml"
     assert (EXAMPLES / re.search(r"path: (.*)", board.read_text())[1]).resolve() == COMPONENTS.resolve()
@@ -142,7 +144,7 @@ def test_an_example_generates_a_project(name, folder, tmp_path):
     if name == "commands":
         embedding = outside("senses/models/speech_embedding_stream_int8.tflite")
         assert main(["esphome", str(embedding), "-o", str(tmp_path / "speech.zip")]) == 0
-    done = esphome("compile", "--only-generate", f"{name}.yaml", cwd=tmp_path)
+    done = esphome("compile", "--only-generate", f"{name}.yaml", cwd=tmp_path, python=python)
     assert done.returncode == 0, done.stdout
     project = tmp_path / ".esphome" / "build" / name
     last = (project / "partitions.csv").read_text().splitlines()[-1]  # so that a journal does not move it

@@ -72,13 +72,13 @@ def replay(project, boards, tmp_path, capsys):
     return [int(count) for count in re.findall(r"node \d+: (\d+) round", said)]
 
 
-def test_one_board_is_taught_exercises_and_another_reports_them(folder, start, tmp_path, capsys):
+def test_one_board_is_taught_exercises_and_another_reports_them(folder, python, start, tmp_path, capsys):
     recorded = np.load(outside("senses/data/exercises/person01.npz"))
     for name, key in {"raise": "ABD_right", "row": "ROW_right"}.items():
         in_g = (recorded[key][:, :3] / 500).astype("<f4")
         in_g[200:800].tofile(tmp_path / f"{name}-taught")
         in_g[900:1500].tofile(tmp_path / f"{name}-new")
-    project = build(folder, {"classes": ["raise", "row"], "sensors": ["y", "z", "x"]})
+    project = build(folder, {"classes": ["raise", "row"], "sensors": ["y", "z", "x"]}, python)
     boards = teacher, pupil, idle = [start(project, "a", 1), start(project, "b", 2), start(project, "c")]
     for board in boards:
         board.wait_for("Peers", 2)

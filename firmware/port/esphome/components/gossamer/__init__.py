@@ -7,6 +7,7 @@ import binascii
 import logging
 import re
 import struct
+import zlib
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
@@ -102,14 +103,21 @@ def _classes(value: Any) -> list[str]:
     return names
 
 
+def _button_name(name: str, taught: list[str]) -> str:
+    """Name a class's button. Its id keeps only the name's ASCII, so a checksum is added where that is ambiguous.
+
+    A class's position would not do: the id would go to another class when the classes change.
+    """
+    ids = [sanitize(snake_case(each)) for each in taught]
+    is_ambiguous = ids.count(sanitize(snake_case(name))) > 1
+    return f"Teach {name} ({zlib.crc32(name.encode()):08x})" if is_ambiguous else f"Teach {name}"
+
+
 def _add_buttons(config: ConfigType) -> ConfigType:
     """Give each class that can be taught a button, unless the block lists its own."""
     taught = config.get(CONF_CLASSES, _NORMAL_CLASSES[:1])
     schema = button.button_schema(TeachButton, icon="mdi:school").extend({cv.Required(CONF_CLASS): cv.one_of(*taught)})
-    titles = {name: f"Teach {name}" for name in taught}
-    if len({sanitize(snake_case(name)) for name in taught}) < len(taught):  # ESPHome tells names apart by their ASCII
-        titles = {name: f"Teach {name} ({number})" for number, name in enumerate(taught, 1)}
-    given = config.get(CONF_BUTTONS, [{CONF_CLASS: name, CONF_NAME: title} for name, title in titles.items()])
+    given = config.get(CONF_BUTTONS, [{CONF_CLASS: name, CONF_NAME: _button_name(name, taught)} for name in taught])
     with cv.prepend_path(CONF_BUTTONS):
         return {**config, CONF_BUTTONS: cv.ensure_list(schema)(given)}
 

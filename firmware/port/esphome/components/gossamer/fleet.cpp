@@ -8,6 +8,7 @@
 #include "esphome/core/application.h"
 #include "esphome/core/hal.h"
 #include "esphome/core/log.h"
+#include "gs_entropy.h"
 #include "gs_spec.h"
 
 #ifdef USE_HOST
@@ -48,6 +49,7 @@ Fleet::Fleet(const void *image, size_t image_len, const uint8_t *key, gossamer_b
     config_.image = static_cast<const uint8_t *>(image);
     config_.image_len = image_len;
     config_.key = key;
+    has_nonce_ = gs_entropy_draw(config_.nonce, sizeof config_.nonce); // here no component has been set up yet
 }
 
 void Fleet::add_class(const char *name)
@@ -199,11 +201,17 @@ void Fleet::on_gap()
 
 void Fleet::setup()
 {
+    if (!has_nonce_) {
+        ESP_LOGE(TAG, "Cannot start: the system gives no random numbers, which encryption needs");
+        mark_failed(LOG_STR("there are no random numbers"));
+        return;
+    }
     if (!has_board_) {
-        config_.id = fnv1a_hash(get_mac_address()) % GS_SERVER;
+        char mac[MAC_ADDRESS_BUFFER_SIZE];
+        get_mac_address_into_buffer(mac);
+        config_.id = fnv1a_hash(mac) % GS_SERVER;
     }
     ESP_LOGI(TAG, "This is board %u", config_.id);
-    (void)random_bytes(config_.nonce, sizeof config_.nonce);
     guess_text_sensor_->publish_state(UNKNOWN);
     if (transport_) {
         transport_->open([this](const uint8_t *bytes, size_t len) {

@@ -80,6 +80,7 @@ class Fleet : public Component, gossamer_base::Sink
     Transport *transport_{nullptr};
     std::vector<const char *> classes_;
     std::vector<Range> ranges_;
+    bool has_nonce_{false};
     bool has_board_{false};
     bool has_events_{false};
     uint32_t default_last_ms_{0};

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "esphome/core/defines.h"
+#include "esphome/core/version.h"
 
 #ifdef USE_GOSSAMER_UDP
 #include "esphome/components/network/util.h"
@@ -103,12 +104,18 @@ class EspNowTransport : public Transport, espnow::ESPNowUnknownPeerHandler, espn
     }
 
   private:
-    bool on_unknown_peer(const espnow::ESPNowRecvInfo &info, const uint8_t *data, uint8_t size) override
+#if ESPHOME_VERSION_CODE >= VERSION_CODE(2026, 7, 0)
+    using Size = uint16_t;
+#else
+    using Size = uint8_t;
+#endif
+
+    bool on_unknown_peer(const espnow::ESPNowRecvInfo &info, const uint8_t *data, Size size) override
     {
         return on_broadcast(info, data, size);
     }
 
-    bool on_broadcast(const espnow::ESPNowRecvInfo &, const uint8_t *data, uint8_t size) override
+    bool on_broadcast(const espnow::ESPNowRecvInfo &, const uint8_t *data, Size size) override
     {
         hear_(data, size);
         return false; // other components may want it, too

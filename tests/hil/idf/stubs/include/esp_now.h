@@ -14,6 +14,7 @@
 
 #define ESP_NOW_ETH_ALEN 6
 #define ESP_NOW_KEY_LEN 16
+#define ESP_NOW_MAX_DATA_LEN 250
 #define ESP_NOW_MAX_TOTAL_PEER_NUM 20
 
 typedef enum { ESP_NOW_SEND_SUCCESS = 0, ESP_NOW_SEND_FAIL } esp_now_send_status_t;

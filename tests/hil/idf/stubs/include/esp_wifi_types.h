@@ -44,6 +44,7 @@ typedef struct {
 typedef struct {
     signed rssi : 8;
     unsigned rate : 5;
+    unsigned timestamp : 32;
 } wifi_pkt_rx_ctrl_t;
 
 typedef struct {
