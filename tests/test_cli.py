@@ -157,6 +157,7 @@ def test_a_run_leaves_its_record_and_a_report(places: Places, capsys: pytest.Cap
     assert places.last is not None and places.last.saves[-1] == 20
 
 
+@pytest.mark.long
 def test_folders_are_numbered_and_never_reused(places: Places, capsys: pytest.CaptureFixture[str]) -> None:
     assert run() == 0 and run() == 0
     assert main(["run", str(EXAMPLE), *SMALL, "--on", "host"]) == 0
@@ -168,6 +169,7 @@ def test_folders_are_numbered_and_never_reused(places: Places, capsys: pytest.Ca
     assert mentions(capsys.readouterr().err, "holds a run", "--resume", "--out")
 
 
+@pytest.mark.long
 def test_auto_takes_native_where_there_is_a_compiler(places: Places, monkeypatch: pytest.MonkeyPatch) -> None:
     for available, engine in ((True, "native"), (False, "numpy")):
         monkeypatch.setattr("gossamer.native.available", lambda found=available: found)
@@ -218,6 +220,7 @@ def test_the_first_interrupt_ends_a_run_that_still_starts(places: Places, capsys
     assert run("--out", "a", "--resume") == 0
 
 
+@pytest.mark.long
 def test_a_full_disk_is_one_line_and_the_run_goes_on_later(places: Places, capsys: pytest.CaptureFixture[str]) -> None:
     assert run("--out", "straight") == 0
     places.change = lambda experiment, folder: FakePlace(experiment, folder, fail=5)
@@ -366,6 +369,7 @@ def test_size_adds_up(capfd: pytest.CaptureFixture[str]) -> None:
     assert too_many == taken - 65536 > 0
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("override", "where"), [((), "digits_gist.toml:17: model.layers: "), (("--set", "model.layers=[9, 10]"), "--set ")]
 )

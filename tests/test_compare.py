@@ -141,6 +141,7 @@ def test_the_table_has_a_row_a_run(tmp_path: Path, experiment: Experiment, capsy
 # --- the report ------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_the_page_is_small_and_needs_nothing_else(tmp_path: Path) -> None:
     experiment = load_experiment(EXAMPLE, ["experiment.rounds=600", "experiment.nodes=6"])
     runs = [record_run(tmp_path / name, experiment, differ=(300, 1, 0) if name == "c" else None) for name in "abc"]

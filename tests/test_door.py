@@ -82,6 +82,7 @@ assert gs.study.__name__ == "study" and callable(gs.study) and callable(gs.compa
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("first", ["", "gs.compare; gs.study", "from gossamer.study import Trial"])
 def test_what_were_modules_are_functions_and_still_have_what_the_modules_had(first: str) -> None:
     done = subprocess.run([sys.executable, "-c", OLDER.format(first=first)], capture_output=True, text=True)
@@ -218,6 +219,7 @@ def test_a_wrong_experiment_leaves_no_folder(changed: dict[str, Any], says: str)
     assert not list(Path().glob("runs/*"))
 
 
+@pytest.mark.long
 def test_a_check_returns_every_default() -> None:
     experiment = gs.check(EXAMPLE, set={"policy.bits": 4})
     assert experiment.policy.bits == 4 and experiment.link.mtu_bytes == 1024
@@ -266,6 +268,7 @@ def test_rules_of_a_cell_run_as_those_of_a_file(one_peer: type) -> None:
         small(sections(policy={"name": int}))
 
 
+@pytest.mark.long
 def test_a_study_sums_up(capfd: pytest.CaptureFixture[str]) -> None:
     small(sections(), out="first")
     Path("study.toml").write_text(

@@ -41,6 +41,7 @@ def test_a_missing_extra_is_named_before_a_folder_is_made(
     assert not Path("runs").exists()
 
 
+@pytest.mark.long
 def test_another_report_is_not_replaced_in_silence(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["report", str(run)]) == 0
     assert main(["report", str(run)]) == 0
@@ -94,12 +95,14 @@ def test_help_is_not_cut_off(capsys: pytest.CaptureFixture[str]) -> None:
         assert "..." not in capsys.readouterr().out.partition("Commands:")[2]
 
 
+@pytest.mark.long(after=3)
 @pytest.mark.parametrize("command", ["run", "build", "calibrate", "report", "study", "codegen", "quantize-run"])
 def test_out_is_short_or_long(command: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main([command, "--help"]) == 0
     assert "--out, -o" in capsys.readouterr().out.replace("-o, --out", "--out, -o")
 
 
+@pytest.mark.long
 def test_examples_come_with_the_package(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["examples"]) == 0
     assert Path("examples/digits_gist.toml").read_text() == EXAMPLE.read_text()

@@ -161,6 +161,7 @@ def test_trees_are_read_after_a_byte_order_mark(file: str, mark: bytes, encoding
     assert contents("marked") == contents("plain")
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     ("words", "file"),
     [

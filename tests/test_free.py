@@ -326,6 +326,7 @@ def test_numpy_has_no_free_nodes(tmp_path: Path, capsys: pytest.CaptureFixture[s
 # --- comparing --------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_free_runs_are_compared_as_statistics(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name, sets in {"a": [], "b": ["link.delay_ms=100.0"], "c": ["train.lr=0.001"]}.items():
         words = [word for text in sets for word in ("--set", text)]

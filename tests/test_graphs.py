@@ -141,6 +141,7 @@ def test_a_graph_is_connected_or_not_over_all_its_rounds() -> None:
     assert "from node 1 to node 0" in warnings(links=UNEVEN[:4], directed=True)[0]
 
 
+@pytest.mark.long
 def test_networkx_graphs_and_matrices_are_topologies() -> None:
     nx = pytest.importorskip("networkx")
     any_nodes = {"experiment": {"rounds": 4}}

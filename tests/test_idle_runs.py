@@ -43,6 +43,7 @@ def warnings(folder: Path, rules: str = "", options: dict[str, Any] | None = Non
 
 
 # 4 nodes with 3 peers each send 36 messages in 3 rounds.
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     ("rules", "options", "said"),
     [
@@ -70,12 +71,14 @@ def test_a_run_says_what_had_no_effect(rules: str, options: dict[str, Any], said
     assert said in (tmp_path / "run" / "report.html").read_text()
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize("name", "local fedavg dpsgd gist topk choco epidemic gossipfl segmented_gossip".split())
 def test_built_in_policies_give_no_false_alarm(name: str, tmp_path: Path) -> None:
     assert warnings(tmp_path, "", {"policy.name": name, "link.loss": 0.1}) == []
     assert "Warning" not in (tmp_path / "run" / "report.html").read_text()
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("name", ["one_peer", "pull_segments", "ranked_gist", "weakest_peer"])
 def test_the_example_rules_give_no_false_alarm(name: str, tmp_path: Path) -> None:
     policy = f"{EXAMPLES / 'rules' / name}.py:{name.title().replace('_', '')}"

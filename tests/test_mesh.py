@@ -81,6 +81,7 @@ def test_absences_are_those_listed(tmp_path: Path) -> None:
         assert table.works_until(2, 6.0, 1.5) == (7.0, False)
 
 
+@pytest.mark.long
 def test_times_up_and_down_are_exponential(tmp_path: Path) -> None:
     job = small_job(tmp_path, 300, experiment={"pace": "free"}, churn={"up_s": 30.0, "down_s": 10.0})
     table = Timetable(job.experiment)
@@ -104,6 +105,7 @@ def test_a_source_that_never_returns_ends_the_others(tmp_path: Path) -> None:
 # --- whole runs -------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_what_becomes_of_every_frame_is_counted(tmp_path: Path) -> None:
     rows, facts = rows_of(models.prepare(load_experiment(EXAMPLE, ["experiment.rounds=8"])), tmp_path)
     medium = facts["medium"]
@@ -117,6 +119,7 @@ def test_what_becomes_of_every_frame_is_counted(tmp_path: Path) -> None:
     assert all(row["present"] for own in rows for row in own)
 
 
+@pytest.mark.long
 def test_the_same_experiment_gives_the_same_rows_in_any_process(tmp_path: Path) -> None:
     sets = ["experiment.rounds=4"]
     code = (
@@ -161,6 +164,7 @@ def test_a_node_goes_on_when_its_frames_are_sent(tmp_path: Path) -> None:
     assert bytes_sent * 8 / 10e3 <= at_s < bytes_sent * 8 / 10e3 + 0.1
 
 
+@pytest.mark.long
 def test_who_leaves_for_good_is_lost_when_it_does(tmp_path: Path) -> None:
     file, out = tmp_path / "exp.toml", tmp_path / "run"
     file.write_text(EXAMPLE.read_text("utf-8"), "utf-8")
@@ -177,6 +181,7 @@ def test_who_leaves_for_good_is_lost_when_it_does(tmp_path: Path) -> None:
     assert "trace" not in (out / "experiment.toml").read_text("utf-8")  # the record needs no other file
 
 
+@pytest.mark.long
 def test_a_run_in_virtual_time_that_was_interrupted_comes_to_the_same_rows(tmp_path: Path) -> None:
     job = models.prepare(load_experiment(EXAMPLE, ["experiment.rounds=2"]))
     with open_place(job, "sim", "native", tmp_path) as place:
@@ -204,6 +209,7 @@ def test_a_node_that_fails_ends_the_run(tmp_path: Path) -> None:
         place.round(0)
 
 
+@pytest.mark.long
 def test_speeds_are_spread(tmp_path: Path) -> None:
     jobs = [
         small_job(tmp_path, 40, experiment={"pace": "free"}, topology={"kind": "ring"}, time={"spread": spread})

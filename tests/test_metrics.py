@@ -95,6 +95,7 @@ def test_a_callback_computes_what_the_nodes_do_and_the_gradient() -> None:
     assert np.allclose(view.gradient(x, y)[:, 1], np.append(wrong.T @ x, wrong.sum(axis=0)), atol=1e-6)
 
 
+@pytest.mark.long
 def test_a_failing_callback_names_its_line_and_the_run_resumes(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -115,6 +116,7 @@ def test_a_failing_callback_names_its_line_and_the_run_resumes(
     assert np.array_equal(resumed.extra["mean_model_loss"], whole.extra["mean_model_loss"], equal_nan=True)
 
 
+@pytest.mark.long(after=3)
 @pytest.mark.parametrize(
     ("body", "said"),
     [
@@ -217,6 +219,7 @@ def test_predict_takes_unscaled_samples_and_gives_the_datas_labels(scaling: str)
         done.predict(x, 4)
 
 
+@pytest.mark.long
 def test_predict_on_known_sets_and_images() -> None:
     digits, cancer = load_digits(), load_breast_cancer()
     done = run()

@@ -125,6 +125,7 @@ def test_another_policy_leaves_the_options_of_the_class_behind(path: Path) -> No
     assert "segments" not in other.values()["policy"] and other.values()["policy"]["bits"] == 8
 
 
+@pytest.mark.long
 def test_a_run_keeps_its_rules_and_notices_others(path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     run = path.parent / "run"
     command = ["run", str(path), "--out", str(run), "--engine", "numpy"]
@@ -154,6 +155,7 @@ def test_who_reads_anothers_run_runs_nobodys_python(path: Path) -> None:
     assert read.plan().peers_max == 3 and read.identity() == experiment.resolved().identity()
 
 
+@pytest.mark.long
 def test_a_study_varies_the_options_of_rules(path: Path) -> None:
     cases = "".join(f'[[case]]\nname = "{n} sends"\nset = {{ "policy.sends" = {n} }}\n' for n in (1, 4))
     study = path.with_name("study.toml")

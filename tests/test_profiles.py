@@ -95,6 +95,7 @@ def test_a_fleets_partitions_do_not_overlap_and_keep_the_image_in_its_place(modu
     assert places["checkpoints"][1] >= (3 * MIB if is_large else MIB // 2)
 
 
+@pytest.mark.long
 def test_commands_refuse_boards_that_are_too_small_until_the_named_mend_is_made(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -143,6 +144,7 @@ def test_a_node_waits_for_psram_in_virtual_time(tmp_path: Path) -> None:
     assert took_s[1] - took_s[0] > quad - octal and took_s[0] - took_s[2] > octal
 
 
+@pytest.mark.long
 def test_a_fleet_that_is_too_large_for_the_ram_builds_for_a_module_with_psram(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -160,6 +162,7 @@ def test_a_fleet_that_is_too_large_for_the_ram_builds_for_a_module_with_psram(
     assert places_of(tmp_path / "out/partitions.n8r2.csv")["checkpoints"] == (4 * MIB, 3 * MIB)
 
 
+@pytest.mark.long
 def test_a_release_cannot_bring_psram_that_the_program_lacks(tmp_path: Path) -> None:
     build = ["fleet", "build", str(write_fleet(tmp_path / "fleet", 10, ())), "-o", str(tmp_path / "out"), "--replace"]
     for option in "boards.module=n8", "boards.module=n8r2", "boards.module=n8":

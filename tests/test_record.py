@@ -260,6 +260,7 @@ def test_resume_cuts_off_a_damaged_row_and_what_follows(tmp_path: Path, experime
         assert recorder.committed == 1
 
 
+@pytest.mark.long
 def test_the_weights_of_a_run_are_kept_and_checked(tmp_path: Path) -> None:
     folder = tmp_path / "a"
     assert main(["run", str(EXAMPLE), "--set", "experiment.rounds=2", "--engine", "numpy", "--out", str(folder)]) == 0

@@ -65,6 +65,7 @@ def needs(place: str) -> None:
             pytest.skip(str(error))
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("place", ["numpy", "native", "host", "emu", "hil"])
 def test_an_interrupted_run_goes_on_to_the_same_bits(place: str, capsys: pytest.CaptureFixture[str]) -> None:
     needs(place)
@@ -160,6 +161,7 @@ def test_records_of_a_newer_version_are_refused_by_name(capsys: pytest.CaptureFi
     assert mentions(capsys.readouterr().err, "gossamer 7.0", "format 2", "up to 1")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("part", ["format", "place", "engine", "started", "seconds", "versions", "machine"])
 def test_a_record_that_lacks_a_part_is_refused_in_a_line(part: str, capsys: pytest.CaptureFixture[str]) -> None:
     unpack("run")
@@ -171,6 +173,7 @@ def test_a_record_that_lacks_a_part_is_refused_in_a_line(part: str, capsys: pyte
         assert capsys.readouterr().err.startswith("error: run/run.json: ")
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize("part", ["name", "rounds", "finished", "git", "facts"])
 def test_a_record_needs_no_more(part: str) -> None:
     unpack("run")

@@ -154,6 +154,7 @@ def test_all_problems_are_told_at_once_and_each_once(tmp_path: Path) -> None:
     assert "is 7" in text and "is 9" in text and "is 2.0" in text
 
 
+@pytest.mark.long
 def test_data_that_cannot_be_dealt_is_refused_before_the_first_run(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -220,6 +221,7 @@ def test_what_is_known_is_not_run_again_and_tables_are_the_same(
         assert (out / name).read_bytes() == (finished / "out" / name).read_bytes()
 
 
+@pytest.mark.long
 def test_cases_run_in_other_places_and_it_is_told_where_the_bits_are_the_same(tmp_path: Path) -> None:
     path = write(
         tmp_path,
@@ -277,6 +279,7 @@ def test_the_picture_names_who_is_far_behind_at_its_edge() -> None:
     assert 90 < axis[0] <= 93.8 and axis[-1] >= 95
 
 
+@pytest.mark.long
 def test_what_is_damaged_or_missing_is_run_again(finished: Path, tmp_path: Path) -> None:
     trials = tmp_path / "trials"
     shutil.copytree(finished / "out" / "trials", trials)
@@ -321,12 +324,14 @@ def test_a_trial_that_fails_is_named_and_the_others_count(
     assert "1 run failed" in (tmp_path / "out" / "report.html").read_text("utf-8")
 
 
+@pytest.mark.long
 def test_a_folder_that_cannot_be_written_is_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "file").write_text("")
     assert gossamer(["study", str(write(tmp_path, seeds="1")), "--out", str(tmp_path / "file")]) == 2
     assert "cannot be written" in capsys.readouterr().err
 
 
+@pytest.mark.long
 def test_an_interrupt_ends_a_long_study_at_once_and_leaves_nothing_behind(tmp_path: Path) -> None:
     study, out, temporary = write(tmp_path), tmp_path / "out", tmp_path / "temporary"
     study.write_text(
@@ -354,6 +359,7 @@ def test_an_interrupt_ends_a_long_study_at_once_and_leaves_nothing_behind(tmp_pa
     assert not any(temporary.iterdir())
 
 
+@pytest.mark.long
 def test_a_folder_for_the_results_is_asked_for_before_the_first_run(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -373,6 +379,7 @@ def test_a_cluster_gives_the_same_table(finished: Path, tmp_path: Path) -> None:
     assert (out / "table.csv").read_bytes() == (finished / "out" / "table.csv").read_bytes()
 
 
+@pytest.mark.long
 def test_a_cluster_that_is_not_there_is_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     pytest.importorskip("ray", reason="Ray is not installed: pip install 'gossamer-twin[scale]'")
     with socket.create_server(("127.0.0.1", 0)) as server:
@@ -474,6 +481,7 @@ def test_the_best_comes_first_and_what_is_level_with_it_is_told() -> None:
     assert [place.name for place in least] == ["fast", "slow", "never"]
 
 
+@pytest.mark.long
 def test_names_stay_text_in_every_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """A name may look like a formula, a table's border or a tag: no file takes it for one."""
     names = [

@@ -209,6 +209,7 @@ def test_the_calibration_set_is_sound(name: str) -> None:
     assert np.isfinite(found).all() and (found[:, [RECEIVE, TRAIN, VALIDATE, SHARE, EVALUATE]] > 0).all()
 
 
+@pytest.mark.long
 def test_every_term_of_the_table_is_measured() -> None:
     works = [round_work(job_of(*options), 1) for options in CASES.values()]
     assert {
@@ -248,6 +249,7 @@ def test_predicted_times_are_printed(capsys: pytest.CaptureFixture[str]) -> None
     assert "no board has confirmed" in lines[9]
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     ("arguments", "text"),
     [

@@ -84,6 +84,7 @@ def combination(policy: str, bits: int, schedule: str) -> dict[str, Any]:
     }
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize("policy", POLICIES)
 def test_every_policy_small(policy: str, tmp_path: Path) -> None:
     number = POLICIES.index(policy)
@@ -94,6 +95,7 @@ def test_every_policy_small(policy: str, tmp_path: Path) -> None:
 HEADLINE = {"head": 0.4, "score": "pending", "merge_momentum": 0.4, "threshold": 1, "success": "equal"}
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("options", [{"sends": 0}, {"sends": 5, "unit": "kernel", "error_feedback": True}])
 def test_a_head_and_momentum(options: dict[str, Any], tmp_path: Path) -> None:
     tables = combination("gist", 8, "adastair")
@@ -102,6 +104,7 @@ def test_a_head_and_momentum(options: dict[str, Any], tmp_path: Path) -> None:
     assert_equal_everywhere(tables, tmp_path)
 
 
+@pytest.mark.long
 def test_a_repeated_first_frame_begins_no_second_message(tmp_path: Path) -> None:
     tables = combination("dpsgd", 8, "constant")
     tables["link"] = {"mtu_bytes": 512, "duplication": 0.3}
@@ -114,6 +117,7 @@ def test_every_combination(policy: str, bits: int, schedule: str, tmp_path: Path
     assert_equal_everywhere(combination(policy, bits, schedule), tmp_path)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", SMALL_SEEDS)
 def test_random_experiments_small(seed: int, tmp_path: Path) -> None:
     assert_equal_everywhere(random_experiment(seed), tmp_path, ("numpy", "native"))
@@ -125,6 +129,7 @@ def test_random_experiments(seed: int, tmp_path: Path) -> None:
     assert_equal_everywhere(random_experiment(seed), tmp_path)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("seed", SMALL_SEEDS)
 def test_random_layers_small(seed: int, tmp_path: Path) -> None:
     assert_equal_everywhere(random_cnn_experiment(seed), tmp_path, ("numpy", "native"))
@@ -136,6 +141,7 @@ def test_random_layers(seed: int, tmp_path: Path) -> None:
     assert_equal_everywhere(random_cnn_experiment(seed), tmp_path)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("trainable", ["all", 1])
 def test_weights_of_a_file_are_where_all_places_start(trainable: str | int, tmp_path: Path) -> None:
     tables = random_cnn_experiment(1)
@@ -179,6 +185,7 @@ def test_the_last_bit_of_one_float_is_found(tmp_path: Path) -> None:
     assert planted(tmp_path, flip) == Parting(3, 2, "layer 1 weights", 1)
 
 
+@pytest.mark.long
 def test_one_random_counter_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     honest = rng.draws
 
@@ -198,6 +205,7 @@ def test_one_random_counter_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyP
 # --- a run that was interrupted ends with the same bits --------------------------------------------------------------
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("name", PLACES)
 @pytest.mark.parametrize(
     ("policy", "optimizer"),

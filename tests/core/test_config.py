@@ -173,6 +173,7 @@ def test_of_two_bad_words_the_first_is_named() -> None:
         assert load(reseal(bytes(image))) == ("CONFIG", first)
 
 
+@pytest.mark.long
 def test_every_truncation_is_refused() -> None:
     image = image_of(words())
     for length in range(len(image)):
@@ -283,6 +284,7 @@ def test_the_parts_add_up() -> None:
         assert arena == parts > 0
 
 
+@pytest.mark.long
 def test_the_digits_node_fits_64_kib() -> None:
     """The main job, as a processor without vectors runs it."""
     job = models.prepare(load_experiment(FIRMWARE.parent / "examples" / "digits_gist.toml"))

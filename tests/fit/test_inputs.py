@@ -128,6 +128,7 @@ def test_recordings_by_class_keep_the_owners_test_set(tmp_path: Path) -> None:
     assert all(np.array_equal(part.y, readings_of(problem, part.x)[:, 0] % 2) for part in parts)
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     ("words", "said"),
     [

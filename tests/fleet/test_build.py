@@ -57,6 +57,7 @@ def test_another_trace_and_another_board_leave_the_fleet_whole(capfd: Said) -> N
     assert "the image is the same as before" in capfd.readouterr().out
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("words", "says"),
     [
@@ -83,6 +84,7 @@ def test_what_costs_boards_something_needs_replace(words: list[str], says: list[
     assert contents()["experiment.bin"] != earlier.image and "out/earlier/1" in told
 
 
+@pytest.mark.long
 def test_removed_identities_are_named_and_can_be_written_again(capfd: Said) -> None:
     before = contents()
     assert build("--boards=3") == 0 and mentions(capfd.readouterr().out, "identity-3.bin", "later", "--boards 4")
@@ -101,6 +103,7 @@ def test_a_harmless_change_goes_through_and_every_image_is_kept(capfd: Said) -> 
     ]
 
 
+@pytest.mark.long
 def test_a_lost_key_is_not_replaced_silently(capfd: Said) -> None:
     (OUT / "fleet.key").unlink()  # as in a fresh clone
     assert build() == 2 and "restore it, or add --new-key" in capfd.readouterr().err
@@ -116,6 +119,7 @@ def test_a_new_key_leaves_no_identity_with_the_old_one() -> None:
     assert FleetFolder.read(OUT / "earlier/1").key() == frames_key != FleetFolder.read(OUT).key()
 
 
+@pytest.mark.long
 def test_an_image_of_an_earlier_version_stays_until_it_is_replaced(capfd: Said) -> None:
     named = (OUT / "experiment.bin").read_bytes()
     (OUT / "experiment.bin").write_bytes(without_class_names(named))
@@ -126,6 +130,7 @@ def test_an_image_of_an_earlier_version_stays_until_it_is_replaced(capfd: Said) 
     assert build(*BETWEEN, "--replace") == 0
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("out", ["out", "new"])
 def test_a_full_disk_changes_nothing(out: str, monkeypatch: pytest.MonkeyPatch, capfd: Said) -> None:
     def create(path: Path, private: bool) -> int:
@@ -146,6 +151,7 @@ def test_one_peer_gets_a_warning_where_it_gives_no_neighbour(capfd: Said) -> Non
     assert build("--set=fleet.peers=1", "--boards=2") == 0 and "warning: fleet.peers" not in capfd.readouterr().out
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("sets", "status", "says"),
     [
@@ -182,6 +188,7 @@ def git_would_add(folder: Path) -> dict[str, bytes]:
     return {name: (folder / name).read_bytes() for name in names}
 
 
+@pytest.mark.long
 def test_git_takes_images_but_no_key(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(Path("state").resolve()))
     monkeypatch.delenv("GOSSAMER_KEY_FILE", raising=False)

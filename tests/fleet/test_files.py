@@ -49,6 +49,7 @@ def test_mistakes_in_the_file_are_told_with_their_lines(tmp_path: Path) -> None:
     ]
 
 
+@pytest.mark.long(after=3)
 @pytest.mark.parametrize(
     ("overrides", "says"),
     [
@@ -85,6 +86,7 @@ def write(path: Path, text: str) -> Path:
     return path
 
 
+@pytest.mark.long
 def test_a_file_for_another_command_is_told_in_one_line(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     fleet, study = write_fleet(tmp_path / "fleet", 10, ()), "studies/mixing.toml"
     example = "examples/digits_gist.toml"

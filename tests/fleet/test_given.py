@@ -71,6 +71,7 @@ def test_the_image_has_the_layers_weights_and_scaling_of_the_file() -> None:
     assert fleet_words(image("train.lr=0.3", "fleet.front.rate_hz=10"))["model"] == fleet_words(built)["model"]
 
 
+@pytest.mark.long
 def test_a_folder_needs_its_source_no_more_and_notices_new_weights(capfd: Said) -> None:
     assert build("--set=train.lr=0.2") == 0 and "0.2, which can destroy given weights" in capfd.readouterr().out
     assert build() == 0 and "warning" not in capfd.readouterr().out

@@ -63,6 +63,7 @@ def beeps(board: str, track: str) -> list[tuple[int, str, float]]:
     return found
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("count", [12, 40])  # the taught part is the longer one, or the judged part
 def test_taught_clips_come_before_the_half_and_are_never_judged(run: Import, count: int) -> None:
     write_clips("in/on", range(count))
@@ -194,6 +195,7 @@ def test_arrays_get_their_class_from_a_pattern(run: Import) -> None:
     assert len(trace.windows(100, 40, 1)[:, 0, 0].tolist()) == 8 + (80 - 39) + (160 - 39)  # recordings stay apart
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     ("folders", "words", "message"),
     [
@@ -258,6 +260,7 @@ def test_a_phones_format_is_named_as_one_to_convert(run: Import) -> None:
     assert "notes.pdf: is not a recording of sound" in said
 
 
+@pytest.mark.long
 def test_only_an_untouched_import_is_replaced(run: Import) -> None:
     write_clips("in/a", (0, 1))
     write_clips("in/b", (2, 3))

@@ -108,6 +108,7 @@ def test_failed_readings_and_jitter_are_no_other_rate(tmp_path: Path) -> None:
     assert (trace.ms.tolist(), said) == (ms, "")
 
 
+@pytest.mark.long
 def test_a_trace_in_a_temporary_file_gives_the_scaling_of_all_its_windows_at_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

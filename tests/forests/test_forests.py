@@ -76,6 +76,7 @@ ESTIMATORS = {
 }
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("name", ESTIMATORS)
 def test_scikit_learn(name: str) -> None:
     model, (x, y) = ESTIMATORS[name]
@@ -83,6 +84,7 @@ def test_scikit_learn(name: str) -> None:
     assert equal, lines
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "scaler", [StandardScaler(copy=False), MinMaxScaler((-3, 5)), RobustScaler(), "passthrough", None], ids=str
 )
@@ -94,6 +96,7 @@ def test_scalers_are_taken_over(scaler: Any) -> None:
     assert equal, lines
 
 
+@pytest.mark.long
 def test_missing_values() -> None:
     x, y = CELLS
     x = np.where(np.random.default_rng(0).random(x.shape) < 0.2, np.nan, x)
@@ -103,6 +106,7 @@ def test_missing_values() -> None:
         assert equal, lines
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("input_", [Input.INT8, Input.UINT8, Input.INT16])
 def test_whole_numbers(input_: Input) -> None:
     x, y = DIGITS
@@ -113,6 +117,7 @@ def test_whole_numbers(input_: Input) -> None:
     assert equal, lines
 
 
+@pytest.mark.long
 def test_every_format_of_nodes_is_met() -> None:
     x, y = DIGITS
     many = np.tile(x, 5)  # more features than a byte counts
@@ -167,6 +172,7 @@ def test_rounded_shares_change_nothing(layout: Layout) -> None:
     assert np.array_equal(ours.numbers, check.run_forest(replace(program, coarse=None), x).numbers)
 
 
+@pytest.mark.long
 def test_weighted_shares_stay_long() -> None:
     x, y = DIGITS
     weights = np.random.default_rng(0).random(len(x))
@@ -176,6 +182,7 @@ def test_weighted_shares_stay_long() -> None:
     assert equal, lines
 
 
+@pytest.mark.long
 def test_a_limit_of_flash_leaves_the_code_out() -> None:
     model = ensemble.RandomForestClassifier(6, random_state=0).fit(*DIGITS)
     assert compiled(model).mixed and compiled(model, flash_limit_bytes=10_000).laid
@@ -198,6 +205,7 @@ def test_another_missing_value_is_refused() -> None:
     assert np.allclose(check.run_forest(advised, np.where(x == 0, np.nan, x)).numbers, theirs, atol=1e-6)
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize("path", sorted(SAMPLES.glob("*.npz")), ids=lambda path: path.stem)
 def test_files_of_other_libraries(path: Path) -> None:
     """Their predictions lie beside the files (make_samples.py), so neither library is needed."""
@@ -210,6 +218,7 @@ def test_files_of_other_libraries(path: Path) -> None:
         assert np.allclose(ours.numbers, known["shares"], rtol=0, atol=1e-6)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     "name", ["xgboost_binary.json", "xgboost_three.json", "lightgbm_binary.txt", "lightgbm_numbers.txt"]
 )
@@ -219,6 +228,7 @@ def test_check_asks_the_other_libraries(name: str) -> None:
     assert equal, lines
 
 
+@pytest.mark.long
 def test_estimators_of_other_libraries() -> None:
     """One that looked for its best round stops there, as its own predict() does."""
     xgboost, lightgbm = pytest.importorskip("xgboost"), pytest.importorskip("lightgbm")
@@ -261,6 +271,7 @@ def counted_votes(model: Any, x: np.ndarray) -> np.ndarray:
     )
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize("layout", [Layout.AUTO, Layout.TABLE, Layout.CODE, Layout.INDEX])
 @pytest.mark.parametrize("classes", [2, 10])
 def test_one_vote_a_tree(classes: int, layout: Layout) -> None:
@@ -296,6 +307,7 @@ def test_names_of_classes(tmp_path: Path) -> None:
     assert 'iris_labels[3] = {"se\\042tosa", "versicolor", "virg\\303\\255nica"};' in source
 
 
+@pytest.mark.long
 def test_compiles_without_warnings(tmp_path: Path) -> None:
     compilers = ["gcc", "clang"] if shutil.which("clang") else ["gcc"]
     strict = "-Wall -Wextra -Wconversion -Wshadow -Wpedantic -Werror -O1".split()
@@ -345,6 +357,7 @@ def test_command(forest: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert "Trees, and the blocks of 32 bytes" in Path("plan.html").read_text()
 
 
+@pytest.mark.long
 def test_command_with_votes(forest: Path, capsys: pytest.CaptureFixture[str]) -> None:
     model, x = joblib.load(forest), DIGITS[0]
     changed = (counted_votes(model, x).argmax(axis=1) != model.predict(x)).sum()
@@ -353,6 +366,7 @@ def test_command_with_votes(forest: Path, capsys: pytest.CaptureFixture[str]) ->
     assert "--votes" in Path("generated/model.h").read_text()
 
 
+@pytest.mark.long
 def test_votes_of_other_models_are_refused(forest: Path, capsys: pytest.CaptureFixture[str]) -> None:
     numbers = save(ensemble.RandomForestRegressor(2).fit(*PATIENTS))()
     for model in numbers, str(SAMPLES / "xgboost_three.json"), "a.tflite":
@@ -367,6 +381,7 @@ def test_compressed_pickles(name: str, forest: Path) -> None:
     assert main(["codegen", name]) == 0
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize("name", ["a.model", "a.bin", "a", "a.txt", "a.json"])
 @pytest.mark.parametrize("sample", ["xgboost_dart.ubj", "xgboost_binary.json", "lightgbm_binary.txt"])
 def test_content_tells_the_library(sample: str, name: str, tmp_path: Path) -> None:
@@ -389,6 +404,7 @@ def test_other_numbers_are_warned_of(x: list, lost: int, tmp_path: Path, capsys:
     assert f"no int8 sample can reach {lost} of its leaves" in said if lost else not said
 
 
+@pytest.mark.long
 def test_the_chip_gets_an_index_where_it_pays() -> None:
     x, y = DIGITS[0][:, 26:30], DIGITS[1] % 2
     shallow = ensemble.GradientBoostingClassifier(max_depth=2, random_state=0).fit(x, y)
@@ -486,6 +502,7 @@ REFUSED = {
 }
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("name", REFUSED)
 def test_refusals(name: str, forest: Path, capsys: pytest.CaptureFixture[str]) -> None:
     write, words = REFUSED[name]
@@ -495,6 +512,7 @@ def test_refusals(name: str, forest: Path, capsys: pytest.CaptureFixture[str]) -
     assert not Path("out").exists()
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("options", "words"),
     [
@@ -543,6 +561,7 @@ def test_damaged_files_are_refused_in_a_line(tmp_path: Path) -> None:
     assert refused > 20
 
 
+@pytest.mark.long
 def test_reading_other_files_needs_no_library() -> None:
     script = (
         "import sys\nsys.modules.update(xgboost=None, lightgbm=None)\nfrom gossamer.codegen.forests.read import *\n"
@@ -552,6 +571,7 @@ def test_reading_other_files_needs_no_library() -> None:
     assert done.stdout == "36\n"
 
 
+@pytest.mark.long
 def test_small_shares_of_many_trees_do_not_overflow() -> None:
     """All votes together are several times the greatest sum of one class."""
     draw = np.random.default_rng(1)

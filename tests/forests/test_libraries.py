@@ -39,6 +39,7 @@ def checked(path: Path) -> int:
     return main(["codegen", str(path), "-o", str(path.parent / "out"), "--check"])
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.filterwarnings("ignore:.*UBJSON")
 @pytest.mark.parametrize("name", ["a.ubj", "a.model", "a.json", "a.joblib"])
 def test_a_booster_of_xgboost_with_names_of_features(name: str, tmp_path: Path) -> None:
@@ -59,6 +60,7 @@ def own_loss(y: np.ndarray, predicted: np.ndarray) -> tuple[np.ndarray, np.ndarr
     return predicted - (y if predicted.ndim == 1 else y[:, None]), np.ones_like(predicted)
 
 
+@pytest.mark.long
 def test_boosters_of_lightgbm(tmp_path: Path) -> None:
     joblib.dump(estimator("LGBMClassifier").fit(X, Y).booster_, tmp_path / "a.joblib")
     estimator("LGBMRegressor", objective=own_loss).fit(X, Y).booster_.save_model(tmp_path / "own.txt")
@@ -67,6 +69,7 @@ def test_boosters_of_lightgbm(tmp_path: Path) -> None:
     assert [checked(tmp_path / name) for name in ("a.joblib", "own.txt", "windows.txt", "short.txt")] == [0] * 4
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "options"),
     [

@@ -121,6 +121,7 @@ def test_a_station_that_begins_within_a_slot_is_not_noticed(tmp_path: Path) -> N
         assert air.run().get("collided", 0) == collided
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("stations", [2, 10])
 def test_contention_is_as_bianchi_has_it(tmp_path: Path, stations: int) -> None:
     """Saturated stations with a window that never doubles.
@@ -220,6 +221,7 @@ def test_what_would_never_be_sent_is_lost(tmp_path: Path) -> None:
 WALK = FieldSection(size_m=(80.0, 30.0), speed_mps=(1.0, 3.0), pause_s=(0.0, 4.0))
 
 
+@pytest.mark.long
 def test_ways_stay_in_the_field_at_speeds_that_are_allowed() -> None:
     ways, step_s = RandomWaypoints(7, 50, WALK), 0.25
     places = np.array([ways.at(step_s * number) for number in range(4000)])

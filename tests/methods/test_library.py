@@ -26,6 +26,7 @@ PAGE = (ROOT / "docs/experiments/methods.md").read_text("utf-8")
 Said = pytest.CaptureFixture[str]
 
 
+@pytest.mark.long
 def test_every_method_is_listed_documented_and_readable_without_running(capsys: Said) -> None:
     assert main(["methods"]) == 0
     assert [line.split()[0] for line in capsys.readouterr().out.splitlines()] == list(METHODS)

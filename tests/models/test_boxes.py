@@ -218,6 +218,7 @@ def test_what_is_refused(files: dict[str, str], message: str, folder: Path) -> N
         load(folder, files)
 
 
+@pytest.mark.long(after=4)
 @pytest.mark.parametrize(
     ("overrides", "message"),
     [

@@ -28,6 +28,7 @@ KINDS: dict[str, Deal] = {
 }
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("kind", KINDS)
 @settings(max_examples=25)
 @given(seed=st.integers(0, 2**64 - 1), nodes=st.integers(5, 40))
@@ -142,6 +143,7 @@ def test_tiny_alpha_does_not_underflow() -> None:
     assert np.isfinite(shares).all() and shares.sum() == pytest.approx(1)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("alpha", [0.3, 1.0, 4.0])
 def test_dirichlet_moments(alpha: float) -> None:
     """Mean 1/k, variance (1/k)(1 - 1/k) / (k alpha + 1) of one share (Johnson and Kotz, 1972)."""

@@ -111,6 +111,7 @@ def test_damaged_data_is_refused(changes: dict[str, Any], what: str) -> None:
     assert any(key == "data.set" and what in text for key, text in found), found
 
 
+@pytest.mark.long
 def test_a_shard_beyond_what_a_node_holds_is_refused() -> None:
     count = 200_000
     many = small(x=np.zeros((count, 3), np.uint8), y=(np.arange(count) % 2).astype(np.uint8))

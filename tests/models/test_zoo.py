@@ -57,6 +57,7 @@ def test_files_fit_together(name: str) -> None:
     assert [tensor.shape for tensor in graph.outputs] == [(1, entry.classes)]
 
 
+@pytest.mark.long(after=1)
 @needs_oracle
 @pytest.mark.parametrize("name", zoo.names())
 def test_equal_to_tflite_micro(name: str) -> None:
@@ -154,6 +155,7 @@ def test_what_is_not_trained_is_not_quantized(tmp_path: Path) -> None:
         quantize.quantize("digits_mlp", tmp_path)
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     "name", [name for name in zoo.names() if zoo.get(name).data in ("digits", "patterns", "noise")]
 )

@@ -103,6 +103,7 @@ def test_a_small_file_with_a_huge_constant(refusal: Refusal) -> None:
     assert "1048576x1048576 is too large" in refusal(net.model())
 
 
+@pytest.mark.long
 def test_external_data(refusal: Refusal, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     path, data = tmp_path / "net.onnx", tmp_path / "net.data"
     onnx.save(dense().model(), path, save_as_external_data=True, location=data.name)
@@ -132,6 +133,7 @@ def test_external_data_out_of_bounds(
     assert message in capsys.readouterr().err
 
 
+@pytest.mark.long
 def test_a_sequence_too_long_to_unroll(refusal: Refusal) -> None:
     net = Net([900, 1, 2])
     line = refusal(net.then("RNN", net.weights(1, 3, 2), net.weights(1, 3, 3), hidden_size=3).model())

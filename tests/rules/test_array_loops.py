@@ -60,6 +60,7 @@ def compare(path, name, monkeypatch, losses=(1.5,)):
     return expected
 
 
+@pytest.mark.long(after=15)
 @pytest.mark.parametrize(
     ("independent", "body"),
     [
@@ -111,6 +112,7 @@ class LoopWriter(Writer):
         self.put(depth + 1, f"self.whole[i] += {self.expr('u32', names, 3, quiet=True)}")
 
 
+@pytest.mark.long
 def test_random_expressions(tmp_path, monkeypatch, on_arrays):
     for seed in range(16):
         arrays = "    wide, whole = kept(f32, 0, 35), kept(u32, 0, 35)\n    ends ="

@@ -112,6 +112,7 @@ SAME_AS_BUILT_IN = {
 }
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("name", SAME_AS_BUILT_IN)
 def test_a_rule_gives_the_bits_of_a_built_in_option(name: str, tmp_path: Path) -> None:
     rules, option = SAME_AS_BUILT_IN[name]
@@ -235,6 +236,7 @@ def assert_stops_and_resumes(job: Any, where: str, engine: str, folder: Path, sa
         assert said in str(caught.value) and "node 1" in str(caught.value)
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(("mistake", "said"), mistakes())
 def test_a_mistake_names_file_and_line(mistake: int, said: str, tmp_path: Path) -> None:
     assert_stops_and_resumes(mistaken_job(mistake, tmp_path), "sim", "numpy", tmp_path, said)

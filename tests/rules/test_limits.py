@@ -53,6 +53,7 @@ TWICE = "self.h{0}(x) + self.h{0}(x)"
 IN_A_LOOP = "for i in range(self.parameters): field = self.h0(field)\n        return field"
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("text", "result"),
     [(elifs(200), 199), (terms(390), 390), (helpers(10, TWICE), 1024), (helpers(900, "self.h{}(x) + 1.0"), 901)],
@@ -63,6 +64,7 @@ def test_large_rules_within_the_limits_run(text: str, result: float, tmp_path: P
     assert weight(program) == result and "message_weight" in c_source(program, None)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("text", "said"),
     [

@@ -51,6 +51,7 @@ def together(model: nn.Model, own: np.ndarray, still: np.ndarray) -> np.ndarray:
     return np.concatenate(pieces)
 
 
+@pytest.mark.long(after=5)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_every_bit_is_that_of_the_text(seed: int) -> None:
     model = drawn(seed)
@@ -218,6 +219,7 @@ def test_an_average_counts_what_it_read() -> None:
     assert logits[:, 0, 0].tolist() == [3, 9]
 
 
+@pytest.mark.long
 def test_a_huge_padded_window_reads_only_the_input() -> None:
     """Window and stride of 60,000 by 60,000: it stands with the whole input inside, and is as quick as a small one."""
     for kind, logits in (("max_pool", [9, 7]), ("average_pool", [4, 4])):

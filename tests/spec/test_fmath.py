@@ -63,6 +63,7 @@ def test_exp_in_every_binade() -> None:
     assert error_ulps(fmath.exp(x), np.exp(x.astype(np.float64))).max() <= EXP_ULP
 
 
+@pytest.mark.long
 def test_log_in_every_binade() -> None:
     near_one = floats(bits(1.0) + np.arange(-(1 << 18), 1 << 18))
     x = np.concatenate([every_binade(4096).ravel(), near_one, np.linspace(0.5, 2, 1_000_000, dtype=np.float32)])
@@ -135,6 +136,7 @@ def test_sqrt_is_correctly_rounded() -> None:
         assert abs(Fraction(root) * 2**180 - scaled) <= ulp * 2**179 + 1
 
 
+@pytest.mark.long
 def test_constants_are_floats_and_the_fits() -> None:
     for text in FMATH.values():
         assert float(np.float32(float.fromhex(text))) == float.fromhex(text)

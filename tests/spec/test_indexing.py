@@ -40,6 +40,7 @@ def test_by_hand(units: list[int], n_units: int, coding: Coding, data: str) -> N
     assert indexing.decode(coding, bytes.fromhex(data), n_units).tolist() == units
 
 
+@pytest.mark.long
 @given(selections())
 def test_round_trip_in_the_shortest_code(selection: tuple[list[int], int]) -> None:
     units, n_units = selection

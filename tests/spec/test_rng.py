@@ -130,6 +130,7 @@ def test_choose_follows_floyd(seed: int, n: int, k: int, index0: int) -> None:
     assert len(set(taken)) == wanted
 
 
+@pytest.mark.long
 def test_choose_is_fair() -> None:
     counts = np.zeros(6)
     for index in range(3000):

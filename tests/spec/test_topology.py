@@ -194,6 +194,7 @@ def test_neighbours_and_components() -> None:
     assert len(topology.components(topology.generate("line", 3000, Draws(1)), 3000)) == 1
 
 
+@pytest.mark.long
 def test_thousands_of_nodes_take_less_than_a_second() -> None:
     started_s = time.process_time()
     topology.generate("regular", 2000, Draws(1), degree=6)

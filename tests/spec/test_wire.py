@@ -365,6 +365,7 @@ ANY = st.lists(
 )
 
 
+@pytest.mark.long
 @given(ANY, st.integers(0, 3))
 def test_reassembly_is_bounded_whatever_comes(frames: list[Frame], places: int) -> None:
     held = Reassembler(places, message_bytes_max=20)

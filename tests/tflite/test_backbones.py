@@ -117,6 +117,7 @@ def test_words_stream_like_the_original(options: list[str], embedding: Path, cap
     assert streaming_error(embedding, Path("speech.tflite")) < 0.15
 
 
+@pytest.mark.long(after=3)
 @pytest.mark.parametrize(
     ("arguments", "said"),
     [

@@ -157,6 +157,7 @@ def test_the_candidates_are_listed(model: Path, capsys: pytest.CaptureFixture[st
     assert table in capsys.readouterr().err
 
 
+@pytest.mark.long(after=3)
 @pytest.mark.parametrize(
     ("options", "said"),
     [

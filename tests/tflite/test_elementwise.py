@@ -68,11 +68,13 @@ def drawn(kind: str, seed: int) -> Graph:
     return binary(kind, x, y, output, CLAMPS[seed % len(CLAMPS)])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 def test_broadcasting_and_constants(kind: str, compared: Compared) -> None:
     agree([drawn(kind, seed) for seed in range(COUNT)], lambda graph: random_inputs(graph, 20), compared, "elementwise")
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("kind", KINDS)
 def test_every_pair(kind: str, compared: Compared) -> None:
     """Among all pairs there are many whose result is a half, which tells how the factors were rounded."""
@@ -84,6 +86,7 @@ def test_every_pair(kind: str, compared: Compared) -> None:
     agree(graphs, every_int8, compared, "elementwise")
 
 
+@pytest.mark.long
 def test_scales_far_apart(compared: Compared) -> None:
     """One term vanishes, or the sum is nearly as large as an output may be."""
     scales = [(1e-10, 1.0, 1.0), (1.0, 1e-10, 1.0), (0.02, 0.02, 1e-7), (1e-3, 3.0, 1e3)]
@@ -95,6 +98,7 @@ def test_scales_far_apart(compared: Compared) -> None:
     agree(graphs, lambda graph: random_inputs(graph, 10), compared, "elementwise")
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("kind", KINDS)
 def test_one_value_with_itself_or_a_constant_is_looked_up(kind: str, compared: Compared) -> None:
     x, output = int8("x", (1, 256), 0.04, 3), int8("out", (1, 256), 0.1, 2)
@@ -131,6 +135,7 @@ def test_in_place(compared: Compared) -> None:
     agree([graph], lambda graph: random_inputs(graph, 20), compared, "elementwise")
 
 
+@pytest.mark.long
 def test_softmax(compared: Compared) -> None:
     graphs = []
     for seed in range(30):
@@ -183,6 +188,7 @@ def test_floats_that_int32_does_not_hold() -> None:
     assert ours([graph], [[[given]]])[0][0][0].tolist() == [127, -128, -128, 127, -128, -20]
 
 
+@pytest.mark.long
 def test_to_float(compared: Compared) -> None:
     graphs = []
     for seed in range(8):

@@ -182,6 +182,7 @@ int main(void)
     subprocess.run([tmp_path / "run"], check=True)
 
 
+@pytest.mark.long
 def test_a_check_names_the_first_layer_that_parts(model: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert checking.check(model, Settings(), samples=6, layers=True).equal
     compiled = checking.compile_file

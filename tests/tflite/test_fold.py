@@ -385,6 +385,7 @@ def test_dilation_of_several_scales_is_left_to_lowering() -> None:
     assert len(kinds(graph)) == 3
 
 
+@pytest.mark.long
 def test_the_c_of_what_is_folded_equals_tflite_micro_of_what_was() -> None:
     graphs = [
         dilated(SAME_AROUND, NONE),

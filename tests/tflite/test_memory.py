@@ -100,6 +100,7 @@ def test_no_two_buffers_alive_at_once_overlap(buffers: list[Buffer]) -> None:
     assert plan == pack(buffers)
 
 
+@pytest.mark.long
 @given(buffers_of(6, 3, 5, pinned=True))
 def test_small_plans_are_the_lowest_of_all(buffers: list[Buffer]) -> None:
     plan = pack(buffers)
@@ -107,6 +108,7 @@ def test_small_plans_are_the_lowest_of_all(buffers: list[Buffer]) -> None:
     assert plan.peak_bytes == lowest_peak(buffers)
 
 
+@pytest.mark.long
 @given(buffers_of(5, 9, 8))
 def test_no_order_of_first_fit_is_better(buffers: list[Buffer]) -> None:
     """The order by offset of a lowest packing gives a lowest packing, so the best of all orders is the lowest."""
@@ -115,6 +117,7 @@ def test_no_order_of_first_fit_is_better(buffers: list[Buffer]) -> None:
     assert plan.peak_bytes == min(first_fit_peak(buffers, order) for order in permutations(range(len(buffers))))
 
 
+@pytest.mark.long
 @given(buffers_of(40, 12, 12))
 def test_never_worse_than_greedy(buffers: list[Buffer]) -> None:
     numbers = range(len(buffers))
@@ -152,6 +155,7 @@ def test_a_network_in_stripes_is_packed_to_its_lower_bound() -> None:
     assert plan.ratio == 1
 
 
+@pytest.mark.long
 @given(buffers_of(20, 12, 10, pinned=True), st.integers(0, 20))
 def test_lowering_keeps_ceilings(buffers: list[Buffer], count: int) -> None:
     """All are stacked, the pinned ones first; the lowest `count` may not leave the part that they have."""
@@ -163,6 +167,7 @@ def test_lowering_keeps_ceilings(buffers: list[Buffer], count: int) -> None:
     assert all(at + buffer.size_bytes <= most for at, buffer, most in zip(offsets, buffers, ceilings, strict=True))
 
 
+@pytest.mark.long
 def test_a_large_model_is_packed_within_its_budget() -> None:
     buffers = random_buffers(300, 150, 1)
     plan = pack(buffers)
@@ -208,6 +213,7 @@ def test_live_bytes_count_whole_units_and_what_is_pinned() -> None:
     assert [live_bytes(buffers, call) for call in range(4)] == [48, 48, 32, 16]
 
 
+@pytest.mark.long
 @given(st.data())
 def test_small_splits_have_the_least_traffic(data: st.DataObject) -> None:
     buffers = data.draw(buffers_of(5, 4, 5, pinned=True))

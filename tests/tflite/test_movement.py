@@ -71,6 +71,7 @@ def all_right(batch: Batch) -> dict[str, bool]:
     return dict.fromkeys((one.name for one in batch.moves), True)
 
 
+@pytest.mark.long
 def test_moves(compared: Compared) -> None:
     """Ours, numpy's and tflite-micro's are one."""
     together = list(batches(all_moves()))

@@ -159,6 +159,7 @@ def test_drawn_scales_and_extreme_values(compared: Compared) -> None:
     agree_together([*cases, *(division(draw) for _ in range(10)), *at_the_edges()], compared)
 
 
+@pytest.mark.long
 def test_what_tflite_micro_leaves_undefined() -> None:
     divide = graph_of("DIV", [int8("x", (6,), 0.1), int8("w", (6,), 0.3)], int8("y", (6,), 0.3))
     gather = graph_of("GATHER_ND", [int8("x", (2, 3)), plain("at", (3, 2), DType.INT32)], int8("y", (3,)))
@@ -169,6 +170,7 @@ def test_what_tflite_micro_leaves_undefined() -> None:
     assert picked.tolist() == [1, 3, 2]
 
 
+@pytest.mark.long
 def test_sine_and_cosine_err_by_less_than_an_ulp() -> None:
     draw = np.random.default_rng(0)
     anywhere = draw.integers(0, 0x7F800000, 100_000, np.uint32).view(np.float32)

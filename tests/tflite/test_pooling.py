@@ -60,6 +60,7 @@ def with_low_values(graph: Graph) -> list[list[Array]]:
     return [*random_inputs(graph, 10), *([values] for values in low)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", POOLS)
 def test_pools(kind: str, compared: Compared) -> None:
     agree([drawn_pool(kind, seed) for seed in range(32)], with_low_values, compared, "pooling")
@@ -122,11 +123,13 @@ def drawn_reduction(kind: str, seed: int) -> Graph:
     return reduction(kind, shape, axes, bool(draw.random() < 0.5), ends)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", REDUCTIONS)
 def test_reductions(kind: str, compared: Compared) -> None:
     agree([drawn_reduction(kind, seed) for seed in range(32)], lambda graph: random_inputs(graph, 12), compared, "sums")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", REDUCTIONS)
 def test_every_choice_of_axes(kind: str) -> None:
     """Of three axes and more tflite-micro overruns a buffer; numpy tells the result."""
@@ -163,6 +166,7 @@ def with_ties(graph: Graph) -> list[list[Array]]:
     return [[values // divisor for values in given] for given in random_inputs(graph, 5) for divisor in (1, 50)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["ARG_MAX", "ARG_MIN"])
 def test_arguments(kind: str, compared: Compared) -> None:
     shapes = [(7,), (3, 100), (2, 3, 4), (2, 3, 4, 5)]

@@ -385,6 +385,7 @@ def assert_survives(data: bytes) -> bool:
     return True
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("path", CORPUS, ids=lambda path: path.stem)
 def test_every_truncation(path: Path) -> None:
     data = path.read_bytes()
@@ -456,6 +457,7 @@ def hostile(tensors: int = 1, operators: int = 1, links: int = 1, name: bytes = 
     return bytes(build.Output())
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     "data",
     [
@@ -616,6 +618,7 @@ def test_either_field_may_name_an_operator(unset: str) -> None:
     assert [operator.kind for operator in parse_model(data, "m").operators] == ["CONV_2D", "RESHAPE", "ADD"]
 
 
+@pytest.mark.long
 def test_random_damage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)  # where a file that fails would be left
     assert fuzz_reader.run_plain(fuzz_reader.read, seed=1, count=3000) == 3000

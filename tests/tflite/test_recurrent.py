@@ -129,6 +129,7 @@ def test_factors_of_svdf(compared: Compared) -> None:
     agree(graphs, lambda graph: random_inputs(graph, 40), compared, "recurrent")
 
 
+@pytest.mark.long
 def test_lstm(compared: Compared) -> None:
     agree([lstm(seed) for seed in range(40)], lambda graph: random_inputs(graph, 20), compared, "recurrent")
 

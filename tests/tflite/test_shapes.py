@@ -347,6 +347,7 @@ def wild_operators(draw: Any) -> Operator:
     return Operator(kind, inputs, outputs[: draw(st.integers(1, 2))], options)
 
 
+@pytest.mark.long
 @given(wild_operators())
 @settings(max_examples=600, deadline=None)
 def test_wild_operators_are_refused_or_sound(operator: Operator) -> None:

@@ -48,11 +48,13 @@ def test_every_operator_is_drawn() -> None:
     assert {graph.operators[0].kind for graph in signals.one_of_each()} == {*supported_plain()} > {*SIGNAL_KINDS}
 
 
+@pytest.mark.long
 def test_operators_agree(compared: Compared) -> None:
     graphs = [family(Drawn(size), size) for family in signals.ALWAYS_VALID for size in SIZES[::2]]
     agree([*graphs, signals.front_end()], inputs_of, compared, "signal operators")
 
 
+@pytest.mark.long
 def test_transforms_agree(compared: Compared) -> None:
     graphs = []
     for dtype in (I16, I32, F32):
@@ -72,6 +74,7 @@ def test_transforms_of_other_lengths_agree(lengths: list[int], compared: Compare
     agree(graphs, inputs_of, compared, "signal operators")
 
 
+@pytest.mark.long
 def test_shortcuts_agree_on_both_sides_of_their_limits(compared: Compared) -> None:
     graphs = [signals.filters(Drawn(0), 40, least=0), *signals.heavy_filters(), signals.auto_scale(Drawn(0), 9)]
     for bits, share in ((16, 32767), (17, 32767), (16, 40000)):
@@ -82,6 +85,7 @@ def test_shortcuts_agree_on_both_sides_of_their_limits(compared: Compared) -> No
     agree(gains, inputs_of, compared, "signal operators")
 
 
+@pytest.mark.long
 def test_frames_agree_where_they_are_valid() -> None:
     """Into the others tflite-micro writes nothing."""
     graphs = [family(Drawn(size), size) for family in signals.WAITING for size in SIZES]
@@ -113,6 +117,7 @@ def test_roots_are_the_nearest() -> None:
     assert found.tolist() == [min((math.isqrt(4 * x) + 1) // 2, 2 ** (32 if x >> 32 else 16) - 1) for x in given]
 
 
+@pytest.mark.long
 def test_arithmetic_agrees(compared: Compared) -> None:
     def inputs(graph: Graph) -> list[list[Array]]:
         return [[values | 1 for values in given] for given in inputs_of(graph)]  # no division that traps
@@ -121,6 +126,7 @@ def test_arithmetic_agrees(compared: Compared) -> None:
     agree(graphs, inputs, compared, "int32 operators")
 
 
+@pytest.mark.long
 def test_casts_agree(compared: Compared) -> None:
     def inputs(graph: Graph) -> list[list[Array]]:
         if graph.inputs[0].dtype is DType.BOOL:
@@ -204,6 +210,7 @@ def test_refusals(message: str) -> None:
         compile_graph(parse_model(write(REFUSED[message](Drawn(0))), "m.tflite"))
 
 
+@pytest.mark.long
 def test_damaged_options_are_read_or_refused() -> None:
     sound = options_bytes(SignalOptions({"T": 7, "fft_length": 512}))
     damaged = [sound[:at] + bytes([byte]) + sound[at + 1 :] for at in range(len(sound)) for byte in range(256)]
@@ -216,6 +223,7 @@ def test_damaged_options_are_read_or_refused() -> None:
     assert {0, 256, 512} < lengths
 
 
+@pytest.mark.long
 def test_damaged_files_compile_or_are_refused() -> None:
     damaged = fuzz_reader.mutations([write(graph) for graph in signals.one_of_each()], seed=1)
     for _ in range(1500):

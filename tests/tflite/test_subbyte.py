@@ -58,6 +58,7 @@ def test_rows_are_laid_out_as_the_header_says(bits: int) -> None:
         np.testing.assert_array_equal(unpack_rows(packed, terms, bits), rows)
 
 
+@pytest.mark.long
 @given(st.data(), st.sampled_from(BITS), st.integers(1, 100), st.integers(1, 5))
 def test_round_trip(data: st.DataObject, bits: int, terms: int, count: int) -> None:
     limit = 1 << (bits - 1)

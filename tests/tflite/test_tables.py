@@ -79,6 +79,7 @@ def between_bytes(seed: int) -> Graph:
     return one_operator("QUANTIZE", [ends[0]], ends[1], Options())
 
 
+@pytest.mark.long
 def test_bytes_without_a_sign(compared: Compared) -> None:
     def every(graph: Graph) -> list[list[NDArray[Any]]]:
         return [[EVERY.view(np.uint8) if graph.inputs[0].dtype is DType.UINT8 else EVERY]]
@@ -95,6 +96,7 @@ def test_hard_swish_with_a_factor_between_two_integers(compared: Compared) -> No
     agree([unary("HARD_SWISH", scale, 0, out, 0) for scale, out in scales], lambda _: [[EVERY]], compared, "tables")
 
 
+@pytest.mark.long
 def test_looking_up(compared: Compared) -> None:
     agree([drawn(kind, 0) for kind in KINDS if kind != "QUANTIZE"], lambda _: [[EVERY]], compared, "tables")
 

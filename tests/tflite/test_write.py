@@ -311,6 +311,7 @@ def assert_same_tensor(found: ir.Tensor, expected: ir.Tensor) -> None:
         assert found.quantization.axis == expected.quantization.axis
 
 
+@pytest.mark.long
 @given(graphs())
 def test_what_is_written_is_read_again(graph: ir.Graph) -> None:
     data = write(graph)

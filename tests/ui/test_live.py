@@ -148,6 +148,7 @@ def test_a_free_node_stands_out_while_it_is_slow(tmp_path: Path) -> None:
         )
 
 
+@pytest.mark.long
 @needs_browser
 def test_a_page_tells_when_its_run_has_fallen_silent(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("gossamer.live._drawing._HELD_S", 0.2)
@@ -159,6 +160,7 @@ def test_a_page_tells_when_its_run_has_fallen_silent(run: Run, monkeypatch: pyte
         assert re.fullmatch(r"No updates since \d+:\d\d:\d\d.*", tab.locator("#live").inner_text())
 
 
+@pytest.mark.long
 @needs_browser
 def test_a_browser_follows_the_run_and_keeps_the_keyboards_place(run: Run) -> None:
     rest = cut(run, 7)
@@ -186,6 +188,7 @@ def test_a_browser_follows_the_run_and_keeps_the_keyboards_place(run: Run) -> No
         assert tab.get_by_text("30 of 30 rounds").is_visible()
 
 
+@pytest.mark.long
 @needs_browser
 def test_a_page_says_live_only_while_its_run_goes_on(run: Run) -> None:
     set_finished(run, False)
@@ -228,6 +231,7 @@ def test_a_page_that_grew_is_the_report_of_the_same_rounds(run: Run) -> None:
     assert "<td class=n>87 kB</td><td class=n>30</td><td class=n>1</td>" in live.body()  # node 0 was away once
 
 
+@pytest.mark.long
 @needs_browser
 def test_the_graph_tells_about_a_node_by_pointer_and_by_keys(tmp_path: Path) -> None:
     run = record_run(tmp_path / "run", load_experiment(EXAMPLE, ["topology.kind=ring"]))
@@ -249,6 +253,7 @@ def test_the_graph_tells_about_a_node_by_pointer_and_by_keys(tmp_path: Path) -> 
         assert curves == [29] + [30] * 15
 
 
+@pytest.mark.long
 @needs_browser
 def test_a_chart_that_grows_tells_each_round_and_ends_on_its_scale() -> None:
     with open_tab() as tab:
@@ -272,6 +277,7 @@ def test_bands_are_numpys_percentiles_of_the_nodes_that_were_there() -> None:
     assert np.allclose([drawn.least, drawn.low, drawn.high, drawn.greatest], expected)
 
 
+@pytest.mark.long
 def test_a_study_is_shown_trial_by_trial(tmp_path: Path) -> None:
     file = tmp_path / "study.toml"
     file.write_text(STUDY)
@@ -322,6 +328,7 @@ def test_events_are_told_in_words(event: dict[str, object], words: str, run: Run
     assert f"<td>round 3</td><td>{words}</td>" in body([run])
 
 
+@pytest.mark.long
 @needs_browser
 def test_a_long_event_is_read_without_scrolling(run: Run) -> None:
     tell(run, {"event": "lost", "nodes": [3], "why": "it is far away, " * 9 + "x" * 30})
