@@ -13,19 +13,58 @@ static gs_other_t *find(const gs_around_t *around, uint16_t id)
     return NULL;
 }
 
-/* Make a place for a board, in order of the ids. */
+static uint32_t hash_of(uint16_t id)
+{
+    uint8_t bytes[2];
+    gs_store_u16(bytes, id);
+    return gs_crc32(0, bytes, sizeof bytes);
+}
+
+/* Of the boards in a full table and a new one, find the one opposite to this board on the ring. Returns its place, which is
+   `count` for the new one. */
+static uint32_t find_farthest(const gs_around_t *around, uint16_t id)
+{
+    uint32_t ahead[GS_AROUND_MAX + 1]; /* how far each is along the ring; 0: it stays in any case */
+    uint32_t candidates = 0;
+    const uint32_t origin = hash_of(around->own);
+    for (uint32_t i = 0; i <= around->count; ++i) {
+        const uint16_t other = i < around->count ? around->others[i].id : id;
+        ahead[i] = other < around->pinned ? 0 : hash_of(other) - origin;
+        candidates += ahead[i] != 0;
+    }
+    for (uint32_t place = around->count;; --place) { /* the new one first: at rest, it is the one */
+        uint32_t nearer = 0;
+        for (uint32_t i = 0; i <= around->count; ++i) {
+            nearer += ahead[i] != 0 && ahead[i] < ahead[place];
+        }
+        if (nearer == candidates / 2 || place == 0) {
+            return place;
+        }
+    }
+}
+
+static uint32_t choose_leaving(const gs_around_t *around, uint16_t id, uint32_t now_ms)
+{
+    const gs_other_t *oldest = NULL;
+    for (const gs_other_t *other = around->others; other < around->others + around->count; ++other) {
+        if (!other->is_here && (!oldest || now_ms - other->heard_ms > now_ms - oldest->heard_ms)) {
+            oldest = other;
+        }
+    }
+    return oldest ? (uint32_t)(oldest - around->others) : find_farthest(around, id);
+}
+
+/* Make a place for a board, in order of the ids; NULL: it gets none. */
 static gs_other_t *add(gs_around_t *around, uint16_t id, uint32_t now_ms)
 {
     if (around->count == GS_AROUND_MAX) {
-        uint32_t oldest = 0;
-        for (uint32_t i = 1; i < around->count; ++i) {
-            if (now_ms - around->others[i].heard_ms > now_ms - around->others[oldest].heard_ms) {
-                oldest = i;
-            }
+        const uint32_t leaving = choose_leaving(around, id, now_ms);
+        if (leaving == around->count) {
+            return NULL;
         }
         --around->count;
-        memmove(&around->others[oldest], &around->others[oldest + 1],
-                (around->count - oldest) * sizeof *around->others);
+        memmove(&around->others[leaving], &around->others[leaving + 1],
+                (around->count - leaving) * sizeof *around->others);
     }
     uint32_t place = around->count++;
     for (; place > 0 && around->others[place - 1].id > id; --place) {
@@ -38,13 +77,24 @@ static gs_other_t *add(gs_around_t *around, uint16_t id, uint32_t now_ms)
 bool gs_around_hear(gs_around_t *around, uint16_t id, uint32_t now_ms)
 {
     gs_other_t *other = find(around, id);
+    other = other ? other : add(around, id, now_ms);
     if (!other) {
-        other = add(around, id, now_ms);
+        return false;
     }
     const bool is_new = !other->is_here;
     other->is_here = true;
     other->heard_ms = now_ms;
     return is_new;
+}
+
+bool gs_around_note_start(gs_around_t *around, uint16_t id, uint8_t start)
+{
+    gs_other_t *other = find(around, id);
+    if (!other || other->start == start) {
+        return false;
+    }
+    other->start = start;
+    return true;
 }
 
 void gs_around_lose(gs_around_t *around, uint16_t id)
@@ -61,13 +111,6 @@ void gs_around_lose_silent(gs_around_t *around, uint32_t now_ms, uint32_t silent
         gs_other_t *other = &around->others[i];
         other->is_here = other->is_here && now_ms - other->heard_ms <= silent_ms;
     }
-}
-
-static uint32_t hash_of(uint16_t id)
-{
-    uint8_t bytes[2];
-    gs_store_u16(bytes, id);
-    return gs_crc32(0, bytes, sizeof bytes);
 }
 
 /* Write all that are here, and `own`, in the order of the ring. */
@@ -141,6 +184,12 @@ void gs_around_note(gs_around_t *around, uint16_t id, uint32_t seq)
     }
 }
 
+uint32_t gs_around_greatest(const gs_around_t *around, uint16_t id)
+{
+    const gs_other_t *other = find(around, id);
+    return other ? other->window.greatest : 0;
+}
+
 size_t gs_around_pack(const gs_around_t *around, uint8_t out[GS_AROUND_NOTE_BYTES])
 {
     gs_store_u16(out, (uint16_t)around->count);
@@ -153,7 +202,7 @@ size_t gs_around_pack(const gs_around_t *around, uint8_t out[GS_AROUND_NOTE_BYTE
 
 void gs_around_unpack(gs_around_t *around, const uint8_t *data, size_t len)
 {
-    memset(around, 0, sizeof *around);
+    around->count = 0;
     const uint32_t count = len < 2 ? 0 : gs_load_u16(data);
     for (uint32_t i = 0; i < count && i < GS_AROUND_MAX && 2 + 6 * (size_t)(i + 1) <= len; ++i) {
         /* Which of the numbers before it had come is not known any more: all of them count as old. */

@@ -15,6 +15,7 @@
 typedef struct {
     uint16_t id;
     bool is_here;
+    uint8_t start; /* a hash of the nonce in its last HERE */
     uint32_t heard_ms;
     gs_window_t window; /* of its data frames; it stays when the board leaves */
 } gs_other_t;
@@ -22,11 +23,17 @@ typedef struct {
 typedef struct {
     gs_other_t others[GS_AROUND_MAX]; /* by id */
     uint32_t count;
+    uint16_t own;    /* the board that holds this table */
+    uint16_t pinned; /* boards below this number never give way; less than half of GS_AROUND_MAX */
 } gs_around_t;
 
-/* A board said that it is there; returns whether it was not before. Where there is no room for another, the one gives way
-   that was silent for longest. */
+/* A board said that it is there; returns whether it is in the table now and was not there before. In a full table, the board
+   gives way that left first. If none has left, it is the farthest on the ring, which may be the new one. So a fleet of any
+   size comes to rest, and each board knows its true neighbours. */
 bool gs_around_hear(gs_around_t *around, uint16_t id, uint32_t now_ms);
+
+/* Note the hash of a board's start; returns whether the table had another one for it. */
+bool gs_around_note_start(gs_around_t *around, uint16_t id, uint8_t start);
 
 /* A board has left; or all that were silent for `silent_ms`. */
 void gs_around_lose(gs_around_t *around, uint16_t id);
@@ -39,6 +46,9 @@ uint32_t gs_around_choose(const gs_around_t *around, uint16_t own, uint32_t most
 /* Whether a data frame of a known board came before; note one that was taken. */
 bool gs_around_is_new(const gs_around_t *around, uint16_t id, uint32_t seq);
 void gs_around_note(gs_around_t *around, uint16_t id, uint32_t seq);
+
+/* The greatest number that was noted of a board, or 0. */
+uint32_t gs_around_greatest(const gs_around_t *around, uint16_t id);
 
 /* Write and read what outlives a restart: the greatest number of each. Returns the bytes. */
 size_t gs_around_pack(const gs_around_t *around, uint8_t out[GS_AROUND_NOTE_BYTES]);

@@ -151,6 +151,7 @@ void gs_asking_open(gs_fleet_t *fleet, void *memory)
     gs_reassembly_init(&asking->fragments, at[A_PLACES], at[A_HELD], longest_sealed_bytes(config),
                        asking_places(config));
     gs_seal_derive_key(fleet, asking->key);
+    fleet->around.pinned = (uint16_t)asking->voters.count;
     fleet->asking = asking;
 }
 

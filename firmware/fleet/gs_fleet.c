@@ -72,6 +72,7 @@ static gossamer_err_t label_window(gs_fleet_t *fleet, gs_recent_window_t *window
     const uint32_t number = gs_fleet_wish(fleet, wish, gs_recent_features(&fleet->recent, window));
     if (number) {
         window->number = number;
+        window->label = (uint8_t)(label + 1);
         gs_asking_label(fleet, window, label);
     }
     return number ? GOSSAMER_OK : GOSSAMER_BUSY;
@@ -103,18 +104,68 @@ static gossamer_err_t label_event(gs_fleet_t *fleet, gs_recent_window_t *livelie
     return label_window(fleet, liveliest, label);
 }
 
-/* Label every window of a time. Of a stream, label those at a stride, or the liveliest if the time has none of them. */
+/* The windows that a label of a state is about, by their places. Of a stream, only those at a stride can become samples. */
+typedef struct {
+    uint32_t now_ms;
+    uint32_t last_ms;
+    uint32_t samples; /* among them already */
+    uint32_t others;
+} span_t;
+
+static bool is_in_span(const gs_fleet_t *fleet, const span_t *span, uint32_t place)
+{
+    const gs_recent_window_t *window = &fleet->recent.windows[place];
+    return (place % stride(fleet) == 0 || window->number) && gs_recent_is_within(window, span->now_ms, span->last_ms);
+}
+
+/* For a span that does not fit into the queue: correct its samples, and add windows at even distances until it has as many
+   samples as the queue has places. Neighbouring windows are much alike, and a few long labels must not fill the store. */
+static gossamer_err_t label_sparsely(gs_fleet_t *fleet, const span_t *span, uint8_t label)
+{
+    gs_recent_t *recent = &fleet->recent;
+    const uint32_t held = gs_recent_held(recent);
+    for (uint32_t place = 0; place < held; ++place) {
+        gs_recent_window_t *window = &recent->windows[place];
+        if (window->number && window->label != (uint8_t)(label + 1) && is_in_span(fleet, span, place) &&
+            label_window(fleet, window, label) != GOSSAMER_OK) {
+            return GOSSAMER_BUSY; /* the same label again goes on from here */
+        }
+    }
+    const uint32_t taken = span->samples > fleet->wishes_count ? span->samples : fleet->wishes_count;
+    const uint32_t wanted = taken < GS_FLEET_WISHES ? GS_FLEET_WISHES - taken : 0;
+    uint32_t credit = span->others / 2;
+    for (uint32_t age = held; age > 0; --age) {
+        const uint32_t place = (recent->count - age) % recent->places;
+        if (!recent->windows[place].number && is_in_span(fleet, span, place) && (credit += wanted) >= span->others) {
+            credit -= span->others;
+            (void)label_window(fleet, &recent->windows[place], label);
+        }
+    }
+    return wanted > 0 || span->samples > 0 ? GOSSAMER_OK : GOSSAMER_BUSY;
+}
+
+/* Label the windows of a time, or the liveliest if the time has none that may become a sample. */
 static gossamer_err_t label_state(gs_fleet_t *fleet, gs_recent_window_t *liveliest, uint8_t label, uint32_t now_ms,
                                   uint32_t last_ms)
 {
-    gossamer_err_t err = GOSSAMER_NO_SAMPLE;
-    for (uint32_t place = 0; place < gs_recent_held(&fleet->recent); ++place) {
-        gs_recent_window_t *window = &fleet->recent.windows[place];
-        if ((place % stride(fleet) == 0 || window->number) && gs_recent_is_within(window, now_ms, last_ms)) {
-            err = label_window(fleet, window, label); /* once there is no room, that stays so */
+    span_t span = {.now_ms = now_ms, .last_ms = last_ms};
+    gs_recent_window_t *windows = fleet->recent.windows;
+    const uint32_t held = gs_recent_held(&fleet->recent);
+    for (uint32_t place = 0; place < held; ++place) {
+        *(windows[place].number ? &span.samples : &span.others) += is_in_span(fleet, &span, place);
+    }
+    if (span.samples + span.others == 0) {
+        return label_window(fleet, liveliest, label);
+    }
+    if (span.samples + span.others + fleet->wishes_count > GS_FLEET_WISHES) {
+        return label_sparsely(fleet, &span, label);
+    }
+    for (uint32_t place = 0; place < held; ++place) {
+        if (is_in_span(fleet, &span, place)) {
+            (void)label_window(fleet, &windows[place], label);
         }
     }
-    return err == GOSSAMER_NO_SAMPLE ? label_window(fleet, liveliest, label) : err;
+    return GOSSAMER_OK;
 }
 
 gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms)

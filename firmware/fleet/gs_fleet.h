@@ -147,6 +147,8 @@ struct gs_fleet {
     gs_status_t shown;
 
     gs_asking_t *asking; /* NULL: the board asks nobody */
+    uint32_t used_until; /* the greatest number of a data frame that a neighbour remembers of this board */
+    bool was_empty;      /* its flash knew of no data frame at the start */
 };
 
 /* Bytes of memory that a board needs beside its gs_fleet_t. 0: the image is of no fleet; *bad_word as gs_fleet_config_load. */

@@ -1,5 +1,6 @@
 /* The other boards: who says that it is there, and what comes from them (SPEC.md 15.5). */
 #include "gs_asking.h"
+#include "gs_crc.h"
 #include "gs_fleet_internal.h"
 
 /* The words of HERE; the start's nonce follows, and in later formats more. */
@@ -46,12 +47,38 @@ void gs_fleet_greet(gs_fleet_t *fleet)
     fleet->here_ms = gs_fleet_now(fleet) - GS_HERE_MS;
 }
 
+static bool is_neighbour(gs_fleet_t *fleet, uint16_t id)
+{
+    uint16_t ids[GS_FLEET_PEERS_MAX];
+    uint32_t count = gs_fleet_neighbours(fleet, ids);
+    while (count > 0 && ids[count - 1] != id) {
+        --count;
+    }
+    return count > 0;
+}
+
+/* A board that has just come or started has not heard that we are there. Every HERE goes to all, so only the boards answer
+   that it needs at once: its neighbours and the voters, or everybody on its first arrival in a small fleet. */
+static void hear_other(gs_fleet_t *fleet, uint16_t id, const uint8_t *payload)
+{
+    const uint8_t *nonce = payload + 4 * HERE_WORDS;
+    gs_around_t *around = &fleet->around;
+    const bool has_come = gs_around_hear(around, id, gs_fleet_now(fleet));
+    if (!gs_around_note_start(around, id, (uint8_t)gs_crc32(0, nonce, GS_NONCE_BYTES)) && !has_come) {
+        return;
+    }
+    if ((has_come && around->count < GS_AROUND_MAX) || fleet->id < around->pinned || is_neighbour(fleet, id)) {
+        gs_fleet_greet(fleet);
+    }
+    if (fleet->learner->meet) {
+        fleet->learner->meet(fleet, id, gs_load_u32(payload + 4 * ROUNDS));
+    }
+}
+
 static void hear_here(gs_fleet_t *fleet, const gs_frame_t *here)
 {
     if (here->src != fleet->id) {
-        if (gs_around_hear(&fleet->around, here->src, gs_fleet_now(fleet))) {
-            gs_fleet_greet(fleet); /* it may have come after we said that we are there */
-        }
+        hear_other(fleet, here->src, here->payload);
         fleet->is_new = fleet->is_new || (fleet->round == 0 && gs_load_u32(here->payload + 4 * ROUNDS) > GS_NEW_ROUNDS);
     } else if (memcmp(here->payload + 4 * HERE_WORDS, fleet->port.nonce, GS_NONCE_BYTES) != 0) {
         fleet->twin_ms = gs_fleet_now(fleet);

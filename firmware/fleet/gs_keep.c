@@ -18,6 +18,7 @@
 #define QUIET_MIN 10u /* places for what nobody named, however little is named */
 
 enum { BY_PERSON, BY_NOBODY, BY_MODEL }; /* the values of keep->quiet */
+#define ASIDE 0x80u                      /* and a bit there */
 
 static size_t sample_bytes(const gs_config_t *config)
 {
@@ -72,6 +73,30 @@ static gs_err_t add_record(gs_keep_t *keep, uint8_t kind, const void *data, size
     return keep->is_mounted ? gs_log_add(&keep->log, kind, data, len) : GS_ERR_CHECKPOINT;
 }
 
+static bool is_aside(const gs_keep_t *keep, uint32_t place)
+{
+    return keep->quiet[place] & ASIDE;
+}
+
+/* The class id of the sample at a place, or NO_ID if there is none. */
+static uint8_t id_at(const gs_keep_t *keep, uint32_t place)
+{
+    if (place >= keep->config->shard_max || !keep->numbers[place] || (place >= keep->count && !is_aside(keep, place))) {
+        return NO_ID;
+    }
+    return keep->has_labels && !is_aside(keep, place) ? keep->ids[keep->labels[place]] : keep->labels[place];
+}
+
+/* Whether a sample has an id that no class of the image has. */
+static bool has_aside(const gs_keep_t *keep, uint8_t id)
+{
+    uint32_t place = label_of_id(keep, id) == keep->config->model.classes ? 0 : keep->config->shard_max;
+    while (place < keep->config->shard_max && id_at(keep, place) != id) {
+        ++place;
+    }
+    return place < keep->config->shard_max;
+}
+
 static bool is_needed(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
 {
     const gs_keep_t *keep = ctx;
@@ -83,11 +108,10 @@ static bool is_needed(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
     }
     if (kind == RECORD_CLASS) {
         const uint32_t label = label_of_name(keep, data);
-        return label < keep->config->model.classes && keep->ids[label] == data[4];
+        return label < keep->config->model.classes ? keep->ids[label] == data[4] : has_aside(keep, data[4]);
     }
     const uint32_t place = gs_load_u16(data + 4);
-    return kind == RECORD_SAMPLE && place < keep->count && keep->numbers[place] == gs_load_u32(data) &&
-           (keep->has_labels ? keep->ids[keep->labels[place]] : keep->labels[place]) == data[6];
+    return kind == RECORD_SAMPLE && id_at(keep, place) == data[6] && keep->numbers[place] == gs_load_u32(data);
 }
 
 /* A later record of a name or an id replaces the earlier ones. */
@@ -144,35 +168,70 @@ static void on_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
     keep->count = place >= keep->count ? place + 1 : keep->count;
 }
 
-static gs_err_t write_sample(gs_keep_t *keep, uint32_t place)
+static void pack_sample(gs_keep_t *keep, uint32_t place)
 {
+    static const uint8_t marks[] = {[BY_NOBODY] = QUIET, [BY_MODEL] = ANSWERED};
     uint8_t *record = keep->record;
     gs_store_u32(record, keep->numbers[place]);
     gs_store_u16(record + 4, (uint16_t)place);
-    record[6] = keep->ids[keep->labels[place]];
-    static const uint8_t marks[] = {[BY_NOBODY] = QUIET, [BY_MODEL] = ANSWERED};
-    record[7] = (uint8_t)((keep->held_out[place] ? HELD_OUT : 0) | marks[keep->quiet[place]]);
+    record[6] = is_aside(keep, place) ? keep->labels[place] : keep->ids[keep->labels[place]];
+    record[7] = (uint8_t)((keep->held_out[place] ? HELD_OUT : 0) | marks[keep->quiet[place] & ~ASIDE]);
     memcpy(record + RECORD_HEAD_BYTES, features_at(keep, place), keep->config->row_bytes);
-    return add_record(keep, RECORD_SAMPLE, record, RECORD_HEAD_BYTES + keep->config->row_bytes);
 }
 
-/* Fill the gaps that damaged records and dropped samples leave with the last samples, even if the flash fails. */
+static gs_err_t write_sample(gs_keep_t *keep, uint32_t place)
+{
+    pack_sample(keep, place);
+    return add_record(keep, RECORD_SAMPLE, keep->record, sample_bytes(keep->config));
+}
+
+static void clear_place(gs_keep_t *keep, uint32_t place)
+{
+    keep->numbers[place] = 0;
+    keep->labels[place] = keep->quiet[place] = 0;
+}
+
+/* The old place is cleared after the write: until then, the log has to move its record along. */
+static gs_err_t move_sample(gs_keep_t *keep, uint32_t from, uint32_t to)
+{
+    keep->numbers[to] = keep->numbers[from];
+    keep->labels[to] = keep->labels[from];
+    keep->held_out[to] = keep->held_out[from];
+    keep->quiet[to] = keep->quiet[from];
+    memcpy(features_at(keep, to), features_at(keep, from), keep->config->row_bytes);
+    const gs_err_t err = write_sample(keep, to);
+    clear_place(keep, from);
+    return err;
+}
+
+/* Before a place is filled: a sample that is set aside there moves to a free one, if the store has any. A failure shows when
+   the place is written. */
+static void vacate(gs_keep_t *keep, uint32_t place)
+{
+    for (uint32_t to = keep->count; is_aside(keep, place) && to < keep->config->shard_max; ++to) {
+        if (!is_aside(keep, to)) {
+            (void)move_sample(keep, place, to);
+        }
+    }
+}
+
+static bool is_gap(const gs_keep_t *keep, uint32_t place)
+{
+    return !keep->numbers[place] || is_aside(keep, place);
+}
+
+/* Fill the gaps that damaged records and unusable samples leave with the last samples, even if the flash fails. */
 static gs_err_t close_gaps(gs_keep_t *keep)
 {
     gs_err_t err = GS_OK;
     for (uint32_t place = 0; place < keep->count; ++place) {
-        while (keep->count > 0 && !keep->numbers[keep->count - 1]) {
+        while (keep->count > 0 && is_gap(keep, keep->count - 1)) {
             --keep->count;
         }
-        const uint32_t last = keep->count - 1;
-        if (place < keep->count && !keep->numbers[place]) {
-            keep->numbers[place] = keep->numbers[last];
-            keep->labels[place] = keep->labels[last];
-            keep->held_out[place] = keep->held_out[last];
-            keep->quiet[place] = keep->quiet[last];
-            memcpy(features_at(keep, place), features_at(keep, last), keep->config->row_bytes);
-            keep->numbers[last] = 0;
-            err = err ? err : write_sample(keep, place);
+        if (place < keep->count && is_gap(keep, place)) {
+            vacate(keep, place);
+            const gs_err_t moved = move_sample(keep, keep->count - 1, place);
+            err = err ? err : moved;
         }
     }
     return err;
@@ -248,16 +307,23 @@ static void give_ids(gs_keep_t *keep)
     }
 }
 
-/* Turn the class ids of samples into labels; samples that are dropped leave gaps. */
+/* Turn the class ids of samples into labels; samples that are dropped or set aside leave gaps. Without names,
+   nothing would tell later which class an id once meant. */
 static void give_labels(gs_keep_t *keep)
 {
     for (uint32_t place = 0; place < keep->count; ++place) {
         const uint32_t label = label_of_id(keep, keep->labels[place]);
         const bool is_gone = label == keep->config->model.classes;
         const bool was_dropped = keep->numbers[place] <= keep->stored.dropped_until;
-        keep->changes |= is_gone && !was_dropped ? GS_KEEP_CLASS_GONE : 0;
-        keep->numbers[place] = is_gone || was_dropped ? 0 : keep->numbers[place];
-        keep->labels[place] = is_gone ? 0 : (uint8_t)label;
+        if (was_dropped || (is_gone && keep->changes & GS_KEEP_BY_POSITION)) {
+            keep->changes |= was_dropped ? 0 : GS_KEEP_CLASS_GONE;
+            clear_place(keep, place);
+        } else if (is_gone) {
+            keep->changes |= GS_KEEP_SET_ASIDE;
+            keep->quiet[place] |= ASIDE;
+        } else {
+            keep->labels[place] = (uint8_t)label;
+        }
     }
     keep->has_labels = true;
 }
@@ -416,7 +482,8 @@ static uint32_t put_sample(gs_keep_t *keep, const gs_sample_t *sample, bool is_a
     while (place < keep->count && keep->numbers[place] != sample->number) {
         ++place;
     }
-    if (place == keep->count) {
+    const bool is_new = place == keep->count;
+    if (is_new) {
         const uint32_t p24 = (uint32_t)(((uint64_t)keep->config->val_permille << 24) / 1000);
         gs_rng_t rng;
         gs_rng_init(&rng, keep->config->seed, GS_STREAM_SPLIT, sample->number, keep->node);
@@ -425,6 +492,7 @@ static uint32_t put_sample(gs_keep_t *keep, const gs_sample_t *sample, bool is_a
             *err = GS_OK;
             return place;
         }
+        vacate(keep, place);
         if (place < keep->count) {
             keep->held_out[place] = 1; /* it is as good as gone, and trains nobody */
         }
@@ -434,9 +502,13 @@ static uint32_t put_sample(gs_keep_t *keep, const gs_sample_t *sample, bool is_a
         keep->count = place == keep->count ? place + 1 : keep->count;
         keep->newest = sample->number > keep->newest ? sample->number : keep->newest;
     }
+    const uint8_t stored = is_new ? sample->label : keep->labels[place];
     keep->labels[place] = sample->label;
     keep->quiet[place] = is_answer ? BY_MODEL : sample->quiet;
-    *err = write_sample(keep, place);
+    pack_sample(keep, place);
+    keep->labels[place] = stored; /* until a correction is written, the log has to move the old record along */
+    *err = add_record(keep, RECORD_SAMPLE, keep->record, sample_bytes(keep->config));
+    keep->labels[place] = sample->label;
     return place;
 }
 
@@ -467,8 +539,10 @@ gs_err_t gs_keep_drop_all(gs_keep_t *keep)
     gs_stamp_t stamp = keep->stored;
     stamp.dropped_until = keep->newest;
     keep->count = 0;
+    memset(keep->quiet, 0, keep->config->shard_max);
     return put_stamp(keep, &stamp);
 }
 
 #define GS_PARTS
 #include "gs_ledger.c"
+#include "gs_ledger_own.c"

@@ -6,7 +6,8 @@
 
    Samples outlive a change of image (SPEC.md 15.10) without being rewritten. In flash a sample has the id of its class, which
    stays with the class's name; in memory it has the label that the present image gives that name. Every step of a change is one
-   record, so a power cut leaves no sample with another meaning. */
+   record, so a power cut leaves no sample with another meaning. A sample whose class the image lacks is *set aside*: it keeps its
+   id, at a place behind those in use, until the class returns or a full store needs the place. */
 #ifndef GS_KEEP_H
 #define GS_KEEP_H
 
@@ -42,10 +43,11 @@ typedef struct {
 enum {
     GS_KEEP_OTHER_FRONT = 1, /* all are dropped */
     GS_KEEP_UNMATCHED = 2,   /* all are dropped: the image lacks the names to match them, or class ids ran out */
-    GS_KEEP_CLASS_GONE = 4,
+    GS_KEEP_CLASS_GONE = 4,  /* its samples are dropped, as classes go by position */
     GS_KEEP_FEWER_PLACES = 8,
     GS_KEEP_BY_POSITION = 16,   /* either image has no names */
     GS_KEEP_OTHER_LEARNER = 32, /* all are dropped: it stores them in another way */
+    GS_KEEP_SET_ASIDE = 64,     /* the samples of classes that the image lacks */
 };
 
 typedef struct {
@@ -57,7 +59,7 @@ typedef struct {
     uint32_t *numbers;
     uint8_t *labels;
     uint8_t *held_out;
-    uint8_t *quiet; /* 0: a person named it; 1: nobody did; 2: a model that was asked did */
+    uint8_t *quiet; /* 0: a person named it; 1: nobody did; 2: a model that was asked did; +128: set aside */
     uint8_t *record;
     uint8_t note[GS_KEEP_NOTE_BYTES]; /* something else that outlives a restart */
     size_t note_bytes;

@@ -34,6 +34,8 @@ typedef struct {
 
     /* The others may be NULL. In the learning task: take an unchecked frame of a data type; return whether it is valid. */
     bool (*hear)(gs_fleet_t *fleet, const uint8_t *frame, size_t len);
+    /* In the learning task: another board has come, or has started again; it has committed so many rounds. */
+    void (*meet)(gs_fleet_t *fleet, uint16_t board, uint32_t rounds);
     /* Behind the guard: see the features of each window that the sensor gives. */
     void (*see)(gs_fleet_t *fleet, const uint8_t *features);
     /* Behind the guard: what gossamer.h says. */

@@ -65,7 +65,9 @@ static void examples_note_place(gs_fleet_t *fleet, uint32_t place)
 /* Write the next part of a chapter's begin, if one is due; returns whether there was any. */
 static bool examples_chapter(gs_fleet_t *fleet, examples_t *own)
 {
-    while (fleet->unnoted > 0 && !own->ledger.entries[fleet->unnoted - 1].version) {
+    const gs_entry_t *entries = own->ledger.entries;
+    while (fleet->unnoted > 0 &&
+           (!entries[fleet->unnoted - 1].version || entries[fleet->unnoted - 1].label == GS_ASIDE)) {
         --fleet->unnoted;
     }
     if (fleet->unnoted > 0) {
@@ -199,7 +201,7 @@ static bool examples_takes_quiet(gs_fleet_t *fleet, examples_t *own, const gs_en
     for (uint32_t rank = 0; rank < ledger->count; ++rank) {
         const gs_entry_t *entry = &ledger->entries[ledger->order[rank]];
         if (entry->quiet && ledger->sources[entry->source].board == fleet->id) {
-            *old = count++ == 0 || entry->version < (*old)->version ? entry : *old;
+            *old = count++ == 0 || gs_entry_is_older(entry, *old) ? entry : *old;
         }
     }
     if (count < EXAMPLES_QUIET && 2 * ledger->count < fleet->config->shard_max) {
@@ -209,6 +211,19 @@ static bool examples_takes_quiet(gs_fleet_t *fleet, examples_t *own, const gs_en
     }
     own->quiet_ms = gs_fleet_now(fleet);
     return true;
+}
+
+static uint32_t examples_random(const gs_fleet_t *fleet)
+{
+    return gs_crc32(gs_fleet_now(fleet), fleet->port.nonce, GS_NONCE_BYTES);
+}
+
+static bool examples_publish(gs_fleet_t *fleet, examples_t *own)
+{
+    if (!own->ledger.is_vouched && gs_ledger_next(&own->ledger, GS_DRAFTS, 0)) {
+        gs_sync_vouch(&own->sync);
+    }
+    return gs_ledger_publish(&own->ledger, examples_random(fleet));
 }
 
 static void examples_add(gs_fleet_t *fleet, examples_t *own, const gs_sample_t *sample)
@@ -222,8 +237,8 @@ static void examples_add(gs_fleet_t *fleet, examples_t *own, const gs_sample_t *
     if (sample->quiet ? !examples_takes_quiet(fleet, own, &old) : old && old->label == sample->label) {
         return;
     }
-    const uint32_t random = gs_crc32(gs_crc32(gs_fleet_now(fleet), fleet->port.nonce, GS_NONCE_BYTES), sample->features,
-                                     fleet->config->row_bytes);
+    const uint32_t random = gs_crc32(examples_random(fleet), sample->features, fleet->config->row_bytes);
+    gs_sync_vouch(&own->sync);
     gs_entry_t *entry = gs_ledger_add(ledger, sample->label, sample->quiet, sample->features, old, random);
     if (entry) {
         entry->number = sample->number;
@@ -305,7 +320,8 @@ static void examples_show(gs_fleet_t *fleet, examples_t *own)
 static bool examples_work(gs_fleet_t *fleet)
 {
     examples_t *own = fleet->state;
-    bool is_busy = examples_take_wish(fleet, own) || gs_sync_work(&own->sync) || examples_chapter(fleet, own);
+    bool is_busy = examples_publish(fleet, own) || examples_take_wish(fleet, own) || gs_sync_work(&own->sync) ||
+                   examples_chapter(fleet, own);
     if (!is_busy && own->is_solving) {
         examples_solve(fleet, own);
         is_busy = true;

@@ -2,11 +2,15 @@
    round, whoever asks for it. */
 #include "gs_fleet_internal.h"
 #include "gs_nn.h"
+#include "gs_node_internal.h"
 #include "gs_own_rules.h"
+#include "gs_seal.h"
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 
-#define NUMBERS_AHEAD 4096u /* of data frames, reserved at once: flash lasts */
+#define NUMBERS_AHEAD 4096u             /* of data frames, reserved at once: flash lasts */
+#define NUMBERS_OF_NEWCOMER 0x40000000u /* beyond what a board that began with 1 reaches in its life */
+#define NUMBERS_END 0xFFF00000u
 #define SAVE_MS 600000u
 
 enum { RESTING, LEARNING, MERGING, MEASURING, ANSWERING };
@@ -52,6 +56,65 @@ static gs_err_t on_kv_put(void *ctx, uint32_t slot, const uint8_t *data, size_t 
 static size_t on_kv_get(void *ctx, uint32_t slot, uint8_t *data, size_t capacity)
 {
     return gs_flash_get(&((gs_fleet_t *)ctx)->checkpoints, slot, data, capacity);
+}
+
+/* --- a flash that was erased, restored or replaced -------------------------------------------------------------- */
+
+/* Such a board uses numbers again, and its frames look like replays. It cannot know that, so its neighbours tell it where to
+   go on. Their windows never move back, and an old RESUME changes nothing. */
+static void tell_resume(gs_fleet_t *fleet, uint16_t board)
+{
+    uint32_t greatest = gs_around_greatest(&fleet->around, board);
+    for (uint32_t i = 0; i < fleet->node.state->peers; ++i) {
+        const gs_peer_t *peer = &fleet->node.peers[i];
+        greatest = peer->id == board && peer->window.greatest > greatest ? peer->window.greatest : greatest;
+    }
+    if (greatest > 0) {
+        uint8_t payload[4];
+        uint8_t packed[GS_HEADER_BYTES + sizeof payload + GS_TAG_BYTES];
+        /* Firmware that does not know the type drops this round as stale, without reporting a trouble. */
+        const gs_frame_t way = {.type = GS_MESSAGE_RESUME, .src = fleet->id, .dst = board, .round = UINT32_MAX};
+        gs_store_u32(payload, greatest);
+        gs_seal_send(fleet, way, payload, sizeof payload, packed);
+    }
+}
+
+static bool network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+{
+    gs_frame_t frame;
+    const uint32_t *replays = &fleet->node.counters[GS_METRIC_DROPPED_REPLAY];
+    const uint32_t before = *replays;
+    if (bytes[1] != GS_MESSAGE_RESUME && gs_fleet_hear_data(fleet, bytes, len)) {
+        return true;
+    }
+    if (gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.dst != fleet->id || frame.fragment > 0) {
+        return false;
+    }
+    if (frame.type == GS_MESSAGE_RESUME) {
+        const uint32_t greatest = frame.len >= 4 ? gs_load_u32(frame.payload) : 0;
+        fleet->used_until = greatest > fleet->used_until && greatest < NUMBERS_END ? greatest : fleet->used_until;
+    } else if (*replays != before || !gs_around_is_new(&fleet->around, frame.src, frame.seq)) {
+        tell_resume(fleet, frame.src);
+    }
+    return false;
+}
+
+/* Firmware before RESUME tells nothing, so a board that joins a running fleet with an empty flash skips ahead unasked. */
+static void network_meet(gs_fleet_t *fleet, uint16_t board, uint32_t rounds)
+{
+    if (fleet->was_empty && rounds > fleet->round + GS_NEW_ROUNDS && fleet->used_until < NUMBERS_OF_NEWCOMER) {
+        fleet->used_until = NUMBERS_OF_NEWCOMER;
+    }
+    tell_resume(fleet, board);
+}
+
+/* Between rounds. */
+static void skip_used_numbers(gs_fleet_t *fleet)
+{
+    if (fleet->used_until > fleet->node.state->data_seq) {
+        gs_node_skip_numbers(&fleet->node, fleet->used_until);
+        fleet->asked_for |= GS_ASK_CHAPTER; /* a replay takes the number from the state */
+    }
 }
 
 /* --- the node's port -------------------------------------------------------------------------------------------- */
@@ -171,6 +234,7 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
     err = gs_update_open_samples(fleet, gs_node_room(&fleet->node), at[KEEP]);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_CHECKPOINTS, !keeps);
     read_numbers(fleet);
+    fleet->was_empty = fleet->reserved == 0;
     welcome(fleet);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_update_finish(fleet) != GS_OK || err != GS_OK);
     gs_node_skip_numbers(&fleet->node, fleet->reserved);
@@ -300,6 +364,7 @@ static bool measure_one(gs_fleet_t *fleet)
 
 static bool work_between_rounds(gs_fleet_t *fleet)
 {
+    skip_used_numbers(fleet);
     if (gs_notes_work(fleet) || take_wish(fleet)) {
         return true;
     }
@@ -381,7 +446,8 @@ static const gs_learner_t learner_network = {.bytes = network_bytes,
                                              .work = network_work,
                                              .guess = network_guess,
                                              .save = network_save,
-                                             .hear = gs_fleet_hear_data,
+                                             .hear = network_hear,
+                                             .meet = network_meet,
                                              .trains = true};
 
 #endif

@@ -3,19 +3,17 @@
 #include "gs_bytes.h"
 #include "gs_crc.h"
 #include "gs_keep.h"
+#include "gs_ledger_internal.h"
 
 #ifdef GS_PARTS /* a part of gs_keep.c, with whose records it shares the partition */
 
-#define RECORD_ENTRY 16u
-#define RECORD_REMOVAL 17u
-#define RECORD_START 18u
-#define NO_LABEL 255u           /* of an entry whose class the image lacks */
-#define VERSION_END 0xFFF00000u /* a source that comes this far is replaced */
+#define FORGET_SKIPS 0x10000u /* versions at least */
 
 /* The bytes of both records. ENTRY goes on with the features. A REMOVAL whose HAVE is 0 frees the source's slot. */
 enum { AT_FRONT = 0, AT_BOARD = 4, AT_OWN = 6, AT_QUIET = 7, AT_LIFE = 8, AT_AFTER = 12, AT_UPTO = 16 };
 enum { AT_REPLACES = 20, AT_CLASS = 24, ENTRY_HEAD_BYTES = 28 };
 enum { AT_HAVE = 20, REMOVAL_BYTES = 24 };
+enum { OF_OTHER, OF_OWN, OF_DRAFTS }; /* at AT_OWN */
 
 static size_t entry_bytes(const gs_config_t *config)
 {
@@ -30,7 +28,7 @@ size_t gs_ledger_bytes(const gs_config_t *config)
 
 /* --- reading ---------------------------------------------------------------------------------------------------- */
 
-static gs_entry_t *entry_at(const gs_ledger_t *ledger, uint32_t rank)
+gs_entry_t *gs_ledger_entry_at(const gs_ledger_t *ledger, uint32_t rank)
 {
     return &ledger->entries[ledger->order[rank]];
 }
@@ -70,8 +68,8 @@ uint8_t gs_ledger_room(const gs_ledger_t *ledger, uint16_t board, uint32_t life,
 const gs_entry_t *gs_ledger_next(const gs_ledger_t *ledger, uint8_t source, uint32_t after)
 {
     const gs_entry_t *next = NULL;
-    for (uint32_t rank = 0; rank < ledger->count; ++rank) {
-        const gs_entry_t *entry = entry_at(ledger, rank);
+    for (uint32_t rank = 0; rank < ledger->held; ++rank) {
+        const gs_entry_t *entry = gs_ledger_entry_at(ledger, rank);
         if (entry->source == source && entry->version > after && (!next || entry->version < next->version)) {
             next = entry;
         }
@@ -88,8 +86,8 @@ static bool holds_version(const gs_ledger_t *ledger, uint8_t source, uint32_t ve
 uint32_t gs_ledger_digest(const gs_ledger_t *ledger, uint8_t source, uint32_t upto)
 {
     uint32_t sum = 0;
-    for (uint32_t rank = 0; rank < ledger->count; ++rank) {
-        const gs_entry_t *entry = entry_at(ledger, rank);
+    for (uint32_t rank = 0; rank < ledger->held; ++rank) {
+        const gs_entry_t *entry = gs_ledger_entry_at(ledger, rank);
         sum += entry->source == source && entry->version <= upto ? entry->crc : 0;
     }
     return sum;
@@ -99,15 +97,15 @@ gs_offer_t gs_ledger_offer(const gs_ledger_t *ledger, const gs_entry_t *entry)
 {
     const gs_source_t *source = &ledger->sources[entry->source];
     uint32_t after = 0;
-    for (uint32_t rank = 0; rank < ledger->count; ++rank) {
-        const gs_entry_t *other = entry_at(ledger, rank);
+    for (uint32_t rank = 0; rank < ledger->held; ++rank) {
+        const gs_entry_t *other = gs_ledger_entry_at(ledger, rank);
         if (other->source == entry->source && other->version < entry->version && other->version > after) {
             after = other->version;
         }
     }
     const uint8_t *features = gs_ledger_features(ledger, (uint32_t)(entry - ledger->entries));
-    return (gs_offer_t){source->board,   source->life, after,        entry->version,
-                        entry->replaces, entry->label, entry->quiet, features};
+    return (gs_offer_t){source->board, source->life, after,    entry->version, entry->replaces,
+                        entry->label,  entry->quiet, features, entry->name};
 }
 
 /* --- writing ---------------------------------------------------------------------------------------------------- */
@@ -119,7 +117,7 @@ static void give_up_flash(gs_ledger_t *ledger)
     ledger->own = GS_NO_SOURCE;
 }
 
-static void store_record(gs_ledger_t *ledger, uint8_t kind, const void *data, size_t len)
+void gs_ledger_store_record(gs_ledger_t *ledger, uint8_t kind, const void *data, size_t len)
 {
     if (ledger->is_mounted && gs_log_add(&ledger->log, kind, data, len) != GS_OK) {
         give_up_flash(ledger);
@@ -131,7 +129,7 @@ static uint8_t *begin_record(gs_ledger_t *ledger, uint8_t slot, uint32_t after, 
     uint8_t *record = ledger->record;
     gs_store_u32(record + AT_FRONT, ledger->owner.front_crc);
     gs_store_u16(record + AT_BOARD, ledger->sources[slot].board);
-    record[AT_OWN] = slot == ledger->own;
+    record[AT_OWN] = slot == GS_DRAFTS ? OF_DRAFTS : slot == ledger->own ? OF_OWN : OF_OTHER;
     record[AT_QUIET] = 0;
     gs_store_u32(record + AT_LIFE, ledger->sources[slot].life);
     gs_store_u32(record + AT_AFTER, after);
@@ -139,19 +137,20 @@ static uint8_t *begin_record(gs_ledger_t *ledger, uint8_t slot, uint32_t after, 
     return record;
 }
 
-static void store_entry(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *offer)
+void gs_ledger_store_entry(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *offer)
 {
     uint8_t *record = begin_record(ledger, slot, offer->after, offer->version);
     record[AT_QUIET] = offer->quiet;
     gs_store_u32(record + AT_REPLACES, offer->replaces);
-    memcpy(record + AT_CLASS, ledger->owner.names + 4 * offer->label, 4);
+    gs_store_u32(record + AT_CLASS,
+                 offer->label == GS_ASIDE ? offer->name : gs_load_u32(ledger->owner.names + 4 * offer->label));
     memcpy(record + ENTRY_HEAD_BYTES, offer->features, ledger->owner.config->row_bytes);
-    store_record(ledger, RECORD_ENTRY, record, entry_bytes(ledger->owner.config));
+    gs_ledger_store_record(ledger, RECORD_ENTRY, record, entry_bytes(ledger->owner.config));
 }
 
 static void tell_change(gs_ledger_t *ledger, uint32_t place)
 {
-    if (!ledger->is_loading) {
+    if (!ledger->is_loading && ledger->entries[place].label != GS_ASIDE) {
         ledger->owner.on_change(ledger->owner.ctx, place);
     }
 }
@@ -160,16 +159,17 @@ static void tell_change(gs_ledger_t *ledger, uint32_t place)
 static void free_places(gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint32_t upto)
 {
     uint32_t kept = 0;
-    for (uint32_t rank = 0; rank < ledger->count; ++rank) {
-        gs_entry_t *entry = entry_at(ledger, rank);
+    for (uint32_t rank = 0; rank < ledger->held; ++rank) {
+        gs_entry_t *entry = gs_ledger_entry_at(ledger, rank);
         if (entry->source == slot && entry->version > after && entry->version <= upto) {
             entry->version = 0;
+            ledger->count -= entry->label != GS_ASIDE;
             tell_change(ledger, ledger->order[rank]);
         } else {
             ledger->order[kept++] = ledger->order[rank];
         }
     }
-    ledger->count = kept;
+    ledger->held = kept;
 }
 
 /* Remove those entries for good, and set the source's `have`. */
@@ -177,7 +177,7 @@ static void remove_entries(gs_ledger_t *ledger, uint8_t slot, uint32_t after, ui
 {
     uint8_t *record = begin_record(ledger, slot, after, upto);
     gs_store_u32(record + AT_HAVE, have);
-    store_record(ledger, RECORD_REMOVAL, record, REMOVAL_BYTES);
+    gs_ledger_store_record(ledger, RECORD_REMOVAL, record, REMOVAL_BYTES);
     free_places(ledger, slot, after, upto);
     ledger->sources[slot].have = have;
     ledger->sources[slot].dropped = upto;
@@ -185,13 +185,20 @@ static void remove_entries(gs_ledger_t *ledger, uint8_t slot, uint32_t after, ui
     ++ledger->changes;
 }
 
-static void remove_entry(gs_ledger_t *ledger, const gs_entry_t *entry)
+void gs_ledger_remove_entry(gs_ledger_t *ledger, const gs_entry_t *entry)
 {
     remove_entries(ledger, entry->source, entry->version - 1, entry->version, ledger->sources[entry->source].have);
 }
 
-/* Find a source, or give it a slot, which stays free until its `have` is set. */
-static uint8_t admit(gs_ledger_t *ledger, uint16_t board, uint32_t life, bool has_entries)
+static void drop_drafts(gs_ledger_t *ledger)
+{
+    const uint32_t have = ledger->sources[GS_DRAFTS].have; /* it stays, so that old records never match a new draft */
+    if (gs_ledger_next(ledger, GS_DRAFTS, 0)) {
+        remove_entries(ledger, GS_DRAFTS, 0, have, have);
+    }
+}
+
+uint8_t gs_ledger_admit(gs_ledger_t *ledger, uint16_t board, uint32_t life, bool has_entries)
 {
     uint8_t slot = gs_ledger_find(ledger, board, life);
     if (slot != GS_NO_SOURCE) {
@@ -208,24 +215,33 @@ static uint8_t admit(gs_ledger_t *ledger, uint16_t board, uint32_t life, bool ha
     return slot;
 }
 
-/* The oldest entry of the largest group with one source and one label. Ties go by the groups' names, so ledgers drop the same
-   entries in whatever order these arrive. */
+/* Drafts count as the newest entries of this board's source. */
+static uint8_t group_of(const gs_ledger_t *ledger, const gs_entry_t *entry)
+{
+    return entry->source == GS_DRAFTS && ledger->own != GS_NO_SOURCE ? ledger->own : entry->source;
+}
+
+/* The oldest entry of the largest group with one source and one label, among those that are set aside if there are any. Ties go
+   by the groups' names, so ledgers drop the same entries in whatever order these arrive. */
 static const gs_entry_t *choose_victim(const gs_ledger_t *ledger)
 {
-    const gs_entry_t *victim = entry_at(ledger, 0);
+    const uint32_t first = ledger->held > ledger->count ? ledger->count : 0;
+    const gs_entry_t *victim = gs_ledger_entry_at(ledger, first);
     uint32_t most = 0;
-    for (uint32_t begin = 0, end = 0; begin < ledger->count; begin = end) {
-        uint16_t counts[GS_SOURCES_MAX] = {0};
-        for (; end < ledger->count && entry_at(ledger, end)->label == entry_at(ledger, begin)->label; ++end) {
-            ++counts[entry_at(ledger, end)->source];
+    for (uint32_t begin = first, end = first; begin < ledger->held; begin = end) {
+        uint16_t counts[GS_DRAFTS + 1] = {0};
+        for (; end < ledger->held && gs_ledger_entry_at(ledger, end)->label == gs_ledger_entry_at(ledger, begin)->label;
+             ++end) {
+            ++counts[group_of(ledger, gs_ledger_entry_at(ledger, end))];
         }
         for (uint32_t rank = begin; rank < end; ++rank) {
-            const gs_entry_t *entry = entry_at(ledger, rank);
-            const bool wins_tie = entry->source != victim->source
-                                      ? key_at(ledger, entry->source) > key_at(ledger, victim->source)
-                                      : entry->label != victim->label || entry->version < victim->version;
-            if (counts[entry->source] > most || (counts[entry->source] == most && wins_tie)) {
-                most = counts[entry->source];
+            const gs_entry_t *entry = gs_ledger_entry_at(ledger, rank);
+            const uint8_t group = group_of(ledger, entry);
+            const bool wins_tie = group != group_of(ledger, victim)
+                                      ? key_at(ledger, group) > key_at(ledger, group_of(ledger, victim))
+                                      : entry->label != victim->label || gs_entry_is_older(entry, victim);
+            if (counts[group] > most || (counts[group] == most && wins_tie)) {
+                most = counts[group];
                 victim = entry;
             }
         }
@@ -233,16 +249,16 @@ static const gs_entry_t *choose_victim(const gs_ledger_t *ledger)
     return victim;
 }
 
-static void make_room(gs_ledger_t *ledger)
+void gs_ledger_make_room(gs_ledger_t *ledger)
 {
-    if (ledger->count > ledger->owner.config->shard_max) {
+    if (ledger->held > ledger->owner.config->shard_max) {
         const gs_entry_t *victim = choose_victim(ledger);
         if (ledger->is_loading) {
             ledger->lost |= GS_KEEP_FEWER_PLACES;
-        } else {
+        } else if (victim->label != GS_ASIDE) {
             ledger->owner.on_evict(ledger->owner.ctx, ledger->sources[victim->source].board, victim->label);
         }
-        remove_entry(ledger, victim);
+        gs_ledger_remove_entry(ledger, victim);
     }
 }
 
@@ -254,8 +270,7 @@ static bool sorts_after(const gs_ledger_t *ledger, uint32_t place, const gs_offe
                : memcmp(gs_ledger_features(ledger, place), offer->features, ledger->owner.config->row_bytes) > 0;
 }
 
-/* Put an entry into memory. There is a free place, because there is one more than may stay in use. */
-static gs_entry_t *insert(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *offer)
+gs_entry_t *gs_ledger_insert(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *offer)
 {
     const size_t row_bytes = ledger->owner.config->row_bytes;
     uint8_t head[6] = {0, 0, 0, 0, offer->label, offer->quiet};
@@ -267,14 +282,17 @@ static gs_entry_t *insert(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *o
     while (ledger->entries[place].version) {
         ++place;
     }
-    uint32_t rank = ledger->count++;
+    ledger->count += offer->label != GS_ASIDE;
+    uint32_t rank = ledger->held++;
     for (; rank > 0 && sorts_after(ledger, ledger->order[rank - 1], offer); --rank) {
         ledger->order[rank] = ledger->order[rank - 1];
     }
     ledger->order[rank] = place;
     gs_store_u32(head, offer->version);
     const uint32_t crc = gs_crc32(gs_crc32(0, head, sizeof head), offer->features, row_bytes);
-    ledger->entries[place] = (gs_entry_t){offer->version, offer->replaces, crc, 0, slot, offer->label, offer->quiet};
+    const uint32_t name = offer->label == GS_ASIDE ? offer->name : 0;
+    ledger->entries[place] =
+        (gs_entry_t){offer->version, offer->replaces, crc, {name}, slot, offer->label, offer->quiet};
     memcpy(gs_ledger_features(ledger, place), offer->features, row_bytes);
     gs_source_t *source = &ledger->sources[slot];
     source->have = offer->version > source->have ? offer->version : source->have;
@@ -290,11 +308,12 @@ void gs_ledger_take(gs_ledger_t *ledger, const gs_offer_t *offer)
     if (offer->after > have || offer->version <= have) {
         return;
     }
-    slot = admit(ledger, offer->board, offer->life, true);
+    slot = gs_ledger_admit(ledger, offer->board, offer->life, true);
     if (slot != GS_NO_SOURCE) {
-        store_entry(ledger, slot, offer);
-        (void)insert(ledger, slot, offer);
-        make_room(ledger);
+        ledger->own = slot == ledger->own ? GS_NO_SOURCE : ledger->own; /* the flash is an old copy */
+        gs_ledger_store_entry(ledger, slot, offer);
+        (void)gs_ledger_insert(ledger, slot, offer);
+        gs_ledger_make_room(ledger);
     }
 }
 
@@ -309,13 +328,17 @@ static bool is_listed(uint32_t crc, const uint8_t *crcs, uint32_t count)
 bool gs_ledger_restrict(gs_ledger_t *ledger, uint16_t board, uint32_t life, uint32_t after, uint32_t upto,
                         const uint8_t *crcs, uint32_t count)
 {
-    const uint8_t slot = after || count ? gs_ledger_find(ledger, board, life) : admit(ledger, board, life, false);
+    const uint8_t slot =
+        after || count ? gs_ledger_find(ledger, board, life) : gs_ledger_admit(ledger, board, life, false);
     if (slot == GS_NO_SOURCE) {
         return count == 0;
     }
     const gs_source_t *source = &ledger->sources[slot];
     const uint32_t have = after <= source->have && upto > source->have ? upto : source->have;
     uint32_t held = 0;
+    if (slot == ledger->own && count == 0 && have - source->have >= FORGET_SKIPS) {
+        drop_drafts(ledger); /* this board was forgotten, with all that it was taught before it heard of that */
+    }
     for (const gs_entry_t *entry; (entry = gs_ledger_next(ledger, slot, after)) && entry->version <= upto;) {
         if (count == 0) {
             remove_entries(ledger, slot, after, upto, have);
@@ -323,7 +346,7 @@ bool gs_ledger_restrict(gs_ledger_t *ledger, uint16_t board, uint32_t life, uint
             ++held;
             after = entry->version;
         } else {
-            remove_entry(ledger, entry);
+            gs_ledger_remove_entry(ledger, entry);
         }
     }
     if (held == count && have > source->have) {
@@ -332,44 +355,12 @@ bool gs_ledger_restrict(gs_ledger_t *ledger, uint16_t board, uint32_t life, uint
     return held == count;
 }
 
-/* Make sure that this board has a source with versions left; returns whether there is room for one. */
-static bool has_own_source(gs_ledger_t *ledger, uint32_t life)
-{
-    if (ledger->own == GS_NO_SOURCE || ledger->sources[ledger->own].have >= VERSION_END) {
-        while (gs_ledger_find(ledger, ledger->owner.board, life) != GS_NO_SOURCE) {
-            ++life;
-        }
-        ledger->own = GS_NO_SOURCE;
-        ledger->own = admit(ledger, ledger->owner.board, life, true);
-    }
-    return ledger->own != GS_NO_SOURCE;
-}
-
-gs_entry_t *gs_ledger_add(gs_ledger_t *ledger, uint8_t label, bool quiet, const uint8_t *features,
-                          const gs_entry_t *old, uint32_t random)
-{
-    gs_offer_t offer = {.label = label, .quiet = quiet, .features = features};
-    do { /* a second time only if the flash fails, which is then left alone */
-        if (old && (old->source != ledger->own || ledger->sources[old->source].have >= VERSION_END)) {
-            remove_entry(ledger, old); /* an entry can only replace one of its own source */
-            old = NULL;
-        }
-        if (!has_own_source(ledger, random)) {
-            return NULL;
-        }
-        offer.after = ledger->sources[ledger->own].have;
-        offer.version = offer.after + 1;
-        offer.replaces = old ? old->version : 0;
-        store_entry(ledger, ledger->own, &offer);
-    } while (ledger->own == GS_NO_SOURCE);
-    gs_entry_t *entry = insert(ledger, ledger->own, &offer);
-    make_room(ledger);
-    return entry->version ? entry : NULL;
-}
-
 uint32_t gs_ledger_forget(gs_ledger_t *ledger, uint16_t board)
 {
     const uint32_t before = ledger->count;
+    if (board == ledger->owner.board) {
+        drop_drafts(ledger);
+    }
     for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
         const uint32_t have = ledger->sources[slot].have;
         if (have && ledger->sources[slot].board == board) {
@@ -379,6 +370,13 @@ uint32_t gs_ledger_forget(gs_ledger_t *ledger, uint16_t board)
         }
     }
     return before - ledger->count;
+}
+
+void gs_ledger_drop_aside(gs_ledger_t *ledger)
+{
+    while (ledger->held > ledger->count) {
+        gs_ledger_remove_entry(ledger, gs_ledger_entry_at(ledger, ledger->held - 1));
+    }
 }
 
 /* --- opening ---------------------------------------------------------------------------------------------------- */
@@ -395,9 +393,12 @@ static bool ledger_needs(void *ctx, uint8_t kind, const uint8_t *data, size_t le
 {
     const gs_ledger_t *ledger = ctx;
     if (!is_of_ledger(ledger, kind, data, len)) {
-        return kind == RECORD_START && len == sizeof ledger->stamp && memcmp(data, &ledger->stamp, len) == 0;
+        return (kind == RECORD_START && len == sizeof ledger->stamp && memcmp(data, &ledger->stamp, len) == 0) ||
+               (kind == RECORD_ROSTER && len == sizeof ledger->roster && memcmp(data, &ledger->roster, len) == 0);
     }
-    const uint8_t slot = gs_ledger_find(ledger, gs_load_u16(data + AT_BOARD), gs_load_u32(data + AT_LIFE));
+    const uint8_t slot = data[AT_OWN] == OF_DRAFTS
+                             ? GS_DRAFTS
+                             : gs_ledger_find(ledger, gs_load_u16(data + AT_BOARD), gs_load_u32(data + AT_LIFE));
     const uint32_t upto = gs_load_u32(data + AT_UPTO);
     if (slot == GS_NO_SOURCE) {
         return false;
@@ -412,15 +413,16 @@ static void load_entry(gs_ledger_t *ledger, uint8_t slot, const uint8_t *data)
     gs_offer_t offer = {.after = gs_load_u32(data + AT_AFTER),
                         .version = gs_load_u32(data + AT_UPTO),
                         .replaces = gs_load_u32(data + AT_REPLACES),
-                        .label = NO_LABEL,
+                        .label = GS_ASIDE,
                         .quiet = data[AT_QUIET] != 0,
-                        .features = data + ENTRY_HEAD_BYTES};
+                        .features = data + ENTRY_HEAD_BYTES,
+                        .name = gs_load_u32(data + AT_CLASS)};
     for (uint8_t label = 0; label < ledger->owner.config->model.classes; ++label) {
         offer.label = memcmp(ledger->owner.names + 4 * label, data + AT_CLASS, 4) ? offer.label : label;
     }
     if (offer.version && !holds_version(ledger, slot, offer.version)) { /* a record that moved comes again */
-        make_room(ledger); /* only now: the removal that made room may have followed the previous entry */
-        (void)insert(ledger, slot, &offer);
+        gs_ledger_make_room(ledger); /* only now: the removal that made room may have followed the previous entry */
+        (void)gs_ledger_insert(ledger, slot, &offer);
     }
 }
 
@@ -432,14 +434,20 @@ static void load_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len
         memcpy(&ledger->stamp, data, len);
         ledger->is_foreign = false;
     }
+    if (kind == RECORD_ROSTER && len == sizeof ledger->roster) {
+        memcpy(&ledger->roster, data, len);
+        ledger->has_roster = true;
+    }
     if (!is_of_ledger(ledger, kind, data, len)) {
         return;
     }
-    const uint8_t slot = admit(ledger, gs_load_u16(data + AT_BOARD), gs_load_u32(data + AT_LIFE), true);
+    const uint8_t slot = data[AT_OWN] == OF_DRAFTS
+                             ? GS_DRAFTS
+                             : gs_ledger_admit(ledger, gs_load_u16(data + AT_BOARD), gs_load_u32(data + AT_LIFE), true);
     if (slot == GS_NO_SOURCE) {
         return;
     }
-    if (data[AT_OWN] && ledger->sources[slot].board == ledger->owner.board) {
+    if (data[AT_OWN] == OF_OWN && ledger->sources[slot].board == ledger->owner.board) {
         ledger->own = slot;
     }
     if (kind == RECORD_ENTRY) {
@@ -467,16 +475,16 @@ static void carry_over(gs_ledger_t *ledger)
             remove_entries(ledger, slot, have, have, have); /* the entry that implied it may be gone */
         }
     }
-    while (ledger->count > 0 && entry_at(ledger, ledger->count - 1)->label == NO_LABEL) {
-        ledger->lost |= GS_KEEP_CLASS_GONE;
-        remove_entry(ledger, entry_at(ledger, ledger->count - 1));
+    if (ledger->is_foreign || is_other_front) {
+        drop_drafts(ledger);
     }
+    ledger->lost |= ledger->held > ledger->count ? GS_KEEP_SET_ASIDE : 0;
 }
 
 static void store_stamp(gs_ledger_t *ledger, uint32_t reserved)
 {
     const gs_ledger_stamp_t stamp = {ledger->owner.config->image_crc, ledger->owner.front_crc, reserved};
-    store_record(ledger, RECORD_START, &stamp, sizeof stamp);
+    gs_ledger_store_record(ledger, RECORD_START, &stamp, sizeof stamp);
     ledger->stamp = stamp; /* after the write: until then the log has to move the old one along */
 }
 
@@ -497,14 +505,19 @@ void gs_ledger_open(gs_ledger_t *ledger, const gs_ledger_owner_t *owner, const g
     ledger->record = ledger->features + places * config->row_bytes;
     ledger->own = GS_NO_SOURCE;
     ledger->stamp = (gs_ledger_stamp_t){config->image_crc, owner->front_crc, 0};
+    ledger->sources[GS_DRAFTS].board = owner->board;
     ledger->is_loading = true;
     const gs_log_owner_t log_owner = {ledger, ledger_needs, ledger->record + entry_bytes(config), entry_bytes(config)};
     ledger->is_mounted = gs_log_mount(&ledger->log, driver, &log_owner, load_record) == GS_OK;
+    if (ledger
+            ->has_roster) { /* the marks of entries are less sure, as those of an earlier source may have moved ahead */
+        ledger->own = gs_ledger_find(ledger, owner->board, ledger->roster.life);
+    }
     ledger->own = ledger->is_mounted ? ledger->own : GS_NO_SOURCE;
     ledger->is_updated = ledger->is_foreign || ledger->stamp.image_crc != config->image_crc;
     const bool has_overflowed = ledger->lost & GS_KEEP_FEWER_PLACES;
     carry_over(ledger);
-    make_room(ledger);
+    gs_ledger_make_room(ledger);
     /* What was dropped while reading has no record of its removal, and must not be read again. */
     if (has_overflowed && ledger->is_mounted && gs_log_compact(&ledger->log) != GS_OK) {
         give_up_flash(ledger);

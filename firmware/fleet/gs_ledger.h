@@ -5,6 +5,11 @@
    seen everything: an entry up to there that it does not hold was removed, and is never taken again. So correcting, forgetting
    and making room are all removals, and ledgers that compare notes end up equal in whatever order they do so.
 
+   Whatever a ledger lacks therefore counts as removed for the whole fleet, and two rules keep it from lacking an entry by accident:
+   - An entry whose class the image does not have is *set aside*: it is stored and shared like any other, but not learned from.
+   - A flash may be an old copy, whose source has gone on elsewhere. So after a start, new samples are *drafts*, which no other
+     board hears of, until the neighbours have vouched for the source or a new one has taken its place.
+
    Every change is one record, which is written before anybody hears of it. Only the learning task may call. */
 #ifndef GS_LEDGER_H
 #define GS_LEDGER_H
@@ -13,6 +18,8 @@
 #include "gs_log.h"
 
 #define GS_NO_SOURCE 255u
+#define GS_DRAFTS GS_SOURCES_MAX /* the slot of the drafts, behind those that are shared */
+#define GS_ASIDE 255u            /* the label of an entry that is set aside */
 
 typedef struct {
     uint32_t life;    /* random: tells a board from the one that had its number before */
@@ -25,8 +32,11 @@ typedef struct {
     uint32_t version;  /* 0: the place is free */
     uint32_t replaces; /* the version that it corrects, or 0 */
     uint32_t crc;      /* of version, label, mark and features */
-    uint32_t number;   /* of a sample that this board took since its start, or 0 */
-    uint8_t source;    /* a slot */
+    union {
+        uint32_t number; /* of a sample that this board took since its start, or 0 */
+        uint32_t name;   /* if it is set aside: the CRC of its class's name */
+    };
+    uint8_t source; /* a slot */
     uint8_t label;
     bool quiet;
 } gs_entry_t;
@@ -41,6 +51,7 @@ typedef struct {
     uint8_t label;
     bool quiet;
     const uint8_t *features;
+    uint32_t name; /* as gs_entry_t has it */
 } gs_offer_t;
 
 /* What the flash remembers of the last start; little-endian words. */
@@ -49,6 +60,12 @@ typedef struct {
     uint32_t front_crc;
     uint32_t reserved; /* no sealed message has a counter beyond it */
 } gs_ledger_stamp_t;
+
+/* Who may hold entries of this board's source; little-endian words. A set of boards has the bit gs_ledger_bit of each. */
+typedef struct {
+    uint32_t life;
+    uint32_t boards[2];
+} gs_ledger_roster_t;
 
 typedef struct {
     const gs_config_t *config;
@@ -62,20 +79,25 @@ typedef struct {
 
 typedef struct {
     gs_ledger_owner_t owner;
-    gs_source_t sources[GS_SOURCES_MAX];
+    gs_source_t sources[GS_DRAFTS + 1];
     gs_entry_t *entries; /* and the features: by place; there is one place more than `shard_max` */
     uint8_t *features;
-    uint16_t *order; /* the places in use, by label and then by features */
-    uint32_t count;
+    uint16_t *order;  /* the places in use, by label and then by features */
+    uint32_t held;    /* entries */
+    uint32_t count;   /* of those that are not set aside, which come first */
     uint32_t changes; /* counts the changes of entries and of sources */
     uint8_t own;      /* the slot of this board's source, or GS_NO_SOURCE */
     uint8_t lost;     /* GS_KEEP_...: what a new image cost */
     bool is_updated;  /* the flash was of another image */
     bool is_crowded;  /* a source found no slot */
+    bool is_vouched;  /* no other board can have versions of `own` that this one has not seen */
+    bool has_roster;
     bool is_loading;
     bool is_mounted; /* false: changes last until the power goes */
     bool is_foreign; /* another learner wrote to the flash last */
     gs_ledger_stamp_t stamp;
+    gs_ledger_roster_t roster;
+    uint64_t present; /* the boards that are there */
     uint8_t *record;
     gs_log_t log;
 } gs_ledger_t;
@@ -98,6 +120,13 @@ static inline uint8_t *gs_ledger_features(const gs_ledger_t *ledger, uint32_t pl
 static inline uint64_t gs_source_key(uint16_t board, uint32_t life)
 {
     return (uint64_t)board << 32 | life;
+}
+
+/* Compare two entries of one board. */
+static inline bool gs_entry_is_older(const gs_entry_t *entry, const gs_entry_t *other)
+{
+    const bool is_draft = entry->source == GS_DRAFTS;
+    return is_draft == (other->source == GS_DRAFTS) ? entry->version < other->version : !is_draft;
 }
 
 /* The slot of a source, or GS_NO_SOURCE. */
@@ -124,9 +153,29 @@ bool gs_ledger_restrict(gs_ledger_t *ledger, uint16_t board, uint32_t life, uint
                         const uint8_t *crcs, uint32_t count);
 
 /* Add a sample of this board's own in the place of `old`, an entry of its own or NULL. `random` must differ between starts.
-   Returns the entry, or NULL if there is no room for it. */
+   Returns the entry, which may be a draft, or NULL if there is no room for it. */
 gs_entry_t *gs_ledger_add(gs_ledger_t *ledger, uint8_t label, bool quiet, const uint8_t *features,
                           const gs_entry_t *old, uint32_t random);
+
+static inline uint64_t gs_ledger_bit(uint16_t board)
+{
+    return (uint64_t)1 << board % 64;
+}
+
+/* These boards are present, and so may get this board's entries. */
+void gs_ledger_meet(gs_ledger_t *ledger, uint64_t present);
+
+/* Whether all boards that may hold entries of this board's source are among these. */
+bool gs_ledger_knows_only(const gs_ledger_t *ledger, uint64_t boards);
+
+/* End the time of drafts. The `vouchers` have nothing that this ledger lacks. If another board might, the source ends. */
+void gs_ledger_vouch(gs_ledger_t *ledger, uint64_t vouchers);
+
+/* After that, make one draft an entry of this board's source; returns whether there was any. */
+bool gs_ledger_publish(gs_ledger_t *ledger, uint32_t random);
+
+/* Remove all entries that are set aside. */
+void gs_ledger_drop_aside(gs_ledger_t *ledger);
 
 /* Remove all entries of a board, including those that have not arrived yet. Returns how many it held. */
 uint32_t gs_ledger_forget(gs_ledger_t *ledger, uint16_t board);

@@ -121,7 +121,7 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
     fleet->image_len = image_len;
     fleet->learner = learners[fleet->learning.kind];
     fleet->port = *port;
-    fleet->id = id;
+    fleet->id = fleet->around.own = id;
     fleet->state = at[PART_LEARNER];
     fleet->room = at[PART_ROOM];
     fleet->wished = at[PART_WISHED];

@@ -1,56 +1,42 @@
 /* Tickets, and the two halves of the flash that hold releases (SPEC.md 15.20). */
+#include "gs_release_halves.h"
 #include "gs_crc.h"
 #include "gs_fleet_internal.h"
-#include "gs_release.h"
 
 #ifdef GS_PARTS /* a part of gossamer.c */
 
-#define TICKET_MAGIC 0x4C455247u         /* "GREL" */
-#define OWNER_MAGIC 0x4E574F47u          /* "GOWN" */
-#define HEAD_BYTES GS_FLASH_SECTOR_BYTES /* of a half: the ticket and the attempts, erased in one step */
-#define ATTEMPTS 3u
-#define ATTEMPTS_AT GS_FLASH_PAGE_BYTES
-#define VERDICT_BYTES 16u                      /* u32 verdict, two scores, CRC */
-#define ATTEMPT_BYTES (4u + VERDICT_BYTES)     /* a word that is cleared when it begins, then its verdict */
-#define RECEIVED_AT (2u * GS_FLASH_PAGE_BYTES) /* a word that is cleared unless the release came by cable */
-#define VOID_AT (RECEIVED_AT + 4u)             /* void_mark of a ticket whose signature is destroyed */
-
-/* Offsets in a ticket. */
-enum { AT_FORMAT = 4, AT_IS_OPEN, AT_TOLERANCE, AT_NUMBER = 8, AT_JUDGE = 12, AT_BACKBONE = 16, AT_LAYERS = 20 };
-#define LAYER_ENTRY_BYTES (4u + GS_SHA256_BYTES)
-
-static uint32_t ticket_number(const uint8_t *ticket)
+uint32_t gs_release_ticket_number(const uint8_t *ticket)
 {
     return gs_load_u32(ticket + AT_NUMBER);
 }
 
-static uint16_t ticket_judge(const uint8_t *ticket)
+uint16_t gs_release_ticket_judge(const uint8_t *ticket)
 {
     return gs_load_u16(ticket + AT_JUDGE);
 }
 
-static uint32_t layer_len(const uint8_t *ticket, uint32_t layer)
+uint32_t gs_release_layer_len(const uint8_t *ticket, uint32_t layer)
 {
     return gs_load_u32(ticket + AT_LAYERS + layer * LAYER_ENTRY_BYTES);
 }
 
-/* Where a layer begins in a half. Weights must be aligned to 16. */
-static uint32_t layer_at(const uint8_t *ticket, uint32_t layer)
+uint32_t gs_release_layer_at(const uint8_t *ticket, uint32_t layer)
 {
-    return HEAD_BYTES + (layer == GS_RELEASE_IMAGE ? 0 : (layer_len(ticket, GS_RELEASE_IMAGE) + 15) / 16 * 16);
+    return HEAD_BYTES +
+           (layer == GS_RELEASE_IMAGE ? 0 : (gs_release_layer_len(ticket, GS_RELEASE_IMAGE) + 15) / 16 * 16);
 }
 
-static uint32_t half_bytes(const gs_releases_t *releases)
+uint32_t gs_release_half_bytes(const gs_releases_t *releases)
 {
     return releases->port.flash.bytes / GS_RELEASE_HALVES / GS_FLASH_SECTOR_BYTES * GS_FLASH_SECTOR_BYTES;
 }
 
-static uint32_t half_at(const gs_releases_t *releases, const gs_release_t *half)
+uint32_t gs_release_half_at(const gs_releases_t *releases, const gs_release_t *half)
 {
-    return half == releases->halves ? 0 : half_bytes(releases);
+    return half == releases->halves ? 0 : gs_release_half_bytes(releases);
 }
 
-static bool is_signed(const gs_releases_t *releases, const uint8_t *ticket)
+bool gs_release_is_signed(const gs_releases_t *releases, const uint8_t *ticket)
 {
     uint8_t digest[GS_SHA256_BYTES];
     return gs_load_u32(ticket) == TICKET_MAGIC && ticket[AT_FORMAT] == GS_RELEASE_VERSION &&
@@ -58,29 +44,29 @@ static bool is_signed(const gs_releases_t *releases, const uint8_t *ticket)
            releases->port.verify(releases->owner, digest, ticket + GS_RELEASE_SIGNED_BYTES);
 }
 
-static bool fits_half(const gs_releases_t *releases, const uint8_t *ticket)
+bool gs_release_fits_half(const gs_releases_t *releases, const uint8_t *ticket)
 {
-    return layer_len(ticket, GS_RELEASE_IMAGE) <= half_bytes(releases) &&
-           (uint64_t)layer_at(ticket, GS_RELEASE_WEIGHTS) + layer_len(ticket, GS_RELEASE_WEIGHTS) <=
-               half_bytes(releases);
+    return gs_release_layer_len(ticket, GS_RELEASE_IMAGE) <= gs_release_half_bytes(releases) &&
+           (uint64_t)gs_release_layer_at(ticket, GS_RELEASE_WEIGHTS) +
+                   gs_release_layer_len(ticket, GS_RELEASE_WEIGHTS) <=
+               gs_release_half_bytes(releases);
 }
 
-/* Whether some bytes are the layer that a ticket names. */
-static bool is_layer(const gs_releases_t *releases, const uint8_t *ticket, uint32_t layer, gs_layer_bytes_t given)
+bool gs_release_is_layer(const gs_releases_t *releases, const uint8_t *ticket, uint32_t layer, gs_layer_bytes_t given)
 {
     uint8_t digest[GS_SHA256_BYTES];
-    return given.len == layer_len(ticket, layer) &&
+    return given.len == gs_release_layer_len(ticket, layer) &&
            (given.len == 0 || (releases->port.digest(given.bytes, given.len, digest) &&
                                memcmp(digest, ticket + AT_LAYERS + layer * LAYER_ENTRY_BYTES + 4, sizeof digest) == 0));
 }
 
-/* Set the layers of a half as a ticket describes them; returns whether the flash holds exactly those. */
-static bool find_layers(const gs_releases_t *releases, gs_release_t *half, const uint8_t *ticket)
+bool gs_release_find_layers(const gs_releases_t *releases, gs_release_t *half, const uint8_t *ticket)
 {
     for (uint32_t layer = 0; layer < GS_RELEASE_LAYERS; ++layer) {
-        const uint8_t *bytes = releases->port.mapped + half_at(releases, half) + layer_at(ticket, layer);
-        half->layers[layer] = (gs_layer_bytes_t){bytes, layer_len(ticket, layer)};
-        if (!is_layer(releases, ticket, layer, half->layers[layer])) {
+        const uint8_t *bytes =
+            releases->port.mapped + gs_release_half_at(releases, half) + gs_release_layer_at(ticket, layer);
+        half->layers[layer] = (gs_layer_bytes_t){bytes, gs_release_layer_len(ticket, layer)};
+        if (!gs_release_is_layer(releases, ticket, layer, half->layers[layer])) {
             return false;
         }
     }
@@ -89,7 +75,7 @@ static bool find_layers(const gs_releases_t *releases, gs_release_t *half, const
 
 /* --- attempts --------------------------------------------------------------------------------------------------- */
 
-static void pack_scores(const gs_release_t *half, uint8_t out[8])
+void gs_release_pack_scores(const gs_release_t *half, uint8_t out[8])
 {
     for (uint32_t i = 0; i < 2; ++i) {
         gs_store_u16(out + 4 * i, half->scores[i].right);
@@ -116,27 +102,27 @@ static void read_attempts(gs_release_t *half)
     half->verdict = half->attempts == ATTEMPTS ? GS_VERDICT_CRASHED : GS_VERDICT_ON_TRIAL;
 }
 
-/* Write into the half that is not running, and check the result. */
-static bool write_other(const gs_releases_t *releases, uint32_t offset, const uint8_t *data, size_t len)
+bool gs_release_write_other(const gs_releases_t *releases, uint32_t offset, const uint8_t *data, size_t len)
 {
-    const uint32_t at = half_at(releases, releases->other) + offset;
+    const uint32_t at = gs_release_half_at(releases, releases->other) + offset;
     return gs_flash_program(&releases->port.flash, at, data, len) == GS_OK &&
            memcmp(releases->port.mapped + at, data, len) == 0;
 }
 
-static bool begin_attempt(gs_releases_t *releases)
+bool gs_release_begin_attempt(gs_releases_t *releases)
 {
     const uint8_t cleared[4] = {0};
-    return write_other(releases, ATTEMPTS_AT + releases->other->attempts++ * ATTEMPT_BYTES, cleared, sizeof cleared);
+    return gs_release_write_other(releases, ATTEMPTS_AT + releases->other->attempts++ * ATTEMPT_BYTES, cleared,
+                                  sizeof cleared);
 }
 
-static void end_attempt(const gs_releases_t *releases, uint8_t verdict)
+void gs_release_end_attempt(const gs_releases_t *releases, uint8_t verdict)
 {
     uint8_t bytes[VERDICT_BYTES] = {verdict};
-    pack_scores(releases->other, bytes + 4);
+    gs_release_pack_scores(releases->other, bytes + 4);
     gs_store_u32(bytes + VERDICT_BYTES - 4, gs_crc32(0, bytes, VERDICT_BYTES - 4));
-    (void)write_other(releases, ATTEMPTS_AT + (releases->other->attempts - 1u) * ATTEMPT_BYTES + 4, bytes,
-                      sizeof bytes); /* after a failure the next start makes another attempt */
+    (void)gs_release_write_other(releases, ATTEMPTS_AT + (releases->other->attempts - 1u) * ATTEMPT_BYTES + 4, bytes,
+                                 sizeof bytes); /* after a failure the next start makes another attempt */
 }
 
 /* --- releases that came by cable -------------------------------------------------------------------------------- */
@@ -152,40 +138,37 @@ static bool is_void(const uint8_t *ticket)
     return gs_load_u32(ticket + VOID_AT) == void_mark(ticket);
 }
 
-/* Whether a release waits for its trial on a board that is not its judge, although no board has passed it on. */
-static bool is_misplaced(const gs_release_t *half, uint16_t id)
+bool gs_release_is_misplaced(const gs_release_t *half, uint16_t id)
 {
     return half->verdict == GS_VERDICT_ON_TRIAL && gs_load_u32(half->ticket + RECEIVED_AT) != 0 &&
-           ticket_judge(half->ticket) != GS_COORDINATOR && ticket_judge(half->ticket) != id;
+           gs_release_ticket_judge(half->ticket) != GS_COORDINATOR && gs_release_ticket_judge(half->ticket) != id;
 }
 
-/* A ticket for the cable is open before its trial, so that the judge can pass it on. If the release has failed, destroy
-   the signature: whoever reads this flash could otherwise offer it to every board. The next start repeats what fails. */
-static void void_if_failed(const gs_releases_t *releases)
+void gs_release_void_if_failed(const gs_releases_t *releases)
 {
     const gs_release_t *half = releases->other;
     const uint8_t zeros[GS_RELEASE_SIGNATURE_BYTES] = {0};
     uint8_t mark[4];
     if (!half->ticket || half->verdict == GS_VERDICT_ON_TRIAL || half->verdict == GS_VERDICT_ACCEPTED ||
-        !half->ticket[AT_IS_OPEN] || ticket_judge(half->ticket) == GS_COORDINATOR ||
+        !half->ticket[AT_IS_OPEN] || gs_release_ticket_judge(half->ticket) == GS_COORDINATOR ||
         memcmp(half->ticket + GS_RELEASE_SIGNED_BYTES, zeros, sizeof zeros) == 0) {
         return;
     }
     gs_store_u32(mark, void_mark(half->ticket));
-    (void)write_other(releases, VOID_AT, mark, sizeof mark);
-    (void)write_other(releases, GS_RELEASE_SIGNED_BYTES, zeros, sizeof zeros);
+    (void)gs_release_write_other(releases, VOID_AT, mark, sizeof mark);
+    (void)gs_release_write_other(releases, GS_RELEASE_SIGNED_BYTES, zeros, sizeof zeros);
 }
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
 
-static void read_half(const gs_releases_t *releases, gs_release_t *half)
+void gs_release_read_half(const gs_releases_t *releases, gs_release_t *half)
 {
-    const uint8_t *ticket = releases->port.mapped + half_at(releases, half);
+    const uint8_t *ticket = releases->port.mapped + gs_release_half_at(releases, half);
     *half = (gs_release_t){0};
-    if ((is_void(ticket) || is_signed(releases, ticket)) && fits_half(releases, ticket) &&
-        find_layers(releases, half, ticket)) {
+    if ((is_void(ticket) || gs_release_is_signed(releases, ticket)) && gs_release_fits_half(releases, ticket) &&
+        gs_release_find_layers(releases, half, ticket)) {
         half->ticket = ticket;
-        half->number = ticket_number(ticket);
+        half->number = gs_release_ticket_number(ticket);
         read_attempts(half);
         if (is_void(ticket) && (half->verdict == GS_VERDICT_ON_TRIAL || half->verdict == GS_VERDICT_ACCEPTED)) {
             half->verdict = GS_VERDICT_FOR_ANOTHER; /* what has no signature never runs */
@@ -198,7 +181,8 @@ static void read_cable_image(gs_releases_t *releases, uint32_t crc)
 {
     const uint8_t *image = releases->port.mapped;
     const uint32_t len = gs_load_u32(image + 8);
-    if (gs_load_u32(image) == GS_IMAGE_MAGIC && len >= GS_IMAGE_HEADER_BYTES && len <= half_bytes(releases) &&
+    if (gs_load_u32(image) == GS_IMAGE_MAGIC && len >= GS_IMAGE_HEADER_BYTES &&
+        len <= gs_release_half_bytes(releases) &&
         gs_crc32(0, image + GS_IMAGE_HEADER_BYTES, len - GS_IMAGE_HEADER_BYTES) == gs_load_u32(image + 12)) {
         releases->halves[0] = (gs_release_t){.number = gs_load_u32(image + 12) == crc ? releases->least_number : 0,
                                              .verdict = GS_VERDICT_ACCEPTED,
@@ -211,12 +195,13 @@ bool gs_releases_open(gs_releases_t *releases, const gs_release_port_t *port, co
 {
     gs_release_t *halves = releases->halves;
     *releases = (gs_releases_t){.port = *port, .least_number = gs_load_u32(owner + 4)};
-    if (gs_load_u32(owner) != OWNER_MAGIC || half_bytes(releases) <= HEAD_BYTES || image_bytes > half_bytes(releases)) {
+    if (gs_load_u32(owner) != OWNER_MAGIC || gs_release_half_bytes(releases) <= HEAD_BYTES ||
+        image_bytes > gs_release_half_bytes(releases)) {
         return false;
     }
     memcpy(releases->owner, owner + 12, sizeof releases->owner);
-    read_half(releases, &halves[0]);
-    read_half(releases, &halves[1]);
+    gs_release_read_half(releases, &halves[0]);
+    gs_release_read_half(releases, &halves[1]);
     read_cable_image(releases, gs_load_u32(owner + 8));
     const bool is_second = halves[1].verdict == GS_VERDICT_ACCEPTED &&
                            (halves[0].verdict != GS_VERDICT_ACCEPTED || halves[1].number > halves[0].number);

@@ -1,9 +1,9 @@
 /* How a release travels, from the owner or from another board (SPEC.md 15.20). The receiver requests every piece, so a sender
    keeps no state, and lost or repeated frames do no harm. */
 #include "gs_fleet_internal.h"
-#include "gs_release.h"
+#include "gs_release_halves.h"
 
-#ifdef GS_PARTS /* a part of gossamer.c, after gs_release_halves.c */
+#ifdef GS_PARTS /* a part of gossamer.c */
 
 #define REQUEST_BYTES 6u /* u8 kind, u8 layer, u32 offset; a piece begins in the same way */
 #define WINDOW_BYTES (GS_RELEASE_WINDOW * GS_RELEASE_PIECE_BYTES)
@@ -49,7 +49,7 @@ static void begin_layer(gs_releases_t *releases, uint8_t layer)
     const gs_layer_bytes_t present = releases->running->layers[layer];
     download->layer = layer;
     download->offset = download->wanted = 0;
-    download->copy = is_layer(releases, download->ticket, layer, present) ? present.bytes : NULL;
+    download->copy = gs_release_is_layer(releases, download->ticket, layer, present) ? present.bytes : NULL;
 }
 
 /* Append to the layer. The head is the first sector to be erased, so the half is empty before anything in it changes. */
@@ -57,13 +57,13 @@ static void append(gs_releases_t *releases, const gs_fleet_t *own, const uint8_t
 {
     gs_download_t *download = &releases->download;
     const gs_flash_driver_t *flash = &releases->port.flash;
-    const uint32_t at = layer_at(download->ticket, download->layer) + download->offset;
+    const uint32_t at = gs_release_layer_at(download->ticket, download->layer) + download->offset;
     gs_err_t err = GS_OK;
     for (; !err && download->erased < at + len; download->erased += GS_FLASH_SECTOR_BYTES) {
-        err = flash->erase(flash->ctx, half_at(releases, releases->other) + download->erased);
+        err = flash->erase(flash->ctx, gs_release_half_at(releases, releases->other) + download->erased);
     }
     download->offset += len;
-    if (err || !write_other(releases, at, data, len)) {
+    if (err || !gs_release_write_other(releases, at, data, len)) {
         fail_download(releases, own, GS_VERDICT_FLASH_FAILS);
     }
 }
@@ -72,14 +72,14 @@ static void finish_download(gs_releases_t *releases, const gs_fleet_t *own)
 {
     gs_download_t *download = &releases->download;
     const uint8_t cleared[4] = {0};
-    if (!find_layers(releases, releases->other, download->ticket)) {
+    if (!gs_release_find_layers(releases, releases->other, download->ticket)) {
         fail_download(releases, own, GS_VERDICT_DAMAGED);
-    } else if (!write_other(releases, RECEIVED_AT, cleared, sizeof cleared) ||
-               !write_other(releases, 0, download->ticket, sizeof download->ticket)) {
+    } else if (!gs_release_write_other(releases, RECEIVED_AT, cleared, sizeof cleared) ||
+               !gs_release_write_other(releases, 0, download->ticket, sizeof download->ticket)) {
         fail_download(releases, own, GS_VERDICT_FLASH_FAILS);
     } else {
         download->verdict = GS_VERDICT_NONE;
-        read_half(releases, releases->other);
+        gs_release_read_half(releases, releases->other);
     }
 }
 
@@ -108,7 +108,7 @@ static void request_if_due(gs_releases_t *releases, const gs_fleet_t *own)
     download->silences = (uint8_t)(download->silences + waits);
     download->wanted = download->offset + WINDOW_BYTES;
     download->ms = gs_fleet_now(own);
-    send_delivery(releases, own, download->source, ticket_number(download->ticket), request, sizeof request);
+    send_delivery(releases, own, download->source, gs_release_ticket_number(download->ticket), request, sizeof request);
 }
 
 /* Do a bounded piece of the download; returns whether there is more at once. */
@@ -118,7 +118,7 @@ static bool work_on_download(gs_releases_t *releases, const gs_fleet_t *own)
     if (download->verdict != GS_VERDICT_RECEIVING) {
         return false;
     }
-    const uint32_t len = layer_len(download->ticket, download->layer);
+    const uint32_t len = gs_release_layer_len(download->ticket, download->layer);
     if (download->offset == len && download->layer + 1 == GS_RELEASE_LAYERS) {
         finish_download(releases, own);
     } else if (download->offset == len) {
@@ -137,9 +137,9 @@ static void hear_piece(gs_releases_t *releases, const gs_fleet_t *own, const gs_
     gs_download_t *download = &releases->download;
     const uint32_t len = piece->len - REQUEST_BYTES;
     if (download->verdict == GS_VERDICT_RECEIVING && !download->copy && piece->src == download->source &&
-        piece->round == ticket_number(download->ticket) && piece->payload[1] == download->layer &&
+        piece->round == gs_release_ticket_number(download->ticket) && piece->payload[1] == download->layer &&
         gs_load_u32(piece->payload + 2) == download->offset && len > 0 &&
-        len <= layer_len(download->ticket, download->layer) - download->offset) {
+        len <= gs_release_layer_len(download->ticket, download->layer) - download->offset) {
         download->silences = 0;
         append(releases, own, piece->payload + REQUEST_BYTES, len);
     }
@@ -149,7 +149,7 @@ static void hear_piece(gs_releases_t *releases, const gs_fleet_t *own, const gs_
 static uint8_t known_verdict(const gs_releases_t *releases, const gs_fleet_t *own, uint32_t number)
 {
     const gs_download_t *download = &releases->download;
-    const uint32_t coming = download->verdict == GS_VERDICT_NONE ? 0 : ticket_number(download->ticket);
+    const uint32_t coming = download->verdict == GS_VERDICT_NONE ? 0 : gs_release_ticket_number(download->ticket);
     if (number == releases->running->number) {
         return GS_VERDICT_ACCEPTED;
     }
@@ -171,17 +171,17 @@ static uint8_t known_verdict(const gs_releases_t *releases, const gs_fleet_t *ow
 static uint8_t hear_offer(gs_releases_t *releases, const gs_fleet_t *own, const uint8_t *ticket, uint16_t from)
 {
     gs_download_t *download = &releases->download;
-    const uint8_t known = known_verdict(releases, own, ticket_number(ticket));
+    const uint8_t known = known_verdict(releases, own, gs_release_ticket_number(ticket));
     if (known != GS_VERDICT_NONE) {
         return known;
     }
-    if (!is_signed(releases, ticket)) {
+    if (!gs_release_is_signed(releases, ticket)) {
         return GS_VERDICT_NOT_SIGNED;
     }
-    if (!ticket[AT_IS_OPEN] && ticket_judge(ticket) != own->id) {
+    if (!ticket[AT_IS_OPEN] && gs_release_ticket_judge(ticket) != own->id) {
         return GS_VERDICT_FOR_ANOTHER;
     }
-    if (!fits_half(releases, ticket)) {
+    if (!gs_release_fits_half(releases, ticket)) {
         return GS_VERDICT_TOO_LARGE;
     }
     const bool resumes =
@@ -206,9 +206,9 @@ static void tell_status(const gs_releases_t *releases, const gs_fleet_t *own, ui
     uint8_t status[22] = {GS_DELIVERY_STATUS, verdict};
     gs_store_u32(status + 2, releases->running->number);
     gs_store_u32(status + 6, own->config->image_crc);
-    gs_store_u32(status + 10, half_bytes(releases) - HEAD_BYTES);
+    gs_store_u32(status + 10, gs_release_half_bytes(releases) - HEAD_BYTES);
     if (number == tried->number) {
-        pack_scores(tried, status + 14);
+        gs_release_pack_scores(tried, status + 14);
     }
     send_delivery(releases, own, GS_COORDINATOR, number, status, sizeof status);
 }
@@ -292,7 +292,7 @@ static bool hear_delivery(gs_releases_t *releases, const gs_fleet_t *own, const 
     if (kind == GS_DELIVERY_OFFER && frame.len == 1 + GS_RELEASE_TICKET_BYTES) {
         const uint8_t verdict = hear_offer(releases, own, frame.payload + 1, frame.src);
         if (frame.src == GS_COORDINATOR) {
-            tell_status(releases, own, ticket_number(frame.payload + 1), verdict);
+            tell_status(releases, own, gs_release_ticket_number(frame.payload + 1), verdict);
         }
     } else if (kind == GS_DELIVERY_QUERY) {
         tell_status(releases, own, frame.round, known_verdict(releases, own, frame.round));

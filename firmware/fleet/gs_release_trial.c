@@ -1,8 +1,9 @@
 /* The trial of a release (SPEC.md 15.20): a rehearsal on the board's own samples and weights, with the flash read-only and
    nothing sent. A release that fails has changed nothing, here or on other boards. */
 #include "gs_os.h"
+#include "gs_release_halves.h"
 
-#ifdef GS_PARTS /* a part of gossamer.c, after gs_release_halves.c */
+#ifdef GS_PARTS /* a part of gossamer.c */
 
 #define FRAME_BUFFERS 20u /* about as many buffers of link.mtu_bytes as a port allocates */
 
@@ -121,7 +122,7 @@ static size_t memory_of(uint16_t id, const gs_release_t *release, size_t *frame_
 static uint8_t judge(trial_t *trial, const gs_release_t *running, gs_release_t *candidate)
 {
     const uint8_t tolerance = candidate->ticket[AT_TOLERANCE];
-    const bool judges = ticket_judge(candidate->ticket) == trial->board->id;
+    const bool judges = gs_release_ticket_judge(candidate->ticket) == trial->board->id;
     size_t frames_now, frames_then;
     const size_t bytes_now = memory_of(trial->board->id, running, &frames_now);
     const size_t bytes_then = memory_of(trial->board->id, candidate, &frames_then);
@@ -169,10 +170,10 @@ static const char *verdict_text(uint8_t verdict)
 static void hold_trial(gs_releases_t *releases, trial_t trial)
 {
     const gs_fleet_port_t *port = &trial.board->port;
-    if (is_misplaced(releases->other, trial.board->id)) {
+    if (gs_release_is_misplaced(releases->other, trial.board->id)) {
         releases->other->verdict = GS_VERDICT_FOR_ANOTHER;
     }
-    void_if_failed(releases);
+    gs_release_void_if_failed(releases);
     if (releases->other->verdict == GS_VERDICT_FOR_ANOTHER) {
         port->log(port->ctx, "the flashed release is for another board, and is ignored; flash it onto that of --node");
         *releases->other = (gs_release_t){0}; /* so that it is received once its judge has accepted it */
@@ -180,12 +181,12 @@ static void hold_trial(gs_releases_t *releases, trial_t trial)
     if (releases->other->verdict != GS_VERDICT_ON_TRIAL) {
         return;
     }
-    if (!begin_attempt(releases)) { /* an attempt that is not counted could crash for ever */
+    if (!gs_release_begin_attempt(releases)) { /* an attempt that is not counted could crash for ever */
         releases->other->verdict = GS_VERDICT_FLASH_FAILS;
         return;
     }
     const uint8_t verdict = judge(&trial, releases->running, releases->other);
-    end_attempt(releases, verdict);
+    gs_release_end_attempt(releases, verdict);
     port->log(port->ctx, verdict_text(verdict));
     releases->port.restart();
 }

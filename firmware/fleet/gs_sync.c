@@ -9,7 +9,9 @@
 #define SETTLE_MS 100u       /* from a change to the summaries: more changes may follow */
 #define RETRY_MS 600u
 #define LOOK_MS 250u
-#define BURST 8u /* entries per answer, and their bytes: both fit a default inbox */
+#define VOUCH_MS 10000u /* from the first voucher until the others count as absent */
+#define KNOWS_ASIDE 1u  /* the round of the frames; 0 in those of firmware that cannot set entries aside */
+#define BURST 8u        /* entries per answer, and their bytes: both fit a default inbox */
 #define BURST_BYTES 3072u
 
 /* Every message begins with its kind and its flags. */
@@ -19,6 +21,7 @@ enum { QUIET = 1, UNASKED = 2 }; /* of ENTRY */
 #define SOURCE_BYTES 14u         /* in SUMMARY: u16 board, u32 life, u32 have, u32 digest */
 #define RANGE_BYTES 16u          /* ENTRY and HELD begin with kind, flags, u16 board, u32 life, u32 after, u32 upto */
 #define ENTRY_BYTES 21u          /* then u32 replaces, u8 label; the features follow. HELD goes on with u32 CRCs. */
+#define NAME_BYTES 4u            /* behind the features of an entry that is set aside */
 #define SUMMARY_BYTES (2u + SOURCE_BYTES * GS_SOURCES_MAX)
 #define HELD_MAX ((SUMMARY_BYTES - RANGE_BYTES) / 4)
 
@@ -26,7 +29,8 @@ enum { HEARD, SAID, SEALED, FRAME, PLACES, FRAGMENTS, SYNC_PARTS };
 
 static size_t message_bytes(const gs_config_t *config)
 {
-    return ENTRY_BYTES + config->row_bytes > SUMMARY_BYTES ? ENTRY_BYTES + config->row_bytes : SUMMARY_BYTES;
+    const size_t longest_entry = ENTRY_BYTES + config->row_bytes + NAME_BYTES;
+    return longest_entry > SUMMARY_BYTES ? longest_entry : SUMMARY_BYTES;
 }
 
 static uint32_t fragment_places(const gs_config_t *config)
@@ -102,7 +106,7 @@ static size_t unseal(gs_sync_t *sync, const gs_frame_t *way, const uint8_t *seal
 /* Send so many bytes of `said`. */
 static void say(gs_sync_t *sync, uint16_t to, size_t len)
 {
-    const gs_frame_t way = {.type = GS_MESSAGE_LEDGER, .src = sync->fleet->id, .dst = to};
+    const gs_frame_t way = {.type = GS_MESSAGE_LEDGER, .src = sync->fleet->id, .dst = to, .round = KNOWS_ASIDE};
     const uint32_t bytes = (uint32_t)gs_sync_seal(sync, GS_MESSAGE_LEDGER, to, sync->said, len, sync->sealed);
     gs_seal_send(sync->fleet, way, sync->sealed, bytes, sync->frame);
 }
@@ -144,7 +148,8 @@ static void say_entry(gs_sync_t *sync, uint16_t to, const gs_entry_t *entry, uin
     gs_store_u32(sync->said + RANGE_BYTES, offer.replaces);
     sync->said[RANGE_BYTES + 4] = offer.label;
     memcpy(sync->said + ENTRY_BYTES, offer.features, row_bytes);
-    say(sync, to, ENTRY_BYTES + row_bytes);
+    gs_store_u32(sync->said + ENTRY_BYTES + row_bytes, offer.name);
+    say(sync, to, ENTRY_BYTES + row_bytes + (offer.label == GS_ASIDE ? NAME_BYTES : 0));
 }
 
 /* List a source's entries above `after` and up to `upto`, in as many messages as that takes. */
@@ -270,6 +275,38 @@ static bool may_pull(const gs_sync_t *sync, uint16_t from)
            (from == sync->pulled_from && sync->ledger->changes != sync->pulled_at);
 }
 
+/* The boards that are there, except `count` of them. */
+static uint64_t present_boards(const gs_sync_t *sync, const uint16_t *except, uint32_t count)
+{
+    const gs_around_t *around = &sync->fleet->around;
+    uint64_t boards = 0;
+    for (const gs_other_t *other = around->others; other < around->others + around->count; ++other) {
+        boards |= other->is_here ? gs_ledger_bit(other->id) : 0;
+    }
+    while (count > 0) {
+        boards &= ~gs_ledger_bit(except[--count]);
+    }
+    return boards;
+}
+
+/* A neighbour also speaks for the boards farther away, whose entries come through the neighbours. */
+static void add_voucher(gs_sync_t *sync, uint16_t board)
+{
+    uint16_t ids[GS_FLEET_PEERS_MAX];
+    const uint32_t count = gs_fleet_neighbours(sync->fleet, ids);
+    sync->vouched_ms = sync->vouchers ? sync->vouched_ms : gs_fleet_now(sync->fleet);
+    sync->vouchers |= gs_ledger_bit(board) | present_boards(sync, ids, count);
+}
+
+void gs_sync_vouch(gs_sync_t *sync)
+{
+    if (!sync->ledger->is_vouched && sync->vouchers &&
+        (gs_ledger_knows_only(sync->ledger, sync->vouchers) ||
+         gs_fleet_now(sync->fleet) - sync->vouched_ms >= VOUCH_MS)) {
+        gs_ledger_vouch(sync->ledger, sync->vouchers);
+    }
+}
+
 static void hear_summary(gs_sync_t *sync, uint16_t from, uint32_t count)
 {
     const uint8_t flags = sync->heard[1];
@@ -280,6 +317,9 @@ static void hear_summary(gs_sync_t *sync, uint16_t from, uint32_t count)
     if (!help(sync, from, &theirs, flags & PULLS) && !theirs.has_more) {
         sync->unsettled &= ~bit;
         sync->due &= ~bit;
+        if (!sync->ledger->is_vouched) {
+            add_voucher(sync, from);
+        }
     } else if (bit & ~sync->unsettled) {
         unsettle(sync, bit);
     }
@@ -315,17 +355,21 @@ static bool hear_range(gs_sync_t *sync, uint16_t from, size_t len)
         }
         return true;
     }
-    if (heard[0] != ENTRY || len != ENTRY_BYTES + config->row_bytes || heard[1] > (QUIET | UNASKED)) {
+    const size_t name_at = ENTRY_BYTES + config->row_bytes;
+    const bool is_aside = len == name_at + NAME_BYTES;
+    if (heard[0] != ENTRY || (len != name_at && !is_aside) || heard[1] > (QUIET | UNASKED)) {
         return false;
     }
     offer.replaces = gs_load_u32(heard + RANGE_BYTES);
     offer.label = heard[RANGE_BYTES + 4];
     offer.quiet = heard[1] & QUIET;
     offer.features = heard + ENTRY_BYTES;
-    if (offer.label >= config->model.classes || offer.replaces >= offer.version) {
+    offer.name = is_aside ? gs_load_u32(heard + name_at) : 0;
+    if ((is_aside ? offer.label != GS_ASIDE : offer.label >= config->model.classes) ||
+        offer.replaces >= offer.version) {
         return false;
     }
-    if (!(heard[1] & UNASKED) || sync->ledger->count < config->shard_max) { /* see `help` */
+    if (!(heard[1] & UNASKED) || sync->ledger->held < config->shard_max) { /* see `help` */
         gs_ledger_take(sync->ledger, &offer);
     }
     return true;
@@ -364,6 +408,9 @@ bool gs_sync_hear(gs_sync_t *sync, const uint8_t *bytes, size_t len)
     if (taken != GS_TAKE_COMPLETE) {
         return taken == GS_TAKE_MORE;
     }
+    if (frame.type == GS_MESSAGE_LEDGER && frame.round < KNOWS_ASIDE) {
+        gs_ledger_drop_aside(sync->ledger); /* that board has dropped them, and would take them for nonsense */
+    }
     if (frame.type != GS_MESSAGE_LEDGER || !hear_message(sync, frame.src, unseal(sync, &frame, sealed, sealed_len))) {
         sync->nonsense_ms = gs_fleet_now(fleet);
         gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE, true);
@@ -380,6 +427,7 @@ static void look_around(gs_sync_t *sync, uint32_t now_ms)
     uint16_t ids[GS_FLEET_PEERS_MAX];
     const uint32_t count = gs_fleet_neighbours(sync->fleet, ids);
     sync->looked_ms = now_ms;
+    gs_ledger_meet(sync->ledger, present_boards(sync, NULL, 0));
     if (count != sync->peers_count || memcmp(ids, sync->peers, sizeof *ids * count) != 0) {
         memcpy(sync->peers, ids, sizeof *ids * count);
         sync->peers_count = count;
@@ -397,7 +445,7 @@ static void look_around(gs_sync_t *sync, uint32_t now_ms)
 
 void gs_sync_announce(gs_sync_t *sync, const gs_entry_t *entry)
 {
-    for (uint32_t i = 0; i < sync->peers_count && !is_silenced(sync); ++i) {
+    for (uint32_t i = 0; i < sync->peers_count && entry->source != GS_DRAFTS && !is_silenced(sync); ++i) {
         say_entry(sync, sync->peers[i], entry, UNASKED);
     }
 }

@@ -18,6 +18,8 @@ typedef struct {
     uint32_t peers_count;
     uint64_t unsettled;   /* a bit per neighbour: its ledger may differ */
     uint64_t due;         /* and its summary is to be sent now */
+    uint64_t vouchers;    /* the boards that had nothing more than this one, at some time since the start */
+    uint32_t vouched_ms;  /* when the first was found */
     uint32_t changes;     /* of the ledger, when the neighbours were last unsettled */
     uint32_t looked_ms;   /* for neighbours */
     uint32_t checked_ms;  /* all of them */
@@ -46,7 +48,10 @@ size_t gs_sync_seal(gs_sync_t *sync, uint8_t type, uint16_t to, const uint8_t *m
 /* Take any bytes as a frame; returns whether they are a valid one for this board. */
 bool gs_sync_hear(gs_sync_t *sync, const uint8_t *bytes, size_t len);
 
-/* Send a new entry to all neighbours without being asked. */
+/* Before a sample is added or a draft is published: end the ledger's time of drafts, if the neighbours allow it. */
+void gs_sync_vouch(gs_sync_t *sync);
+
+/* Send a new entry to all neighbours without being asked, unless it is a draft. */
 void gs_sync_announce(gs_sync_t *sync, const gs_entry_t *entry);
 
 /* Likewise say that a board was forgotten. */

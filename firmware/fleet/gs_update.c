@@ -114,6 +114,8 @@ void gs_update_tell_samples(const gs_fleet_t *fleet, uint32_t changes)
         {GS_KEEP_OTHER_LEARNER, "new image: the samples are dropped, because the learner changed"},
         {GS_KEEP_UNMATCHED, "new image: the samples are dropped, because their classes cannot be matched"},
         {GS_KEEP_CLASS_GONE, "new image: the samples of classes that it does not have are dropped"},
+        {GS_KEEP_SET_ASIDE,
+         "new image: the samples of classes that it does not have are set aside; check the names in fleet.classes"},
         {GS_KEEP_FEWER_PLACES, "new image: the samples beyond fleet.keep are dropped"},
     };
     for (size_t i = 0; i < sizeof texts / sizeof *texts; ++i) {

@@ -85,7 +85,8 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
 
 def _lost_samples(before: Fleet, fleet: Fleet) -> Iterator[str]:
     if gone := [name for name in before.own.classes if name not in fleet.own.classes]:
-        yield f"boards lose their samples of {', '.join(map(repr, gone))}"
+        names = ", ".join(map(repr, gone))
+        yield f"boards lose their samples of {names}, unless that name returns before their stores are full"
     if fleet.own.keep < before.own.keep:
         scope = "of the fleet, as soon as one is flashed" if fleet.learner.shares_samples else "each"
         yield f"boards lose up to {before.own.keep - fleet.own.keep} samples {scope}, because fleet.keep is lower"

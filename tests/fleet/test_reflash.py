@@ -127,13 +127,14 @@ def test_samples_that_come_after_a_new_class_keep_their_meaning_too(file: Path, 
     assert flashed(file, flash, named=False).said[1].endswith("their classes cannot be matched")
 
 
-def test_samples_of_a_class_that_is_gone_are_dropped_once(file: Path, flash: Path, before: Started) -> None:
+def test_samples_of_a_class_that_is_gone_return_with_it(file: Path, flash: Path, before: Started) -> None:
     renamed = 'fleet.classes=["quiet", "bell"]'
     after = flashed(file, flash, renamed)
     assert after.samples == [sample for sample in before.samples if sample[0] == "quiet"]
-    assert after.said == [ANEW, "new image: the samples of classes that it does not have are dropped", KEPT[1]]
+    assert after.said == [ANEW, after.said[1], KEPT[1]] and "set aside" in after.said[1]
     again = flashed(file, flash, renamed, "fleet.home=show")
     assert again.samples == after.samples and "dropped" not in str(again.said)
+    assert flashed(file, flash).samples == before.samples
 
 
 @pytest.mark.parametrize(

@@ -323,13 +323,10 @@ def test_samples_follow_their_classes_into_a_new_image(house: House) -> None:
     house.on(0)
     moved = [({0: 2, 1: 3, 3: 1}[label], features) for label, features in taught if label != 2]
     house.agree([0], moved)
-    assert house.logs[0][-2:] == [
-        "new image: the samples of classes that it does not have are dropped",
-        "new image: samples are kept, each with its class",
-    ]
+    assert "set aside" in house.logs[0][-2] and "kept" in house.logs[0][-1]
     house.build()
     house.on(0)
-    house.agree([0], [sample for sample in taught if sample[0] != 2])
+    house.agree([0], taught)
     house.build(gain=2)
     house.on(0)
     assert mentions(house.logs[0][-1], "samples are dropped", "front end")

@@ -1,0 +1,130 @@
+/* A board's own samples in the ledger: its source, who may know it, and its drafts (SPEC.md 15.12). */
+#include "gs_ledger_internal.h"
+
+#include <string.h>
+
+#ifdef GS_PARTS /* a part of gs_keep.c */
+
+#define PUBLISHED UINT32_MAX /* the number of a draft from before the start, once it is an entry */
+
+static uint64_t roster_boards(const gs_ledger_t *ledger)
+{
+    return (uint64_t)ledger->roster.boards[1] << 32 | ledger->roster.boards[0];
+}
+
+static void store_roster(gs_ledger_t *ledger, uint64_t boards)
+{
+    const gs_ledger_roster_t roster = {ledger->sources[ledger->own].life, {(uint32_t)boards, (uint32_t)(boards >> 32)}};
+    gs_ledger_store_record(ledger, RECORD_ROSTER, &roster, sizeof roster);
+    ledger->roster = roster; /* after the write, like the stamp */
+    ledger->has_roster = true;
+}
+
+void gs_ledger_meet(gs_ledger_t *ledger, uint64_t present)
+{
+    ledger->present = present;
+    if (ledger->own != GS_NO_SOURCE && present & ~roster_boards(ledger)) {
+        store_roster(ledger, roster_boards(ledger) | present);
+    }
+}
+
+bool gs_ledger_knows_only(const gs_ledger_t *ledger, uint64_t boards)
+{
+    return ledger->own == GS_NO_SOURCE || !(roster_boards(ledger) & ~boards);
+}
+
+/* A doubt alone may only use up half of the slots: a board that is often away would otherwise crowd out the others' samples. */
+void gs_ledger_vouch(gs_ledger_t *ledger, uint64_t vouchers)
+{
+    uint32_t used = 0;
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+        used += gs_ledger_next(ledger, slot, 0) != NULL;
+    }
+    if (!gs_ledger_knows_only(ledger, vouchers) && used < GS_SOURCES_MAX / 2) {
+        ledger->own = GS_NO_SOURCE;
+    }
+    ledger->is_vouched = true;
+}
+
+/* Make sure that this board has a source with versions left; returns whether there is room for one. */
+static bool has_own_source(gs_ledger_t *ledger, uint32_t life)
+{
+    while (ledger->own == GS_NO_SOURCE || ledger->sources[ledger->own].have >= VERSION_END) {
+        while (gs_ledger_find(ledger, ledger->owner.board, life) != GS_NO_SOURCE) {
+            ++life;
+        }
+        ledger->own = GS_NO_SOURCE;
+        ledger->own = gs_ledger_admit(ledger, ledger->owner.board, life, true);
+        if (ledger->own == GS_NO_SOURCE) {
+            return false;
+        }
+        ledger->is_vouched = true;
+        store_roster(ledger, ledger->present);
+    }
+    return true;
+}
+
+/* Store and insert the next version of the drafts, or else of this board's source, without making room. */
+static gs_entry_t *append(gs_ledger_t *ledger, gs_offer_t offer, bool is_draft, const gs_entry_t *old, uint32_t random)
+{
+    uint8_t slot;
+    do { /* a second time only if the flash fails, which is then left alone */
+        slot = is_draft ? GS_DRAFTS : ledger->own;
+        if (old && (old->source != slot || ledger->sources[slot].have >= VERSION_END)) {
+            gs_ledger_remove_entry(ledger, old); /* an entry can only replace one of its own source */
+            old = NULL;
+        }
+        if (!is_draft && !has_own_source(ledger, random)) {
+            return NULL;
+        }
+        slot = is_draft ? GS_DRAFTS : ledger->own;
+        offer.after = ledger->sources[slot].have;
+        offer.version = offer.after + 1;
+        offer.replaces = old && old->source == slot ? old->version : 0;
+        gs_ledger_store_entry(ledger, slot, &offer);
+    } while (!is_draft && ledger->own == GS_NO_SOURCE);
+    return gs_ledger_insert(ledger, slot, &offer);
+}
+
+gs_entry_t *gs_ledger_add(gs_ledger_t *ledger, uint8_t label, bool quiet, const uint8_t *features,
+                          const gs_entry_t *old, uint32_t random)
+{
+    const gs_offer_t offer = {.label = label, .quiet = quiet, .features = features};
+    const bool is_draft = !ledger->is_vouched && (ledger->own != GS_NO_SOURCE || gs_ledger_next(ledger, GS_DRAFTS, 0));
+    gs_entry_t *entry = append(ledger, offer, is_draft, old, random);
+    gs_ledger_make_room(ledger);
+    return entry && entry->version ? entry : NULL;
+}
+
+/* Whether a draft from before this start has become an entry already: the power went between the two records of that, or the
+   flash is an old copy. */
+static bool was_published(const gs_ledger_t *ledger, const gs_entry_t *draft, const uint8_t *features)
+{
+    for (uint32_t rank = 0; rank < ledger->held && (draft->label == GS_ASIDE || !draft->number); ++rank) {
+        const gs_entry_t *entry = gs_ledger_entry_at(ledger, rank);
+        if (entry->source != GS_DRAFTS && ledger->sources[entry->source].board == ledger->owner.board &&
+            entry->label == draft->label && entry->number == draft->number &&
+            memcmp(gs_ledger_features(ledger, ledger->order[rank]), features, ledger->owner.config->row_bytes) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool gs_ledger_publish(gs_ledger_t *ledger, uint32_t random)
+{
+    const gs_entry_t *draft = ledger->is_vouched ? gs_ledger_next(ledger, GS_DRAFTS, 0) : NULL;
+    if (!draft) {
+        return false;
+    }
+    const gs_offer_t offer = gs_ledger_offer(ledger, draft);
+    gs_entry_t *entry =
+        was_published(ledger, draft, offer.features) ? NULL : append(ledger, offer, false, NULL, random);
+    if (entry && entry->label != GS_ASIDE) {
+        entry->number = draft->number ? draft->number : PUBLISHED;
+    }
+    gs_ledger_remove_entry(ledger, draft);
+    return true;
+}
+
+#endif
