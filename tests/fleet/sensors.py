@@ -36,7 +36,7 @@ peers = 4
 """
 
 
-def write_fleet(folder: Path, seconds: int, labelled: tuple[int, ...], boards: int = 2) -> Path:
+def write_fleet(folder: Path, seconds: int, labelled: tuple[int, ...], boards: int = 2, lessons: int = 12) -> Path:
     """Write the file of a fleet, its application and a trace a board; the boards in `labelled` are told what shook."""
     (folder / "traces").mkdir(parents=True)
     (folder / "main.c").write_text(APP.read_text())
@@ -50,7 +50,7 @@ def write_fleet(folder: Path, seconds: int, labelled: tuple[int, ...], boards: i
             shake = slice(at, at + RATE_HZ)
             truth[shake] = 1
             values[shake] += 3000 * np.sin(np.arange(RATE_HZ) * draw.uniform(0.8, 1.2))
-            if board in labelled and number < 12:
+            if board in labelled and number < lessons:
                 label[at + int(1.7 * RATE_HZ)] = "shaken"
         lines = [f"{1000 * i // RATE_HZ},{round(values[i])},{label[i]},{truth[i]}" for i in range(rows)]
         (folder / "traces" / f"{board}.csv").write_text("ms,z,label,truth\n" + "\n".join(lines) + "\n")

@@ -8,18 +8,20 @@
 #include "gs_bytes.h"
 #include "gs_crc.h"
 #include "gs_fleet.h"
+#include "gs_ledger.h"
 
-#define BOARDS 70u
-#define FLASH_BYTES (64u * GS_FLASH_SECTOR_BYTES)
+#define BOARDS 200u
+#define SAMPLES_BYTES (64u * GS_FLASH_SECTOR_BYTES)
+#define FLASH_BYTES (SAMPLES_BYTES + 8u * GS_FLASH_SECTOR_BYTES) /* checkpoints follow */
 #define FRAME_BYTES 2200u
-#define FLYING 4096u
+#define FLYING 200000u
 #define CAUGHT 64u
-#define TICK_MS 10u
 #define ENVELOPE_BYTES (GS_SEAL_BYTES - GS_AEAD_TAG_BYTES)
 
 typedef struct {
     gs_fleet_t fleet;
     uint8_t *flash;
+    uint8_t *backup;
     uint8_t *image;
     void *memory;
     bool is_on;
@@ -28,21 +30,24 @@ typedef struct {
     uint32_t wipes;   /* its start's nonce only changes when the flash cannot keep nonces apart */
     uint32_t counter; /* of its last nonce */
     uint32_t group;   /* frames stay within one */
+    bool was_full; /* its store, since that was last asked */
+    bool has_heard[BOARDS]; /* a data frame of each, likewise */
 } board_t;
 
 typedef struct {
-    uint8_t bytes[FRAME_BYTES];
     size_t len;
     uint32_t to;
     uint32_t due_ms;
+    uint8_t bytes[];
 } frame_t;
 
 static board_t boards[BOARDS];
 static frame_t *flying[FLYING];
 static uint32_t flying_count;
-static frame_t caught[CAUGHT];
+static frame_t *caught[CAUGHT];
 static uint32_t caught_count;
-static uint32_t now_ms, loss, duplication, delay_ms, data_frames, state = 1;
+static uint32_t now_ms, loss, duplication, delay_ms, data_frames, heres, state = 1;
+static uint32_t tick_ms = 10, samples_bytes = SAMPLES_BYTES, boards_count;
 static jmp_buf power_cut;
 
 static uint32_t draw(uint32_t n)
@@ -89,6 +94,21 @@ static gs_err_t on_erase(void *ctx, uint32_t offset)
     return on_program(ctx, offset, NULL, GS_FLASH_SECTOR_BYTES);
 }
 
+static gs_err_t on_read_checkpoint(void *ctx, uint32_t offset, uint8_t *data, size_t len)
+{
+    return on_read(ctx, SAMPLES_BYTES + offset, data, len);
+}
+
+static gs_err_t on_program_checkpoint(void *ctx, uint32_t offset, const uint8_t *data, size_t len)
+{
+    return on_program(ctx, SAMPLES_BYTES + offset, data, len);
+}
+
+static gs_err_t on_erase_checkpoint(void *ctx, uint32_t offset)
+{
+    return on_erase(ctx, SAMPLES_BYTES + offset);
+}
+
 static bool on_aead(void *ctx, const gs_aead_t *job)
 {
     board_t *board = ctx;
@@ -102,26 +122,33 @@ static bool on_aead(void *ctx, const gs_aead_t *job)
     return true;
 }
 
+static frame_t *copy_frame(frame_t *old, const uint8_t *bytes, size_t len)
+{
+    frame_t *frame = realloc(old, sizeof *frame + len);
+    memcpy(frame->bytes, bytes, frame->len = len);
+    return frame;
+}
+
 static void on_send(void *ctx, const uint8_t *bytes, size_t len)
 {
     const board_t *from = ctx;
     const bool is_data = bytes[1] >= GS_DATA_TYPE_MIN;
     CHECK(len <= FRAME_BYTES && (!is_data || len <= from->fleet.config->mtu));
     if (is_data) {
-        frame_t *copy = &caught[caught_count < CAUGHT ? caught_count++ : draw(CAUGHT)];
-        memcpy(copy->bytes, bytes, copy->len = len);
+        frame_t **copy = &caught[caught_count < CAUGHT ? caught_count++ : draw(CAUGHT)];
+        *copy = copy_frame(*copy, bytes, len);
         ++data_frames;
     }
-    for (uint32_t to = 0; to < BOARDS; ++to) {
+    heres += bytes[1] == GS_MESSAGE_HELLO;
+    for (uint32_t to = 0; to < boards_count; ++to) {
         const bool is_meant = bytes[1] == GS_MESSAGE_HELLO ? &boards[to] != from : gs_load_u16(bytes + 6) == to;
         if (!is_meant || !boards[to].is_on || boards[to].group != from->group || draw(100) < loss) {
             continue;
         }
         for (uint32_t copies = 1 + (draw(100) < duplication); copies > 0 && flying_count < FLYING; --copies) {
-            frame_t *frame = flying[flying_count++] = malloc(sizeof *frame);
-            memcpy(frame->bytes, bytes, frame->len = len);
+            frame_t *frame = flying[flying_count++] = copy_frame(NULL, bytes, len);
             frame->to = to;
-            frame->due_ms = now_ms + TICK_MS + draw(delay_ms + 1);
+            frame->due_ms = now_ms + tick_ms + draw(delay_ms + 1);
         }
     }
 }
@@ -146,13 +173,36 @@ static void start(board_t *board, const char *path)
                             .send = on_send,
                             .log = on_log,
                             .aead = on_aead,
-                            .samples = {board, on_read, on_erase, on_program, FLASH_BYTES}};
+                            .samples = {board, on_read, on_erase, on_program, samples_bytes},
+                            .checkpoints = {board, on_read_checkpoint, on_erase_checkpoint, on_program_checkpoint, FLASH_BYTES - SAMPLES_BYTES}};
     gs_store_u32(port.nonce, board->wipes);
     board->is_on = true;
+    boards_count = board - boards < boards_count ? boards_count : (uint32_t)(board - boards) + 1;
     if (!setjmp(power_cut)) {
         CHECK(!gs_fleet_init(&board->fleet, (uint16_t)(board - boards), key, &port, board->image, len, board->memory,
                              bytes));
     }
+}
+
+/* NULL unless the learner is `examples`, whose state begins with it. */
+static const gs_ledger_t *ledger_of(const board_t *board)
+{
+    return board->fleet.learning.kind == GS_LEARNER_EXAMPLES ? board->fleet.state : NULL;
+}
+
+static bool keeps_at(const gs_keep_t *keep, uint32_t place)
+{
+    return place < keep->count || keep->quiet[place] >= 128;
+}
+
+static void note_fullness(board_t *board)
+{
+    const uint32_t places = board->fleet.config->shard_max;
+    uint32_t held = ledger_of(board) ? ledger_of(board)->held : 0;
+    for (uint32_t place = 0; !ledger_of(board) && place < places; ++place) {
+        held += keeps_at(&board->fleet.keep, place);
+    }
+    board->was_full |= held >= places;
 }
 
 /* The bytes get a block of their own size, so that the sanitizer sees any read beyond them. */
@@ -161,32 +211,37 @@ static void deliver(board_t *board, const uint8_t *bytes, size_t len)
     static uint8_t *exact;
     exact = memcpy(realloc(exact, len + !len), bytes, len);
     if (board->is_on && !setjmp(power_cut)) {
-        (void)gs_fleet_on_frame(&board->fleet, exact, len);
+        if (gs_fleet_on_frame(&board->fleet, exact, len) && exact[1] >= GS_DATA_TYPE_MIN) {
+            board->has_heard[gs_load_u16(exact + 4) % BOARDS] = true;
+        }
+        note_fullness(board);
     }
 }
 
 static void work(board_t *board)
 {
     if (board->is_on && !setjmp(power_cut)) {
-        for (uint32_t piece = 0; piece < TICK_MS / 2 && gs_fleet_work(&board->fleet); ++piece) {
+        for (uint32_t piece = 0; piece < tick_ms / 2 && gs_fleet_work(&board->fleet); ++piece) {
+            note_fullness(board);
         }
     }
 }
 
 static void run(uint32_t for_ms)
 {
-    for (const uint32_t end_ms = now_ms + for_ms; now_ms < end_ms; now_ms += TICK_MS) {
-        for (uint32_t i = 0; i < flying_count;) {
+    for (uint32_t done_ms = 0; done_ms < for_ms; done_ms += tick_ms, now_ms += tick_ms) {
+        uint32_t waiting = 0;
+        for (uint32_t i = 0; i < flying_count; ++i) {
             frame_t *frame = flying[i];
-            if (frame->due_ms > now_ms) {
-                ++i;
+            if ((int32_t)(frame->due_ms - now_ms) > 0) {
+                flying[waiting++] = frame;
                 continue;
             }
-            memmove(flying + i, flying + i + 1, (--flying_count - i) * sizeof *flying);
             deliver(&boards[frame->to], frame->bytes, frame->len);
             free(frame);
         }
-        for (uint32_t id = 0; id < BOARDS; ++id) {
+        flying_count = waiting;
+        for (uint32_t id = 0; id < boards_count; ++id) {
             work(&boards[id]);
         }
     }
@@ -199,7 +254,7 @@ static void attack(board_t *board)
     uint8_t payload[FRAME_BYTES];
     uint8_t bytes[GS_HEADER_BYTES + FRAME_BYTES + GS_TAG_BYTES];
     gs_frame_t frame;
-    const frame_t *model = &caught[draw(caught_count)];
+    const frame_t *model = caught[draw(caught_count)];
     CHECK(!gs_wire_parse(&frame, model->bytes, model->len, &board->fleet.key));
     memcpy(memset(payload, 0, sizeof payload), frame.payload, frame.len);
     frame.payload = payload;
@@ -232,6 +287,53 @@ static void print_hex(const void *data, size_t len)
     }
 }
 
+/* Print whether the store was full, and then label:features of each sample; the label of one that is set aside is 255. */
+static void list_samples(board_t *board)
+{
+    const gs_ledger_t *ledger = ledger_of(board);
+    const gs_keep_t *keep = &board->fleet.keep;
+    const gs_config_t *config = board->fleet.config;
+    printf("%d", board->was_full);
+    board->was_full = false;
+    for (uint32_t at = 0; at < (ledger ? ledger->held : config->shard_max); ++at) {
+        if (ledger) {
+            printf(" %u:", ledger->entries[ledger->order[at]].label);
+            print_hex(gs_ledger_features(ledger, ledger->order[at]), config->row_bytes);
+        } else if (keeps_at(keep, at)) {
+            printf(" %u:", at < keep->count ? keep->labels[at] : 255);
+            print_hex(keep->features + at * config->row_bytes, config->row_bytes);
+        }
+    }
+}
+
+static void list_heard(board_t *board)
+{
+    for (uint32_t id = 0; id < boards_count; ++id) {
+        if (board->has_heard[id]) {
+            printf("%u ", id);
+        }
+        board->has_heard[id] = false;
+    }
+}
+
+static void list_present(const gs_around_t *around)
+{
+    for (uint32_t i = 0; i < around->count; ++i) {
+        if (around->others[i].is_here) {
+            printf("%u ", around->others[i].id);
+        }
+    }
+}
+
+static int add(board_t *board, uint8_t label, const char *hex)
+{
+    uint8_t features[512];
+    for (uint32_t i = 0; i < board->fleet.config->row_bytes; ++i) {
+        features[i] = (uint8_t)strtol((const char[]){hex[2 * i], hex[2 * i + 1], 0}, NULL, 16);
+    }
+    return gs_fleet_add(&board->fleet, features, label);
+}
+
 /* Let the sensor give a window whose features are these bytes. */
 static void show(board_t *board, const char *hex)
 {
@@ -262,6 +364,28 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         memset(board->flash, 0xFF, FLASH_BYTES);
         ++board->wipes;
         board->counter = 0;
+    } else if (!strcmp(verb, "backup")) {
+        board->backup = memcpy(realloc(board->backup, FLASH_BYTES), board->flash, FLASH_BYTES);
+    } else if (!strcmp(verb, "restore")) {
+        memcpy(board->flash, board->backup, FLASH_BYTES);
+        ++board->wipes;
+        board->counter = 0;
+    } else if (!strcmp(verb, "nonce")) {
+        ++board->wipes;
+    } else if (!strcmp(verb, "clock")) {
+        now_ms = a;
+    } else if (!strcmp(verb, "tick")) {
+        tick_ms = a;
+    } else if (!strcmp(verb, "sectors")) {
+        samples_bytes = a * GS_FLASH_SECTOR_BYTES;
+    } else if (!strcmp(verb, "samples")) {
+        list_samples(board);
+    } else if (!strcmp(verb, "heard")) {
+        list_heard(board);
+    } else if (!strcmp(verb, "present")) {
+        list_present(&fleet->around);
+    } else if (!strcmp(verb, "add")) {
+        printf("%d", add(board, (uint8_t)b, strchr(rest, ' ') + 1));
     } else if (!strcmp(verb, "break")) {
         board->is_broken = b;
         board->wipes += !b;
@@ -275,7 +399,7 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         CHECK(sscanf(rest, "%u %u %u", &duplication, &delay_ms, &state) == 3);
     } else if (!strcmp(verb, "run")) {
         run(a);
-        printf("%u", data_frames);
+        printf("%u %u %u", data_frames, heres, now_ms);
     } else if (!strcmp(verb, "show")) {
         show(board, rest);
     } else if (!strcmp(verb, "label")) {
@@ -289,7 +413,8 @@ static void obey(const char *verb, uint32_t a, const char *rest)
     } else {
         CHECK(!strcmp(verb, "ask"));
         printf("%d %u %u ", board->is_on, fleet->samples, fleet->shown.trouble);
-        print_hex(fleet->learned.weights, board->is_on ? sizeof(float) * fleet->config->model.parameters : 1);
+        print_hex(board->is_on ? (const void *)fleet->learned.weights : "",
+                  board->is_on ? sizeof(float) * fleet->config->model.parameters : 1);
     }
 }
 

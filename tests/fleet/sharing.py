@@ -1,4 +1,4 @@
-"""Drive sharing.c: boards with the learner `examples`, under sanitizers, whose sensor shows any features at will."""
+"""Drive sharing.c: boards of any learner, under sanitizers, whose sensor shows any features at will."""
 
 from __future__ import annotations
 
@@ -22,12 +22,19 @@ Sample = tuple[int, bytes]  # label and features
 FLEET = """
 name = "sharing"
 [model]
-kind = "examples"
+{model}
 [fleet]
-classes = ["a", "b", "c", "d"]
-front = { kind = "raw", channels = 12, rate_hz = 100, window = 1, step = 1 }
+{classes}
+front = {{ kind = "raw", channels = 12, rate_hz = 100, window = 1, step = 1 }}
 scaling = "traces"
 """
+CLASSES = 'classes = ["a", "b", "c", "d"]'
+LEARNERS = {
+    "examples": FLEET.format(model='kind = "examples"', classes=CLASSES),
+    "network": FLEET.format(model="layers = [12, 4]", classes=CLASSES + "\nround_every_s = 10"),
+    "anomaly": FLEET.format(model='kind = "anomaly"', classes='classes = ["normal", "anomaly"]'),
+}
+ASIDE = 255  # the label of a sample whose class the image lacks
 
 
 @cache
@@ -56,8 +63,8 @@ class Guess(NamedTuple):
 class House:
     """Hold the running program; `logs` has what each board said."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder, self._image = folder, folder / "image"
+    def __init__(self, folder: Path, learner: str = "examples") -> None:
+        self._folder, self._image, self.learner = folder, folder / "image", learner
         self._process = subprocess.Popen([_program()], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.logs: dict[int, list[str]] = defaultdict(list)
         self.draw = np.random.default_rng(5)
@@ -69,7 +76,7 @@ class House:
 
     def build(self, *overrides: str, gain: float = 1) -> Fleet:
         """Make the image with which boards start from now on; readings become features unchanged."""
-        (self._folder / "fleet.toml").write_text(FLEET)
+        (self._folder / "fleet.toml").write_text(LEARNERS[self.learner])
         self.fleet = load_fleet(self._folder / "fleet.toml", overrides)
         scaling = np.repeat(np.array([[128], [gain]], np.float32), self.fleet.own.front.features, axis=1)
         self._image.write_bytes(build_fleet_image(self.fleet, scaling=scaling))
@@ -95,6 +102,24 @@ class House:
     def state(self, board: int) -> State:
         is_on, samples, trouble, weights = self.say("ask", board)
         return State(is_on == "1", int(samples), Trouble(int(trouble)), bytes.fromhex(weights))
+
+    def samples(self, board: int) -> tuple[list[Sample], bool]:
+        """Return what a board stores, and whether its store has been full since the last call."""
+        was_full, *samples = self.say("samples", board)
+        pairs = (sample.split(":") for sample in samples)
+        return sorted((int(label), bytes.fromhex(features)) for label, features in pairs), was_full == "1"
+
+    def heard(self, board: int) -> set[int]:
+        """Return the boards whose data frames a board has accepted since the last call."""
+        return set(map(int, self.say("heard", board)))
+
+    def present(self, board: int) -> set[int]:
+        return set(map(int, self.say("present", board)))
+
+    def traffic(self, ms: int) -> tuple[int, int]:
+        """Let time pass; return how many data frames and HEREs were sent in it."""
+        before, after = self.say("run", 0), self.say("run", ms)
+        return int(after[0]) - int(before[0]), int(after[1]) - int(before[1])
 
     def show(self, board: int, features: bytes) -> Guess:
         label, likeliest, probability, distance, round_ = self.say("show", board, features.hex())

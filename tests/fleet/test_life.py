@@ -1,0 +1,25 @@
+"""Whatever happens in a fleet's life, no sample is lost, every board is heard again, and the fleet comes to rest."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.fleet.life import Life
+from tests.fleet.sharing import LEARNERS
+
+pytestmark = pytest.mark.long
+
+
+@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("learner", LEARNERS)
+def test_a_whole_life(learner: str, seed: int, tmp_path: Path) -> None:
+    life = Life(tmp_path, learner, seed)
+    try:
+        life.live(200)
+    except AssertionError as error:
+        error.add_note(f"{len(life.boards)} boards, keep {life.keep}: {', '.join(life.story)}")
+        raise
+    finally:
+        life.house.close()

@@ -1,0 +1,120 @@
+"""Boards with the firmware of release 0.2.0 work beside boards with this one, and this one takes over their flash."""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from gossamer.experiment import load_fleet
+from gossamer.fleet.boards import Air
+from gossamer.fleet.image import build_fleet_image, scaling_of
+from gossamer.fleet.owner import Here
+from gossamer.native import executable
+from gossamer.spec.constants import HEADER_BYTES, MessageType, Note, Trouble
+from gossamer.spec.messages import Metrics
+from tests.fleet.sensors import APP, notes_of, parts_of, write_fleet
+from tests.test_released import archive_of
+
+pytestmark = pytest.mark.long
+
+EXAMPLES = """
+name = "shaker"
+[model]
+kind = "examples"
+[fleet]
+classes = ["quiet", "shaken", "spare"]
+front = { kind = "motion", channels = 1, rate_hz = 50, window = 32, step = 16 }
+scaling = "traces"
+"""
+
+
+@pytest.fixture(scope="module")
+def released(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("released")
+    with archive_of("13c47dc", "firmware") as archive:
+        archive.extractall(folder, filter="data")
+    firmware = folder / "firmware"
+    portable = firmware / "port/esp_idf/components/gossamer_node/portable"
+    sources = [path for room in ("core", "fleet", "port/pc") for path in sorted((firmware / room).glob("*.c"))]
+    rooms = ("core", "fleet", "fleet/include", "port/bare", "port/pc", "port/pc/include")
+    flags = ["-O0", "-D_DEFAULT_SOURCE", "-pthread", f"-I{portable}", *(f"-I{firmware / room}" for room in rooms)]
+    sources = [path for path in sources if not path.name.startswith("gs_q8")]
+    return executable("released", [*sources, firmware / "port/bare/gs_flash.c", portable / "gs_identity.c", APP], flags)
+
+
+class Mixed(Air):
+    """Start the boards in `old` with the released program, and keep each board's last HERE."""
+
+    def __init__(self, released: Path, old: set[int], file: Path, folder: Path) -> None:
+        program, self.image, *others = parts_of(file, folder)
+        super().__init__(program, self.image, *others)
+        self.programs, self.old, self.step_ms = (program, released), old, 500
+        self.heres: dict[int, Here] = {}
+        self.owner = self._note
+
+    def _note(self, ms: int, frame: bytes) -> None:
+        if frame[1] == MessageType.HELLO:
+            self.heres[frame[4]] = Here(*struct.unpack_from("<6I6s", frame, HEADER_BYTES))
+
+    def start(self, board) -> None:
+        self._program = self.programs[board.number in self.old]
+        super().start(board)
+
+    def wait(self, seconds: int) -> None:
+        list(self.run(self.ms + 1000 * seconds))
+
+    def restart(self, number: int, erased: bool = False, image: bytes | None = None) -> None:
+        board = self.boards[number]
+        self.stop(board)
+        if erased:
+            (board.folder / "flash.bin").unlink()
+        if image:
+            (board.folder / "experiment.bin").write_bytes(image)
+        self.start(board)
+
+    def reports(self, number: int) -> Iterator[Metrics]:
+        return map(Metrics.parse, notes_of(self.boards[number].folder, Note.REPORT))
+
+    def merged(self, number: int) -> int:
+        return sum(int(report.words["messages_merged"]) for report in self.reports(number))
+
+    def solutions(self) -> set[int]:
+        return {list(self.reports(board.number))[-1].words["weights_crc"] for board in self.boards}
+
+
+def test_networks_hear_each_other_across_restarts_a_replacement_and_an_upgrade(released: Path, tmp_path: Path) -> None:
+    with Mixed(released, {1}, write_fleet(tmp_path / "fleet", 470, (0, 1), lessons=80), tmp_path / "run") as air:
+        for change in (
+            lambda: None,
+            lambda: air.restart(1),  # it gets a RESUME that it does not know
+            lambda: air.restart(0, erased=True),
+            lambda: (air.old.clear(), air.restart(1)),
+        ):
+            change()
+            air.wait(70)
+            before = [air.merged(0), air.merged(1)]
+            air.wait(45)
+            assert air.merged(0) > before[0] and air.merged(1) > before[1]
+            assert [here.trouble for here in air.heres.values()] == [0, 0]
+
+
+def test_examples_agree_across_restarts_a_renamed_class_and_an_upgrade(released: Path, tmp_path: Path) -> None:
+    file = write_fleet(tmp_path / "fleet", 80, labelled=(0, 1), boards=3)
+    file.write_text(EXAMPLES)
+    with Mixed(released, {1, 2}, file, tmp_path / "run") as air:
+        air.wait(30)
+        air.old.remove(1)
+        for number in range(3):
+            air.restart(number)
+        air.wait(65)
+        counts = {here.samples for here in air.heres.values()}
+        assert counts == {24} and len(air.solutions()) == 1
+        renamed = load_fleet(file, ['fleet.classes=["quiet", "bell", "spare"]'])
+        for number in range(3):
+            air.restart(number, erased=number == 2, image=build_fleet_image(renamed, scaling=scaling_of(air.image)))
+        air.wait(65)
+        assert len({here.samples for here in air.heres.values()}) == 1
+        assert not any(here.trouble & Trouble.NONSENSE for here in air.heres.values())
