@@ -84,6 +84,7 @@ def bits(of: Sequence[Row]) -> list[tuple[Any, ...]]:
     return [tuple(row[name] for name in names) for row in of]  # type: ignore[literal-required]
 
 
+@pytest.mark.slow(after=5)
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("at", [1, 2, 9, 16, 23])
 def test_a_node_killed_anywhere_in_a_round_changes_no_bit(tmp_path: Path, policy: str, at: int) -> None:

@@ -118,6 +118,7 @@ def test_every_combination(policy: str, bits: int, schedule: str, tmp_path: Path
 
 
 @pytest.mark.long
+@pytest.mark.slow(after=4)
 @pytest.mark.parametrize("seed", SMALL_SEEDS)
 def test_random_experiments_small(seed: int, tmp_path: Path) -> None:
     assert_equal_everywhere(random_experiment(seed), tmp_path, ("numpy", "native"))

@@ -59,6 +59,7 @@ CASES = {
 
 
 @pytest.mark.long
+@pytest.mark.slow(after=3)
 @pytest.mark.parametrize("case", CASES)
 def test_numpy_native_and_host_agree(case: str, tmp_path: Path) -> None:
     assert_equal_everywhere(CASES[case], tmp_path)

@@ -84,6 +84,7 @@ def test_a_run_that_was_cut_goes_on(name: str, tmp_path: Path) -> None:
     assert first_difference(whole, rows) is None
 
 
+@pytest.mark.slow(after=2)
 @pytest.mark.parametrize(("file", "name"), [(file, name) for file, names in WANTED.items() for name in names])
 def test_published_methods_run_as_a_researcher_wrote_them(file: str, name: str, tmp_path: Path) -> None:
     options = tables(f"{outside('research/wanted') / file}.py:{name}")

@@ -83,6 +83,7 @@ def test_numpy_native_and_host_agree(name: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.slow(after=3)
 @pytest.mark.parametrize("wide_loads", [False, True])  # with them, the training code that is tuned for the chip
 @pytest.mark.parametrize("name", CASES)
 def test_emulated_nodes_agree(name: str, wide_loads: bool, tmp_path: Path) -> None:

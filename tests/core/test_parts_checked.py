@@ -43,6 +43,7 @@ def run_checked(compiler: str, *arguments: str, build: str = "checked") -> subpr
     return subprocess.run(command, capture_output=True, text=True, env=environment, cwd=HERE.parents[1], timeout=600)
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize("compiler", RUN_TIMES)
 def test_no_sanitizer_objects(compiler: str) -> None:
     files = [str(HERE / f"test_{name}.py") for name in AGAIN]

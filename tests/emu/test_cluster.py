@@ -389,10 +389,9 @@ def test_names_with_spaces_are_quoted_in_the_commands(tmp_path: Path, capsys: py
     assert str(folder / "compose.yaml") in shlex.split(next(line for line in said if line.startswith("run:")))
 
 
+@pytest.mark.parametrize("written", sorted(set(KINDS) - {"kubernetes"}), indirect=True)
 def test_docker_accepts_it(written: tuple[str, Path]) -> None:
     kind, folder = written
-    if kind == "kubernetes":
-        pytest.skip("Docker has nothing to say about Kubernetes")
     compose = shutil.which("docker-compose")
     if compose is None:
         pytest.skip("no docker-compose: apt-get install docker-compose")

@@ -26,6 +26,7 @@ def program() -> Path:
         return boards.build_board(APP)
 
 
+@pytest.mark.slow(after=2)
 @pytest.mark.parametrize(
     "sets",
     [

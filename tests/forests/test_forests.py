@@ -77,6 +77,7 @@ ESTIMATORS = {
 
 
 @pytest.mark.long(after=1)
+@pytest.mark.slow(after=6)
 @pytest.mark.parametrize("name", ESTIMATORS)
 def test_scikit_learn(name: str) -> None:
     model, (x, y) = ESTIMATORS[name]

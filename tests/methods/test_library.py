@@ -146,6 +146,7 @@ _SPECIAL: dict[str, dict[str, Any]] = {
 
 
 @pytest.mark.long
+@pytest.mark.slow(after=3)
 @pytest.mark.parametrize("name", [name for name in METHODS if name not in ("dfa", "alie", "ipm")])  # as their relatives
 def test_python_and_c_give_the_same_bits_under_loss_and_churn(name: str, tmp_path: Path) -> None:
     sections: dict[str, Any] = {

@@ -87,6 +87,7 @@ def table_of(graph: Graph) -> NDArray[Any]:
     return table.values
 
 
+@pytest.mark.slow(after=5)
 @pytest.mark.parametrize("kinds", CHAINS, ids=lambda kinds: "-".join(kinds) or "none")
 def test_islands_are_what_tflite_micro_computes(kinds: tuple[str, ...], compared: Compared) -> None:
     graphs = [drawn(kinds, seed) for seed in range(COUNT)]

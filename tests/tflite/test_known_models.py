@@ -17,6 +17,7 @@ INT8 = ["keyword_int16_ends", "knock_uint8_ends", "lstm_uint8_ends", LONG, "voic
 NAMES = [*INT8, "audio_features_int8", "magic_wand_float32", "mnist_cnn_float32", "sine_float32"]
 
 
+@pytest.mark.slow(after=3)
 @pytest.mark.parametrize("name", NAMES)
 def test_equal_to_tflite_micro(name: str) -> None:
     path = outside(f"models/{name}.tflite")
@@ -24,6 +25,7 @@ def test_equal_to_tflite_micro(name: str) -> None:
     assert outcome.equal, outcome.lines
 
 
+@pytest.mark.slow(after=3)
 @pytest.mark.parametrize("name", [*NAMES, "kws", "vww96"])
 def test_never_more_memory_than_tflite_micro(name: str) -> None:
     """Input and output are counted on both sides."""
