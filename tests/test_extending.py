@@ -1,6 +1,7 @@
 """Add the loss and the front end of docs/contributing/extending.md to a copy of the tree, and use them in numpy and C.
 
-Each takes one Python file, one C file and a line or two. The second half of this file runs inside the copy.
+Each takes one Python file, one C file and a line or two. So does the learner below.
+The second half of this file runs inside the copy.
 """
 
 from __future__ import annotations
@@ -17,13 +18,72 @@ import pytest
 
 import gossamer as gs
 from gossamer import native
+from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
+from gossamer.runs.trying import TryRequest, try_boards
 from tests.fleet.fronts import assert_forms_agree
 from tests.fleet.sensors import write_fleet
 
 ROOT = Path(__file__).parents[1]
 FOLDERS = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil", "firmware", "examples")
+
+# A learner that learns nothing: it answers the second class if any feature reaches its option `level`.
+LEARNER = """
+`gossamer/spec/_learners/loud.py`:
+
+```python
+from dataclasses import dataclass
+from gossamer.spec._learners import FleetLearner
+
+@dataclass(frozen=True)
+class Loud(FleetLearner):
+    level: int = 255
+
+    def options(self) -> bytes:
+        return self.level.to_bytes(4, "little")
+```
+
+`firmware/fleet/gs_learner_loud.c`:
+
+```c
+#include "gs_fleet_internal.h"
+
+#ifdef GS_PARTS
+static size_t loud_bytes(const gs_config_t *config, const gs_learning_t *learning)
+{
+    return config && learning->options_bytes == 4 ? 16 : 0;
+}
+static gs_err_t loud_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
+{
+    fleet->round = key != NULL;
+    return GS_OK;
+}
+static bool loud_work(gs_fleet_t *fleet)
+{
+    return fleet == NULL;
+}
+static float loud_guess(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess)
+{
+    guess->label = 0;
+    for (size_t i = 0; i < fleet->config->row_bytes; ++i) {
+        guess->label = features[i] >= gs_load_u32(fleet->learning.options) ? 1 : guess->label;
+    }
+    guess->round = 1;
+    return guess->probability = 1.0f;
+}
+static const gs_learner_t learner_loud = {
+    .bytes = loud_bytes, .open = loud_open, .work = loud_work, .guess = loud_guess};
+#endif
+```
+
+--- gossamer/spec/constants.py
+     ANOMALY = 2
++    LOUD = 3
+--- firmware/fleet/gs_pilot.c
+ #include "gs_learner_examples.c"
++#include "gs_learner_loud.c"
+"""
 
 
 def apply_page(page: str, copy: Path) -> list[str]:
@@ -46,6 +106,7 @@ def test_the_examples_of_the_page_work(tmp_path: Path) -> None:
     for folder in FOLDERS:
         shutil.copytree(ROOT / folder, tmp_path / folder, symlinks=True)
     assert len(apply_page((ROOT / "docs" / "contributing" / "extending.md").read_text("utf-8"), tmp_path)) == 3 + 4
+    assert len(apply_page(LEARNER, tmp_path)) == 2 + 2
     compiler = tmp_path / "quick-cc"  # the whole core is compiled again, and optimization changes no result
     compiler.write_text(f'#!/bin/sh\nexec {native.find_compiler()} "$@" -O0\n')
     compiler.chmod(0o755)
@@ -91,6 +152,17 @@ def use_the_front_end() -> None:
         load_fleet(file, ["fleet.front.limit=9"])
 
 
+def use_the_learner() -> None:
+    file = write_fleet(Path("loud").absolute(), 40, (), boards=1)
+    text = file.read_text().replace("layers = [17, 8, 2]", 'kind = "loud"')
+    file.write_text(text.replace("round_new = 3", "level = 160"))
+    request = TryRequest(file, (), file.with_name("main.c"), None, None, None, Path("loud/run"), sure=0.0)
+    [score] = try_boards(request, print, lambda event, fleet: None).scores
+    assert (score.found, score.events, score.alarms) == (5, 5, 0)  # it shakes every 6 s from 3 s on, scored from 5 s
+    assert main(["fleet", "build", str(file), "-o", "loud/out"]) == main(["report", "loud/run"]) == 0
+
+
 if __name__ == "__main__":
     use_the_loss()
     use_the_front_end()
+    use_the_learner()
