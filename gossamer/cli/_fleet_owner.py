@@ -37,6 +37,7 @@ from gossamer.fleet.image import FEATURE_SCALE
 from gossamer.fleet.partitions import build_folder, places_of, planned_release, restore_release
 from gossamer.fleet.recall import recall
 from gossamer.fleet.watch import watching
+from gossamer.keys import keep_out_of_git
 from gossamer.record import check_free, is_run
 from gossamer.spec._learners.anomaly import NEAREST
 from gossamer.words import counted
@@ -213,6 +214,7 @@ def _write_for_cable(built: FleetFolder, plan: Plan, rollout: Rollout, restore: 
     offset, size = places_of(built.path / "partitions.csv")["experiment"]
     half_partition = rollout.for_cable(size // 2 - HEAD_BYTES)
     restore()
+    keep_out_of_git(built.path, [_FOR_CABLE])  # its ticket lets any holder of the fleet's key skip the trial
     write_together(built.path, {_FOR_CABLE: half_partition})
     for line in rollout.cable_warnings():
         print(line)

@@ -140,6 +140,11 @@ def test_the_cable_warns_of_a_loss_in_a_release_that_was_never_sent(
     assert mentions(update(out, capfd, "--cable", "--node", "0"), "release 1 or 2 lose")
 
 
+def test_git_ignores_a_release_for_the_cable(out: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    update(out, capfd, "--cable", "--node", "0")
+    assert "/release.bin" in (out / ".gitignore").read_text().splitlines()
+
+
 def test_a_review_names_what_is_kept_in_part(out: Path) -> None:
     rebuild(out, "fleet.keep=20", "fleet.ask.below=0.6")
     store = Store(out)
