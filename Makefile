@@ -9,7 +9,7 @@ unexport PYTHONDONTWRITEBYTECODE
 FIRMWARE_C = $(shell find firmware -name '*.[ch]' -o -name '*.cpp')
 # Files go to the workers in their own order: by the number of tests, those with a few heavy ones would come last.
 WORKERS ?= auto
-PYTEST_OPTIONS ?= -q -n $(WORKERS) --dist loadfile --no-loadscope-reorder
+PYTEST_OPTIONS ?= -q -rfEs -n $(WORKERS) --dist loadfile --no-loadscope-reorder
 TF_SEED ?= $(shell date +%Y%m%d)
 TF_MODELS ?= 30
 TF_TESTS = tests/models/test_keras_files.py tests/models/test_taken_keras.py tests/models/test_zoo.py::test_train_quantize_export
