@@ -391,7 +391,10 @@ class MethodReader:
     def _binary(self, at: ast.AST, op: ast.operator, left: Expr, right: Expr) -> Expr:
         sign = _OPERATORS.get(type(op))
         if sign is None:
-            return self.wrong(at, "is not an operator that rules support", "they have + - * / // % & | ^ << >>")
+            mend = (
+                "write x * x, or exp(y * log(x))" if isinstance(op, ast.Pow) else "they have + - * / // % & | ^ << >>"
+            )
+            return self.wrong(at, "has an operator that rules do not support", mend)
         if "?" in (left.type, right.type):
             return left if left.type == "?" else right
         kinds = {left.type, right.type}
@@ -443,6 +446,8 @@ class MethodReader:
         arguments = [self._expr(argument) for argument in n.args]
         if called is NOTHING and text in VERBS:
             return self.wrong(n.func, f"`{text}` is a method of the node", f"write {self._self}.{text}(...)")
+        if called is NOTHING and text in (*FUNCTIONS, "u32", "f32") and text not in (*self._types, *self._assigned):
+            return self.wrong(n.func, f"`{text}` is not imported", f"add: from gossamer.rules import {text}")
         if as_statement:
             self.wrong(n, "changes nothing", "assign its result to a name")
         if called in (u32, f32) and len(arguments) == 1:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
@@ -11,6 +12,11 @@ from gossamer.errors import GossamerError
 from gossamer.spec.constants import RULES_FAULTS
 
 _SHOWN: Final = 160  # characters of a line
+_SUBJECT: Final = 40  # characters of source that are quoted as the subject of a message
+# A message that begins with one of these verbs is about the source that it points at.
+_PREDICATE: Final = re.compile(
+    r"(is|has|does|cannot|needs|gives|takes|mixes|names|changes|assigns|returns|divides|converts|calculates) "
+)
 
 
 @dataclass(frozen=True, order=True)
@@ -82,7 +88,7 @@ class Source:
         """Report what is wrong with a piece of the tree, or with a whole line; 0 is the file."""
         if isinstance(at, int):
             text = self.lines[at - 1].strip() if 0 < at <= len(self.lines) else ""
-            return RulesProblem(self.file, at, 0, len(text), text, what, mend)
+            return RulesProblem(self.file, at, 0, len(text), text, _with_subject(what, text), mend)
         line: int = getattr(at, "lineno", 0)
         full = self.lines[line - 1] if 0 < line <= len(self.lines) else ""
         text = full.strip()
@@ -91,7 +97,14 @@ class Source:
         start = _characters(full, getattr(at, "col_offset", 0))
         same_line = getattr(at, "end_lineno", line) == line
         end = _characters(full, getattr(at, "end_col_offset", 0)) if same_line else indent + len(text)
+        what = _with_subject(what, full[start:end])
         return RulesProblem(self.file, line, start - indent, max(1, end - start), text, what, mend)
+
+
+def _with_subject(what: str, source: str) -> str:
+    if not source or not _PREDICATE.match(what):
+        return what
+    return f"`{source}` {what}" if len(source) <= _SUBJECT else f"the marked code {what}"
 
 
 def _characters(line: str, offset: int) -> int:

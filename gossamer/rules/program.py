@@ -178,7 +178,7 @@ class Program:
         if max(sizes) > (most := memory_bytes_max(parameters)):
             home = HOMES[sizes.index(max(sizes))]
             largest_array = max(arrays(self.read, home), key=lambda name: count(self.read.sizes[name], known))
-            what = f"needs {max(sizes):,} bytes of a node's memory, and the limit for this model is {most:,}"
+            what = f"the class needs {max(sizes):,} bytes of a node's memory, and the limit for this model is {most:,}"
             raise RulesError([problem_at(self.read.texts, largest_array, what, "make its arrays smaller")])
         named: Any = self.read.cls.parts
         parts = values.get(named) if isinstance(named, str) else named

@@ -68,14 +68,14 @@ def test_large_rules_within_the_limits_run(text: str, result: float, tmp_path: P
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        (elifs(450), r"mine.py:40\d: is nested more than 400 levels"),
-        (elifs(9000), "mine.py:4: is nested more than 400 levels"),
-        (terms(1000), "mine.py:4: is nested more than 400 levels"),
-        (terms(100_000), "mine.py:4: is nested more than 400 levels"),
+        (elifs(450), r"mine.py:40\d: .*is nested more than 400 levels"),
+        (elifs(9000), "mine.py:4: .*is nested more than 400 levels"),
+        (terms(1000), "mine.py:4: .*is nested more than 400 levels"),
+        (terms(100_000), "mine.py:4: .*is nested more than 400 levels"),
         (loops(25, "pass"), r"mine.py:2\d: Python cannot read this: too many statically nested blocks"),
         (helpers(40, TWICE), "mine.py:26: `h21` can make 1,048,574 calls of helpers, and the limit is 1,000,000"),
         (helpers(13, TWICE, IN_A_LOOP), "mine.py:4: each pass through this loop can make 16,383 calls"),
-        (helpers(1100, "self.h{}(x)"), "mine.py:1003: is more than 1,000 calls deep"),
+        (helpers(1100, "self.h{}(x)"), "mine.py:1003: .*is more than 1,000 calls deep"),
         (chained(60), "mine.py:3: the class has more than 200,000 names"),
         (terms(1) + "#" * 2**20, "is larger than 1,048,576 bytes"),
         (terms(1) + "\0", "Python cannot read this"),
@@ -98,7 +98,7 @@ def test_deep_loops_are_checked_without_doubling(tmp_path: Path) -> None:
 def test_memory_is_limited_by_the_model(tmp_path: Path) -> None:
     fields = "    few = kept(f32, 0.0, 10)\n    many = kept(f32, 0.0, 100_000_000)\n"
     program = loaded(tmp_path, terms(1).replace(HEAD, HEAD + fields))
-    with pytest.raises(RulesError, match=r"mine\.py:4: needs 400,000,040 bytes .* is 67,211,264"):
+    with pytest.raises(RulesError, match=r"mine\.py:4: .*needs 400,000,040 bytes .* is 67,211,264"):
         program.plan({}, **FACTS)
     assert program.plan({}, **FACTS | {"parameters": 1_000_000}).kept == 400_000_040
 

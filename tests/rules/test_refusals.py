@@ -30,3 +30,9 @@ def refused(text: str, folder: Path, role: str = "policy") -> str:
     with pytest.raises(RulesError) as error:
         load("bad.py:Bad", folder, role)
     return str(error.value)
+
+
+@pytest.mark.parametrize("name", ["u32", "f32", "sqrt"])
+def test_a_forgotten_import_is_named(name: str, tmp_path: Path) -> None:
+    text = f"from gossamer.rules import Rules\nclass Bad(Rules):\n    def share(self):\n        x = {name}(self.rate)\n"
+    assert f"from gossamer.rules import {name}" in refused(text, tmp_path)
