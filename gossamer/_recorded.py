@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import shlex
 import zlib
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -17,9 +17,10 @@ import orjson
 from numpy.typing import NDArray
 
 from gossamer import __version__
-from gossamer._traffic import COUNTED, divergence_warnings, traffic_warnings
+from gossamer._traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import Experiment, load_experiment, told_apart
+from gossamer.experiment import FREE_CORRECTED, Experiment, load_experiment, told_apart
+from gossamer.experiment._own_rules import as_recorded
 from gossamer.formats import check_format
 from gossamer.outcome import TESTED, last_tested, scores_of
 from gossamer.spec._metric import ACCURACY, Metric
@@ -174,10 +175,21 @@ class Recorded:
         found = [str(text) for text in noted] if isinstance(noted, list) else []
         if self.rounds and (lost := int(np.isinf(self.score_at(-1)).sum())):
             found.append(f"the {self.metric.label} of {lost} of {self.nodes} nodes has overflowed; lower train.lr")
-        if "diverged" in sums and not self.of_fleet:
-            found += divergence_warnings(sums["diverged"], sums["present"])
+        if not self.of_fleet:
+            found += divergence_warnings(sums["diverged"], sums["present"]) if "diverged" in sums else ()
+            found += [*self._record_warnings(), *experiment_warnings(self.experiment, sums, self.rounds)]
         settled = self.rounds >= _EARLY_ROUNDS or (self.info.get("finished") and not self.of_fleet)
-        return found + (traffic_warnings(self.experiment, sums) if settled else [])
+        return found + (traffic_warnings(self.experiment, sums, self.of_fleet) if settled else [])
+
+    def _record_warnings(self) -> Iterator[str]:
+        if lost := self.info.get("facts", {}).get("lost"):
+            yield f"the run lost node{'s' * (len(lost) > 1)} {', '.join(map(str, lost))}; events.jsonl says why"
+        if self.experiment.experiment.pace == "free" and self.info.get("reading", 1) < FREE_CORRECTED:
+            faults = [] if self.experiment.radio.on else ["senders did not wait for their links"]
+            if self.experiment.policy.name == "dpsgd":
+                faults.append("a merge could give a node's own model a negative weight")
+            if faults:
+                yield f"in the version that began this run, {' and '.join(faults)}; start a new run for correct results"
 
     @overload
     def weights(self) -> NDArray[np.float32] | None: ...
@@ -256,6 +268,17 @@ def read_events(folder: Path) -> list[dict[str, Any]]:
 def recorded_reading(folder: Path) -> int:
     """Return how a run reads its data (`gossamer.experiment.READING`): it goes on as it began. Raises: RunError."""
     return int(read_info(folder).get("reading", 1))
+
+
+def as_begun(experiment: Experiment, folder: Path) -> Experiment:
+    """Return an experiment with the defaults and the shipped method that the run in a folder began with.
+
+    Both may have been corrected since. Raises: RunError.
+    """
+    recorded = read_recorded_experiment(folder, read_info(folder))
+    if experiment.experiment.pace == "free":
+        experiment = experiment.with_buffers(recorded.policy.fifo, recorded.link.reassembly)
+    return experiment.model_copy(update={"policy": as_recorded(experiment.policy, recorded.policy, folder)})
 
 
 def different_keys(a: Experiment, b: Experiment) -> dict[str, tuple[Any, Any]]:

@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from numpy.typing import NDArray
 
 from gossamer.experiment import Experiment, ranges
+from gossamer.experiment._assumptions import broken_assumptions
 from gossamer.spec.constants import PolicyKind
 
-# The columns of the metrics that tell, each summed over the rounds.
-COUNTED: Final = ("present", "frames_sent", "frames_lost", "messages_merged", "messages_evicted", "messages_rejected")
+# The columns of the metrics that tell, each summed over the rounds. Trials store them in this order, so only append.
+COUNTED: Final = (
+    *("present", "frames_sent", "frames_lost", "messages_merged", "messages_evicted", "messages_rejected"),
+    *("dropped_reassembly", "frames_received"),
+)
 _DIVERGED: Final = 0.1  # of all nodes' rounds
-_UNPLANNED: Final = 0.05  # of messages evicted in lockstep, where a class's plan should leave room for all
+_UNPLANNED: Final = 0.05  # of messages evicted, where the queue should have room for all
+_TOO_LATE: Final = 0.5  # of frames, which reached no node before its last round ended
 
 
-def traffic_warnings(experiment: Experiment, sums: Mapping[str, NDArray[Any]]) -> list[str]:
+def traffic_warnings(experiment: Experiment, sums: Mapping[str, NDArray[Any]], of_fleet: bool = False) -> list[str]:
     """Say what went wrong with a run's messages; `sums` holds each of `COUNTED` by node, [N]."""
     policy, present = experiment.policy, sums["present"] > 0
     if policy.kind is PolicyKind.LOCAL or present.sum() < 2:
@@ -31,7 +36,41 @@ def traffic_warnings(experiment: Experiment, sums: Mapping[str, NDArray[Any]]) -
     found = []
     if 2 * len(silent) > present.sum():
         found.append(f"{len(silent)} of {present.sum()} nodes never sent a message ({ranges(silent)}); {fix}")
-    return found + _of_receivers(experiment, {name: int(sums[name].sum()) for name in COUNTED}, own)
+    return found + _of_receivers(experiment, {name: int(column.sum()) for name, column in sums.items()}, own, of_fleet)
+
+
+def experiment_warnings(experiment: Experiment, sums: Mapping[str, NDArray[Any]], rounds: int) -> list[str]:
+    """Say how the rounds so far departed from what an experiment's options promise. `sums` may lack later columns."""
+    totals = {name: int(column.sum()) for name, column in sums.items()}
+    totals["absent"] = rounds * experiment.experiment.nodes - totals["present"]
+    found = list(broken_assumptions(experiment, totals))
+    if experiment.experiment.pace == "free" and "frames_received" in totals:
+        found += _dropped(experiment, totals["dropped_reassembly"])
+        found += _too_late(totals) if rounds == experiment.experiment.rounds else ()
+    return found
+
+
+def _dropped(experiment: Experiment, dropped: int) -> Iterator[str]:
+    """Name what breaks up the messages of free-running nodes, other than the losses that the experiment asks for."""
+    if not dropped:
+        return
+    link, what = experiment.link, f"{dropped:,} frames or incomplete messages were dropped in reassembly"
+    unset = experiment.model_copy(update={"link": link.model_copy(update={"reassembly": None})})
+    needed = unset.resolved().link.reassembly or 0
+    if (link.reassembly or needed) < needed:
+        yield f"{what}, which has room for {link.reassembly} of {needed} senders; raise link.reassembly to {needed}"
+    elif link.jitter_ms or link.overtaking:
+        yield f"{what}, because link.jitter_ms or link.overtaking reorders a message's frames; raise link.mtu_bytes"
+
+
+def _too_late(totals: Mapping[str, int]) -> Iterator[str]:
+    sent = totals["frames_sent"]
+    late = sent - totals["frames_lost"] - totals["frames_received"] - totals["dropped_reassembly"]
+    if late > sent * _TOO_LATE:
+        yield (
+            f"{late:,} of {sent:,} frames arrived only after their receivers' last round; "
+            "lower link.delay_ms, or make the nodes' speeds more alike"
+        )
 
 
 def divergence_warnings(diverged: NDArray[Any], present: NDArray[Any]) -> list[str]:
@@ -42,7 +81,7 @@ def divergence_warnings(diverged: NDArray[Any], present: NDArray[Any]) -> list[s
     return [f"training diverged and was undone in {lost:,} of the nodes' {total:,} rounds; lower train.lr"]
 
 
-def _of_receivers(experiment: Experiment, total: Mapping[str, int], own: bool) -> list[str]:
+def _of_receivers(experiment: Experiment, total: Mapping[str, int], own: bool, of_fleet: bool) -> list[str]:
     merged, evicted, rejected = (total[f"messages_{fate}"] for fate in ("merged", "evicted", "rejected"))
     arrived, policy = merged + evicted + rejected, experiment.policy
     if 2 * rejected > arrived:
@@ -52,7 +91,7 @@ def _of_receivers(experiment: Experiment, total: Mapping[str, int], own: bool) -
             f"policy.max_norm ({policy.max_norm:g}){weight}; lower train.lr, or raise policy.max_norm"
             + (", and pack weights of 0 or more" if own else "")
         ]
-    planned = own and experiment.experiment.pace == "lockstep"
+    planned = not of_fleet and (own or experiment.experiment.pace == "free")
     if evicted > arrived * (_UNPLANNED if planned else 0.5):
         return [
             f"{evicted:,} of {arrived:,} messages were evicted from a full queue before they could be merged; "

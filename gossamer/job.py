@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import Experiment
+from gossamer.experiment import READING, Experiment
 from gossamer.experiment._placement import Placement
 from gossamer.spec._roles import Roles
 from gossamer.spec._tasks import TaskDefinition
@@ -40,7 +40,8 @@ class Job:
     starts: NDArray[np.float32] | None = None  # each node's first weights [P, N], if they differ
     roles: Roles = field(default_factory=Roles)  # how each node saves memory, as the image says
     placements: Mapping[int, Placement] = field(default_factory=dict)  # for each group of [[boards]] that has nodes
-    recorded_warnings: tuple[str, ...] = ()  # those of `warnings` that the run's record and report repeat
+    recorded_warnings: tuple[str, ...] = ()  # the same as `warnings`, which a run's record keeps
+    reading: int = READING  # an older one computes as the version did that recorded a run
 
     @property
     def task(self) -> TaskDefinition:

@@ -230,7 +230,7 @@ class Recorder:
     def note_warnings(self, warnings: Sequence[str]) -> None:
         """Keep the warnings about the experiment, for `Run.warnings` and the report."""
         if warnings:
-            self._info["warnings"] = list(warnings)
+            self._info["warnings"] = list(dict.fromkeys(warnings))
             self._save_info()
 
     def keep(self, weights: NDArray[np.float32]) -> None:

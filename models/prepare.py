@@ -12,7 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import ExperimentError, Problem
-from gossamer.experiment import READING, DataSection, Experiment, ranges
+from gossamer.experiment import FREE_CORRECTED, READING, DataSection, Experiment, ranges
 from gossamer.experiment._annotations import BOX_FORMATS
 from gossamer.experiment._boards import Profile
 from gossamer.experiment._learning import choose_roles, describe_choices, describe_untrained
@@ -43,7 +43,7 @@ class Dealt:
     """Hold who has what: a data set and the samples of its that are held back, and of each node, in id order.
 
     `filled` are the nodes that were given samples of others, since they had too few; `untested` counts the samples that
-    are held back and not tested with.
+    are held back and not tested with, unless `data.test_max` asks for that.
     """
 
     dataset: Dataset
@@ -87,14 +87,18 @@ def prepare(experiment: Experiment, dataset: Dataset | None = None, reading: int
 
     Raises: ExperimentError, which names everything in which data and experiment do not fit.
     """
-    return job_of(experiment, deal(experiment, dataset, reading))
+    dealt = deal(experiment, dataset, reading)
+    job = job_of(experiment, dealt, reading)
+    if experiment.experiment.pace == "free" and not all(placement.fits for placement in job.placements.values()):
+        return job_of(experiment.with_lockstep_buffers(), dealt, reading)  # the run warns if messages are dropped
+    return job
 
 
-def job_of(experiment: Experiment, dealt: Dealt) -> Job:
+def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
     """Build the job of data that is dealt already. Raises: ExperimentError."""
     dataset, test = dealt.dataset, dealt.test
     plan = experiment.plan()
-    config = experiment.config_words(
+    config = experiment.resolved().config_words(
         test_count=len(test),
         shard_max=max(map(len, dealt.shards)),
         peers_max=plan.peers_max,
@@ -103,6 +107,8 @@ def job_of(experiment: Experiment, dealt: Dealt) -> Job:
         feature_offset=dataset.feature_offset,
     )
     config |= fitted_words(experiment, dataset, dealt.shards)
+    if (experiment.experiment.pace, experiment.policy.name) == ("free", "dpsgd") and reading >= FREE_CORRECTED:
+        config["convex"] = 1
     test_x, test_y = dataset.samples(test)
     given, starts = _given(experiment), node_weights(experiment)
 
@@ -121,6 +127,7 @@ def job_of(experiment: Experiment, dealt: Dealt) -> Job:
         for at, node in boards.first_nodes(experiment.experiment.nodes).items()
     }
     doubts = (*_axes_warnings(experiment, dataset), *_board_warnings(experiment, image, roles, placements))
+    warnings = (*dealt.warnings(), *doubts)
     return Job(
         experiment=experiment,
         config=config,
@@ -130,12 +137,13 @@ def job_of(experiment: Experiment, dealt: Dealt) -> Job:
         test_x=test_x,
         test_y=test_y,
         given=given,
-        warnings=(*dealt.warnings(), *doubts),
+        warnings=warnings,
         local_tests=partial(_local_tests, experiment, dealt),
         starts=starts,
         roles=roles,
         placements=placements,
-        recorded_warnings=doubts if dataset.objects is None else (*dealt.warnings(), *doubts),
+        recorded_warnings=warnings,
+        reading=reading,
     )
 
 
@@ -196,7 +204,7 @@ def deal(experiment: Experiment, dataset: Dataset | None = None, reading: int = 
         what = f"the largest shard has {largest} samples, but a node holds at most {_SHARD_MAX}"
         raise ExperimentError([Problem("", "data.partition", what, "raise experiment.nodes or data.alpha")])
     most = len(test) if reading == 1 else data.test_max or max(1, _TESTS_MAX // experiment.experiment.nodes)
-    return Dealt(dataset, test[:most], shards, tuple(short), max(0, len(test) - most))
+    return Dealt(dataset, test[:most], shards, tuple(short), 0 if data.test_max else max(0, len(test) - most))
 
 
 def _noting_own_split(data: DataSection, dataset: Dataset) -> Dataset:

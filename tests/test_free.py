@@ -26,6 +26,7 @@ from tests.link_fakes import KEY, FakeNode, small_job
 from tests.messages import mentions
 
 EXAMPLE = Path(__file__).parents[1] / "examples" / "digits_free.toml"
+INSTANT = {"bandwidth_kbps": [10**9, 10**9]}  # links, so that only computing takes time
 
 
 def free_job(folder: Path, rounds: int = 5, **sections: dict[str, Any]) -> Job:
@@ -53,7 +54,7 @@ def test_virtual_time_gives_the_same_rows_again(tmp_path: Path) -> None:
 
 
 def test_slow_nodes_are_later_in_proportion(tmp_path: Path) -> None:
-    rows = rows_of(open_place(free_job(tmp_path, time={"slowest": 4.0}), "sim", "native", tmp_path), 5)
+    rows = rows_of(open_place(free_job(tmp_path, time={"slowest": 4.0}, link=INSTANT), "sim", "native", tmp_path), 5)
     at_s = column(rows, "at_s")
     assert (np.diff(at_s, axis=0) > 0).all()
     assert at_s[-1] / at_s[-1, 0] == pytest.approx([1.0, 2.0, 3.0, 4.0], rel=0.05)  # shards differ by a sample
@@ -68,7 +69,7 @@ def test_slowed_nodes_rest_after_their_rounds_until_they_are_healed(tmp_path: Pa
     events = [*slow(1, 1, 3), *slow(2, 0, 1, factor=2.5)]
     plain, slowed = (
         np.diff(column(rows_of(open_place(job, "sim", "native", tmp_path), 5), "at_s"), axis=0, prepend=0)
-        for job in (free_job(tmp_path), free_job(tmp_path, faults={"event": events}))
+        for job in (free_job(tmp_path, link=INSTANT), free_job(tmp_path, faults={"event": events}, link=INSTANT))
     )
     longer = [[1, 1, 1, 1, 1], [1, 1, 4, 4, 1], [1, 2.5, 1, 1, 1], [1, 1, 1, 1, 1]]
     assert (slowed / plain).T == pytest.approx(np.array(longer), rel=0.02)
@@ -76,7 +77,12 @@ def test_slowed_nodes_rest_after_their_rounds_until_they_are_healed(tmp_path: Pa
 
 def test_time_is_that_of_the_clock(tmp_path: Path) -> None:
     slow, fast = (
-        column(rows_of(open_place(free_job(tmp_path, time={"clock_mhz": mhz}), "sim", "native", tmp_path), 3), "at_s")
+        column(
+            rows_of(
+                open_place(free_job(tmp_path, time={"clock_mhz": mhz}, link=INSTANT), "sim", "native", tmp_path), 3
+            ),
+            "at_s",
+        )
         for mhz in (24.0, 240.0)
     )
     assert slow == pytest.approx(10 * fast, rel=1e-3)

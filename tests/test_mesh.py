@@ -212,7 +212,7 @@ def test_a_node_that_fails_ends_the_run(tmp_path: Path) -> None:
 @pytest.mark.long
 def test_speeds_are_spread(tmp_path: Path) -> None:
     jobs = [
-        small_job(tmp_path, 40, experiment={"pace": "free"}, topology={"kind": "ring"}, time={"spread": spread})
+        small_job(tmp_path, 40, experiment={"pace": "free"}, policy={"name": "local"}, time={"spread": spread})
         for spread in (1.0, 3.0)
     ]
     plain, spread = (np.array([row["at_s"] for row in rows_of(job, tmp_path)[0][0]]) for job in jobs)

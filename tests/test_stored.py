@@ -18,6 +18,7 @@ from gossamer.experiment import Experiment, load_experiment
 from gossamer.experiment._sections import LinkBetween, LinkSection
 from gossamer.hil import usb
 from gossamer.keys import kept_key
+from gossamer.record import read_run
 from tests.messages import mentions
 
 STORED = Path(__file__).parent / "stored"
@@ -77,6 +78,36 @@ def test_an_interrupted_run_goes_on_to_the_same_bits(place: str, capsys: pytest.
     events = [json.loads(line) for line in Path(f"cut-{place}/events.jsonl").read_text().splitlines()]
     assert {"event": "resumed", "round": 3}.items() <= events[-2].items(), "it goes on from its checkpoint"
     assert main(["compare", "run", f"cut-{place}"]) == 0
+
+
+@pytest.mark.parametrize(
+    ("run", "options"),
+    [
+        ("sim", []),
+        pytest.param(
+            "method", ["experiment.pace=lockstep", "faults.event=[]", "policy.name=push_sum"], marks=pytest.mark.long
+        ),
+    ],
+)
+def test_a_run_with_faults_that_were_corrected_since_goes_on_to_its_own_bits(run: str, options: list[str]) -> None:
+    needs("native")
+    unpack("uncorrected")
+    shutil.copytree(f"uncorrected/{run}", "cut")
+    rows = Path("cut/metrics.jsonl").read_text().splitlines(keepends=True)
+    Path("cut/metrics.jsonl").write_text("".join(rows[:18]))
+    command = ["run", "uncorrected/slow.toml", *(word for option in options for word in ("--set", option))]
+    assert main([*command, "--out", "cut", "--resume"]) == main([*command, "--out", "new"]) == 0
+    then, resumed, new = (read_run(Path(folder)) for folder in (f"uncorrected/{run}", "cut", "new"))
+    assert np.array_equal(resumed.tensor_crcs, then.tensor_crcs) and np.array_equal(resumed.at_s, then.at_s)
+    assert not np.array_equal(new.tensor_crcs, then.tensor_crcs)
+    assert run == "method" or "negative weight" in "".join(resumed.warnings)
+
+
+def test_a_journal_with_merges_that_were_no_means_is_replayed() -> None:
+    needs("native")
+    unpack("uncorrected")
+    assert read_run(Path("uncorrected/host")).columns["messages_merged"][:, 5].max() == 4  # each of weight 1/3
+    assert main(["replay", "uncorrected/host"]) == 0
 
 
 def test_a_finished_study_is_found_finished(capfd: pytest.CaptureFixture[str]) -> None:

@@ -81,6 +81,7 @@ class OwnRules(Policy):
             batch=settings.batch,
         )
         node.begin(floor=settings.lr_floor, first_rate=settings.lr, lies=self._lies[number])
+        node.begin(weight_decay=settings.weight_decay)
         return node
 
     @property

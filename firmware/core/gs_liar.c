@@ -24,6 +24,9 @@ bool gs_liar_is(const gs_config_t *config, uint16_t id)
 float gs_liar_value(const gs_node_t *node, uint32_t c, float plain)
 {
     const gs_config_t *config = &node->config;
+    if (config->lie == GS_LIE_NONE) {
+        return plain;
+    }
     if (config->lie == GS_LIE_FLIP) {
         return -config->lie_factor * plain;
     }

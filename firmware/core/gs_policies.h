@@ -36,8 +36,8 @@ static float dpsgd_message_weight(const gs_node_t *node, float field)
 
 static float dpsgd_own_weight(const gs_node_t *node, float others)
 {
-    (void)node;
-    return gs_rules_sub(1.0f, others);
+    const uint32_t convex = node->config.convex;
+    return convex != 0u && others > 1.0f ? 0.0f : gs_rules_sub(1.0f, others);
 }
 
 /* --- Epidemic ----------------------------------------------------------------------------------------------------- */

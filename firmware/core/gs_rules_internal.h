@@ -104,6 +104,7 @@ static inline gs_rules_node_t seen(const gs_node_t *node, uint32_t number)
                             .rate = node->state->rate.lr,
                             .floor = config->lr_floor,
                             .first_rate = config->lr,
+                            .weight_decay = config->optimizer.weight_decay,
                             .id = node->id,
                             .lies = node->lies,
                             .layers = trained_layers(&config->model),

@@ -230,6 +230,7 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
     if (err) {
         return err;
     }
+    fleet->node.config.convex = true; /* not by the image, which older firmware must be able to read */
     const uint32_t first_crc = gs_answers_crc(fleet);
     err = gs_update_open_samples(fleet, gs_node_room(&fleet->node), at[KEEP]);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_CHECKPOINTS, !keeps);
@@ -299,7 +300,10 @@ static void begin_round(gs_fleet_t *fleet)
 /* No frame may come between the note and the merge: a replay would not know whether it was merged. */
 static void merge(gs_fleet_t *fleet)
 {
-    gs_notes_add(fleet, GS_NOTE_MERGE, &fleet->round, sizeof fleet->round);
+    uint8_t note[5];
+    gs_store_u32(note, fleet->round);
+    note[4] = fleet->node.config.convex;
+    gs_notes_add(fleet, GS_NOTE_MERGE, note, sizeof note);
     (void)gs_fleet_tell(fleet, GS_MESSAGE_COMMIT, NULL, 0);
     gs_answers_merge(fleet);
     while (gs_config_is_frugal(fleet->config) && gs_node_step(&fleet->node)) { /* nor before the report */

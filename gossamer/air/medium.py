@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import Any, Protocol
 
@@ -75,20 +76,26 @@ class Medium(Protocol):
 
 
 class Links:
-    """Be the links of the experiment (`Medium`): each pair of nodes has its own, with bandwidth, delay and losses."""
+    """Be the links of the experiment (`Medium`): each pair of nodes has its own, with bandwidth, delay and losses.
 
-    def __init__(self, shaper: LinkModel, presence: Presence) -> None:
+    If `senders_wait`, a node holds its frames until its slowest link has sent them; their delay is not waited for.
+    """
+
+    def __init__(self, shaper: LinkModel, presence: Presence, senders_wait: bool = True) -> None:
         self.lost: list[bytes] = []
         self.idle: list[int] = []
         self._links = shaper
         self._presence = presence
         self._under_way: Agenda[tuple[int, list[bytes]]] = Agenda()  # node, copies of a frame
         self._missed = 0
+        self._senders_wait = senders_wait
+        self._sending: Agenda[int] = Agenda()  # the source of each frame that is not sent yet
+        self._unsent: Counter[int] = Counter()  # by source
 
     @property
     def next_s(self) -> float:
-        """Return when the next frame arrives."""
-        return self._under_way.next_s
+        """Return when the next frame is sent, or arrives."""
+        return min(self._sending.next_s, self._under_way.next_s)
 
     @property
     def facts(self) -> Mapping[str, Any]:
@@ -98,13 +105,21 @@ class Links:
     def offer(self, frame: bytes, now_s: float) -> None:
         """Put a frame under way, or lose it."""
         arrival_s, copies = self._links.arrival_s(frame, now_s), self._links.fate(frame)
+        head = Header.of(frame)
+        if self._senders_wait:
+            self._sending.put(self._links.sent_s(frame), head.src)
+            self._unsent[head.src] += 1
         if copies:
-            self._under_way.put(arrival_s, (Header.of(frame).dst, copies))
+            self._under_way.put(arrival_s, (head.dst, copies))
         else:
             self.lost.append(frame)
 
     def arrivals(self, now_s: float) -> Iterator[tuple[int, bytes]]:
         """Yield what has arrived; what comes to nobody is lost."""
+        for node in self._sending.due(now_s):
+            self._unsent[node] -= 1
+            if not self._unsent[node]:
+                self.idle.append(node)
         for node, copies in self._under_way.due(now_s):
             if self._presence.awake(node, now_s):
                 yield from ((node, frame) for frame in copies)
@@ -113,8 +128,8 @@ class Links:
                 self.lost.append(copies[0])
 
     def holds(self, node: int) -> bool:
-        """Say no: links take frames at once."""
-        return False
+        """Whether a link of the node is still sending."""
+        return self._unsent[node] > 0
 
     def peers(self, listed: NDArray[np.uint16], node: int, now_s: float) -> NDArray[np.uint16]:
         """Return all of them."""

@@ -53,6 +53,11 @@ class LinkModel:
         self._free_s[link] = max(now_s, self._free_s[link]) + 8 * len(frame) / self._bandwidth(*link)
         return self._free_s[link] + float(self._plan.delays_us(*link, head.round, head.seq)) / 1e6
 
+    def sent_s(self, frame: bytes) -> float:
+        """Return when a frame's link has sent all that it was given in that direction."""
+        head = Header.of(frame)
+        return self._free_s[head.src, head.dst]
+
     def fate(self, frame: bytes) -> list[bytes]:
         """Return what arrives of a data frame of a free run: nothing, one that is corrupted, itself, or two of it."""
         head = Header.of(frame)

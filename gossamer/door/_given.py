@@ -17,7 +17,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._given_form import FORM_FILE, GivenForm
-from gossamer._recorded import read_info, read_recorded_experiment, way_on
+from gossamer._recorded import as_begun, read_info, read_recorded_experiment, way_on
 from gossamer.door._datasets import without_datasets
 from gossamer.door._frames import Frames
 from gossamer.door._graphs import topology_options
@@ -57,6 +57,7 @@ class Files:
     sections: Sections
     others: dict[str, bytes] = field(default_factory=dict)
     file: Path | None = None  # of an experiment that is a file already
+    warnings: list[str] = field(default_factory=list)  # about the graph and the model, which the files do not show
 
     def write(self, folder: Path) -> Path:
         """Write all; return the experiment."""
@@ -76,7 +77,7 @@ class Files:
 def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator[RunRequest]:
     """Yield the request with the experiment's file and options; what was made in Python stands in the run's folder."""
     files, given = as_files(experiment, options), options
-    options = from_here(files, options)
+    options, request = from_here(files, options), replace(request, warnings=tuple(files.warnings))
     if files.file is not None and not files.others:
         yield replace(request, experiment=files.file, overrides=overrides(options))
         return
@@ -159,7 +160,8 @@ def _check_same(files: Files, path: Path, before: Path) -> None:
         return
     info = read_info(before.parent)
     recorded = read_recorded_experiment(before.parent, info)  # runs none of the folder's files
-    keys = different_keys(load_experiment(path).resolved(), recorded).keys() - {"model.weights", "model.node_weights"}
+    asked = as_begun(load_experiment(path), before.parent).resolved()
+    keys = different_keys(asked, recorded).keys() - {"model.weights", "model.node_weights"}
     if keys:
         mend = way_on(before.parent, recorded, info.get("rounds", 0)) or mend
         raise RunError(
@@ -211,7 +213,7 @@ def _as_files(experiment: Given, reading: int) -> Files:
     sections = dict(experiment)
     files, nodes = Files({}), None
     if "topology" in sections:
-        sections["topology"], nodes = topology_options(sections["topology"])
+        sections["topology"], nodes = topology_options(sections["topology"], files.warnings)
     if isinstance(sections.get("boards"), list | tuple):
         sections["boards"] = {"groups": sections["boards"]}
     shape, frames = None, Frames()
@@ -229,6 +231,7 @@ def _as_files(experiment: Given, reading: int) -> Files:
     taken = _model(sections, shape)
     if taken is not None:
         files.others["weights.npy"] = _npy(taken.weights)
+        files.warnings += taken.warnings
     for name, section in sections.items():
         if not isinstance(section, Mapping):
             raise ExperimentError([Problem("", name, f"is {type(section).__name__}", "give a mapping of its options")])

@@ -19,22 +19,22 @@ class _Graph(NamedTuple):
     directed: bool
 
 
-def topology_options(given: Any) -> tuple[Any, int | None]:
+def topology_options(given: Any, warned: list[str]) -> tuple[Any, int | None]:
     """Return [topology] with the graphs in it written out as links, and their number of nodes if there are any.
 
     `given` is a graph, a list of graphs for successive rounds, or a mapping with either under `graph`; anything else
-    is returned as it is. Raises: ExperimentError.
+    is returned as it is. Warnings are issued, and added to `warned`. Raises: ExperimentError.
     """
     if isinstance(given, Mapping) and "graph" not in given:
         if type(given.get("links")).__name__ == "OutEdgeView" and "directed" not in given:
-            _warn("the edges of a directed graph are taken as undirected links; give the graph itself")
+            _warn("the edges of a directed graph are taken as undirected links; give the graph itself", warned)
         return given, None
     if given is None or isinstance(given, str):
         return given, None
     options = dict(given) if isinstance(given, Mapping) else {"graph": given}
     value = options.pop("graph")
     several = isinstance(value, list | tuple) and any(_is_networkx(item) or np.ndim(item) == 2 for item in value)
-    graphs = [_read(item) for item in (value if several else [value])]
+    graphs = [_read(item, warned) for item in (value if several else [value])]
     number = {label: place for place, label in enumerate(graphs[0].labels)}
     if any(set(graph.labels) != number.keys() for graph in graphs):
         raise _refusal("the graphs have different nodes", "add all nodes to each graph, also those without links")
@@ -52,12 +52,12 @@ def _is_networkx(value: Any) -> bool:
     return all(hasattr(value, name) for name in ("nodes", "edges", "is_directed"))
 
 
-def _read(value: Any) -> _Graph:
+def _read(value: Any, warned: list[str]) -> _Graph:
     if not _is_networkx(value):
         return _of_matrix(value.toarray() if hasattr(value, "toarray") else value)
     edges, labels = list(value.edges(data="weight", default=1)), list(value.nodes)
     if len({weight for _, _, weight in edges}) > 1:
-        _warn("the edges' weights are ignored: the policy decides how much a message counts")
+        _warn("the edges' weights are ignored: the policy decides how much a message counts", warned)
     numbered = set(labels) == set(range(len(labels)))
     return _Graph(sorted(labels) if numbered else labels, [(a, b) for a, b, _ in edges], value.is_directed())
 
@@ -79,5 +79,6 @@ def _refusal(what: str, mend: str) -> ExperimentError:
     return ExperimentError([Problem("", "topology", what, mend)])
 
 
-def _warn(text: str) -> None:
-    warnings.warn(f"topology: {text}", stacklevel=2)
+def _warn(text: str, warned: list[str]) -> None:
+    warned.append(f"topology: {text}")
+    warnings.warn(warned[-1], stacklevel=2)

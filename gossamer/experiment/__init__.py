@@ -1,6 +1,6 @@
 """Read an experiment file into frozen, typed sections."""
 
-from gossamer.experiment._data import READING, DataSection
+from gossamer.experiment._data import FREE_CORRECTED, READING, DataSection
 from gossamer.experiment._dump import dump
 from gossamer.experiment._faults import Fault
 from gossamer.experiment._fleet import Fleet, FleetSection, load_fleet
@@ -12,6 +12,7 @@ from gossamer.experiment._radio import FieldSection, RadioSection, TimedAbsence
 from gossamer.experiment._sections import FaultEvent, RouteSection
 
 __all__ = [
+    "FREE_CORRECTED",
     "READING",
     "DataSection",
     "Experiment",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
@@ -18,13 +18,24 @@ Breach = tuple[str, str] | None  # how the experiment differs, and the fix
 
 _PUBLIC_NOISE: Final = "noise drawn from the experiment's seed protects nobody on real boards"
 
+# What a run counts, with how to say it and the fix.
+_MISHAPS: Final = {
+    "absent": ("nodes missed {:,} of their rounds", "keep all nodes present"),
+    "frames_lost": ("{:,} frames were lost", "check [link], [faults] and [churn]"),
+    "dropped_reassembly": ("{:,} frames or incomplete messages were dropped", "check [link]"),
+    "messages_evicted": ("{:,} messages were evicted from a full queue", "raise policy.fifo"),
+    "messages_rejected": ("{:,} messages were rejected", "lower train.lr, or raise policy.max_norm"),
+}
+
 
 @dataclass(frozen=True)
 class _Assumption:
     text: str  # completes "CLASS assumes"
     breach: Callable[[Setup], Breach]
     is_required: bool = False  # refused without it; otherwise a warning, since failure may be what is studied
+    required_if: Callable[[Setup], bool] = lambda _: False  # the same, for some experiments
     on_boards: str | None = None  # why it cannot hold in a fleet
+    broken_by: tuple[str, ...] = ()  # the `_MISHAPS` of a run that break it
 
 
 def assumed_by(program: Program) -> tuple[str, ...]:
@@ -46,14 +57,29 @@ def unmet_assumptions(experiment: Setup) -> Iterator[str]:
         yield f"policy.name: {what}; {mend}"
 
 
-def unfit_for_fleets(settings: Setup) -> Iterator[Finding]:
+def broken_assumptions(experiment: Setup, totals: Mapping[str, int]) -> Iterator[str]:
+    """Warn of assumptions that the options meet, but that the run did not. `totals` counts its `_MISHAPS`."""
+    if not any(totals.get(mishap) for mishap in _MISHAPS):
+        return
+    try:
+        program = experiment.policy.program
+    except GossamerError:  # a record can be read without its copy of the rule file
+        return
+    for assumption in filter(None, map(ASSUMPTIONS.get, assumed_by(program) if program else ())):
+        happened = [mishap for mishap in assumption.broken_by if totals.get(mishap)]
+        if program and happened and not assumption.breach(experiment):
+            what = " and ".join(_MISHAPS[mishap][0].format(totals[mishap]) for mishap in happened)
+            yield f"policy.name: {program.name} assumes {assumption.text}, but {what}; {_MISHAPS[happened[0]][1]}"
+
+
+def unfit_for_fleets(settings: Setup, peers: int) -> Iterator[Finding]:
     """Find the first assumption that a fleet does not meet: nobody reads a board's warnings, so all are required."""
     if (program := settings.policy.program) is None:
         return
+    around = settings.model_copy(update={"experiment": settings.experiment.model_copy(update={"nodes": peers + 1})})
     for assumption in filter(None, map(ASSUMPTIONS.get, assumed_by(program))):
-        breach = (
-            (assumption.on_boards, "choose another policy") if assumption.on_boards else assumption.breach(settings)
-        )
+        seen = around if assumption.breach is _selection else settings
+        breach = (assumption.on_boards, "choose another policy") if assumption.on_boards else assumption.breach(seen)
         if breach:
             yield ("policy", "name"), f"{program.name} assumes {assumption.text}, but {breach[0]}", breach[1]
             return
@@ -66,7 +92,9 @@ def _breaches(experiment: Setup, required: bool) -> Iterator[tuple[str, str]]:
         assumption = ASSUMPTIONS.get(name)
         if assumption is None and not required:
             yield f"{program.name} assumes {name!r}, which nothing checks", f"known are {', '.join(ASSUMPTIONS)}"
-        elif assumption and assumption.is_required == required and (breach := assumption.breach(experiment)):
+        elif assumption and (breach := assumption.breach(experiment)):
+            if required != (assumption.is_required or assumption.required_if(experiment)):
+                continue
             yield f"{program.name} assumes {assumption.text}, but {breach[0]}", breach[1]
 
 
@@ -129,11 +157,27 @@ def _liars(e: Setup) -> Breach:
 
 def _honest_majority(e: Setup) -> Breach:
     suspects = e.own_values("policy").get("suspects", 0)
-    fewest = e.experiment.nodes - 1 if e.topology.kind == "full" else min(map(len, e.plan().senders(0)))
-    needed = 2 * suspects + 2
-    if fewest >= needed:
+    fewest, needed = min(_neighbours(e)), 2 * suspects + 2
+    if fewest < needed:
+        return f"a node has {fewest} neighbours, not {needed}", "add links, or lower policy.suspects"
+    return None
+
+
+def _neighbours(e: Setup) -> set[int]:
+    """Return the numbers of senders that nodes have."""
+    return {e.experiment.nodes - 1} if e.topology.kind == "full" else set(map(len, e.plan().senders(0)))
+
+
+def _selection(e: Setup, among: Callable[[set[int]], int] = min) -> Breach:
+    values, models = e.own_values("policy"), among(_neighbours(e)) + 1
+    keep, most = values.get("keep", 1), max(1, models - values.get("suspects", 0))
+    if keep <= most:
         return None
-    return f"a node has {fewest} neighbours, not {needed}", "add links, or lower policy.suspects"
+    return f"policy.keep is {keep}, and a node has {models} models, its own included", f"lower it to {most} or less"
+
+
+def _selects_nowhere(e: Setup) -> bool:
+    return _selection(e, max) is not None
 
 
 def _shared_layers(e: Setup) -> Breach:
@@ -158,8 +202,10 @@ def _secret_noise(e: Setup) -> Breach:
 
 ASSUMPTIONS: Final = {
     "lockstep": _Assumption("synchronous rounds", _lockstep, on_boards="boards never wait for each other"),
-    "no loss": _Assumption("that every message arrives", _no_loss, on_boards="radios lose some"),
-    "fixed graph": _Assumption("a fixed graph", _fixed_graph, on_boards="boards come and go"),
+    "no loss": _Assumption(
+        "that every message arrives", _no_loss, on_boards="radios lose some", broken_by=tuple(_MISHAPS)
+    ),
+    "fixed graph": _Assumption("a fixed graph", _fixed_graph, on_boards="boards come and go", broken_by=("absent",)),
     "symmetric graph": _Assumption("links that work in both directions", _symmetric_graph),
     "tree": _Assumption("a tree", _tree, is_required=True, on_boards="boards form rings"),
     "plain SGD": _Assumption("plain SGD", _plain_sgd),
@@ -167,6 +213,9 @@ ASSUMPTIONS: Final = {
     "32 bits": _Assumption("unquantized messages", _full_precision),
     "liars": _Assumption("attackers", _liars, on_boards="no board lies"),
     "honest majority": _Assumption("at least 2 * suspects + 2 neighbours", _honest_majority),
+    "selection": _Assumption(
+        "that a merge leaves out policy.suspects models", _selection, required_if=_selects_nowhere
+    ),
     "shared layers": _Assumption("at least one shared layer", _shared_layers, is_required=True),
     "secret noise": _Assumption("secret noise", _secret_noise, on_boards=_PUBLIC_NOISE),
 }

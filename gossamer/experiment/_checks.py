@@ -186,7 +186,10 @@ def _robust(policy: PolicySection) -> Iterator[Finding]:
 
 def _liars(faults: FaultsSection, experiment: ExperimentSection) -> Iterator[Finding]:
     for key in sorted(set(faults.unused()) & faults.model_fields_set):
-        yield ("faults", key), "has no effect without liars", "set faults.liars above 0, or remove it"
+        if faults.liars:
+            yield ("faults", key), 'has no effect with lie = "none"', "remove it"
+        else:
+            yield ("faults", key), "has no effect without liars", "set faults.liars above 0, or remove it"
     if faults.liars > experiment.nodes:
         yield ("faults", "liars"), f"is {faults.liars}", f"allowed 0 .. {experiment.nodes}, the number of nodes"
 

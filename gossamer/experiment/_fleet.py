@@ -186,7 +186,7 @@ class FleetLoader(OtherLoader):
         self._check_all(sections)
         settings = Experiment.model_validate(sections)
         if self._run_files and isinstance(config.policy, RulesPolicy):
-            for finding in list(unfit_for_fleets(settings)) or misplanned(settings):
+            for finding in list(unfit_for_fleets(settings, config.fleet.peers_max)) or misplanned(settings):
                 self._note(*finding)
         if self._problems:
             raise ExperimentError(dict.fromkeys(self._problems))

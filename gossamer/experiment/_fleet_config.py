@@ -191,6 +191,7 @@ class FleetLink(Section):
     auth: bool = True
     """Add an authentication tag to every frame. Boards require this."""
     reassembly: Annotated[int, Field(ge=1, le=64)] = 2
+    """Number of incomplete messages that a node can hold at a time."""
 
 
 class FleetConfig(Section):

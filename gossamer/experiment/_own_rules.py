@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Self
 
 from pydantic import AfterValidator, ConfigDict, Field, PrivateAttr
 
+from gossamer.errors import GossamerError
 from gossamer.experiment._editors import IN_FILE
 from gossamer.experiment._explain import Finding, explain_unknown
 from gossamer.experiment._section import Section
@@ -115,6 +116,23 @@ def keep_files(sections: Mapping[str, Section], folder: Path) -> dict[str, Secti
         (folder / own_name).write_bytes(content)
         kept[name] = section.model_copy(update={tag: f"{own_name}:{class_name}"})
     return kept
+
+
+def as_recorded(policy: Section, recorded: Section, folder: Path) -> Section:
+    """Replace a shipped method that has changed by the copy in a run's folder, which is read but never run."""
+    from gossamer.rules.methods import METHODS, source_of
+
+    if not (isinstance(policy, OwnRules) and isinstance(recorded, OwnRules)) or policy.hash == recorded.hash:
+        return policy
+    source, copy = (getattr(section, TAGS["policy"]) for section in (policy, recorded))
+    if source not in map(source_of, METHODS) or short(source) != copy:
+        return policy
+    kept = policy.model_copy(update={TAGS["policy"]: f"{folder.resolve()}/{copy}", "hash": None}).only_read(folder)
+    try:
+        is_unchanged = f"{kept.load(getattr(kept, TAGS['policy']), 'policy').hash:08x}" == recorded.hash
+    except GossamerError:
+        is_unchanged = False
+    return kept.model_copy(update={"hash": recorded.hash}) if is_unchanged else policy
 
 
 def class_names(sections: Mapping[str, Section]) -> list[str]:

@@ -60,6 +60,22 @@ def rules_warnings(experiment: Setup) -> Iterator[str]:
             yield from (f"{one.file}:{one.line}: {one.what}; {one.mend}" for one in program.warnings)
             yield from _negative_weights(experiment, program)
     yield from unmet_assumptions(experiment)
+    yield from _unmeant_lies(experiment)
+
+
+def _unmeant_lies(experiment: Setup) -> Iterator[str]:
+    """Warn if liars attack in two ways at once, or in none."""
+    faults, program = experiment.faults, experiment.policy.program
+    if not faults.liars:
+        return
+    if program is None or "lies" not in program.uses:
+        if faults.lie == "none":
+            yield 'faults.lie: is "none", and the policy has no attack of its own, so no node attacks; choose a lie'
+    elif faults.lie != "none" and "own values" not in program.uses:
+        yield (
+            f"faults.lie: {program.name} has its own attack, but the weights that liars send are also falsified "
+            f'by "{faults.lie}"; set faults.lie = "none" to leave only the class\'s attack'
+        )
 
 
 def _negative_weights(experiment: Setup, program: Program) -> Iterator[str]:

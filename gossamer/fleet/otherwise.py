@@ -125,7 +125,7 @@ class History:
                 continue
             number = struct.pack("<I", rounds[board])
             follow(board, Note.ROUND, number + data)
-            follow(board, Note.MERGE, number)
+            follow(board, Note.MERGE, number + b"\x01")  # convex, as boards merge
             rounds[board] += 1
             sent_bytes += sum(map(len, made))
             flying += [(ms + _FLIGHT_MS, frame) for frame in made if Header.of(frame).dst in twins]

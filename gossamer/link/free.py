@@ -13,7 +13,7 @@ from gossamer.air.medium import AlwaysThere, Links, Medium, Presence
 from gossamer.air.radio import Radio
 from gossamer.air.shaping import LinkModel
 from gossamer.errors import GossamerError, NodeLostError, RunError
-from gossamer.experiment import Experiment
+from gossamer.experiment import FREE_CORRECTED, Experiment
 from gossamer.job import Job
 from gossamer.link.coordinator import Coordinator
 from gossamer.link.dialogue import Patience, Say, Transport, say_nothing
@@ -40,7 +40,9 @@ def check_real_time(experiment: Experiment) -> None:
 def medium_of(job: Job, presence: Presence | None = None) -> Medium:
     """Return what carries an experiment's data: a radio, or links."""
     model, presence = LinkModel(job.plan), presence or AlwaysThere()
-    return Radio(job.experiment, model, presence) if job.experiment.radio.on else Links(model, presence)
+    if job.experiment.radio.on:
+        return Radio(job.experiment, model, presence)
+    return Links(model, presence, senders_wait=job.reading >= FREE_CORRECTED)
 
 
 class FreeCoordinator(Coordinator):

@@ -60,6 +60,7 @@ FACTS: Final[dict[str, str]] = {
     "rate": "f32",
     "first_rate": "f32",
     "floor": "f32",
+    "weight_decay": "f32",
     "node": "u32",
     "lies": "bool",
     "layers": "u32",
@@ -100,7 +101,7 @@ _ANYWHERE: Final = frozenset({"peer", "layer_start", "bias_start", "layer_end"})
 
 # Names that the first release did not have. A class may have a field, constant or method of such a name, which wins.
 YIELDING: Final = _ANYWHERE | {
-    *("node", "lies", "layers", "batch", "messages", "gradient", *BY_SAMPLE),
+    *("node", "lies", "layers", "batch", "messages", "weight_decay", "gradient", *BY_SAMPLE),
     *("normal", "read", "sender", "compute", "validate", "see_gradient", "merge"),
 }
 

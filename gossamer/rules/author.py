@@ -128,6 +128,8 @@ class Rules:
     """The initial learning rate, `train.lr`."""
     floor: np.float32
     """The lower bound of the learning rate, `schedule.floor`."""
+    weight_decay: np.float32
+    """`train.weight_decay`. After `see_gradient`, the optimizer adds `weight_decay * w` to the gradient."""
     node: np.uint32
     """The node's id."""
     lies: bool

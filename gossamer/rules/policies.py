@@ -40,6 +40,8 @@ class ToAll(Rules):
 class DPSGD(ToAll):
     """Send all coordinates to every peer, and mix by Metropolis weights (SPEC.md 6.7)."""
 
+    convex = option(u32, 0)  # set where a node can get several messages from one peer (SPEC.md 6.9)
+
     def field(self) -> f32:
         return f32(self.peers)
 
@@ -47,7 +49,7 @@ class DPSGD(ToAll):
         return 1.0 / (1.0 + max(field, f32(self.peers)))
 
     def own_weight(self, others):
-        return 1.0 - others
+        return 0.0 if self.convex != 0 and others > 1.0 else 1.0 - others
 
 
 class Epidemic(ToAll):

@@ -5,20 +5,29 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from gossamer._recorded import as_begun
 from gossamer.errors import ExperimentError
 from gossamer.experiment import READING, Experiment, load_data, load_experiment, place_problems
 from gossamer.job import Job
 
 
-def prepare(path: Path, overrides: Sequence[str], warn: Callable[[str], None], reading: int = READING) -> Job:
+def prepare(
+    path: Path,
+    overrides: Sequence[str],
+    warn: Callable[[str], None],
+    reading: int = READING,
+    resumed: Path | None = None,
+) -> Job:
     """Load an experiment and its data; `warn` is told what is allowed but rarely meant.
 
-    A run that goes on has its own `reading` of files (`gossamer.record.recorded_reading`). Raises: ExperimentError,
-    whose problems have their lines.
+    A run that goes on has its own `reading` of files (`gossamer.record.recorded_reading`), and its folder
+    as `resumed`. Raises: ExperimentError, whose problems have their lines.
     """
     from gossamer import models
 
     experiment = load(path, overrides)
+    if resumed is not None:
+        experiment = as_begun(experiment, resumed)
     for text in experiment.warnings():
         warn(text)
     try:

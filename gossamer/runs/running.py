@@ -46,6 +46,7 @@ class RunRequest:
     track: str | None = None  # an MLflow server or store
     live: bool = False  # show it in a browser while it goes on
     callback: Callback | None = None  # is called at each evaluation, after those of [metrics]
+    warnings: tuple[str, ...] = ()  # for the record; given already while the experiment was written in Python
 
 
 @dataclass(frozen=True)
@@ -73,8 +74,9 @@ def run_experiment(request: RunRequest, watcher: Watcher) -> Ending:
 
 def _run(request: RunRequest, watcher: Watcher) -> Ending:
     folder = folder_of(request)
-    reading = recorded_reading(folder) if request.resume and is_run(folder) else READING
-    job = prepare(request.experiment, request.overrides, watcher.warn, reading)
+    resumed = folder if request.resume and is_run(folder) else None
+    reading = recorded_reading(folder) if resumed else READING
+    job = prepare(request.experiment, request.overrides, watcher.warn, reading, resumed)
     check_profiles(job)
     experiment, watcher.metric = job.experiment, job.task.metric
     callbacks = callbacks_of(experiment, request.on, request.callback)
@@ -86,7 +88,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     weights = None
     with Stop(watcher.say) as stop:
         with ExitStack() as showing, start(folder, experiment, request.on, engine) as recorder:
-            recorder.note_warnings([*experiment.warnings(), *job.recorded_warnings])
+            recorder.note_warnings([*request.warnings, *experiment.warnings(), *job.warnings])
             reader = recorder.reader()  # for the live page and the report
             if request.live:
                 from gossamer.live import LiveRun, LiveServer

@@ -6,7 +6,7 @@ import contextlib
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from gossamer._measuring.place import callbacks_of, measured
@@ -170,7 +170,8 @@ def run_trial(experiment: Experiment, where: str) -> TimedOutcome | str:
             with measured(opened, job, callbacks, where, Path(folder), tell_nobody) as place:
                 place.start(0)
                 rounds = (place.round(number) for number in range(experiment.experiment.rounds))
-                return TimedOutcome.of(rounds, liars(Settings.from_words(job.config)), job.task.metric)
+                outcome = TimedOutcome.of(rounds, liars(Settings.from_words(job.config)), job.task.metric)
+                return replace(outcome, noted=job.warnings)
     except GossamerError as error:
         return str(error)
 
@@ -185,7 +186,7 @@ def find_problems(experiment: Experiment) -> tuple[list[Problem], tuple[str, ...
         return list(error.problems), ()
     except GossamerError as error:
         return [Problem(error.where or "", "", error.what, error.mend)], ()
-    later = set(rules_warnings(experiment))  # told beside the results, whether or not the trial had to run
+    later = set(rules_warnings(experiment))  # told only beside the results
     return misfits(job), (*(text for text in experiment.warnings() if text not in later), *job.warnings)
 
 

@@ -118,11 +118,12 @@ def build_image(
     """Return the image of an experiment, whose words are `CONFIG_WORDS` and, with an author's rules, `RULES_WORDS`.
 
     `test_x` is [n, d0] as stored, `test_y` the stored targets, `given` the given parameters, `behind` any number of
-    blocks from `pack_block`, joined. A `task` in the config becomes the blocks TASK and TARGETS.
+    blocks from `pack_block`, joined. A `task` in the config becomes the blocks TASK and TARGETS, and `convex` the
+    block CONVEX.
     """
     version = image_version(config)
     names = _NAMES[version]
-    if wrong := {name for name in config if not name.startswith("task")} ^ set(names):
+    if wrong := {name for name in config if not name.startswith(("task", "convex"))} ^ set(names):
         raise ValueError(f"words missing or unknown: {sorted(wrong)}")
     model = Model.from_words(config)
     if test_x.shape != (config["test_count"], model.input.numbers):
@@ -130,6 +131,8 @@ def build_image(
     if given.shape != (model.given(Init(int(config["init"]))),) or given.dtype != np.float32:
         raise ValueError(f"given parameters are {given.dtype} {given.shape}, not those of the config")
     words = _WORDS[version].pack(*(config[name] for name in names))
+    if "convex" in config:
+        behind += pack_block(Block.CONVEX, b"")
     if model.task is not Task.CLASSIFICATION:
         behind += _task_blocks(model, test_y)
         test_y = np.zeros(len(test_y), np.uint8)  # the blocks can be found without knowing the task
@@ -178,6 +181,7 @@ def parse_image(image: bytes) -> Image:
         held = f"{given} parameters and {count} test samples of {width} features"
         raise MalformedError(f"the image does not hold {held}")
     config |= _parse_task(blocks[Block.TASK]) if Block.TASK in blocks else {}
+    config |= {"convex": 1} if Block.CONVEX in blocks else {}
     model = Model.from_words(config)
     for what, _ in model.objective.misfits():
         raise MalformedError(f"the image's layers: {what}")

@@ -30,7 +30,7 @@ def lie(settings: Settings, number: int, plain: F32) -> F32:
     told = plain.copy()
     if settings.lie is Lie.FLIP:
         told[:, nodes] = -settings.lie_factor * plain[:, nodes]
-    else:
+    elif settings.lie is Lie.NOISE:
         draws = rng.draws(settings.seed, Stream.LIE, number, nodes, np.arange(len(plain))[:, None])
         told[:, nodes] = settings.lie_factor * (np.float32(2) * rng.unit(draws) - np.float32(1))
     return told

@@ -110,6 +110,7 @@ class Settings:
     auth: bool
     pace: Pace
     rules: OwnRules | None = None
+    convex: bool = False
 
     @property
     def keeps_average(self) -> bool:
@@ -138,6 +139,7 @@ class Settings:
             "stair_at": tuple(int(words[f"stair_at{i}"]) for i in range(int(words["stair_count"]))),
             "loss_patience": tuple(int(words[f"loss_patience{i}"]) for i in range(int(words["loss_count"]))),
             "rules": OwnRules.from_words(words),
+            "convex": "convex" in words,
         }
         for name, kind in get_type_hints(cls).items():
             if name not in own:

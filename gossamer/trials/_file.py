@@ -14,7 +14,7 @@ from typing import Annotated, Any, Literal
 from pydantic import BeforeValidator, Field, ValidationError
 
 from gossamer.errors import ExperimentError, Problem
-from gossamer.experiment import Experiment, load_experiment
+from gossamer.experiment import FREE_CORRECTED, Experiment, load_experiment
 from gossamer.experiment._dump import as_toml, as_toml_line
 from gossamer.experiment._explain import explain, explain_unknown
 from gossamer.experiment._load import frozen_tables
@@ -125,6 +125,7 @@ class Trial:
             text.update(Path(weights).read_bytes())
         if self.experiment.experiment.pace == "free":  # whose time is that of the cost table
             text.update(STANDARD.read_bytes())
+            text.update(f"reading {FREE_CORRECTED}".encode())  # earlier results are wrong, and must not be reused
         if self.place != "sim":  # what other places find must be their own, where it should be the same, too
             text.update(self.place.encode())
         return text.hexdigest()[:24]

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Sequence
 from html import escape
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment._rules_plan import rules_warnings
 from gossamer.report import COLORS, SCRIPT, Series, document, size
 from gossamer.report._chart import measured_chart, scale_note, score_chart, spread
 from gossamer.report._extra import extra_charts
@@ -81,14 +81,14 @@ def grouped(found: Found) -> Groups:
 
 
 def warnings_of(found: Found) -> list[str]:
-    """Say which cases may not have done what was meant; of a case's seeds, the first that has warnings speaks."""
-    lines = []
-    for cases in grouped(found).values():
-        for own in cases.values():
-            first = own[0][0]
-            of_seeds = ([f"{t.label}: {text}" for text in outcome.warnings(t.experiment)] for t, outcome in own)
-            lines += [f"{first.label}: {text}" for text in rules_warnings(first.experiment)]
-            lines += next(filter(None, of_seeds), [])
+    """Say which cases may not have done what was meant; of a case's seeds, the first with a kind of warning speaks."""
+    lines: list[str] = []
+    speakers: dict[tuple[str, str, str], int] = {}
+    for trial, outcome in found:
+        for text in (*trial.experiment.warnings(), *outcome.warnings(trial.experiment)):
+            kind = re.sub(r"nodes?|[^a-z]", "", text)  # without counts and lists of nodes
+            if speakers.setdefault((trial.case, trial.where, kind), trial.seed) == trial.seed:
+                lines.append(f"{trial.label}: {text}")
     return lines
 
 

@@ -18,7 +18,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._extra_columns import ExtraColumns, Values, extra_of, node_means
-from gossamer._traffic import COUNTED, divergence_warnings, traffic_warnings
+from gossamer._traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
 from gossamer.files import whole_file
@@ -32,6 +32,7 @@ from gossamer.trials._text import in_csv
 _FORMAT: Final = 1  # of a trial's file
 _ARRAYS = ("correct", "tested", "train_loss", "bytes_sent", "frames_lost", "weights_crc")
 _OPTIONAL: Final = ("traffic", "scores", "diverged")
+_COUNTS: Final = (6, len(COUNTED))  # how many columns of `COUNTED` a file can have
 _EXTRA: Final = "extra."  # begins the names of extra columns in a file
 _TYPES = (np.int32, np.int32, np.float32, np.int64, np.int32, np.uint32)  # of an outcome's arrays
 
@@ -46,13 +47,14 @@ class Outcome:
     bytes_sent: NDArray[np.int64]
     frames_lost: NDArray[np.int32]
     weights_crc: NDArray[np.uint32]
-    # The columns of `COUNTED` summed over the rounds, [len(COUNTED), N]; older files do not have them.
+    # The columns of `COUNTED` summed over the rounds, [len(COUNTED), N]; older files have fewer, or none.
     traffic: NDArray[np.int64] | None = field(default=None, kw_only=True)
     extra: Mapping[str, Values] = field(default_factory=dict, kw_only=True)  # columns that only some trials have
     scores: NDArray[np.float32] | None = field(default=None, kw_only=True)  # of other tasks than classification
     metric: Metric = field(default=ACCURACY, kw_only=True)
     diverged: NDArray[np.int64] | None = field(default=None, kw_only=True)  # rounds of each node, [N]
     local: Values | None = field(default=None, kw_only=True)  # scores that count in place of the common test's
+    noted: tuple[str, ...] = field(default=(), kw_only=True)  # the warnings about the trial's data and boards
 
     @classmethod
     def of(
@@ -86,12 +88,13 @@ class Outcome:
         return node_means(self.extra[name]) if name in self.extra else np.full(len(self.tested), np.nan)
 
     def warnings(self, experiment: Experiment) -> list[str]:
-        """Say what went wrong with the trial's training and messages."""
-        if self.traffic is None or self.traffic.shape != (len(COUNTED), experiment.experiment.nodes):
-            return []
-        sums = dict(zip(COUNTED, self.traffic, strict=True))
-        found = [] if self.diverged is None else divergence_warnings(self.diverged, sums["present"])
-        return found + traffic_warnings(experiment, sums)
+        """Say what went wrong with the trial's data, training and messages."""
+        found = list(self.noted)
+        if self.traffic is None or self.traffic.shape not in {(n, experiment.experiment.nodes) for n in _COUNTS}:
+            return found
+        sums = dict(zip(COUNTED, self.traffic, strict=False))
+        found += [] if self.diverged is None else divergence_warnings(self.diverged, sums["present"])
+        return found + experiment_warnings(experiment, sums, len(self.tested)) + traffic_warnings(experiment, sums)
 
     def fits(self, experiment: Experiment) -> bool:
         """Return whether this may be what the experiment's run finds: by the arrays' shapes and types."""
@@ -223,8 +226,9 @@ class Cache:
                 check_format(arrays.get("format"), _FORMAT, self._path(trial))
                 extra = {name.removeprefix(_EXTRA): arrays[name] for name in arrays if name.startswith(_EXTRA)}
                 later = {name: arrays.get(name) for name in _OPTIONAL}
+                noted = tuple(map(str, arrays.get("noted", ())))
                 metric = trial.experiment.network.objective.metric
-                outcome = Outcome(*(arrays[name] for name in _ARRAYS), **later, extra=extra, metric=metric)
+                outcome = Outcome(*(arrays[name] for name in _ARRAYS), **later, extra=extra, metric=metric, noted=noted)
         except (OSError, ValueError, TypeError, KeyError, EOFError, BadZipFile, zlib.error):
             return None
         return outcome.scored_for(trial) if outcome.fits(trial.experiment) else None
@@ -237,6 +241,7 @@ class Cache:
                 arrays = {name: getattr(outcome, name) for name in _ARRAYS}
                 arrays |= {_EXTRA + name: values for name, values in outcome.extra.items()}
                 arrays |= {name: array for name in _OPTIONAL if (array := getattr(outcome, name)) is not None}
+                arrays |= {"noted": np.array(outcome.noted)} if outcome.noted else {}
                 np.savez_compressed(file, format=np.array(_FORMAT), **arrays)
         except OSError as error:
             mend = "free some disk space and repeat the command; finished runs are kept"

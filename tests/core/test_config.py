@@ -148,7 +148,7 @@ def test_words_of_other_policies_may_hold_anything() -> None:
         ({"mtu": 63}, "mtu"),
         ({"mtu": 65536}, "mtu"),
         ({"reassembly": 0}, "reassembly"),
-        ({"reassembly": 65}, "reassembly"),
+        ({"reassembly": 65536}, "reassembly"),
         ({"auth": 2}, "auth"),
         ({"shard_max": 1}, "shard_max"),
         ({"shard_max": 65536}, "shard_max"),

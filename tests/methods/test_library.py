@@ -152,7 +152,7 @@ def test_python_and_c_give_the_same_bits_under_loss_and_churn(name: str, tmp_pat
     sections: dict[str, Any] = {
         "data": {"validation": 0.3},
         "model": {"layers": [3, 6, 3]},
-        "train": {"local_steps": 2},
+        "train": {"local_steps": 2, "weight_decay": 0.05},
         "link": {"loss": 0.1},
         "churn": {"away": 0.1},
         **_SPECIAL.get(name, {}),

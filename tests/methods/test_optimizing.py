@@ -11,6 +11,7 @@ from tests.methods.tiny import KITE, RATE, Trace, assert_close, metropolis, run
 
 W, ONE = metropolis(KITE), np.eye(5)
 STEPS = {"local_steps": 3}
+WITH_AND_WITHOUT_DECAY = pytest.mark.parametrize("decay", [0.0, 0.2])
 
 
 def test_fedprox_adds_the_proximal_term_and_stays_closer(tmp_path: Path) -> None:
@@ -23,8 +24,9 @@ def test_fedprox_adds_the_proximal_term_and_stays_closer(tmp_path: Path) -> None
         assert np.linalg.norm(found - W @ start) < 0.7 * np.linalg.norm(W @ (plain - start))
 
 
-def test_dfedavgm_restarts_its_momentum_in_every_round(tmp_path: Path) -> None:
-    trace = run(tmp_path, "dfedavgm", train=STEPS, policy={"theta": 0.8})
+@WITH_AND_WITHOUT_DECAY
+def test_dfedavgm_restarts_its_momentum_in_every_round(decay: float, tmp_path: Path) -> None:
+    trace = run(tmp_path, "dfedavgm", train=STEPS | {"weight_decay": decay}, policy={"theta": 0.8})
     for start, found in zip(trace.x, trace.x[1:], strict=False):
         y = before = start
         for _ in range(3):
@@ -61,8 +63,9 @@ def test_d2_follows_its_recursion(tmp_path: Path) -> None:
         before, x = x, mixing @ (2 * x - before - RATE * (trace.gradient(x) - trace.gradient(before)))
 
 
-def test_gradient_tracking_follows_its_recursion(tmp_path: Path) -> None:
-    trace = run(tmp_path, "gradient_tracking")
+@WITH_AND_WITHOUT_DECAY
+def test_gradient_tracking_follows_its_recursion(decay: float, tmp_path: Path) -> None:
+    trace = run(tmp_path, "gradient_tracking", train={"weight_decay": decay})
     x, tracker = trace.x[0], trace.gradient(trace.x[0])
     for found in trace.x[1:]:
         before, x = x, W @ x - RATE * tracker
@@ -70,12 +73,13 @@ def test_gradient_tracking_follows_its_recursion(tmp_path: Path) -> None:
         assert_close(found, x)
 
 
-def test_beer_follows_its_recursion(tmp_path: Path) -> None:
+@WITH_AND_WITHOUT_DECAY
+def test_beer_follows_its_recursion(decay: float, tmp_path: Path) -> None:
     def compress(rows: np.ndarray) -> np.ndarray:
         scale = np.abs(rows).max(axis=1, keepdims=True) / 7
         return np.rint(rows / scale) * scale
 
-    trace = run(tmp_path, "beer", policy={"bits": 4, "gamma": 0.6})
+    trace = run(tmp_path, "beer", train={"weight_decay": decay}, policy={"bits": 4, "gamma": 0.6})
     x, v = trace.x[0], trace.gradient(trace.x[0])
     h, u = np.zeros_like(x), compress(v)  # the paper starts u at 0, and sends the first v one round later
     for found in trace.x[1:]:
@@ -121,11 +125,13 @@ def assert_push_sum(trace: Trace, pushes: list[np.ndarray]) -> None:
         assert_close(found, x / mass)
 
 
-def test_push_sum_corrects_for_the_unequal_masses_of_a_directed_graph(tmp_path: Path) -> None:
+@WITH_AND_WITHOUT_DECAY
+def test_push_sum_corrects_for_the_unequal_masses_of_a_directed_graph(decay: float, tmp_path: Path) -> None:
     arcs = [[0, 1], [1, 2], [2, 3], [3, 4], [4, 0], [0, 2], [0, 3], [1, 3]]
     reaches = ONE.copy()
     reaches[tuple(np.transpose(arcs)[::-1])] = 1
-    trace = run(tmp_path, "push_sum", topology={"kind": "file", "links": arcs, "directed": True})
+    graph = {"kind": "file", "links": arcs, "directed": True}
+    trace = run(tmp_path, "push_sum", train={"weight_decay": decay}, topology=graph)
     assert_push_sum(trace, [reaches / reaches.sum(axis=0)] * 6)
     assert np.ptp(trace.kept["mass"][-1]) > 1
 

@@ -64,7 +64,8 @@ class Trace:
     def gradient(self, x: np.ndarray) -> np.ndarray:
         """Return each node's gradient at its row of x, for a model of dense layers with relu between them."""
         widths = self.job.experiment.model.layers
-        return np.array([_gradient(widths, w, *shard) for w, shard in zip(x, self.job.shards, strict=True)])
+        of_loss = np.array([_gradient(widths, w, *shard) for w, shard in zip(x, self.job.shards, strict=True)])
+        return of_loss + self.job.experiment.train.weight_decay * x
 
     def step(self, x: np.ndarray) -> np.ndarray:
         return x - RATE * self.gradient(x)

@@ -181,7 +181,8 @@ bool gs_replay_note(gs_replay_t *replay, uint32_t kind, const uint8_t *data, siz
         (void)gs_node_on_frame(node, data, len); /* the board may have refused it, too */
         return true;
     case GS_NOTE_MERGE:
-        return len == 4 && tell(replay, GS_MESSAGE_COMMIT, gs_load_u32(data), NULL, 0);
+        node->config.convex = len == 5 && data[4]; /* older firmware wrote only the round */
+        return (len == 4 || len == 5) && tell(replay, GS_MESSAGE_COMMIT, gs_load_u32(data), NULL, 0);
     default:
         return kind == GS_NOTE_REPORT;
     }

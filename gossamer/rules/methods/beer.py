@@ -30,10 +30,11 @@ class Beer(Rules):
 
     def see_gradient(self):
         for i in range(self.parameters):
-            self.tracker[i] += self.gamma * self.tracker_gap[i] + self.gradient[i] - self.last_gradient[i]
-            self.last_gradient[i] = self.gradient[i]
-            self.gradient[i] = self.tracker[i]
+            gradient = self.gradient[i] + self.weight_decay * self.w[i]
+            self.tracker[i] += self.gamma * self.tracker_gap[i] + gradient - self.last_gradient[i]
+            self.last_gradient[i] = gradient
             self.w[i] += self.gamma * self.model_gap[i]
+            self.gradient[i] = self.tracker[i] - self.weight_decay * self.w[i]  # which the optimizer adds back
 
     def share(self):
         self.broadcast(MODEL, self.w, self.known_model, self.sent_model)

@@ -66,14 +66,16 @@ class _Attacked(Rules):
 
     def gossip(self, radius: f32):
         """Mix by Metropolis weights, after moving each model to within `radius` of the node's own."""
+        total = 0.0  # of the weights; above 1 if a peer sent several messages
         for m in range(self.messages):
             degree = self.read(m, self.received)
             clipping = min(1.0, radius / sqrt(self.squared_distance(self.received, self.w)))
             weight = clipping / (1.0 + max(f32(self.peers), degree))
+            total += 1.0 / (1.0 + max(f32(self.peers), degree))
             for i in range(self.parameters):
                 self.work[i] += weight * (self.received[i] - self.w[i])
         for i in range(self.parameters):
-            self.w[i] += self.work[i]
+            self.w[i] += self.work[i] / max(1.0, total)
 
     def squared_distance(self, a: Array[f32], b: Array[f32]) -> f32:
         squares = 0.0
@@ -101,7 +103,7 @@ class _Defended(_Attacked):
     distances = scratch(f32, "peers + 1")
 
     def models(self) -> u32:
-        """Count the messages that are looked at. Only free-running nodes can get more than one per peer."""
+        """Count the newest messages, which are looked at. Only free-running nodes can get more than one per peer."""
         return min(self.messages, self.peers_max)
 
     def position(self, values: Array[f32], count: u32, k: u32) -> u32:
@@ -127,7 +129,7 @@ class ClippedGossip(_Defended):
     def adaptive_radius(self) -> f32:
         count = self.models()
         for m in range(count):
-            self.read(m, self.received)
+            self.read(self.messages - count + m, self.received)
             self.distances[m] = self.squared_distance(self.received, self.w)
         for m in range(count):
             if self.position(self.distances, count, m) + min(self.suspects + 1, count) == count:
@@ -138,7 +140,7 @@ class ClippedGossip(_Defended):
 class Krum(_Defended):
     """Krum: a node adopts the model, its own included, that lies closest to the nearest others."""
 
-    assumes = ("honest majority",)
+    assumes = ("honest majority", "selection")
     keep = option(u32, 1, low=1)  # how many of the best models are averaged (Multi-Krum)
     scores = scratch(f32, "peers + 1")
 
@@ -164,7 +166,7 @@ class Krum(_Defended):
     def load(self, m: u32, out: Array[f32]):
         """Copy a model: 0 is the node's own, the others are the messages."""
         if m > 0:
-            self.read(m - 1, out)
+            self.read(self.messages - self.models() + m - 1, out)
         else:
             for i in range(self.parameters):
                 out[i] = self.w[i]

@@ -15,8 +15,9 @@ class DFedAvgM(Rules):
 
     def see_gradient(self):
         for i in range(self.parameters):
-            self.velocity[i] = self.theta * self.velocity[i] + self.gradient[i]
-            self.gradient[i] = self.velocity[i]
+            decay = self.weight_decay * self.w[i]  # part of the gradient; the optimizer adds it once more
+            self.velocity[i] = self.theta * self.velocity[i] + (self.gradient[i] + decay)
+            self.gradient[i] = self.velocity[i] - decay
 
     def share(self):
         self.pack(f32(self.peers))

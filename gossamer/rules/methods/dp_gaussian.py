@@ -34,10 +34,12 @@ class DpGaussian(Rules):
     def merge(self):
         if self.peers == 0:  # `share` was not called, and the next message would reveal this round's update
             self.privatize()
+        total = 0.0  # of the weights; above 1 if a peer sent several messages
         for m in range(self.messages):
             degree = self.read(m, self.received)
             weight = 1.0 / (1.0 + max(f32(self.peers), degree))  # Metropolis weights
+            total += weight
             for i in range(self.parameters):
                 self.move[i] += weight * (self.received[i] - self.w[i])
         for i in range(self.parameters):
-            self.w[i] += self.move[i]
+            self.w[i] += self.move[i] / max(1.0, total)

@@ -17,15 +17,18 @@ class GradientTracking(Rules):
     last_gradient = kept(f32, 0.0, "parameters")
     sent_model, sent_tracker = scratch(f32, "parameters"), scratch(f32, "parameters")  # as the peers read them
     received = scratch(f32, "parameters")
+    totals = scratch(f32, 2)  # of the weights, by kind; above 1 if a peer sent several messages
 
     def most_messages(self):
         return 2 * self.peers
 
     def see_gradient(self):
         for i in range(self.parameters):
-            self.tracker[i] += self.gradient[i] - self.last_gradient[i]
-            self.last_gradient[i] = self.gradient[i]
-            self.gradient[i] = self.tracker[i]
+            decay = self.weight_decay * self.w[i]  # part of the gradient; the optimizer adds it once more
+            gradient = self.gradient[i] + decay
+            self.tracker[i] += gradient - self.last_gradient[i]
+            self.last_gradient[i] = gradient
+            self.gradient[i] = self.tracker[i] - decay
 
     def share(self):
         self.broadcast(MODEL, self.start, self.sent_model)
@@ -41,11 +44,17 @@ class GradientTracking(Rules):
     def merge(self):
         for m in range(self.messages):
             field = u32(self.read(m, self.received))
-            weight = 1.0 / f32(1 + max(self.peers, field // 2))
+            self.totals[field % 2] += self.metropolis(field)
+        for m in range(self.messages):
+            field = u32(self.read(m, self.received))
+            weight = self.metropolis(field) / max(1.0, self.totals[field % 2])
             if field % 2 == MODEL:
                 self.mix(self.w, self.sent_model, weight)
             else:
                 self.mix(self.tracker, self.sent_tracker, weight)
+
+    def metropolis(self, field: u32) -> f32:
+        return 1.0 / f32(1 + max(self.peers, field // 2))
 
     def mix(self, vector: Array[f32], sent: Array[f32], weight: f32):
         for i in range(self.parameters):

@@ -48,12 +48,17 @@ class Jwins(Rules):
     def merge(self):
         self.transform(self.w, self.coefficients)
         self.copy(self.coefficients, self.w, self.parameters)
+        total = 0.0  # of the weights; above 1 if a peer sent several messages
         for m in range(self.messages):
             self.copy(self.coefficients, self.work, self.parameters)  # stands in for what the message lacks
             degree = self.read(m, self.work)
             weight = 1.0 / (1.0 + max(f32(self.peers), degree))
+            total += weight
             for i in range(self.parameters):
                 self.w[i] += weight * (self.work[i] - self.coefficients[i])
+        if total > 1.0:
+            for i in range(self.parameters):
+                self.w[i] = self.coefficients[i] + (self.w[i] - self.coefficients[i]) / total
         self.invert(self.w)
 
     def transform(self, values: Array[f32], x: Array[f32]):

@@ -19,7 +19,8 @@ class PushSum(Rules):
 
     def see_gradient(self):
         for i in range(self.parameters):
-            self.gradient[i] /= self.mass
+            decay = self.weight_decay * self.w[i]  # part of the gradient; the optimizer adds it once more
+            self.gradient[i] = (self.gradient[i] + decay) / self.mass - decay
 
     def share(self):
         count = self.choose(self.pushes if self.pushes > 0 else self.peers, self.chosen)
