@@ -36,6 +36,7 @@ ROOT = Path(__file__).parent.parent
 DPSGD = {"name": "dpsgd", "bits": 8}
 RING = {"kind": "watts_strogatz", "degree": 4, "rewire": 0.0}  # two neighbours on each side
 SMALL_RAM_BYTES = 64 << 10
+FREE_MTU_BYTES = 4096
 MARGIN_BYTES = 1024  # for the lists of samples, which depend on the largest shard
 
 
@@ -108,7 +109,7 @@ def widest(bytes_of: Callable[[int], int], ram_bytes: int) -> int:
 # --- memory -----------------------------------------------------------------------------------------------------------
 
 
-def node_bytes(model: Tables, batch: int, **group: Any) -> int:
+def node_bytes(model: Tables, batch: int, mtu_bytes: int = 1024, **group: Any) -> int:
     """Return the RAM of an experiment's node that has four neighbours and its samples in flash."""
     inputs = int(np.prod(model.get("input", model["layers"][0])))
     samples = np.zeros((320, inputs), np.float32), np.arange(320) % 10
@@ -119,6 +120,7 @@ def node_bytes(model: Tables, batch: int, **group: Any) -> int:
         "train": {"batch": batch, "local_steps": 1, "lr": 0.1},
         "policy": DPSGD,
         "topology": RING,
+        "link": {"mtu_bytes": mtu_bytes},
         "boards": [{"module": "n16r8", **group}],
     }
     with written(as_files(tables, None)) as (path, _):
@@ -131,9 +133,9 @@ def perceptron(inputs: int, hidden: int) -> Tables:
     return {"layers": [inputs, hidden, 10]}
 
 
-def perceptron_bytes(inputs: int, hidden: int, frugal: bool) -> int:
+def perceptron_bytes(inputs: int, hidden: int, frugal: bool, mtu_bytes: int = 1024) -> int:
     """Return the RAM of a node with a perceptron."""
-    return node_bytes(perceptron(inputs, hidden), 16, frugal=frugal)
+    return node_bytes(perceptron(inputs, hidden), 16, mtu_bytes, frugal=frugal)
 
 
 def board_bytes(hidden: int, frugal: bool) -> int:
@@ -173,7 +175,7 @@ def from_scratch(samples: Samples, hidden: int, groups: list[Tables], is_free: b
             "train": {"batch": 16, "local_steps": 8, "lr": rate},
             "boards": groups,
         }
-        free = {"time": {"spread": 1.5}, "link": {"mtu_bytes": 4096, "bandwidth_kbps": [8000, 8000]}}
+        free = {"time": {"spread": 1.5}, "link": {"mtu_bytes": FREE_MTU_BYTES, "bandwidth_kbps": [8000, 8000]}}
         return run(tables | free if is_free else tables)[0]
 
     return trial
@@ -183,7 +185,7 @@ def frugal(folder: Path, seeds: int) -> None:
     """Print the accuracy of free-running nodes: frugal ones, and standard ones with the same model or the same RAM."""
     print_row("", "hidden units", "standard, ample RAM", "frugal, 64 KiB", "standard, 64 KiB")
     for name, samples in data_sets(folder).items():
-        bytes_of = partial(perceptron_bytes, samples[0].shape[1])
+        bytes_of = partial(perceptron_bytes, samples[0].shape[1], mtu_bytes=FREE_MTU_BYTES)
         wide, narrow = (widest(partial(bytes_of, frugal=it), SMALL_RAM_BYTES - MARGIN_BYTES) for it in (True, False))
         limited = {"ram": SMALL_RAM_BYTES}
         cases = (wide, []), (wide, [limited | {"frugal": True}]), (narrow, [limited | {"frugal": False}])
