@@ -16,8 +16,9 @@ from gossamer.fleet.image import build_fleet_image
 from gossamer.spec._learners.examples import Examples, distance
 from gossamer.spec.constants import Block
 from gossamer.spec.image import parse_image
-from tests.fleet.sharing import FLEET
+from tests.fleet.sharing import LEARNERS
 
+FLEET = LEARNERS["examples"]
 NETWORK = FLEET.replace('kind = "examples"', "layers = [12, 4]")
 SCALING = np.ones((2, 12), np.float32)
 
