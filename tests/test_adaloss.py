@@ -69,6 +69,7 @@ def test_the_shortest_run_in_which_the_rate_can_fall(rounds: int, lowers: bool, 
     assert any("cannot lower" in text for text in run.warnings) != lowers
 
 
+@pytest.mark.long
 def test_the_defaults_keep_the_rate_and_the_recommended_setting_lowers_it(tmp_path: Path) -> None:
     default = gs.run(written(tmp_path, {}), engine="numpy", out=tmp_path / "default", show=False)
     assert last_rates(default) == [0.5] * 4

@@ -14,6 +14,7 @@ from tests.pages import read_section
 ROOT = Path(__file__).parents[1]
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not native.available(), reason="no C compiler")
 def test_the_example_of_the_page_works(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     page = read_section("experiments/rules.md", "Adding a policy")

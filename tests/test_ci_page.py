@@ -15,6 +15,7 @@ from gossamer.cli import main
 PAGE = Path(__file__).parents[1] / "docs" / "experiments" / "python.md"
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not native.available(), reason="no C compiler")
 def test_the_job_works(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)

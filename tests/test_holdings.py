@@ -72,6 +72,7 @@ def test_short_nodes_are_named(tmp_path: Path, capsys: pytest.CaptureFixture[str
     assert "toml:11: data.partition: 'dirichlet' leaves nodes" in refused and "set fill = true" in refused
 
 
+@pytest.mark.long
 @needs_browser
 def test_the_page_in_a_browser(tmp_path: Path) -> None:
     path = tmp_path / "page.html"

@@ -71,6 +71,7 @@ def test_runs_are_compared_for_programs(capsys: pytest.CaptureFixture[str]) -> N
     assert failure is not None and "round 2, node 1, layer 1 weights" in str(failure.get("message"))
 
 
+@pytest.mark.long
 def test_a_study_and_a_build_print_one_object(capfd: pytest.CaptureFixture[str]) -> None:
     shutil.copytree(TINY.parent, "stored")  # what is not known there is added to it
     assert main(["study", "stored/study.toml", "--cache", "stored/trials", "--out", "s", "--json"]) == 0
@@ -84,6 +85,7 @@ def test_a_study_and_a_build_print_one_object(capfd: pytest.CaptureFixture[str])
     assert files[0] == "parts/experiment.bin" and all(map(os.path.exists, files))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("on_loss", "code"), [(None, 3), ("continue", 0), ("revive", 0)])
 def test_a_run_that_ends_without_a_node_says_so(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], on_loss: str | None, code: int

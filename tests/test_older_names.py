@@ -20,6 +20,7 @@ def python(folder: Path, *arguments: str) -> str:
     return done.stdout
 
 
+@pytest.mark.long
 def test_files_of_a_user_take_no_place_of_ours(tmp_path: Path) -> None:
     for room in ROOMS:
         (tmp_path / f"{room}.py").write_text("raise SystemExit('the file of a user')\n")
@@ -50,6 +51,7 @@ else:
 """
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("room", "module"),
     [("models", "data"), ("codegen", "emit"), ("hil", "bench"), ("twin_sim", "host"), ("twin_emu", "place")],
@@ -58,10 +60,12 @@ def test_an_older_name_gives_the_same_modules(tmp_path: Path, room: str, module:
     python(tmp_path, "-c", OLDER.format(room=room, module=module))
 
 
+@pytest.mark.long
 def test_a_module_runs_by_its_older_name(tmp_path: Path) -> None:
     assert "--check" in python(tmp_path, "-m", "codegen.cards", "--help")
 
 
+@pytest.mark.long
 def test_a_users_package_is_imported_beside_ours(tmp_path: Path) -> None:
     (tmp_path / "models").mkdir()
     (tmp_path / "models" / "data.py").write_text("mine = 1\n")
@@ -86,12 +90,14 @@ def test_a_module_that_moved_is_found_by_its_older_name(older: str, newer: str, 
     python(Path.cwd(), "-c", f"{taken}; assert sys.modules['{older}'] is {newer} is {older}")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("first", ["import gossamer.models", "import models", "pass"])
 def test_an_older_name_of_a_module_hides_no_function_of_that_name(tmp_path: Path, first: str) -> None:
     taken = "from models.prepare import prepare; import models, gossamer.models"
     python(tmp_path, "-c", f"{first}; {taken}; assert models.prepare is gossamer.models.prepare is prepare")
 
 
+@pytest.mark.long
 def test_every_moved_module_is_the_same_module_by_both_names(tmp_path: Path) -> None:
     rows = {older: newer for older, newer in _MOVED.items() if not older.endswith("_child")}  # a child is a script
     script = f"""
@@ -120,6 +126,7 @@ assert oracle is gossamer.codegen._inspection.oracle
 """
 
 
+@pytest.mark.long
 def test_a_moved_module_is_an_attribute_of_its_older_package_and_is_found_by_pickles(tmp_path: Path) -> None:
     python(tmp_path, "-c", MOVED)
 

@@ -113,6 +113,7 @@ def test_a_journal_that_is_not_whole_gives_no_statistics(spoil, code, says, run,
     assert says in out + err and "at the end" not in out
 
 
+@pytest.mark.long
 def test_a_journal_of_format_1_is_replayed_but_has_no_times(tmp_path, capsys):
     run = unpack("journal-1", tmp_path)
     assert main(["replay", str(run)]) == 0

@@ -41,11 +41,13 @@ def test_processes_on_bad_links_are_replayed(run, capsys):
     assert mentions(capsys.readouterr().out, "20 rounds", "6 nodes", "host: the same bits")
 
 
+@pytest.mark.long
 def test_rules_that_send_by_what_they_heard_are_replayed(tmp_path):
     run = run_free(tmp_path / "run", f"policy.name={EXAMPLES / 'rules/weakest_peer.py'}:WeakestPeer")
     assert main(["replay", str(run)]) == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("rounds", [20, 7])
 def test_a_free_run_is_quantized_also_if_it_was_interrupted(run, rounds, tmp_path):
     change_lines(run / "metrics.jsonl", lambda lines: lines[: 6 * rounds])
@@ -53,6 +55,7 @@ def test_a_free_run_is_quantized_also_if_it_was_interrupted(run, rounds, tmp_pat
     assert (tmp_path / "model/free.tflite").exists()
 
 
+@pytest.mark.long
 def test_the_first_difference_is_named(run, capsys):
     def spoil(lines):
         row = json.loads(lines[6 * 5 + 3])
@@ -83,6 +86,7 @@ def test_a_torn_journal_is_replayed_as_far_as_it_goes(run, capsys):
     assert f"ends early, after {journal.read_text().count('commit')} of 120 node-rounds" in capsys.readouterr().out
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("at", "line", "says"),
     [
@@ -101,6 +105,7 @@ def test_a_bad_journal_is_one_line(run, at, line, says, capsys):
     assert says in capsys.readouterr().err
 
 
+@pytest.mark.long
 def test_runs_without_a_journal_say_what_to_do(run, tmp_path, capsys):
     (run / "state/journal.jsonl").unlink()
     assert main(["replay", str(run)]) == 2

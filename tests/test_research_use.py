@@ -72,6 +72,7 @@ class Frame:
 # --- rules that fail --------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "how",
     [
@@ -134,6 +135,7 @@ def test_one_output_for_many_classes_suggests_regression() -> None:
 # --- samples in the user's form ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_columns_of_data_frames_are_matched_by_name() -> None:
     def frame(rows: slice, *names: str) -> Frame:
         return Frame(temp=X[rows, 0], lux=X[rows, 1], other=Y[rows])[list(names)]

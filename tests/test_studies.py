@@ -43,6 +43,7 @@ def test_the_least_run_of_a_study_comes_out_as_it_was_committed(name: str) -> No
     assert found == rows[number]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", OF_CIFAR)
 def test_a_study_of_cifar_says_how_to_get_its_data_and_then_has_the_committed_runs(name: str, tmp_path: Path) -> None:
     shutil.copytree(STUDIES / "gist_setting", tmp_path / "gist_setting", ignore=shutil.ignore_patterns("cifar-10*"))

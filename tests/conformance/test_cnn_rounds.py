@@ -73,6 +73,7 @@ class _Adam:
             w[p] = w[p] - (a * self.m[p]) / (np.sqrt(self.v[p] * c) + epsilon)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("trainable", ["all", 1])
 def test_rounds_are_those_of_the_text(trainable: Any, tmp_path: Path) -> None:
     """Two nodes, two rounds: steps, dropout and Adam go on where they should, and frozen layers stay."""
@@ -118,6 +119,7 @@ def test_a_diverged_round_starts_adam_anew(tmp_path: Path) -> None:
     assert steps.power1.tolist() == steps.power2.tolist() == [1, 1]
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("seed", range(8))
 def test_a_continued_run_ends_with_the_same_bits(seed: int, tmp_path: Path) -> None:
     job = prepare(random_cnn_experiment(seed), tmp_path)

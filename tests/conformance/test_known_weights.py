@@ -40,6 +40,7 @@ def crc_of(policy: str, options: dict[str, Any], place: str, folder: Path) -> in
     return zlib.crc32(str([(row["weights_crc"], row["bytes_sent"]) for rows in rounds for row in rows]).encode())
 
 
+@pytest.mark.long(after=3)
 @pytest.mark.parametrize(("policy", "options", "crc"), KNOWN)
 def test_weights_and_bytes(policy: str, options: dict[str, Any], crc: int, tmp_path: Path) -> None:
     for place in ("numpy", "native") if native.available() else ("numpy",):

@@ -38,6 +38,7 @@ def tables(name: str, **policy: Any) -> dict[str, Any]:
     }
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("name", CLASSES)
 def test_python_and_c_hold_the_same_bits(name: str, tmp_path: Path) -> None:
     job = prepare(tables(name, **CLASSES[name]), tmp_path)
@@ -49,6 +50,7 @@ def test_python_and_c_hold_the_same_bits(name: str, tmp_path: Path) -> None:
     assert sum(row["messages_merged"] for rows in numpy for row in rows) > 10
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["numpy", "native", "host"])
 def test_a_run_that_was_cut_goes_on_with_what_rules_kept(name: str, tmp_path: Path) -> None:
     """The stairs of Patient and the memory of WeakestPeer live in checkpoints."""
@@ -87,6 +89,7 @@ MISTAKES = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", MISTAKES)
 def test_a_mistake_ends_the_run_with_file_and_line_everywhere(name: str, tmp_path: Path) -> None:
     """In round 1; what was committed before stands."""

@@ -70,6 +70,7 @@ def job_of(name: str, folder: Path) -> Job:
     return models.prepare(load_experiment(folder / "experiment.toml"))
 
 
+@pytest.mark.long(after=4)
 @pytest.mark.parametrize("name", CASES)
 def test_numpy_native_and_host_agree(name: str, tmp_path: Path) -> None:
     job = job_of(name, tmp_path)

@@ -13,6 +13,7 @@ from tests.core.test_flash import WARNINGS
 HERE = Path(__file__).parent
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("name", ["clock_faults", "line_faults", "random_faults", "spi_faults"])
 def test_the_port_comes_to_terms_with(name: str, tmp_path: Path) -> None:
     folders = [FIRMWARE / "core", FIRMWARE / "port/bare", FIRMWARE / "port/esp32s3", HERE.parent]

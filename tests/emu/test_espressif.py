@@ -76,6 +76,7 @@ def rows(place: Place, first: int, rounds: int, committed: int = 0) -> list[tupl
     return [(row["node"], row["weights_crc"], row["train_loss"], row["bytes_received"]) for row in found]
 
 
+@pytest.mark.long
 def test_the_nodes_are_started_as_their_boards_would_be(tmp_path: Path, espressif: Path) -> None:
     job = small_job(tmp_path, emu={"machine": "esp32s3"})
     assert toolchain.find_espressif_emulator() == str(espressif)
@@ -88,6 +89,7 @@ def test_the_nodes_are_started_as_their_boards_would_be(tmp_path: Path, espressi
     assert checkpoints == 1 << 20
 
 
+@pytest.mark.long
 def test_what_was_saved_is_in_the_flash_of_a_later_run(tmp_path: Path, espressif: Path) -> None:
     job = small_job(tmp_path, emu={"machine": "esp32s3"})
     with EspressifPlace(job, tmp_path / "emu") as place:

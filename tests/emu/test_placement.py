@@ -49,6 +49,7 @@ def test_a_small_model_takes_ram_only_within_the_limit() -> None:
     assert moved.psram.peak_bytes and moved.arena.peak_bytes + moved.placement.fast_bytes <= both - 256
 
 
+@pytest.mark.long(after=3)
 @pytest.mark.parametrize(
     ("words", "said"),
     [

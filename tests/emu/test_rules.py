@@ -29,6 +29,7 @@ def test_the_bits_of_the_simulation(tmp_path: Path) -> None:
         assert first_difference(expected, [place.round(0), place.round(1)]) is None
 
 
+@pytest.mark.long
 def test_boards_are_flashed_with_the_rules(tmp_path: Path) -> None:
     options = tables("pull_segments.py:PullSegments")
     options["experiment"] |= {"nodes": 2, "rounds": 1}
@@ -40,6 +41,7 @@ def test_boards_are_flashed_with_the_rules(tmp_path: Path) -> None:
         assert first_difference(run(job, "numpy", tmp_path), [place.round(0)]) is None
 
 
+@pytest.mark.long
 def test_a_program_without_the_rules_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     options = tables("one_peer.py:OnePeer")
     options["experiment"]["nodes"] = 2

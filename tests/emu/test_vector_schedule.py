@@ -63,6 +63,7 @@ def state_after(block: list[str] | tuple[str, ...], seed: int) -> tuple[object, 
     return chip.q.tobytes(), chip.qacc, chip.accx, chip.sar_byte, chip.a, chip.memory
 
 
+@pytest.mark.long
 def test_random_blocks_compute_the_same_after_both_passes() -> None:
     """The results come from the numpy reading of the instructions, which does not use the table of effects."""
     random, moved, merged = np.random.default_rng(0), 0, 0

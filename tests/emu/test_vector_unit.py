@@ -105,6 +105,7 @@ def written(instruction: Instruction, operands: list[int]) -> str:
     return f"{instruction.name} {', '.join(texts)}".strip()
 
 
+@pytest.mark.long
 def test_every_instruction_does_what_the_second_reading_says(chain: Toolchain, tmp_path: Path) -> None:
     draw = np.random.default_rng(5)
     cases = [(x, *drawn(x, draw, number)) for x in INSTRUCTIONS for number in range(CASES)]

@@ -27,6 +27,7 @@ def test_the_file_describes_the_model(tmp_path):
     assert "q8/gs_q8_dense.c" in about["targets"]["portable"]["kernels"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("model", "out", "expected"),
     [

@@ -39,6 +39,7 @@ def built(file: Path, *options: str) -> int:
     return main(["fleet", "build", str(file), "-o", str(file.parent / "out"), *(f"--set={text}" for text in options)])
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     ("option", "said"),
     [
@@ -55,6 +56,7 @@ def test_wrong_options_are_refused(option: str, said: str, tmp_path: Path, capfd
     assert said in capfd.readouterr().err
 
 
+@pytest.mark.long
 def test_models_that_do_not_fit_the_fleet_are_refused(tmp_path: Path, capfd: Said) -> None:
     file, option = write_panel(tmp_path, 1, 10), "fleet.ask.models=models"
 

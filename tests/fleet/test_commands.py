@@ -53,6 +53,7 @@ def test_try_tells_how_well_boards_answer(tmp_path: Path, capfd: pytest.CaptureF
     assert (tmp_path / "mine/letter.txt").exists()
 
 
+@pytest.mark.long
 def test_links_of_try_lose_frames(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     file, out = write_fleet(tmp_path / "fleet", 80, labelled=(0,)), tmp_path / "boards"
     words = ["fleet", "try", str(file), "--app", str(file.parent / "main.c"), "-o", str(out)]
@@ -69,6 +70,7 @@ def tried(folder: Path, *words: str) -> Path:
     return out
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("on", ["here", pytest.param("emu", marks=[pytest.mark.long, needs_emulator])])
 def test_the_record_of_try_has_lost_frames_and_the_boards_time(on: str, tmp_path: Path) -> None:
     out = tried(tmp_path, "--set=link.loss=0.5", "--set=fleet.round_every_s=5", "--seconds=59", "--on", on)
@@ -78,6 +80,7 @@ def test_the_record_of_try_has_lost_frames_and_the_boards_time(on: str, tmp_path
     assert run.info["seconds"] == 59
 
 
+@pytest.mark.long
 def test_what_tried_boards_say_is_in_their_logs_and_on_the_page(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -88,6 +91,7 @@ def test_what_tried_boards_say_is_in_their_logs_and_on_the_page(
     assert "<h3>Logs</h3>" in read_run(out).report().read_text("utf-8")
 
 
+@pytest.mark.long
 def test_what_tried_boards_learned_is_fetched_and_quantized(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     out, fetched = tried(tmp_path), tmp_path / "fetched"
     assert main(["fleet", "fetch", str(out), "-o", str(fetched)]) == 0
@@ -108,6 +112,7 @@ def test_what_tried_boards_learned_is_fetched_and_quantized(tmp_path: Path, capf
     assert mentions(capfd.readouterr().err, "no journals", "--broker")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("text", "says"),
     [

@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from gossamer.native import CHECKED, FIRMWARE, executable
 
 HERE = Path(__file__).parent
@@ -24,6 +26,7 @@ def test_no_newest_record_is_lost() -> None:
     assert int(run("log_faults").removeprefix("cuts ")) > 1000
 
 
+@pytest.mark.long
 def test_samples_keep_their_class_through_updates_and_power_cuts() -> None:
     assert int(run("update", FIRMWARE / "fleet/gs_keep.c", FIRMWARE / "core/gs_rng.c").removeprefix("cuts ")) > 300
 

@@ -58,6 +58,7 @@ def test_boards_follow_the_rules_and_replay_does_too(on: str, file: Path, tmp_pa
     assert "of 2 of 2 nodes: the same bits" in told and other > 2 * same > 0  # kB sent
 
 
+@pytest.mark.long
 def test_build_writes_the_rules_for_the_program(file: Path, tmp_path: Path, capfd: Said) -> None:
     words = ["fleet", "build", str(file), "-o", str(tmp_path / "out")]
     assert main(words) == 0 and main([*words, "--set=policy.every=5"]) == 0

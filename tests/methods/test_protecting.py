@@ -46,6 +46,7 @@ def krum(own: np.ndarray, others: np.ndarray, keep: int = 1) -> np.ndarray:
     return models[np.argsort(squares[:, 1 : 1 + 7 - 2 - 2].sum(axis=1))[:keep]].mean(axis=0)
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     ("name", "options", "attack", "aggregate"),
     [

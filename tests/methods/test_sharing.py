@@ -44,6 +44,7 @@ def test_dispfl_averages_among_holders_and_moves_its_masks(tmp_path: Path) -> No
         assert_close(found, NEAR @ trained / np.maximum(NEAR @ old, 1) * new)
 
 
+@pytest.mark.long
 def test_pens_finds_the_nodes_with_the_same_labelling(tmp_path: Path) -> None:
     random, shards = np.random.default_rng(3), []
     for node in range(6):

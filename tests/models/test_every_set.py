@@ -11,6 +11,7 @@ from tests.conformance.test_equal import assert_equal_everywhere, combination
 from tests.models import load_or_skip
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", models.DATA_SETS)
 def test_equal_on(name: str, tmp_path: Path) -> None:
     dataset = load_or_skip(name)

@@ -72,6 +72,7 @@ def written(folder: Path, seeds: range):
     return programs
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not available(), reason="no C compiler here")
 def test_a_sample(tmp_path: Path) -> None:
     check(written(tmp_path, range(40)), tmp_path, ["-O2"])

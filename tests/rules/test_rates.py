@@ -42,6 +42,7 @@ def test_the_c_in_the_repository_is_up_to_date(monkeypatch: pytest.MonkeyPatch) 
     assert built_in_rules.main() == 0, "run: python -m codegen.built_in_rules"
 
 
+@pytest.mark.long
 def test_check_tells_a_stale_file(
     monkeypatch: pytest.MonkeyPatch, tmp_path, capsys: pytest.CaptureFixture[str]
 ) -> None:

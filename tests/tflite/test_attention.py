@@ -35,17 +35,20 @@ def in_int8(graph: Graph, draw: Drawn, out_scale: float) -> Graph:
     return one_operator(operator.kind, inputs, like(operator.output, out_scale), operator.options)
 
 
+@pytest.mark.long
 def test_products_of_matrices_agree(compared: Compared) -> None:
     graphs = [in_int8(draw_matmul(draw, "BATCH_MATMUL"), draw, 0.5) for draw in map(Drawn, range(60))]
     assert len({graph.operators[0].options.transposed for graph in graphs}) == 4
     agree(graphs, lambda graph: random_inputs(graph, 30), compared, "BATCH_MATMUL")
 
 
+@pytest.mark.long
 def test_squared_differences_agree(compared: Compared) -> None:
     graphs = [in_int8(draw_pair(draw, "SQUARED_DIFFERENCE"), draw, 0.5) for draw in map(Drawn, range(40))]
     agree(graphs, every_int8, compared, "SQUARED_DIFFERENCE")
 
 
+@pytest.mark.long
 def test_inverse_roots_agree(compared: Compared) -> None:
     draw, graphs = np.random.default_rng(0), []
     for _ in range(40):

@@ -19,6 +19,7 @@ from tests.tflite.random_graphs import random_graph
 from tests.tflite.reals import small_net
 
 
+@pytest.mark.long
 def test_results_are_the_same_inside() -> None:
     graphs = [*(random_graph(seed, supported()) for seed in range(500, 540)), *map(small_net, range(4))]
     programs = [compile_graph(graph, Settings(f"net{number}")) for number, graph in enumerate(graphs)]

@@ -75,6 +75,7 @@ def test_bytes_are_taken_as_they_are() -> None:
     assert of_bytes(1.0, 0.25) is None and of_bytes(1.0, 300.0) is None and of_bytes(0.0, 0.0) is None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("on", ["sim", "host"])
 def test_a_run_becomes_a_model(tmp_path: Path, on: str, capsys: pytest.CaptureFixture[str]) -> None:
     """Whether the place tells its weights or they are computed again, the same file comes out."""

@@ -51,6 +51,7 @@ def both(graph: Graph) -> tuple[Graph, np.ndarray, np.ndarray]:
     return small, exact, found
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", [3, 5, 8])
 def test_a_network_stays_near_its_floats(seed: int) -> None:
     graph = small_net(seed)
@@ -83,6 +84,7 @@ def test_what_has_no_int8_form_stays_float() -> None:
     assert np.abs(found - exact).mean() < 0.02 * np.ptp(exact)
 
 
+@pytest.mark.long
 def test_an_lstm_stays_float() -> None:
     draw = Drawn(2)
     graph = draw_lstm(draw, "UNIDIRECTIONAL_SEQUENCE_LSTM")

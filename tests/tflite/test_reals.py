@@ -43,6 +43,7 @@ def test_operators_agree(family: Callable[[Drawn, str], Graph], compared: Compar
     agree(graphs, inputs_of, compared, "float32 operators", (*FAST, *FROM_C_LIBRARY))
 
 
+@pytest.mark.long
 def test_networks_agree(compared: Compared) -> None:
     agree([small_net(seed) for seed in range(20)], inputs_of, compared, "float32 networks", (*FAST, *FROM_C_LIBRARY))
 

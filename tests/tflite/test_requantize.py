@@ -42,6 +42,7 @@ def drawn(seed: int, count: int = 10) -> Channels:
     return Channels(pairs[:, 0], pairs[:, 1], bias, low, high, zero_point, least, greatest)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("own_shifts", [False, True])
 def test_every_sum_that_can_occur(own_shifts: bool) -> None:
     fitted = corrected = 0

@@ -38,6 +38,7 @@ def test_readers_of_different_speeds_share_no_line_buffer() -> None:
     assert schedule([Stage((x,), y), Stage((y,), same), Stage((y,), third, stride=3)], [same, third]) is None
 
 
+@pytest.mark.long
 def test_every_row_is_computed_once() -> None:
     strips = [call for seed in range(8) for call in limited(camera_net(seed), 0).calls if isinstance(call, Strip)]
     assert len(strips) > 20
@@ -62,6 +63,7 @@ def test_rows_only_where_the_limit_requires_them() -> None:
     assert moved.psram.peak_bytes and not moved.layout.loops
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("target", Target)
 def test_a_refusal_names_a_limit_that_holds(target: Target) -> None:
     graph = inverted_residuals()
@@ -74,6 +76,7 @@ def test_a_refusal_names_a_limit_that_holds(target: Target) -> None:
     assert program.arena.peak_bytes <= needed < compile_graph(graph).arena.peak_bytes / 2
 
 
+@pytest.mark.long
 def test_rows_make_room_for_fast_bytes() -> None:
     settings = Settings(target=Target.ESP32S3, ram_limit_bytes=18_000, fast_bytes=2_000)
     program = compile_graph(inverted_residuals(), settings)
@@ -81,6 +84,7 @@ def test_rows_make_room_for_fast_bytes() -> None:
     assert program.arena.peak_bytes + program.placement.fast_bytes <= 18_000
 
 
+@pytest.mark.long
 def test_the_command_says_what_runs_row_by_row(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     model, page = tmp_path / "net.tflite", tmp_path / "plan.html"
     model.write_bytes(write(inverted_residuals()))

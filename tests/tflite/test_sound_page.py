@@ -36,6 +36,7 @@ def loudness() -> Graph:
     return Graph("loudness", operators, [x], [y], variables=[Variable("last", before, now, np.zeros((1, 1), np.int8))])
 
 
+@pytest.mark.long
 def test_it_wakes_when_tflite_micro_does(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     front = outside("models/audio_features_int8.tflite")
     monkeypatch.chdir(tmp_path)

@@ -23,6 +23,7 @@ def end(name: str, dtype: DType, draw: np.random.Generator) -> Tensor:
     return Tensor(name, (1, 500), dtype, quantized(scale, zero_point))
 
 
+@pytest.mark.long
 def test_conversions_agree(compared: Compared) -> None:
     graphs = []
     for seed in range(60):

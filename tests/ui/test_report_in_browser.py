@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from gossamer.experiment import load_experiment
 from gossamer.report import write_report
 from tests.fakes import record_run
@@ -29,6 +31,7 @@ LOOK = """
 """
 
 
+@pytest.mark.long
 @needs_browser
 def test_the_report_draws_and_reacts(tmp_path: Path) -> None:
     experiment = load_experiment(EXAMPLE)

@@ -134,6 +134,7 @@ def test_the_arduino_librarys_command_line(tmp_path: Path, capsys: pytest.Captur
     assert capsys.readouterr().err.count("\n") == 3
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("way", ["", "-DCONFIG_GOSSAMER_WAY_UART=1", "-DCONFIG_GOSSAMER_RADIO=1"])
 def test_options_without_kconfig(way: str, tmp_path: Path) -> None:
     folders = [FIRMWARE / "core", FIRMWARE / "port" / "bare", NODE / "portable", NODE / "src", NODE / "include"]

@@ -12,6 +12,7 @@ from gossamer.native import CHECKED
 from tests.hil.idf.project import FOLDERS, HERE, PORTABLE, WARNINGS
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("compiler", ["gcc", "clang"])
 def test_parts(compiler: str, tmp_path: Path) -> None:
     if shutil.which(compiler) is None:
