@@ -25,7 +25,7 @@ from gossamer.spec.constants import Note
 from gossamer.spec.messages import Metrics
 from gossamer.twin_emu._checks.fleet import EmulatedAir
 from tests.fleet.sensors import KEY, notes_of, open_air, parts_of, write_fleet
-from tests.fleet.sharing import FLEET
+from tests.fleet.sharing import LEARNERS
 from tests.fleet.test_commands import has_emulator
 from tests.hil.idf.nodes import Board
 from tests.hil.idf.project import build
@@ -48,7 +48,7 @@ def write_shaker(folder: Path, seconds: int, labelled: tuple[int, ...], boards: 
 def write_wide(folder: Path) -> Path:
     """Write three boards with 512 features; boards 0 and 1 are each told of one window per class."""
     (folder / "traces").mkdir(parents=True)
-    (folder / "fleet.toml").write_text(FLEET)
+    (folder / "fleet.toml").write_text(LEARNERS["examples"])
     for board in range(3):
         readings = np.random.default_rng(board).integers(-500, 500, (4, 8, 64))
         lines = ["ms," + ",".join(f"c{channel}" for channel in range(64)) + ",label"]
