@@ -66,9 +66,10 @@ static void check_meanings(const image_t *image)
 static uint32_t count_usable(const image_t *image)
 {
     uint32_t count = 0;
-    for (uint32_t place = 0; place < keep.count; ++place) {
+    for (uint32_t place = 0; place < PLACES; ++place) {
         const uint8_t *row = features + place * ROW_BYTES;
-        for (uint32_t label = 0; label < image->classes; ++label) {
+        const bool is_stored = place < keep.count || keep.quiet[place] >= 128; /* in use, or set aside */
+        for (uint32_t label = 0; is_stored && label < image->classes; ++label) {
             count += row[0] == image->names[label] && row[1] == image->front;
         }
     }
@@ -109,7 +110,8 @@ int main(void)
             CHECK(keep.count == usable);
         }
         check_meanings(&image);
-        CHECK(keep.count == usable && start(&image) == GS_OK && keep.count == usable && keep.changes == 0);
+        CHECK(keep.count == usable && start(&image) == GS_OK && keep.count == usable);
+        CHECK((keep.changes & ~GS_KEEP_SET_ASIDE) == 0);
     }
     printf("cuts %u\n", (unsigned)cuts);
     return 0;
