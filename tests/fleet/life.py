@@ -28,6 +28,7 @@ class Lesson:
     names: set[str]  # that it may have: two while a correction may be lost
     may_go: bool = False
     must_go: bool = False
+    was_withdrawn: bool = False  # a backup may bring the sample back, and another one the news of its withdrawal
     may_repeat: bool = False
 
 
@@ -37,6 +38,7 @@ class Board:
     is_on: bool = False
     holds: set[bytes] = field(default_factory=set)  # when it was last seen running
     is_being_forgotten: bool = False
+    lost_flash_at: int = 0  # the step
     backup: tuple[Image, set[bytes], int] | None = None  # its image, its samples, and the step
 
 
@@ -140,9 +142,7 @@ class Life:
             return
         self.story[-1] += f" about {about}"
         self.forgotten_at[about] = len(self.story)
-        self.boards[about].is_being_forgotten = self.is_shared
-        for lesson in self.lessons.values():
-            lesson.may_go |= lesson.teacher == about
+        self._withdraw(about)
         self.house.run(500)
         if self.house.state(number).is_on and self.boards[number].image.gain == 1:
             held = (self.lessons[features] for features in self.boards[number].holds)
@@ -170,6 +170,9 @@ class Life:
             lesson = self.lessons[features]
             lesson.must_go, lesson.may_repeat = False, lesson.may_repeat or lesson.teacher == number
         board.is_being_forgotten |= self.is_shared and self.forgotten_at.get(number, 0) >= step
+        for about, asked_at in self.forgotten_at.items() if self.is_shared else ():
+            if all(other.lost_flash_at > asked_at for other in self.boards):  # only backups may know of that request
+                self._withdraw(about)
         self.house.say("restore", number)
         self._start(number, image)
 
@@ -216,7 +219,7 @@ class Life:
         for board in self.boards:
             board.is_being_forgotten = False
             for features in board.holds:
-                self.lessons[features].may_go = False
+                self.lessons[features].may_go = self.lessons[features].was_withdrawn
         self.was_full = [False for _ in self.numbers]
         self._check_heard()
         self._check_samples()
@@ -242,16 +245,22 @@ class Life:
         self.house.say("on", number, board.image.path)
         self.house.run(TICK_MS)
 
+    def _withdraw(self, about: int) -> None:
+        self.boards[about].is_being_forgotten = self.is_shared
+        for lesson in self.lessons.values():
+            lesson.may_go |= lesson.teacher == about
+            lesson.was_withdrawn |= lesson.teacher == about
+
     def _lose_flash(self, number: int, left: set[bytes]) -> None:
         """Samples may go with their last copy."""
         self.house.say("off", number)
         others = [board.holds for board in self.boards if board is not self.boards[number] and self.is_shared]
         for features in self.boards[number].holds.difference(left, *others):
             self.lessons[features].may_go = True
-        self.boards[number].holds = set(left)
+        self.boards[number].holds, self.boards[number].lost_flash_at = set(left), len(self.story)
         self.withdrawn.clear()
         for lesson, names in self.corrected if self.is_shared else ():
-            lesson.names = names
+            lesson.names, lesson.may_go = names, True  # the others may have only the first label, or only its removal
 
     def _look(self) -> None:
         """No sample has vanished from the whole fleet without a reason."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+import zlib
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
@@ -195,12 +196,20 @@ def test_plateau_halves_the_rate_when_patience_ends(file: Path, tmp_path: Path) 
 
 
 def test_boards_go_on_from_the_flash_of_an_earlier_version(tmp_path: Path) -> None:
-    """They send what that version sent from there on, to the bit, and their journals go on, too."""
+    """Their messages from there on are those of that version, to the bit, and their journals go on, too."""
     subprocess.run(["tar", "-xf", Path(__file__).parents[1] / "stored/fleet-flash.tar.gz", "-C", tmp_path], check=True)
     stored = FleetFolder.read(tmp_path / "flash")
     program, _, key, traces, _ = parts_of(write_fleet(tmp_path / "fleet", 100, (0, 1)), tmp_path / "new")
+    sent = [0, 0]
+
+    def note(frame: bytes) -> list[bytes]:
+        if frame[1] == MessageType.SEGMENT:
+            sent[frame[4]] = zlib.crc32(frame, sent[frame[4]])
+        return [frame]
+
     with Air(program, stored.image, key, traces, tmp_path / "flash") as air:
+        air.fate = note
         rounds = [event.values[0] for event in air.run(45_000) if (event.board, event.kind) == (0, "R")]
     assert rounds == [5, 6, 7]
-    assert [board.sent_crc for board in air.boards] == [999209647, 2870780909]
+    assert sent == [3980062247, 3816878085]
     assert [(board.rounds > 3, board.difference) for board in replay(stored)] == [(True, None)] * 2
