@@ -165,14 +165,13 @@ class Life:
         if board.backup is None:
             return
         image, holds, step = board.backup
+        if self.is_shared and all(other.lost_flash_at > step for other in self.boards):
+            return  # the documented limit: the backup is of a past that no board remembers
         self._lose_flash(number, holds)
         for features in holds:
             lesson = self.lessons[features]
             lesson.must_go, lesson.may_repeat = False, lesson.may_repeat or lesson.teacher == number
         board.is_being_forgotten |= self.is_shared and self.forgotten_at.get(number, 0) >= step
-        for about, asked_at in self.forgotten_at.items() if self.is_shared else ():
-            if all(other.lost_flash_at > asked_at for other in self.boards):  # only backups may know of that request
-                self._withdraw(about)
         self.house.say("restore", number)
         self._start(number, image)
 
