@@ -12,7 +12,7 @@ from tests.fleet.sharing import LEARNERS
 pytestmark = pytest.mark.long
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(20))
 @pytest.mark.parametrize("learner", LEARNERS)
 def test_a_whole_life(learner: str, seed: int, tmp_path: Path) -> None:
     life = Life(tmp_path, learner, seed)
