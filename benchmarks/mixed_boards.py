@@ -186,7 +186,8 @@ def frugal(folder: Path, seeds: int) -> None:
     print_row("", "hidden units", "standard, ample RAM", "frugal, 64 KiB", "standard, 64 KiB")
     for name, samples in data_sets(folder).items():
         bytes_of = partial(perceptron_bytes, samples[0].shape[1], mtu_bytes=FREE_MTU_BYTES)
-        wide, narrow = (widest(partial(bytes_of, frugal=it), SMALL_RAM_BYTES - MARGIN_BYTES) for it in (True, False))
+        room_bytes = SMALL_RAM_BYTES - 2 * MARGIN_BYTES  # skewed shards of MNIST are large
+        wide, narrow = (widest(partial(bytes_of, frugal=it), room_bytes) for it in (True, False))
         limited = {"ram": SMALL_RAM_BYTES}
         cases = (wide, []), (wide, [limited | {"frugal": True}]), (narrow, [limited | {"frugal": False}])
         found = [scores(from_scratch(samples, *case, is_free=True), (0.1, 0.3, 0.6), seeds) for case in cases]

@@ -57,6 +57,7 @@ def journal_years(fleet: Fleet, image: bytes, boards: int) -> float:
         checkpoint_bytes = board_sizes(image)[1]
     except BuildError:
         checkpoint_bytes = 4 * fleet.rules.network.parameters
+    assert link.reassembly is not None  # a fleet's has a default
     state_bytes = _noted(checkpoint_bytes + link.reassembly * message_bytes) + own.keep * sample_bytes
     rate_bytes_s *= 1 + state_bytes / (_CHAPTER_BYTES + round_bytes / 2)  # a chapter ends only between rounds
     return _ERASES * _FILLED * places_of(TABLES[4])["journal"][1] / rate_bytes_s / _YEAR_S

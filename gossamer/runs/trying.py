@@ -136,6 +136,7 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
 def _model_radio(fleet: Fleet, app: Path, boards: int) -> RadioModel | None:
     """Return the model of ESP-NOW; None if the project does not use it and could not. Raises RunError."""
     options, link = read_radio_options(app), fleet.rules.link
+    assert link.reassembly is not None  # a fleet's has a default
     if fits_radio(link.mtu_bytes):
         return RadioModel(options, boards, link.mtu_bytes, link.reassembly)
     if options.is_on:
