@@ -23,7 +23,7 @@ from gossamer.place import Row
 from gossamer.report import framed, render, write_report
 
 if TYPE_CHECKING:
-    from gossamer.models._predicting import Predictor
+    from gossamer.models import Predictor
 
 _TAIL_BYTES: Final = 4096  # of what was read, by which a reader knows that it is still there
 
@@ -58,7 +58,7 @@ class Run(Recorded):
 
     @cached_property
     def _predictor(self) -> Predictor:
-        from gossamer.models._predicting import Predictor
+        from gossamer.models import Predictor
 
         return Predictor(self.experiment, recorded_reading(self.folder))
 

@@ -19,11 +19,10 @@ from numpy.typing import NDArray
 from gossamer import __version__
 from gossamer._traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import FREE_CORRECTED, Experiment, load_experiment, told_apart
-from gossamer.experiment._own_rules import as_recorded
+from gossamer.experiment import FREE_CORRECTED, Experiment, as_recorded, load_experiment, told_apart
 from gossamer.formats import check_format
 from gossamer.outcome import TESTED, last_tested, scores_of
-from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.spec import ACCURACY, Metric
 from gossamer.table import Table
 
 FORMAT: Final = 1

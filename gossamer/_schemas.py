@@ -17,20 +17,25 @@ from pydantic import BeforeValidator, WithJsonSchema
 from pydantic.fields import FieldInfo
 
 from gossamer._docstrings import attribute_docstring, in_one_line
-from gossamer.experiment import Experiment, FleetSection, FrontSection
-from gossamer.experiment._boards import BoardGroup, BoardsSection
-from gossamer.experiment._fleet_config import POLICY_DEFAULTS, FleetConfig
-from gossamer.experiment._fleet_front import front_options
-from gossamer.experiment._free_checks import FREE_POLICIES
-from gossamer.experiment._policies import PolicySection, RulesPolicy
-from gossamer.experiment._section import Section
-from gossamer.experiment._sections import ExperimentSection
+from gossamer.experiment import (
+    FREE_POLICIES,
+    POLICY_DEFAULTS,
+    BoardGroup,
+    BoardsSection,
+    Experiment,
+    ExperimentSection,
+    FleetConfig,
+    FleetSection,
+    FrontSection,
+    PolicySection,
+    RulesPolicy,
+    Section,
+    front_options,
+)
 from gossamer.rules.methods import METHODS
-from gossamer.spec._fronts import front_class
-from gossamer.spec._learners import learner_class
-from gossamer.spec._tasks import task_of
+from gossamer.spec import front_class, learner_class, task_of
 from gossamer.spec.constants import Front, Learner, Task
-from gossamer.trials._file import StudyFile
+from gossamer.trials import StudyFile
 
 Schema = dict[str, Any]
 

@@ -7,8 +7,7 @@ from typing import Any, Final
 
 from numpy.typing import NDArray
 
-from gossamer.experiment import Experiment, ranges
-from gossamer.experiment._assumptions import broken_assumptions
+from gossamer.experiment import Experiment, broken_assumptions, ranges
 from gossamer.spec.constants import PolicyKind
 
 # The columns of the metrics that tell, each summed over the rounds. Trials store them in this order, so only append.

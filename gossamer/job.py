@@ -9,10 +9,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import READING, Experiment
-from gossamer.experiment._placement import Placement
-from gossamer.spec._roles import Roles
-from gossamer.spec._tasks import TaskDefinition
+from gossamer.experiment import READING, Experiment, Placement
+from gossamer.spec import Roles, TaskDefinition
 from gossamer.spec.nn import Model
 from gossamer.spec.plan import Plan
 

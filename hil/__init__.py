@@ -1,7 +1,15 @@
 """Boards: find them, flash them, and run experiments on them over their serial lines."""
 
+from typing import TYPE_CHECKING
+
+from gossamer._lazy import share_lazily
 from gossamer.hil.bench import Bench, Contents, Port
 from gossamer.hil.place import HilPlace
+
+if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.hil.check import _as_it_was as as_it_was
+
+share_lazily(globals())
 
 __all__ = ["Bench", "Contents", "HilPlace", "Port"]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from gossamer.errors import RunError
-from gossamer.experiment._boards import MIB, Profile
+from gossamer.experiment import MIB, Profile
 from gossamer.hil.bench import Port
 
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Protocol
 
-from gossamer.experiment._boards import Profile
+from gossamer.experiment import Profile
 from gossamer.link.lines import Stream
 
 

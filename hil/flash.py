@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from gossamer.errors import RunError
-from gossamer.experiment._boards import Profile
+from gossamer.experiment import Profile
 from gossamer.hil._modules import check_module
 from gossamer.hil.bench import Contents, Port
 from gossamer.hil.diagnosis import explain, is_gone

@@ -1,8 +1,21 @@
 """Load data sets, deal them to the nodes and put together what a run needs."""
 
-from gossamer.models._dataset import Column, Dataset
+from typing import TYPE_CHECKING
+
+from gossamer._lazy import share_lazily
+from gossamer.models._dataset import Column, Dataset, Scaling
 from gossamer.models.data import DATA_SETS, load
 from gossamer.models.prepare import Dealt, deal, file_problems, prepare
+
+if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.models._frameworks import keras, pytorch
+    from gossamer.models._frameworks.keras import ConversionError, convert
+    from gossamer.models._frameworks.steps import Taken
+    from gossamer.models._frameworks.torch_export import TorchModel, as_array, is_exportable
+    from gossamer.models._inference import Inference, Samples
+    from gossamer.models._predicting import Predictor, feature_names
+
+share_lazily(globals())
 
 __all__ = ["DATA_SETS", "Column", "Dataset", "Dealt", "deal", "file_problems", "load", "prepare"]
 

@@ -11,8 +11,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from gossamer.job import Job
 from gossamer.spec import nn
-from gossamer.spec.nn import F32
-from gossamer.spec.nn._blocks import blocks
+from gossamer.spec.nn import F32, blocks
 from gossamer.spec.settings import Settings
 
 Samples = tuple[F32, NDArray[Any]]  # features [n, d] as the model sees them, and labels or targets

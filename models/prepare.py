@@ -12,11 +12,20 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import ExperimentError, Problem
-from gossamer.experiment import FREE_CORRECTED, READING, DataSection, Experiment, ranges
-from gossamer.experiment._annotations import BOX_FORMATS
-from gossamer.experiment._boards import Profile
-from gossamer.experiment._learning import choose_roles, describe_choices, describe_untrained
-from gossamer.experiment._placement import Placement, boards_block
+from gossamer.experiment import (
+    BOX_FORMATS,
+    FREE_CORRECTED,
+    READING,
+    DataSection,
+    Experiment,
+    Placement,
+    Profile,
+    boards_block,
+    choose_roles,
+    describe_choices,
+    describe_untrained,
+    ranges,
+)
 from gossamer.job import Job
 from gossamer.models import partition
 from gossamer.models._dataset import Dataset, is_transposed
@@ -27,8 +36,8 @@ from gossamer.models.data import load
 from gossamer.models.files import Room, read
 from gossamer.models.files._boxes import read_boxes
 from gossamer.models.files._nested import NESTED
-from gossamer.native._plan import memory_plan
-from gossamer.spec._roles import Roles
+from gossamer.native import memory_plan
+from gossamer.spec import Roles
 from gossamer.spec.constants import FeatureType
 from gossamer.spec.image import build_image, starts_block
 from gossamer.spec.nn import ordered_sum

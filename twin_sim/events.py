@@ -25,8 +25,7 @@ from gossamer.place import Row, Tell, tell_nobody
 from gossamer.spec.constants import KEY_BYTES, PHASES, MessageType
 from gossamer.spec.wire import Header
 from gossamer.streams import EnvironmentStream, between, fractions
-from gossamer.timing import predict
-from gossamer.timing._memory import memory_wait_s
+from gossamer.timing import memory_wait_s, predict
 from gossamer.twin_sim.native_nodes import NativeNodes, node_parts
 from gossamer.twin_sim.timetable import Timetable
 

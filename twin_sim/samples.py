@@ -7,8 +7,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from gossamer.job import Job
-from gossamer.spec import local
-from gossamer.spec._tasks import Array
+from gossamer.spec import Array, local
 from gossamer.spec.constants import FeatureType
 from gossamer.spec.nn import F32, I64
 from gossamer.spec.settings import Settings

@@ -13,7 +13,7 @@ from gossamer.codegen.ir import ModelError
 @cache
 def _converted(path: Path, changed_ns: int) -> bytes:
     """Convert a model, once for each state of its file. Raises ModelError; GossamerError without TensorFlow."""
-    from gossamer.models._frameworks.keras import ConversionError, convert
+    from gossamer.models import ConversionError, convert
 
     try:
         return convert(path)

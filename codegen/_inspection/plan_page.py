@@ -16,8 +16,7 @@ from gossamer.codegen._inspection._plan_chart import Memory, chart
 from gossamer.codegen._rows.planner import Arrangement
 from gossamer.codegen._rows.strips import Strip
 from gossamer.codegen.program import Program, Target
-from gossamer.report import document
-from gossamer.report._assets import asset
+from gossamer.report import asset, document
 from gossamer.words import counted
 
 __all__ = ["Memory", "page", "program_page"]

@@ -9,8 +9,8 @@ import sys
 
 from gossamer.codegen._tools._generated import keep
 from gossamer.native import FIRMWARE
-from gossamer.rules import _c_policy, load, policies
-from gossamer.rules._c_class import built_in
+from gossamer.rules import built_in, load, policies
+from gossamer.rules import c_policy as _c_policy
 from gossamer.rules.many_policies import read_policy
 from gossamer.rules.rates import Rate
 

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from gossamer.codegen._literals import real
+from gossamer.codegen import real
 from gossamer.experiment import Experiment
 from gossamer.formats import GENERATED_BANNER
-from gossamer.models._dataset import Scaling
-from gossamer.models._predicting import feature_names
+from gossamer.models import Scaling, feature_names
 from gossamer.models.prepare import deal
 
 

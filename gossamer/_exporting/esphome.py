@@ -13,16 +13,13 @@ import zipfile
 from pathlib import Path
 from typing import Any, Final
 
-from gossamer.codegen._formats.read import parse_model
+from gossamer.codegen import parse_model
 from gossamer.errors import GossamerError
-from gossamer.experiment import load_fleet
-from gossamer.experiment._backbone_file import read_backbone
+from gossamer.experiment import load_fleet, read_backbone
 from gossamer.files import whole_file
-from gossamer.fleet._backbone import export_backbone
-from gossamer.fleet._recordings import measure_scaling
+from gossamer.fleet import export_backbone, measure_scaling
 from gossamer.native import FIRMWARE
-from gossamer.spec._fronts import Backbone
-from gossamer.spec._fronts.words import Words
+from gossamer.spec import Backbone, Words
 from gossamer.starts import begin
 
 FORMAT: Final = 1

@@ -10,24 +10,31 @@ from typing import TYPE_CHECKING
 
 from gossamer._exporting.common import Listener, PlanPage, Written, number_of_bytes
 from gossamer._exporting.rewriting import Part, Rewrite, rewrite
-from gossamer.codegen._camera.text import Camera, camera_of
-from gossamer.codegen._esp32s3.cores import Split
-from gossamer.codegen._formats.read import parse_model, read_model
-from gossamer.codegen._inspection import onnx_runtime, source
-from gossamer.codegen._inspection.accuracy import compare_bits, read_samples
-from gossamer.codegen._inspection.check import Outcome, check
-from gossamer.codegen._inspection.oracle import find_judge
-from gossamer.codegen._output import WEIGHTS_SUFFIX
-from gossamer.codegen._quantization._unsigned import is_unsigned
-from gossamer.codegen._quantization.quantize_file import quantized_samples
-from gossamer.codegen._weights_file import file_name, fingerprint_of
+from gossamer.codegen import (
+    WEIGHTS_SUFFIX,
+    Camera,
+    Split,
+    camera_of,
+    compare_bits,
+    file_name,
+    find_judge,
+    fingerprint_of,
+    is_unsigned,
+    onnx_runtime,
+    parse_model,
+    quantized_samples,
+    read_model,
+    read_samples,
+    source,
+)
+from gossamer.codegen import CheckOutcome as Outcome
+from gossamer.codegen import check_with_oracle as check
 from gossamer.codegen.export import check_name, write_program
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
 from gossamer.errors import GossamerError
 
 if TYPE_CHECKING:  # the cycle model is imported when it is used
-    from gossamer.twin_emu._cycles import Board
-    from gossamer.twin_emu._cycles.report import Report
+    from gossamer.twin_emu import Board, Report
 
 
 @dataclass(frozen=True)
@@ -236,7 +243,7 @@ def _check_chip_options(request: ModelRequest, target: Target) -> None:
 def _board(request: ModelRequest) -> Board | None:
     if request.sdkconfig is None:
         return None
-    from gossamer.twin_emu._cycles.sdkconfig import read_board
+    from gossamer.twin_emu import read_board
 
     return read_board(request.sdkconfig, uses_psram=request.psram, cores=request.cores)
 
@@ -244,7 +251,7 @@ def _board(request: ModelRequest) -> Board | None:
 def _plan(path: Path | None, program: Program) -> PlanPage | None:
     if path is None:
         return None
-    from gossamer.codegen._inspection.plan_page import program_page
+    from gossamer.codegen import program_page
 
     return PlanPage(path, program_page(program).encode())
 
@@ -270,8 +277,8 @@ def _check(
 ) -> tuple[bool, Report | None]:
     outcome: Outcome
     if settings.target is Target.ESP32S3:
-        from gossamer.twin_emu._checks.model_check import check_on_chip
-        from gossamer.twin_emu._cycles import DEFAULT
+        from gossamer.twin_emu import DEFAULT_BOARD as DEFAULT
+        from gossamer.twin_emu import check_model_on_chip as check_on_chip
 
         outcome = on_chip = check_on_chip(model, settings, samples, board or DEFAULT)
         report = on_chip.report

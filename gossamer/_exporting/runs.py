@@ -13,9 +13,8 @@ from numpy.typing import NDArray
 from gossamer._exporting._scaling import scaling_header
 from gossamer._exporting.common import Listener, Written
 from gossamer._exporting.networks import account, check_model, find_checkers
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._quantization.from_job import accuracies, graph_of
-from gossamer.codegen._quantization.quantize import quantize_by_ranges
+from gossamer.codegen import accuracies, graph_of, quantize_by_ranges
+from gossamer.codegen import write_tflite as write
 from gossamer.codegen.export import check_name, write_program
 from gossamer.codegen.program import Settings, Target, compile_graph
 from gossamer.errors import RunError
@@ -25,7 +24,7 @@ from gossamer.fleet.recall import recall
 from gossamer.job import Job
 from gossamer.record import Run, read_run, recorded_reading
 from gossamer.runs.jobs import prepare
-from gossamer.spec._learners import learner_named
+from gossamer.spec import learner_named
 from gossamer.spec.constants import LayerKind
 from gossamer.spec.nn import Network
 from gossamer.twin_sim import open_place

@@ -21,7 +21,7 @@ from gossamer.codegen.export import write_all
 from gossamer.errors import GossamerError
 from gossamer.experiment import dump
 from gossamer.files import write_whole
-from gossamer.fleet._weights_file import WEIGHTS_FILE
+from gossamer.fleet import WEIGHTS_FILE
 from gossamer.formats import check_format
 
 FORMAT: Final = 1

@@ -12,16 +12,14 @@ from typing import Any, Final
 import numpy as np
 
 from gossamer import models
-from gossamer._exporting._scaling import header_of
+from gossamer._exporting import header_of
 from gossamer._fitting.problem import Problem, input_shape
 from gossamer._fitting.samples import Samples, derived_seed, hold_out, shuffled
 from gossamer._fitting.space import Architecture
 from gossamer.errors import ExperimentError, GossamerError, RunError
-from gossamer.experiment import DataSection, Experiment
-from gossamer.experiment._load import OtherLoader, Tables
-from gossamer.fleet._weights_file import Given
-from gossamer.models import Dataset, files, partition
-from gossamer.models._predicting import feature_names
+from gossamer.experiment import DataSection, Experiment, OtherLoader, Tables
+from gossamer.fleet import Given
+from gossamer.models import Dataset, feature_names, files, partition
 from gossamer.runs.watching import Watcher
 from gossamer.spec.nn import I64, Shape
 

@@ -15,17 +15,13 @@ from gossamer._fitting.samples import Samples, derived_seed, hold_out, shuffled
 from gossamer._fitting.space import Architecture
 from gossamer._fitting.windows import Labels, Windows
 from gossamer.errors import GossamerError
-from gossamer.experiment import Fleet, FleetSection
-from gossamer.experiment._fleet import FleetLoader
-from gossamer.experiment._load import Tables
-from gossamer.fleet._recordings import Recordings, TraceReader, measure_scaling
-from gossamer.fleet._traces.folders import is_held_out
-from gossamer.fleet._weights_file import Given
+from gossamer.experiment import Fleet, FleetLoader, FleetSection, Tables
+from gossamer.fleet import Given, Recordings, TraceReader, is_held_out, measure_scaling
 from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
 from gossamer.fleet.score import has_truth
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.runs.watching import Watcher
-from gossamer.spec._learners import learner_named
+from gossamer.spec import learner_named
 from gossamer.spec.nn import F32, I64, Shape
 
 _VALIDATION: Final = 0.25

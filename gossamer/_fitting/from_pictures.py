@@ -16,10 +16,7 @@ import numpy as np
 from gossamer._fitting.from_data import data_problem
 from gossamer._fitting.problem import Problem
 from gossamer.errors import GossamerError, RunError
-from gossamer.fleet._importing.finding import TEST_FOLDERS
-from gossamer.fleet._traces.entries import Entry
-from gossamer.fleet._traces.folders import in_order
-from gossamer.fleet._traces.pictures import INDEX, PICTURES, Shape, read_picture
+from gossamer.fleet import INDEX, PICTURES, TEST_FOLDERS, Entry, Shape, in_order, read_picture
 from gossamer.fleet.folder import is_fleet_folder
 from gossamer.runs.watching import Watcher
 

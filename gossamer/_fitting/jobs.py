@@ -15,8 +15,8 @@ from gossamer._fitting import trainer
 from gossamer._fitting.limits import Size, compiled, quantized, ranges_of, size_of
 from gossamer._fitting.samples import Samples
 from gossamer._fitting.space import Architecture, initial_weights
-from gossamer.codegen._inspection import host
-from gossamer.codegen._inspection.accuracy import quantize
+from gossamer.codegen import host
+from gossamer.codegen import quantize_input as quantize
 from gossamer.codegen.program import Target
 from gossamer.files import whole_file
 from gossamer.runs.cores import Workers

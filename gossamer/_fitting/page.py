@@ -11,9 +11,7 @@ import numpy as np
 from gossamer._fitting.limits import Size
 from gossamer._fitting.result import Found
 from gossamer._fitting.search import Candidate
-from gossamer.report import document, percent, size
-from gossamer.report._chart import framed_plot, log_axes
-from gossamer.report._markup import card, grid, heading
+from gossamer.report import card, document, framed_plot, grid, heading, log_axes, percent, size
 from gossamer.words import counted
 
 _STYLE: Final = ".tried { opacity: .35; } .front { fill: none; stroke: currentColor; stroke-width: 1.5; }"

@@ -12,7 +12,7 @@ from gossamer._fitting.samples import Samples
 from gossamer._fitting.space import Architecture
 from gossamer.errors import GossamerError
 from gossamer.experiment import Fleet
-from gossamer.fleet._weights_file import Given
+from gossamer.fleet import Given
 from gossamer.spec.nn import Shape
 
 

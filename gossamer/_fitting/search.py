@@ -22,7 +22,7 @@ from gossamer._fitting.samples import derived_seed, shuffled
 from gossamer._fitting.space import Architecture
 from gossamer._fitting.trainer import BATCH
 from gossamer.errors import GossamerError, RunError
-from gossamer.experiment._network import MisfitError
+from gossamer.experiment import MisfitError
 from gossamer.spec.nn import F32, Model
 
 _GENERATIONS, CHILDREN = 12, 8

@@ -12,8 +12,7 @@ from numpy.typing import NDArray
 
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Fleet
-from gossamer.fleet._fit import check_fit
-from gossamer.fleet._given import given_for
+from gossamer.fleet import check_fit, given_for
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_node_image
 from gossamer.fleet.otherwise import History

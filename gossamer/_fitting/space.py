@@ -10,8 +10,7 @@ from typing import Any, Final, NamedTuple, TypeVar
 
 import numpy as np
 
-from gossamer.experiment._network import network
-from gossamer.experiment._sections import ModelSection, TrainSection
+from gossamer.experiment import ModelSection, TrainSection, network
 from gossamer.spec.constants import Init, LayerKind
 from gossamer.spec.nn import F32, Model, Shape
 

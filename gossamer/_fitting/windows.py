@@ -10,9 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import Fleet
-from gossamer.fleet._front import runnable_front
-from gossamer.fleet._traces.lessons import SAID_MS
-from gossamer.fleet._traces.rows import NOBODY, is_gap
+from gossamer.fleet import NOBODY, SAID_MS, is_gap, runnable_front
 from gossamer.fleet.trace import Trace
 from gossamer.spec.front import to_bytes
 from gossamer.spec.nn import F32, I64, Bool, ordered_sum

@@ -17,8 +17,7 @@ from gossamer._extra_columns import Values
 from gossamer._measuring.built_in import Callback
 from gossamer._measuring.view import Evaluation
 from gossamer.errors import RunError
-from gossamer.experiment._metrics import MetricsSection
-from gossamer.experiment._own_rules import split
+from gossamer.experiment import MetricsSection, split
 from gossamer.place import is_column_name
 
 _MEND: Final = "correct the callback, then continue a run with --resume (resume=True), or repeat a study's command"

@@ -21,7 +21,7 @@ from gossamer._measuring.view import Evaluation
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
 from gossamer.job import Job
-from gossamer.models._inference import Inference
+from gossamer.models import Inference
 from gossamer.place import Place, Row, Tell
 from gossamer.spec.nn import F32
 from gossamer.spec.robust import liars

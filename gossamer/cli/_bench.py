@@ -10,15 +10,15 @@ from typing import Final
 
 from gossamer import __version__, toolchain
 from gossamer.cli._check_board import backup_folder, board_at, run_program
-from gossamer.codegen._inspection.check import random_inputs
+from gossamer.codegen import random_inputs
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.program import Settings, Target
 from gossamer.errors import GossamerError, RunError
 from gossamer.files import whole_file
 from gossamer.runs.progress import print_board
 from gossamer.toolchain import Image, esp32s3
-from gossamer.twin_emu._checks.model_check import judged
-from gossamer.twin_emu._cycles.bench import END, Bench, Comparison
+from gossamer.twin_emu import BENCH_END as END
+from gossamer.twin_emu import Bench, Comparison, judged
 
 _FORMAT: Final = 1
 _INPUTS: Final = 2
@@ -66,7 +66,7 @@ def _check_out(out: Path) -> None:
 
 def _on_board(image: Image, path: str) -> bytes:
     """Flash a program, return what it says, and restore the flash. Raises RunError."""
-    from gossamer.hil.check import _as_it_was
+    from gossamer.hil import as_it_was as _as_it_was
     from gossamer.hil.diagnosis import readable
 
     with board_at(path) as (desk, port):

@@ -13,12 +13,11 @@ import numpy as np
 from gossamer.cli._check import prepare
 from gossamer.cli._printing import note
 from gossamer.job import Job
-from gossamer.runs import _calibrating
-from gossamer.runs._calibrating import Means
+from gossamer.runs import Means
+from gossamer.runs import calibrating as _calibrating
 from gossamer.runs.bench import BenchRequest
 from gossamer.spec.constants import PHASES
-from gossamer.timing import STANDARD, Table
-from gossamer.timing._memory import memory_wait_s
+from gossamer.timing import STANDARD, Table, memory_wait_s
 
 _HINT: Final = "pass the ratio in the last line to --cycles-per-instruction"
 _SMALL: Final = 1000  # instructions: of less no ratio is told

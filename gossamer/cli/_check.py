@@ -7,11 +7,9 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.cli._printing import print_table, warn
-from gossamer.experiment import READING, Experiment, ranges
-from gossamer.experiment._placement import MAPPED_FLASH_BYTES, Placement
+from gossamer.experiment import MAPPED_FLASH_BYTES, READING, Experiment, Placement, ranges
 from gossamer.job import Job
-from gossamer.runs import jobs
-from gossamer.runs._profiles import check_profiles
+from gossamer.runs import check_profiles, jobs
 from gossamer.runs.progress import building
 from gossamer.spec.constants import SEGMENT_HEADER_BYTES
 

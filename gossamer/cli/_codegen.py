@@ -44,7 +44,7 @@ def export(
 
 def print_operators() -> None:
     """Print the operators that can be exported."""
-    from gossamer.codegen.lower._catalog import catalog
+    from gossamer.codegen.lower import catalog
 
     for kind, only in catalog().items():
         print(f"{kind} ({only})" if only else kind)

@@ -33,7 +33,7 @@ def prepare_part(path: Path, overrides: Sequence[str]) -> Job:
     try:
         return prepare(path, overrides)
     except ExperimentError as error:
-        from gossamer.twin_emu._clusters.manifest import CODE_VARIABLE, code_digest
+        from gossamer.twin_emu import CODE_VARIABLE, code_digest
 
         if os.environ.get(CODE_VARIABLE, "") in ("", code_digest()):
             raise
@@ -45,7 +45,7 @@ def start_nodes(path: Path, overrides: Sequence[str], nodes: str, gateway: str, 
     """Run emulated nodes that connect to a gateway; return the worst exit status."""
     with ending_on_signals():
         from gossamer.keys import given_key
-        from gossamer.twin_emu._clusters.lone import run_nodes
+        from gossamer.twin_emu import run_nodes
 
         job = prepare_part(path, overrides)
         host, port = split_address(gateway, "--gateway")
@@ -74,7 +74,7 @@ def coordinate(path: Path, overrides: Sequence[str], out: Path) -> bool:
 def start_gateway(path: Path, overrides: Sequence[str], listen: str, logs: Path) -> None:
     """Carry frames between nodes and the experiment's broker, until a signal comes."""
     from gossamer.keys import given_key
-    from gossamer.twin_emu._clusters.gateway import serve
+    from gossamer.twin_emu import serve
 
     job = prepare_part(path, overrides)
     emu = job.experiment.emu
@@ -98,8 +98,7 @@ def start_gateway(path: Path, overrides: Sequence[str], listen: str, logs: Path)
 
 def clean(images: bool) -> None:
     """Remove what runs that crashed left in Docker; with `images` also the images that no container uses."""
-    from gossamer.twin_emu._containers._container_image import remove_unused
-    from gossamer.twin_emu._containers._docker import connect, sweep
+    from gossamer.twin_emu import connect, remove_unused, sweep
 
     client = connect()
     refusals: list[str] = []
@@ -141,7 +140,8 @@ _NEXT: Final = {
 
 def write_manifest(path: Path, overrides: Sequence[str], kind: str, folder: Path, image: str) -> None:
     """Write a cluster's files, and say what to do with them."""
-    from gossamer.twin_emu._clusters.manifest import cluster_name, write
+    from gossamer.twin_emu import cluster_name
+    from gossamer.twin_emu import write_manifest as write
 
     for file in write(prepare(path, overrides).experiment, kind, folder, image):
         print(f"wrote {file}")

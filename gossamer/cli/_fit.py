@@ -8,7 +8,7 @@ from gossamer._fitting.result import Found
 from gossamer._fitting.run import FitRequest, fit_model, tune_fleet
 from gossamer.cli._judge import aside, print_object
 from gossamer.cli._run import Printer
-from gossamer.experiment._dump import as_toml
+from gossamer.experiment import as_toml
 
 
 def run_fit(request: FitRequest, for_programs: bool) -> None:

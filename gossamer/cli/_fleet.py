@@ -7,17 +7,26 @@ from typing import Any, Final
 
 from gossamer.cli._printing import print_table
 from gossamer.experiment import Fleet
-from gossamer.fleet._espnow import REASSEMBLY, RadioReport
-from gossamer.fleet._events import LIMITS, Outcome, rate_bound, suggest_limit
-from gossamer.fleet._faults import Faults
-from gossamer.fleet._scoring import follows_reports, has_events
-from gossamer.fleet._sdkconfig import INBOX, OPEN_FRAMES, RADIO
+from gossamer.fleet import (
+    INBOX,
+    LIMITS,
+    OPEN_FRAMES,
+    RADIO,
+    REASSEMBLY,
+    Faults,
+    Outcome,
+    RadioReport,
+    follows_reports,
+    has_events,
+    rate_bound,
+    suggest_limit,
+)
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
-from gossamer.runs._asking import Asked
+from gossamer.runs import Asked
 from gossamer.runs.trying import TryRequest, try_boards
-from gossamer.spec._learners.anomaly import ANOMALY
-from gossamer.twin_emu._checks.fleet import Costs
+from gossamer.spec import ANOMALY
+from gossamer.twin_emu import Costs
 from gossamer.words import counted
 
 _INSTRUCTIONS_A_MS: Final = 240_000

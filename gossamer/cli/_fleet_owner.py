@@ -19,17 +19,22 @@ from gossamer.cli._printing import note
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.files import write_together
-from gossamer.fleet._answering import AnsweringBroker
-from gossamer.fleet._forget import Forgetter
-from gossamer.fleet._importing.command import ImportRequest, import_recordings
-from gossamer.fleet._importing.target import Sense
-from gossamer.fleet._person import Interview
-from gossamer.fleet._questions import Answerer, Question
-from gossamer.fleet._releases.review import history
-from gossamer.fleet._releases.rollout import Plan, Rollout
-from gossamer.fleet._releases.signing import HEAD_BYTES
-from gossamer.fleet._releases.store import Store
-from gossamer.fleet._status import requests_of
+from gossamer.fleet import (
+    HEAD_BYTES,
+    Answerer,
+    AnsweringBroker,
+    Forgetter,
+    ImportRequest,
+    Interview,
+    Plan,
+    Question,
+    Rollout,
+    Sense,
+    Store,
+    history,
+    import_recordings,
+    requests_of,
+)
 from gossamer.fleet.at_broker import FleetBroker
 from gossamer.fleet.fetch import Learned, write_fetched
 from gossamer.fleet.folder import FleetFolder
@@ -39,7 +44,7 @@ from gossamer.fleet.recall import recall
 from gossamer.fleet.watch import watching
 from gossamer.keys import keep_out_of_git
 from gossamer.record import check_free, is_run
-from gossamer.spec._learners.anomaly import NEAREST
+from gossamer.spec import NEAREST
 from gossamer.words import counted
 
 _REBUILD = "under [fleet], then build and flash again"
@@ -229,7 +234,7 @@ def answer_boards(
 ) -> None:
     """Answer questions for so long, or until Ctrl-C or SIGTERM. Raises GossamerError."""
     from gossamer.cli._emu import ending_on_signals
-    from gossamer.runs._teacher import ModelTeacher, require_asking  # loads the compiler
+    from gossamer.runs import ModelTeacher, require_asking  # loads the compiler
 
     built = FleetFolder.read(folder)
     own, key, asked = built.fleet.own, built.key(), 0

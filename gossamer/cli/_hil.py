@@ -74,7 +74,7 @@ def list_boards(paths: Sequence[str], ask: bool, time_s: float) -> list[dict[str
 
 def check_modules(paths: Sequence[str], module: str) -> None:
     """Print the module of each board. Raises RunError if any has less flash or PSRAM than `module`."""
-    from gossamer.experiment._boards import MODULES, Profile
+    from gossamer.experiment import MODULES, Profile
     from gossamer.hil import flash
 
     try:

@@ -19,7 +19,7 @@ from gossamer.errors import ExperimentError, GossamerError
 from gossamer.experiment import load_experiment
 from gossamer.record import Run
 from gossamer.runs.running import missing_nodes
-from gossamer.spec._metric import ACCURACY
+from gossamer.spec import ACCURACY
 from gossamer.words import counted
 
 _FORMAT: Final = 1  # of the objects; later ones may have more keys

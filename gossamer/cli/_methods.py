@@ -7,8 +7,7 @@ from pathlib import Path
 
 from gossamer.cli._printing import print_table
 from gossamer.errors import GossamerError
-from gossamer.experiment._assumptions import assumed_by
-from gossamer.experiment._own_rules import split
+from gossamer.experiment import assumed_by, split
 from gossamer.rules import Program, load
 from gossamer.rules.methods import METHODS, source_of
 

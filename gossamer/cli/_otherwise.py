@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from gossamer.cli._printing import print_table
 from gossamer.outcome import Outcome
-from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.spec import ACCURACY, Metric
 
 _Settings = TypeVar("_Settings")
 _SEEDS: Final = 10

@@ -13,8 +13,7 @@ from gossamer.cli._run import Printer
 from gossamer.errors import ExperimentError, Problem
 from gossamer.runs import studying
 from gossamer.runs.studying import Found, StudyEnding, StudyRequest
-from gossamer.trials import grouped, in_line, ranking, write_p
-from gossamer.trials._report import write_score
+from gossamer.trials import grouped, in_line, ranking, write_p, write_score
 
 __all__ = ["StudyRequest", "run_studies", "run_study"]
 

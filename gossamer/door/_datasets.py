@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import READING
-from gossamer.models.files._pictures import is_picture, pixels_of
+from gossamer.models.files import is_picture, pixels_of
 
 
 def without_datasets(given: Mapping[str, Any], channels_first: bool, reading: int = READING) -> dict[str, Any]:

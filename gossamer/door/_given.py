@@ -23,13 +23,19 @@ from gossamer.door._frames import Frames
 from gossamer.door._graphs import topology_options
 from gossamer.door._models import Taken, is_model, take
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
-from gossamer.experiment import READING, Experiment, load_experiment
-from gossamer.experiment._data import CLASS_PARTITIONS
-from gossamer.experiment._dump import as_toml_line, dump
-from gossamer.experiment._own_rules import TAGS, names_rules
+from gossamer.experiment import (
+    CLASS_PARTITIONS,
+    READING,
+    TAGS,
+    Experiment,
+    as_toml_line,
+    dump,
+    load_experiment,
+    names_rules,
+)
 from gossamer.record import GIVEN, check_free, different_keys, is_run, recorded_reading
 from gossamer.runs.running import RunRequest, folder_of
-from gossamer.spec._tasks import task_of
+from gossamer.spec import task_of
 from gossamer.spec.constants import Task
 
 Given = str | Path | Mapping[str, Any] | Experiment  # an experiment: its file, its sections, or one that was read

@@ -6,8 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from gossamer.errors import GossamerError
-from gossamer.models._frameworks import keras, pytorch
-from gossamer.models._frameworks.steps import Taken
+from gossamer.models import Taken, keras, pytorch
 from gossamer.runs.watching import Terminal
 
 __all__ = ["Taken", "is_model", "take"]

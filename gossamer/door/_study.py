@@ -9,8 +9,7 @@ from typing import Literal
 from gossamer.door._watch import choose
 from gossamer.runs.studying import StudyEnding, StudyRequest, run_study
 from gossamer.table import Table
-from gossamer.trials import Rank, grouped, page, ranking, summary, table_rows
-from gossamer.trials._report import warnings_of
+from gossamer.trials import Rank, grouped, page, ranking, summary, table_rows, warnings_of
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ from gossamer.place import Row
 from gossamer.runs.driving import Progress
 from gossamer.runs.progress import figures, tested_scores
 from gossamer.runs.watching import Terminal, Watcher
-from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.spec import ACCURACY, Metric
 from gossamer.words import counted
 
 _EVERY_S: Final = 0.25

@@ -1,15 +1,61 @@
 """Read an experiment file into frozen, typed sections."""
 
-from gossamer.experiment._data import FREE_CORRECTED, READING, DataSection
-from gossamer.experiment._dump import dump
+from typing import TYPE_CHECKING
+
+from gossamer._lazy import share_lazily
+from gossamer.experiment._annotations import BOX_FORMATS, Annotated, Listing, list_images
+from gossamer.experiment._assumptions import assumed_by, broken_assumptions
+from gossamer.experiment._backbone_file import read_backbone
+from gossamer.experiment._boards import MIB, MODULES, BoardGroup, BoardsSection, Profile
+from gossamer.experiment._data import CLASS_PARTITIONS, FREE_CORRECTED, READING, DataSection, digest, has_digest
+from gossamer.experiment._dump import as_toml, as_toml_line, dump
+from gossamer.experiment._explain import explain, explain_unknown
 from gossamer.experiment._faults import Fault
-from gossamer.experiment._fleet import Fleet, FleetSection, load_fleet
-from gossamer.experiment._fleet_front import FrontSection
-from gossamer.experiment._load import load_data, load_experiment, place_problems
+from gossamer.experiment._fleet import Fleet, FleetLoader, FleetSection, load_fleet, load_stored_fleet
+from gossamer.experiment._fleet_config import POLICY_DEFAULTS, FleetConfig, class_crc
+from gossamer.experiment._fleet_front import STORED_BACKBONE, FrontSection, front_options
+from gossamer.experiment._fleet_traces import TracesSection
+from gossamer.experiment._fleet_weights import SOURCES, WEIGHTS_FILE
+from gossamer.experiment._free_checks import FREE_POLICIES
+from gossamer.experiment._layers import LayerSection
+from gossamer.experiment._learning import choose_roles, describe_choices, describe_untrained, why_not_frugal
+from gossamer.experiment._load import OtherLoader, Tables, frozen_tables, load_data, load_experiment, place_problems
+from gossamer.experiment._locate import line_of, locate
+from gossamer.experiment._metrics import MetricsSection
 from gossamer.experiment._model import Experiment, ranges
-from gossamer.experiment._own_rules import told_apart
+from gossamer.experiment._network import MisfitError, network
+from gossamer.experiment._own_rules import TAGS, as_recorded, names_rules, split, told_apart
+from gossamer.experiment._policies import PolicySection, RulesPolicy
 from gossamer.experiment._radio import FieldSection, RadioSection, TimedAbsence
-from gossamer.experiment._sections import FaultEvent, RouteSection
+from gossamer.experiment._room import (
+    BLOCK_BYTES,
+    BLOCK_BYTES_WITH_CAMERA,
+    BLOCK_BYTES_WITH_WIFI,
+    FREE_FLASH_BYTES,
+    FREE_FLASH_BYTES_WITH_WIFI,
+    FREE_RAM_BYTES,
+    FREE_RAM_BYTES_WITH_WIFI,
+)
+from gossamer.experiment._rules_needs import metrics_of
+from gossamer.experiment._rules_plan import rules_warnings
+from gossamer.experiment._section import NonNegative, Section
+from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSection, RouteSection, TrainSection
+
+if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.experiment._placement import (
+        ACTIVATIONS,
+        GRADIENT,
+        MAPPED_FLASH_BYTES,
+        SHARD,
+        Partitions,
+        Placement,
+        boards_block,
+        checkpoints_bytes,
+        remedies,
+        shortage,
+    )
+
+share_lazily(globals())
 
 __all__ = [
     "FREE_CORRECTED",

@@ -188,7 +188,7 @@ def _shared_layers(e: Setup) -> Breach:
 
 
 def _secret_noise(e: Setup) -> Breach:
-    from gossamer.rules.methods._privacy import DELTA, epsilon
+    from gossamer.rules.methods import DELTA, epsilon
 
     if (noise := e.own_values("policy").get("noise")) is None:
         return _PUBLIC_NOISE, "use it for simulations only"

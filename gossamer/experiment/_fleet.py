@@ -40,7 +40,7 @@ from gossamer.experiment._rules_plan import misplanned
 from gossamer.experiment._section import U32_MAX, Section
 from gossamer.experiment._topologies import FileTopology, Link
 from gossamer.experiment._words import fifo_places
-from gossamer.spec._learners import FleetLearner, learner_class, learner_named
+from gossamer.spec import FleetLearner, learner_class, learner_named
 from gossamer.spec.constants import Learner
 
 _SECTIONS: Final = [name for name in FleetConfig.model_fields if name != "name"]

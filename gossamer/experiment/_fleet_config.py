@@ -41,7 +41,7 @@ from gossamer.experiment._sections import (
     TrainSection,
 )
 from gossamer.experiment._topologies import FullTopology, Link
-from gossamer.spec._learners import FleetLearner, learner_class
+from gossamer.spec import FleetLearner, learner_class
 from gossamer.spec.constants import MILESTONES_MAX, MTU_MAX, MTU_MIN, Learner
 
 NODES: Final = 65534  # the most boards that a fleet can have

@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 
 from gossamer.fleet._guesses import Guesses, Truths
 from gossamer.fleet._traces.rows import NOBODY
-from gossamer.spec._spotting import spot_events
+from gossamer.spec import spot_events
 
 LIMITS: Final = tuple(number / 100 for number in range(100))
 _HOUR_MS: Final = 3_600_000

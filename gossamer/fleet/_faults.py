@@ -8,7 +8,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.fleet._guesses import Truths
-from gossamer.spec._learners.anomaly import ANOMALY
+from gossamer.spec import ANOMALY
 
 
 @dataclass(frozen=True)

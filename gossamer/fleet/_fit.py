@@ -7,18 +7,19 @@ from functools import cache
 from typing import Any, Final
 
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
-from gossamer.experiment._learning import describe_choices, describe_untrained
-from gossamer.experiment._room import (
+from gossamer.experiment import (
     BLOCK_BYTES_WITH_CAMERA,
     BLOCK_BYTES_WITH_WIFI,
     FREE_FLASH_BYTES,
     FREE_FLASH_BYTES_WITH_WIFI,
     FREE_RAM_BYTES,
+    Fleet,
+    describe_choices,
+    describe_untrained,
 )
 from gossamer.fleet._profiles import Needs, check_group
 from gossamer.native import FIRMWARE, BuildError, core_sources, shared_library
-from gossamer.spec._roles import roles_of
+from gossamer.spec import roles_of
 from gossamer.spec.constants import COORDINATOR
 from gossamer.spec.image import parse_image
 

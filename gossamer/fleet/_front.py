@@ -11,9 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import FrontSection
-from gossamer.spec._fronts import F32, FrontEnd
-from gossamer.spec._fronts._sound import Sound
-from gossamer.spec._fronts.model import Model
+from gossamer.spec import F32, FrontEnd, Model, Sound
 
 _CLAMPED_SHARE, _LEVELS_MIN = 0.25, 4
 

@@ -11,9 +11,7 @@ import numpy as np
 
 from gossamer._recorded import is_run, recorded_reading
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
-from gossamer.experiment._dump import as_toml_line
-from gossamer.experiment._fleet_weights import SOURCES
+from gossamer.experiment import SOURCES, Fleet, as_toml_line
 from gossamer.fleet._recordings import _LEAST_SPREAD, measure_scaling
 from gossamer.fleet._weights_file import BYTES_PER_UNIT, F32, WEIGHTS_FILE, Given, front_of, mean_of
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder

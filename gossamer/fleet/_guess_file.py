@@ -17,9 +17,8 @@ from gossamer.files import write_whole
 from gossamer.fleet._scoring import Answers, follows_reports, has_events
 from gossamer.fleet.score import Score, _Runs
 from gossamer.fleet.trace import NOBODY, Trace
-from gossamer.report._guesses import BLANK, GUESSES, GUESSES_FORMAT, NO_CLASS, FleetGuesses, Timeline
-from gossamer.spec._learners.anomaly import ANOMALY, NORMAL
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.report import BLANK, GUESSES, GUESSES_FORMAT, NO_CLASS, FleetGuesses, Timeline
+from gossamer.spec import ANOMALY, NORMAL, UNKNOWN
 
 _SLOTS: Final = 1000  # of a timeline: about one per pixel
 _TIMELINES: Final = 24

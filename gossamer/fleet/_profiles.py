@@ -8,11 +8,18 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
-from gossamer.experiment._boards import MIB, Profile
-from gossamer.experiment._placement import MAPPED_FLASH_BYTES, Partitions, checkpoints_bytes, remedies, shortage
+from gossamer.experiment import (
+    MAPPED_FLASH_BYTES,
+    MIB,
+    Fleet,
+    Partitions,
+    Profile,
+    checkpoints_bytes,
+    remedies,
+    shortage,
+)
 from gossamer.fleet._tables import TABLES, places_of
-from gossamer.toolchain._modules import build_options, module_files
+from gossamer.toolchain import build_options, module_files
 
 _SMALLER: Final = "choose a smaller model, or lower fleet.keep or fleet.peers"
 

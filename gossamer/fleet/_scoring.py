@@ -15,7 +15,7 @@ from gossamer.fleet._guesses import Guesses, Truths
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score, _Runs, has_truth, judge
 from gossamer.fleet.trace import NOBODY, Trace
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.spec import UNKNOWN
 from gossamer.spec.constants import Trouble
 from gossamer.words import counted
 

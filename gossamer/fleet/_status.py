@@ -15,9 +15,8 @@ from typing import Any, Final, Self
 from gossamer.experiment import Fleet
 from gossamer.files import write_whole
 from gossamer.fleet.owner import TROUBLES, Here
-from gossamer.report._boards import BOARDS, BOARDS_FORMAT, REQUESTS
-from gossamer.spec._learners.anomaly import ANOMALY
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.report import BOARDS, BOARDS_FORMAT, REQUESTS
+from gossamer.spec import ANOMALY, UNKNOWN
 
 NORMAL_MS: Final = 60_000  # that the button "This is normal, too" covers
 _WORDS: Final = struct.Struct("<iiIIIIiII")

@@ -11,8 +11,7 @@ from typing import Final
 import numpy as np
 
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
-from gossamer.experiment._dump import as_toml_line
+from gossamer.experiment import Fleet, as_toml_line
 from gossamer.fleet._sdkconfig import RADIO, RadioOptions, read_radio_options
 from gossamer.fleet._weights_file import WEIGHTS_FILE, Given, front_of
 from gossamer.spec.constants import CONFIG_WORDS, VOTERS_MAX, Answer, Block

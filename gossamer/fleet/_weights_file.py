@@ -13,11 +13,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import RunError
-from gossamer.experiment import Experiment, Fleet
-from gossamer.experiment._fleet_weights import WEIGHTS_FILE as WEIGHTS_FILE
-from gossamer.experiment._load import frozen_tables
-from gossamer.experiment._network import MisfitError, network
-from gossamer.experiment._sections import ModelSection, TrainSection
+from gossamer.experiment import WEIGHTS_FILE as WEIGHTS_FILE
+from gossamer.experiment import Experiment, Fleet, MisfitError, ModelSection, TrainSection, frozen_tables, network
 from gossamer.formats import check_format
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import Model, ordered_sum

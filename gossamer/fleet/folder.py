@@ -18,9 +18,7 @@ from pathlib import Path
 from typing import Any, Final, Self
 
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
-from gossamer.experiment._fleet import load_stored_fleet
-from gossamer.experiment._fleet_front import STORED_BACKBONE
+from gossamer.experiment import STORED_BACKBONE, Fleet, load_stored_fleet
 from gossamer.files import write_together
 from gossamer.fleet.image import data_key, fleet_words
 from gossamer.formats import check_format

@@ -11,13 +11,11 @@ import zlib
 from typing import Any, Final
 
 from gossamer import __version__
-from gossamer.experiment import Fleet
-from gossamer.experiment._fleet_config import class_crc
+from gossamer.experiment import Fleet, class_crc
 from gossamer.fleet._entities import class_key, class_states, numbered_removals
 from gossamer.fleet._status import NORMAL_MS, requests_of
 from gossamer.fleet.owner import TROUBLES
-from gossamer.spec._learners.anomaly import ANOMALY
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.spec import ANOMALY, UNKNOWN
 
 _UNKNOWN: Final = "unknown class"
 _OTHER_CLASSES: Final = "has other classes than those announced (run gossamer fleet announce)"

@@ -13,16 +13,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
-from gossamer.experiment._fleet_config import class_crc
-from gossamer.experiment._learning import choose_roles
-from gossamer.experiment._placement import boards_block
+from gossamer.experiment import Fleet, boards_block, choose_roles, class_crc
 from gossamer.fleet._fit import board_sizes, check_backbone
 from gossamer.fleet._front import front_block, front_tables
 from gossamer.fleet._recordings import measure_scaling as measure_scaling
 from gossamer.fleet._voters import asking_blocks, read_voters
 from gossamer.fleet.trace import Trace
-from gossamer.spec._roles import Roles
+from gossamer.spec import Roles
 from gossamer.spec.constants import (
     FLEET_VERSION,
     FLEET_WORDS,

@@ -30,7 +30,7 @@ from gossamer.fleet.image import (
 from gossamer.fleet.journal import CHAPTER, SAMPLE, Entry, read_journal
 from gossamer.fleet.twin import Twin
 from gossamer.outcome import Outcome
-from gossamer.spec._roles import roles_of
+from gossamer.spec import roles_of
 from gossamer.spec.constants import Note
 from gossamer.spec.messages import Metrics
 from gossamer.spec.nn import Network, evaluate

@@ -15,8 +15,7 @@ from itertools import combinations
 from pathlib import Path
 from typing import Any, Final, cast
 
-from gossamer.experiment import Fleet
-from gossamer.experiment._rules_needs import metrics_of
+from gossamer.experiment import Fleet, metrics_of
 from gossamer.place import Row
 from gossamer.record import FLEET, Recorder, read_run
 from gossamer.spec.constants import METRIC_WORDS, PHASES

@@ -7,8 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from gossamer.experiment import Fleet
-from gossamer.experiment._fleet_traces import TracesSection
+from gossamer.experiment import Fleet, TracesSection
 from gossamer.fleet._traces.board import Trace as Trace
 from gossamer.fleet._traces.board import trace_of as trace_of
 from gossamer.fleet._traces.folders import list_recordings

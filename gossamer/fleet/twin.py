@@ -14,7 +14,7 @@ from gossamer.errors import RunError
 from gossamer.fleet.image import F32
 from gossamer.fleet.journal import SAMPLE
 from gossamer.native import FAST, FIRMWARE, core_sources, declarations, shared_library
-from gossamer.spec._learners import FleetLearner
+from gossamer.spec import FleetLearner
 from gossamer.spec.constants import KEY_BYTES, Note
 from gossamer.spec.nn import Model
 

@@ -21,7 +21,7 @@ from gossamer.fleet.journal import Joiner, append_pieces
 from gossamer.fleet.owner import TROUBLES, Here, Owner
 from gossamer.fleet.rows import Rows, open_record
 from gossamer.record import Recorder, is_run, recorded_engine
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.spec import UNKNOWN
 from gossamer.spec.constants import Ask, Note, Trouble
 from gossamer.spec.messages import Metrics
 from gossamer.words import counted

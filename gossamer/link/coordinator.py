@@ -18,7 +18,7 @@ from numpy.typing import NDArray
 
 from gossamer.air.shaping import corrupt
 from gossamer.errors import NodeLostError
-from gossamer.experiment._rules_needs import metrics_of
+from gossamer.experiment import metrics_of
 from gossamer.job import Job
 from gossamer.link.dialogue import Dialogue, Patience, Say, Transport, say_nothing
 from gossamer.link.server import Server

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from gossamer.report import SCRIPT, document
-from gossamer.report._assets import asset
+from gossamer.report import SCRIPT, asset, document
 
 
 def live_page(number: int, body: str) -> str:

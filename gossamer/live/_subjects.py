@@ -10,8 +10,7 @@ from gossamer import report, trials
 from gossamer.files import write_whole
 from gossamer.logs import log_files
 from gossamer.record import RunReader
-from gossamer.report._boards import BOARDS, REQUESTS, read_boards
-from gossamer.report._guesses import GUESSES
+from gossamer.report import BOARDS, GUESSES, REQUESTS, read_boards
 
 
 class Subject(Protocol):

@@ -4,6 +4,9 @@ A build is kept in `$XDG_CACHE_HOME/gossamer` under a hash of everything that de
 machine and never goes stale.
 """
 
+from typing import TYPE_CHECKING
+
+from gossamer._lazy import share_lazily
 from gossamer.native._build import (
     CHECKED,
     DIGESTS,
@@ -18,7 +21,13 @@ from gossamer.native._build import (
     shared_path,
 )
 from gossamer.native._compiler import NATIVE, BuildError, Compiler, available, find_compiler
+from gossamer.native._inputs import Inputs
 from gossamer.native._rules import rules_file, rules_sources, rules_text
+
+if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.native._plan import memory_plan
+
+share_lazily(globals())
 
 __all__ = [
     "CHECKED",

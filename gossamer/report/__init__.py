@@ -6,17 +6,39 @@ import errno
 from collections.abc import Sequence
 from html import escape
 from pathlib import Path
+from typing import TYPE_CHECKING
 
+from gossamer._lazy import share_lazily
 from gossamer._recorded import Recorded
 from gossamer.comparison import compare
 from gossamer.errors import RunError
 from gossamer.files import write_whole
-from gossamer.report._assets import COLORS, SCRIPT
-from gossamer.report._chart import ACCURACY_NOTE, Series, chart, ticks
+from gossamer.report._assets import COLORS, SCRIPT, asset
+from gossamer.report._boards import BOARDS, BOARDS_FORMAT, REQUESTS, read_boards
+from gossamer.report._chart import (
+    ACCURACY_NOTE,
+    Series,
+    chart,
+    framed_plot,
+    log_axes,
+    measured_chart,
+    scale_note,
+    score_chart,
+    spread,
+    ticks,
+)
+from gossamer.report._extra import extra_charts
+from gossamer.report._guesses import BLANK, GUESSES, GUESSES_FORMAT, NO_CLASS, FleetGuesses, Timeline
 from gossamer.report._holdings import holdings_page
-from gossamer.report._numbers import percent, size
-from gossamer.report._page import Growing, body, document, page
+from gossamer.report._markup import card, grid, heading, legend
+from gossamer.report._numbers import percent, score_writer, size
+from gossamer.report._page import Growing, body, document, page, warning_card
 from gossamer.report._words import accuracy_text, describe, event_words, figures_table
+
+if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.report._objects import IMAGES_SHOWN, objects_card
+
+share_lazily(globals())
 
 __all__ = [
     "ACCURACY_NOTE",

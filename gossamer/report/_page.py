@@ -18,8 +18,7 @@ from gossamer.report._nodes import Nodes, ending, log_section
 from gossamer.report._numbers import clock_time, compact, option_text, percent, score_writer, size
 from gossamer.report._tally import Tally, noun, run_names
 from gossamer.report._words import score_heading
-from gossamer.spec._learners import learner_named
-from gossamer.spec._metric import Metric
+from gossamer.spec import Metric, learner_named
 from gossamer.words import counted
 
 _POINTS_PAGE, _POINTS_LEAST = 360, 60  # points of all lines of a chart, and of one: a page stays below 200 kB

@@ -1,1 +1,16 @@
 """Open a place by its name, and drive an experiment there: what the command line and programs share."""
+
+from typing import TYPE_CHECKING
+
+from gossamer._lazy import share_lazily
+
+if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.runs import _calibrating as calibrating
+    from gossamer.runs._asking import Asked
+    from gossamer.runs._calibrating import Means
+    from gossamer.runs._engines import check_engine
+    from gossamer.runs._profiles import check_profiles, write_module_files
+    from gossamer.runs._ray import RayWorkers
+    from gossamer.runs._teacher import ModelTeacher, require_asking
+
+share_lazily(globals())

@@ -12,10 +12,7 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.fleet._questions import Answerer, Counts, Teacher
-from gossamer.fleet._scoring import Answers, judge_boards
-from gossamer.fleet._sdkconfig import RadioOptions
-from gossamer.fleet._voters import leave_radio
+from gossamer.fleet import Answerer, Answers, Counts, RadioOptions, Teacher, judge_boards, leave_radio
 from gossamer.fleet.boards import Air, Event
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import Trace

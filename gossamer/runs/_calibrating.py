@@ -48,7 +48,7 @@ def predicted(job: Job, rounds: range, table: Table) -> Means:
 
 def emulated(job: Job, rounds: range) -> Means:
     """Return the instructions of each phase as emulated nodes count them."""
-    from gossamer.twin_emu._checks.counting import count_phases
+    from gossamer.twin_emu import count_phases
 
     return _mean(job, rounds, count_phases(job, rounds.stop)[1:].astype(np.float64))
 
@@ -66,7 +66,7 @@ def on_boards(job: Job, rounds: range, request: BenchRequest) -> tuple[Means, Ma
 
 def is_current(table: Table) -> bool:
     """Tell whether a table was fitted with this firmware, compiler and emulator."""
-    from gossamer.twin_emu._checks.counting import made_with
+    from gossamer.twin_emu import made_with
 
     return dict(table.made_with) == made_with()
 
@@ -76,7 +76,7 @@ def fit_table(out: Path, tell: Tell) -> tuple[Table, int]:
 
     Returns the table as it was written, and the number of measurements.
     """
-    from gossamer.twin_emu._checks.counting import made_with
+    from gossamer.twin_emu import made_with
 
     facts = made_with()
     samples = [sample for job, counts in _measure(CASES, tell).values() for sample in _samples(job, counts)]
@@ -97,7 +97,7 @@ def held_out(table: Table, tell: Tell) -> dict[str, tuple[Means, Means]]:
 
 def _measure(cases: Mapping[str, tuple[str, ...]], tell: Tell) -> dict[str, tuple[Job, Counts]]:
     """Run experiments of the calibration set, as many at once as there are cores."""
-    from gossamer.twin_emu._checks.counting import count_phases
+    from gossamer.twin_emu import count_phases
 
     def measure(case: tuple[str, tuple[str, ...]], tell: Tell) -> tuple[Job, Counts]:
         job = prepare(BASE, case[1], lambda _: None)

@@ -6,9 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from gossamer.errors import ExperimentError, Problem
-from gossamer.experiment._learning import why_not_frugal
-from gossamer.experiment._placement import Partitions, Placement
-from gossamer.experiment._room import BLOCK_BYTES, BLOCK_BYTES_WITH_WIFI
+from gossamer.experiment import BLOCK_BYTES, BLOCK_BYTES_WITH_WIFI, Partitions, Placement, why_not_frugal
 from gossamer.job import Job
 
 
@@ -31,7 +29,7 @@ def check_profiles(job: Job) -> None:
 
 def write_module_files(job: Job, out: Path) -> Iterator[Path | str]:
     """Write a partition table and sdkconfig options for each module; yield their paths, and how to use them."""
-    from gossamer.toolchain._modules import build_options, module_files
+    from gossamer.toolchain import build_options, module_files
 
     by_hardware: dict[str, list[Placement]] = {}
     for placement in job.placements.values():

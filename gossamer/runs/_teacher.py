@@ -8,14 +8,12 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen._formats.read import read_model
-from gossamer.codegen._inspection import host
+from gossamer.codegen import host, read_model
 from gossamer.codegen.ir import Graph, Tensor, shape_text
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.fleet._voters import check_meaning
-from gossamer.fleet._weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Given
+from gossamer.fleet import BYTES_PER_UNIT, WEIGHTS_FILE, Given, check_meaning
 from gossamer.fleet.image import scaling_of
 
 _F64 = NDArray[np.float64]

@@ -81,7 +81,7 @@ def open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: Ca
 
         return NetworkedPlace(job, folder, job.experiment.hil, _key_of_flashed(job), tell=tell)
     if request.virtual:
-        from gossamer.twin_emu._machines.virtual import VirtualBench
+        from gossamer.twin_emu import VirtualBench
 
         return HilPlace(job, folder, VirtualBench(request.virtual, folder / "state" / "boards"), tell=tell)
     from gossamer.hil.usb import UsbBench
@@ -143,7 +143,7 @@ def ram_parts(job: Job, image: Image) -> dict[str, int]:
 
     Raises BuildError without a C compiler of this machine, which the core is asked through.
     """
-    from gossamer.twin_emu._checks.sizes import line_bytes
+    from gossamer.twin_emu import line_bytes
     from gossamer.twin_sim.native_nodes import node_parts
 
     boards, numbers = job.experiment.boards, range(len(job.shards))

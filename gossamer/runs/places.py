@@ -38,8 +38,7 @@ def open_place(
         return RemotePlace(job, folder, job.experiment.emu, given_key(), tell=tell)
     if where == "emu" and job.experiment.emu.machine == "esp32s3":
         from gossamer.toolchain import find_esp_emu
-        from gossamer.twin_emu._machines.esp_emu import EspEmuPlace
-        from gossamer.twin_emu._machines.espressif import EspressifPlace
+        from gossamer.twin_emu import EspEmuPlace, EspressifPlace
 
         return (EspressifPlace if find_esp_emu() is None else EspEmuPlace)(job, folder, tell=tell)
     if where == "emu" and job.experiment.emu.renode is not None:
@@ -79,7 +78,7 @@ def _check_emulation(experiment: Experiment) -> None:
     emu, wait_s = experiment.emu, 0.0
     if emu.backend == "remote":
         from gossamer.keys import given_key
-        from gossamer.twin_emu._clusters.gateway import BROKER_WAIT_S
+        from gossamer.twin_emu import BROKER_WAIT_S
 
         given_key()
         wait_s = BROKER_WAIT_S
@@ -98,7 +97,7 @@ def _check_emulation(experiment: Experiment) -> None:
 
         container.check(toolchain.find_renode())
     elif emu.backend == "docker":
-        from gossamer.twin_emu._containers.containers import check
+        from gossamer.twin_emu import check_containers as check
 
         check(emu.image)
     _check_broker(emu.broker, experiment, wait_s)

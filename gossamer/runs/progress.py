@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Self
 from gossamer.outcome import row_scores
 from gossamer.place import Row
 from gossamer.runs.driving import Progress
-from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.spec import ACCURACY, Metric
 from gossamer.words import counted
 
 if TYPE_CHECKING:

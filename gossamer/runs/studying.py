@@ -11,8 +11,7 @@ from pathlib import Path
 
 from gossamer._measuring.place import callbacks_of, measured
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
-from gossamer.experiment import Experiment
-from gossamer.experiment._rules_plan import rules_warnings
+from gossamer.experiment import Experiment, rules_warnings
 from gossamer.place import tell_nobody
 from gossamer.processors import processors
 from gossamer.report import write_page
@@ -35,8 +34,8 @@ from gossamer.trials import (
     page,
     summary,
     table,
+    warnings_of,
 )
-from gossamer.trials._report import warnings_of
 
 
 @dataclass(frozen=True)

@@ -13,19 +13,30 @@ from typing import Final
 from gossamer.air.shaping import LinkModel
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._cautions import cautions, settle_bits
-from gossamer.fleet._espnow import RadioModel, RadioReport, fits_radio
-from gossamer.fleet._fit import check_backbone, check_fit
-from gossamer.fleet._front import front_sources
-from gossamer.fleet._given import check_output, describe_start, image_of
-from gossamer.fleet._guess_file import write_guesses
-from gossamer.fleet._questions import Answerer
-from gossamer.fleet._recordings import read_recordings
-from gossamer.fleet._rules import rules_sources
-from gossamer.fleet._scoring import Answers, explain_troubles, judge_boards
-from gossamer.fleet._sdkconfig import read_radio_options
-from gossamer.fleet._try_folder import emptied, mark
-from gossamer.fleet._voters import describe_asking
+from gossamer.fleet import (
+    Answerer,
+    Answers,
+    RadioModel,
+    RadioReport,
+    cautions,
+    check_backbone,
+    check_fit,
+    check_output,
+    describe_asking,
+    describe_start,
+    emptied,
+    explain_troubles,
+    fits_radio,
+    front_sources,
+    image_of,
+    judge_boards,
+    mark,
+    read_radio_options,
+    read_recordings,
+    rules_sources,
+    settle_bits,
+    write_guesses,
+)
 from gossamer.fleet.boards import Air, Event, build_board
 from gossamer.fleet.folder import FleetFolder, check_boards
 from gossamer.fleet.image import data_key
@@ -34,7 +45,7 @@ from gossamer.fleet.watch import watching
 from gossamer.keys import new_secret
 from gossamer.link.processes import allow_files, files_for
 from gossamer.runs._asking import Asked, Questions, load_teacher
-from gossamer.twin_emu._checks.fleet import Costs, EmulatedAir, board_image
+from gossamer.twin_emu import Costs, EmulatedAir, board_image
 from gossamer.words import counted
 
 _SLOW_BACKBONE: Final = (

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Self
 from gossamer.place import Row
 from gossamer.report import event_words
 from gossamer.runs.driving import Progress
-from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.spec import ACCURACY, Metric
 
 if TYPE_CHECKING:
     from gossamer.hil import Port

@@ -1,6 +1,6 @@
 """The policies (SPEC.md 6), under the name that programs know; they are carried out in `gossamer.rules`."""
 
-from gossamer.rules._sharing import (
+from gossamer.rules import (
     DPSGD,
     ONE,
     POLICIES,

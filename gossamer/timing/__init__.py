@@ -7,14 +7,22 @@ They are instructions of the emulated processor, not cycles: no board has confir
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._lazy import share_lazily
 from gossamer.job import Job
 from gossamer.spec.constants import PHASES
 from gossamer.timing._layers import Work
 from gossamer.timing._phases import Costs, Traffic, traffic_of
 from gossamer.timing._table import STANDARD, Sample, Table, fit, nonnegative_least_squares
+
+if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.timing._memory import memory_wait_s
+
+share_lazily(globals())
 
 __all__ = [
     "STANDARD",

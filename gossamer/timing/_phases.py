@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.job import Job
-from gossamer.spec._roles import Method
+from gossamer.spec import Method
 from gossamer.spec.constants import (
     HEADER_BYTES,
     SEGMENT_HEADER_BYTES,

@@ -22,8 +22,7 @@ from typing import Final
 
 from gossamer.cache import forget_unused, reuse
 from gossamer.files import whole_file
-from gossamer.native import FIRMWARE, shared_object
-from gossamer.native._inputs import Inputs
+from gossamer.native import FIRMWARE, Inputs, shared_object
 from gossamer.toolchain._error import ToolchainError
 from gossamer.toolchain._find import Toolchain
 from gossamer.toolchain._install import cache_folder

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from gossamer.experiment._boards import MIB, Profile
-from gossamer.experiment._placement import Partitions
+from gossamer.experiment import MIB, Partitions, Profile
 
 _KINDS: Final = {  # type and subtype; 0x40 is the first type that ESP-IDF leaves to applications
     "nvs": "data, nvs",

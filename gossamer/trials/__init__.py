@@ -1,8 +1,8 @@
 """Ask which of several experiments does best: read a study, keep what its runs find, and sum it up."""
 
 from gossamer.statistics import Interval, Rank, holm, interval, one_interval, paired_p, rank
-from gossamer.trials._file import Study, Trial, load_study
-from gossamer.trials._report import body, grouped, page, ranking, write_interval, write_p
+from gossamer.trials._file import Study, StudyFile, Trial, load_study
+from gossamer.trials._report import body, grouped, page, ranking, warnings_of, write_interval, write_p, write_score
 from gossamer.trials._results import Cache, Outcome, TimedOutcome, curves, table, table_rows
 from gossamer.trials._summary import figure, summary
 from gossamer.trials._text import in_line

@@ -14,13 +14,21 @@ from typing import Annotated, Any, Literal
 from pydantic import BeforeValidator, Field, ValidationError
 
 from gossamer.errors import ExperimentError, Problem
-from gossamer.experiment import FREE_CORRECTED, Experiment, load_experiment
-from gossamer.experiment._dump import as_toml, as_toml_line
-from gossamer.experiment._explain import explain, explain_unknown
-from gossamer.experiment._load import frozen_tables
-from gossamer.experiment._locate import line_of, locate
-from gossamer.experiment._section import NonNegative, Section
-from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.experiment import (
+    FREE_CORRECTED,
+    Experiment,
+    NonNegative,
+    Section,
+    as_toml,
+    as_toml_line,
+    explain,
+    explain_unknown,
+    frozen_tables,
+    line_of,
+    load_experiment,
+    locate,
+)
+from gossamer.spec import ACCURACY, Metric
 from gossamer.timing import STANDARD
 from gossamer.trials._text import in_line
 

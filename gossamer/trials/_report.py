@@ -10,13 +10,24 @@ from html import escape
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.report import COLORS, SCRIPT, Series, document, size
-from gossamer.report._chart import measured_chart, scale_note, score_chart, spread
-from gossamer.report._extra import extra_charts
-from gossamer.report._markup import grid, heading, legend
-from gossamer.report._numbers import score_writer
-from gossamer.report._page import warning_card
-from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.report import (
+    COLORS,
+    SCRIPT,
+    Series,
+    document,
+    extra_charts,
+    grid,
+    heading,
+    legend,
+    measured_chart,
+    scale_note,
+    score_chart,
+    score_writer,
+    size,
+    spread,
+    warning_card,
+)
+from gossamer.spec import ACCURACY, Metric
 from gossamer.statistics import Interval, Rank, interval, one_interval, rank
 from gossamer.trials._extra import extra_cell, extra_heading, side_by_side
 from gossamer.trials._file import Study, Trial

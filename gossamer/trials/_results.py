@@ -25,7 +25,7 @@ from gossamer.files import whole_file
 from gossamer.formats import check_format
 from gossamer.outcome import row_scores, scores_of
 from gossamer.place import Row
-from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.spec import ACCURACY, Metric
 from gossamer.trials._file import Trial
 from gossamer.trials._text import in_csv
 

@@ -7,10 +7,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from html import escape
 
-from gossamer.report import ticks
-from gossamer.report._assets import asset
-from gossamer.report._numbers import score_writer
-from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.report import asset, score_writer, ticks
+from gossamer.spec import ACCURACY, Metric
 from gossamer.statistics import Interval, Rank, one_interval
 from gossamer.trials._extra import extra_cell, extra_heading
 from gossamer.trials._file import Study, Trial

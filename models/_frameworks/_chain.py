@@ -11,7 +11,7 @@ import numpy as np
 from pydantic import TypeAdapter, ValidationError
 
 from gossamer.errors import ExperimentError, Problem
-from gossamer.experiment._layers import LayerSection
+from gossamer.experiment import LayerSection
 from gossamer.models._frameworks.steps import NAME, BatchNorm, Step, Taken, UnsupportedLayerError
 from gossamer.spec.nn import Shape
 

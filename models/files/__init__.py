@@ -9,7 +9,8 @@ from pathlib import Path
 from gossamer.errors import Problem
 from gossamer.experiment import READING, DataSection
 from gossamer.models._dataset import Dataset
-from gossamer.models.files._bytes import read_bytes
+from gossamer.models.files._blocks import BLOCK_ROWS, Block, Cells, RaggedError, Table, in_blocks, sheet_table
+from gossamer.models.files._bytes import BYTES_MAX, open_unpacked, read_bytes
 from gossamer.models.files._check import check
 from gossamer.models.files._cifar import read_cifar
 from gossamer.models.files._csv import read_csv
@@ -17,10 +18,14 @@ from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._images import read_idx
 from gossamer.models.files._leaf import read_leaf
 from gossamer.models.files._npz import read_npz
-from gossamer.models.files._parquet import read_parquet
-from gossamer.models.files._raw import Labels, Raw
+from gossamer.models.files._numerals import MISSING, Mark, is_number, number, numbers
+from gossamer.models.files._parquet import parquet_table, read_parquet
+from gossamer.models.files._pictures import PictureError, as_shown, is_picture, opened_picture, pixels_of
+from gossamer.models.files._raw import NAMELESS, Labels, Raw, folded, meant
 from gossamer.models.files._several import read_several
-from gossamer.spec._tasks import TaskDefinition
+from gossamer.models.files._sheet import Row, find_sheet
+from gossamer.models.files._text import Text, find_text
+from gossamer.spec import TaskDefinition
 
 __all__ = ["Room", "read"]
 

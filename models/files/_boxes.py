@@ -9,9 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import Problem
-from gossamer.experiment import DataSection
-from gossamer.experiment._annotations import Annotated, Listing, list_images
-from gossamer.experiment._data import digest, has_digest
+from gossamer.experiment import Annotated, DataSection, Listing, digest, has_digest, list_images
 from gossamer.models._dataset import Dataset, frozen
 from gossamer.models._objects import Objects
 from gossamer.models.files._bytes import BYTES_MAX

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import IO, Final, cast
 
-from gossamer.experiment._data import has_digest
+from gossamer.experiment import has_digest
 from gossamer.models.files._findings import Findings, UnreadableError
 
 BYTES_MAX: Final = 1 << 31  # of a file, unpacked

@@ -16,7 +16,7 @@ from gossamer.models.files._labels import as_word, read_labels
 from gossamer.models.files._raw import Raw
 from gossamer.models.files._suspects import warn_of_answers, without_counts
 from gossamer.models.files._targets import read_targets
-from gossamer.spec._tasks import TaskDefinition
+from gossamer.spec import TaskDefinition
 
 _FLOAT32_MAX: Final = float(np.finfo(np.float32).max)
 _BYTE: Final = 1 / 255

@@ -21,7 +21,7 @@ from gossamer.fleet.boards import Air, Board, Event, Message
 from gossamer.fleet.trace import Trace
 from gossamer.link.processes import die_with
 from gossamer.native import FIRMWARE, core_sources
-from gossamer.spec._fronts._tables import RATE_HZ
+from gossamer.spec import RATE_HZ
 from gossamer.spec.constants import PHASES
 from gossamer.toolchain import BARE, COUNTED, INSTRUCTIONS_A_CYCLE, MACHINE, Image, find_emulator
 from gossamer.twin_emu.firmware import PORT, RUN_TIME

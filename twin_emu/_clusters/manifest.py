@@ -15,8 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.errors import RunError
-from gossamer.experiment import Experiment
-from gossamer.experiment._annotations import BOX_FORMATS
+from gossamer.experiment import BOX_FORMATS, Experiment
 from gossamer.spec.constants import KEY_BYTES
 from gossamer.twin_emu._clusters._manifest_docker import compose, swarm
 from gossamer.twin_emu._clusters._manifest_image import (

@@ -7,10 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, replace
 from typing import Any, Final
 
-from gossamer.codegen._esp32s3.cores import Split
-from gossamer.codegen._esp32s3.placement import DATA_RAM_BYTES
+from gossamer.codegen import DATA_RAM_BYTES, Split
 from gossamer.codegen.ir import shape_text
-from gossamer.codegen.lower._calls import Call, Function, Struct
+from gossamer.codegen.lower import Call, Function, Struct
 from gossamer.codegen.program import Program
 from gossamer.processors import processors
 from gossamer.twin_emu._cycles.board import DEFAULT, Board

@@ -9,10 +9,7 @@ from typing import Final
 import numpy as np
 
 from gossamer._exporting.backbones.layers import PICTURE, Layers
-from gossamer.codegen._passes import shapes
-from gossamer.codegen._quantization._quantizer import fitted, to_int8
-from gossamer.codegen._quantization._unsigned import to_signed
-from gossamer.codegen._quantization.quantize_model import measure_ranges
+from gossamer.codegen import fitted, measure_ranges, shapes, to_int8, to_signed
 from gossamer.codegen.ir import Array, Graph, LeakyOptions, Quantization
 
 _LEVELS: Final = (0.0, 13.0)  # log10(power) + 2 of a band, from silence to a full-scale tone

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._exporting.backbones import timm
-from gossamer.codegen._formats.model_file import plain_bytes
+from gossamer.codegen import plain_bytes
 from gossamer.errors import GossamerError
 
 _IN_PACKAGE: Final = "openwakeword/resources/models/embedding_model.tflite"

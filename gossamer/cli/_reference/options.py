@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from gossamer._schemas import Schema
 from gossamer.cli._reference.markdown import prose, table
-from gossamer.experiment._dump import as_toml
+from gossamer.experiment import as_toml
 
 _INTRODUCTIONS: Final = {
     "experiment": "An [experiment](../experiments/experiment.md) is a TOML file with the tables below."

@@ -165,7 +165,7 @@ def import_traces(
     `fleet try` and `fleet build` read these traces.
     """
     from gossamer.cli._fleet_owner import print_imported
-    from gossamer.fleet._importing.command import ImportRequest
+    from gossamer.fleet import ImportRequest
 
     print_imported(ImportRequest(recordings, out, fleet, set_ or [], boards, untaught, labels, judged, class_ or []))
 
@@ -238,7 +238,7 @@ def update_fleet(
     One board tries it first, and rolls back if it gets less accurate. Then the others get it.
     """
     from gossamer.cli._fleet_owner import list_releases, update_boards
-    from gossamer.fleet._releases.rollout import Plan
+    from gossamer.fleet import Plan
 
     if (broker is not None) + cable + list_ != 1:
         raise typer.BadParameter("give one of --broker, --cable and --list")

@@ -177,7 +177,7 @@ def study(
     Runs that already have a result are not repeated.
     """
     from gossamer.cli._study import StudyRequest, run_studies
-    from gossamer.runs._engines import check_engine
+    from gossamer.runs import check_engine
 
     check_engine(engine.value, jobs, ray_address)
     request = StudyRequest(study, out, cache, jobs, engine.value, ray_address, track, live)

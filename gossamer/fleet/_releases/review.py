@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from gossamer.errors import RunError
-from gossamer.experiment._room import FREE_RAM_BYTES_WITH_WIFI
+from gossamer.experiment import FREE_RAM_BYTES_WITH_WIFI
 from gossamer.fleet._changes import Changes, compare
 from gossamer.fleet._fit import board_sizes, check_fit
 from gossamer.fleet._profiles import needs_other_psram

@@ -11,9 +11,7 @@ from numpy.typing import NDArray
 from gossamer.errors import RunError
 from gossamer.fleet._traces.columns import Column
 from gossamer.fleet._traces.rows import NOBODY
-from gossamer.models.files._blocks import Block
-from gossamer.models.files._numerals import MISSING, Mark, number, numbers
-from gossamer.models.files._raw import folded
+from gossamer.models.files import MISSING, Block, Mark, folded, number, numbers
 
 
 @dataclass(frozen=True)

@@ -11,12 +11,9 @@ from typing import Final
 import numpy as np
 
 from gossamer.errors import RunError
-from gossamer.experiment._fleet_traces import TracesSection
+from gossamer.experiment import TracesSection
 from gossamer.fleet._traces.rows import PINS
-from gossamer.models.files._blocks import Block, Cells, Table
-from gossamer.models.files._findings import Findings
-from gossamer.models.files._numerals import is_number, numbers
-from gossamer.models.files._raw import NAMELESS, folded, meant
+from gossamer.models.files import NAMELESS, Block, Cells, Findings, Table, folded, is_number, meant, numbers
 
 _UNITS: Final = {
     "ms": ("ms", "msec", "millis", "milliseconds"),

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from gossamer.errors import RunError
 from gossamer.fleet._traces.cells import Page
 from gossamer.fleet._traces.columns import Column
-from gossamer.models.files._findings import Findings
+from gossamer.models.files import Findings
 
 _LOW, _HIGH = -32768, 32767
 _WRAPPED: Final = 45_000  # from here on, a 16-bit reading is likely a negative one that was printed unsigned

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from gossamer.errors import RunError
-from gossamer.models.files._bytes import BYTES_MAX, open_unpacked
+from gossamer.models.files import BYTES_MAX, open_unpacked
 
 
 @dataclass(frozen=True)

@@ -13,12 +13,17 @@ import numpy as np
 
 from gossamer.errors import RunError
 from gossamer.fleet._traces.logs import log_table
-from gossamer.models.files._blocks import BLOCK_ROWS, Block, Table, sheet_table
-from gossamer.models.files._bytes import open_unpacked
-from gossamer.models.files._findings import Findings
-from gossamer.models.files._parquet import parquet_table
-from gossamer.models.files._sheet import find_sheet
-from gossamer.models.files._text import find_text
+from gossamer.models.files import (
+    BLOCK_ROWS,
+    Block,
+    Findings,
+    Table,
+    find_sheet,
+    find_text,
+    open_unpacked,
+    parquet_table,
+    sheet_table,
+)
 
 TABLES: Final = (".csv", ".tsv", ".parquet")
 CAPTURES: Final = (".txt", ".log")

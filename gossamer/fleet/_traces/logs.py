@@ -9,10 +9,7 @@ from functools import lru_cache
 from itertools import islice
 from typing import Final
 
-from gossamer.models.files._blocks import Table, in_blocks
-from gossamer.models.files._findings import Findings
-from gossamer.models.files._sheet import Row
-from gossamer.models.files._text import Text
+from gossamer.models.files import Findings, Row, Table, Text, in_blocks
 from gossamer.words import counted
 
 _LOOKED_AT: Final = 400  # lines

@@ -16,7 +16,7 @@ from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.cells import need_class
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, Spool, blank_rows
-from gossamer.models.files._pictures import PictureError, as_shown, opened_picture
+from gossamer.models.files import PictureError, as_shown, opened_picture
 
 PICTURES: Final = (".jpg", ".jpeg", ".png", ".bmp", ".gif", ".webp", ".tif", ".tiff", ".ppm", ".pgm")
 INDEX: Final = "pictures.csv"

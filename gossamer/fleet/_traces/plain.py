@@ -14,8 +14,7 @@ from typing import Final
 
 from gossamer.fleet._traces.columns import Layout, column_of
 from gossamer.fleet._traces.rows import PINS
-from gossamer.models.files._blocks import RaggedError, Table, in_blocks
-from gossamer.models.files._sheet import Row
+from gossamer.models.files import RaggedError, Row, Table, in_blocks
 
 _PIN: Final = re.compile(r"gpio(\d{1,2})")
 

@@ -15,8 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
-from gossamer.experiment._fleet_traces import TracesSection
+from gossamer.experiment import Fleet, TracesSection
 from gossamer.fleet._traces.cells import Page
 from gossamer.fleet._traces.columns import HEADER_WORDS, Layout, Reference, find_layout
 from gossamer.fleet._traces.counts import Counts
@@ -25,8 +24,7 @@ from gossamer.fleet._traces.plain import plain_layout, plain_table
 from gossamer.fleet._traces.rates import F64, Rate, measure_rate, resample
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, Rows, Spool, blank_rows, is_gap, spans
 from gossamer.fleet._traces.times import MS_PER, Clock
-from gossamer.models.files._blocks import RaggedError
-from gossamer.models.files._findings import Findings, UnreadableError
+from gossamer.models.files import Findings, RaggedError, UnreadableError
 
 _SLOWEST: Final = 0.9  # of the fleet's rate; a slower recording lacks frequencies that boards will see
 _FASTEST: Final = 200  # times the fleet's rate; beyond it, the time's unit is more likely wrong

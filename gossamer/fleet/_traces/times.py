@@ -14,7 +14,7 @@ from gossamer.errors import RunError
 from gossamer.fleet._traces.cells import Page
 from gossamer.fleet._traces.columns import Column
 from gossamer.fleet._traces.rows import MS_MAX
-from gossamer.models.files._numerals import is_number
+from gossamer.models.files import is_number
 
 MS_PER: Final = {"s": 1000.0, "ms": 1.0, "us": 1e-3, "ns": 1e-6}
 _TIME_OF_DAY: Final = re.compile(r"(\d{1,2}):(\d\d):(\d\d(?:[.,]\d+)?)")

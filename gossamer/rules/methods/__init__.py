@@ -4,6 +4,6 @@ Each file imports only `gossamer.rules`, so that the copy in a run's folder, or 
 """
 
 from gossamer.rules.methods._names import METHODS, source_of
-from gossamer.rules.methods._privacy import epsilon
+from gossamer.rules.methods._privacy import DELTA, epsilon
 
 __all__ = ["METHODS", "epsilon", "source_of"]
