@@ -45,10 +45,12 @@ def figures(run):
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("medium", "other"), [([], "train.lr=0.1"), ([], "link.bandwidth_kbps=[50,50]"), (RADIO, "train.lr=0.2")]
+    ("medium", "other"), [([], "train.lr=0.1"), ([], "link.bandwidth_kbps=[50,50]"), (RADIO, "train.lr=0.1")]
 )
 def test_it_is_what_nodes_of_that_pace_do_with_those_settings(medium, other, tmp_path, monkeypatch):
-    """A journal rounds times to microseconds; in these cases, that moves no frame into another slot of the radio."""
+    # A journal has whole microseconds, and less than one can move a frame into another slot of the radio.
+    exact = events.Speeds.work_s
+    monkeypatch.setattr(events.Speeds, "work_s", lambda *given: round(1e6 * exact(*given)) / 1e6)
     leaves = leaving(tmp_path / "whole", *medium)
     with monkeypatch.context() as patch:
         patch.setattr(events, "FreeCoordinator", partial(FreeCoordinator, journal=Journal(tmp_path / "journal")))
