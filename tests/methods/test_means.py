@@ -15,6 +15,8 @@ from gossamer.rules.author import Message
 from gossamer.rules.methods import METHODS, source_of
 
 NODES, PARAMETERS = 6, 68
+# Each parameter is 1 on one node and 0 on the others, so it shows the weight of that node in every mean.
+STARTS = np.eye(NODES)[np.arange(PARAMETERS) % NODES]
 LOCKSTEP_ONLY = ("segmented_gossip", "gossipfl", "fedavg", "pens")
 NO_MEAN_OF_MODELS = ("choco", "jwins")  # the first sends differences, in lockstep only; the second has a test below
 OPTIONS: dict[str, dict[str, Any]] = {
@@ -29,14 +31,14 @@ OPTIONS: dict[str, dict[str, Any]] = {
 
 
 def weights_seen(folder: Path, name: str, **options: Any) -> np.ndarray:
-    """Run without training from models that are all 0 or all 1; return the weights after each round, [R, P, N]."""
+    """Run without training; return the weights after each round, [R, P, N]."""
     seen: list[np.ndarray] = []
     is_free = name not in LOCKSTEP_ONLY
     slow = {"event": [{"at": "round 0", "do": "slow", "nodes": [5], "factor": 8.0}]}
     experiment = {
         "experiment": {"nodes": NODES, "rounds": 12, "pace": "free" if is_free else "lockstep"},
         "data": {"set": "breast_cancer", "test_max": 8},
-        "model": {"layers": [30, 2, 2], "node_weights": np.tile(np.arange(NODES) % 2, (PARAMETERS, 1))},
+        "model": {"layers": [30, 2, 2], "node_weights": STARTS},
         "train": {"batch": 8, "local_steps": 40, "lr": 1e-30},
         "policy": {"name": name, **options},
         "topology": {"kind": "file", "links": [[0, 1], [0, 2], [0, 3], [0, 4], [4, 5]]},
@@ -55,7 +57,7 @@ def cases() -> list[Any]:
 def test_means_of_0_and_1_stay_between_them(name: str, tmp_path: Path) -> None:
     seen = weights_seen(tmp_path, name, **OPTIONS.get(name, {}))
     assert seen.min() >= -1e-6 and seen.max() <= 1 + 1e-6
-    assert name in ("local", "beer", "d2") or (seen[-1] != np.arange(NODES) % 2).any(), "something was merged"
+    assert name in ("local", "beer", "d2") or np.abs(seen[-1] - STARTS).max() > 0.01, "something was merged"
 
 
 def test_jwins_takes_the_mean_of_wavelet_coefficients() -> None:
