@@ -261,7 +261,11 @@ MERGE = "    def merge(self): pass\n"
         ("    def merge(self): x = self.validate()", {"data": {"validation": 0}}, "is 0, but Mine calls validate()"),
         ("    lr = kept(f32, metric=True)\n" + MERGE, {}, "Mine's metric `lr` has the name of an existing column"),
         ("".join(f"    m{i} = kept(u32, metric=True)\n" for i in range(61)) + MERGE, {}, "`m60` is one too many"),
-        ("    big = kept(f32, 0.0, '1000000 * parameters')\n" + MERGE, {}, "mine.py:3: the class needs 556,000,000 bytes"),
+        (
+            "    big = kept(f32, 0.0, '1000000 * parameters')\n" + MERGE,
+            {},
+            "mine.py:3: the class needs 556,000,000 bytes",
+        ),
         (
             "    def see_gradient(self): self.targets[0] = 0.0",
             {"train": {"task": "autoencoder"}, "model": {"layers": [32, 3, 32]}},
