@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import importlib.util
 import re
 import shutil
@@ -58,6 +59,17 @@ def _share(config: pytest.Config) -> tuple[int, int]:
     if not found or not 1 <= int(found[1]) <= int(found[2]):
         raise pytest.UsageError(f"--share {config.option.share}: give K/N with K from 1 to N, such as 3/10")
     return int(found[1]), int(found[2])
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Keep the garbage collector from walking all imported modules again and again, now and during the tests."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

@@ -78,6 +78,7 @@ def test_a_frame_longer_than_the_buffer_is_garbage(parts: Parts, length: int) ->
     assert frames[-1] == b"next"
 
 
+@pytest.mark.long
 @given(st.binary(max_size=600).map(lambda data: data.replace(b"\1", b"\0")))
 @settings(max_examples=60, deadline=None, derandomize=True)
 def test_what_is_encoded_comes_back(parts: Parts, data: bytes) -> None:

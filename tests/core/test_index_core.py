@@ -92,6 +92,7 @@ def test_what_no_encoder_writes_is_refused(parts: Parts, coding: int, data: str,
     assert not ok[0]
 
 
+@pytest.mark.long
 @given(
     st.sampled_from([BITMAP, DELTA, RICE]),
     st.lists(st.sampled_from([0, 1, 127, 128, 255]) | st.integers(0, 255), max_size=12),

@@ -19,6 +19,7 @@ from tests.messages import mentions
 pytestmark = pytest.mark.usefixtures("chain")
 
 
+@pytest.mark.long
 def test_the_bits_of_the_simulation(tmp_path: Path) -> None:
     options = tables("ranked_gist.py:RankedGist", segments=3)
     options["experiment"] |= {"nodes": 3, "rounds": 2}

@@ -182,6 +182,7 @@ int main(void)
 """
 
 
+@pytest.mark.long
 def test_an_instruction_counts_as_one_also_at_the_end_of_a_hardware_loop(chain: Toolchain, tmp_path: Path) -> None:
     (tmp_path / "main.c").write_text(COUNTING)
     image = build_image(

@@ -25,7 +25,7 @@ def _library() -> tuple[Any, Any]:
         FIRMWARE / "fleet/gs_fleet_config.c",
         Path(__file__).with_name("front_probe.c"),
     ]
-    return shared_library("fronts", [*core_sources(), *own], _CDEF, ("-O2",))
+    return shared_library("fronts", [*core_sources(), *own], _CDEF)
 
 
 def read_in_c(image: bytes, window: NDArray[np.int16], oldest: int, count: int) -> tuple[int, int, list[int], float]:

@@ -185,6 +185,7 @@ def test_a_table_is_cut_by_its_truth_and_an_event_is_taught_as_one_window(run: I
     assert (trace.readings[known, 0] // 20 % 4 == 2 - 2 * trace.truth[known]).all()
 
 
+@pytest.mark.long
 def test_arrays_get_their_class_from_a_pattern(run: Import) -> None:
     Path("door.toml").write_text(STATES)
     counting = np.arange(8 * 40 * 3).reshape(8, 40, 3)

@@ -31,5 +31,6 @@ def test_samples_keep_their_class_through_updates_and_power_cuts() -> None:
     assert int(run("update", FIRMWARE / "fleet/gs_keep.c", FIRMWARE / "core/gs_rng.c").removeprefix("cuts ")) > 300
 
 
+@pytest.mark.long
 def test_samples_are_balanced_and_outlive_a_restart() -> None:
     run("keep", FIRMWARE / "fleet/gs_keep.c", FIRMWARE / "core/gs_rng.c")

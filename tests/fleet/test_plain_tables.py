@@ -106,6 +106,7 @@ def test_plain_tables_may_have_the_names_of_a_phones_export(tmp_path: Path) -> N
     assert len(read_folder(tmp_path, {"Accelerometer.csv": table(), "Gyroscope.csv": table()})[0]) == 2
 
 
+@pytest.mark.long
 def test_boards_keep_the_bits_that_naming_a_policy_meant(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     def built(out: str, *words: str) -> tuple[int | float, bool]:
         assert main(["fleet", "build", str(file), "-o", str(tmp_path / out), *words]) == 0

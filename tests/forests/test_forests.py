@@ -376,6 +376,7 @@ def test_votes_of_other_models_are_refused(forest: Path, capsys: pytest.CaptureF
     assert not Path("generated").exists()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["forest.joblib.gz", "forest.pkl.xz"])
 def test_compressed_pickles(name: str, forest: Path) -> None:
     joblib.dump(joblib.load(forest), name)
@@ -397,6 +398,7 @@ def test_a_tflite_model_may_have_such_a_name(name: str, tmp_path: Path) -> None:
     assert not holds_trees(tmp_path / name)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("x", "lost"), [([0, 1, 2, 3], 0), ([0.1, 0.2, 0.3, 0.4], 2), ([0, 100, 200, 300], 2)])
 def test_other_numbers_are_warned_of(x: list, lost: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     joblib.dump(tree.DecisionTreeClassifier().fit(np.c_[x], range(4)), tmp_path / "tree.joblib")
@@ -517,7 +519,7 @@ def test_refusals(name: str, forest: Path, capsys: pytest.CaptureFixture[str]) -
 @pytest.mark.parametrize(
     ("options", "words"),
     [
-        (["--weights", "4"], "--weights is for"),
+        (["--weights", "4"], "--weights: does not apply"),
         (["--flash-limit", "1k"], "the limit is 1,024"),
         (["--input", "int8", "--check", "large.npz"], "int8 cannot hold"),
         (["--check", "few.npz"], "takes 64 numbers"),

@@ -57,6 +57,7 @@ def test_by_hand(message: Any, payload: str) -> None:
     assert type(message).parse(bytes.fromhex(payload)) == message
 
 
+@pytest.mark.long
 @given(MESSAGES)
 def test_round_trip(message: Any) -> None:
     assert type(message).parse(message.pack()) == message
