@@ -99,6 +99,7 @@ def test_version(capsys: pytest.CaptureFixture[str]) -> None:
     assert capsys.readouterr().out == f"gossamer {__version__} (spec 6, wire 5)\n"
 
 
+@pytest.mark.long(after=4)
 @pytest.mark.parametrize(
     ("arguments", "expected"),
     [

@@ -106,6 +106,7 @@ class Touching:
         return Path.touch, (self.path,)
 
 
+@pytest.mark.long(after=3)
 @pytest.mark.parametrize("name", ["m.pt", "m.pth", "m.ckpt", "pytorch_model.bin", "m.pkl", "m.joblib"])
 @pytest.mark.parametrize("is_archive", [True, False])
 def test_checkpoints_are_never_unpickled(

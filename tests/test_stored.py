@@ -110,6 +110,7 @@ def test_a_journal_with_merges_that_were_no_means_is_replayed() -> None:
     assert main(["replay", "uncorrected/host"]) == 0
 
 
+@pytest.mark.long
 def test_a_finished_study_is_found_finished(capfd: pytest.CaptureFixture[str]) -> None:
     """All but its free trial, whose time is that of the table of costs: it runs again when boards take other times."""
     before = set(Path("trials").iterdir())

@@ -202,6 +202,7 @@ def test_messages_come_in_tagged_frames() -> None:
 # --- the table that comes with gossamer -------------------------------------------------------------------------------
 
 
+@pytest.mark.long(after=10)
 @pytest.mark.parametrize("name", [*CASES, *HELD_OUT])
 def test_the_calibration_set_is_sound(name: str) -> None:
     job = job_of(*{**CASES, **HELD_OUT}[name])
@@ -217,6 +218,7 @@ def test_every_term_of_the_table_is_measured() -> None:
     } == set(Table.load().instructions)
 
 
+@pytest.mark.long(after=6)
 @pytest.mark.parametrize("make", [random_experiment, random_cnn_experiment])
 @pytest.mark.parametrize("seed", range(12))
 def test_any_experiment_can_be_predicted(make: Any, seed: int, tmp_path: Path) -> None:

@@ -43,6 +43,7 @@ def simulate(experiment: Path, folder: Path) -> None:
     assert main(["run", str(experiment), "--engine", "numpy", "--out", str(folder), *sets]) == 0
 
 
+@pytest.mark.long
 @needs_mlflow
 @pytest.mark.filterwarnings("default")  # MLflow's own
 def test_a_run_with_its_model_and_ancestry(tmp_path: Path, store: str, capsys: pytest.CaptureFixture[str]) -> None:
@@ -97,6 +98,7 @@ def test_a_store_that_is_none_is_told_before_a_record_is_begun(tmp_path: Path) -
     assert not (tmp_path / "run").exists()
 
 
+@pytest.mark.long
 @needs_mlflow
 @pytest.mark.filterwarnings("default")
 def test_a_study_with_its_trials_beneath(tmp_path: Path, store: str, capsys: pytest.CaptureFixture[str]) -> None:

@@ -64,6 +64,7 @@ def test_a_column_that_is_left_out(tmp_path: Path, capfd: pytest.CaptureFixture[
     assert json.loads(capfd.readouterr().out)["warnings"] == quiet.warnings
 
 
+@pytest.mark.long
 def test_a_graph_whose_weights_are_ignored(tmp_path: Path) -> None:
     networkx = pytest.importorskip("networkx")
     graph = networkx.cycle_graph(4)

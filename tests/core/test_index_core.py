@@ -37,6 +37,7 @@ def units_of() -> st.SearchStrategy[tuple[list[int], int]]:
     return (st.integers(1, 40) | st.integers(1, 5000)).flatmap(choose)
 
 
+@pytest.mark.long
 @given(units_of())
 @settings(max_examples=120, deadline=None, derandomize=True)
 def test_the_shortest_coding_is_taken_and_comes_back(parts: Parts, case: tuple[list[int], int]) -> None:

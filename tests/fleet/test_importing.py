@@ -316,6 +316,7 @@ NAMES = [
 NAMES += ["train", "test"]
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("kind", ["wav", "png", "csv"])
 def test_any_class_name_survives(kind: str, run: Import) -> None:
     for place, name in enumerate(NAMES):

@@ -188,6 +188,7 @@ def boards_with(image: bytes, room_bytes: int = 520_192) -> Callable[[Courier, C
     return converse
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     ("overrides", "message"),
     [

@@ -154,6 +154,7 @@ def windows(layer: nn.Layer, size: nn.Shape, v: np.ndarray, fill: float) -> np.n
     return view[:, :: layer.stride[0], :: layer.stride[1]][:, : out[0], : out[1]].transpose(0, 1, 2, 4, 5, 3)
 
 
+@pytest.mark.long(after=10)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_gradients_are_those_of_differences_in_float64(seed: int) -> None:
     model = drawn(seed)

@@ -149,6 +149,7 @@ def test_exponent_times_ln2_hi_is_exact() -> None:
         assert Fraction(float(np.float32(product))) == product
 
 
+@pytest.mark.long
 def test_the_core_holds_the_same_bits() -> None:
     ffi, lib = core()
     x = floats(np.arange(0, 1 << 32, 1009, dtype=np.uint64))  # of all floats, NaN and infinities too

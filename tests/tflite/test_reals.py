@@ -54,6 +54,7 @@ def test_constants_may_be_infinite_or_no_numbers(compared: Compared) -> None:
     agree([graph], inputs_of, compared, "float32 operators", (*FAST, "-Wall", "-Wextra", "-Wpedantic", "-Werror"))
 
 
+@pytest.mark.long
 def test_check_tells_what_own_functions_change(tmp_path: Any) -> None:
     model = tmp_path / "net.tflite"
     model.write_bytes(write(small_net(3)))
