@@ -72,7 +72,7 @@ static gossamer_err_t label_window(gs_fleet_t *fleet, gs_recent_window_t *window
     const uint32_t number = gs_fleet_wish(fleet, wish, gs_recent_features(&fleet->recent, window));
     if (number) {
         window->number = number;
-        window->label = (uint8_t)(label + 1);
+        window->correction = 0;
         gs_asking_label(fleet, window, label);
     }
     return number ? GOSSAMER_OK : GOSSAMER_BUSY;
@@ -104,6 +104,17 @@ static gossamer_err_t label_event(gs_fleet_t *fleet, gs_recent_window_t *livelie
     return label_window(fleet, liveliest, label);
 }
 
+void gs_fleet_queue_corrections(gs_fleet_t *fleet)
+{
+    const gs_recent_t *recent = &fleet->recent;
+    for (uint32_t age = gs_recent_held(recent); age > 0 && fleet->wishes_count < GS_FLEET_WISHES; --age) {
+        gs_recent_window_t *window = &recent->windows[(recent->count - age) % recent->places];
+        if (window->correction) {
+            (void)label_window(fleet, window, (uint8_t)(window->correction - 1));
+        }
+    }
+}
+
 /* The windows that a label of a state is about, by their places. Of a stream, only those at a stride can become samples. */
 typedef struct {
     uint32_t now_ms;
@@ -125,12 +136,11 @@ static gossamer_err_t label_sparsely(gs_fleet_t *fleet, const span_t *span, uint
     gs_recent_t *recent = &fleet->recent;
     const uint32_t held = gs_recent_held(recent);
     for (uint32_t place = 0; place < held; ++place) {
-        gs_recent_window_t *window = &recent->windows[place];
-        if (window->number && window->label != (uint8_t)(label + 1) && is_in_span(fleet, span, place) &&
-            label_window(fleet, window, label) != GOSSAMER_OK) {
-            return GOSSAMER_BUSY; /* the same label again goes on from here */
+        if (recent->windows[place].number && is_in_span(fleet, span, place)) {
+            recent->windows[place].correction = (uint8_t)(label + 1);
         }
     }
+    gs_fleet_queue_corrections(fleet);
     const uint32_t taken = span->samples > fleet->wishes_count ? span->samples : fleet->wishes_count;
     const uint32_t wanted = taken < GS_FLEET_WISHES ? GS_FLEET_WISHES - taken : 0;
     uint32_t credit = span->others / 2;

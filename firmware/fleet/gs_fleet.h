@@ -184,6 +184,9 @@ gossamer_err_t gs_fleet_normal(gs_fleet_t *fleet, uint32_t for_ms);
 /* Behind the guard: queue a sample for the learning task, a new one if its number is 0. Returns its number; 0: no room. */
 uint32_t gs_fleet_wish(gs_fleet_t *fleet, gs_wish_t wish, const uint8_t *features);
 
+/* Behind the guard: queue the corrections that have waited for room, the oldest window first. */
+void gs_fleet_queue_corrections(gs_fleet_t *fleet);
+
 /* Behind the guard: ask the learner, and apply `unknown_below`; show the learner a window of the sensor. */
 void gs_fleet_answer(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess);
 void gs_fleet_see(gs_fleet_t *fleet, const uint8_t *features);

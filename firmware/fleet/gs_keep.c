@@ -449,6 +449,16 @@ static uint32_t spare_persons(const gs_keep_t *keep, uint32_t drawn, bool is_ans
     return is_answer && keep->quiet[drawn] == BY_PERSON ? other : drawn;
 }
 
+/* Whether the next place may be filled. In a full store, the samples that are set aside give way like one class. */
+static bool has_room(const gs_keep_t *keep)
+{
+    uint32_t aside = 0;
+    for (uint32_t place = keep->count; place < keep->config->shard_max; ++place) {
+        aside += is_aside(keep, place);
+    }
+    return keep->count + aside < keep->config->shard_max || aside > count_of(keep, largest_class(keep));
+}
+
 static uint32_t choose_place(const gs_keep_t *keep, const gs_sample_t *sample, bool is_answer, gs_rng_t *rng)
 {
     const uint32_t any = keep->config->model.classes;
@@ -456,7 +466,7 @@ static uint32_t choose_place(const gs_keep_t *keep, const gs_sample_t *sample, b
     const uint32_t named = keep->count - quiet;
     uint32_t from = any;
     if (!sample->quiet || quiet < QUIET_MIN || quiet < 2 * named) {
-        if (keep->count < keep->config->shard_max) {
+        if (has_room(keep)) {
             return keep->count;
         }
         from = largest_class(keep);

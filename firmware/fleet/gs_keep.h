@@ -7,7 +7,7 @@
    Samples outlive a change of image (SPEC.md 15.10) without being rewritten. In flash a sample has the id of its class, which
    stays with the class's name; in memory it has the label that the present image gives that name. Every step of a change is one
    record, so a power cut leaves no sample with another meaning. A sample whose class the image lacks is *set aside*: it keeps its
-   id, at a place behind those in use, until the class returns or a full store needs the place. */
+   id, at a place behind those in use, until the class returns or it gives way in a full store. */
 #ifndef GS_KEEP_H
 #define GS_KEEP_H
 

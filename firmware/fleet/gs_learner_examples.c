@@ -152,7 +152,13 @@ static void examples_on_evict(void *ctx, uint16_t board, uint8_t label)
     if (!own->has_evicted || gs_fleet_now(fleet) - own->evicted_ms >= GS_HERE_MS) {
         own->has_evicted = true;
         own->evicted_ms = own->full_ms = gs_fleet_now(fleet);
-        examples_log(fleet, "the store is full: the oldest sample of class # from board # is dropped", label, board);
+        if (label == GS_ASIDE) {
+            examples_log(fleet, "the store is full: the oldest sample of board # that was set aside is dropped", board,
+                         0);
+        } else {
+            examples_log(fleet, "the store is full: the oldest sample of class # from board # is dropped", label,
+                         board);
+        }
     }
 }
 
@@ -201,10 +207,10 @@ static bool examples_takes_quiet(gs_fleet_t *fleet, examples_t *own, const gs_en
     for (uint32_t rank = 0; rank < ledger->count; ++rank) {
         const gs_entry_t *entry = &ledger->entries[ledger->order[rank]];
         if (entry->quiet && ledger->sources[entry->source].board == fleet->id) {
-            *old = count++ == 0 || gs_entry_is_older(entry, *old) ? entry : *old;
+            *old = count++ == 0 || gs_ledger_is_older(ledger, entry, *old) ? entry : *old;
         }
     }
-    if (count < EXAMPLES_QUIET && 2 * ledger->count < fleet->config->shard_max) {
+    if (count < EXAMPLES_QUIET && 2 * ledger->held < fleet->config->shard_max) {
         *old = NULL;
     } else if (!*old || gs_fleet_now(fleet) - own->quiet_ms < 1000 * fleet->fleet.round_every_s) {
         return false;
@@ -312,6 +318,12 @@ static void examples_show(gs_fleet_t *fleet, examples_t *own)
     const uint32_t now = (ledger->is_mounted ? 0 : GS_TROUBLE_SAMPLES) | (own->has_evicted ? GS_TROUBLE_FULL : 0) |
                          (ledger->is_crowded ? GS_TROUBLE_CROWDED : 0);
     fleet->samples = ledger->count;
+    if (ledger->was_forgotten) {
+        ledger->was_forgotten = false;
+        gs_fleet_log(
+            fleet,
+            "this board has just heard that it was forgotten, so its latest lessons are dropped; teach them again");
+    }
     gs_fleet_enter(fleet);
     fleet->trouble = (fleet->trouble & ~all) | now;
     gs_fleet_leave(fleet);

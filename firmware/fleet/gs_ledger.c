@@ -190,6 +190,14 @@ void gs_ledger_remove_entry(gs_ledger_t *ledger, const gs_entry_t *entry)
     remove_entries(ledger, entry->source, entry->version - 1, entry->version, ledger->sources[entry->source].have);
 }
 
+/* Skip more than 65,536 versions, to a round number: boards that forget at the same time then agree on it. */
+static void forget_source(gs_ledger_t *ledger, uint8_t slot)
+{
+    const uint32_t have = ledger->sources[slot].have;
+    const uint32_t upto = have < VERSION_END ? ((have >> 16) + 2) << 16 : UINT32_MAX;
+    remove_entries(ledger, slot, 0, upto, upto);
+}
+
 static void drop_drafts(gs_ledger_t *ledger)
 {
     const uint32_t have = ledger->sources[GS_DRAFTS].have; /* it stays, so that old records never match a new draft */
@@ -215,31 +223,40 @@ uint8_t gs_ledger_admit(gs_ledger_t *ledger, uint16_t board, uint32_t life, bool
     return slot;
 }
 
-/* Drafts count as the newest entries of this board's source. */
-static uint8_t group_of(const gs_ledger_t *ledger, const gs_entry_t *entry)
+bool gs_ledger_is_older(const gs_ledger_t *ledger, const gs_entry_t *entry, const gs_entry_t *other)
 {
-    return entry->source == GS_DRAFTS && ledger->own != GS_NO_SOURCE ? ledger->own : entry->source;
+    if (entry->source == other->source) {
+        return entry->version < other->version;
+    }
+    return other->source == GS_DRAFTS ||
+           (entry->source != GS_DRAFTS && key_at(ledger, entry->source) < key_at(ledger, other->source));
 }
 
-/* The oldest entry of the largest group with one source and one label, among those that are set aside if there are any. Ties go
-   by the groups' names, so ledgers drop the same entries in whatever order these arrive. */
+/* The oldest entry of the largest group with one board and one label. Ties go by the groups' names, so ledgers drop the same
+   entries in whatever order these arrive. */
 static const gs_entry_t *choose_victim(const gs_ledger_t *ledger)
 {
-    const uint32_t first = ledger->held > ledger->count ? ledger->count : 0;
-    const gs_entry_t *victim = gs_ledger_entry_at(ledger, first);
+    const gs_source_t *sources = ledger->sources;
+    uint8_t groups[GS_DRAFTS + 1] = {0}; /* the first slot with the same board */
+    for (uint8_t slot = 0; slot <= GS_DRAFTS; ++slot) {
+        while (sources[groups[slot]].board != sources[slot].board) {
+            ++groups[slot];
+        }
+    }
+    const gs_entry_t *victim = gs_ledger_entry_at(ledger, 0);
     uint32_t most = 0;
-    for (uint32_t begin = first, end = first; begin < ledger->held; begin = end) {
+    for (uint32_t begin = 0, end = 0; begin < ledger->held; begin = end) {
         uint16_t counts[GS_DRAFTS + 1] = {0};
         for (; end < ledger->held && gs_ledger_entry_at(ledger, end)->label == gs_ledger_entry_at(ledger, begin)->label;
              ++end) {
-            ++counts[group_of(ledger, gs_ledger_entry_at(ledger, end))];
+            ++counts[groups[gs_ledger_entry_at(ledger, end)->source]];
         }
         for (uint32_t rank = begin; rank < end; ++rank) {
             const gs_entry_t *entry = gs_ledger_entry_at(ledger, rank);
-            const uint8_t group = group_of(ledger, entry);
-            const bool wins_tie = group != group_of(ledger, victim)
-                                      ? key_at(ledger, group) > key_at(ledger, group_of(ledger, victim))
-                                      : entry->label != victim->label || gs_entry_is_older(entry, victim);
+            const uint8_t group = groups[entry->source];
+            const bool wins_tie = group != groups[victim->source]
+                                      ? sources[group].board > sources[victim->source].board
+                                      : entry->label != victim->label || gs_ledger_is_older(ledger, entry, victim);
             if (counts[group] > most || (counts[group] == most && wins_tie)) {
                 most = counts[group];
                 victim = entry;
@@ -255,7 +272,7 @@ void gs_ledger_make_room(gs_ledger_t *ledger)
         const gs_entry_t *victim = choose_victim(ledger);
         if (ledger->is_loading) {
             ledger->lost |= GS_KEEP_FEWER_PLACES;
-        } else if (victim->label != GS_ASIDE) {
+        } else {
             ledger->owner.on_evict(ledger->owner.ctx, ledger->sources[victim->source].board, victim->label);
         }
         gs_ledger_remove_entry(ledger, victim);
@@ -336,8 +353,14 @@ bool gs_ledger_restrict(gs_ledger_t *ledger, uint16_t board, uint32_t life, uint
     const gs_source_t *source = &ledger->sources[slot];
     const uint32_t have = after <= source->have && upto > source->have ? upto : source->have;
     uint32_t held = 0;
-    if (slot == ledger->own && count == 0 && have - source->have >= FORGET_SKIPS) {
-        drop_drafts(ledger); /* this board was forgotten, with all that it was taught before it heard of that */
+    if (board == ledger->owner.board && source->have && count == 0 && have - source->have >= FORGET_SKIPS) {
+        /* This board was forgotten, with all that it was taught before it heard of that. */
+        const uint32_t before = ledger->held;
+        drop_drafts(ledger);
+        if (ledger->own != GS_NO_SOURCE && ledger->own != slot && gs_ledger_next(ledger, ledger->own, 0)) {
+            forget_source(ledger, ledger->own);
+        }
+        ledger->was_forgotten |= ledger->held < before;
     }
     for (const gs_entry_t *entry; (entry = gs_ledger_next(ledger, slot, after)) && entry->version <= upto;) {
         if (count == 0) {
@@ -362,11 +385,8 @@ uint32_t gs_ledger_forget(gs_ledger_t *ledger, uint16_t board)
         drop_drafts(ledger);
     }
     for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
-        const uint32_t have = ledger->sources[slot].have;
-        if (have && ledger->sources[slot].board == board) {
-            /* Skip more than 65,536 versions, to a round number: boards that forget at the same time then agree on it. */
-            const uint32_t upto = have < VERSION_END ? ((have >> 16) + 2) << 16 : UINT32_MAX;
-            remove_entries(ledger, slot, 0, upto, upto);
+        if (ledger->sources[slot].have && ledger->sources[slot].board == board) {
+            forget_source(ledger, slot);
         }
     }
     return before - ledger->count;

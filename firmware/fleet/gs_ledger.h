@@ -7,8 +7,9 @@
 
    Whatever a ledger lacks therefore counts as removed for the whole fleet, and two rules keep it from lacking an entry by accident:
    - An entry whose class the image does not have is *set aside*: it is stored and shared like any other, but not learned from.
-   - A flash may be an old copy, whose source has gone on elsewhere. So after a start, new samples are *drafts*, which no other
-     board hears of, until the neighbours have vouched for the source or a new one has taken its place.
+   - A flash may be an old copy, whose source has gone on elsewhere. So the first label after a start begins a new source, while
+     slots are plentiful. Until the neighbours have vouched for the ledger, new samples are *drafts*, which no other board hears
+     of: a board on its own then uses up no slots, and one that must keep its source knows that this is safe.
 
    Every change is one record, which is written before anybody hears of it. Only the learning task may call. */
 #ifndef GS_LEDGER_H
@@ -82,15 +83,17 @@ typedef struct {
     gs_source_t sources[GS_DRAFTS + 1];
     gs_entry_t *entries; /* and the features: by place; there is one place more than `shard_max` */
     uint8_t *features;
-    uint16_t *order;  /* the places in use, by label and then by features */
-    uint32_t held;    /* entries */
-    uint32_t count;   /* of those that are not set aside, which come first */
-    uint32_t changes; /* counts the changes of entries and of sources */
-    uint8_t own;      /* the slot of this board's source, or GS_NO_SOURCE */
-    uint8_t lost;     /* GS_KEEP_...: what a new image cost */
-    bool is_updated;  /* the flash was of another image */
-    bool is_crowded;  /* a source found no slot */
-    bool is_vouched;  /* no other board can have versions of `own` that this one has not seen */
+    uint16_t *order;    /* the places in use, by label and then by features */
+    uint32_t held;      /* entries */
+    uint32_t count;     /* of those that are not set aside, which come first */
+    uint32_t changes;   /* counts the changes of entries and of sources */
+    uint8_t own;        /* the slot of this board's source, or GS_NO_SOURCE */
+    uint8_t lost;       /* GS_KEEP_...: what a new image cost */
+    bool is_updated;    /* the flash was of another image */
+    bool is_crowded;    /* a source found no slot */
+    bool is_vouched;    /* no other board can have versions of `own` that this one has not seen */
+    bool is_own_new;    /* the source began after this start */
+    bool was_forgotten; /* this board, which cost samples that the others had not seen; the owner clears it */
     bool has_roster;
     bool is_loading;
     bool is_mounted; /* false: changes last until the power goes */
@@ -122,12 +125,8 @@ static inline uint64_t gs_source_key(uint16_t board, uint32_t life)
     return (uint64_t)board << 32 | life;
 }
 
-/* Compare two entries of one board. */
-static inline bool gs_entry_is_older(const gs_entry_t *entry, const gs_entry_t *other)
-{
-    const bool is_draft = entry->source == GS_DRAFTS;
-    return is_draft == (other->source == GS_DRAFTS) ? entry->version < other->version : !is_draft;
-}
+/* Compare two entries of one board: by life, then by version. Drafts are the newest. */
+bool gs_ledger_is_older(const gs_ledger_t *ledger, const gs_entry_t *entry, const gs_entry_t *other);
 
 /* The slot of a source, or GS_NO_SOURCE. */
 uint8_t gs_ledger_find(const gs_ledger_t *ledger, uint16_t board, uint32_t life);

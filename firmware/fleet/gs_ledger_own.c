@@ -7,6 +7,20 @@
 
 #define PUBLISHED UINT32_MAX /* the number of a draft from before the start, once it is an entry */
 
+#define LIFE_STEPS 0x100000u /* from one life to the next at most */
+/* A new source is always safe, but must not crowd out other boards. Below so many sources with entries, one is begun: */
+#define SOURCES_TO_SPARE 24u /* for the first label after a start */
+#define SOURCES_IN_DOUBT 32u /* if a board that may know the old one has not vouched */
+
+static uint32_t sources_in_use(const gs_ledger_t *ledger)
+{
+    uint32_t used = 0;
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+        used += gs_ledger_next(ledger, slot, 0) != NULL;
+    }
+    return used;
+}
+
 static uint64_t roster_boards(const gs_ledger_t *ledger)
 {
     return (uint64_t)ledger->roster.boards[1] << 32 | ledger->roster.boards[0];
@@ -33,32 +47,40 @@ bool gs_ledger_knows_only(const gs_ledger_t *ledger, uint64_t boards)
     return ledger->own == GS_NO_SOURCE || !(roster_boards(ledger) & ~boards);
 }
 
-/* A doubt alone may only use up half of the slots: a board that is often away would otherwise crowd out the others' samples. */
 void gs_ledger_vouch(gs_ledger_t *ledger, uint64_t vouchers)
 {
-    uint32_t used = 0;
-    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
-        used += gs_ledger_next(ledger, slot, 0) != NULL;
-    }
-    if (!gs_ledger_knows_only(ledger, vouchers) && used < GS_SOURCES_MAX / 2) {
+    if (!gs_ledger_knows_only(ledger, vouchers) && sources_in_use(ledger) < SOURCES_IN_DOUBT) {
         ledger->own = GS_NO_SOURCE;
     }
     ledger->is_vouched = true;
 }
 
+/* A life follows the board's earlier ones, so that these give way first in a full store. */
+static uint32_t draw_life(const gs_ledger_t *ledger, uint32_t random)
+{
+    const gs_source_t *last = NULL;
+    for (const gs_source_t *source = ledger->sources; source < ledger->sources + GS_SOURCES_MAX; ++source) {
+        if (source->have && source->board == ledger->owner.board && (!last || source->life > last->life)) {
+            last = source;
+        }
+    }
+    uint32_t life = last ? last->life + 1 + random % LIFE_STEPS : random;
+    while (gs_ledger_find(ledger, ledger->owner.board, life) != GS_NO_SOURCE) {
+        ++life;
+    }
+    return life;
+}
+
 /* Make sure that this board has a source with versions left; returns whether there is room for one. */
-static bool has_own_source(gs_ledger_t *ledger, uint32_t life)
+static bool has_own_source(gs_ledger_t *ledger, uint32_t random)
 {
     while (ledger->own == GS_NO_SOURCE || ledger->sources[ledger->own].have >= VERSION_END) {
-        while (gs_ledger_find(ledger, ledger->owner.board, life) != GS_NO_SOURCE) {
-            ++life;
-        }
         ledger->own = GS_NO_SOURCE;
-        ledger->own = gs_ledger_admit(ledger, ledger->owner.board, life, true);
+        ledger->own = gs_ledger_admit(ledger, ledger->owner.board, draw_life(ledger, random), true);
         if (ledger->own == GS_NO_SOURCE) {
             return false;
         }
-        ledger->is_vouched = true;
+        ledger->is_vouched = ledger->is_own_new = true;
         store_roster(ledger, ledger->present);
     }
     return true;
@@ -68,6 +90,9 @@ static bool has_own_source(gs_ledger_t *ledger, uint32_t life)
 static gs_entry_t *append(gs_ledger_t *ledger, gs_offer_t offer, bool is_draft, const gs_entry_t *old, uint32_t random)
 {
     uint8_t slot;
+    if (!is_draft && !offer.quiet && !old && !ledger->is_own_new && sources_in_use(ledger) < SOURCES_TO_SPARE) {
+        ledger->own = GS_NO_SOURCE;
+    }
     do { /* a second time only if the flash fails, which is then left alone */
         slot = is_draft ? GS_DRAFTS : ledger->own;
         if (old && (old->source != slot || ledger->sources[slot].have >= VERSION_END)) {

@@ -155,6 +155,7 @@ void gs_fleet_end_wish(gs_fleet_t *fleet)
     gs_fleet_enter(fleet);
     fleet->wishes_first = (fleet->wishes_first + 1) % GS_FLEET_WISHES;
     --fleet->wishes_count;
+    gs_fleet_queue_corrections(fleet);
     gs_fleet_leave(fleet);
 }
 

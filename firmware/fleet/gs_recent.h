@@ -13,8 +13,8 @@ typedef struct {
     uint32_t ended_ms;
     uint32_t number; /* of the sample that it became; 0: none */
     float lively;
-    bool is_named; /* somebody said something of its time */
-    uint8_t label; /* that a person gave it last, plus 1; 0: none */
+    bool is_named;      /* somebody said something of its time */
+    uint8_t correction; /* a new label for its sample, plus 1, that waits for room in the queue; 0: none */
 } gs_recent_window_t;
 
 typedef struct {

@@ -38,8 +38,7 @@ class Board:
     is_on: bool = False
     holds: set[bytes] = field(default_factory=set)  # when it was last seen running
     is_being_forgotten: bool = False
-    lost_flash_at: int = 0  # the step
-    backup: tuple[Image, set[bytes], int] | None = None  # its image, its samples, and the step
+    backup: tuple[Image, set[bytes], int] | None = None  # its image, its samples, and up to which step it knows all
 
 
 class Life:
@@ -157,16 +156,15 @@ class Life:
     def back_up(self, number: int) -> None:
         board = self.boards[number]
         if board.is_on:
-            board.backup = board.image, set(board.holds), len(self.story)
+            board.backup = board.image, set(board.holds), 0 if board.is_being_forgotten else len(self.story)
             self.house.say("backup", number)
+            self._start(number)  # the loader has read the flash
 
     def restore(self, number: int) -> None:
         board = self.boards[number]
         if board.backup is None:
             return
         image, holds, step = board.backup
-        if self.is_shared and all(other.lost_flash_at > step for other in self.boards):
-            return  # the documented limit: the backup is of a past that no board remembers
         self._lose_flash(number, holds)
         for features in holds:
             lesson = self.lessons[features]
@@ -256,7 +254,7 @@ class Life:
         others = [board.holds for board in self.boards if board is not self.boards[number] and self.is_shared]
         for features in self.boards[number].holds.difference(left, *others):
             self.lessons[features].may_go = True
-        self.boards[number].holds, self.boards[number].lost_flash_at = set(left), len(self.story)
+        self.boards[number].holds = set(left)
         self.withdrawn.clear()
         for lesson, names in self.corrected if self.is_shared else ():
             lesson.names, lesson.may_go = names, True  # the others may have only the first label, or only its removal

@@ -15,7 +15,6 @@ from tests.fleet.sharing import ASIDE, LEARNERS, House, Sample
 pytestmark = pytest.mark.long
 
 MISSPELT = 'fleet.classes=["a", "b", "cc", "d"]'
-BUSY = "1"  # GOSSAMER_BUSY
 
 
 @pytest.fixture
@@ -66,7 +65,7 @@ def test_a_misspelt_class_returns_with_the_right_image(house: House, wrong: list
 
 
 @pytest.mark.parametrize("learner", ["examples", "network"])
-def test_samples_that_are_set_aside_outlast_the_log_and_give_way_first(
+def test_samples_that_are_set_aside_outlast_the_log_and_keep_their_share(
     open_house: Callable[[str], House], learner: str
 ) -> None:
     house = open_house(learner)
@@ -87,10 +86,11 @@ def test_samples_that_are_set_aside_outlast_the_log_and_give_way_first(
     assert house.samples(0)[0] == sorted(taught)
     house.build("fleet.keep=20", MISSPELT)
     restart(house, 0)
-    used = [sample for sample in taught if sample[0] != 2] + [house.teach(0, 1) for _ in range(5)]
-    house.run(1000)
-    stored = house.samples(0)[0]
-    assert stored[:18] == sorted(used) and [label for label, _ in stored[18:]] == [ASIDE] * 2
+    for _ in range(12):
+        house.teach(0, 1)
+        house.run(100)
+    labels = [label for label, _ in house.samples(0)[0]]
+    assert len(labels) == 20 and labels.count(ASIDE) == 4
 
 
 # --- an old copy of a flash ---
@@ -118,11 +118,19 @@ def test_a_restored_board_that_is_taught_before_it_has_a_connection_costs_no_sam
     house.agree([0, 1], [*taught, *offline, house.teach(0, 3)])
 
 
-def test_nor_does_one_whose_only_neighbour_has_missed_the_same_samples(house: House) -> None:
-    house.on(0, 1, 2)
+@pytest.mark.parametrize("is_crowded", [False, True])
+def test_nor_does_one_whose_only_neighbour_has_missed_the_same_samples(house: House, is_crowded: bool) -> None:
+    """Where sources are plentiful, that holds even if the backup knows nothing of the board that has them."""
+    house.on(0, 1, *[2] * is_crowded)
     taught = lessons(house, 0, 3)
-    house.agree([0, 1, 2], taught)
+    for _ in range(24 * is_crowded):
+        restart(house, 1)
+        house.run(2000)
+        taught.append(house.teach(1, 0))
+    house.agree([0, 1], taught)
     house.say("backup", 0)
+    restart(house, 0, 2)
+    house.run(2000)
     house.say("off", 1)
     missed = lessons(house, 0, 4)
     house.agree([0, 2], taught + missed)
@@ -152,16 +160,30 @@ def test_restarts_do_not_use_up_the_sources(house: House, neighbour: str) -> Non
     house.agree([0, 1, 2], taught)
 
 
-def test_a_forgotten_board_drops_what_it_was_taught_before_it_heard_of_that(house: House) -> None:
+def test_a_full_store_drops_a_board_s_oldest_samples_across_its_restarts(house: House) -> None:
+    house.build("fleet.keep=8")
+    house.on(0, 1)
+    rare, many = [house.teach(0, 0) for _ in range(3)], []
+    for _ in range(6):
+        restart(house, 0)
+        house.run(2000)
+        many += [house.teach(0, 1), house.teach(0, 1)]
+    house.agree([0, 1], rare + many[-5:])
+
+
+@pytest.mark.parametrize("was_connected", [False, True])
+def test_a_forgotten_board_drops_what_it_was_taught_before_it_heard_of_that(house: House, was_connected: bool) -> None:
     house.on(0, 1)
     kept = lessons(house, 0, 2)
     house.agree([0, 1], kept + lessons(house, 1, 2))
-    house.say("group", 1, 1)
     restart(house, 1)
+    house.run(2000 * was_connected)
+    house.say("group", 1, 1)
     house.say("forget", 0, 1)
     lessons(house, 1, 3)
     house.say("group", 1, 0)
     house.agree([0, 1], kept)
+    assert "forgotten" in house.logs[1][-1]
 
 
 @pytest.mark.parametrize("how", ["erase", "restore"])
@@ -232,11 +254,10 @@ def test_a_long_label_of_a_state_takes_eight_windows_at_even_distances_and_can_b
         assert house.samples(0)[0] == sorted((label, window) for window in windows[17::3])
 
 
-def test_a_label_over_more_samples_than_the_queue_holds_corrects_all_when_it_is_repeated(house: House) -> None:
+def test_a_label_over_more_samples_than_the_queue_holds_corrects_them_all(house: House) -> None:
     house.build("fleet.labels=state")
     house.on(0)
-    taught = [house.teach(0, 1) for _ in range(12)]
-    for answer in BUSY, "0":
-        assert house.say("label", 0, 2, 1000) == [answer]
-        house.run(100)
+    taught = [house.teach(0, 1) for _ in range(24)]
+    assert house.say("label", 0, 2, 1000) == ["0"]
+    house.run(1000)
     assert house.samples(0)[0] == sorted((2, features) for _, features in taught)
