@@ -6,6 +6,7 @@ import random
 import shutil
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import NamedTuple
 
 from gossamer.spec.constants import Trouble
 from tests.fleet.sharing import ASIDE, House
@@ -32,13 +33,20 @@ class Lesson:
     may_repeat: bool = False
 
 
+class Backup(NamedTuple):
+    image: Image
+    holds: set[bytes]
+    step: int
+    being_forgotten: list[int]  # the backup may hold such a request, or not know of it yet
+
+
 @dataclass
 class Board:
     image: Image
     is_on: bool = False
     holds: set[bytes] = field(default_factory=set)  # when it was last seen running
     is_being_forgotten: bool = False
-    backup: tuple[Image, set[bytes], int] | None = None  # its image, its samples, and up to which step it knows all
+    backup: Backup | None = None
 
 
 class Life:
@@ -156,7 +164,8 @@ class Life:
     def back_up(self, number: int) -> None:
         board = self.boards[number]
         if board.is_on:
-            board.backup = board.image, set(board.holds), 0 if board.is_being_forgotten else len(self.story)
+            pending = [other for other in self.numbers if self.boards[other].is_being_forgotten]
+            board.backup = Backup(board.image, set(board.holds), len(self.story), pending)
             self.house.say("backup", number)
             self._start(number)  # the loader has read the flash
 
@@ -164,12 +173,14 @@ class Life:
         board = self.boards[number]
         if board.backup is None:
             return
-        image, holds, step = board.backup
+        image, holds, step, being_forgotten = board.backup
         self._lose_flash(number, holds)
         for features in holds:
             lesson = self.lessons[features]
             lesson.must_go, lesson.may_repeat = False, lesson.may_repeat or lesson.teacher == number
         board.is_being_forgotten |= self.is_shared and self.forgotten_at.get(number, 0) >= step
+        for about in being_forgotten:
+            self._withdraw(about)
         self.house.say("restore", number)
         self._start(number, image)
 
