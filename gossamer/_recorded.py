@@ -17,9 +17,10 @@ import orjson
 from numpy.typing import NDArray
 
 from gossamer import __version__
+from gossamer._corrected import corrected_since
 from gossamer._traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import FREE_CORRECTED, Experiment, as_recorded, load_experiment, told_apart
+from gossamer.experiment import Experiment, as_recorded, load_experiment, told_apart
 from gossamer.formats import check_format
 from gossamer.outcome import TESTED, last_tested, scores_of
 from gossamer.spec import ACCURACY, Metric
@@ -183,12 +184,8 @@ class Recorded:
     def _record_warnings(self) -> Iterator[str]:
         if lost := self.info.get("facts", {}).get("lost"):
             yield f"the run lost node{'s' * (len(lost) > 1)} {', '.join(map(str, lost))}; events.jsonl says why"
-        if self.experiment.experiment.pace == "free" and self.info.get("reading", 1) < FREE_CORRECTED:
-            faults = [] if self.experiment.radio.on else ["senders did not wait for their links"]
-            if self.experiment.policy.name == "dpsgd":
-                faults.append("a merge could give a node's own model a negative weight")
-            if faults:
-                yield f"in the version that began this run, {' and '.join(faults)}; start a new run for correct results"
+        if faults := corrected_since(self.experiment, self.info.get("reading", 1), self.columns["messages_merged"]):
+            yield f"in the version that began this run, {' and '.join(faults)}; start a new run for correct results"
 
     @overload
     def weights(self) -> NDArray[np.float32] | None: ...

@@ -120,6 +120,12 @@ def test_an_error_is_one_line(
     assert out == "" and err.count("\n") == 1 and err.startswith("error: ") and expected in err, err
 
 
+def test_a_misspelt_command_is_suggested_where_the_help_lists_it(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["replya"]) == 2
+    said = capsys.readouterr().err
+    assert "'experiment replay'" in said and "?;" not in said
+
+
 def test_every_problem_of_an_experiment_is_a_line(places: Places, capsys: pytest.CaptureFixture[str]) -> None:
     assert run("--set", "train.lr=x", "--set", "link.los=1") == 2
     lines = capsys.readouterr().err.splitlines()

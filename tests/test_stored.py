@@ -100,7 +100,8 @@ def test_a_run_with_faults_that_were_corrected_since_goes_on_to_its_own_bits(run
     then, resumed, new = (read_run(Path(folder)) for folder in (f"uncorrected/{run}", "cut", "new"))
     assert np.array_equal(resumed.tensor_crcs, then.tensor_crcs) and np.array_equal(resumed.at_s, then.at_s)
     assert not np.array_equal(new.tensor_crcs, then.tensor_crcs)
-    assert run == "method" or "negative weight" in "".join(resumed.warnings)
+    fault = "weight decay" if run == "method" else "negative weight"
+    assert [fault in "".join(one.warnings) for one in (then, resumed, new)] == [True, True, False]
 
 
 def test_a_journal_with_merges_that_were_no_means_is_replayed() -> None:

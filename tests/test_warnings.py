@@ -11,9 +11,12 @@ import numpy as np
 import pytest
 
 import gossamer as gs
+from gossamer import models
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import dump
+from gossamer.spec.robust import liars
+from gossamer.spec.settings import Settings
 from tests.messages import mentions
 
 BASE: dict[str, Any] = {
@@ -74,7 +77,9 @@ def test_a_graph_whose_weights_are_ignored(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-def test_a_study_keeps_the_warnings_of_its_data_and_its_graph(tmp_path: Path) -> None:
+def test_a_study_keeps_the_warnings_of_its_data_and_its_graph(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     apart = {"topology": {"kind": "file", "links": [[0, 1], [2, 3]]}}
     (tmp_path / "rooms.toml").write_text(dump(BASE | table_with_words(tmp_path) | apart))
     (tmp_path / "study.toml").write_text('[study]\nname = "rooms"\nexperiment = "rooms.toml"\nseeds = 2\n')
@@ -82,6 +87,8 @@ def test_a_study_keeps_the_warnings_of_its_data_and_its_graph(tmp_path: Path) ->
         done = gs.study(tmp_path / "study.toml", out=tmp_path / "out", jobs=1, show=False)
         assert len(done.warnings) == 2 and mentions("\n".join(done.warnings), "disconnected", "side")
         assert all(escape(text) in (tmp_path / "out/report.html").read_text("utf-8") for text in done.warnings)
+    assert main(["study", str(tmp_path / "study.toml"), "--out", str(tmp_path / "out"), "--json"]) == 0
+    assert json.loads(capfd.readouterr().out)["warnings"] == done.warnings
 
 
 @pytest.mark.parametrize(
@@ -89,6 +96,7 @@ def test_a_study_keeps_the_warnings_of_its_data_and_its_graph(tmp_path: Path) ->
     [
         ({"policy": {"name": "push_sum", "fifo": 2}}, ("PushSum assumes", "12 messages were evicted")),
         ({"policy": {"name": "push_sum", "max_norm": 1e-3}}, ("PushSum assumes", "36 messages were rejected")),
+        ({"policy": {"name": "choco", "fifo": 2}}, ("choco assumes", "12 messages were evicted")),
         (
             {
                 "policy": {"name": "relay_sum"},
@@ -133,3 +141,52 @@ def test_krum_must_leave_out_its_suspects() -> None:
         gs.check(krum, set={"policy.keep": 7})
     only_the_hub_can = gs.check(krum, set={"policy.keep": 6, "topology.kind": "star"})
     assert mentions("\n".join(only_the_hub_can.warnings()), "policy.keep is 6")
+
+
+@pytest.mark.parametrize(
+    ("options", "said"),
+    [
+        ({}, None),
+        ({"link.loss": 0.2}, "link.loss"),
+        ({"churn.away": 0.1}, "[churn]"),
+        ({"topology.kind": "regular", "topology.degree": 2, "topology.redraw": True}, "fixed graph"),
+    ],
+)
+def test_choco_needs_every_message_of_the_same_neighbours(options: dict[str, Any], said: str | None) -> None:
+    found = gs.check(BASE | {"policy": {"name": "choco"}}, set=options).warnings()
+    assert [said in text for text in found] == ([True] if said else [])
+
+
+@pytest.mark.parametrize(
+    ("policy", "withstood", "said"),
+    [
+        ({"name": "krum"}, 1, "raise policy.suspects to 2"),
+        ({"name": "clipped_gossip", "suspects": 2}, 2, "raise policy.suspects to 3"),
+        ({"name": "dpsgd", "robust": "trimmed"}, 1, "policy.trim"),
+        ({"name": "dpsgd", "robust": "median"}, 3, "4 of 7"),
+        ({"name": "topk", "robust": "clipped"}, 3, "4 of 7"),
+        ({"name": "topk", "robust": "median"}, 0, 'choose "clipped"'),
+    ],
+)
+def test_more_liars_than_a_defence_withstands(policy: dict[str, Any], withstood: int, said: str) -> None:
+    eight = BASE | {"experiment": BASE["experiment"] | {"nodes": 8}, "policy": policy}
+    assert gs.check(eight, set={"faults.liars": withstood}).warnings() == []
+    (warning,) = gs.check(eight, set={"faults.liars": withstood + 1}).warnings()
+    assert said in warning
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_only_the_liars_that_a_node_hears_count(seed: int) -> None:
+    options = {"experiment.nodes": 6, "experiment.seed": seed, "faults.liars": 2, "topology.kind": "ring"}
+    experiment = gs.check(BASE | {"policy": {"name": "clipped_gossip"}}, set=options)
+    first, second = liars(Settings.from_words(models.prepare(experiment).config)).nonzero()[0]
+    assert bool(experiment.warnings()) == (second - first in (2, 4))  # with an honest node between them
+
+
+@pytest.mark.parametrize(("loss", "is_affected"), [(0.0, False), (0.3, True)])
+def test_an_older_run_of_krum_says_if_it_kept_too_many(loss: float, is_affected: bool, tmp_path: Path) -> None:
+    sections = {"experiment": BASE["experiment"] | {"nodes": 5}, "link": {"loss": loss}}
+    done = run(tmp_path, policy={"name": "krum", "keep": 4}, **sections)
+    assert done.warnings == []
+    (tmp_path / "run.json").write_text(json.dumps(dict(done.info) | {"reading": 2}))
+    assert ["policy.suspects" in text for text in gs.load(tmp_path).warnings] == [True] * is_affected

@@ -60,6 +60,16 @@ class _UnderHeadings(Commands):
             commands[older] = copy.copy(commands[group].commands[name])
             commands[older].name, commands[older].hidden = older, True
 
+    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+        try:
+            return super().resolve_command(ctx, args)
+        except _REFUSED as error:
+            start, question, names = error.message.partition("Did you mean")
+            for older, listed in (*_MOVED.items(), ("quantize-run", ("codegen",))):
+                names = names.replace(repr(older), repr(" ".join(listed)))
+            error.message = start + question + names
+            raise
+
     def list_commands(self, ctx: Any) -> list[str]:
         return list(chain(*headings().values()))
 
@@ -119,8 +129,9 @@ def main(arguments: list[str] | None = None) -> int:
         return app(given or ["--help"], standalone_mode=False) or 0
     except _REFUSED as error:
         context = getattr(error, "ctx", None)
-        hint = f"; see {context.command_path} --help" if context else ""
-        return _fail(f"{error.format_message().rstrip('.')}{hint}")
+        text = error.format_message().rstrip(".")
+        see = " See" if text.endswith(("?", "?)")) else "; see"
+        return _fail(f"{text}{see} {context.command_path} --help" if context else text)
     except (typer.Abort, KeyboardInterrupt):
         return INTERRUPTED_EXIT
     except GossamerError as error:

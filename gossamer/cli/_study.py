@@ -13,7 +13,7 @@ from gossamer.cli._run import Printer
 from gossamer.errors import ExperimentError, Problem
 from gossamer.runs import studying
 from gossamer.runs.studying import Found, StudyEnding, StudyRequest
-from gossamer.trials import grouped, in_line, ranking, write_p, write_score
+from gossamer.trials import grouped, in_line, ranking, warnings_of, write_p, write_score
 
 __all__ = ["StudyRequest", "run_studies", "run_study"]
 
@@ -55,6 +55,7 @@ def run_study(request: StudyRequest) -> tuple[bool, dict[str, Any]]:
         "study": ending.study.name,
         "trials": len(ending.study.trials),
         "failed": list(ending.failed),
+        "warnings": warnings_of(ending.found),
         "situations": [
             _describe(where, cases, ending.study.metric.name) for where, cases in grouped(ending.found).items()
         ],

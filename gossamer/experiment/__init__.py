@@ -7,7 +7,16 @@ from gossamer.experiment._annotations import BOX_FORMATS, Annotated, Listing, li
 from gossamer.experiment._assumptions import assumed_by, broken_assumptions
 from gossamer.experiment._backbone_file import read_backbone
 from gossamer.experiment._boards import MIB, MODULES, BoardGroup, BoardsSection, Profile
-from gossamer.experiment._data import CLASS_PARTITIONS, FREE_CORRECTED, READING, DataSection, digest, has_digest
+from gossamer.experiment._data import (
+    CLASS_PARTITIONS,
+    FREE_CORRECTED,
+    METHODS_CORRECTED,
+    READING,
+    WHITE_BACKGROUND,
+    DataSection,
+    digest,
+    has_digest,
+)
 from gossamer.experiment._dump import as_toml, as_toml_line, dump
 from gossamer.experiment._explain import explain, explain_unknown
 from gossamer.experiment._faults import Fault

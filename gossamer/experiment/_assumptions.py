@@ -1,4 +1,4 @@
-"""Check an experiment against what its class of rules declares in `assumes` (docs/experiments/methods.md)."""
+"""Check an experiment against what its policy assumes, such as a class's `assumes` (docs/experiments/methods.md)."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from gossamer.errors import GossamerError
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._setup import Setup
 from gossamer.spec import topology
+from gossamer.spec.robust import draw_liars
 
 if TYPE_CHECKING:
     from gossamer.rules import Program
@@ -17,6 +18,10 @@ if TYPE_CHECKING:
 Breach = tuple[str, str] | None  # how the experiment differs, and the fix
 
 _PUBLIC_NOISE: Final = "noise drawn from the experiment's seed protects nobody on real boards"
+
+_BUILT_IN: Final = {"choco": ("no loss", "fixed graph")}  # the `assumes` of policies that have no class
+_SPARSE: Final = ("gist", "topk", "segmented_gossip")  # their messages hold only some coordinates
+_GRAPHS_MAX: Final = 20  # of a changing topology, in which liars are counted
 
 # What a run counts, with how to say it and the fix.
 _MISHAPS: Final = {
@@ -45,6 +50,14 @@ def assumed_by(program: Program) -> tuple[str, ...]:
     return tuple(name for name in names if isinstance(name, str)) if isinstance(names, tuple | list) else ()
 
 
+def _declared(experiment: Setup) -> tuple[str, tuple[str, ...]]:
+    """Return what the policy is called, and the names of its assumptions. Raises RulesError."""
+    policy = experiment.policy
+    if (program := policy.program) is None:
+        return policy.name, _BUILT_IN.get(policy.name, ())
+    return program.name, assumed_by(program)
+
+
 def unmet_requirements(experiment: Setup) -> Iterator[Finding]:
     """Find the assumptions without which the policy cannot run."""
     for what, mend in _breaches(experiment, required=True):
@@ -55,6 +68,8 @@ def unmet_assumptions(experiment: Setup) -> Iterator[str]:
     """Warn of the other assumptions that do not hold."""
     for what, mend in _breaches(experiment, required=False):
         yield f"policy.name: {what}; {mend}"
+    if breach := _overrun_merge(experiment):
+        yield f'policy.robust: "{experiment.policy.robust}" {breach[0]}; {breach[1]}'
 
 
 def broken_assumptions(experiment: Setup, totals: Mapping[str, int]) -> Iterator[str]:
@@ -62,14 +77,14 @@ def broken_assumptions(experiment: Setup, totals: Mapping[str, int]) -> Iterator
     if not any(totals.get(mishap) for mishap in _MISHAPS):
         return
     try:
-        program = experiment.policy.program
+        policy, assumed = _declared(experiment)
     except GossamerError:  # a record can be read without its copy of the rule file
         return
-    for assumption in filter(None, map(ASSUMPTIONS.get, assumed_by(program) if program else ())):
+    for assumption in filter(None, map(ASSUMPTIONS.get, assumed)):
         happened = [mishap for mishap in assumption.broken_by if totals.get(mishap)]
-        if program and happened and not assumption.breach(experiment):
+        if happened and not assumption.breach(experiment):
             what = " and ".join(_MISHAPS[mishap][0].format(totals[mishap]) for mishap in happened)
-            yield f"policy.name: {program.name} assumes {assumption.text}, but {what}; {_MISHAPS[happened[0]][1]}"
+            yield f"policy.name: {policy} assumes {assumption.text}, but {what}; {_MISHAPS[happened[0]][1]}"
 
 
 def unfit_for_fleets(settings: Setup, peers: int) -> Iterator[Finding]:
@@ -86,16 +101,15 @@ def unfit_for_fleets(settings: Setup, peers: int) -> Iterator[Finding]:
 
 
 def _breaches(experiment: Setup, required: bool) -> Iterator[tuple[str, str]]:
-    if (program := experiment.policy.program) is None:
-        return
-    for name in assumed_by(program):
+    policy, assumed = _declared(experiment)
+    for name in assumed:
         assumption = ASSUMPTIONS.get(name)
         if assumption is None and not required:
-            yield f"{program.name} assumes {name!r}, which nothing checks", f"known are {', '.join(ASSUMPTIONS)}"
+            yield f"{policy} assumes {name!r}, which nothing checks", f"known are {', '.join(ASSUMPTIONS)}"
         elif assumption and (breach := assumption.breach(experiment)):
             if required != (assumption.is_required or assumption.required_if(experiment)):
                 continue
-            yield f"{program.name} assumes {assumption.text}, but {breach[0]}", breach[1]
+            yield f"{policy} assumes {assumption.text}, but {breach[0]}", breach[1]
 
 
 def _lockstep(e: Setup) -> Breach:
@@ -163,6 +177,50 @@ def _honest_majority(e: Setup) -> Breach:
     return None
 
 
+def _liars_heard(e: Setup) -> set[tuple[int, int]]:
+    """Return, for the honest nodes, how many of their senders lie and how many senders they have."""
+    head, count, plan = e.experiment, e.faults.liars, e.plan()
+    if not 0 < count < head.nodes:
+        return set()
+    if e.topology.kind == "full" or e.policy.name == "epidemic" or getattr(e.policy, "everybody", False):
+        return {(count, head.nodes - 1)}
+    lies = draw_liars(head.seed, head.nodes, count).tolist()
+    return {
+        (sum(lies[sender] for sender in senders), len(senders))
+        for graph in range(min(plan.graphs, _GRAPHS_MAX))
+        for node, senders in enumerate(plan.senders(graph * plan.topology.every))
+        if not lies[node]
+    }
+
+
+def _few_liars(e: Setup) -> Breach:
+    values = e.own_values("policy")
+    if values.get("radius"):  # a fixed radius takes the place of `suspects`
+        return None
+    heard, suspects = _liars_heard(e), values.get("suspects", 0)
+    if (most := max(heard, default=(0, 0))[0]) > suspects:
+        return f"a node hears {most} liars, not {suspects}", f"raise policy.suspects to {most}"
+    if any(0 < lying == senders for lying, senders in heard):
+        return "a node hears only liars", "add links"
+    return None
+
+
+def _overrun_merge(e: Setup) -> Breach:
+    """Find liars that the merge of `policy.robust` cannot withstand (SPEC.md 6.14)."""
+    policy = e.policy
+    if policy.robust == "none" or not e.faults.liars:
+        return None
+    if policy.robust != "clipped" and policy.name in _SPARSE:
+        return f"needs several values of each weight, which {policy.name} does not always send", 'choose "clipped"'
+    heard = _liars_heard(e)
+    if outvoted := [(lying, senders) for lying, senders in heard if 2 * lying > senders]:
+        lying, senders = max(outvoted)
+        return f"fails if most of a node's neighbours lie, as {lying} of {senders} do here", "add links"
+    if policy.robust == "trimmed" and (most := max(heard, default=(0, 0))[0]) > policy.trim:
+        return f"withstands policy.trim = {policy.trim} liars, but a node hears {most}", f"raise it to {most}"
+    return None
+
+
 def _neighbours(e: Setup) -> set[int]:
     """Return the numbers of senders that nodes have."""
     return {e.experiment.nodes - 1} if e.topology.kind == "full" else set(map(len, e.plan().senders(0)))
@@ -213,6 +271,7 @@ ASSUMPTIONS: Final = {
     "32 bits": _Assumption("unquantized messages", _full_precision),
     "liars": _Assumption("attackers", _liars, on_boards="no board lies"),
     "honest majority": _Assumption("at least 2 * suspects + 2 neighbours", _honest_majority),
+    "few liars": _Assumption("at most policy.suspects liars and some honest nodes among the neighbours", _few_liars),
     "selection": _Assumption(
         "that a merge leaves out policy.suspects models", _selection, required_if=_selects_nowhere
     ),

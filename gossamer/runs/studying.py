@@ -11,7 +11,7 @@ from pathlib import Path
 
 from gossamer._measuring.place import callbacks_of, measured
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
-from gossamer.experiment import Experiment, rules_warnings
+from gossamer.experiment import BOX_FORMATS, WHITE_BACKGROUND, Experiment, rules_warnings
 from gossamer.place import tell_nobody
 from gossamer.processors import processors
 from gossamer.report import write_page
@@ -57,7 +57,7 @@ def run_study(request: StudyRequest, watcher: Watcher) -> StudyEnding:
     study = load_study(request.study)
     tracker = reach(request.track)
     out, cache = kept_in(study, request.out, request.cache)
-    outcomes: list[Outcome | None] = [cache.load(trial) for trial in study.trials]
+    outcomes = _known(study, cache, watcher)
     missing = [number for number, outcome in enumerate(outcomes) if outcome is None]
     total = len(study.trials)
     watcher.say(f"{study.name}: {total} runs, {total - len(missing)} of them cached")
@@ -81,6 +81,34 @@ def run_study(request: StudyRequest, watcher: Watcher) -> StudyEnding:
         if tracker is not None:
             _track(tracker, ending, watcher)
     return ending
+
+
+def _known(study: Study, cache: Cache, watcher: Watcher) -> list[Outcome | None]:
+    """Load what was found before, except by versions that read the trial's pictures wrongly."""
+    outcomes = [cache.load(trial) for trial in study.trials]
+    is_affected: dict[object, bool] = {}  # by the samples, which are read only once
+    for number, (trial, outcome) in enumerate(zip(study.trials, outcomes, strict=True)):
+        data = trial.experiment.data
+        if outcome is None or outcome.reading >= WHITE_BACKGROUND or data.kind not in ("parquet", *BOX_FORMATS):
+            continue
+        if (samples := (data.file, data.test_file, data.features)) not in is_affected:
+            is_affected[samples] = _has_transparency(trial.experiment)
+        if is_affected[samples]:
+            cache.forget(trial)
+            outcomes[number] = None
+    if any(is_affected.values()):
+        watcher.say("note: runs that saw the hidden colours of transparent pictures are repeated")
+    return outcomes
+
+
+def _has_transparency(experiment: Experiment) -> bool:
+    from gossamer import models
+    from gossamer.models.files import WHITENED
+
+    try:
+        return any(WHITENED in note for note in models.deal(experiment).dataset.notes)
+    except GossamerError:  # the results can be summed up without the data, or the packages that read it
+        return False
 
 
 def kept_in(study: Study, out: Path | None, cache: Path | None) -> tuple[Path, Cache]:

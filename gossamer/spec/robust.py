@@ -17,10 +17,14 @@ _HALF = np.float32(0.5)
 
 def liars(settings: Settings) -> Bool:
     """Tell who lies, [N]."""
-    nodes = np.arange(settings.nodes)
-    draws = rng.draws(settings.seed, Stream.LIAR, 0, nodes, 0)
-    chosen = np.zeros(settings.nodes, np.bool_)
-    chosen[np.lexsort((nodes, draws))[: settings.liars]] = True
+    return draw_liars(settings.seed, settings.nodes, settings.liars)
+
+
+def draw_liars(seed: int, nodes: int, count: int) -> Bool:
+    """Tell which `count` of the nodes a seed makes lie, [N]."""
+    ids = np.arange(nodes)
+    chosen = np.zeros(nodes, np.bool_)
+    chosen[np.lexsort((ids, rng.draws(seed, Stream.LIAR, 0, ids, 0)))[:count]] = True
     return chosen
 
 

@@ -7,6 +7,7 @@ import io
 import math
 import zlib
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from operator import itemgetter
@@ -20,7 +21,7 @@ from numpy.typing import NDArray
 from gossamer._extra_columns import ExtraColumns, Values, extra_of, node_means
 from gossamer._traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer.errors import RunError
-from gossamer.experiment import Experiment
+from gossamer.experiment import READING, Experiment
 from gossamer.files import whole_file
 from gossamer.formats import check_format
 from gossamer.outcome import row_scores, scores_of
@@ -55,6 +56,7 @@ class Outcome:
     diverged: NDArray[np.int64] | None = field(default=None, kw_only=True)  # rounds of each node, [N]
     local: Values | None = field(default=None, kw_only=True)  # scores that count in place of the common test's
     noted: tuple[str, ...] = field(default=(), kw_only=True)  # the warnings about the trial's data and boards
+    reading: int = field(default=READING, kw_only=True)  # how its data was read; 1 if its file does not say
 
     @classmethod
     def of(
@@ -226,9 +228,9 @@ class Cache:
                 check_format(arrays.get("format"), _FORMAT, self._path(trial))
                 extra = {name.removeprefix(_EXTRA): arrays[name] for name in arrays if name.startswith(_EXTRA)}
                 later = {name: arrays.get(name) for name in _OPTIONAL}
-                noted = tuple(map(str, arrays.get("noted", ())))
+                later |= {"noted": tuple(map(str, arrays.get("noted", ()))), "reading": int(arrays.get("reading", 1))}
                 metric = trial.experiment.network.objective.metric
-                outcome = Outcome(*(arrays[name] for name in _ARRAYS), **later, extra=extra, metric=metric, noted=noted)
+                outcome = Outcome(*(arrays[name] for name in _ARRAYS), **later, extra=extra, metric=metric)
         except (OSError, ValueError, TypeError, KeyError, EOFError, BadZipFile, zlib.error):
             return None
         return outcome.scored_for(trial) if outcome.fits(trial.experiment) else None
@@ -242,10 +244,15 @@ class Cache:
                 arrays |= {_EXTRA + name: values for name, values in outcome.extra.items()}
                 arrays |= {name: array for name in _OPTIONAL if (array := getattr(outcome, name)) is not None}
                 arrays |= {"noted": np.array(outcome.noted)} if outcome.noted else {}
-                np.savez_compressed(file, format=np.array(_FORMAT), **arrays)
+                np.savez_compressed(file, format=np.array(_FORMAT), reading=np.array(outcome.reading), **arrays)
         except OSError as error:
             mend = "free some disk space and repeat the command; finished runs are kept"
             raise RunError(f"cannot be written: {error.strerror or error}", str(path), mend) from error
+
+    def forget(self, trial: Trial) -> None:
+        """Delete an outcome that is wrong, if the folder allows it."""
+        with suppress(OSError):
+            self._path(trial).unlink()
 
     def _path(self, trial: Trial) -> Path:
         return self._folder / f"{trial.digest}.npz"

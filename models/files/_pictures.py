@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import READING
+from gossamer.experiment import READING, WHITE_BACKGROUND
 from gossamer.models.files._bytes import BYTES_MAX
 
 if TYPE_CHECKING:
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 _FORMATS: Final = ("JPEG", "PNG", "BMP", "GIF", "WEBP", "TIFF", "PPM")
 _GREY: Final = ("1", "L", "LA")
+WHITENED: Final = "has transparent parts: they become white"
 _DEEP: Final = ("I", "F")  # how Pillow's modes of more than 8 bits begin
 
 
@@ -60,12 +61,15 @@ def as_shown(picture: Image, colours: int, changes: list[str], reading: int = RE
         changes.append("has more than 8 bits per pixel: scaled to 8")
         if levels.max() < white / 16:
             changes.append(f"is almost black, as white is taken to be {white:,}; export it with 8 bits per pixel")
+        clear = picture.info.get("transparency")  # a level of all 16 bits
         picture = fromarray(np.rint(levels * 255 / white).clip(0, 255).astype(np.uint8))
+        if isinstance(clear, int):
+            picture.putalpha(fromarray(np.where(levels == clear, 0, 255).astype(np.uint8)))
     if picture.has_transparency_data and np.asarray((layer := picture.convert("RGBA")).getchannel("A")).min() < 255:
-        if reading < 3:
+        if reading < WHITE_BACKGROUND:
             changes.append("has transparent parts: they keep their hidden colours, as when this run began")
         else:
-            changes.append("has transparent parts: they become white")
+            changes.append(WHITENED)
             picture = alpha_composite(new("RGBA", picture.size, "white"), layer)
     with warnings.catch_warnings(action="ignore"):  # about a palette's transparency, which is dealt with
         return picture.convert("RGB" if colours == 3 else "L")

@@ -10,6 +10,7 @@ import mpmath
 import numpy as np
 import pytest
 
+import gossamer as gs
 from gossamer.errors import GossamerError
 from gossamer.rules.methods import epsilon
 from gossamer.spec.robust import liars
@@ -81,6 +82,25 @@ def test_a_defence_bounds_what_liars_can_do(name: str, tmp_path: Path) -> None:
     assert largest_weight(name, suspects=2) < 2 and largest_weight("dpsgd") > 20
 
 
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize(
+    ("name", "options", "sections"),
+    [
+        ("krum", {"keep": 5}, {"link": {"loss": 0.4}}),
+        ("krum", {"keep": 5}, {"churn": {"away": 0.4}}),
+        ("krum", {"keep": 1}, {"link": {"loss": 0.6}}),
+        ("clipped_gossip", {}, {"link": {"loss": 0.5}}),
+    ],
+)
+def test_a_defence_holds_when_messages_are_missing(
+    name: str, options: dict[str, Any], sections: dict[str, Any], tmp_path: Path
+) -> None:
+    faults = {"liars": 2, "lie": "flip", "lie_factor": 100.0}
+    settings = SEVEN | sections | {"experiment": {"nodes": 7, "rounds": 12}, "faults": faults}
+    trace = run(tmp_path, name, policy={"suspects": 2, **options}, **settings)
+    assert np.abs(trace.x[:, honest_in(trace)]).max() < 3
+
+
 def test_updates_are_clipped(tmp_path: Path) -> None:
     trace = run(tmp_path, "dp_gaussian", policy={"bound": 0.2, "noise": 0.0})
     norms = np.array([np.linalg.norm(trace.step(x) - x, axis=1, keepdims=True) for x in trace.x])
@@ -118,3 +138,20 @@ def test_without_the_accountant_the_warning_names_the_extra(tmp_path: Path, monk
     assert "protects nobody on real boards" in warning and "gossamer-twin[privacy]" in warning
     with pytest.raises(GossamerError, match="0 < delta < 1"):
         epsilon(1.0, 10, delta=0)
+
+
+@pytest.mark.long
+def test_a_fast_liar_has_one_vote(tmp_path: Path) -> None:
+    sections = {
+        "experiment": {"seed": 1, "nodes": 6, "rounds": 12, "pace": "free"},
+        "data": {"set": "breast_cancer"},
+        "model": {"layers": [30, 2]},
+        "train": {"batch": 8, "local_steps": 20, "lr": 0.01},
+        "policy": {"name": "krum", "keep": 5},
+        "topology": {"kind": "full"},
+        "time": {"spread": 3.0},
+        "faults": {"liars": 1, "lie_factor": 100.0},
+    }
+    for seed in range(1, 4):
+        done = gs.run(sections, set={"experiment.seed": seed}, out=tmp_path / str(seed), show=False)
+        assert done.columns["messages_merged"].max() > 5 and np.abs(done.weights()).max() < 3

@@ -13,7 +13,7 @@ from PIL import Image
 
 import gossamer as gs
 from gossamer import models
-from gossamer.experiment import load_experiment
+from gossamer.experiment import dump, load_experiment
 from gossamer.models.files._pictures import pixels_of
 from tests.models.test_boxes import coco, write
 from tests.models.test_federated_files import Table
@@ -40,6 +40,47 @@ def test_pictures_of_a_table(form: str) -> None:
     [found] = pixels_of([{"bytes": png(pixels)}], changes)
     assert found.shape[2] == (3 if form == "RGBA" else 1) and (found == SHOWN[:, :, None]).all()
     assert note in changes[0]
+
+
+def test_the_transparent_level_of_16_bits_is_told_from_its_neighbours() -> None:
+    content, changes = io.BytesIO(), list[str]()
+    Image.fromarray(np.array([[25700, 25701]], np.uint16)).save(content, "PNG", transparency=25700)
+    assert pixels_of([{"bytes": content.getvalue()}], changes).ravel().tolist() == [255, 100]
+    assert "transparent" in changes[-1]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_transparent", [True, False])
+def test_a_study_repeats_only_the_trials_that_saw_hidden_colours(is_transparent: bool, tmp_path: Path) -> None:
+    pa, parquet = pytest.importorskip("pyarrow"), pytest.importorskip("pyarrow.parquet")
+    cells = [{"bytes": png(FORMS["LA"][0] if is_transparent else LEVELS)}] * 12
+    parquet.write_table(pa.table({"image": cells, "label": [0, 1] * 6}), tmp_path / "p.parquet")
+    sections = {
+        "experiment": {"name": "p", "seed": 1, "nodes": 2, "rounds": 2},
+        "data": {"file": "p.parquet"},
+        "model": {"layers": [16, 2]},
+        "train": {"batch": 2, "local_steps": 1, "lr": 0.1},
+        "policy": {"name": "dpsgd"},
+        "topology": {"kind": "full"},
+    }
+    (tmp_path / "p.toml").write_text(dump(sections))
+    (tmp_path / "s.toml").write_text('[study]\nname = "s"\nexperiment = "p.toml"\nseeds = 1\n')
+
+    def is_marked() -> bool:
+        ((_, outcome),) = gs.study(tmp_path / "s.toml", out=tmp_path, jobs=1, show=False).ending.found
+        return bool((outcome.weights_crc == 7).all())
+
+    def mark(*without: str) -> None:
+        (path,) = tmp_path.glob("trials/*.npz")
+        with np.load(path) as arrays:
+            kept = {name: arrays[name] for name in arrays if name not in without}
+        np.savez(path, **kept | {"weights_crc": np.full((2, 2), 7, np.uint32)})
+
+    assert not is_marked()
+    mark("reading", "noted")  # as 0.2.0 wrote it
+    assert is_marked() != is_transparent
+    mark()
+    assert is_marked()
 
 
 @pytest.mark.parametrize("form", FORMS)

@@ -101,10 +101,20 @@ class Ipm(_Attacked):
 class _Defended(_Attacked):
     suspects = option(u32, 1)  # how many neighbours of a node may lie
     distances = scratch(f32, "peers + 1")
+    newest = scratch(u32, "peers + 1")
 
-    def models(self) -> u32:
-        """Count the newest messages, which are looked at. Only free-running nodes can get more than one per peer."""
-        return min(self.messages, self.peers_max)
+    def find_newest(self) -> u32:
+        """List each sender's last message in `newest`, and count them: a fast liar must not get several votes."""
+        count = 0
+        for m in range(self.messages):
+            is_last = True
+            for later in range(self.messages):
+                if later > m and self.sender(later) == self.sender(m):
+                    is_last = False
+            if is_last and count < self.peers_max:
+                self.newest[count] = m
+                count += 1
+        return count
 
     def position(self, values: Array[f32], count: u32, k: u32) -> u32:
         """Return where values[k] would stand if the first `count` values were sorted."""
@@ -117,8 +127,9 @@ class _Defended(_Attacked):
 class ClippedGossip(_Defended):
     """ClippedGossip: no neighbour can pull a node further than a radius."""
 
-    assumes = ("symmetric graph",)
+    assumes = ("symmetric graph", "few liars")
     radius = option(f32, 0.0, low=0.0)  # 0: the distance of the farthest model after the `suspects` farthest
+    trusted = kept(f32)  # that distance, when more than `suspects` neighbours were last heard
 
     def defend(self):
         radius = self.radius
@@ -127,26 +138,35 @@ class ClippedGossip(_Defended):
         self.gossip(radius)
 
     def adaptive_radius(self) -> f32:
-        count = self.models()
+        count = self.find_newest()
         for m in range(count):
-            self.read(self.messages - count + m, self.received)
+            self.read(self.newest[m], self.received)
             self.distances[m] = self.squared_distance(self.received, self.w)
+        radius = 0.0
         for m in range(count):
             if self.position(self.distances, count, m) + min(self.suspects + 1, count) == count:
-                return sqrt(self.distances[m])
-        return 0.0
+                radius = sqrt(self.distances[m])
+        if count > self.suspects:
+            self.trusted = radius
+        elif self.trusted > 0.0:  # all who were heard may be liars
+            radius = min(radius, self.trusted)
+        return radius
 
 
 class Krum(_Defended):
     """Krum: a node adopts the model, its own included, that lies closest to the nearest others."""
 
-    assumes = ("honest majority", "selection")
+    assumes = ("honest majority", "selection", "few liars")
     keep = option(u32, 1, low=1)  # how many of the best models are averaged (Multi-Krum)
     scores = scratch(f32, "peers + 1")
 
     def defend(self):
-        count = self.models() + 1
-        nearest = max(count, self.suspects + 3) - self.suspects - 2
+        heard = self.find_newest()
+        if heard >= 2 * self.suspects:  # otherwise liars could outvote the rest, and the node keeps its own model
+            self.select(heard + 1)
+
+    def select(self, count: u32):
+        nearest = max(max(count, self.suspects + 3) - self.suspects - 2, self.suspects)  # more than accomplices
         for m in range(count):
             self.load(m, self.received)
             for k in range(count):
@@ -157,7 +177,7 @@ class Krum(_Defended):
                     self.scores[m] += self.distances[k]
         taken = 0.0
         for m in range(count):
-            if self.position(self.scores, count, m) < self.keep:
+            if self.position(self.scores, count, m) < min(self.keep, count - self.suspects):
                 self.load(m, self.received)
                 taken += 1.0
                 for i in range(self.parameters):
@@ -166,7 +186,7 @@ class Krum(_Defended):
     def load(self, m: u32, out: Array[f32]):
         """Copy a model: 0 is the node's own, the others are the messages."""
         if m > 0:
-            self.read(self.messages - self.models() + m - 1, out)
+            self.read(self.newest[m - 1], out)
         else:
             for i in range(self.parameters):
                 out[i] = self.w[i]

@@ -1,0 +1,42 @@
+"""Name the faults of earlier versions that a recorded run has: it keeps its own bits, also when it is resumed."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from numpy.typing import NDArray
+
+from gossamer.experiment import FREE_CORRECTED, METHODS_CORRECTED, Experiment, RulesPolicy
+
+# Policies as a run's folder names them.
+_KRUM: Final = "byzantine.py:Krum"
+_NOT_CONVEX: Final = (
+    *("dpsgd", "dp_gaussian.py:DpGaussian", "jwins.py:Jwins", "gradient_tracking.py:GradientTracking"),
+    *("byzantine.py:ClippedGossip", "byzantine.py:Alie", "byzantine.py:Ipm"),
+)
+_WITHOUT_DECAY: Final = (
+    *("push_sum.py:PushSum", "gradient_tracking.py:GradientTracking", "beer.py:Beer", "dfedavgm.py:DFedAvgM"),
+)
+
+
+def corrected_since(experiment: Experiment, reading: int, merged: NDArray[Any]) -> list[str]:
+    """Say what went wrong in a run that began with a `reading`; `merged` counts the messages of each merge."""
+    policy, faults = experiment.policy, []
+    name = policy.name.rpartition("/")[2]
+    if reading < FREE_CORRECTED and experiment.experiment.pace == "free":
+        if not experiment.radio.on:
+            faults.append("senders did not wait for their links")
+        if name in _NOT_CONVEX:
+            faults.append("a merge could give a node's own model a negative weight")
+    if reading < METHODS_CORRECTED and isinstance(policy, RulesPolicy):
+        if name in _WITHOUT_DECAY and experiment.train.weight_decay:
+            faults.append("the method left weight decay out of the gradient that it scales or tracks")
+        if name == _KRUM and _kept_suspects(policy.own, merged):
+            faults.append("Krum left out fewer models than policy.suspects")
+    return faults
+
+
+def _kept_suspects(options: Mapping[str, Any], merged: NDArray[Any]) -> bool:
+    keep, suspects = options.get("keep", 1), options.get("suspects", 1)
+    return bool(keep > 1 and suspects and ((merged > 0) & (merged + 1 < keep + suspects)).any())
