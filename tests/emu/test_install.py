@@ -128,6 +128,7 @@ def test_an_apt_that_knows_nothing_of_debian_is_told_both_steps(
         _debian._keyring_and_mirror(tmp_path / "state")
 
 
+@pytest.mark.long
 def test_without_a_network_the_mend_is_said(
     cache: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
