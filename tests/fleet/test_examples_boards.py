@@ -53,7 +53,7 @@ def write_wide(folder: Path) -> Path:
         readings = np.random.default_rng(board).integers(-500, 500, (4, 8, 64))
         lines = ["ms," + ",".join(f"c{channel}" for channel in range(64)) + ",label"]
         for label, window in enumerate(readings):
-            begin_ms = 3200 * label + 1000
+            begin_ms = 3200 * label
             lines += [f"{begin_ms + 10 * at},{','.join(map(str, row))}," for at, row in enumerate([*window, *window])]
             lines[-1] += "abcd"[label] if board < 2 else ""
         (folder / f"traces/{board}.csv").write_text("\n".join(lines) + "\n")
