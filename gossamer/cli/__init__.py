@@ -18,6 +18,12 @@ from gossamer import __version__
 from gossamer.cli._options import ERROR_EXIT, INTERRUPTED_EXIT, Commands
 from gossamer.cli.groups import boards, emu, experiment, exporting, fleet, models, results, running, toolchain
 
+# The functions of these commands were released under this module's name.
+from gossamer.cli.groups.boards import boards_, flash, monitor, selftest  # noqa: F401
+from gossamer.cli.groups.exporting import bench, codegen, quantize_run  # noqa: F401
+from gossamer.cli.groups.results import compare, examples, live, logs, replay, report, study, track  # noqa: F401
+from gossamer.cli.groups.running import build, calibrate, new, run, worst  # noqa: F401
+
 _REFUSED: Final[Any] = typer.BadParameter.__mro__[2]  # typer names what all its complaints are only from 0.28 on
 
 # What `gossamer --help` lists, in this order: a function is a command, and a Typer is a group of commands.
