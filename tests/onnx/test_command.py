@@ -95,6 +95,7 @@ def test_files_of_onnx_runtimes_quantizer(
     samples = iter([{"x": x} for x in net.draw.normal(size=(8, 1, 3, 8, 8)).astype(np.float32)])
     reader = type("Reader", (), {"get_next": lambda _: next(samples, None)})()
     options = {"quant_format": quantization.QuantFormat[form], "activation_type": quantization.QuantType[activations]}
+    options["reduce_range"] = activations == "QUInt8"  # without VNNI, ONNX Runtime's own kernels saturate otherwise
     quantization.quantize_static(tmp_path / "float.onnx", tmp_path / "int8.onnx", reader, per_channel=True, **options)
     said, _ = export(tmp_path / "int8.onnx", capsys, tmp_path, "--integer-ends")
     assert "compute in float32" not in said
