@@ -372,6 +372,7 @@ def test_a_folder_for_the_results_is_asked_for_before_the_first_run(
 
 
 @pytest.mark.long
+@pytest.mark.slow
 def test_a_cluster_gives_the_same_table(finished: Path, tmp_path: Path) -> None:
     pytest.importorskip("ray", reason="Ray is not installed: pip install 'gossamer-twin[scale]'")
     out = tmp_path / "ray"

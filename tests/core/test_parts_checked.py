@@ -51,6 +51,7 @@ def test_no_sanitizer_objects(compiler: str) -> None:
     assert done.returncode == 0, (done.stdout + done.stderr)[-4000:]
 
 
+@pytest.mark.slow
 def test_no_sanitizer_objects_to_the_layers_of_boards() -> None:
     tests = str(HERE / "test_nn_core.py")
     done = run_checked("gcc", "-m", "pytest", "-q", "-x", "-p", "no:cacheprovider", tests, build="one-lane-checked")
@@ -58,6 +59,7 @@ def test_no_sanitizer_objects_to_the_layers_of_boards() -> None:
 
 
 @pytest.mark.parametrize("compiler", RUN_TIMES)
+@pytest.mark.slow
 def test_the_sanitizer_sees_a_step_outside(compiler: str) -> None:
     done = run_checked(compiler, "-c", TOO_SMALL.format(compiler))
     assert done.returncode != 0

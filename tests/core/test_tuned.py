@@ -13,6 +13,7 @@ from tests.core.tuned import TUNED, Cases
 pytestmark = pytest.mark.long
 
 
+@pytest.mark.slow
 def test_skipping_zeros_keeps_every_bit(tmp_path: Path) -> None:
     cases = Cases(tmp_path)
     assert not cases.differing(cases.run_here(*CHECKED, *TUNED))

@@ -66,6 +66,7 @@ def part(folder: Path, name: str, *words: str) -> Iterator[subprocess.Popen[byte
 
 @needs_mosquitto
 @pytest.mark.usefixtures("chain")
+@pytest.mark.slow
 def test_a_cluster_goes_on_with_the_next_coordinator_to_the_bits_of_the_simulation(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -270,6 +270,7 @@ def played(chain: Toolchain, tmp_path_factory: pytest.TempPathFactory, request: 
     return found
 
 
+@pytest.mark.slow
 def test_a_kill_a_pause_a_restart_and_a_resumed_run_come_to_the_simulations_bits(played: Played) -> None:
     assert played.resumed == 4
     assert first_difference(played.expected[:5], played.rows) is None

@@ -37,6 +37,7 @@ def agree(seeds: Sequence[int], offset: int = 3) -> list[Program]:
     return programs
 
 
+@pytest.mark.slow
 def test_random_networks() -> None:
     calls = [call for program in agree(range(1, 11)) for call in program.calls]
     assert any(isinstance(call, Strip) and call.slide for call in calls)

@@ -71,6 +71,7 @@ def test_what_is_missing_is_told() -> None:
     assert judge(whole.replace("hmac", "hm\xffac") + "\nselftest ends").lines() == ["hmac: no result was received"]
 
 
+@pytest.mark.slow
 def test_the_chip_in_an_emulator_passes(chain: Toolchain) -> None:
     labwired = pytest.importorskip("labwired", reason="labwired is not installed")
     from gossamer.toolchain import esp32s3

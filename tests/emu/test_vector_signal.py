@@ -56,6 +56,7 @@ def test_windows_and_scales() -> None:
     assert agree_inside(graphs) == {"": 10}
 
 
+@pytest.mark.slow
 def test_transforms() -> None:
     """With and without a pass of pairs; frames that are padded, and that begin anywhere."""
     shapes = [(64, 64), (64, 5, 51), (128, 1), (128, 2, 128), (256, 201), (512, 480), (1024, 1024), (2048, 2048)]

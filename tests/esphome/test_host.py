@@ -72,6 +72,7 @@ def replay(project, boards, tmp_path, capsys):
     return [int(count) for count in re.findall(r"node \d+: (\d+) round", said)]
 
 
+@pytest.mark.slow(after=1)
 def test_one_board_is_taught_exercises_and_another_reports_them(folder, python, start, tmp_path, capsys):
     recorded = np.load(outside("senses/data/exercises/person01.npz"))
     for name, key in {"raise": "ABD_right", "row": "ROW_right"}.items():
@@ -161,6 +162,7 @@ def test_spoken_words_at_16_khz_through_a_backbone(folder, start, tmp_path, caps
     assert min(replay(project, boards, tmp_path, capsys)) >= 2
 
 
+@pytest.mark.slow
 def test_a_model_on_sensors_gives_the_outputs_of_tflite_micro(folder, start, tmp_path):
     project = build(folder, {"learn_normal": "1s", "sensors": ["y", "z", "x"]})
     board = start(project, "a")

@@ -119,6 +119,7 @@ def test_an_interrupted_search_gives_the_same_files(digits: gs.FitResult, tmp_pa
     assert files_of(tmp_path) == files_of(digits.folder)
 
 
+@pytest.mark.slow
 def test_ray_gives_the_same_files(digits: gs.FitResult, tmp_path: Path) -> None:
     pytest.importorskip("ray", reason="Ray is not installed: pip install 'gossamer-twin[scale]'")
     gs.fit("digits", out=tmp_path, engine="ray", **DIGITS)

@@ -198,6 +198,7 @@ def test_one_board_teaches_another(kind: str, tmp_path: Path, capfd: pytest.Capt
 
 @pytest.mark.long
 @needs_emulator
+@pytest.mark.slow
 def test_listening_to_words_is_within_its_budget(tmp_path: Path) -> None:
     """Every step costs the same, and emulating one takes many seconds."""
     fleet = fleet_of(tmp_path, WORDS, outside("senses/models/speech_embedding_stream_int8.tflite").read_bytes())

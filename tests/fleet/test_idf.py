@@ -124,6 +124,7 @@ def test_boards_teach_each_other_at_a_broker_where_their_owner_meets_them(
 
 
 @needs_mosquitto
+@pytest.mark.slow
 def test_a_fleet_works_at_the_example_broker_and_learns_while_that_is_silent(broker: Broker, tmp_path: Path) -> None:  # noqa: F811
     address = f"mqtts://coordinator@127.0.0.1:{broker.port}"
     with ExitStack() as stack:

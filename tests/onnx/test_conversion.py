@@ -210,6 +210,7 @@ def test_random_quantized_layers_are_within_rounding() -> None:
 
 
 @pytest.mark.long
+@pytest.mark.slow
 def test_the_cases_of_the_standard() -> None:
     """Every case is refused or right, in the generated C and in tflite-micro, and each operator has a right one."""
     cases = backend.cases()

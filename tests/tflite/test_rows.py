@@ -151,6 +151,7 @@ def check_under_sanitizers(seeds: Sequence[int] = range(20)) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.slow
 def test_random_networks_agree_under_sanitizers() -> None:
     done = run_checked("gcc", "-c", "from tests.tflite.test_rows import *; check_under_sanitizers()")
     assert done.returncode == 0, done.stderr[-4000:]
