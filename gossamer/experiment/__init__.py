@@ -49,6 +49,7 @@ from gossamer.experiment._rules_needs import metrics_of
 from gossamer.experiment._rules_plan import rules_warnings
 from gossamer.experiment._section import NonNegative, Section
 from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSection, RouteSection, TrainSection
+from gossamer.experiment._speech_entry import with_speech_entry
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.experiment._placement import (

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer.errors import GossamerError
+from gossamer.experiment._speech_entry import read_speech_entry
 from gossamer.spec import Backbone
 
 _TYPES: Final = {0: "float32", 1: "float16", 2: "int32", 3: "uint8", 7: "int16", 9: "int8"}  # of the schema
@@ -41,9 +42,11 @@ def read_backbone(name: str, path: Path) -> Backbone:
         shape, outputs = _shape(first), math.prod(_shape(last))
         if not 0 < scale < math.inf or min(*shape, outputs) < 1:
             raise ValueError
+        speech = read_speech_entry(data)
+        centre = last.Quantization().ZeroPoint(0) if speech else 0
     except _DAMAGE as error:
         raise GossamerError("is damaged", None, "copy or convert it again") from error
-    return Backbone(name, path, zlib.crc32(data), shape, scale, zero_point, outputs)
+    return Backbone(name, path, zlib.crc32(data), shape, scale, zero_point, outputs, None, centre, speech)
 
 
 def _shape(tensor: Any) -> tuple[int, ...]:

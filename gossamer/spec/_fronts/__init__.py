@@ -21,6 +21,14 @@ _LIMITS: Final = {"channels": 64, "rate_hz": 1000, "window": 1024, "step": 1024}
 
 
 @dataclass(frozen=True)
+class SpeechEntry:
+    """Hold what a speech model says about itself. Its outputs are centred and whitened, so they need no scaling."""
+
+    pooled: int  # the number of consecutive outputs that `words` averages
+    unknown_below: float  # the default of that option
+
+
+@dataclass(frozen=True)
 class Backbone:
     """Describe an int8 model whose output a front end uses as features.
 
@@ -36,6 +44,8 @@ class Backbone:
     zero_point: int
     outputs: int
     run: Callable[[I8], I8] | None = field(default=None, compare=False)
+    output_zero_point: int = 0  # only read for a model with `speech`
+    speech: SpeechEntry | None = None
 
     def __call__(self, inputs: I8) -> I8:
         """Call `run`."""

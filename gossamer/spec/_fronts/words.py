@@ -15,7 +15,7 @@ from gossamer.spec._fronts.mel import Mel
 
 _FRAMES: Final = 8  # that the backbone takes at a time
 _STEPS: Final = 16  # of a window: the speech embedding looks back over 10, and the mean over 6 more
-_POOLED: Final = 7
+POOLED_MAX: Final = 7  # also the number for a model that names none
 
 
 @dataclass(frozen=True)
@@ -65,7 +65,7 @@ class Words(Sound):
 
     def pool(self, outputs: F32) -> F32:
         """Return the features [n, windows, features] of the backbone's outputs [n, steps, features]."""
-        return row_sums(self.by_window(outputs)[..., -_POOLED:]) / np.float32(_POOLED)
+        return row_sums(self.by_window(outputs)[..., -POOLED_MAX:]) / np.float32(POOLED_MAX)
 
     @property
     def _statistics(self) -> Mel:
