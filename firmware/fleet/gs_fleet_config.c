@@ -2,6 +2,7 @@
 
 #include "gs_bytes.h"
 #include "gs_front.h"
+#include "gs_hold.h"
 #include "gs_words.h"
 
 #define WINDOW_MAX 1024u /* this and the next do not bind a front end that streams */
@@ -49,6 +50,15 @@ static bool read_front(gs_fleet_config_t *fleet, const gs_config_t *config)
     fleet->options_crc = is_whole ? gs_load_u32(block + 8) : 0;
     fleet->span = fleet->window + (fleet->mean_of - 1) * fleet->step;
     return (!block || is_whole) && fleet->mean_of >= 1 && fleet->mean_of <= MEAN_OF_MAX;
+}
+
+/* Likewise for the block HOLD. */
+static bool read_hold(gs_fleet_config_t *fleet, const gs_config_t *config)
+{
+    size_t bytes;
+    const uint8_t *block = gs_config_block(config, GS_BLOCK_HOLD, &bytes);
+    fleet->hold_ms = bytes == 4 ? gs_load_u32(block) : 0;
+    return !block || (fleet->hold_ms >= 1 && fleet->hold_ms <= GS_HOLD_MS_MAX);
 }
 
 static void check_shape(const gs_fleet_config_t *fleet, const gs_front_plan_t *plan, gs_words_t *reader)
@@ -107,7 +117,7 @@ gs_err_t gs_fleet_config_load(gs_fleet_config_t *fleet, const gs_config_t *confi
         *bad_word = reader.bad_word;
         return GS_ERR_CONFIG;
     }
-    const bool has_options = read_front(fleet, config);
+    const bool has_options = read_front(fleet, config) && read_hold(fleet, config);
     const gs_front_plan_t plan = front->plan(fleet);
     check_shape(fleet, &plan, &reader);
     if (fleet->background > config->model.classes) {

@@ -13,17 +13,39 @@ static uint32_t ms_of(const gs_fleet_config_t *form, uint32_t readings)
     return (uint32_t)(1000 * (uint64_t)readings / form->rate_hz);
 }
 
+/* Replace the label by the state that has lasted; returns whether that has just changed. A window counts as one step, so that
+   a gap in the readings neither adds to a state's time nor ends it. Pictures come at the application's pace. */
+static bool apply_hold(gs_fleet_t *fleet, gossamer_guess_t *guess)
+{
+    gs_show_t *show = &fleet->show;
+    const uint32_t now_ms = gs_fleet_now(fleet);
+    const uint32_t passed_ms = fleet->sense.plan.look ? now_ms - show->window_ms : show->spot.step_ms;
+    show->window_ms = now_ms;
+    if (!show->is_holding) {
+        show->hold = gs_hold_start(fleet->learner->normal ? 0 : GOSSAMER_UNKNOWN);
+    }
+    show->is_holding = guess->probability > 0.0f; /* not before anything is learned, nor in a learning time */
+    const uint8_t before = show->hold.state;
+    if (show->is_holding) {
+        guess->label = gs_hold_window(&show->hold, fleet->fleet.hold_ms, guess->label, passed_ms);
+    }
+    return show->hold.state != before;
+}
+
 void gs_show_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
 {
     const gs_fleet_config_t *form = &fleet->fleet;
     gs_show_t *show = &fleet->show;
     const bool has_normal = fleet->learner->normal != NULL;
-    const bool names = guess->round > 0 && guess->label != (has_normal ? 0 : form->background);
     const float likeness = fleet->learner->trains ? guess->probability : 1.0f - guess->distance;
     show->spot.span_ms = ms_of(form, form->span);
     show->spot.step_ms = ms_of(form, form->step);
     show->spot.is_state = has_normal || form->meaning == GS_MEANING_STATE;
-    guess->event = gs_spot_window(&show->spot, gs_fleet_now(fleet), names ? guess->label : GOSSAMER_UNKNOWN, likeness);
+    const bool is_held = form->hold_ms > 0 && show->spot.is_state;
+    const bool is_news = !is_held || apply_hold(fleet, guess);
+    const bool names = is_news && guess->round > 0 && guess->label != (has_normal ? 0 : form->background);
+    const uint8_t named = names ? guess->label : GOSSAMER_UNKNOWN;
+    guess->event = is_held ? named : gs_spot_window(&show->spot, gs_fleet_now(fleet), named, likeness);
     if (guess->event != GOSSAMER_UNKNOWN) {
         show->event = guess->event;
         ++show->events;

@@ -2,6 +2,7 @@
 #ifndef GS_SHOW_H
 #define GS_SHOW_H
 
+#include "gs_hold.h"
 #include "gs_learner.h"
 #include "gs_spot.h"
 
@@ -25,13 +26,16 @@ typedef struct {
     uint8_t event;
     uint32_t events;
     uint32_t learning_s;
+    gs_hold_t hold;
+    bool is_holding;    /* the hold has started */
+    uint32_t window_ms; /* when it took its last window */
 
     /* Of the task that learns. */
     gs_status_t sent;
     uint32_t sent_ms;
 } gs_show_t;
 
-/* Behind the guard: note the guess of a window that ends now, and fill in its event. */
+/* Behind the guard: note the guess of a window that ends now, apply the hold time to its label, and fill in its event. */
 void gs_show_window(gs_fleet_t *fleet, gossamer_guess_t *guess);
 
 /* Behind the guard: return the board's status. */

@@ -89,6 +89,8 @@ class FleetSection(LearnerOptions):
     """Home Assistant support: `show` publishes a board's state, and `teach` also accepts labels."""
     unknown_below: Annotated[float, Field(ge=0, le=1)] = 0.0
     """A prediction with a lower confidence is reported as `GOSSAMER_UNKNOWN`. 0 disables this."""
+    hold_s: Annotated[float, Field(ge=0, le=86400)] = 0.0
+    """A new state, or an anomaly, is reported only after it has lasted this many seconds. 0 reports it at once."""
     learn_normal_s: Annotated[int, Field(ge=1, le=4_000_000)] | None = None
     """Learn what is normal for this many seconds, and then report anomalies. It replaces `classes` and `[model]`."""
     ask: AskSection | None = None
@@ -97,6 +99,11 @@ class FleetSection(LearnerOptions):
         """Return a learner with these options."""
         given = self.model_dump(include=set(options_of(kind)), exclude_none=True)
         return learner_class(kind)(self.front.features, len(self.classes), self.keep, **given)
+
+    @property
+    def hold_ms(self) -> int:
+        """Return the hold time as the image has it."""
+        return round(1000 * self.hold_s)
 
     @property
     def pairs(self) -> list[Link]:
@@ -259,6 +266,10 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
         )
     elif fleet.peers_max > PEERS_MAX:
         found.append((("fleet", "links"), f"gives a board {fleet.peers_max} neighbours", f"allowed {PEERS_MAX}"))
+    if fleet.hold_s and fleet.labels == "event" and fleet.learn_normal_s is None:
+        found.append((("fleet", "hold_s"), "does not apply to events", 'remove it, or set labels = "state"'))
+    elif fleet.hold_s and fleet.ask is not None:
+        found.append((("fleet", "hold_s"), "does not apply to the answers of fleet.ask", "remove one of the two"))
     found += check_front(front)
     fits = _SAMPLES_BYTES // (front.features + _RECORD_BYTES) if front.features <= _ROW_BYTES_MAX else 0
     if fleet.keep > fits:

@@ -86,6 +86,8 @@ def build_fleet_image(
         behind += pack_block(Block.FRONT, options)
     if fleet.kind or own.unknown_below:  # an image without the block has learner 0
         behind += pack_block(Block.LEARNER, struct.pack("<If", fleet.kind, own.unknown_below) + fleet.learner.options())
+    if own.hold_ms:
+        behind += pack_block(Block.HOLD, struct.pack("<I", own.hold_ms))
     behind += asking_blocks(fleet, voters)
 
     def image_with(roles: Roles) -> bytes:

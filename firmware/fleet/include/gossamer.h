@@ -20,8 +20,8 @@ extern "C" {
 
 /* The prediction for one window of readings. */
 typedef struct {
-    uint8_t label;     /* the most likely class, or GOSSAMER_UNKNOWN */
-    float probability; /* its probability; 0 until the board has learned something */
+    uint8_t label;     /* the most likely class, or GOSSAMER_UNKNOWN; with `hold_s`, the state that has lasted */
+    float probability; /* that of the most likely class; 0 until the board has learned something */
     float distance;    /* how far the window is from what was learned; 0 if the learner has no such measure */
     uint32_t round;    /* the number of committed rounds of the weights that were used; at least 1 with given weights */
     uint8_t likeliest; /* the most likely class, even if `label` is GOSSAMER_UNKNOWN */

@@ -37,6 +37,7 @@ AUTO_LOAD = ["gossamer_base", "sensor", "text_sensor", "button"]
 CONF_BACKBONE, CONF_BOARD, CONF_BUTTONS, CONF_CLASS, CONF_CLASSES = "backbone", "board", "buttons", "class", "classes"
 CONF_GUESS, CONF_JOURNAL, CONF_KEEP, CONF_LAST, CONF_ON_GUESS = "guess", "journal", "keep", "last", "on_guess"
 CONF_LEARN_NORMAL, CONF_TRANSPORT, CONF_UNKNOWN_BELOW = "learn_normal", "transport", "unknown_below"
+CONF_HOLD = "hold"
 _CONF_IMAGE_ID, _CONF_KEY_ID = "image_id", "key_id"
 
 _namespace = cg.esphome_ns.namespace("gossamer")
@@ -131,6 +132,8 @@ def _check_options(config: ConfigType) -> ConfigType:
         )
     if CONF_LEARN_NORMAL in config and CONF_UNKNOWN_BELOW in config:
         raise cv.Invalid("This has no effect with learn_normal; remove it", [CONF_UNKNOWN_BELOW])
+    if CONF_HOLD in config and CONF_MICROPHONE in config and CONF_CLASSES in config:
+        raise cv.Invalid("Words and sounds are reported once each, and have no hold time; remove it", [CONF_HOLD])
     return config
 
 
@@ -151,6 +154,7 @@ CONFIG_SCHEMA = cv.All(
             cv.Optional(CONF_MICROPHONE): microphone.microphone_source_schema(),
             cv.Optional(CONF_BACKBONE): cv.string_strict,
             cv.Optional(CONF_UNKNOWN_BELOW): cv.percentage,
+            cv.Optional(CONF_HOLD): cv.All(cv.positive_time_period_milliseconds, cv.Range(max=cv.TimePeriod(days=1))),
             cv.Optional(CONF_KEEP): cv.int_range(min=6),
             cv.Optional(CONF_BOARD): _BOARD,
             cv.Optional(CONF_TRANSPORT): cv.one_of(*_TRANSPORTS, "none", lower=True),
@@ -269,6 +273,8 @@ def _final_validate(config: ConfigType) -> None:
         has_words = CONF_MICROPHONE in config
         unknown_below = config.get(CONF_UNKNOWN_BELOW, _WORDS_UNKNOWN_BELOW if has_words else 0.0)
         fleet = _image.Fleet(classes, front, has_words, keep, unknown_below)
+    if CONF_HOLD in config:
+        fleet = replace(fleet, hold_ms=config[CONF_HOLD].total_milliseconds)
     _check_partitions(config)
     check_fit(bundle, _plan.heap_bytes(front, len(classes), keep), sum(_partitions(config).values()))
     _inputs.plans()[str(config[CONF_ID])] = _Plan(fleet, bundle, _transport(config), ranges, intervals, halves)

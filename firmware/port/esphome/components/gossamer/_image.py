@@ -71,6 +71,7 @@ class Fleet:
     keep: int
     unknown_below: float = 0.0
     learn_normal_s: int | None = None
+    hold_ms: int = 0
 
     def image(self) -> bytes:
         """Return the image."""
@@ -108,6 +109,7 @@ class Fleet:
             "CLASSES": b"".join(struct.pack("<I", zlib.crc32(name.encode())) for name in self.classes),
             "FRONT": options,
             "LEARNER": struct.pack("<If", learner, self.unknown_below) + own,
+            "HOLD": struct.pack("<I", self.hold_ms) if self.hold_ms else b"",
         }
 
     def fleet_file(self) -> str:
@@ -120,6 +122,8 @@ class Fleet:
         else:
             labels = "event" if self.has_events else "state"
             fleet |= {"classes": list(self.classes), "labels": labels, "unknown_below": self.unknown_below}
+        if self.hold_ms:
+            fleet["hold_s"] = self.hold_ms / 1000
         sections: dict[str, dict[str, Any]] = {
             "model": {"kind": "anomaly" if self.learn_normal_s else "examples"},
             "link": {"mtu_bytes": MTU_BYTES},

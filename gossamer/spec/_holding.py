@@ -1,0 +1,28 @@
+"""Report a state only once it has lasted (SPEC.md 15.15); the C is firmware/fleet/gs_hold.h."""
+
+from __future__ import annotations
+
+import numpy as np
+from numpy.typing import ArrayLike, NDArray
+
+from gossamer.spec._spotting import UNKNOWN
+
+
+def hold_states(labels: ArrayLike, passed_ms: ArrayLike, hold_ms: int, first: int = UNKNOWN) -> NDArray[np.uint8]:
+    """Return the state that a board reports with each window, from their labels [n] and the state before them.
+
+    `passed_ms` is the time from each window's predecessor, or one step for all.
+    """
+    labels = np.asarray(labels, np.uint8)
+    if not hold_ms:
+        return labels
+    ends_ms = np.cumsum(np.minimum(np.broadcast_to(passed_ms, labels.shape), hold_ms), dtype=np.int64)
+    states, state, previous, began_ms, seen_ms = [], first, first, 0, 0
+    for label, now_ms in zip(labels.tolist(), ends_ms.tolist(), strict=True):
+        began_ms, previous = began_ms if label == previous else now_ms, label
+        if label == state or now_ms - began_ms >= hold_ms:
+            state, seen_ms = label, now_ms
+        elif now_ms - seen_ms >= 3 * hold_ms:
+            state, seen_ms = UNKNOWN, now_ms
+        states.append(state)
+    return np.array(states, np.uint8)

@@ -1,0 +1,10 @@
+/* gs_hold.h for test_hold.py. */
+#include "gs_hold.h"
+
+void hold_all(uint32_t hold_ms, uint8_t first, size_t count, const uint32_t *passed_ms, uint8_t *labels)
+{
+    gs_hold_t hold = gs_hold_start(first);
+    for (size_t i = 0; i < count; ++i) {
+        labels[i] = gs_hold_window(&hold, hold_ms, labels[i], passed_ms[i]);
+    }
+}
