@@ -9,8 +9,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._backbone import export_backbone
     from gossamer.fleet._cautions import cautions, settle_bits
     from gossamer.fleet._espnow import REASSEMBLY, RadioModel, RadioReport, fits_radio
-    from gossamer.fleet._events import LIMITS, Outcome, rate_bound, suggest_limit
-    from gossamer.fleet._faults import Faults
+    from gossamer.fleet._events import LIMITS
     from gossamer.fleet._fit import board_sizes, check_backbone, check_fit
     from gossamer.fleet._forget import Forgetter
     from gossamer.fleet._front import front_sources, runnable_front
@@ -19,6 +18,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._importing.command import ImportRequest, import_recordings
     from gossamer.fleet._importing.finding import TEST_FOLDERS
     from gossamer.fleet._importing.target import Sense
+    from gossamer.fleet._limits import weigh_limits
     from gossamer.fleet._person import Interview
     from gossamer.fleet._questions import Answerer, Counts, Question, Teacher
     from gossamer.fleet._recordings import Recordings, TraceReader, measure_scaling, read_recordings
@@ -27,7 +27,8 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._releases.signing import HEAD_BYTES
     from gossamer.fleet._releases.store import Store
     from gossamer.fleet._rules import rules_sources
-    from gossamer.fleet._scoring import Answers, explain_troubles, follows_reports, has_events, judge_boards
+    from gossamer.fleet._score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
+    from gossamer.fleet._scoring import Answers, explain_troubles, has_events, judge_boards
     from gossamer.fleet._sdkconfig import INBOX, OPEN_FRAMES, RADIO, RadioOptions, read_radio_options
     from gossamer.fleet._status import requests_of
     from gossamer.fleet._traces.audio import AUDIO, is_silent, read_audio

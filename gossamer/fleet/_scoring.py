@@ -19,6 +19,7 @@ from gossamer.spec import UNKNOWN
 from gossamer.spec.constants import Trouble
 from gossamer.words import counted
 
+SHORT_TRACE: Final = "towards the end of the trace"  # when a board is scored whose trace ends before the others are
 _SETTLE_MS: Final = 5000  # from the last label until all boards are expected to know it
 
 
@@ -72,9 +73,10 @@ def judge_boards(
     scores = []
     taught_ms = _SETTLE_MS + max((event.ms for answers in events for event in answers.told), default=0)
     for trace, answers in zip(traces, events, strict=True):
-        from_ms, scored, notes = _scored_time(fleet, trace, taught_ms, end_ms)
+        from_ms, scored, notes = _scored_time(fleet, trace, answers, taught_ms, end_ms)
         score = _judge_board(fleet, trace, answers, (from_ms, end_ms), sure)
-        score.scored, score.notes = scored, (*notes, *_reasons(fleet, trace, answers, score, (from_ms, end_ms)))
+        score.scored = scored
+        score.notes = (*notes, *_reasons(fleet, trace, answers, score, (from_ms, end_ms)))
         scores.append(score)
     was_answered = fleet.own.ask is not None and any(score.rounds for score in scores)
     if not fleet.learner.learns_normal and not was_answered and not any(score.told for score in scores):
@@ -94,7 +96,9 @@ def explain_troubles(fleet: Fleet, troubles: int) -> tuple[str, ...]:
     return tuple(note for trouble, note in notes.items() if troubles & trouble)
 
 
-def _scored_time(fleet: Fleet, trace: Trace, taught_ms: int, end_ms: int) -> tuple[int, str, list[str]]:
+def _scored_time(
+    fleet: Fleet, trace: Trace, answers: Answers, taught_ms: int, end_ms: int
+) -> tuple[int, str, list[str]]:
     """Return from when a board is scored, the same in words, and a note if that is earlier than for the others."""
     last_ms = int(trace.ms[-1])
     if fleet.learner.learns_normal:
@@ -104,9 +108,25 @@ def _scored_time(fleet: Fleet, trace: Trace, taught_ms: int, end_ms: int) -> tup
     if not fleet.learner.trains and taught_ms < end_ms // 2 and (taught_ms < last_ms or not has_truth(trace)):
         return taught_ms, f"after the last label, from {taught_ms / 1000:.0f} s on", []
     if trace.tested_from_ms is None and last_ms <= end_ms // 2:
-        note = f"its trace ends after {last_ms / 1000:.0f} s, so it is scored on the second half of that"
-        return last_ms // 2, Score.scored, [note] * has_truth(trace)
+        return _short_time(fleet, trace, answers)
     return end_ms // 2, Score.scored, []
+
+
+def _short_time(fleet: Fleet, trace: Trace, answers: Answers) -> tuple[int, str, list[str]]:
+    """Return the same for a trace that ends early. A board that learns at once is not scored on its own lessons."""
+    last_ms = int(trace.ms[-1])
+    from_ms, ends = last_ms // 2, f"its trace ends after {last_ms / 1000:.0f} s"
+    if answers.told and not fleet.learner.trains:
+        from_ms = max(from_ms, answers.told[-1].ms + _SETTLE_MS)
+    if from_ms >= last_ms:
+        return from_ms, SHORT_TRACE, [f"{ends}, with its lessons, so it is not scored; record more after them"]
+    is_scored = has_truth(trace) or _is_talk(fleet, answers)
+    return from_ms, SHORT_TRACE, [f"{ends}, so it is scored from {from_ms / 1000:.0f} s on"] if is_scored else []
+
+
+def _is_talk(fleet: Fleet, answers: Answers) -> bool:
+    """Tell whether a trace is scored even without a truth, which makes each report a false alarm."""
+    return follows_reports(fleet) and has_events(fleet) and not answers.told
 
 
 def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[int, int], sure: float) -> Score:
@@ -120,8 +140,7 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
     is_scored = ms >= span_ms[0]
     if by_reports:
         score.unknown = int((np.asarray(answers.labels)[is_scored] == UNKNOWN).sum())
-    is_talk = by_reports and has_events(fleet) and not answers.told  # without a truth, each report is a false alarm
-    if not is_scored.any() or not (has_truth(trace) or is_talk):
+    if not is_scored.any() or not (has_truth(trace) or _is_talk(fleet, answers)):
         return score
     runs = _Runs.of(trace, NOBODY)
     probability, distance = np.asarray(answers.probabilities), np.asarray(answers.distances)
@@ -178,6 +197,8 @@ def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms
         yield '"held-out" is missing, as none of its own samples is held out'
     elif not score.rounds:
         yield "learned nothing: it needs samples of two classes, its own or its neighbours'"
+    if score.scored == SHORT_TRACE and span_ms[0] >= trace.ms[-1]:
+        return  # `_short_time` has said why
     if not has_truth(trace) and score.by_limit:
         yield "the trace has neither truth nor labels, so every event that it reports counts as a false alarm"
     elif not has_truth(trace):

@@ -1,0 +1,107 @@
+"""Put the boards' scores into words, for the terminal and the page of `gossamer fleet try` alike."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final
+
+from gossamer.experiment import Fleet
+from gossamer.fleet._faults import Faults
+from gossamer.fleet._scoring import SHORT_TRACE, follows_reports, has_events
+from gossamer.fleet.score import Score
+
+Columns = dict[str, Callable[[Score], str]]
+_NO_FAULTS: Final = Faults(None, 0, 0, 0, 0, 0, 0)
+
+
+def score_rows(fleet: Fleet, traces: Sequence[str], scores: Sequence[Score]) -> list[list[str]]:
+    """Return the headings, and then one row per board."""
+    columns = _fault_columns() if fleet.learner.learns_normal else _class_columns(fleet)
+    rows = [
+        [str(number), trace, *(cell(score) for cell in columns.values())]
+        for number, (trace, score) in enumerate(zip(traces, scores, strict=True))
+    ]
+    return [["board", "trace", *columns], *rows]
+
+
+def scored_time(scores: Sequence[Score]) -> str:
+    """Say when the boards are scored. One whose trace is too short for that has a note of its own."""
+    counted = [score for score in scores if score.windows or score.by_limit] or scores
+    usual = [score.scored for score in counted if score.scored != SHORT_TRACE]
+    return Counter(usual).most_common(1)[0][0] if usual else SHORT_TRACE
+
+
+def score_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
+    """Return the lines below the table: how the untaught boards did, and the reasons for missing figures."""
+    lines = [] if fleet.learner.learns_normal else list(_untaught(fleet, scores))
+    for text in dict.fromkeys(text for score in scores for text in score.notes):
+        lines.append(f"{_boards(scores, lambda score: text in score.notes)}: {text}")  # noqa: B023 (called at once)
+    return lines
+
+
+def _boards(scores: Sequence[Score], is_meant: Callable[[Score], bool]) -> str:
+    boards = [str(number) for number, score in enumerate(scores) if is_meant(score)]
+    return "every board" if len(boards) == len(scores) > 1 else f"board{'s' * (len(boards) > 1)} {', '.join(boards)}"
+
+
+def share_text(part: int | None, whole: int) -> str:
+    return f"{part / whole:.1%}" if whole and part is not None else "-"
+
+
+def count_text(part: int, whole: int) -> str:
+    return f"{part} of {whole}" if whole else "-"
+
+
+def _class_columns(fleet: Fleet) -> Columns:
+    columns: Columns = {"labels": lambda score: str(score.told)}
+    if fleet.learner.trains:
+        columns["rounds"] = lambda score: str(score.rounds)
+        columns["held-out"] = lambda score: f"{score.accuracy:.0%}" if score.accuracy >= 0 else "-"
+    if not has_events(fleet):
+        columns[f"{unit_of(fleet)} right"] = lambda score: share_text(score.right, score.windows)
+        return columns
+    columns["events found"] = lambda score: count_text(score.found, score.events)
+    if follows_reports(fleet):
+        columns["wrong class"] = lambda score: "-" if score.mistaken is None else str(score.mistaken)
+    columns["false alarms per hour"] = lambda score: f"{score.alarms / score.quiet_h:.1f}" if score.quiet_h else "-"
+    if follows_reports(fleet):
+        columns["accuracy per event"] = lambda score: share_text(score.named, score.events)
+    return columns
+
+
+def _fault_columns() -> Columns:
+    cells: dict[str, Callable[[Faults], str]] = {
+        "AUC": lambda own: "-" if own.auc is None else f"{own.auc:.1%}",
+        "faults found": lambda own: count_text(own.faults_found, own.faults),
+        "share of their time": lambda own: share_text(own.fault_windows_found, own.fault_windows),
+        "false alarms, share of normal time": lambda own: share_text(own.false_windows, own.normal_windows),
+    }
+    return {name: _of_faults(cell) for name, cell in cells.items()}
+
+
+def _of_faults(cell: Callable[[Faults], str]) -> Callable[[Score], str]:
+    return lambda score: cell(score.faults or _NO_FAULTS)
+
+
+def unit_of(fleet: Fleet) -> str:
+    return "pictures" if fleet.own.front.picture else "windows"
+
+
+def _untaught(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
+    """Say how the boards did that know only what the others told them."""
+    untaught = [score for score in scores if not score.told]
+    if not has_events(fleet):
+        counts, what = [(score.right, score.windows) for score in untaught], f"{unit_of(fleet)} right"
+    elif follows_reports(fleet):
+        counts, what = [(score.named or 0, score.events) for score in untaught], "events given the right class"
+    else:
+        counts, what = [(score.found, score.events) for score in untaught], "events found"
+    part, whole = sum(part for part, _ in counts), sum(whole for _, whole in counts)
+    if whole and len(untaught) < len(scores):
+        who = _boards(scores, lambda score: not score.told)
+        line = f"never taught: {who}; {count_text(part, whole)} {what} ({part / whole:.1%})"
+        if has_events(fleet) and follows_reports(fleet):  # the limit may reject what has the right class
+            found = sum(score.found for score in untaught)
+            line += f", {found} found with unknown_below = {fleet.own.unknown_below:g} ({found / whole:.1%})"
+        yield line
