@@ -59,6 +59,7 @@ _ENUMS: tuple[tuple[str, type[IntEnum] | type[IntFlag]], ...] = (
     ("LEARNER", constants.Learner),
     ("ANSWER", constants.Answer),
     ("TROUBLE", constants.Trouble),
+    ("LESSON", constants.Lesson),
     ("OWNER", constants.OwnerType),
     ("DELIVERY", constants.Delivery),
     ("VERDICT", constants.Verdict),

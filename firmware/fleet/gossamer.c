@@ -246,6 +246,17 @@ gossamer_err_t gossamer_feed_picture(const uint8_t *pixels, size_t bytes)
     return feed((gs_os_block_t){.pixels = pixels});
 }
 
+gossamer_err_t gossamer_undo(void)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (board.on_undo) {
+        board.on_undo();
+    }
+    return gs_fleet_undo(&fleet);
+}
+
 gossamer_err_t gossamer_forget(uint16_t id)
 {
     if (!runs) {

@@ -40,6 +40,7 @@ uint32_t gs_fleet_wish(gs_fleet_t *fleet, gs_wish_t wish, const uint8_t *feature
     }
     const uint32_t place = (fleet->wishes_first + fleet->wishes_count++) % GS_FLEET_WISHES;
     wish.number = wish.number ? wish.number : ++fleet->last_number;
+    wish.lesson = fleet->lesson;
     fleet->wishes[place] = wish;
     memcpy(fleet->wished + place * fleet->config->row_bytes, features, fleet->config->row_bytes);
     return wish.number;
@@ -54,6 +55,7 @@ gossamer_err_t gs_fleet_add(gs_fleet_t *fleet, const uint8_t *features, uint8_t 
         return GOSSAMER_NO_USE; /* only what is normal can be taught */
     }
     gs_fleet_enter(fleet);
+    ++fleet->lesson;
     const uint32_t number = gs_fleet_wish(fleet, (gs_wish_t){.label = label}, features);
     gs_fleet_leave(fleet);
     return number ? GOSSAMER_OK : GOSSAMER_BUSY;
@@ -78,11 +80,25 @@ static gossamer_err_t label_window(gs_fleet_t *fleet, gs_recent_window_t *window
     return number ? GOSSAMER_OK : GOSSAMER_BUSY;
 }
 
+/* Make a lesson of one window, unless nothing happened in it. */
+static gossamer_err_t teach_event(gs_fleet_t *fleet, gs_recent_window_t *window, uint8_t label)
+{
+    if (gs_lesson_is_silent(fleet, window, label)) {
+        return gs_lesson_refuse(fleet, label, GS_LESSON_SILENT);
+    }
+    if (fleet->wishes_count == GS_FLEET_WISHES) {
+        return GOSSAMER_BUSY;
+    }
+    ++fleet->lesson;
+    gs_lesson_accept(fleet, window, label);
+    return label_window(fleet, window, label);
+}
+
 /* Give a label that waits to the newest window. If there is no room, it tries again with the next. */
 static void end_wait(gs_fleet_t *fleet)
 {
     if (fleet->waits) {
-        fleet->waits = label_window(fleet, gs_recent_newest(&fleet->recent), fleet->waiting_label) != GOSSAMER_OK;
+        fleet->waits = teach_event(fleet, gs_recent_newest(&fleet->recent), fleet->waiting_label) == GOSSAMER_BUSY;
     }
 }
 
@@ -101,7 +117,7 @@ static gossamer_err_t label_event(gs_fleet_t *fleet, gs_recent_window_t *livelie
         fleet->waiting_label = label;
         return GOSSAMER_OK;
     }
-    return label_window(fleet, liveliest, label);
+    return teach_event(fleet, liveliest, label);
 }
 
 void gs_fleet_queue_corrections(gs_fleet_t *fleet)
@@ -191,7 +207,11 @@ gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms
     gs_recent_window_t *liveliest = gs_recent_name(&fleet->recent, now_ms, last_ms);
     gossamer_err_t err = GOSSAMER_NO_SAMPLE;
     if (liveliest && fleet->fleet.meaning == GS_MEANING_STATE) {
+        ++fleet->lesson;
         err = label_state(fleet, liveliest, label, now_ms, last_ms);
+        if (err == GOSSAMER_OK) {
+            gs_lesson_accept(fleet, liveliest, label);
+        }
     } else if (liveliest) { /* of pictures, which are not lively, an event is the newest */
         err = label_event(fleet, fleet->sense.plan.look ? gs_recent_newest(&fleet->recent) : liveliest, label, last_ms);
     }
@@ -301,6 +321,7 @@ static void take_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
     keep_background(fleet);
     gs_recent_push(&fleet->recent, sense->features, fleet->port.now_ms(fleet->port.ctx), sense->lively);
     gs_recent_newest(&fleet->recent)->is_named = fleet->waits > 0;
+    gs_recent_newest(&fleet->recent)->is_clipped = gs_sense_has_clipped(sense);
     gs_fleet_see(fleet, sense->features);
     gs_fleet_answer(fleet, sense->features, guess);
     gs_show_window(fleet, guess);

@@ -71,6 +71,7 @@ typedef struct {
     uint8_t label;
     bool quiet;
     bool is_answer; /* the label is a model's, not a person's */
+    uint8_t lesson; /* the same in all samples of one lesson */
 } gs_wish_t;
 
 typedef struct gs_asking gs_asking_t;
@@ -104,6 +105,7 @@ struct gs_fleet {
     uint32_t wishes_first;
     uint32_t wishes_count;
     uint32_t last_number; /* of a sample */
+    uint8_t lesson;       /* of the samples that are queued from now on; it wraps */
     uint32_t trouble;
     int32_t guess; /* as gs_status_t has it */
     gs_show_t show;
@@ -179,6 +181,7 @@ gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms
 gossamer_err_t gs_fleet_add(gs_fleet_t *fleet, const uint8_t *features, uint8_t label);
 void gs_fleet_guess(gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess);
 gossamer_err_t gs_fleet_forget(gs_fleet_t *fleet, uint16_t board);
+gossamer_err_t gs_fleet_undo(gs_fleet_t *fleet);
 gossamer_err_t gs_fleet_normal(gs_fleet_t *fleet, uint32_t for_ms);
 
 /* Behind the guard: queue a sample for the learning task, a new one if its number is 0. Returns its number; 0: no room. */

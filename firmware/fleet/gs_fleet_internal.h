@@ -122,6 +122,9 @@ gs_err_t gs_update_finish(gs_fleet_t *fleet);
 
 /* --- gs_owner.c ------------------------------------------------------------------------------------------------- */
 
+/* Log a text with a number in the place of each '#', or an ordinal such as "2nd" in that of each '@'. */
+void gs_owner_log(const gs_fleet_t *fleet, const char *form, uint32_t first, uint32_t second);
+
 /* Take an ASK whose tag is true. */
 void gs_owner_hear(gs_fleet_t *fleet, const gs_frame_t *ask);
 

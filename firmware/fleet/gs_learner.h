@@ -49,6 +49,9 @@ typedef struct {
     /* The learner trains the image's model. Its boards can ask questions, and a guess is judged by its probability instead of
        its distance. */
     bool trains;
+
+    /* Behind the guard: what gossamer.h says. May be NULL. */
+    gossamer_err_t (*undo)(gs_fleet_t *fleet);
 } gs_learner_t;
 
 #endif

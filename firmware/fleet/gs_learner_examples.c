@@ -7,9 +7,12 @@
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 
-#define EXAMPLES_FORGET 255u /* the label of a wish whose number is a board to forget */
-#define EXAMPLES_FREE 255u   /* the label of a note about a place that was freed */
-#define EXAMPLES_QUIET 16u   /* unlabelled windows that a board shares at most */
+#define EXAMPLES_FORGET 255u     /* the label of a wish whose number is a board to forget */
+#define EXAMPLES_UNDO UINT32_MAX /* or else this number, to undo the last lesson */
+#define EXAMPLES_FREE 255u       /* the label of a note about a place that was freed */
+#define EXAMPLES_QUIET 16u       /* unlabelled windows that a board shares at most */
+#define EXAMPLES_CLOSE \
+    0.75f /* of the greatest distance that the limit accepts: a word that is closer to another class is warned of */
 
 typedef struct {
     gs_ledger_t ledger;
@@ -18,10 +21,12 @@ typedef struct {
     bool is_solving;
     bool owes_report; /* to a new chapter */
     bool has_evicted;
-    uint32_t evicted_ms; /* when that was last logged */
-    uint32_t full_ms;    /* when the store was last full */
-    uint32_t quiet_ms;   /* when an unlabelled window was last taken */
-    float range[2];      /* of the scores of the samples that were measured for the owner */
+    uint8_t lesson;       /* of the last labelled sample, as gs_wish_t has it */
+    bool owes_comparison; /* of that lesson with the other classes */
+    uint32_t evicted_ms;  /* when that was last logged */
+    uint32_t full_ms;     /* when the store was last full */
+    uint32_t quiet_ms;    /* when an unlabelled window was last taken */
+    float range[2];       /* of the scores of the samples that were measured for the owner */
 } examples_t;
 
 enum { EXAMPLES_STATE, EXAMPLES_LEDGER, EXAMPLES_SOLVER, EXAMPLES_SYNC, EXAMPLES_PARTS };
@@ -110,29 +115,6 @@ static void examples_answer(gs_fleet_t *fleet, examples_t *own)
     fleet->measured = 0;
 }
 
-/* Log a text with a number in the place of each '#'. */
-static void examples_log(const gs_fleet_t *fleet, const char *form, uint32_t first, uint32_t second)
-{
-    char text[160];
-    size_t len = 0;
-    for (; *form && len + 11 < sizeof text; ++form) {
-        if (*form != '#') {
-            text[len++] = *form;
-            continue;
-        }
-        uint32_t unit = 1;
-        while (first / unit >= 10) {
-            unit *= 10;
-        }
-        for (; unit > 0; unit /= 10) {
-            text[len++] = (char)('0' + first / unit % 10);
-        }
-        first = second;
-    }
-    text[len] = '\0';
-    gs_fleet_log(fleet, text);
-}
-
 /* --- the ledger's owner ----------------------------------------------------------------------------------------- */
 
 static void examples_on_change(void *ctx, uint32_t place)
@@ -153,10 +135,10 @@ static void examples_on_evict(void *ctx, uint16_t board, uint8_t label)
         own->has_evicted = true;
         own->evicted_ms = own->full_ms = gs_fleet_now(fleet);
         if (label == GS_ASIDE) {
-            examples_log(fleet, "the store is full: the oldest sample of board # that was set aside is dropped", board,
+            gs_owner_log(fleet, "the store is full: the oldest sample of board # that was set aside is dropped", board,
                          0);
         } else {
-            examples_log(fleet, "the store is full: the oldest sample of class # from board # is dropped", label,
+            gs_owner_log(fleet, "the store is full: the oldest sample of class # from board # is dropped", label,
                          board);
         }
     }
@@ -252,18 +234,65 @@ static void examples_add(gs_fleet_t *fleet, examples_t *own, const gs_sample_t *
     }
 }
 
+static void examples_tell_lesson(gs_fleet_t *fleet, uint32_t outcome, uint8_t label, uint8_t other)
+{
+    gs_fleet_enter(fleet);
+    gs_lesson_note(fleet, outcome, label, other);
+    gs_fleet_leave(fleet);
+}
+
+static void examples_undo_lesson(gs_fleet_t *fleet, examples_t *own)
+{
+    const gs_entry_t *last = gs_ledger_last_taught(&own->ledger);
+    examples_tell_lesson(fleet, last ? GS_LESSON_UNDONE : GS_LESSON_NO_UNDO, last ? last->label : 0, 0);
+    if (last) {
+        gs_ledger_undo(&own->ledger);
+    }
+}
+
+/* Once the class means are up to date: warn if the last lesson's word is close to another class. */
+static void examples_compare_lesson(gs_fleet_t *fleet, examples_t *own)
+{
+    const gs_entry_t *last = own->owes_comparison ? gs_ledger_last_taught(&own->ledger) : NULL;
+    own->owes_comparison = false;
+    if (!last || fleet->learning.unknown_below == 0.0f || !gs_lesson_is_of_sound(fleet, last->label)) {
+        return;
+    }
+    const uint8_t *features = gs_ledger_offer(&own->ledger, last).features;
+    float least = EXAMPLES_CLOSE * (1.0f - fleet->learning.unknown_below);
+    uint8_t closest = last->label;
+    for (uint8_t label = 0; label < fleet->config->model.classes; ++label) {
+        const float distance = gs_discriminant_distance(&own->solver, features, label);
+        if (label != last->label && distance < least) {
+            least = distance;
+            closest = label;
+        }
+    }
+    if (closest != last->label) {
+        examples_tell_lesson(fleet, GS_LESSON_CLOSE, last->label, closest);
+    }
+}
+
 static bool examples_take_wish(gs_fleet_t *fleet, examples_t *own)
 {
     gs_sample_t sample;
     if (!gs_fleet_first_wish(fleet, &sample)) {
+        gs_ledger_save_lesson(&own->ledger);
         return false;
     }
-    if (sample.label == EXAMPLES_FORGET) {
+    if (sample.label == EXAMPLES_FORGET && sample.number == EXAMPLES_UNDO) {
+        examples_undo_lesson(fleet, own);
+    } else if (sample.label == EXAMPLES_FORGET) {
         const uint32_t words[] = {sample.number, gs_ledger_forget(&own->ledger, (uint16_t)sample.number)};
         gs_sync_announce_forgotten(&own->sync, (uint16_t)sample.number);
-        examples_log(fleet, "board # is forgotten; samples withdrawn: #", words[0], words[1]);
+        gs_owner_log(fleet, "board # is forgotten; samples withdrawn: #", words[0], words[1]);
         gs_notes_tell(fleet, GS_NOTE_FORGOTTEN, words, sizeof words);
     } else {
+        const uint8_t lesson = fleet->wishes[fleet->wishes_first].lesson;
+        if (!sample.quiet && lesson != own->lesson) {
+            own->lesson = lesson;
+            own->ledger.begins_lesson = own->owes_comparison = true;
+        }
         examples_add(fleet, own, &sample);
     }
     gs_fleet_end_wish(fleet);
@@ -271,13 +300,28 @@ static bool examples_take_wish(gs_fleet_t *fleet, examples_t *own)
 }
 
 /* It waits among the labels, so that it takes those before it and leaves those after it. */
-static gossamer_err_t examples_forget(gs_fleet_t *fleet, uint16_t board)
+static gossamer_err_t examples_queue_removal(gs_fleet_t *fleet, uint32_t what)
 {
     if (fleet->wishes_count == GS_FLEET_WISHES) {
         return GOSSAMER_BUSY;
     }
     const uint32_t place = (fleet->wishes_first + fleet->wishes_count++) % GS_FLEET_WISHES;
-    fleet->wishes[place] = (gs_wish_t){.number = board, .label = EXAMPLES_FORGET};
+    fleet->wishes[place] = (gs_wish_t){.number = what, .label = EXAMPLES_FORGET};
+    return GOSSAMER_OK;
+}
+
+static gossamer_err_t examples_forget(gs_fleet_t *fleet, uint16_t board)
+{
+    return examples_queue_removal(fleet, board);
+}
+
+static gossamer_err_t examples_undo(gs_fleet_t *fleet)
+{
+    if (!fleet->waits) {
+        return examples_queue_removal(fleet, EXAMPLES_UNDO);
+    }
+    fleet->waits = 0; /* the last lesson has not found its window yet */
+    gs_lesson_note(fleet, GS_LESSON_UNDONE, fleet->waiting_label, 0);
     return GOSSAMER_OK;
 }
 
@@ -302,6 +346,7 @@ static void examples_solve(gs_fleet_t *fleet, examples_t *own)
     gs_fleet_set_trouble(fleet, GS_TROUBLE_ONE_CLASS,
                          is_alone && ledger->entries[ledger->order[0]].label != fleet->fleet.background);
     gs_notes_report_solution(fleet, true);
+    examples_compare_lesson(fleet, own);
     if (fleet->port.on_round) {
         fleet->port.on_round(fleet->port.ctx, fleet->round, -1.0f);
     }
@@ -370,6 +415,7 @@ static const gs_learner_t learner_examples = {.bytes = examples_bytes,
                                               .guess = examples_guess,
                                               .hear = examples_hear,
                                               .forget = examples_forget,
-                                              .seal = examples_seal};
+                                              .seal = examples_seal,
+                                              .undo = examples_undo};
 
 #endif

@@ -185,9 +185,14 @@ static void remove_entries(gs_ledger_t *ledger, uint8_t slot, uint32_t after, ui
     ++ledger->changes;
 }
 
+void gs_ledger_remove_range(gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint32_t upto)
+{
+    remove_entries(ledger, slot, after, upto, ledger->sources[slot].have);
+}
+
 void gs_ledger_remove_entry(gs_ledger_t *ledger, const gs_entry_t *entry)
 {
-    remove_entries(ledger, entry->source, entry->version - 1, entry->version, ledger->sources[entry->source].have);
+    gs_ledger_remove_range(ledger, entry->source, entry->version - 1, entry->version);
 }
 
 /* Skip more than 65,536 versions, to a round number: boards that forget at the same time then agree on it. */
@@ -414,7 +419,8 @@ static bool ledger_needs(void *ctx, uint8_t kind, const uint8_t *data, size_t le
     const gs_ledger_t *ledger = ctx;
     if (!is_of_ledger(ledger, kind, data, len)) {
         return (kind == RECORD_START && len == sizeof ledger->stamp && memcmp(data, &ledger->stamp, len) == 0) ||
-               (kind == RECORD_ROSTER && len == sizeof ledger->roster && memcmp(data, &ledger->roster, len) == 0);
+               (kind == RECORD_ROSTER && len == sizeof ledger->roster && memcmp(data, &ledger->roster, len) == 0) ||
+               (kind == RECORD_LESSON && len == sizeof ledger->lesson && memcmp(data, &ledger->lesson, len) == 0);
     }
     const uint8_t slot = data[AT_OWN] == OF_DRAFTS
                              ? GS_DRAFTS
@@ -457,6 +463,9 @@ static void load_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len
     if (kind == RECORD_ROSTER && len == sizeof ledger->roster) {
         memcpy(&ledger->roster, data, len);
         ledger->has_roster = true;
+    }
+    if (kind == RECORD_LESSON && len == sizeof ledger->lesson) {
+        memcpy(&ledger->lesson, data, len);
     }
     if (!is_of_ledger(ledger, kind, data, len)) {
         return;

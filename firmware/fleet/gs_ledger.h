@@ -68,6 +68,13 @@ typedef struct {
     uint32_t boards[2];
 } gs_ledger_roster_t;
 
+/* This board's last lesson; little-endian words. It names no versions, because a draft gets another when it is published. */
+typedef struct {
+    uint32_t number;  /* counts up, so that no two records are equal */
+    uint32_t samples; /* 0: there is none to undo */
+    uint32_t crc;     /* of the features of its last sample */
+} gs_ledger_lesson_t;
+
 typedef struct {
     const gs_config_t *config;
     const uint8_t *names; /* a u32 CRC per class, in the image */
@@ -100,6 +107,9 @@ typedef struct {
     bool is_foreign; /* another learner wrote to the flash last */
     gs_ledger_stamp_t stamp;
     gs_ledger_roster_t roster;
+    gs_ledger_lesson_t lesson;
+    bool begins_lesson; /* the next sample that is not quiet does; the owner sets it */
+    bool is_lesson_unsaved;
     uint64_t present; /* the boards that are there */
     uint8_t *record;
     gs_log_t log;
@@ -155,6 +165,15 @@ bool gs_ledger_restrict(gs_ledger_t *ledger, uint16_t board, uint32_t life, uint
    Returns the entry, which may be a draft, or NULL if there is no room for it. */
 gs_entry_t *gs_ledger_add(gs_ledger_t *ledger, uint8_t label, bool quiet, const uint8_t *features,
                           const gs_entry_t *old, uint32_t random);
+
+/* Store which samples the last lesson has, if that has changed. Until then, a restart leaves nothing to undo. */
+void gs_ledger_save_lesson(gs_ledger_t *ledger);
+
+/* The last sample of this board's last lesson, or NULL if that is gone. */
+const gs_entry_t *gs_ledger_last_taught(const gs_ledger_t *ledger);
+
+/* Remove the samples of that lesson, which must not be gone. Other ledgers learn of it as of any removal. */
+void gs_ledger_undo(gs_ledger_t *ledger);
 
 static inline uint64_t gs_ledger_bit(uint16_t board)
 {

@@ -2,7 +2,34 @@
 #include "gs_fleet_internal.h"
 
 #define GS_PARTS
+#include "gs_lesson.c"
 #include "gs_show.c"
+
+void gs_owner_log(const gs_fleet_t *fleet, const char *form, uint32_t first, uint32_t second)
+{
+    char text[176];
+    size_t len = 0;
+    for (; *form && len + 13 < sizeof text; ++form) {
+        if (*form != '#' && *form != '@') {
+            text[len++] = *form;
+            continue;
+        }
+        uint32_t unit = 1;
+        while (first / unit >= 10) {
+            unit *= 10;
+        }
+        for (; unit > 0; unit /= 10) {
+            text[len++] = (char)('0' + first / unit % 10);
+        }
+        if (*form == '@') {
+            memcpy(text + len, &"thstndrd"[first % 10 > 3 || first / 10 % 10 == 1 ? 0 : 2 * (first % 10)], 2);
+            len += 2;
+        }
+        first = second;
+    }
+    text[len] = '\0';
+    gs_fleet_log(fleet, text);
+}
 
 void gs_owner_hear(gs_fleet_t *fleet, const gs_frame_t *ask)
 {
@@ -91,6 +118,7 @@ void gs_owner_show(gs_fleet_t *fleet)
     const uint32_t over = (now_ms - fleet->twin_ms > GS_GONE_MS ? GS_TROUBLE_TWIN : 0) |
                           (now_ms - fleet->stranger_ms > GS_GONE_MS ? GS_TROUBLE_STRANGER : 0);
     const uint32_t before = fleet->shown.trouble;
+    const uint32_t lessons = fleet->shown.lesson.count;
     gs_fleet_enter(fleet);
     fleet->trouble &= ~over;
     fleet->shown = gs_show_status(fleet);
@@ -98,6 +126,9 @@ void gs_owner_show(gs_fleet_t *fleet)
     if (fleet->shown.trouble != before) {
         log_troubles(fleet, before, fleet->shown.trouble);
         gs_fleet_greet(fleet);
+    }
+    if (fleet->shown.lesson.count != lessons) {
+        gs_lesson_tell(fleet);
     }
     gs_show_publish(fleet, gs_fleet_say_here(fleet));
 }

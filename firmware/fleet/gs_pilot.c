@@ -197,6 +197,14 @@ gossamer_err_t gs_fleet_forget(gs_fleet_t *fleet, uint16_t board)
     return err;
 }
 
+gossamer_err_t gs_fleet_undo(gs_fleet_t *fleet)
+{
+    gs_fleet_enter(fleet);
+    const gossamer_err_t err = fleet->learner->undo ? fleet->learner->undo(fleet) : GOSSAMER_NO_USE;
+    gs_fleet_leave(fleet);
+    return err;
+}
+
 gossamer_err_t gs_fleet_normal(gs_fleet_t *fleet, uint32_t for_ms)
 {
     gs_fleet_enter(fleet);

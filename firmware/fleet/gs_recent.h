@@ -15,6 +15,7 @@ typedef struct {
     float lively;
     bool is_named;      /* somebody said something of its time */
     uint8_t correction; /* a new label for its sample, plus 1, that waits for room in the queue; 0: none */
+    bool is_clipped;
 } gs_recent_window_t;
 
 typedef struct {

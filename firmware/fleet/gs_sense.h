@@ -37,6 +37,12 @@ void gs_sense_skip(gs_sense_t *sense);
 /* Take some of *count readings, at least one, and set *count to their number. Returns whether a window ends with them. */
 bool gs_sense_take(gs_sense_t *sense, const int16_t *readings, size_t *count);
 
+/* Whether a step of the newest window of sound was clipped. */
+static inline bool gs_sense_has_clipped(const gs_sense_t *sense)
+{
+    return sense->clipped_steps > 0 && sense->clean_rows < sense->form->span;
+}
+
 /* Take a picture, where plan.look is set; returns likewise. */
 bool gs_sense_look(gs_sense_t *sense, const uint8_t *pixels);
 

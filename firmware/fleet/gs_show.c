@@ -66,7 +66,8 @@ gs_status_t gs_show_status(const gs_fleet_t *fleet)
                          .distance = show->distance,
                          .event = show->events ? show->event : -1,
                          .events = show->events,
-                         .learning_s = show->learning_s};
+                         .learning_s = show->learning_s,
+                         .lesson = show->lesson};
 }
 
 /* Return how long the changes since the last message may wait; UINT32_MAX if there are none. */
@@ -75,7 +76,8 @@ static uint32_t patience_ms(const gs_fleet_t *fleet)
     const gs_status_t *now = &fleet->shown;
     const gs_status_t *sent = &fleet->show.sent;
     if (now->events != sent->events || now->trouble != sent->trouble || now->rounds != sent->rounds ||
-        now->samples != sent->samples || now->percent != sent->percent || !now->learning_s != !sent->learning_s) {
+        now->samples != sent->samples || now->percent != sent->percent || !now->learning_s != !sent->learning_s ||
+        now->lesson.count != sent->lesson.count) {
         return NEWS_MS;
     }
     if (now->guess != sent->guess) {

@@ -4,6 +4,7 @@
 
 #include "gs_hold.h"
 #include "gs_learner.h"
+#include "gs_lesson.h"
 #include "gs_spot.h"
 
 /* How a board is, for people. The note STATUS holds these words in this order. */
@@ -17,6 +18,7 @@ typedef struct {
     int32_t event;       /* the class of the last event; -1: there was none */
     uint32_t events;     /* since the start */
     uint32_t learning_s; /* for how much longer the board takes what it senses as normal */
+    gs_lesson_t lesson;
 } gs_status_t;
 
 typedef struct {
@@ -26,6 +28,7 @@ typedef struct {
     uint8_t event;
     uint32_t events;
     uint32_t learning_s;
+    gs_lesson_t lesson;
     gs_hold_t hold;
     bool is_holding;    /* the hold has started */
     uint32_t window_ms; /* when it took its last window */

@@ -111,6 +111,7 @@ def _tell(event: Event, fleet: Fleet) -> None:
                 ": no such class",
                 "",
                 ": not used by this board",
+                ": refused",
             )[err]
             print(f"{at}  label: {name}{outcome}")
         case "W", _ if fleet.learner.learns_normal and event.more[2] == ANOMALY:

@@ -79,7 +79,8 @@ def _explain_home(fleet: Fleet) -> None:
         note(f'these boards do not publish their answers; to see them, write home = "show" or "teach" {_REBUILD}')
     elif requests_of(fleet):
         normal = '"This is normal, too" and ' * ("normal" in fleet.learner.requests)
-        print(f'that page offers {normal}"Forget" for each board', flush=True)
+        undo = '"Undo last lesson" and ' if "undo" in fleet.learner.requests else ""
+        print(f'that page offers {normal}{undo}"Forget" for each board', flush=True)
 
 
 def _say(text: str) -> None:

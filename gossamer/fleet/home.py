@@ -12,7 +12,8 @@ from typing import Any, Final
 
 from gossamer import __version__
 from gossamer.experiment import Fleet, class_crc
-from gossamer.fleet._entities import class_key, class_states, numbered_removals
+from gossamer.fleet._entities import STATE_CHARACTERS_MAX, class_key, class_states, numbered_removals
+from gossamer.fleet._lessons import OUTCOMES
 from gossamer.fleet._status import NORMAL_MS, requests_of
 from gossamer.fleet.owner import TROUBLES
 from gossamer.spec import ANOMALY, UNKNOWN
@@ -32,6 +33,7 @@ def discovery(fleet: Fleet, name: str, board: int, about_ms: int) -> tuple[str, 
     counted = {"state_class": "measurement"}
     components: dict[str, dict[str, Any]] = {
         "guess": _guess(fleet),
+        "lesson": {"platform": "sensor"} if fleet.learner.learns_normal else _lesson(fleet),
         "accuracy": _sensor(
             "Accuracy", "value_json.accuracy if value_json.accuracy >= 0 else None", unit_of_measurement="%", **counted
         ),
@@ -50,6 +52,7 @@ def discovery(fleet: Fleet, name: str, board: int, about_ms: int) -> tuple[str, 
     presses = {
         **labels,
         "normal": ("This is normal, too", f"normal {NORMAL_MS}", "normal" in asks),
+        "undo": ("Undo last lesson", "undo", "undo" in asks),
         "forget": ("Forget all that this board was taught", f"forget {board}", "forget" in asks),
     }
     for key, (text, payload, is_offered) in presses.items():
@@ -62,7 +65,7 @@ def discovery(fleet: Fleet, name: str, board: int, about_ms: int) -> tuple[str, 
         if len(component) > 1:  # a platform alone takes away what was announced before
             component["unique_id"] = f"{device}-{key}"
             component["encoding"] = "latin-1"  # HERE is no UTF-8; as a shared option, 2026.2 passes this over
-            if key in ("guess", "event", *labels):  # they translate between a class's name and its position
+            if key in ("guess", "event", "lesson", *labels):  # they translate between a class's name and its position
                 component["availability"] = [is_here, _available(state_topic, has_classes)]
                 component["availability_mode"] = "all"
     return f"device/{device}/config", {
@@ -94,6 +97,14 @@ def _guess(fleet: Fleet) -> dict[str, Any]:
     if fleet.own.unknown_below:
         classes, value = (*classes, _UNKNOWN), f"{_literal(_UNKNOWN)} if value_json.guess == {UNKNOWN} else ({value})"
     return _sensor("Guess", value, device_class="enum", options=classes)
+
+
+def _lesson(fleet: Fleet) -> dict[str, Any]:
+    """Describe what became of the last lesson. Older firmware does not say."""
+    texts = ", ".join(f"{int(outcome)}: {_literal(text)}" for outcome, text in OUTCOMES.items())
+    name, other = (f"{_literal(fleet.own.classes)}[value_json.{key}]" for key in ("taught", "resembles"))
+    text = f"{{{texts}}}.get(value_json.lesson, '').format(name={name}, other={other})[:{STATE_CHARACTERS_MAX}]"
+    return _sensor("Last lesson", f"{text} if value_json.lesson | default(0) else None")
 
 
 def _of_learner(fleet: Fleet) -> dict[str, dict[str, Any]]:

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.errors import RunError
+from gossamer.fleet._lessons import describe_lesson
 from gossamer.fleet._questions import Counts
 from gossamer.fleet._releases.store import Store
 from gossamer.fleet._status import NORMAL_MS, Status, Statuses
@@ -40,6 +41,7 @@ class Watcher:
         self.records = False  # the journals that boards send
         self.there: dict[int, Here] = {}
         self.troubles: dict[int, int] = {}  # by board, the bits of all that it has reported
+        self.lessons: dict[int, list[str]] = {}  # by board, what it has reported about its lessons
         self.asking: dict[int, Counts] = {}  # by board, as last reported
         self.rows = Rows(recorder, self.there.keys())
         self.statuses = Statuses(folder.fleet, folder.boards, recorder.folder, self.there)
@@ -80,6 +82,10 @@ class Watcher:
                     self.say(board, f"round {done + 1}{known}")
             elif entry.kind is Note.STATUS:
                 self._hear_status(board, ms, Status.parse(entry.data))
+            elif entry.kind is Note.LESSON:
+                text = describe_lesson(entry.data, self._folder.fleet.own.classes)
+                self.lessons.setdefault(board, []).append(text)
+                self._tell(board, f"reports that {text}")
             elif entry.kind is Note.ASKING:
                 self.asking[board] = Counts.parse(entry.data)
                 self.say(board, str(self.asking[board]))
@@ -105,8 +111,11 @@ class Watcher:
         for board, what in self.statuses.requests():
             others = self.there if self._folder.fleet.learner.shares_samples else ()  # any of them can forget it
             carrier = board if board in self.there else min(others, default=None)
-            if carrier is None:
+            if carrier is None or (what == "undo" and carrier != board):
                 self._tell(board, "is offline, so the request is dropped")
+            elif what == "undo":
+                self._tell(board, "is told to undo its last lesson")
+                yield board, "undo"
             elif what == "normal":
                 self._tell(board, "is told to learn its current readings as normal")
                 yield carrier, f"normal {NORMAL_MS}"

@@ -140,6 +140,7 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
         watcher.finish()
     for board, score in enumerate(scores):
         score.notes += explain_troubles(fleet, watcher.troubles.get(board, 0))
+        score.notes += tuple(dict.fromkeys(watcher.lessons.get(board, ())))
     asked = questions.judge(traces, events, end_ms, request.sure, watcher.asking)
     return Tried(fleet, [trace.name for trace in traces], scores, costs, radio.report() if radio else None, asked)
 

@@ -102,6 +102,11 @@ int probe_sample(uint8_t *features)
     return fleet.wishes[first].label;
 }
 
+uint32_t probe_lesson(void)
+{
+    return fleet.show.lesson.outcome;
+}
+
 uint32_t probe_trouble(void)
 {
     return fleet.trouble & (GS_TROUBLE_SENSOR | GS_TROUBLE_CLIPPED);

@@ -25,12 +25,12 @@ typedef struct {
     uint8_t *image;
     void *memory;
     bool is_on;
-    bool is_broken;   /* its flash */
-    uint32_t cut_in;  /* the power goes within this write to the flash; 0: it stays */
-    uint32_t wipes;   /* its start's nonce only changes when the flash cannot keep nonces apart */
-    uint32_t counter; /* of its last nonce */
-    uint32_t group;   /* frames stay within one */
-    bool was_full; /* its store, since that was last asked */
+    bool is_broken;         /* its flash */
+    uint32_t cut_in;        /* the power goes within this write to the flash; 0: it stays */
+    uint32_t wipes;         /* its start's nonce only changes when the flash cannot keep nonces apart */
+    uint32_t counter;       /* of its last nonce */
+    uint32_t group;         /* frames stay within one */
+    bool was_full;          /* its store, since that was last asked */
     bool has_heard[BOARDS]; /* a data frame of each, likewise */
 } board_t;
 
@@ -174,7 +174,8 @@ static void start(board_t *board, const char *path)
                             .log = on_log,
                             .aead = on_aead,
                             .samples = {board, on_read, on_erase, on_program, samples_bytes},
-                            .checkpoints = {board, on_read_checkpoint, on_erase_checkpoint, on_program_checkpoint, FLASH_BYTES - SAMPLES_BYTES}};
+                            .checkpoints = {board, on_read_checkpoint, on_erase_checkpoint, on_program_checkpoint,
+                                            FLASH_BYTES - SAMPLES_BYTES}};
     gs_store_u32(port.nonce, board->wipes);
     board->is_on = true;
     boards_count = board - boards < boards_count ? boards_count : (uint32_t)(board - boards) + 1;
@@ -406,6 +407,8 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         printf("%d", gs_fleet_label(fleet, (uint8_t)b, (uint32_t)strtoul(strchr(rest, ' '), NULL, 10)));
     } else if (!strcmp(verb, "forget")) {
         printf("%d", gs_fleet_forget(fleet, (uint16_t)b));
+    } else if (!strcmp(verb, "undo")) {
+        printf("%d", gs_fleet_undo(fleet));
     } else if (!strcmp(verb, "attack")) {
         for (uint32_t i = 0; i < b; ++i) {
             attack(board);

@@ -208,6 +208,12 @@ int usb_serial_jtag_read_bytes(void *into, uint32_t length, TickType_t ticks)
     return 1;
 }
 
+gossamer_err_t gossamer_undo(void)
+{
+    printf("[undoes]");
+    return GOSSAMER_OK;
+}
+
 gossamer_err_t gossamer_forget(uint16_t board)
 {
     printf("[forgets %d]", board);

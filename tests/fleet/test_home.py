@@ -20,6 +20,7 @@ from gossamer.link.broker import LocalBroker
 from gossamer.link.mqtt import Client
 from tests.fleet.sensors import write_fleet
 from tests.link.test_mqtt import needs_mosquitto
+from tests.messages import mentions
 
 FLEET = """
 name = "words"
@@ -119,11 +120,24 @@ def test_entities_are_unavailable_while_a_board_has_other_classes(file_of):
 
     assert unavailable(classes=crc(THREE)) == unavailable(classes=0) == unavailable() == set()
     for other in (TWO, THREE[::-1]):
-        assert unavailable(classes=crc(other)) == {"Guess", "Last event", *(f"That was {name}" for name in THREE)}
+        assert unavailable(classes=crc(other)) == {
+            "Guess",
+            "Last event",
+            "Last lesson",
+            *(f"That was {name}" for name in THREE),
+        }
     assert device["components"]["guess"]["availability_mode"] == "all"
     trouble = device["components"]["trouble"]["value_template"]
     assert "fleet announce" in render(trouble, trouble=0, classes=crc(TWO))
     assert render(trouble, trouble=0, classes=crc(THREE)) == render(trouble, trouble=0) == "no trouble"
+
+
+def test_the_last_lesson_is_described_with_the_names_of_its_classes(file_of):
+    template = device_of(file_of(["lights", "{blinds}", "x" * 300]))["components"]["lesson"]["value_template"]
+    assert render(template) == render(template, lesson=0, taught=0, resembles=0) == "None"
+    assert mentions(render(template, lesson=2, taught=0, resembles=0), "'lights'", "refused")
+    assert mentions(render(template, lesson=5, taught=1, resembles=0), "'{blinds}'", "'lights'", "undo")
+    assert len(render(template, lesson=5, taught=2, resembles=0)) == 255
 
 
 def test_every_class_has_a_state_of_its_own(file_of):

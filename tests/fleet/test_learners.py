@@ -39,4 +39,4 @@ def test_a_learner_has_the_same_properties_in_python_and_in_c(kind: Learner) -> 
     members = set(re.findall(r"\.(\w+) =", source.partition(f"gs_learner_t learner_{name} =")[2]))
     assert learner.trains == ("trains" in members)
     assert learner.learns_normal == ("normal" in members)
-    assert set(learner.requests) == members & {"normal", "forget"}
+    assert set(learner.requests) == members & {"normal", "undo", "forget"}

@@ -72,6 +72,7 @@ def test_the_accelerometer_is_set_up_and_comes_back_after_losing_power() -> None
         ("#" * 100 + "." * 20, ""),
         ("12\r\n" + "5\x7f2\n", "12,2"),
         ("forget 3\nforget\nforget -1\n", "forgets 3,I,W,W"),
+        ("undo\nundo 2\n", "undoes,I,W"),
         ("0\n256\n1x\n" + "9" * 99 + "\n", "W,W,W,W"),
     ],
 )

@@ -221,8 +221,8 @@ def test_an_anomaly_is_shown_in_a_browser_and_taken_as_normal(tmp_path: Path) ->
 @pytest.mark.parametrize(
     ("text", "home", "sensors", "presses"),
     [
-        (FLEET, "show", {"distance", "event", "events"}, []),
-        (FLEET, "teach", {"distance", "event", "events"}, ["0 3000", "1 3000", "forget 4"]),
+        (FLEET, "show", {"distance", "event", "events", "lesson"}, []),
+        (FLEET, "teach", {"distance", "event", "events", "lesson"}, ["0 3000", "1 3000", "undo", "forget 4"]),
         (MACHINE, "teach", {"distance", "anomaly", "learning"}, ["normal 60000", "forget 4"]),
     ],
     ids=["show", "teach", "machine"],

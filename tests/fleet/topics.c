@@ -47,6 +47,14 @@ gossamer_err_t gossamer_normal(uint32_t for_ms)
     return GOSSAMER_OK;
 }
 
+static uint32_t undone;
+
+gossamer_err_t gossamer_undo(void)
+{
+    ++undone;
+    return GOSSAMER_OK;
+}
+
 gossamer_err_t gossamer_forget(uint16_t board)
 {
     forgotten = board;
@@ -126,11 +134,16 @@ static void check_requests(const gs_settings_t *settings)
     request("forget 0", false);
     request("normal 60000", false);
     CHECK(forgotten == 0 && normal_ms == 60000);
+    request("undo", true);
+    request("undo 2", false);
+    request("undo", false);
+    CHECK(undone == 1);
 
-    gs_topics_show(&(gs_status_t){255, -1, UINT32_MAX, 18, 0, 412, 1, 7, 0}, UINT32_MAX);
+    gs_topics_show(&(gs_status_t){255, -1, UINT32_MAX, 18, 0, 412, 1, 7, 0, {GS_LESSON_CLOSE, 2, 1, 9}}, UINT32_MAX);
     CHECK(strcmp(strchr(broker.last, ','),
                  ",\"guess\":255,\"accuracy\":-1,\"rounds\":4294967295,\"samples\":18,\"trouble\":0,"
-                 "\"distance\":412,\"event\":1,\"events\":7,\"learning_s\":0,\"classes\":4294967295}") == 0);
+                 "\"distance\":412,\"event\":1,\"events\":7,\"learning_s\":0,\"classes\":4294967295,"
+                 "\"lesson\":5,\"taught\":2,\"resembles\":1}") == 0);
 }
 
 int main(void)

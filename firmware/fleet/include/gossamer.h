@@ -56,6 +56,7 @@ typedef enum {
     GOSSAMER_BAD_LABEL, /* the fleet file has no such class */
     GOSSAMER_BAD_INPUT, /* the readings or the picture do not match the front end */
     GOSSAMER_NO_USE,    /* the learner does not support the call, or data is fed although `read` is set */
+    GOSSAMER_REFUSED,   /* the lesson is silent or too dark, and was not stored; the board's log says which */
 } gossamer_err_t;
 
 /* Start the background tasks that sense, learn and share, without waiting for them to get ready. `app` must stay
@@ -63,7 +64,8 @@ typedef enum {
 void gossamer_start(const gossamer_app_t *app);
 
 /* Label the last `last_ms` milliseconds. `label` is a position in `classes` of the fleet file, counted from 0.
-   Labelling the same time again corrects the label. */
+   Labelling the same time again corrects the label. A label that directly follows a sound waits up to half a window for
+   the sound's middle; if it is refused then, only the log and the status say so. */
 gossamer_err_t gossamer_label(uint8_t label, uint32_t last_ms);
 
 /* Supply `count` readings, oldest first. Use it instead of `read` for a sensor that delivers blocks, such as a
@@ -73,6 +75,10 @@ gossamer_err_t gossamer_feed(const int16_t *readings, size_t count);
 /* Supply one picture of `bytes` bytes, under the same rules as `gossamer_feed`. The picture is grey or RGB, starts with
    the top row, and has the size of the backbone's input. */
 gossamer_err_t gossamer_feed_picture(const uint8_t *pixels, size_t bytes);
+
+/* Remove the samples of this board's last lesson, which is one call of `gossamer_label` or `gossamer_add`, from all
+   boards. Earlier lessons cannot be undone. The log says what was removed. Needs `[model] kind = "examples"`. */
+gossamer_err_t gossamer_undo(void);
 
 /* Remove the samples of one board from all boards. Needs `[model] kind = "examples"`. */
 gossamer_err_t gossamer_forget(uint16_t board);

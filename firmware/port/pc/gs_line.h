@@ -30,6 +30,7 @@
 #define GS_CALL_ADD 'a'    /* u8 label, features */
 #define GS_CALL_FORGET 'x' /* u16 board */
 #define GS_CALL_NORMAL 'n' /* u32 ms */
+#define GS_CALL_UNDO 'u'
 #define GS_CALL_FRAME 'f'
 #define GS_CALL_WORK 'w'
 #define GS_CALL_CLOSE 'q' /* a question; only the calls that end one */

@@ -301,6 +301,11 @@ static void on_forget(uint16_t board)
     tell_call(GS_CALL_FORGET, word, sizeof word);
 }
 
+static void on_undo(void)
+{
+    tell_call(GS_CALL_UNDO, "", 0);
+}
+
 static void on_normal(uint32_t for_ms)
 {
     uint8_t word[4];
@@ -356,6 +361,7 @@ bool gs_os_open(gs_os_board_t *board)
     board->has_trace = true;
     board->play = plan.is_sound || plan.look ? play : NULL;
     board->on_forget = on_forget;
+    board->on_undo = on_undo;
     board->on_normal = on_normal;
     board->on_answer = on_answer;
     open_flash(SAMPLES_BYTES + kept_bytes);

@@ -199,6 +199,9 @@ static uint32_t call(char kind, const uint8_t *data, size_t len)
     case GS_CALL_FORGET:
         (void)gs_fleet_forget(&fleet, gs_load_u16(data));
         return PILOT;
+    case GS_CALL_UNDO:
+        (void)gs_fleet_undo(&fleet);
+        return PILOT;
     case GS_CALL_NORMAL:
         (void)gs_fleet_normal(&fleet, gs_load_u32(data));
         return PILOT;

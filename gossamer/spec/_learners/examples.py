@@ -25,7 +25,7 @@ class Examples(FleetLearner):
 
     unused = ("held_out", "round_new")
     shares_samples = True
-    requests = ("forget",)
+    requests = ("undo", "forget")
 
     def problems(self) -> Iterator[tuple[str, str]]:
         record_bytes = _RECORD_BYTES + self.features + -self.features % 4

@@ -49,6 +49,7 @@ void controls_report(gossamer_err_t err)
              err == GOSSAMER_BAD_LABEL   ? "the fleet file has no class with this number"
              : err == GOSSAMER_NO_SAMPLE ? "the sensor gave nothing to learn from; check it and try again"
              : err == GOSSAMER_BUSY      ? "the board is busy or has not started; try again"
+             : err == GOSSAMER_REFUSED   ? "the lesson was not stored; try again"
                                          : "this fleet cannot do that");
     for (int turn = 1; turn <= 10; ++turn) {
         controls_light(turn % 2);
@@ -74,8 +75,11 @@ static uint8_t take_line(const char *line)
     }
     if (board >= 0) {
         controls_report(gossamer_forget((uint16_t)board));
+    } else if (strcmp(line, "undo") == 0) {
+        controls_report(gossamer_undo());
     } else {
-        ESP_LOGW(TAG, "type a number from 1 to teach, or \"forget N\" to withdraw what board N was taught");
+        ESP_LOGW(TAG, "type a number from 1 to teach, \"undo\" to withdraw the last lesson, or \"forget N\" to "
+                      "withdraw what board N was taught");
     }
     return 0;
 }

@@ -38,11 +38,13 @@ CONF_BACKBONE, CONF_BOARD, CONF_BUTTONS, CONF_CLASS, CONF_CLASSES = "backbone", 
 CONF_GUESS, CONF_JOURNAL, CONF_KEEP, CONF_LAST, CONF_ON_GUESS = "guess", "journal", "keep", "last", "on_guess"
 CONF_LEARN_NORMAL, CONF_TRANSPORT, CONF_UNKNOWN_BELOW = "learn_normal", "transport", "unknown_below"
 CONF_HOLD = "hold"
+CONF_LESSON, CONF_UNDO = "lesson", "undo"
 _CONF_IMAGE_ID, _CONF_KEY_ID = "image_id", "key_id"
 
 _namespace = cg.esphome_ns.namespace("gossamer")
 Fleet = _namespace.class_("Fleet", cg.Component)
 TeachButton = _namespace.class_("TeachButton", button.Button)
+UndoButton = _namespace.class_("UndoButton", button.Button)
 
 _TRANSPORTS: Final = {"udp": "UdpTransport", "espnow": "EspNowTransport", "mqtt": "MqttTransport"}
 _NORMAL_CLASSES: Final = ["normal", "anomaly"]
@@ -123,6 +125,16 @@ def _add_buttons(config: ConfigType) -> ConfigType:
         return {**config, CONF_BUTTONS: cv.ensure_list(schema)(given)}
 
 
+def _add_lesson_entities(config: ConfigType) -> ConfigType:
+    """Give a board with classes a text about its last lesson, and a button that undoes it."""
+    if not isinstance(config, dict) or CONF_CLASSES not in config:
+        return config
+    defaults = {CONF_LESSON: {CONF_NAME: "Last lesson"}, CONF_UNDO: {CONF_NAME: "Undo last lesson"}}
+    config = config.copy()  # of ESPHome's own type, which knows the lines of the file
+    config.update({key: value for key, value in defaults.items() if key not in config})
+    return config
+
+
 def _check_options(config: ConfigType) -> ConfigType:
     if CONF_CAMERA in config and CONF_BACKBONE not in config:
         raise cv.Invalid("A camera needs a `backbone`; make one with `gossamer fleet backbone pictures -o FILE.zip`")
@@ -139,6 +151,7 @@ def _check_options(config: ConfigType) -> ConfigType:
 
 CONFIG_SCHEMA = cv.All(
     check_platform,
+    _add_lesson_entities,
     cv.COMPONENT_SCHEMA.extend(
         _inputs.INPUT_SCHEMA,
         {
@@ -161,6 +174,8 @@ CONFIG_SCHEMA = cv.All(
             cv.Optional(CONF_JOURNAL, default=False): cv.boolean,
             cv.Optional(CONF_GUESS, default={CONF_NAME: "Guess"}): text_sensor.text_sensor_schema(icon="mdi:brain"),
             **{cv.Optional(name, default={CONF_NAME: name.title()}): schema for name, schema in _SENSORS.items()},
+            cv.Optional(CONF_LESSON): text_sensor.text_sensor_schema(icon="mdi:school"),
+            cv.Optional(CONF_UNDO): button.button_schema(UndoButton, icon="mdi:undo"),
             cv.Optional(CONF_BUTTONS): cv.valid,
             cv.Optional(CONF_ON_GUESS): automation.validate_automation({}),
         },
@@ -364,6 +379,10 @@ async def to_code(config: ConfigType) -> None:
     cg.add(fleet.set_guess_text_sensor(await text_sensor.new_text_sensor(config[CONF_GUESS])))
     for name in _SENSORS:
         cg.add(getattr(fleet, f"set_{name}_sensor")(await sensor.new_sensor(config[name])))
+    if CONF_LESSON in config:
+        cg.add(fleet.set_lesson_text_sensor(await text_sensor.new_text_sensor(config[CONF_LESSON])))
+    if CONF_UNDO in config:
+        await cg.register_parented(await button.new_button(config[CONF_UNDO]), fleet)
     for entry in config[CONF_BUTTONS]:
         await button.new_button(entry, fleet, entry[CONF_CLASS])
     for entry in config.get(CONF_ON_GUESS, []):
@@ -392,6 +411,15 @@ async def _label_to_code(config: ConfigType, id_: ID, template: cg.TemplateArgum
     cg.add(action.set_name(await cg.templatable(config[CONF_CLASS], arguments, cg.std_string)))
     if CONF_LAST in config:
         cg.add(action.set_last(await cg.templatable(config[CONF_LAST], arguments, cg.uint32)))
+    return action
+
+
+@automation.register_action(
+    "gossamer.undo", _namespace.class_("UndoAction", automation.Action), cv.Schema(_ON_FLEET), synchronous=True
+)
+async def _undo_to_code(config: ConfigType, id_: ID, template: cg.TemplateArguments, arguments: Any) -> cg.MockObj:
+    action = cg.new_Pvariable(id_, template)
+    await cg.register_parented(action, config[CONF_ID])
     return action
 
 

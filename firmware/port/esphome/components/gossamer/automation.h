@@ -20,6 +20,15 @@ template <typename... Ts> class LabelAction : public Action<Ts...>, public Paren
     }
 };
 
+template <typename... Ts> class UndoAction : public Action<Ts...>, public Parented<Fleet>
+{
+  public:
+    void play(const Ts &...) override
+    {
+        this->parent_->undo();
+    }
+};
+
 template <typename... Ts> class ForgetAction : public Action<Ts...>, public Parented<Fleet>
 {
   public:
@@ -47,6 +56,15 @@ class TeachButton : public button::Button
   private:
     Fleet *fleet_;
     const char *class_;
+};
+
+class UndoButton : public button::Button, public Parented<Fleet>
+{
+  protected:
+    void press_action() override
+    {
+        parent_->undo();
+    }
 };
 
 } // namespace esphome::gossamer

@@ -247,7 +247,12 @@ void Fleet::label(const std::string &name, uint32_t last_ms)
     }
     const auto label = static_cast<uint8_t>(found - classes_.begin());
     last_ms = last_ms ? last_ms : default_last_ms_;
-    ask([label, last_ms] { return gs_esphome_label(label, last_ms); }, "Taught '" + name + "'");
+    ask([label, last_ms] { return gs_esphome_label(label, last_ms); }, has_events_ ? "" : "Taught '" + name + "'");
+}
+
+void Fleet::undo()
+{
+    ask(gs_esphome_undo, "");
 }
 
 void Fleet::forget(std::optional<uint16_t> board)
@@ -256,8 +261,12 @@ void Fleet::forget(std::optional<uint16_t> board)
     ask([id] { return gs_esphome_forget(id); }, "Forgot what board " + std::to_string(id) + " was taught");
 }
 
+// Without `done`, the outcome is not known yet. It comes with the status, as does the reason for a refusal.
 static void log_answer(gossamer_err_t err, const std::string &done)
 {
+    if (err == GOSSAMER_REFUSED || (err == GOSSAMER_OK && done.empty())) {
+        return;
+    }
     if (err == GOSSAMER_OK) {
         ESP_LOGI(TAG, "%s", done.c_str());
     } else if (err == GOSSAMER_NO_SAMPLE) {
@@ -265,7 +274,9 @@ static void log_answer(gossamer_err_t err, const std::string &done)
     } else if (err == GOSSAMER_BUSY) {
         ESP_LOGW(TAG, "The board is busy, and took only a part of this or nothing; try again, or shorten `last`");
     } else {
-        ESP_LOGW(TAG, "With learn_normal, a board can only be taught 'normal', and only forget its own examples");
+        ESP_LOGW(
+            TAG,
+            "With learn_normal, a board can only be taught 'normal', only forget its own examples, and undo nothing");
     }
 }
 
@@ -308,8 +319,47 @@ void Fleet::show_class(uint8_t label, const gossamer_guess_t &guess)
     }
 }
 
+static std::string describe_lesson(uint32_t outcome, const std::string &name, const std::string &other)
+{
+    switch (outcome) {
+    case GS_LESSON_SILENT:
+        return "Refused '" + name +
+               "', as nothing stood out from the noise; say it closer, then press at once (steady sounds need "
+               "`unknown_below: 0%`)";
+    case GS_LESSON_DARK:
+        return "Refused '" + name + "', as it is too dark; uncover the lens or add light";
+    case GS_LESSON_CLIPPED:
+        return "Taught '" + name + "', but it is clipped; undo it, and teach it from farther away or lower gain_factor";
+    case GS_LESSON_CLOSE:
+        return "'" + name + "' sounds like '" + other +
+               "'; undo it if it was a mistake, or choose words that differ more";
+    case GS_LESSON_UNDONE:
+        return "Undid the last lesson, of '" + name + "'";
+    case GS_LESSON_NO_UNDO:
+        return "There is no lesson to undo; only the last one can be undone";
+    default:
+        return "Taught '" + name + "'";
+    }
+}
+
+void Fleet::show_lesson(const gs_esphome_status_t &status)
+{
+    const std::string text = describe_lesson(status.lesson, classes_[status.taught], classes_[status.resembles]);
+    if (status.lesson != GS_LESSON_TAUGHT && status.lesson != GS_LESSON_UNDONE) {
+        ESP_LOGW(TAG, "%s", text.c_str());
+    } else if (has_events_ || status.lesson == GS_LESSON_UNDONE) {
+        ESP_LOGI(TAG, "%s", text.c_str());
+    }
+    if (lesson_text_sensor_) {
+        lesson_text_sensor_->publish_state(text);
+    }
+}
+
 void Fleet::show_status(const gs_esphome_status_t &status)
 {
+    if (std::exchange(lessons_, status.lessons) != status.lessons) {
+        show_lesson(status);
+    }
     peers_sensor_->publish_state(status.peers);
     examples_sensor_->publish_state(status.samples);
     for (const auto &[trouble, text] : TROUBLES) {

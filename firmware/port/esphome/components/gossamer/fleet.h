@@ -32,6 +32,7 @@ class Fleet : public Component, gossamer_base::Sink
     void set_transport(Transport *transport);
     void enable_journal();
     SUB_TEXT_SENSOR(guess)
+    SUB_TEXT_SENSOR(lesson)
     SUB_SENSOR(confidence)
     SUB_SENSOR(distance)
     SUB_SENSOR(peers)
@@ -46,6 +47,9 @@ class Fleet : public Component, gossamer_base::Sink
 
     // Teach that the last `last_ms` were of a class; 0 stands for a time that suits the input.
     void label(const std::string &name, uint32_t last_ms = 0);
+
+    // Withdraw this board's last lesson, on all boards.
+    void undo();
 
     // Withdraw what a board was taught, by default this one, on all boards.
     void forget(std::optional<uint16_t> board = {});
@@ -73,6 +77,7 @@ class Fleet : public Component, gossamer_base::Sink
     void ask(std::function<gossamer_err_t()> call, const std::string &done);
     void show_guess(const gossamer_guess_t &guess);
     void show_class(uint8_t label, const gossamer_guess_t &guess);
+    void show_lesson(const gs_esphome_status_t &status);
     void show_status(const gs_esphome_status_t &status);
 
     gs_esphome_config_t config_{};
@@ -96,6 +101,7 @@ class Fleet : public Component, gossamer_base::Sink
     gossamer_guess_t best_{.label = GOSSAMER_UNKNOWN};
     uint32_t figures_ms_{0};
     uint32_t trouble_{0};
+    uint32_t lessons_{0};
 };
 
 } // namespace esphome::gossamer

@@ -80,6 +80,10 @@ static void take_label(const esp_mqtt_event_t *event)
     if (event->data_len > 0 && event->data_len < (int)sizeof text) {
         memcpy(text, event->data, (size_t)event->data_len);
     }
+    if (strcmp(text, "undo") == 0) {
+        report_request(text, gossamer_undo());
+        return;
+    }
     if (is_request(text, "normal", INT32_MAX, &number)) {
         report_request(text, gossamer_normal((uint32_t)number));
         return;
@@ -92,7 +96,7 @@ static void take_label(const esp_mqtt_event_t *event)
     const unsigned long last_ms = strtoul(end, &end, 10);
     if (*end || label > UINT8_MAX || last_ms == 0 || last_ms > INT32_MAX) {
         ESP_LOGW("gossamer", "broker: invalid label; send a class number and milliseconds, such as \"1 3000\", or "
-                             "\"normal MS\" or \"forget BOARD\"");
+                             "\"undo\", \"normal MS\" or \"forget BOARD\"");
     } else {
         (void)gossamer_label((uint8_t)label, (uint32_t)last_ms);
     }
@@ -249,7 +253,7 @@ void gs_topics_send(const uint8_t *frame, size_t len)
 void gs_topics_show(const gs_status_t *status, uint32_t classes_crc)
 {
     char topic[TOPIC_BYTES];
-    char text[256];
+    char text[304];
     const esp_mqtt_client_handle_t open = atomic_load(&client);
     if (!open) {
         return;
@@ -258,10 +262,12 @@ void gs_topics_show(const gs_status_t *status, uint32_t classes_crc)
     const int len =
         snprintf(text, sizeof text,
                  "{\"format\":%u,\"guess\":%d,\"accuracy\":%d,\"rounds\":%u,\"samples\":%u,\"trouble\":%u,"
-                 "\"distance\":%u,\"event\":%d,\"events\":%u,\"learning_s\":%u,\"classes\":%u}",
+                 "\"distance\":%u,\"event\":%d,\"events\":%u,\"learning_s\":%u,\"classes\":%u,"
+                 "\"lesson\":%u,\"taught\":%u,\"resembles\":%u}",
                  GS_FLEET_VERSION, (int)status->guess, (int)status->percent, (unsigned)status->rounds,
                  (unsigned)status->samples, (unsigned)status->trouble, (unsigned)status->distance, (int)status->event,
-                 (unsigned)status->events, (unsigned)status->learning_s, (unsigned)classes_crc);
+                 (unsigned)status->events, (unsigned)status->learning_s, (unsigned)classes_crc,
+                 (unsigned)status->lesson.outcome, (unsigned)status->lesson.label, (unsigned)status->lesson.other);
     (void)esp_mqtt_client_publish(open, topic, text, len, 0, true);
 }
 

@@ -15,6 +15,7 @@ static gs_esphome_config_t given;
 static gs_fleet_t fleet;
 static gs_log_t journal;
 static uint32_t known_trouble;
+static uint32_t known_lessons;
 
 static void on_send(void *ctx, const uint8_t *frame, size_t len)
 {
@@ -23,10 +24,10 @@ static void on_send(void *ctx, const uint8_t *frame, size_t len)
     }
 }
 
-/* The fleet's texts about troubles name options of fleet files; it logs them as soon as it shows a change. */
+/* The fleet's texts about troubles and lessons name options of fleet files; it logs them as soon as it shows a change. */
 static void on_log(void *ctx, const char *text)
 {
-    if (fleet.shown.trouble == known_trouble) {
+    if (fleet.shown.trouble == known_trouble && fleet.shown.lesson.count == known_lessons) {
         given.log(ctx, text);
     }
 }
@@ -104,6 +105,11 @@ gossamer_err_t gs_esphome_label(uint8_t label, uint32_t last_ms)
     return gs_fleet_label(&fleet, label, last_ms);
 }
 
+gossamer_err_t gs_esphome_undo(void)
+{
+    return gs_fleet_undo(&fleet);
+}
+
 gossamer_err_t gs_esphome_forget(uint16_t board)
 {
     return gs_fleet_forget(&fleet, board);
@@ -129,12 +135,19 @@ bool gs_esphome_work(void)
 {
     const bool is_busy = gs_fleet_work(&fleet);
     known_trouble = fleet.shown.trouble;
+    known_lessons = fleet.shown.lesson.count;
     return is_busy;
 }
 
 gs_esphome_status_t gs_esphome_status(void)
 {
-    gs_esphome_status_t status = {.trouble = fleet.shown.trouble, .samples = fleet.shown.samples};
+    const gs_lesson_t *lesson = &fleet.shown.lesson;
+    gs_esphome_status_t status = {.trouble = fleet.shown.trouble,
+                                  .samples = fleet.shown.samples,
+                                  .lesson = lesson->outcome,
+                                  .taught = lesson->label,
+                                  .resembles = lesson->other,
+                                  .lessons = lesson->count};
     gs_around_lose_silent(&fleet.around, given.now_ms(given.ctx), GS_GONE_MS);
     for (uint32_t i = 0; i < fleet.around.count; ++i) {
         status.peers += fleet.around.others[i].is_here;

@@ -14,7 +14,7 @@ typedef struct {
     uint32_t (*now_ms)(void *ctx);
     void *(*allocate)(void *ctx, size_t bytes);                /* for good; NULL: there is not so much */
     void (*send)(void *ctx, const uint8_t *frame, size_t len); /* to all other boards; it may be lost */
-    void (*log)(void *ctx, const char *text);                  /* anything but troubles, which the status has */
+    void (*log)(void *ctx, const char *text); /* anything but troubles and lessons, which the status has */
     void (*on_window)(void *ctx, const gossamer_guess_t *guess);
     const uint8_t *image; /* aligned to 4; it stays in place */
     size_t image_len;
@@ -29,7 +29,11 @@ typedef struct {
 typedef struct {
     uint32_t trouble; /* GS_TROUBLE_... */
     uint32_t samples;
-    uint32_t peers; /* other boards of the fleet that are heard */
+    uint32_t peers;  /* other boards of the fleet that are heard */
+    uint32_t lesson; /* this and the next three are the words of gs_lesson_t */
+    uint32_t taught;
+    uint32_t resembles;
+    uint32_t lessons;
 } gs_esphome_status_t;
 
 /* Start the board where it stopped. Returns NULL, or why it cannot run and what to do. */
@@ -39,6 +43,7 @@ const char *gs_esphome_open(const gs_esphome_config_t *config);
 void gs_esphome_feed(const int16_t *readings, size_t count);
 void gs_esphome_look(const uint8_t *pixels);
 gossamer_err_t gs_esphome_label(uint8_t label, uint32_t last_ms);
+gossamer_err_t gs_esphome_undo(void);
 gossamer_err_t gs_esphome_forget(uint16_t board);
 
 /* Take a packet from the network; those of other protocols, or for other boards, are ignored. */
