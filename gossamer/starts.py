@@ -21,7 +21,7 @@ _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 
 @dataclass(frozen=True)
 class Start:
-    """Tell what a folder begins with: all of examples/start/<kind>, or of another example.
+    """Tell what a folder begins with: all of examples/start/<kind>, on top of `example` if there is one.
 
     In `commands`, what to do next, stand {file} for the experiment, {run} for the folder of its run, {folder}.
     `makes` is a program there that makes up data for it, and `prepares` one that runs before it.
@@ -86,6 +86,8 @@ def begin(folder: Path, kind: str) -> tuple[str, ...]:
         raise RunError("already exists", str(folder), "choose another name")
     source = _EXAMPLES / (start.example or f"start/{kind}")
     shutil.copytree(source, folder, dirs_exist_ok=True, copy_function=shutil.copyfile, ignore=_made)
+    if start.example is not None:
+        _add_board(_EXAMPLES / "start" / kind, folder)
     if start.board is not None:
         _add_board(_EXAMPLES / "start" / start.board, folder)
     file = folder / start.file

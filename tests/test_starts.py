@@ -24,7 +24,7 @@ def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 def test_the_commands_that_are_printed_work(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["new", "my.first", "--from", kind]) == 0
     before, _, after = capsys.readouterr().out.partition("next:\n")
-    assert ("export GOSSAMER=" in before) == (kind == "sensor")
+    assert ("gossamer.cmake" in before) == (kind == "sensor")
     commands = after.splitlines()
     assert len(commands) == 3
     text = Path("my.first", STARTS[kind].file).read_text("utf-8")

@@ -66,8 +66,8 @@ const char *gs_front_refusal(const gs_fleet_config_t *fleet, const gs_backbone_t
         return NULL;
     }
     if (!backbone || !backbone->run) {
-        return "the image needs a backbone, but this program has none; build it with the -DGOSSAMER_BACKBONE that "
-               "`gossamer fleet build` prints";
+        return "the image needs a backbone, but this program has none; run `gossamer fleet flash`, or build it with "
+               "-DGOSSAMER_BACKBONE";
     }
     if (backbone->crc != fleet->backbone_crc || backbone->inputs != plan.backbone_inputs ||
         backbone->outputs + plan.other_features != fleet->features) {

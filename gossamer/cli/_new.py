@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 import shutil
 from pathlib import Path
 
 import gossamer
-from gossamer.native import FIRMWARE
+from gossamer.fleet import link_project
 from gossamer.starts import STARTS, begin
 
 _KINDS = ("examples", "studies")  # as they lie beside each other: a study names its experiment
@@ -16,13 +15,11 @@ _KINDS = ("examples", "studies")  # as they lie beside each other: a study names
 def new(folder: Path, kind: str) -> None:
     """Write the folder and print what to do next."""
     commands = begin(folder, kind)
+    link_project(folder / STARTS[kind].file)
     for path in sorted(folder.iterdir()):
         print(path)
     if STARTS[kind].board:
         print(f"{folder / 'README.md'} says how to flash and teach boards.")
-    if (folder / "CMakeLists.txt").exists():
-        print("to build for real boards, ESP-IDF needs:")
-        print(f"  export GOSSAMER={shlex.quote(str(FIRMWARE.parent))}")
     print("next:", *(f"  {command}" for command in commands), sep="\n")
 
 
@@ -40,5 +37,7 @@ def copy_examples(out: Path) -> None:
             target = out / path.relative_to(package)
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(path, target)
+        for project in sorted((out / kind).glob("*/CMakeLists.txt")):
+            link_project(project.with_name(f"{project.parent.name}.toml"))
         kept = f", {len(files) - len(new)} were there" if len(new) < len(files) else ""
         print(f"{out / kind}: {len(new)} files{kept}")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from pathlib import Path
 from typing import Final
 
 from gossamer.errors import RunError
@@ -99,9 +98,8 @@ def fleet_module_files(fleet: Fleet) -> dict[str, bytes]:
     return {name: contents for own in files for name, contents in own.items()}
 
 
-def module_advice(fleet: Fleet, out: Path) -> Iterator[str]:
-    """Say how to build the program for each module."""
+def module_advice(fleet: Fleet) -> Iterator[str]:
+    """Say how to build the program for each module without `fleet flash`."""
     for profile in _modules(fleet):
         name = profile.hardware
-        yield f"for {name}, also copy {out}/partitions.{name}.csv and sdkconfig.{name}, and give idf.py the options"
-        yield f"  {build_options(profile)} -D GOSSAMER_MODULE={name}"
+        yield f"for {name}, idf.py needs the options {build_options(profile)} -D GOSSAMER_MODULE={name}"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import itertools
+import shlex
 import shutil
 from collections.abc import Container, Iterator
 from pathlib import Path
@@ -17,6 +18,7 @@ from gossamer.fleet._changes import compare
 from gossamer.fleet._fit import check_backbone, check_fit
 from gossamer.fleet._given import describe_start, image_of
 from gossamer.fleet._profiles import fleet_module_files, module_advice
+from gossamer.fleet._project import OUT, PROGRAM_CMAKE, program_cmake
 from gossamer.fleet._releases.building import Draft
 from gossamer.fleet._releases.signing import OWNER_KEY
 from gossamer.fleet._releases.store import IMAGE, RELEASES, WEIGHTS, Release, Store
@@ -31,6 +33,7 @@ from gossamer.toolchain import pack_identity
 
 _TABLE, _RULES, _EARLIER = "partitions.csv", "rules.c", "earlier"
 _BOARDS: Final = 2
+NEXT_STEP: Final = "to put it on boards:"
 _SECRETS: Final = (KEY, OWNER_KEY, "identity-*.bin")
 _READING: Final = (
     "channels",
@@ -150,7 +153,7 @@ def _write(
         lines += _review(before, fleet, image, replace)
     key = new_secret() if new_key else _key_of(out, before)
 
-    generated, options = _generated(fleet, image, out)
+    generated = _generated(fleet, image)
     draft = Draft(FleetFolder(out, fleet, image, boards), generated, new_key=new_key, copy_of=copy_of)
     secret = {f"identity-{board}.bin": pack_identity(board, len(image), key) + draft.record for board in range(boards)}
     secret |= {KEY: f"{key.hex()}\n".encode(), OWNER_KEY: draft.key.pem()}
@@ -175,10 +178,14 @@ def _write(
         yield f"the key is new: boards with the old key are excluded until you flash {needed} again"
     keys = f"{KEY} and {OWNER_KEY} (secret)"
     yield f"wrote {out}: {_TABLE}, experiment.bin, {keys}, identity-0.bin to identity-{boards - 1}.bin"
-    yield from module_advice(fleet, out)
-    yield f"copy {_TABLE} into your project; after `idf.py{options} flash`, for board N:"
-    parts = f"{places['identity'][0]:#x} {out}/identity-N.bin {places['experiment'][0]:#x} {out}/experiment.bin"
-    yield f"  python -m esptool --chip esp32s3 write_flash {parts}"
+    yield from module_advice(fleet)
+    yield f"{NEXT_STEP} gossamer fleet flash {shlex.join([str(fleet.path), *_repeated(fleet, out)])}"
+
+
+def _repeated(fleet: Fleet, out: Path) -> list[str]:
+    """Return the options with which `fleet flash` arrives at the same folder."""
+    is_default = out.resolve() == (fleet.path.parent / OUT).resolve()
+    return [*([] if is_default else ["--out", str(out)]), *(f"--set={text}" for text in fleet.overrides)]
 
 
 def _tidy(out: Path, public: Container[str], exposed: list[str]) -> Iterator[str]:
@@ -197,18 +204,17 @@ def _tidy(out: Path, public: Container[str], exposed: list[str]) -> Iterator[str
         )
 
 
-def _generated(fleet: Fleet, image: bytes, out: Path) -> tuple[dict[str, bytes], str]:
-    """Return the C files of a fleet's rules and backbone, and the options that give them to idf.py."""
-    files, options = {}, ""
+def _generated(fleet: Fleet, image: bytes) -> dict[str, bytes]:
+    """Return the C files of a fleet's rules and backbone, and the file that names them to fleet.cmake."""
+    files, sources = {}, {}
     if (rules := rules_text(fleet, image)) is not None:
-        files[_RULES] = rules.encode()
-        options += f" -DGOSSAMER_RULES={(out / _RULES).resolve()}"
+        files[_RULES], sources["GOSSAMER_RULES"] = rules.encode(), _RULES
     if (backbone := fleet.own.front.file) is not None:
         from gossamer.fleet._backbone import DEFINITION, export_backbone  # the compiler takes a while to import
 
         files |= export_backbone(backbone, for_chip=True, updatable=fleet.own.updatable_backbone).files
-        options += f" -DGOSSAMER_BACKBONE={(out / DEFINITION).resolve()}"
-    return files, options
+        sources["GOSSAMER_BACKBONE"] = DEFINITION
+    return files | {PROGRAM_CMAKE: program_cmake(sources)}
 
 
 def _review(before: FleetFolder, fleet: Fleet, image: bytes, replace: bool) -> list[str]:

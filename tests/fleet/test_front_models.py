@@ -227,7 +227,7 @@ def test_build_writes_the_backbone_and_the_folder_keeps_it(tmp_path: Path, capfd
     file, out = write_file(tmp_path, MODEL, eye()), tmp_path / "out"
     write_pictures(tmp_path, 4)
     words = ["fleet", "build", str(file), "-o", str(out)]
-    assert main(words) == 0 and f"idf.py -DGOSSAMER_BACKBONE={out}/backbone.c flash" in capfd.readouterr().out
+    assert main(words) == 0 and "/backbone.c" in (out / "program.cmake").read_text("utf-8")
     assert f"{zlib.crc32(eye()):#010x}" in (out / "backbone.c").read_text()
     assert "ee.vmulas" in (out / "backbone_net_vector.S").read_text()
     assert main(words) == 0 and "the image is the same as before" in capfd.readouterr().out

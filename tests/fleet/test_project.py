@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from gossamer.cli import main
 from gossamer.fleet.partitions import table_of
 from tests.hil.idf.project import FLEET, PROJECT, fleet_sources
 from tests.hil.idf.test_project import needs_cmake, registered
@@ -41,3 +42,29 @@ def test_settings_fit_the_partitions_and_a_project_has_the_last_word(flash_mb: i
     settings = "".join(Path(name).read_text("utf-8") for name in ask().strip().split(";"))
     assert 'CONFIG_IDF_TARGET="esp32s3"' in settings and settings.endswith("HZ=250\n")
     assert re.findall(r"FLASHSIZE_(\d+)MB=y", settings)[-1] == str(flash_mb)
+
+
+def configure(project: Path, *options: str) -> tuple[dict[str, str], str]:
+    """Run a project's own CMakeLists.txt up to ESP-IDF's part; return the settings in effect, and CMake's messages."""
+    ahead = (project / "CMakeLists.txt").read_text("utf-8").partition("include($ENV{IDF_PATH}")[0]
+    (project / "ask.cmake").write_text(ahead + 'message("${GOSSAMER_BACKBONE};${SDKCONFIG_DEFAULTS}")')
+    command = ["cmake", *options, "-P", "ask.cmake"]
+    said = subprocess.run(command, cwd=project, capture_output=True, text=True, check=True).stderr
+    backbone, *files = said.splitlines()[-1].split(";")
+    text = "".join(Path(name).read_text("utf-8") for name in files)
+    return {"backbone": backbone, **dict(re.findall(r"^CONFIG_(\w+)=(.*)", text, re.MULTILINE))}, said
+
+
+@pytest.mark.long
+def test_a_new_project_needs_no_variable_copy_or_option(tmp_path: Path) -> None:
+    project = tmp_path / "my projects" / "eye"
+    assert main(["new", str(project), "--from", "camera"]) == 0
+    settings, said = configure(project)
+    assert settings["PARTITION_TABLE_CUSTOM_FILENAME"] == '"out/partitions.csv"' and "Warning" not in said
+    assert Path(settings["backbone"]).samefile(project / "out/backbone.c")
+
+    image = (project / "out/experiment.bin").read_bytes()
+    with (project / "camera.toml").open("a") as file:
+        file.write("peers = 1\n")
+    assert "camera.toml has changed" in " ".join(configure(project)[1].split())
+    assert (project / "out/experiment.bin").read_bytes() == image  # boards may be running it

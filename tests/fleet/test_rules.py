@@ -63,7 +63,7 @@ def test_build_writes_the_rules_for_the_program(file: Path, tmp_path: Path, capf
     words = ["fleet", "build", str(file), "-o", str(tmp_path / "out")]
     assert main(words) == 0 and main([*words, "--set=policy.every=5"]) == 0
     told = capfd.readouterr().out
-    assert f"idf.py -DGOSSAMER_RULES={tmp_path / 'out/rules.c'} flash" in told and "changed: policy.every\n" in told
+    assert "/rules.c" in (tmp_path / "out/program.cmake").read_text("utf-8") and "changed: policy.every\n" in told
     assert "const gs_rules_t gs_rules" in (tmp_path / "out/rules.c").read_text()
     (file.parent / "mine/sometimes.py").write_text(RULES.replace("== 0", "== 1"))
     assert main(words) == 2 and "the rules are part of the program" in capfd.readouterr().err

@@ -1,7 +1,10 @@
-# An ESP-IDF project. `gossamer new` prints the value of GOSSAMER; README.md has the steps.
+# An ESP-IDF project. `gossamer fleet flash` builds it and flashes the boards; `idf.py build` works too.
 cmake_minimum_required(VERSION 3.16)
 
-include($ENV{GOSSAMER}/firmware/port/esp_idf/fleet.cmake)
+if(NOT EXISTS ${CMAKE_CURRENT_LIST_DIR}/gossamer.cmake)
+    message(FATAL_ERROR "gossamer.cmake, which says where Gossamer is, is missing; `gossamer fleet flash` writes it")
+endif()
+include(${CMAKE_CURRENT_LIST_DIR}/gossamer.cmake)
 include($ENV{IDF_PATH}/tools/cmake/project.cmake)
 set(COMPONENTS main)
 project(starter)

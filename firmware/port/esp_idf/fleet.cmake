@@ -1,22 +1,59 @@
-# For the project of a fleet, ahead of ESP-IDF's project.cmake: the components, and the settings that they and the
-# partitions.csv of `gossamer fleet build` need. The project's own defaults come on top.
+# For the project of a fleet, ahead of ESP-IDF's project.cmake: the components, the files that `gossamer fleet build`
+# writes into the project's folder `out`, and the settings that these need. The project's own defaults come on top.
+#
+# The project's gossamer.cmake sets GOSSAMER_COMMAND and GOSSAMER_FLEET_FILE, with which the first build writes `out`.
+# Later builds leave that folder alone, because flashed boards depend on it.
 list(APPEND EXTRA_COMPONENT_DIRS "${CMAKE_CURRENT_LIST_DIR}/components")
 
-if(NOT EXISTS "${CMAKE_SOURCE_DIR}/partitions.csv")
-    message(FATAL_ERROR "partitions.csv is missing; copy that of `gossamer fleet build` here")
+if(NOT GOSSAMER_OUT)
+    set(GOSSAMER_OUT "${CMAKE_SOURCE_DIR}/out")
 endif()
+if(GOSSAMER_COMMAND AND NOT EXISTS "${GOSSAMER_OUT}/fleet.json")
+    execute_process(
+        COMMAND ${GOSSAMER_COMMAND} fleet build "${GOSSAMER_FLEET_FILE}" --out "${GOSSAMER_OUT}"
+        RESULT_VARIABLE gossamer_status)
+    if(NOT gossamer_status EQUAL 0)
+        message(FATAL_ERROR "`gossamer fleet build ${GOSSAMER_FLEET_FILE}` failed: ${gossamer_status}")
+    endif()
+endif()
+if(EXISTS "${GOSSAMER_FLEET_FILE}" AND EXISTS "${GOSSAMER_OUT}/fleet-file.toml")
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${GOSSAMER_FLEET_FILE}")
+    file(READ "${GOSSAMER_FLEET_FILE}" gossamer_edited)
+    file(READ "${GOSSAMER_OUT}/fleet-file.toml" gossamer_built)
+    if(NOT gossamer_edited STREQUAL gossamer_built)
+        message(WARNING "${GOSSAMER_FLEET_FILE} has changed; `gossamer fleet flash` brings the change to the boards")
+    endif()
+endif()
+include("${GOSSAMER_OUT}/program.cmake" OPTIONAL)
+
+# A module of [[boards]] has a table and settings of its own: idf.py -D GOSSAMER_MODULE=n16r8
+set(gossamer_table "partitions.csv")
+if(GOSSAMER_MODULE)
+    set(gossamer_table "partitions.${GOSSAMER_MODULE}.csv")
+endif()
+set(gossamer_tables "${CMAKE_SOURCE_DIR}") # the project's own copy takes precedence
+if(NOT EXISTS "${gossamer_tables}/${gossamer_table}")
+    set(gossamer_tables "${GOSSAMER_OUT}")
+endif()
+if(NOT EXISTS "${gossamer_tables}/${gossamer_table}")
+    message(FATAL_ERROR "${gossamer_table} is missing; `gossamer fleet build --out ${GOSSAMER_OUT}` writes it")
+endif()
+
 if(NOT SDKCONFIG_DEFAULTS)
     set(SDKCONFIG_DEFAULTS $ENV{SDKCONFIG_DEFAULTS})
 endif()
 if(NOT SDKCONFIG_DEFAULTS AND EXISTS "${CMAKE_SOURCE_DIR}/sdkconfig.defaults")
     set(SDKCONFIG_DEFAULTS "${CMAKE_SOURCE_DIR}/sdkconfig.defaults")
 endif()
-file(STRINGS "${CMAKE_SOURCE_DIR}/partitions.csv" gossamer_beyond_4mb REGEX "^ota_0,.*0x400000,")
+file(RELATIVE_PATH gossamer_relative "${CMAKE_SOURCE_DIR}" "${gossamer_tables}/${gossamer_table}")
+set(gossamer_setting "${CMAKE_BINARY_DIR}/sdkconfig.table")
+file(WRITE "${gossamer_setting}" "CONFIG_PARTITION_TABLE_CUSTOM_FILENAME=\"${gossamer_relative}\"\n")
+list(PREPEND SDKCONFIG_DEFAULTS "${gossamer_setting}")
+file(STRINGS "${gossamer_tables}/${gossamer_table}" gossamer_beyond_4mb REGEX "^ota_0,.*0x400000,")
 if(gossamer_beyond_4mb)
     list(PREPEND SDKCONFIG_DEFAULTS "${CMAKE_CURRENT_LIST_DIR}/sdkconfig.8mb")
 endif()
 list(PREPEND SDKCONFIG_DEFAULTS "${CMAKE_CURRENT_LIST_DIR}/sdkconfig.defaults")
-# A module of [[boards]], whose two files `gossamer fleet build` writes: idf.py -D GOSSAMER_MODULE=n16r8
 if(GOSSAMER_MODULE)
-    list(APPEND SDKCONFIG_DEFAULTS "${CMAKE_SOURCE_DIR}/sdkconfig.${GOSSAMER_MODULE}")
+    list(APPEND SDKCONFIG_DEFAULTS "${gossamer_tables}/sdkconfig.${GOSSAMER_MODULE}" "${gossamer_setting}")
 endif()

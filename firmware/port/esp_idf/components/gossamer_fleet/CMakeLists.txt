@@ -5,7 +5,7 @@ set(node "${here}/../gossamer_node")
 
 file(GLOB fleet "${firmware}/fleet/*.c")
 
-# The backbone of the front end, as `gossamer fleet build -o DIR` writes it: idf.py -DGOSSAMER_BACKBONE=DIR/backbone.c build
+# The backbone of the front end, as `gossamer fleet build` writes it. fleet.cmake sets GOSSAMER_BACKBONE to its backbone.c.
 # The linker leaves out the kernels that it does not call.
 set(backbone)
 set(kernels "${firmware}/q8" "${firmware}/f32" "${firmware}/signal")

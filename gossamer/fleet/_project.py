@@ -1,0 +1,48 @@
+"""Write the two CMake files that let a fleet's ESP-IDF project build without options (see fleet.cmake)."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from gossamer.files import write_whole
+from gossamer.native import FIRMWARE
+
+OUT: Final = "out"  # the folder of `fleet build`, beside the fleet file
+PROGRAM_CMAKE: Final = "program.cmake"
+LINK: Final = "gossamer.cmake"
+
+
+def program_cmake(sources: Mapping[str, str]) -> bytes:
+    """Return the file that sets CMake variables to generated sources beside it, unless idf.py was given others."""
+    lines = ["# Written by `gossamer fleet build`: the generated sources that this fleet's program needs."]
+    for variable, name in sources.items():
+        lines += [f"if(NOT {variable})", f'    set({variable} "${{CMAKE_CURRENT_LIST_DIR}}/{name}")', "endif()"]
+    return "\n".join([*lines, ""]).encode()
+
+
+def link_project(fleet_file: Path, out: Path | None = None) -> None:
+    """Tell the project around a fleet file where this Gossamer is, if its CMakeLists.txt asks. Raises OSError."""
+    project = fleet_file.parent
+    lists, link = project / "CMakeLists.txt", project / LINK
+    if not lists.is_file() or LINK.encode() not in lists.read_bytes():
+        return
+    inside = os.path.relpath((out or project / OUT).resolve(), project.resolve())
+    lines = [
+        "# Where Gossamer is on this machine. `gossamer fleet flash` writes this file again, so do not commit it.",
+        f'set(GOSSAMER_COMMAND "{_escaped(sys.executable)}" -m gossamer.cli)',
+        f'set(GOSSAMER_FLEET_FILE "${{CMAKE_CURRENT_LIST_DIR}}/{_escaped(fleet_file.name)}")',
+        f'set(GOSSAMER_OUT "${{CMAKE_CURRENT_LIST_DIR}}/{_escaped(inside)}")',
+        f'include("{_escaped(str(FIRMWARE))}/port/esp_idf/fleet.cmake")',
+    ]
+    text = "\n".join([*lines, ""])
+    if not link.is_file() or link.read_text("utf-8", "replace") != text:  # a newer file makes CMake start over
+        write_whole(link, text)
+
+
+def _escaped(text: str) -> str:
+    return re.sub(r'[\\"$]', r"\\\g<0>", text)
