@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.fleet._guesses import Guesses, Truths
+from gossamer.fleet._guesses import Guesses, Mistake, Truths
 from gossamer.fleet._traces.rows import NOBODY
 from gossamer.spec import spot_events
 
@@ -38,12 +38,32 @@ def count_reports(guesses: Guesses, events: Truths, limit: float) -> Outcome:
 
 def confuse_reports(guesses: Guesses, events: Truths, limit: float) -> Counter[tuple[int, int]]:
     """Return the `event_pairs` behind `count_reports`."""
+    guessed, alarms = _guess_events(guesses, events, limit)
+    asked = events.is_asked
+    return event_pairs(events.label[asked].tolist(), guessed[asked].tolist(), guesses.likeliest[alarms].tolist())
+
+
+def list_mistakes(guesses: Guesses, events: Truths, limit: float) -> list[Mistake]:
+    """Return the events that `count_reports` does not find, and its false alarms."""
+    guessed, alarms = _guess_events(guesses, events, limit)
+    mistakes = []
+    for event in np.flatnonzero(events.is_asked & (guessed != events.label)):
+        first_ms, last_ms, label = (int(part[event]) for part in (events.first_ms, events.last_ms, events.label))
+        near = slice(*np.searchsorted(guesses.ms, [first_ms, last_ms + guesses.span_ms]))
+        own = guesses.likeness[near][guesses.names[near] & (guesses.likeliest[near] == label)]
+        mistakes.append(Mistake(first_ms, last_ms, label, int(guessed[event]), float(own.max()) if len(own) else None))
+    reports = zip(*(part[alarms].tolist() for part in (guesses.ms, guesses.likeliest, guesses.likeness)), strict=True)
+    return mistakes + [Mistake(ms, ms, NOBODY, label, likeness) for ms, label, likeness in reports]
+
+
+def _guess_events(guesses: Guesses, events: Truths, limit: float) -> tuple[NDArray[np.int64], NDArray[np.intp]]:
+    """Return the class that was reported for each event, or `NOBODY`, and the windows of the false alarms."""
     found, mistaken, alarms = _match_reports(guesses, events, limit)
     guessed = np.full(len(events.label), NOBODY)
     for event, label in reversed(mistaken):  # the first wrong report stays
         guessed[event] = label
     guessed[sorted(found)] = events.label[sorted(found)]
-    return event_pairs(events.label[events.is_asked].tolist(), guessed[events.is_asked].tolist(), alarms.tolist())
+    return guessed, alarms
 
 
 def event_pairs(truths: Sequence[int], guessed: Sequence[int], alarms: Sequence[int]) -> Counter[tuple[int, int]]:
@@ -53,8 +73,8 @@ def event_pairs(truths: Sequence[int], guessed: Sequence[int], alarms: Sequence[
 
 def _match_reports(
     guesses: Guesses, events: Truths, limit: float
-) -> tuple[set[int], list[tuple[int, int]], NDArray[np.uint8]]:
-    """Return the events found, the event and class of each wrong report, and the classes of the false alarms."""
+) -> tuple[set[int], list[tuple[int, int]], NDArray[np.intp]]:
+    """Return the events found, the event and class of each wrong report, and the windows of the false alarms."""
     names = guesses.names & ~(guesses.likeness < np.float32(limit)) if limit else guesses.names
     at = spot_events(guesses.ms, names, guesses.likeness, guesses.span_ms, guesses.step_ms)
     at = at[guesses.is_scored[at]]
@@ -67,7 +87,7 @@ def _match_reports(
         found.update([number for number in own if number not in found][:1])
         if not own:
             mistaken.append((low, label))
-    return found, mistaken, guesses.likeliest[at[~meets]]
+    return found, mistaken, at[~meets]
 
 
 def count_named(guesses: Guesses, events: Truths) -> int:

@@ -31,7 +31,7 @@ def write_guesses(
     """Write the confusion counts of all boards and the timelines of the first ones. Raises OSError."""
     own, end_ms = fleet.own, max(end_ms, 1)
     quiet = NORMAL if fleet.learner.learns_normal else own.classes.index(own.background) if own.background else NO_CLASS
-    counts = sum((_confusion(fleet, score) for _, _, score in boards), Counter[tuple[int, int]]())
+    counts = sum((confusion_of(fleet, score) for _, _, score in boards), Counter[tuple[int, int]]())
     timelines = [
         Timeline(
             trace.name,
@@ -49,7 +49,7 @@ def write_guesses(
     write_whole(folder / GUESSES, json.dumps({"format": GUESSES_FORMAT, **asdict(content)}, separators=(",", ":")))
 
 
-def _confusion(fleet: Fleet, score: Score) -> Counter[tuple[int, int]]:
+def confusion_of(fleet: Fleet, score: Score) -> Counter[tuple[int, int]]:
     """Return the counts behind the figures that `fleet try` prints for a board."""
     if not fleet.learner.learns_normal:
         return score.confusion.events if has_events(fleet) else score.confusion.windows

@@ -28,6 +28,21 @@ class Guesses:
 
 
 @dataclass(frozen=True)
+class Mistake:
+    """Hold a true event that was not found, or the ends of the first and the last of some wrong windows in a row.
+
+    A false alarm among events has the truth `NOBODY`, and an event without any report has it as its guess. `likeness`
+    is that of the report, or of the best window with the class of an event that had none.
+    """
+
+    first_ms: int
+    last_ms: int
+    truth: int
+    guess: int
+    likeness: float | None = None
+
+
+@dataclass(frozen=True)
 class Truths:
     """Hold stretches of a trace with one class [n], in order, and whether each counts for the score."""
 

@@ -6,9 +6,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from gossamer.experiment import Fleet
 from gossamer.fleet._events import LIMITS, Outcome, rate_bound, suggest_limit
 from gossamer.fleet._score_table import share_text
+from gossamer.fleet._scoring import follows_reports
 from gossamer.fleet.score import Score
+from gossamer.report import Headline
 from gossamer.words import counted
 
 _ENOUGH_H: Final = 0.5  # without events: no alarm in less time still allows over 6 per hour
@@ -59,13 +62,29 @@ def weigh_limits(scores: Sequence[Score], own: float) -> Limits | None:
     ]
     best = suggest_limit(outcomes, hours)
     whose = " of the boards that were never taught" if untaught else ""
-    basis = f"{counted(events, 'event')}{whose}, and {_duration(hours)} without events on all boards"
+    basis = f"{counted(events, 'event')}{whose}, and {duration_text(hours)} without events on all boards"
     advice = _advice(best, own, outcomes, hours, max(score.quiet_h for score in scored))
     return Limits(outcomes, events, hours, best, own, basis, advice)
 
 
-def _duration(hours: float) -> str:
-    return f"{60 * hours:.0f} min" if hours >= 1 / 30 else f"{3600 * hours:.0f} s"
+def limit_in_use(fleet: Fleet, sure: float | None = None) -> Headline:
+    """Return what decides whether a board reports a guess; `sure` is that option of `fleet try`."""
+    own, name = fleet.own, "limit in use"
+    held = f" for {duration_text(own.hold_s / 3600)}" if own.hold_s else ""
+    if fleet.learner.learns_normal:
+        return name, f"distance 1{held}", "each board learns its own scale"
+    if own.unknown_below:
+        return name, f"{own.unknown_below:g}{held}", "unknown_below in the fleet file"
+    if sure is not None and own.background and not follows_reports(fleet):
+        return name, f"{sure:g}{held}", "--sure; less probable guesses count as the background"
+    return name, "none", f"a state is reported once it has lasted{held}" if held else "the likeliest class always wins"
+
+
+def duration_text(hours: float) -> str:
+    """Write a time in seconds, minutes or hours."""
+    if hours >= 1 / 30:
+        return f"{60 * hours:.0f} min" if hours < 10 else f"{hours:,.0f} h"
+    return f"{3600 * hours:.0f} s" if hours >= 1 / 3600 else f"{3600 * hours:.2g} s"
 
 
 def _advice(best: int | None, own: float, outcomes: Sequence[Outcome], hours: float, longest_h: float) -> str:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from array import array
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 import numpy as np
 
 from gossamer.experiment import Fleet
-from gossamer.fleet._events import LIMITS, confuse_reports, count_named, count_reports, quiet_hours
+from gossamer.fleet._events import LIMITS, confuse_reports, count_named, count_reports, list_mistakes, quiet_hours
 from gossamer.fleet._faults import judge_faults
 from gossamer.fleet._guesses import Guesses, Truths
 from gossamer.fleet.boards import Event
@@ -30,6 +31,7 @@ class Answers:
         self.ms, self.labels, self.probabilities = array("I"), array("B"), array("f")
         self.distances, self.likeliest = array("f"), array("B")
         self.told: list[Event] = []
+        self.lessons = Counter[int]()  # by class
         self._round: list[Event] = []
         self._board = 0
 
@@ -44,13 +46,23 @@ class Answers:
             self.likeliest.append(event.more[1])
         elif event.kind == "L":
             self.told.append(event)
+            self.lessons[event.values[0]] += not self.why_unused(event)
         elif event.kind == "R":
             self._round = [event]
+
+    def why_unused(self, label: Event) -> str:
+        """Say briefly why one of `told` is no lesson; nothing if it is one."""
+        return "refused" if label.values[1] else ""
 
     def __iter__(self) -> Iterator[Event]:
         yield from (*self.told, *self._round)
         for ms, label, probability in zip(self.ms, self.labels, self.probabilities, strict=True):
             yield Event(self._board, "W", ms, (label, probability, 0))
+
+
+def count_lessons(boards: Iterable[Answers]) -> Counter[int]:
+    """Return the lessons of all boards by class. A label is one lesson, however many samples a board makes of it."""
+    return sum((answers.lessons for answers in boards), Counter[int]())
 
 
 def has_events(fleet: Fleet) -> bool:
@@ -171,6 +183,7 @@ def _count_events(score: Score, guesses: Guesses, events: Truths, limit: float) 
     score.found, score.mistaken, score.alarms = outcome.found, outcome.mistaken, outcome.alarms
     score.events, score.named = int(events.is_asked.sum()), count_named(guesses, events)
     score.confusion.events = confuse_reports(guesses, events, limit)
+    score.confusion.wrong_events = list_mistakes(guesses, events, limit)
     score.quiet_h = quiet_hours(guesses, events)
     score.by_limit = tuple(count_reports(guesses, events, other) for other in LIMITS)
 

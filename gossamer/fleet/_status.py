@@ -6,7 +6,7 @@ import json
 import re
 import struct
 import time
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, fields
 from pathlib import Path
@@ -14,6 +14,7 @@ from typing import Any, Final, Self
 
 from gossamer.experiment import Fleet
 from gossamer.files import write_whole
+from gossamer.fleet._limits import limit_in_use
 from gossamer.fleet.owner import TROUBLES, Here
 from gossamer.report import BOARDS, BOARDS_FORMAT, REQUESTS
 from gossamer.spec import ANOMALY, UNKNOWN
@@ -56,6 +57,8 @@ class Statuses:
     def __init__(self, fleet: Fleet, boards: int, folder: Path, there: Mapping[int, Here]) -> None:
         self.offers: list[str] = []  # the requests that somebody carries to the boards
         self.last: dict[int, Status] = {}
+        self.lessons: Counter[int] | None = None  # by class; only `fleet try` knows them
+        self.ended: set[int] = set()  # the boards of `fleet try` whose trace has ended
         self._fleet, self._boards, self._folder, self._there = fleet, boards, folder, there
         self._sensed: deque[tuple[str, int, str]] = deque(maxlen=_SENSED)
         self._written, self._due_s = "", 0.0
@@ -74,6 +77,7 @@ class Statuses:
             return
         self._due_s = time.monotonic() + _WRITE_EVERY_S
         is_mute = fleet.own.home == "off" and not self.last
+        classes = enumerate(fleet.own.classes)
         content = {
             "format": BOARDS_FORMAT,
             "learner": fleet.kind.name.lower(),
@@ -81,6 +85,8 @@ class Statuses:
             "offers": self.offers,
             "boards": [self._describe(board) for board in range(self._boards)],
             "sensed": list(self._sensed),
+            "limit": limit_in_use(fleet),
+            "lessons": None if self.lessons is None else [(name, self.lessons[at]) for at, name in classes],
         }
         if (text := json.dumps(content)) != self._written:
             write_whole(self._folder / BOARDS, text)
@@ -120,14 +126,17 @@ class Statuses:
     def _describe(self, board: int) -> dict[str, Any]:
         here = self._there.get(board)
         status = self.last.get(board) or Status(samples=here.samples if here else 0)
-        has_distance = here is not None and status.guess >= 0 and not self._fleet.learner.trains
+        is_sensing = here is not None and board not in self.ended
+        has_distance = is_sensing and status.guess >= 0 and not self._fleet.learner.trains
         now = self._name(status.guess) or ("no guess" if board in self.last else "online")
-        if status.learning_s:
+        if board in self.ended:
+            now = "its trace has ended"
+        elif status.learning_s:
             now = f"learning what is normal, {status.learning_s} s left"
         return {
             "board": board,
             "now": now if here else "away",
-            "alarm": here is not None and self._is_alarm(status),
+            "alarm": is_sensing and self._is_alarm(status),
             "distance": status.distance / 1000 if has_distance else None,
             "event": self._name(status.event),
             "events": status.events,

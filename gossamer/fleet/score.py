@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 
 from gossamer.fleet._events import Outcome, event_pairs
 from gossamer.fleet._faults import Faults
+from gossamer.fleet._guesses import Mistake
 from gossamer.fleet._traces.rows import spans
 from gossamer.fleet.boards import Event
 from gossamer.fleet.trace import NOBODY, Trace
@@ -27,6 +28,8 @@ class Confusion:
     from_ms: int = 0
     windows: Counter[tuple[int, int]] = field(default_factory=Counter)
     events: Counter[tuple[int, int]] = field(default_factory=Counter)  # a false alarm has no true class
+    wrong_windows: list[Mistake] = field(default_factory=list)  # where the mistakes of each count were
+    wrong_events: list[Mistake] = field(default_factory=list)
 
 
 @dataclass
@@ -145,6 +148,22 @@ def _judge_windows(
     score.right = int((is_known & (truth == answers)).sum())
     pairs = np.bincount(256 * truth[is_known].astype(np.int64) + answers[is_known])
     score.confusion.windows = Counter({divmod(at, 256): int(pairs[at]) for at in np.flatnonzero(pairs).tolist()})
+    score.confusion.wrong_windows = _in_rows(ends, truth, answers, is_known & (truth != answers), window_ms)
+
+
+def _in_rows(
+    ends: _I64, truth: NDArray[np.uint8], answers: NDArray[np.uint8], is_wrong: NDArray[np.bool_], window_ms: int
+) -> list[Mistake]:
+    """Join wrong windows that follow each other without a gap, and have the same truth and answer."""
+    apart_ms = np.diff(ends)
+    is_near = apart_ms < window_ms + (np.median(apart_ms) if len(apart_ms) else 0)
+    goes_on = is_near & is_wrong[:-1] & is_wrong[1:] & (np.diff(truth) == 0) & (np.diff(answers) == 0)
+    is_first, is_last = is_wrong & ~np.append(False, goes_on), is_wrong & ~np.append(goes_on, False)
+    return _mistakes(ends[is_first], ends[is_last], truth[is_first], answers[is_first])
+
+
+def _mistakes(*columns: NDArray[np.integer]) -> list[Mistake]:
+    return [Mistake(*row) for row in zip(*(column.tolist() for column in columns), strict=True)]
 
 
 def _judge_events(
@@ -172,7 +191,12 @@ def _judge_events(
             guessed[event] = np.bincount(others).argmax()
     meets = np.searchsorted(first_ms, ends, "right") > np.searchsorted(last_ms, ends - window_ms)
     alarming = (answers != background) & ~meets
-    alarms = answers[alarming & ~np.append(False, alarming[:-1])].tolist()
+    begins, is_missed = alarming & ~np.append(False, alarming[:-1]), guessed != truth
+    alarms = answers[begins].tolist()
+    score.confusion.wrong_events = [
+        *_mistakes(first_ms[is_missed], last_ms[is_missed], truth[is_missed], guessed[is_missed]),
+        *_mistakes(ends[begins], ends[begins], np.full(len(alarms), NOBODY), answers[begins]),
+    ]
     score.alarms = len(alarms)
     score.confusion.events = event_pairs(truth.tolist(), guessed.tolist(), alarms)
     busy_ms = int((last_ms - first_ms + window_ms).sum())

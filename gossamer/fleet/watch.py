@@ -106,6 +106,11 @@ class Watcher:
         self._hear_status(event.board, event.ms, status)
         self.statuses.write()
 
+    def end_trace(self, board: int) -> None:
+        """Note that a board on this PC has played its trace, so that its silence from now on is no trouble."""
+        self.statuses.ended.add(board)
+        self._tell(board, "has reached the end of its trace")
+
     def requests(self) -> Iterator[tuple[int, str]]:
         """Yield what was asked on the live page: a board that is there, and the text for its topic `label`."""
         for board, what in self.statuses.requests():
@@ -158,7 +163,10 @@ class Watcher:
         self.recorder.finish()
 
     def _hear_here(self, board: int, here: Here) -> None:
-        before, self.there[board] = self.there.get(board), here
+        before = self.there.get(board)
+        if board in self.statuses.ended and not (before and before.trouble & Trouble.SENSOR):
+            here = replace(here, trouble=here.trouble & ~Trouble.SENSOR)
+        self.there[board] = here
         if before is None or (before.nonce != here.nonce and not here.trouble & Trouble.TWIN):
             what = "is there" if before is None else "started again"
             self._tell(board, f"{what}: {counted(here.rounds, 'round')}, {here.samples} samples")

@@ -10,7 +10,7 @@ from gossamer import report, trials
 from gossamer.files import write_whole
 from gossamer.logs import log_files
 from gossamer.record import RunReader
-from gossamer.report import BOARDS, GUESSES, REQUESTS, read_boards
+from gossamer.report import BOARDS, GUESSES, REQUESTS, REVIEW, read_boards
 
 
 class Subject(Protocol):
@@ -30,7 +30,7 @@ class LiveRun:
 
     def __init__(self, reader: RunReader) -> None:
         self._reader = reader
-        names = ("metrics.jsonl", "events.jsonl", "run.json", BOARDS, GUESSES)
+        names = ("metrics.jsonl", "events.jsonl", "run.json", BOARDS, GUESSES, REVIEW)
         self._files = [reader.folder / name for name in names]
         self._page = report.Growing(has_buttons=True)
 

@@ -27,12 +27,14 @@ from gossamer.report._chart import (
     spread,
     ticks,
 )
+from gossamer.report._clips import PLOT_WIDTH, Clip, ClipGroup, ClipKind, Stretch
 from gossamer.report._extra import extra_charts
 from gossamer.report._guesses import BLANK, GUESSES, GUESSES_FORMAT, NO_CLASS, FleetGuesses, Timeline
 from gossamer.report._holdings import holdings_page
 from gossamer.report._markup import card, grid, heading, legend
 from gossamer.report._numbers import percent, score_writer, size
 from gossamer.report._page import Growing, body, document, page, warning_card
+from gossamer.report._review import REVIEW, REVIEW_FORMAT, Headline, Review, ScoreTable
 from gossamer.report._words import accuracy_text, describe, event_words, figures_table
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API

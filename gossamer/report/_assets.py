@@ -14,4 +14,4 @@ def asset(name: str) -> str:
 
 
 COLORS: Final = 6  # --c0 to --c5 in page.css
-SCRIPT: Final = asset("tooltips.js")
+SCRIPT: Final = asset("tooltips.js") + asset("clips.js")

@@ -10,18 +10,24 @@ from gossamer.comparison import Comparison
 from gossamer.report._assets import COLORS, SCRIPT, asset
 from gossamer.report._boards import boards_section, read_boards
 from gossamer.report._chart import Series, measured_chart, score_chart
+from gossamer.report._clips import clips_section
 from gossamer.report._comparing import agreement, differing_options, run_mark, verdicts
 from gossamer.report._extra import extra_charts
 from gossamer.report._guesses import confusion_card, read_guesses, timeline_card
 from gossamer.report._markup import grid, heading, legend, tiles
 from gossamer.report._nodes import Nodes, ending, log_section
 from gossamer.report._numbers import clock_time, compact, option_text, percent, score_writer, size
+from gossamer.report._review import answers_section, read_review, unscored_section
 from gossamer.report._tally import Tally, noun, run_names
 from gossamer.report._words import score_heading
 from gossamer.spec import Metric, learner_named
 from gossamer.words import counted
 
 _POINTS_PAGE, _POINTS_LEAST = 360, 60  # points of all lines of a chart, and of one: a page stays below 200 kB
+_EARLIER = (
+    '<p class="note">This folder has no scores by board and no clips. '
+    "Run <code>gossamer fleet try</code> again to get them.</p>"
+)
 
 
 def page(runs: Sequence[Recorded], comparisons: Sequence[Comparison]) -> str:
@@ -65,11 +71,22 @@ def _single(tallies: Sequence[Tally], options: str, has_buttons: bool = False) -
     boards = boards_section(status, has_buttons) if status else ""
     guesses = read_guesses(run.folder) if run.of_fleet else None
     confusion, timeline = (confusion_card(guesses), timeline_card(guesses)) if guesses else ("", "")
+    review = read_review(run.folder) if run.of_fleet else None
+    if review:
+        answers = answers_section(review) + clips_section(review.groups)
+    else:
+        answers = _EARLIER if guesses else unscored_section(status or {})
     if status and not learner_named(status["learner"]).trains:  # there are no rounds of training to draw
         facts = [f"fleet of {counted(len(status['boards']), 'board')}", f"learner {status['learner']}"]
-        top = heading(name, facts, ending(run, events)) + grid([confusion, timeline])
-        return top + boards + log_section(run, events, by_time=True) + _footer(run)
-    parts = [heading(name, _facts(run), ending(run, events)), *map(warning_card, run.warnings_by(tally.sums))]
+        charts = grid([confusion], "lists") + grid([timeline])
+        rest = boards + log_section(run, events, by_time=True)
+        if review:
+            is_open = any(board["troubles"] for board in status["boards"])
+            charts, rest = f"<h2>Details</h2>{charts}", _folded("Last state of the boards, and logs", rest, is_open)
+        return heading(name, facts, ending(run, events)) + answers + charts + rest + _footer(run)
+    parts = [heading(name, _facts(run), ending(run, events)), *map(warning_card, run.warnings_by(tally.sums)), answers]
+    if review:
+        parts.append("<h2>Rounds and guesses</h2>")
     if not run.rounds:
         parts += ["<p>No round has ended.</p>", grid([confusion, timeline]), boards]
     else:
@@ -83,6 +100,10 @@ def _single(tallies: Sequence[Tally], options: str, has_buttons: bool = False) -
         parts.append(_figures(tallies, ()))
         options = nodes.details() + options
     return "".join([*parts, log_section(run, events), "<h2>Details</h2>", options, _footer(run)])
+
+
+def _folded(summary: str, inside: str, is_open: bool) -> str:
+    return f'<details class="rest"{" open" if is_open else ""}><summary>{summary}</summary>{inside}</details>'
 
 
 def _compared(tallies: Sequence[Tally], comparisons: Sequence[Comparison]) -> str:

@@ -18,10 +18,12 @@ from gossamer.fleet import (
     Answers,
     RadioModel,
     RadioReport,
+    TraceEnds,
     cautions,
     check_backbone,
     check_fit,
     check_output,
+    count_lessons,
     describe_asking,
     describe_start,
     emptied,
@@ -36,6 +38,7 @@ from gossamer.fleet import (
     rules_sources,
     settle_bits,
     write_guesses,
+    write_review,
 )
 from gossamer.fleet.boards import Air, Event, build_board
 from gossamer.fleet.folder import FleetFolder, check_boards
@@ -125,22 +128,27 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
             air.owner, air.lost, air.radio = watcher.hear, watcher.rows.count_lost, radio
             air.fate = LinkModel(watcher.recorder.experiment.plan()).fate
             questions = Questions(fleet, air, Answerer(image, data_key(image, key), teacher))
-            for event in air.run(end_ms, request.speed):
+            ends = TraceEnds(fleet, traces, watcher.end_trace)
+            for event in ends.follow(air.run(end_ms, request.speed)):
                 if event.kind == "X":
                     raise RunError(f"board {event.board} does not start: {event.values[0]}", str(fleet.path))
                 events[event.board].append(event)
                 watcher.see(event)
+                if event.kind == "L" and not fleet.learner.learns_normal:
+                    watcher.statuses.lessons = count_lessons(events)
                 questions.see(event)
                 tell(event, fleet)
             costs = [air.costs(number) for number in range(len(traces))] if isinstance(air, EmulatedAir) else []
         if not watcher.there:
             raise RunError(f"no board started within {end_ms / 1000:g} s", str(app), "call gossamer_start in app_main")
         scores = judge_boards(fleet, traces, events, end_ms, request.sure)
-        write_guesses(kept, fleet, list(zip(traces, events, scores, strict=True)), end_ms, request.sure)
+        for board, score in enumerate(scores):
+            score.notes += explain_troubles(fleet, watcher.troubles.get(board, 0))
+            score.notes += tuple(dict.fromkeys(watcher.lessons.get(board, ())))
+        boards = list(zip(traces, events, scores, strict=True))
+        write_review(kept, fleet, boards, request.sure)
+        write_guesses(kept, fleet, boards, end_ms, request.sure)
         watcher.finish()
-    for board, score in enumerate(scores):
-        score.notes += explain_troubles(fleet, watcher.troubles.get(board, 0))
-        score.notes += tuple(dict.fromkeys(watcher.lessons.get(board, ())))
     asked = questions.judge(traces, events, end_ms, request.sure, watcher.asking)
     return Tried(fleet, [trace.name for trace in traces], scores, costs, radio.report() if radio else None, asked)
 

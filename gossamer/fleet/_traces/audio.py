@@ -21,6 +21,7 @@ _CLIPPED_MAX: Final = 0.001  # of all samples
 _SILENT_COUNTS: Final = 16  # from the least sample to the greatest: 72 dB below full scale
 _FRAMES: Final = 1 << 18  # decoded at a time
 _RATE_MAX: Final = 384_000
+_MP3_RATES: Final = (8000, 11_025, 12_000, 16_000, 22_050, 24_000, 32_000, 44_100, 48_000)
 _HALF_TAPS, _KAISER_BETA = 16, 7.0  # flat up to 0.43 of the lower rate, and 70 dB down from 0.57 on
 _UNSTATED: Final = 0x7FFF_0000  # programs that write to a pipe state a length of about 2 or 4 GB
 _CUT: Final = re.compile(r"^\s*(?:data|SSND) : (\d+) \(should be (\d+)\)", re.MULTILINE)  # in libsndfile's log
@@ -60,6 +61,15 @@ def read_audio(entry: Entry, rate_hz: int, channels: int) -> Audio:
     if is_silent(samples):
         faults.append("is silent; check the microphone and its gain")
     return Audio(samples, changes, faults)
+
+
+def encode_audio(values: NDArray[np.float32], rate_hz: int) -> tuple[str, bytes]:
+    """Return the media type and the bytes of a file that browsers play, from samples [n] with full scale at 1."""
+    import soundfile
+
+    is_small = rate_hz in _MP3_RATES and "MP3" in soundfile.available_formats()  # libsndfile has it since 1.1
+    soundfile.write(file := io.BytesIO(), values, rate_hz, format="MP3" if is_small else "WAV")
+    return "audio/mpeg" if is_small else "audio/wav", file.getvalue()
 
 
 def frame_powers(samples: NDArray[np.int16], frame: int) -> NDArray[np.float64]:

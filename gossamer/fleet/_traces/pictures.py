@@ -21,6 +21,7 @@ from gossamer.models.files import PictureError, as_shown, opened_picture
 PICTURES: Final = (".jpg", ".jpeg", ".png", ".bmp", ".gif", ".webp", ".tif", ".tiff", ".ppm", ".pgm")
 INDEX: Final = "pictures.csv"
 COLUMNS: Final = ("ms", "file", "label", "truth")
+_SHOWN_PIXELS: Final = 160
 _LABEL_MS: Final = 10  # from a picture to its label
 
 Shape = tuple[int, int, int]  # height, width, and 1 or 3 colours
@@ -50,6 +51,16 @@ def write_picture(path: Path, pixels: NDArray[np.uint8]) -> None:
     from PIL.Image import fromarray
 
     fromarray(pixels).save(path)
+
+
+def encode_picture(pixels: NDArray[np.uint8]) -> tuple[str, bytes]:
+    """Return the media type and the bytes of a small file for a page, from pixels [height, width, 1 or 3]."""
+    from PIL.Image import fromarray
+
+    picture = fromarray(pixels[..., 0] if pixels.shape[2] == 1 else pixels)
+    picture.thumbnail((_SHOWN_PIXELS, _SHOWN_PIXELS))
+    picture.save(file := io.BytesIO(), "JPEG", quality=85)
+    return "image/jpeg", file.getvalue()
 
 
 def read_picture_trace(folder: Path, shape: Shape, classes: Sequence[str]) -> tuple[Trace, list[str]]:

@@ -1,0 +1,117 @@
+"""Choose the lessons and mistakes that the page of `gossamer fleet try` has room for."""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import asdict, dataclass, replace
+from itertools import zip_longest
+from typing import Final
+
+import numpy as np
+
+from gossamer.experiment import Fleet
+from gossamer.fleet._cutting import cut_clip
+from gossamer.fleet._guesses import Mistake
+from gossamer.fleet._limits import duration_text
+from gossamer.fleet._scoring import Answers, has_events
+from gossamer.fleet.score import Score
+from gossamer.fleet.trace import NOBODY, Trace
+from gossamer.report import Clip, ClipGroup, ClipKind
+from gossamer.spec import NORMAL
+
+CLIPS_MAX, CLIPS_BYTES = 400, 3_000_000  # with these, a page stays below 5 MB
+_AROUND_MS: Final = 200  # of a missed event, whose label may cut a word short
+
+
+@dataclass(frozen=True)
+class _Moment:
+    """Hold a time that is worth a clip. Within a group, a lower `rank` gets one first."""
+
+    kind: ClipKind
+    label: int
+    board: int
+    first_ms: int
+    last_ms: int
+    remark: str = ""
+    rank: float = 0.0
+
+
+def choose_clips(fleet: Fleet, boards: Sequence[tuple[Trace, Answers, Score]]) -> list[ClipGroup]:
+    """Return a group per kind and class. They take turns, so that many false alarms do not crowd out the lessons."""
+    moments: dict[tuple[ClipKind, int], list[_Moment]] = defaultdict(list)
+    for board, (trace, answers, score) in enumerate(boards):
+        for moment in *_lessons(fleet, board, trace, answers), *_mistakes(fleet, board, answers, score):
+            moments[moment.kind, moment.label].append(moment)
+    clips: dict[tuple[ClipKind, int], dict[str, Clip]] = {key: {} for key in sorted(moments)}
+    queues = [sorted(moments[key], key=lambda moment: (moment.rank, moment.first_ms)) for key in clips]
+    count, size_bytes = 0, 0
+    for moment in filter(None, (moment for turn in zip_longest(*queues) for moment in turn)):
+        clip = replace(cut_clip(fleet, boards[moment.board][0], moment.first_ms, moment.last_ms), remark=moment.remark)
+        text, own = json.dumps(asdict(clip), separators=(",", ":")), clips[moment.kind, moment.label]
+        if text not in own:  # boards that sensed the same share a clip
+            count, size_bytes = count + 1, size_bytes + len(text)
+            if count > CLIPS_MAX or size_bytes > CLIPS_BYTES:
+                break
+        own.setdefault(text, clip).boards.append(moment.board)
+    names = fleet.own.classes
+    return [
+        ClipGroup(kind, names[label], len(moments[kind, label]), list(own.values()))
+        for (kind, label), own in clips.items()
+    ]
+
+
+def _span_ms(fleet: Fleet) -> int:
+    return 1000 * fleet.own.front.span // fleet.own.front.rate_hz
+
+
+def _lessons(fleet: Fleet, board: int, trace: Trace, answers: Answers) -> Iterator[_Moment]:
+    """Yield what each label was about. What is normal is labelled in advance, and first learned without a label."""
+    if learn_s := fleet.own.learn_normal_s:
+        yield _Moment("lesson", NORMAL, board, 0, 1000 * learn_s, f"its first {duration_text(learn_s / 3600)}")
+    for event in answers.told:
+        label, _, reach_ms = event.values
+        first_ms = event.ms if learn_s else event.ms - reach_ms - _span_ms(fleet)
+        last_ms = event.ms + reach_ms if learn_s else event.ms
+        if label < len(fleet.own.classes):
+            why = answers.why_unused(event)
+            yield _Moment("unused lesson" if why else "lesson", label, board, first_ms, last_ms, why)
+
+
+def _mistakes(fleet: Fleet, board: int, answers: Answers, score: Score) -> Iterator[_Moment]:
+    own = fleet.own
+    if has_events(fleet) or fleet.learner.learns_normal:
+        yield from (_wrong_event(fleet, board, mistake) for mistake in score.confusion.wrong_events)
+        return
+    ends_ms = np.asarray(answers.ms, np.int64)
+    for mistake in score.confusion.wrong_windows:
+        is_alarm = own.classes[mistake.truth] == own.background and mistake.guess < len(own.classes)
+        kind: ClipKind = "false alarm" if is_alarm else "miss"
+        label, taken = (mistake.guess, "") if is_alarm else (mistake.truth, _taken(fleet, mistake.guess) or "unknown")
+        first, end = np.searchsorted(ends_ms, [mistake.first_ms, mistake.last_ms + 1])
+        if own.front.picture:
+            yield from (_Moment(kind, label, board, ms, ms, taken) for ms in ends_ms[first:end].tolist())
+        else:
+            lasts = duration_text((end - first) * own.front.step / own.front.rate_hz / 3600)
+            from_ms = mistake.first_ms - _span_ms(fleet)
+            yield _Moment(kind, label, board, from_ms, mistake.last_ms, f"{taken} for {lasts}".strip(), first - end)
+
+
+def _taken(fleet: Fleet, guess: int) -> str:
+    return f'taken for "{fleet.own.classes[guess]}"' if guess < len(fleet.own.classes) else ""
+
+
+def _wrong_event(fleet: Fleet, board: int, mistake: Mistake) -> _Moment:
+    """Rank the most confident false alarms first, because a higher limit removes them last."""
+    first_ms, last_ms, likeness = mistake.first_ms, mistake.last_ms, mistake.likeness
+    if fleet.learner.learns_normal:
+        lasts = f"for {duration_text((last_ms - first_ms) / 3_600_000)}"
+        kind: ClipKind = "false alarm" if mistake.truth == NORMAL else "miss"
+        return _Moment(kind, max(mistake.truth, mistake.guess), board, first_ms, last_ms, lasts, first_ms - last_ms)
+    confidence = "" if likeness is None else f"confidence {likeness:.2f}"
+    if mistake.truth == NOBODY:
+        rank = -(likeness or 0.0)
+        return _Moment("false alarm", mistake.guess, board, first_ms - _span_ms(fleet), last_ms, confidence, rank)
+    remark = _taken(fleet, mistake.guess) or confidence
+    return _Moment("miss", mistake.truth, board, first_ms - _AROUND_MS, last_ms + _AROUND_MS, remark)

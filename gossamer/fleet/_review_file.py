@@ -1,0 +1,127 @@
+"""Keep the answers that the page of `gossamer fleet try` gives an owner: scores, the limit, and what to teach next."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import asdict
+from pathlib import Path
+
+from gossamer.experiment import Fleet
+from gossamer.files import write_whole
+from gossamer.fleet._clip_choice import choose_clips
+from gossamer.fleet._guess_file import confusion_of
+from gossamer.fleet._limits import Limits, duration_text, limit_in_use, weigh_limits
+from gossamer.fleet._score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
+from gossamer.fleet._scoring import Answers, count_lessons, has_events
+from gossamer.fleet.score import Score
+from gossamer.fleet.trace import NOBODY, Trace
+from gossamer.report import REVIEW, REVIEW_FORMAT, Headline, Review, ScoreTable
+from gossamer.spec import NORMAL
+from gossamer.words import counted
+
+Pairs = Counter[tuple[int, int]]  # by true class and guess
+
+
+def write_review(folder: Path, fleet: Fleet, boards: Sequence[tuple[Trace, Answers, Score]], sure: float) -> None:
+    """Write the file. Raises OSError."""
+    scores = [score for *_, score in boards]
+    pairs = sum((confusion_of(fleet, score) for score in scores), Pairs())
+    lessons = count_lessons(answers for _, answers, _ in boards)
+    limits = weigh_limits(scores, fleet.own.unknown_below)
+    rows = score_rows(fleet, [trace.name for trace, *_ in boards], scores)
+    review = Review(
+        [*_headlines(fleet, scores), limit_in_use(fleet, sure)],
+        *(_normal_next(scores) if fleet.learner.learns_normal else _class_next(fleet, pairs, lessons)),
+        ScoreTable(rows, f"Guesses are scored {scored_time(scores)}.", score_notes(fleet, scores)),
+        None if fleet.learner.learns_normal else _class_table(fleet, pairs, lessons),
+        None if limits is None else _limit_table(limits),
+        choose_clips(fleet, boards),
+    )
+    write_whole(folder / REVIEW, json.dumps({"format": REVIEW_FORMAT, **asdict(review)}, separators=(",", ":")))
+
+
+def _headlines(fleet: Fleet, scores: Sequence[Score]) -> list[Headline]:
+    """Return the figures of all boards together. The page leaves out those that are "-"."""
+    if fleet.learner.learns_normal:
+        faults = [score.faults for score in scores if score.faults]
+        found, total = sum(own.faults_found for own in faults), sum(own.faults for own in faults)
+        alarms = sum(mistake.truth == NORMAL for score in scores for mistake in score.confusion.wrong_events)
+        hours = sum(own.normal_windows for own in faults) * fleet.own.front.step / fleet.own.front.rate_hz / 3600
+        return [("faults found", count_text(found, total), ""), _alarm_rate(alarms, hours, "of normal running")]
+    if has_events(fleet):
+        found, total = sum(score.found for score in scores), sum(score.events for score in scores)
+        alarms, hours = sum(score.alarms for score in scores), sum(score.quiet_h for score in scores)
+        share = ("events found", share_text(found, total), f"{found:,} of {total:,}")
+        return [share, _alarm_rate(alarms, hours, "without events")]
+    right, total = sum(score.right for score in scores), sum(score.windows for score in scores)
+    headlines = [(f"{unit_of(fleet)} right", share_text(right, total), f"{right:,} of {total:,}")]
+    shares = {number: score.right / score.windows for number, score in enumerate(scores) if score.windows}
+    if len(set(shares.values())) > 1:
+        worst = min(shares, key=shares.__getitem__)
+        headlines.append(("worst board", share_text(scores[worst].right, scores[worst].windows), f"board {worst}"))
+    return headlines
+
+
+def _alarm_rate(alarms: int, hours: float, when: str) -> Headline:
+    rate = f"{alarms / hours:,.1f}" if hours else "-"
+    return "false alarms per hour", rate, f"{alarms:,} in {duration_text(hours)} {when}"
+
+
+def _tested(pairs: Pairs, label: int) -> int:
+    return sum(count for (truth, _), count in pairs.items() if truth == label)
+
+
+def _class_table(fleet: Fleet, pairs: Pairs, lessons: Counter[int]) -> ScoreTable:
+    by_events = has_events(fleet)
+    rows = [["class", "lessons", "events found" if by_events else f"{unit_of(fleet)} right"]]
+    rows[0].append("false alarms" if by_events else "share")
+    for label, name in enumerate(fleet.own.classes):
+        right, tested = pairs[label, label], _tested(pairs, label)
+        last = str(pairs[NOBODY, label]) if by_events else share_text(right, tested)
+        rows.append([name, str(lessons[label]), count_text(right, tested), last])
+    background = fleet.own.background
+    notes = [f'boards learn the background "{background}" without lessons'] if background else []
+    return ScoreTable(rows, "All boards together. A lesson is one label that a board accepted.", notes)
+
+
+def _limit_table(limits: Limits) -> ScoreTable:
+    rows = limits.rows()
+    marked = next((at for at, row in enumerate(rows) if row[0] == f"{limits.own:.2f}"), None)
+    return ScoreTable(rows, f"{limits.basis}.", limits.advice.splitlines(), marked)
+
+
+def _class_next(fleet: Fleet, pairs: Pairs, lessons: Counter[int]) -> tuple[str, str]:
+    """Choose a class without lessons, or else the one that goes wrong most often; of equals, the least taught."""
+    names = fleet.own.classes
+    labels = [label for label, name in enumerate(names) if name != fleet.own.background]
+    tested = {label: _tested(pairs, label) for label in labels}
+    wrong = {label: tested[label] - pairs[label, label] for label in labels}
+    # Given weights or a teacher's answers can stand in for lessons.
+    if untaught := [label for label in labels if not lessons[label] and not pairs[label, label]]:
+        label = max(untaught, key=tested.__getitem__)
+        others = f", and neither have {len(untaught) - 1} more classes" if len(untaught) > 2 else ""
+        return names[label], f"It has no lessons yet{others}."
+    label = min(labels, key=lambda label: (-wrong[label] / max(1, tested[label]), lessons[label]))
+    has = counted(lessons[label], "lesson")
+    if wrong[label]:
+        unit = "events" if has_events(fleet) else unit_of(fleet)
+        guesses = Counter({guess: count for (truth, guess), count in pairs.items() if truth == label != guess})
+        guess, count = guesses.most_common(1)[0]
+        missed = f"It has {has}, and the boards missed {wrong[label]:,} of its {tested[label]:,} {unit}."
+        return names[label], f'{missed} They took {count:,} for "{names[guess]}".' if guess < len(names) else missed
+    if not any(tested.values()):
+        is_fewest = any(lessons[other] > lessons[label] for other in labels)
+        return (names[label], f"Nothing was scored, and it has only {has}.") if is_fewest else ("", "")
+    untested = ", ".join(f'"{names[label]}"' for label in labels if not tested[label])
+    return "", "The boards missed nothing in these traces" + (f", which do not test {untested}." if untested else ".")
+
+
+def _normal_next(scores: Sequence[Score]) -> tuple[str, str]:
+    truths = {mistake.truth for score in scores for mistake in score.confusion.wrong_events}
+    if NORMAL in truths:
+        return "normal", "Label the states of the false alarms below as normal, or include them in the learning time."
+    if truths:
+        return "", "Lessons cannot help with a missed fault. Check that it was absent while the board learned."
+    return "", ""

@@ -1,0 +1,110 @@
+"""Answer an owner's questions about a fleet, from the file that `gossamer fleet try` writes at its end."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Container, Mapping, Sequence
+from dataclasses import dataclass
+from html import escape
+from pathlib import Path
+from typing import Any, Final
+
+from pydantic import TypeAdapter, ValidationError
+
+from gossamer.errors import RunError
+from gossamer.report._clips import ClipGroup
+from gossamer.report._files import read_stored
+from gossamer.report._markup import card, grid, tiles
+
+REVIEW: Final = "review.json"  # in a run folder; gossamer/fleet/_review_file.py writes it
+REVIEW_FORMAT: Final = 1
+_BOARDS_LISTED: Final = 50
+_COLUMNS_BESIDE: Final = 4  # a table with more has a row of its own
+_PENDING: Final = "Scores and clips follow when the traces end."
+
+Headline = tuple[str, str, str]  # a figure's name, its value, and a remark
+
+
+@dataclass(frozen=True)
+class ScoreTable:
+    """Hold a table whose first row has the headings, with a line above it and some below. `marked` is a row."""
+
+    rows: list[list[str]]
+    basis: str
+    notes: list[str]
+    marked: int | None = None
+
+
+@dataclass(frozen=True)
+class Review:
+    """Hold the content of `REVIEW`. `teach_next` is the name of a class, or empty, and `reason` says why."""
+
+    headlines: list[Headline]
+    teach_next: str
+    reason: str
+    boards: ScoreTable
+    classes: ScoreTable | None
+    limits: ScoreTable | None
+    groups: list[ClipGroup]
+
+
+def read_review(folder: Path) -> Review | None:
+    """Return the review of a run, or None if it has none. Raises RunError."""
+    if (found := read_stored(folder / REVIEW, REVIEW_FORMAT)) is None:
+        return None
+    try:
+        return TypeAdapter(Review).validate_python(found)
+    except ValidationError as error:
+        first = error.errors()[0]
+        what = f"is damaged: {'.'.join(map(str, first['loc']))}: {first['msg']}"
+        raise RunError(what, str(folder / REVIEW), "delete it, or run `gossamer fleet try` again") from error
+
+
+def headline_tiles(headlines: Sequence[Headline]) -> str:
+    """Return a row of figures, each with its remark."""
+    figures = {escape(name): f"{_text(value)}<small>{_text(remark)}</small>" for name, value, remark in headlines}
+    return tiles(figures)
+
+
+def answers_section(review: Review) -> str:
+    """Return the headline figures, what to teach next, and the scores by board, by class and by limit."""
+    advice = f"Teach next: {escape(review.teach_next)}" if review.teach_next else "Nothing to teach"
+    verdict = f'<p class="card verdict other"><b>{advice}</b><span>{_text(review.reason)}</span></p>'
+    boards = _table_card("Score of each board", review.boards, left=(0, 1), most=_BOARDS_LISTED)
+    cards = [
+        _table_card("Lessons and score of each class", review.classes, left=(0,)) if review.classes else "",
+        _table_card("Events found against false alarms", review.limits, left=(0,)) if review.limits else "",
+    ]
+    is_narrow = not review.limits and all(len(row) <= _COLUMNS_BESIDE for row in review.boards.rows)
+    tables = grid([boards, *cards], "lists") if is_narrow else boards + grid(cards, "lists")
+    return headline_tiles(review.headlines) + (verdict if review.reason else "") + tables
+
+
+def unscored_section(status: Mapping[str, Any]) -> str:
+    """Return what `BOARDS` tells of a fleet that has no review: its limit, and the lessons so far if they are known."""
+    figures = [status["limit"]] if status.get("limit") else []
+    if not (lessons := status.get("lessons")):
+        return headline_tiles(figures) if figures else ""
+    table = ScoreTable([["class", "lessons"], *([name, str(count)] for name, count in lessons)], _PENDING, [])
+    return headline_tiles(figures) + grid([_table_card("Lessons so far", table, left=(0,))])
+
+
+def _text(text: str) -> str:
+    """Return a text of the terminal as markup, with the page's space before a percent sign."""
+    return re.sub(r"(?<=\d)%", "&nbsp;%", escape(text))
+
+
+def _table_card(title: str, table: ScoreTable, left: Container[int], most: int | None = None) -> str:
+    def cells(row: Sequence[str], tag: str) -> str:
+        return "".join(f"<{tag}{'' if at in left else ' class=n'}>{_text(cell)}</{tag}>" for at, cell in enumerate(row))
+
+    rows, notes = table.rows[1:], table.notes
+    if most is not None and len(rows) > most:
+        rows, notes = rows[:most], [f"the first {most} of {len(rows)} are listed", *notes]
+    head = "".join(f"<tr>{cells(row, 'th')}</tr>" for row in table.rows[:1])
+    lines = "".join(
+        f"<tr{' class=marked' if at == table.marked else ''}>{cells(row, 'td')}</tr>" for at, row in enumerate(rows, 1)
+    )
+    below = "".join(f'<p class="note">{_text(note[:1].upper() + note[1:])}.</p>' for note in notes)
+    inside = f'<div class="scroll"><table class="scores"><thead>{head}</thead><tbody>{lines}</tbody></table></div>'
+    return card(title, table.basis, inside + below)
