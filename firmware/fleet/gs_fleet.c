@@ -305,12 +305,26 @@ static void take_gap(gs_fleet_t *fleet)
     }
 }
 
+/* Behind the guard: note whether a window of sound has come at the right rate. */
+static void note_rate(gs_fleet_t *fleet)
+{
+    gs_audio_rate_t *rate = &fleet->sense.rate;
+    const uint32_t now_ms = fleet->port.now_ms(fleet->port.ctx);
+    gs_audio_rate_count(rate, fleet->fleet.rate_hz, fleet->fleet.step, now_ms, !fleet->is_live);
+    fleet->trouble = rate->is_wrong ? fleet->trouble | GS_TROUBLE_RATE : fleet->trouble & ~GS_TROUBLE_RATE;
+}
+
 /* Keep and answer the window whose features are ready. */
 static void take_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
 {
     const gs_sense_t *sense = &fleet->sense;
     gs_fleet_enter(fleet);
-    note_silence(fleet, sense->is_flat);
+    if (fleet->is_live || !sense->is_flat) { /* after a long pause, one flat window is not a silent minute */
+        note_silence(fleet, sense->is_flat);
+    }
+    if (sense->plan.is_sound) {
+        note_rate(fleet);
+    }
     fleet->trouble = sense->is_clipped ? fleet->trouble | GS_TROUBLE_CLIPPED : fleet->trouble & ~GS_TROUBLE_CLIPPED;
     fleet->is_live = true;
     if (fleet->waits > 1 && sense->lively > gs_recent_newest(&fleet->recent)->lively) {

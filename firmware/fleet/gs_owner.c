@@ -98,10 +98,15 @@ static void log_troubles(const gs_fleet_t *fleet, uint32_t before, uint32_t now)
          "the samples are no longer of one class"},
         {GS_TROUBLE_CIPHER, "AES-GCM is missing or fails, so no samples are shared; enable it in Mbed TLS",
          "AES-GCM works again"},
-        {GS_TROUBLE_STRANGER, "a board of another fleet or model is being ignored; if it is yours, flash it again",
+        {GS_TROUBLE_STRANGER,
+         "a board of another fleet, or with another model or speech model, is ignored, and both keep their samples; "
+         "if it is yours, flash both from one build",
          "the board of another fleet is gone"},
         {GS_TROUBLE_NONSENSE, "a neighbour's messages are invalid and ignored; give all boards the same image",
          "the neighbours' messages are valid again"},
+        {GS_TROUBLE_RATE,
+         "the audio does not arrive at 8000 samples per second, so answers and lessons are wrong; resample it",
+         "the audio has the right sample rate again"},
         {GS_TROUBLE_CLIPPED, "the audio is clipped, which makes answers worse; lower the microphone's gain",
          "the audio is no longer clipped"},
     };

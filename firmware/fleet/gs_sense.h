@@ -3,6 +3,7 @@
 #ifndef GS_SENSE_H
 #define GS_SENSE_H
 
+#include "gs_audio_rate.h"
 #include "gs_front.h"
 
 typedef struct {
@@ -10,6 +11,7 @@ typedef struct {
     float lively;
     bool is_flat;    /* sound: the samples of the last step were all but equal */
     bool is_clipped; /* sound: it has hit the limits repeatedly of late */
+    gs_audio_rate_t rate;
 
     const gs_fleet_config_t *form;
     gs_front_plan_t plan;

@@ -2,7 +2,8 @@
 
 The file is a zip archive with `model.tflite`, a folder of generated C for each target, and `model.json`. That has the
 format, the shape and quantization of `input` and `output`, and for each of the `targets` its files, the kernels that
-they call and its memory. A speech embedding also has the `scaling` of its features.
+they call and its memory. A speech embedding also has the `scaling` of its features, and `speech` if
+its file has the entry `gossamer.words`.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from __future__ import annotations
 import json
 import tempfile
 import zipfile
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
@@ -20,10 +22,15 @@ from gossamer.files import whole_file
 from gossamer.fleet import export_backbone, measure_scaling
 from gossamer.native import FIRMWARE
 from gossamer.spec import Backbone, Words
-from gossamer.starts import begin
 
-FORMAT: Final = 1
+FORMAT: Final = 2  # written only with `speech`, which a component that knows format 1 would overlook
 _MANIFEST: Final = "model.json"
+_WORDS_FLEET: Final = """
+name = "words"
+model.kind = "examples"
+fleet.classes = ["lights", "blinds", "stop"]
+fleet.front = {{ kind = "words", file = {file} }}
+"""
 
 
 def refuse_output(out: Path) -> None:
@@ -60,9 +67,11 @@ def export_bundle(model: Path, out: Path, ram_limit: int | None = None) -> str:
             "ram_bytes": code.arena_bytes,
             "flash_bytes": code.constant_bytes,
         }
-    about = {"format": FORMAT, **_ends(files["model.tflite"], str(model)), "targets": targets}
+    about = {"format": FORMAT if backbone.speech else 1, **_ends(files["model.tflite"], str(model)), "targets": targets}
     if backbone.shape == Words.INPUT:
         about["scaling"] = _speech_scaling(backbone)
+    if backbone.speech:
+        about["speech"] = asdict(backbone.speech)
     out.parent.mkdir(parents=True, exist_ok=True)
     with whole_file(out) as partial, zipfile.ZipFile(partial, "w") as archive:
         for name, content in {_MANIFEST: json.dumps(about).encode(), **files}.items():
@@ -83,10 +92,9 @@ def _ends(content: bytes, where: str) -> dict[str, Any]:
 
 
 def _speech_scaling(backbone: Backbone) -> dict[str, list[float]]:
-    """Measure the features on the synthetic speech of the starter `words`."""
+    """Return the model's own scaling, or else measure one on synthetic voices."""
     with tempfile.TemporaryDirectory(prefix="gossamer-") as name:
-        folder = Path(name) / "words"
-        begin(folder, "words")
-        front = ['fleet.front.kind="words"', f"fleet.front.file={json.dumps(str(backbone.path.resolve()))}"]
-        mean, gain = measure_scaling(load_fleet(folder / "words.toml", front), {})
+        file = Path(name) / "words.toml"
+        file.write_text(_WORDS_FLEET.format(file=json.dumps(str(backbone.path.resolve()))), "utf-8")
+        mean, gain = measure_scaling(load_fleet(file), {}, lambda warning: None)
     return {"mean": mean.tolist(), "gain": gain.tolist()}

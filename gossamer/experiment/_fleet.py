@@ -40,7 +40,7 @@ from gossamer.experiment._rules_plan import misplanned
 from gossamer.experiment._section import U32_MAX, Section
 from gossamer.experiment._topologies import FileTopology, Link
 from gossamer.experiment._words import fifo_places
-from gossamer.spec import FleetLearner, learner_class, learner_named
+from gossamer.spec import Backbone, FleetLearner, SpeechEntry, learner_class, learner_named
 from gossamer.spec.constants import Learner
 
 _SECTIONS: Final = [name for name in FleetConfig.model_fields if name != "name"]
@@ -129,6 +129,7 @@ class FleetLoader(OtherLoader):
         _add_normal_defaults(tables)
         self._drop_unknown(tables)
         self._complete_front(tables)
+        _add_speech_defaults(tables)
         overrides = [*overrides, *self._complete_layers(tables)]
         self._refuse_training(tables)
         sections = {section: self._validate_own(tables, section) for section in self.own}
@@ -276,3 +277,10 @@ def _add_normal_defaults(tables: Tables) -> None:
     if isinstance(fleet, dict) and "learn_normal_s" in fleet:
         fleet.setdefault("classes", list(NORMAL_CLASSES))
         tables.setdefault("model", {"kind": "anomaly"})
+
+
+def _add_speech_defaults(tables: Tables) -> None:
+    """Take the limit from a speech model that has one. It is a cosine, so it only suits the learner `examples`."""
+    match tables:
+        case {"fleet": {"front": {"file": Backbone(speech=SpeechEntry() as entry)}}, "model": {"kind": "examples"}}:
+            tables["fleet"].setdefault("unknown_below", entry.unknown_below)

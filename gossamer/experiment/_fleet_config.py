@@ -62,8 +62,9 @@ class FleetSection(LearnerOptions):
     """Names of the classes. The application uses their positions: 0, 1, and so on. Required unless `learn_normal_s` is
     set."""
     front: FrontSection
-    scaling: Annotated[str, Field(min_length=1)]
-    """Folder of traces, relative to the fleet file. The first build computes the feature scaling from them."""
+    scaling: Annotated[str, Field(min_length=1)] = "traces"
+    """Folder of traces, relative to the fleet file. The first build computes the feature scaling from them, unless the
+    speech model brings its own."""
     traces: TracesSection = TracesSection()
     labels: Literal["event", "state"] = "event"
     """Whether a label applies to the most active window in its time span (`event`) or to all windows (`state`)."""
@@ -88,7 +89,8 @@ class FleetSection(LearnerOptions):
     home: Literal["off", "show", "teach"] = "off"
     """Home Assistant support: `show` publishes a board's state, and `teach` also accepts labels."""
     unknown_below: Annotated[float, Field(ge=0, le=1)] = 0.0
-    """A prediction with a lower confidence is reported as `GOSSAMER_UNKNOWN`. 0 disables this."""
+    """A prediction with a lower confidence is reported as `GOSSAMER_UNKNOWN`. 0 disables this. With the learner
+    `examples`, the built-in speech model brings its own default."""
     hold_s: Annotated[float, Field(ge=0, le=86400)] = 0.0
     """A new state, or an anomaly, is reported only after it has lasted this many seconds. 0 reports it at once."""
     learn_normal_s: Annotated[int, Field(ge=1, le=4_000_000)] | None = None

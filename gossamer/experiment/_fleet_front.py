@@ -17,6 +17,8 @@ from gossamer.spec import Backbone, FrontEnd, front_class
 from gossamer.spec.constants import Front
 
 STORED_BACKBONE: Final = "backbone.tflite"  # in the folder of a fleet
+# What `words` uses without a `file`. Stored examples depend on it, so a later model gets another name.
+_ENGLISH: Final = Path(__file__).parents[1] / "models" / "speech" / "english_1.tflite"
 _MEAN_OF_MAX: Final = 64
 _MAKE: Final = "`gossamer fleet backbone` makes one"
 _KINDS: Final = {kind.name.lower(): front_class(kind) for kind in Front}
@@ -122,14 +124,16 @@ def complete_front(fleet: Any, folder: Path, *, is_stored: bool) -> list[Finding
     assert isinstance(table, dict)
     key, name, kind = ("fleet", "front", "file"), table.get("file"), table["kind"]
     if "file" in front_options(Front[kind.upper()]):
-        if not isinstance(name, str):
+        if name is None and kind == "words":
+            name, path, fix = _ENGLISH.stem, _ENGLISH, "install Gossamer again"
+        elif isinstance(name, str):
+            path, fix = folder / name, f"correct the path; {_MAKE}"
+        else:
             return [(key, "is missing" if name is None else f"is {name!r}", f"name an int8 .tflite file: {_MAKE}")]
         try:
-            table["file"] = read_backbone(name, folder / (STORED_BACKBONE if is_stored else name))
+            table["file"] = read_backbone(name, folder / STORED_BACKBONE if is_stored else path)
         except FileNotFoundError as error:
-            return [
-                (key, f"{error.filename} does not exist", "restore it" if is_stored else f"correct the path; {_MAKE}")
-            ]
+            return [(key, f"{error.filename} does not exist", "restore it" if is_stored else fix)]
         except GossamerError as error:
             return [(key, f"{name} {error.what}", error.mend)]
         if refusal := front.refuses(table["file"]):

@@ -22,6 +22,18 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
             "ring takes one on each side; set it to 2 or more, or pair the boards with fleet.links"
         )
     yield from wear_warnings(fleet, image, boards)
+    yield from _speech_hint(fleet)
+
+
+def _speech_hint(fleet: Fleet) -> Iterator[str]:
+    """Point a fleet that may be listening for words with an older front end to the built-in speech model."""
+    own, front = fleet.own, fleet.own.front
+    has_model = front.file is not None and front.file.speech is not None
+    if front.is_sound and own.labels == "event" and not own.learn_normal_s and not has_model:
+        yield (
+            'hint: for spoken commands, write front = { kind = "words" } and remove unknown_below, to use the '
+            "built-in speech model and its limit; boards must then be taught again"
+        )
 
 
 def settle_bits(fleet: Fleet, before: FleetFolder | None) -> tuple[Fleet, list[str]]:

@@ -22,6 +22,7 @@ from gossamer.fleet._traces.lessons import Clip, deal_clips
 from gossamer.fleet._traces.media import is_media, list_media, read_media
 from gossamer.fleet._traces.reading import Recording, Wanted, read_recording
 from gossamer.fleet._traces.rows import Spool, spans
+from gossamer.fleet._voices import lacks_recordings, synthetic_traces
 from gossamer.fleet.trace import Trace, trace_of
 from gossamer.words import counted
 
@@ -40,6 +41,7 @@ class Recordings(dict[Path, Trace]):
     def __init__(self, boards: Mapping[Path, Trace], scaling: Mapping[Path, Trace]) -> None:
         super().__init__(boards)
         self.scaling = scaling
+        self.is_synthetic = False
 
 
 class TraceReader:
@@ -130,12 +132,18 @@ def _to_stderr(text: str) -> None:
 def read_recordings(fleet: Fleet, folder: Path | None, say: Say) -> Recordings:
     """Return one trace per board from a folder, by default `fleet.scaling`; `say` gets warnings. Raises RunError."""
     reader, home = TraceReader(fleet), fleet.path.parent / fleet.own.scaling
-    listing = reader.listing(home)
-    files = scaling = reader.read(listing.files)
-    if folder is not None and folder.resolve() != home.resolve():
-        listing = reader.listing(folder)
-        files = reader.read(listing.files)
+    if folder is None and lacks_recordings(fleet):
+        say(f"there is no folder {home}, so the boards hear synthetic voices, with a made-up word for each class")
+        voices = _read_voices(fleet)
+        made_up = Recordings(voices, voices)
+        made_up.is_synthetic = True
+        return made_up
     folder = folder or home
+    is_home = folder.resolve() == home.resolve()
+    scaling = {} if is_home or fleet.own.front.definition.scaling() is not None else _for_scaling(fleet, reader, {})
+    listing = reader.listing(folder)
+    files = reader.read(listing.files)
+    scaling = files if is_home else scaling
     with_labels = [path for path in reader.with_labels if path in files]
     if not listing.classes or (listing.is_by_name and with_labels):
         if fleet.own.links and list(files) != sorted(files):
@@ -159,19 +167,37 @@ def read_recordings(fleet: Fleet, folder: Path | None, say: Say) -> Recordings:
     return Recordings({folder / trace.name: trace for trace in traces}, scaling)
 
 
+def _read_voices(fleet: Fleet) -> dict[Path, Trace]:
+    reader = TraceReader(fleet)
+    with synthetic_traces(fleet) as folder:
+        return reader.read(reader.listing(folder).files)
+
+
+def _for_scaling(fleet: Fleet, reader: TraceReader, read: Mapping[Path, Trace]) -> dict[Path, Trace]:
+    """Return the traces that the scaling is measured on, of which some may have been `read` already."""
+    folder = fleet.path.parent / fleet.own.scaling
+    if lacks_recordings(fleet):
+        what = "does not exist, so the scaling is measured on synthetic voices"
+        reader.notes.append((folder, f"{what}; import real sound with `gossamer fleet traces RECORDINGS`"))
+        return _read_voices(fleet)
+    paths = reader.listing(folder).files
+    known = {path: read[path] for path in paths if path in read}
+    return known | reader.read(path for path in paths if path not in read)
+
+
 def measure_scaling(fleet: Fleet, read: Mapping[Path, Trace], say: Say = _to_stderr) -> tuple[F32, F32]:
-    """Return mean and gain of each feature over all windows of the fleet's traces. Raises RunError.
+    """Return mean and gain of each feature over all windows of the traces, unless they are fixed. Raises RunError.
 
     `read` are traces that were read already; `say` gets the warnings about the others.
     """
     front, folder = fleet.own.front, fleet.path.parent / fleet.own.scaling
+    if (fixed := front.definition.scaling()) is not None:
+        return fixed[0], fixed[1]
     if isinstance(read, Recordings):
         traces = read.scaling
     else:
         reader = TraceReader(fleet)
-        paths = reader.listing(folder).files
-        traces = {path: read[path] for path in paths if path in read}
-        traces = {**traces, **reader.read(path for path in paths if path not in read)}
+        traces = _for_scaling(fleet, reader, read)
         reader.warn(say)
     spool = Spool(np.float32, (front.features,))
     for windows in _batches(fleet, [traces[path] for path in sorted(traces)]):

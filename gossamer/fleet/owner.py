@@ -35,6 +35,7 @@ TROUBLES: Final = {
     Trouble.CIPHER: "cannot encrypt, so it shares nothing",
     Trouble.STRANGER: "hears another fleet",
     Trouble.NONSENSE: "a neighbour sends nonsense",
+    Trouble.RATE: "audio at a wrong sample rate",
     Trouble.CLIPPED: "clipped audio",
     Trouble.RULES: "its rules made a mistake",
 }

@@ -67,6 +67,7 @@ def build_folder(
     before, scaling = _read_if_fleet(out), None
     fleet, warnings = settle_bits(fleet, before)
     yield from warnings
+    is_measured = fleet.own.front.definition.scaling() is None
     if (weights := fleet.rules.model.weights) is not None:
         if rescale:
             fix = "leave it out, or remove model.weights"
@@ -74,7 +75,7 @@ def build_folder(
         yield from describe_start(fleet)
     elif fleet.own.ask is not None and fleet.own.ask.models is not None:
         yield f"using the scaling of {fleet.own.ask.models}"
-    elif before is not None and not rescale and has_same_front(fleet, before.image):
+    elif before is not None and not rescale and is_measured and has_same_front(fleet, before.image):
         now, earlier = fleet.own.traces, before.fleet.own.traces
         if changed := [name for name in _READING if getattr(now, name) != getattr(earlier, name)]:
             yield f"fleet.traces.{changed[0]} has changed, so the scaling is measured again"

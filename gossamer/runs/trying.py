@@ -51,6 +51,10 @@ from gossamer.runs._asking import Asked, Questions, load_teacher
 from gossamer.twin_emu import Costs, EmulatedAir, board_image
 from gossamer.words import counted
 
+_SYNTHETIC: Final = (
+    "the voices are synthetic, so this shows that the boards learn and teach each other, but not how well they hear "
+    "your words; import recordings with `gossamer fleet traces RECORDINGS`"
+)
 _SLOW_BACKBONE: Final = (
     "the emulator runs the backbone's vector instructions in software, which takes up to 20 s per window or step "
     "and board; --seconds and --trace shorten the run"
@@ -145,6 +149,9 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
         for board, score in enumerate(scores):
             score.notes += explain_troubles(fleet, watcher.troubles.get(board, 0))
             score.notes += tuple(dict.fromkeys(watcher.lessons.get(board, ())))
+            if read.is_synthetic:
+                score.by_limit = ()  # so that no limit is suggested
+                score.notes += (_SYNTHETIC,)
         boards = list(zip(traces, events, scores, strict=True))
         write_review(kept, fleet, boards, request.sure)
         write_guesses(kept, fleet, boards, end_ms, request.sure)

@@ -10,9 +10,9 @@ from gossamer._lazy import share_lazily
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.spec._fronts import F32, I8, Backbone, FrontEnd, SpeechEntry, front_class
     from gossamer.spec._fronts._sound import Sound, log_mel
-    from gossamer.spec._fronts._tables import HOP, RATE_HZ
+    from gossamer.spec._fronts._tables import HOP, POOLED_MAX, RATE_HZ
     from gossamer.spec._fronts.model import Model
-    from gossamer.spec._fronts.words import POOLED_MAX, Words
+    from gossamer.spec._fronts.words import Words
     from gossamer.spec._frugal import FrugalNodes
     from gossamer.spec._holding import hold_states
     from gossamer.spec._learners import FleetLearner, learner_class, learner_named

@@ -75,6 +75,7 @@ REFUSED = {
     "needs ESPHome 2026.6 or newer, and this is 2025.12.1": f"# as 2025.12.1\n{FAST}",
 }
 ACCEPTED = {
+    "write `backbone: english_1` and remove": f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n",
     "tested with ESPHome 2026.10, not 2027.1.0": f"# as 2027.1.0\n{FAST}",
     "Sensor 'calm' is so slow that only its present value counts": FAST.replace("[fast]", "[calm]"),
     "only about 180,000 are free in one piece": f"{CAMERA}gossamer_model: {{model: tight.zip, camera: eye}}\n",
@@ -101,7 +102,7 @@ def folder(tmp_path_factory, installed):
     folder = tmp_path_factory.mktemp("configs")
     assert main(["esphome", str(zoo.get("mnist_lenet5").tflite), "-o", str(folder / "eye.zip")]) == 0
     (folder / "cut.zip").write_bytes((folder / "eye.zip").read_bytes()[:5000])
-    changed(folder, "newer.zip", format_=2)
+    changed(folder, "newer.zip", format_=3)
     changed(folder, "wide.zip", ram_bytes=400_000)
     changed(folder, "heavy.zip", flash_bytes=900_000)
     changed(folder, "tight.zip", ram_bytes=190_000)

@@ -11,12 +11,13 @@ static gs_fleet_t fleet;
 static uint8_t flash[2][FLASH_BYTES];
 static uint64_t readings; /* so far */
 static bool is_locked;
+uint32_t probe_rate_hz; /* at which the readings really come; 0: the fleet's */
 uint32_t probe_runs[2]; /* of the backbone: without the lock, and with it */
 
 static uint32_t on_now_ms(void *ctx)
 {
     (void)ctx;
-    return (uint32_t)(1000 * readings / fleet.fleet.rate_hz);
+    return (uint32_t)(1000 * readings / (probe_rate_hz ? probe_rate_hz : fleet.fleet.rate_hz));
 }
 
 static void on_guard(void *ctx, bool enter)
@@ -65,7 +66,7 @@ int probe_open(const uint8_t *image, size_t len)
         counted = gs_backbone;
         counted.run = run_and_count;
     }
-    readings = probe_runs[0] = probe_runs[1] = 0;
+    readings = probe_rate_hz = probe_runs[0] = probe_runs[1] = 0;
     memset(flash, 0xFF, sizeof flash);
     free(memory);
     memory = aligned_alloc(16, bytes + 16 - bytes % 16);
@@ -109,5 +110,5 @@ uint32_t probe_lesson(void)
 
 uint32_t probe_trouble(void)
 {
-    return fleet.trouble & (GS_TROUBLE_SENSOR | GS_TROUBLE_CLIPPED);
+    return fleet.trouble & (GS_TROUBLE_SENSOR | GS_TROUBLE_CLIPPED | GS_TROUBLE_RATE);
 }

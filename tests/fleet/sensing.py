@@ -38,7 +38,7 @@ keep = 20
 """
 _CDEF = """int probe_open(const uint8_t *, size_t); int probe_feed(const void *, size_t, uint8_t *, float *);
            int probe_label(uint8_t, uint32_t); int probe_sample(uint8_t *); uint32_t probe_trouble(void);
-           uint32_t probe_lesson(void); extern uint32_t probe_runs[2];"""
+           uint32_t probe_lesson(void); extern uint32_t probe_runs[2], probe_rate_hz;"""
 
 
 def _convolution(shape: tuple[int, int, int, int], taps: tuple[int, int], stride: tuple[int, int], seed: int) -> Graph:

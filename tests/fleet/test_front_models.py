@@ -71,7 +71,7 @@ def image_of(fleet: Fleet) -> bytes:
 @pytest.mark.parametrize(
     ("front", "backbone", "message"),
     [
-        (WORDS, None, "fleet.front.file: is missing; name an int8 .tflite file: `gossamer fleet backbone` makes one"),
+        (MODEL, None, "fleet.front.file: is missing; name an int8 .tflite file: `gossamer fleet backbone` makes one"),
         (f'{MODEL}, file = "gone.tflite"', None, "gone.tflite does not exist; correct the path"),
         (f'{MODEL}, file = "traces"', None, "traces cannot be read"),
         (MODEL, lambda: b"no model", "net.tflite is not a .tflite file"),

@@ -100,6 +100,10 @@ class FrontEnd(ABC):
         """Return the constants that the firmware finds at `fleet->tables`, including the options that it needs."""
         return []
 
+    def scaling(self) -> F32 | None:
+        """Return mean and gain [2, features] where they are fixed; None where they are measured on traces."""
+        return None
+
     @abstractmethod
     def read(self, readings: NDArray[np.int16]) -> tuple[F32, F32]:
         """Return unscaled features [n, features] and each window's liveliness [n] of readings [n, window, channels]."""

@@ -38,7 +38,7 @@ class Sound(FrontEnd):
 
     def problems(self) -> Iterator[tuple[str, str]]:
         if self.rate_hz != RATE_HZ:
-            yield "rate_hz", str(RATE_HZ)
+            yield "rate_hz", f"{RATE_HZ}; recordings are resampled, and a board must resample its microphone"
         if self.step % HOP:
             yield "step", f"multiples of {HOP}"
         elif self.window % self.step or self.window > _STEPS_MAX * self.step:

@@ -10,7 +10,11 @@ from typing import Final
 
 RATE_HZ, FRAME, HOP, BANDS = 8000, 200, 80, 32  # a frame has FRAME samples and begins HOP after the previous one
 POINTS: Final = 256  # of a frame's Fourier transform
+POOLED_MAX: Final = 7  # outputs of a speech model that `words` averages; also the number for a model that names none
 _LOW_HZ, _HIGH_HZ = 60, 3800
+# In decibels, from spoken digits and ESC-10: the mean level of the lowest and highest band; mean and gain of a spread
+# and of a change; the gain of a level.
+_MEL_LEVELS, _MEL_SPREAD, _MEL_CHANGE, _MEL_LEVEL_GAIN = (6.0, -4.0), (14.0, 5.0), (3.5, 30.0), 6.0
 
 
 def waves(window: int) -> tuple[list[float], list[float], list[float]]:
@@ -61,3 +65,17 @@ def sound_tables(steps: int) -> list[list[float]]:
 def log_mel_quantization(scale: float, zero_point: int) -> list[float]:
     """Return the factor and offset that turn a natural logarithm into the input of a speech embedding."""
     return [1 / (math.log(10) * scale), 2 / scale + zero_point]
+
+
+def words_options(has_mel: bool, pooled: int) -> list[float]:
+    """Return the floats that end the tables of `words`. Options at their first values are left out."""
+    if pooled != POOLED_MAX:
+        return [has_mel, pooled]
+    return [1] if has_mel else []
+
+
+def mel_scaling() -> list[tuple[float, float]]:
+    """Return a mean and a gain for each feature of `mel` that suit any sound. Stored examples depend on them."""
+    low, high = _MEL_LEVELS
+    levels = [(low + (high - low) * band / (BANDS - 1), _MEL_LEVEL_GAIN) for band in range(BANDS)]
+    return [*levels, *[_MEL_SPREAD] * BANDS, *[_MEL_CHANGE] * BANDS]

@@ -10,20 +10,19 @@ import numpy as np
 
 from gossamer.spec._fronts import F32, Backbone, row_sums, to_int8
 from gossamer.spec._fronts._sound import Sound
-from gossamer.spec._fronts._tables import BANDS, HOP, log_mel_quantization
+from gossamer.spec._fronts._tables import BANDS, HOP, POOLED_MAX, log_mel_quantization, mel_scaling, words_options
 from gossamer.spec._fronts.mel import Mel
 
 _FRAMES: Final = 8  # that the backbone takes at a time
-_STEPS: Final = 16  # of a window: the speech embedding looks back over 10, and the mean over 6 more
-POOLED_MAX: Final = 7  # also the number for a model that names none
+_STEPS: Final = 16  # of a window, which the model and the mean of its outputs cover together
 
 
 @dataclass(frozen=True)
 class Words(Sound):
-    """Average the last outputs of a streaming speech embedding, which reads log10(power) + 2 of each mel band."""
+    """Use the outputs of a streaming speech model, which reads log10(power) + 2 of each mel band."""
 
     file: Backbone | None = None
-    """The speech embedding that `gossamer fleet backbone words` writes, relative to the fleet file."""
+    """Another speech model than the built-in `english_1`: a `.tflite` file, relative to the fleet file."""
     mel: bool = False
     """Append the features of the front end `mel`."""
 
@@ -33,11 +32,11 @@ class Words(Sound):
     def refuses(cls, backbone: Backbone) -> str | None:
         if [size for size in backbone.shape if size > 1] == [_FRAMES, BANDS]:
             return None
-        return f"`words` needs a streaming model of {list(cls.INPUT)}; `gossamer fleet backbone words` makes one"
+        return f"`words` needs a streaming model of {list(cls.INPUT)}; without `file` it uses the built-in one"
 
     @property
     def backbone(self) -> Backbone:
-        """Return `file`, which a fleet file must name."""
+        """Return `file`, which loading a fleet file fills in."""
         assert self.file is not None
         return self.file
 
@@ -54,8 +53,14 @@ class Words(Sound):
             yield from super().problems()
 
     def tables(self) -> list[F32]:
-        options = [np.ones(1, np.float32)] if self.mel else []
-        return [*super().tables(), self._quantization(), *options]
+        options = words_options(self.mel, self._pooled)
+        return [*super().tables(), np.array([*self._quantization(), *options], np.float32)]
+
+    def scaling(self) -> F32 | None:
+        if self.backbone.speech is None:
+            return None
+        own = [(self.backbone.output_zero_point, 1.0)] * self.backbone.outputs
+        return np.array([*own, *(mel_scaling() if self.mel else ())], np.float32).T
 
     def features_of(self, levels: F32) -> F32:
         factor, offset = self._quantization()
@@ -65,7 +70,11 @@ class Words(Sound):
 
     def pool(self, outputs: F32) -> F32:
         """Return the features [n, windows, features] of the backbone's outputs [n, steps, features]."""
-        return row_sums(self.by_window(outputs)[..., -POOLED_MAX:]) / np.float32(POOLED_MAX)
+        return row_sums(self.by_window(outputs)[..., -self._pooled :]) / np.float32(self._pooled)
+
+    @property
+    def _pooled(self) -> int:
+        return self.backbone.speech.pooled if self.backbone.speech else POOLED_MAX
 
     @property
     def _statistics(self) -> Mel:

@@ -257,10 +257,23 @@ def _check_labels(part: Any, taught: list[str]) -> None:
         _check_labels(inner, taught)
 
 
+def _read_backbone(name: str) -> Bundle:
+    return read_bundle(name, Path(__file__).with_name(f"{name}.zip") if name == _plan.ENGLISH else None)
+
+
+def _words_limit(bundle: Bundle | None) -> float:
+    """Return the default of `unknown_below` for a microphone, with a hint if it lacks a model that has its own."""
+    if bundle and bundle.speech:
+        return bundle.speech[1]
+    fix = f"write `backbone: {_plan.ENGLISH}` and remove unknown_below; the boards must then be taught again"
+    _LOGGER.info("Gossamer has a built-in speech model. To use it for spoken commands, %s", fix)
+    return _WORDS_UNKNOWN_BELOW
+
+
 def _final_validate(config: ConfigType) -> None:
     _check_labels(fv.full_config.get(), config.get(CONF_CLASSES, _NORMAL_CLASSES[:1]))
     with cv.prepend_path(CONF_BACKBONE):
-        bundle = read_bundle(config[CONF_BACKBONE]) if CONF_BACKBONE in config else None
+        bundle = _read_backbone(config[CONF_BACKBONE]) if CONF_BACKBONE in config else None
     ranges, intervals, halves = [], [], False
     if CONF_SENSORS in config:
         ranges, intervals = _ranges(config), _inputs.intervals_ms(config)
@@ -286,7 +299,7 @@ def _final_validate(config: ConfigType) -> None:
         fleet = _image.Fleet(classes, front, True, keep, learn_normal_s=config[CONF_LEARN_NORMAL].total_seconds)
     else:
         has_words = CONF_MICROPHONE in config
-        unknown_below = config.get(CONF_UNKNOWN_BELOW, _WORDS_UNKNOWN_BELOW if has_words else 0.0)
+        unknown_below = config.get(CONF_UNKNOWN_BELOW, _words_limit(bundle) if has_words else 0.0)
         fleet = _image.Fleet(classes, front, has_words, keep, unknown_below)
     if CONF_HOLD in config:
         fleet = replace(fleet, hold_ms=config[CONF_HOLD].total_milliseconds)

@@ -18,14 +18,12 @@ if TYPE_CHECKING:
 
 # As in board/gs_region.h. The last one ends the flash, so the examples stay in place when a journal comes or goes.
 PARTITIONS: Final = {"gs_journal": 0x20000, "gs_samples": 0x40000}
+ENGLISH: Final = "english_1"  # the built-in speech model; its export is beside this file
 HELD_ABOVE_MS: Final = 1000  # slower sensors are classified by their present values
 _RANGE_COUNTS: Final = 32768  # as in fleet.cpp: a sensor's range becomes the readings -16384 to 16384
 _LEVEL: Final = (0.0, 255 / _RANGE_COUNTS)  # mean and gain of a reading
 _LOG_POWER: Final = (14.0, 9.0)  # from 0, for a constant, to 28, for a wave over the whole range
 _CORRELATION: Final = (0.0, 1.0)  # from -32 to 32
-# In decibels, from spoken digits and ESC-10: the mean level of the lowest and highest band; mean and gain of a spread
-# and of a change; the gain of a level.
-_MEL_LEVELS, _MEL_SPREAD, _MEL_CHANGE, _MEL_LEVEL_GAIN = (6.0, -4.0), (14.0, 5.0), (3.5, 30.0), 6.0
 _SOUND_STEPS, _SOUND_STEP = 16, 640
 _SPEECH_INPUT: Final = (1, 8, tables.BANDS, 1)
 
@@ -78,13 +76,13 @@ def sound_front(bundle: Bundle | None) -> Front:
     shape = 1, tables.RATE_HZ, _SOUND_STEPS * _SOUND_STEP, _SOUND_STEP
     constant = tables.sound_tables(_SOUND_STEPS)
     if bundle is None:
-        low, high = _MEL_LEVELS
-        levels = [(low + (high - low) * band / (tables.BANDS - 1), _MEL_LEVEL_GAIN) for band in range(tables.BANDS)]
-        mean, gain = zip(*levels, *[_MEL_SPREAD] * tables.BANDS, *[_MEL_CHANGE] * tables.BANDS, strict=True)
+        mean, gain = zip(*tables.mel_scaling(), strict=True)
         return Front("mel", *shape, mean, gain, constant)
     if bundle.shape != _SPEECH_INPUT or bundle.scaling is None:
-        raise ValueError(f"{bundle.name} is no speech embedding; run `gossamer fleet backbone words -o FILE.zip`")
+        raise ValueError(f"{bundle.name} is no speech embedding; write `backbone: {ENGLISH}` for the built-in one")
     constant.append(tables.log_mel_quantization(*bundle.input_quantization))
+    if bundle.speech:
+        constant.append(tables.words_options(False, bundle.speech[0]))
     return Front(
         "words", *shape, *bundle.scaling, constant, backbone_crc=bundle.crc, options={"file": "backbone.tflite"}
     )

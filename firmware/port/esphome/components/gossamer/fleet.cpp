@@ -33,8 +33,10 @@ static constexpr struct {
     {GS_TROUBLE_SENSOR, "The input has been silent or full of gaps for a minute; check its wiring and configuration"},
     {GS_TROUBLE_TWIN, "Another board has the same number, so this one stops sharing; set `board:` on one of them"},
     {GS_TROUBLE_SAMPLES, "The flash does not keep the examples, so a restart loses them"},
-    {GS_TROUBLE_STRANGER, "A board with another key, other classes or another input is heard and ignored; if it "
-                          "belongs to this fleet, give both the same `gossamer:` block"},
+    {GS_TROUBLE_STRANGER,
+     "A board with another key, classes, input or backbone (speech model) is ignored, and both keep "
+     "their examples; if it belongs to this fleet, give both the same `gossamer:` block"},
+    {GS_TROUBLE_RATE, "The microphone does not deliver its sample_rate, so guesses and lessons are wrong; check it"},
     {GS_TROUBLE_CLIPPED, "The sound is clipped, which makes guesses worse; lower the microphone's gain_factor"},
     {GS_TROUBLE_FULL, "New examples now replace old ones; raise `keep` to hold more"},
     {GS_TROUBLE_CROWDED, "More than 64 boards teach, so some examples are dropped; forget a board"},

@@ -19,7 +19,7 @@ from esphome.core import CORE
 
 from ._sources import FIRMWARE, add_sources
 
-_FORMAT: Final = 1
+_FORMAT: Final = 2
 _EXPORT: Final = "export it with `gossamer models esphome MODEL -o FILE.zip`"
 _UPDATE: Final = "comes from a newer Gossamer; update the component with `refresh: 0s` under external_components"
 _SIDE_MIN: Final = 8  # of a picture; [1, 128, 6, 1] is a window of six sensors
@@ -45,6 +45,7 @@ class Bundle:
     kernels: tuple[Path, ...]
     ram_bytes: int
     flash_bytes: int
+    speech: tuple[int, float] | None = None  # of a speech model that states them: outputs to average, and its limit
 
     @property
     def crc(self) -> int:
@@ -63,11 +64,11 @@ class Bundle:
         return self.shape[1:] if is_picture else None
 
 
-def read_bundle(name: str) -> Bundle:
-    """Read the file that a configuration names. Raises cv.Invalid."""
+def read_bundle(name: str, built_in: Path | None = None) -> Bundle:
+    """Read the file that a configuration names, or the `built_in` one that has this name. Raises cv.Invalid."""
     is_s3 = CORE.is_esp32 and esp32.get_esp32_variant() == "ESP32S3"
     try:
-        with zipfile.ZipFile(CORE.relative_config_path(name)) as archive:
+        with zipfile.ZipFile(built_in or CORE.relative_config_path(name)) as archive:
             about = json.loads(archive.read("model.json"))
             if about["format"] > _FORMAT:
                 raise cv.Invalid(f"{name} {_UPDATE}")
@@ -82,7 +83,7 @@ def read_bundle(name: str) -> Bundle:
 
 
 def _bundle(name: str, archive: zipfile.ZipFile, about: dict[str, Any], target: str) -> Bundle:
-    code, scaling = about["targets"][target], about.get("scaling")
+    code, scaling, speech = about["targets"][target], about.get("scaling"), about.get("speech")
     return Bundle(
         name,
         archive.read("model.tflite"),
@@ -95,6 +96,7 @@ def _bundle(name: str, archive: zipfile.ZipFile, about: dict[str, Any], target: 
         tuple(FIRMWARE / Path(file).parent.name / Path(file).name for file in code["kernels"]),
         code["ram_bytes"],
         code["flash_bytes"],
+        (speech["pooled"], speech["unknown_below"]) if speech else None,
     )
 
 
