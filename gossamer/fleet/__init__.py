@@ -11,6 +11,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._espnow import REASSEMBLY, RadioModel, RadioReport, fits_radio
     from gossamer.fleet._events import LIMITS
     from gossamer.fleet._fit import board_sizes, check_backbone, check_fit
+    from gossamer.fleet._following import Follower
     from gossamer.fleet._forget import Forgetter
     from gossamer.fleet._front import front_sources, runnable_front
     from gossamer.fleet._given import check_output, describe_start, given_for, image_of
@@ -30,10 +31,9 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._review_file import write_review
     from gossamer.fleet._rules import rules_sources
     from gossamer.fleet._score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
-    from gossamer.fleet._scoring import Answers, count_lessons, explain_troubles, has_events, judge_boards
+    from gossamer.fleet._scoring import Answers, explain_troubles, has_events, judge_boards
     from gossamer.fleet._sdkconfig import INBOX, OPEN_FRAMES, RADIO, RadioOptions, read_radio_options
     from gossamer.fleet._status import requests_of
-    from gossamer.fleet._trace_ends import TraceEnds
     from gossamer.fleet._traces.audio import AUDIO, is_silent, read_audio
     from gossamer.fleet._traces.entries import Entry
     from gossamer.fleet._traces.folders import in_order, is_held_out

@@ -41,8 +41,8 @@ class _Moment:
 def choose_clips(fleet: Fleet, boards: Sequence[tuple[Trace, Answers, Score]]) -> list[ClipGroup]:
     """Return a group per kind and class. They take turns, so that many false alarms do not crowd out the lessons."""
     moments: dict[tuple[ClipKind, int], list[_Moment]] = defaultdict(list)
-    for board, (trace, answers, score) in enumerate(boards):
-        for moment in *_lessons(fleet, board, trace, answers), *_mistakes(fleet, board, answers, score):
+    for board, (_, answers, score) in enumerate(boards):
+        for moment in *_lessons(fleet, board, answers), *_mistakes(fleet, board, answers, score):
             moments[moment.kind, moment.label].append(moment)
     clips: dict[tuple[ClipKind, int], dict[str, Clip]] = {key: {} for key in sorted(moments)}
     queues = [sorted(moments[key], key=lambda moment: (moment.rank, moment.first_ms)) for key in clips]
@@ -66,17 +66,15 @@ def _span_ms(fleet: Fleet) -> int:
     return 1000 * fleet.own.front.span // fleet.own.front.rate_hz
 
 
-def _lessons(fleet: Fleet, board: int, trace: Trace, answers: Answers) -> Iterator[_Moment]:
+def _lessons(fleet: Fleet, board: int, answers: Answers) -> Iterator[_Moment]:
     """Yield what each label was about. What is normal is labelled in advance, and first learned without a label."""
     if learn_s := fleet.own.learn_normal_s:
         yield _Moment("lesson", NORMAL, board, 0, 1000 * learn_s, f"its first {duration_text(learn_s / 3600)}")
-    for event in answers.told:
-        label, _, reach_ms = event.values
-        first_ms = event.ms if learn_s else event.ms - reach_ms - _span_ms(fleet)
-        last_ms = event.ms + reach_ms if learn_s else event.ms
-        if label < len(fleet.own.classes):
-            why = answers.why_unused(event)
-            yield _Moment("unused lesson" if why else "lesson", label, board, first_ms, last_ms, why)
+    for own in answers.lessons.labels:
+        first_ms = own.ms if learn_s else own.ms - own.reach_ms - _span_ms(fleet)
+        last_ms = own.ms + own.reach_ms if learn_s else own.ms
+        if own.label < len(fleet.own.classes):
+            yield _Moment("lesson" if own.is_used else "unused lesson", own.label, board, first_ms, last_ms, own.remark)
 
 
 def _mistakes(fleet: Fleet, board: int, answers: Answers, score: Score) -> Iterator[_Moment]:

@@ -23,9 +23,14 @@ OUTCOMES: Final = {
 _NOTE: Final = struct.Struct("<3I")  # the outcome, the class, and the one that it resembles
 
 
+def parse_lesson(note: bytes) -> tuple[int, int, int]:
+    """Return the words of a note LESSON."""
+    return _NOTE.unpack_from(note.ljust(_NOTE.size, b"\0"))
+
+
 def describe_lesson(note: bytes, classes: Sequence[str]) -> str:
     """Return the words for a note LESSON; later firmware may have other outcomes, and another image other classes."""
-    outcome, *labels = _NOTE.unpack_from(note.ljust(_NOTE.size, b"\0"))
+    outcome, *labels = parse_lesson(note)
     name, other = (classes[label] if label < len(classes) else f"class {label}" for label in labels)
     text = OUTCOMES.get(outcome, "has a message about a lesson of '{name}'; its console shows it")
     return text.format(name=name, other=other)

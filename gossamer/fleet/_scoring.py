@@ -13,6 +13,7 @@ from gossamer.experiment import Fleet
 from gossamer.fleet._events import LIMITS, confuse_reports, count_named, count_reports, list_mistakes, quiet_hours
 from gossamer.fleet._faults import judge_faults
 from gossamer.fleet._guesses import Guesses, Truths
+from gossamer.fleet._lesson_book import LessonBook
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score, _Runs, has_truth, judge
 from gossamer.fleet.trace import NOBODY, Trace
@@ -31,7 +32,7 @@ class Answers:
         self.ms, self.labels, self.probabilities = array("I"), array("B"), array("f")
         self.distances, self.likeliest = array("f"), array("B")
         self.told: list[Event] = []
-        self.lessons = Counter[int]()  # by class
+        self.lessons = LessonBook()
         self._round: list[Event] = []
         self._board = 0
 
@@ -46,13 +47,9 @@ class Answers:
             self.likeliest.append(event.more[1])
         elif event.kind == "L":
             self.told.append(event)
-            self.lessons[event.values[0]] += not self.why_unused(event)
+            self.lessons.add(event)
         elif event.kind == "R":
             self._round = [event]
-
-    def why_unused(self, label: Event) -> str:
-        """Say briefly why one of `told` is no lesson; nothing if it is one."""
-        return "refused" if label.values[1] else ""
 
     def __iter__(self) -> Iterator[Event]:
         yield from (*self.told, *self._round)
@@ -62,7 +59,7 @@ class Answers:
 
 def count_lessons(boards: Iterable[Answers]) -> Counter[int]:
     """Return the lessons of all boards by class. A label is one lesson, however many samples a board makes of it."""
-    return sum((answers.lessons for answers in boards), Counter[int]())
+    return sum((answers.lessons.counts for answers in boards), Counter[int]())
 
 
 def has_events(fleet: Fleet) -> bool:

@@ -16,7 +16,7 @@ from gossamer.experiment import Fleet
 from gossamer.files import write_whole
 from gossamer.fleet._limits import limit_in_use
 from gossamer.fleet.owner import TROUBLES, Here
-from gossamer.report import BOARDS, BOARDS_FORMAT, REQUESTS
+from gossamer.report import BOARDS, BOARDS_FORMAT, REQUESTS, TRACE_ENDED
 from gossamer.spec import ANOMALY, UNKNOWN
 
 NORMAL_MS: Final = 60_000  # that the button "This is normal, too" covers
@@ -130,7 +130,7 @@ class Statuses:
         has_distance = is_sensing and status.guess >= 0 and not self._fleet.learner.trains
         now = self._name(status.guess) or ("no guess" if board in self.last else "online")
         if board in self.ended:
-            now = "its trace has ended"
+            now = TRACE_ENDED
         elif status.learning_s:
             now = f"learning what is normal, {status.learning_s} s left"
         return {

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.errors import RunError
-from gossamer.fleet._lessons import describe_lesson
+from gossamer.fleet._lessons import describe_lesson, parse_lesson
 from gossamer.fleet._questions import Counts
 from gossamer.fleet._releases.store import Store
 from gossamer.fleet._status import NORMAL_MS, Status, Statuses
@@ -38,6 +38,7 @@ class Watcher:
 
     def __init__(self, folder: FleetFolder, key: bytes, recorder: Recorder) -> None:
         self.say: Callable[[int, str], None] = lambda board, text: None
+        self.on_lesson: Callable[[int, int, int], None] = lambda board, outcome, label: None
         self.records = False  # the journals that boards send
         self.there: dict[int, Here] = {}
         self.troubles: dict[int, int] = {}  # by board, the bits of all that it has reported
@@ -84,6 +85,7 @@ class Watcher:
                 self._hear_status(board, ms, Status.parse(entry.data))
             elif entry.kind is Note.LESSON:
                 text = describe_lesson(entry.data, self._folder.fleet.own.classes)
+                self.on_lesson(board, *parse_lesson(entry.data)[:2])
                 self.lessons.setdefault(board, []).append(text)
                 self._tell(board, f"reports that {text}")
             elif entry.kind is Note.ASKING:

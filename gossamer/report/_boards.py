@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer.report._files import read_stored
+from gossamer.report._guesses import BLANK, FleetGuesses
 from gossamer.report._markup import card
 
 BOARDS: Final = "boards.json"  # in a run folder; gossamer/fleet/_status.py writes it
@@ -15,11 +16,21 @@ BOARDS_FORMAT: Final = 1
 REQUESTS: Final = "requests"  # a folder beside it: one file per button that was pressed on the live page
 _BUTTONS: Final = {"normal": "This is normal, too", "undo": "Undo last lesson", "forget": "Forget"}
 _LISTED: Final = 50
+TRACE_ENDED: Final = "its trace has ended"
+_SILENT: Final = "silent sensor"
 
 
 def read_boards(folder: Path) -> dict[str, Any] | None:
     """Return the content of a run's `BOARDS`, or None if it has none. Raises RunError."""
     return read_stored(folder / BOARDS, BOARDS_FORMAT)
+
+
+def mend_ended(found: dict[str, Any], guesses: FleetGuesses) -> None:
+    """Correct what an earlier version stored of a try: it took a board whose trace had ended for a silent sensor."""
+    for board, timeline in zip(found["boards"], guesses.timelines, strict=False):
+        if _SILENT in board["troubles"] and timeline.guesses[-1] == BLANK < max(timeline.guesses):
+            board["troubles"].remove(_SILENT)
+            board.update(now=TRACE_ENDED, alarm=False, distance=None)
 
 
 def boards_section(found: Mapping[str, Any], has_buttons: bool) -> str:

@@ -8,7 +8,7 @@ from html import escape
 from gossamer._recorded import Recorded, read_events
 from gossamer.comparison import Comparison
 from gossamer.report._assets import COLORS, SCRIPT, asset
-from gossamer.report._boards import boards_section, read_boards
+from gossamer.report._boards import boards_section, mend_ended, read_boards
 from gossamer.report._chart import Series, measured_chart, score_chart
 from gossamer.report._clips import clips_section
 from gossamer.report._comparing import agreement, differing_options, run_mark, verdicts
@@ -68,10 +68,12 @@ def _single(tallies: Sequence[Tally], options: str, has_buttons: bool = False) -
     tally, run = tallies[0], tallies[0].run
     name, events = run.experiment.experiment.name, read_events(run.folder)
     status = read_boards(run.folder) if run.of_fleet else None
-    boards = boards_section(status, has_buttons) if status else ""
     guesses = read_guesses(run.folder) if run.of_fleet else None
-    confusion, timeline = (confusion_card(guesses), timeline_card(guesses)) if guesses else ("", "")
     review = read_review(run.folder) if run.of_fleet else None
+    if status and guesses and not review:
+        mend_ended(status, guesses)
+    boards = boards_section(status, has_buttons) if status else ""
+    confusion, timeline = (confusion_card(guesses), timeline_card(guesses)) if guesses else ("", "")
     if review:
         answers = answers_section(review) + clips_section(review.groups)
     else:

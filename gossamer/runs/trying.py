@@ -15,15 +15,13 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet import (
     Answerer,
-    Answers,
+    Follower,
     RadioModel,
     RadioReport,
-    TraceEnds,
     cautions,
     check_backbone,
     check_fit,
     check_output,
-    count_lessons,
     describe_asking,
     describe_start,
     emptied,
@@ -116,7 +114,6 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
     kept = request.out or Path("runs") / f"{fleet.name}-try"
     check_output(fleet, kept)
     end_ms = 1000 * request.seconds if request.seconds else max(int(trace.ms[-1]) for trace in traces)
-    events = [Answers() for _ in traces]
     key = new_secret()
     with (
         _room_for(len(traces) * (2 if request.emulate else 1)),
@@ -129,22 +126,19 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
         with EmulatedAir(*parts, rules) if request.emulate else Air(*parts) as air:
             watcher.recorder.time_by(lambda: air.ms / 1000)
             watcher.recorder.facts({"counts_lost": True})
-            air.owner, air.lost, air.radio = watcher.hear, watcher.rows.count_lost, radio
+            follower = Follower(fleet, air, watcher)
+            air.owner, air.lost, air.radio = follower.hear, watcher.rows.count_lost, radio
             air.fate = LinkModel(watcher.recorder.experiment.plan()).fate
             questions = Questions(fleet, air, Answerer(image, data_key(image, key), teacher))
-            ends = TraceEnds(fleet, traces, watcher.end_trace)
-            for event in ends.follow(air.run(end_ms, request.speed)):
+            for event in follower.run(end_ms, request.speed):
                 if event.kind == "X":
                     raise RunError(f"board {event.board} does not start: {event.values[0]}", str(fleet.path))
-                events[event.board].append(event)
-                watcher.see(event)
-                if event.kind == "L" and not fleet.learner.learns_normal:
-                    watcher.statuses.lessons = count_lessons(events)
                 questions.see(event)
                 tell(event, fleet)
             costs = [air.costs(number) for number in range(len(traces))] if isinstance(air, EmulatedAir) else []
         if not watcher.there:
             raise RunError(f"no board started within {end_ms / 1000:g} s", str(app), "call gossamer_start in app_main")
+        events = follower.answers
         scores = judge_boards(fleet, traces, events, end_ms, request.sure)
         for board, score in enumerate(scores):
             score.notes += explain_troubles(fleet, watcher.troubles.get(board, 0))

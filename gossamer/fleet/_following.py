@@ -1,0 +1,65 @@
+"""Follow the boards of `gossamer fleet try`, of which the PC knows more than of real ones: traces and labels."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Final
+
+from gossamer.experiment import Fleet
+from gossamer.fleet._scoring import Answers, count_lessons
+from gossamer.fleet.boards import Air, Event
+from gossamer.fleet.watch import Watcher
+from gossamer.report import TRACE_ENDED
+
+_MARGIN_MS: Final = 2000  # for a trace's last window; a board reports a silent sensor only after a minute
+_SILENT: Final = "the sensor has been silent"  # in the log of firmware/fleet/gs_owner.c
+
+
+class Follower:
+    """Collect each board's `answers`, and keep the watcher informed."""
+
+    def __init__(self, fleet: Fleet, air: Air, watcher: Watcher) -> None:
+        self.answers = [Answers() for _ in air.boards]
+        self._fleet, self._air, self._watcher = fleet, air, watcher
+        margin_ms = _MARGIN_MS + 1000 * fleet.own.front.step // fleet.own.front.rate_hz
+        ends = [
+            (int(board.trace.ms[::-1][board.trace.is_read[::-1].argmax()]) + margin_ms, board.number)
+            for board in air.boards
+            if board.trace.is_read.any()
+        ]
+        self._ends = deque(sorted(ends))
+        # A note arrives before the events of its step, which may hold the label that it is about.
+        self._notes: deque[tuple[int, int, int, int]] = deque()
+        watcher.on_lesson = lambda board, outcome, label: self._notes.append((air.ms, board, outcome, label))
+
+    def hear(self, ms: int, frame: bytes) -> None:
+        """Pass a frame to the watcher, which must know by then whose trace has ended."""
+        self._catch_up(ms)
+        self._watcher.hear(ms, frame)
+
+    def run(self, end_ms: int, speed: float | None) -> Iterator[Event]:
+        """Yield the events of `Air.run`. The end of a trace is a broken sensor to a board, but is not shown as one."""
+        for event in self._air.run(end_ms, speed):
+            self._catch_up(self._air.ms)
+            self.answers[event.board].append(event)
+            if event.kind == "L":
+                self._show_lessons()
+            self._watcher.see(event)
+            misleads = event.kind == "T" and event.board in self._watcher.statuses.ended and _SILENT in event.values[0]
+            yield replace(event, values=(TRACE_ENDED,)) if misleads else event
+        self._catch_up(end_ms + 1)
+
+    def _catch_up(self, ms: int) -> None:
+        """Act on what happened before a time."""
+        while self._ends and self._ends[0][0] < ms:
+            self._watcher.end_trace(self._ends.popleft()[1])
+        while self._notes and self._notes[0][0] < ms:
+            _, board, outcome, label = self._notes.popleft()
+            self.answers[board].lessons.amend(outcome, label)
+            self._show_lessons()
+
+    def _show_lessons(self) -> None:
+        if not self._fleet.learner.learns_normal:
+            self._watcher.statuses.lessons = count_lessons(self.answers)
