@@ -29,7 +29,7 @@ class PictureError(Exception):
 
 
 @contextmanager
-def opened_picture(source: bytes | Path) -> Iterator[Image]:
+def opened_picture(source: bytes | Path, more_formats: tuple[str, ...] = ()) -> Iterator[Image]:
     """Open a picture. Pillow decodes it when its pixels are first used, so use them within the block.
 
     Raises PictureError.
@@ -39,13 +39,15 @@ def opened_picture(source: bytes | Path) -> Iterator[Image]:
     try:
         with (
             warnings.catch_warnings(action="ignore"),  # about damaged metadata, and about large pictures
-            Image.open(io.BytesIO(source) if isinstance(source, bytes) else source, formats=_FORMATS) as opened,
+            Image.open(
+                io.BytesIO(source) if isinstance(source, bytes) else source, formats=_FORMATS + more_formats
+            ) as opened,
         ):
             yield opened
     except UnidentifiedImageError as error:
         raise PictureError("is not a picture, or its header is damaged") from error
-    except (OSError, ValueError, SyntaxError, TypeError, EOFError, Image.DecompressionBombError) as error:
-        raise PictureError(f"is a damaged picture: {error}") from error
+    except (OSError, ValueError, SyntaxError, TypeError, EOFError, RuntimeError, Image.DecompressionBombError) as error:
+        raise PictureError(f"is a damaged picture: {str(error).strip()}") from error
 
 
 def as_shown(picture: Image, colours: int, changes: list[str], reading: int = READING) -> Image:

@@ -254,10 +254,10 @@ def test_a_clip_with_several_words_gets_a_warning_and_one_with_long_pauses_does_
 def test_a_phones_format_is_named_as_one_to_convert(run: Import) -> None:
     write_clips("in/on", (0, 1))
     write_clips("in/off", (2, 3))
-    for name in ("memo.M4A", "notes.pdf"):
+    for name in ("memo.MOV", "notes.pdf"):
         Path("in/on", name).write_bytes(b"?")
     said = run("in")[1]
-    assert mentions(said, "memo.M4A", "left out", "WAV")
+    assert mentions(said, "memo.MOV", "left out", "WAV")
     assert "notes.pdf: is not a recording of sound" in said
 
 

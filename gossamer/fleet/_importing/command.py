@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
@@ -21,6 +22,8 @@ from gossamer.fleet._recordings import say_once
 from gossamer.fleet._traces.cells import need_class
 from gossamer.fleet._traces.formats import CAPTURES
 from gossamer.fleet._traces.media import listens
+
+_VIDEOS: Final = (".mp4", ".3gp", ".webm")  # they may hold sound, or lie beside photos and tables
 
 
 @dataclass(frozen=True)
@@ -70,6 +73,8 @@ def import_recordings(request: ImportRequest, say: Callable[[str], None]) -> Imp
         cutter = Cutter(target, namer)
         try:
             examples = cutter.cut(files, most=(request.boards or 16) * labels + request.judged)
+            if not examples and cutter.no_decoder:
+                raise cutter.no_decoder
             if not examples:
                 kinds = ", ".join(target.sense.value)
                 raise RunError(f"has no usable recordings of {target.sense.name.lower()}", where, f"allowed {kinds}")
@@ -81,7 +86,9 @@ def import_recordings(request: ImportRequest, say: Callable[[str], None]) -> Imp
             say_once(cutter.changes, say, "note")
             say_once(cutter.notes, say)
     if not any(one.name for board in boards for one in board.judged):
-        raise RunError("has no example left for testing", where, "record at least two of each class")
+        raise RunError(
+            "has no example left for testing", where, "record at least two of each class, with pauses between them"
+        )
     taught = sum(len(board.taught) for board in boards)
     if fleet and fleet.learner.shares_samples and taught > fleet.own.keep:
         say(f"warning: the boards are taught {taught:,} examples, but keep {fleet.own.keep}; raise fleet.keep")
@@ -105,7 +112,8 @@ def _find_fleet(request: ImportRequest) -> Fleet | None:
 
 
 def _target(fleet: Fleet | None, files: Sequence[Found], where: str) -> Target:
-    counts = {sense: sum(one.kind in sense.value and one.kind not in CAPTURES for one in files) for sense in Sense}
+    kinds = [one.kind for one in files if one.kind not in (*CAPTURES, *_VIDEOS)]
+    counts = {sense: sum(kind in sense.value for kind in kinds) for sense in Sense}
     if fleet is None:
         sense = max(Sense, key=counts.__getitem__)
         if sense is Sense.READINGS:

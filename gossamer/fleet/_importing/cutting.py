@@ -20,9 +20,11 @@ from numpy.typing import NDArray
 
 from gossamer.errors import RunError
 from gossamer.fleet._importing.finding import Found, Namer
+from gossamer.fleet._importing.memos import split_memo
 from gossamer.fleet._importing.target import ARRAYS, Example, Notes, Sense, Target
 from gossamer.fleet._traces.audio import frame_powers, is_silent, read_audio
 from gossamer.fleet._traces.columns import Reference
+from gossamer.fleet._traces.decoders import PHONE_AUDIO, PHONE_PICTURES, NoDecoderError
 from gossamer.fleet._traces.folders import stated_labels
 from gossamer.fleet._traces.formats import CAPTURES, TABLES
 from gossamer.fleet._traces.pictures import read_picture
@@ -33,9 +35,11 @@ from gossamer.fleet._traces.tracks import read_track
 
 _GAP_ROWS: Final = 4  # between the recordings of one array
 _LOUD: Final = 0.1  # of the power of a clip's loudest tenth of a second
+_CLIP_WINDOWS: Final = 4  # a longer file is no clip; those of data sets of sounds have up to 5 s
+_PHONES: Final = (*PHONE_AUDIO, *PHONE_PICTURES)
 _UNREAD: Final = {  # what phones record, and the format to convert it to
-    Sense.SOUND: ((".m4a", ".aac", ".mp4", ".3gp", ".amr", ".caf", ".opus", ".webm", ".wma"), "WAV"),
-    Sense.PICTURES: ((".heic", ".heif", ".avif", ".dng"), "JPEG"),
+    Sense.SOUND: ((".mov", ".qta"), "WAV"),
+    Sense.PICTURES: ((".avif", ".dng"), "JPEG"),
     Sense.READINGS: ((".xls", ".xlsx", ".cbor"), "CSV"),
 }
 _T = TypeVar("_T")
@@ -56,6 +60,7 @@ class Cutter:
         self._reference: Reference | None = None
         self.notes: Notes = []
         self.changes: Notes = []
+        self.no_decoder: NoDecoderError | None = None  # of the first file that was left out for that
 
     def cut(self, files: Sequence[Found], most: int) -> list[Example]:
         """Return the examples; of a class with many files only `most` per group are read. Raises RunError."""
@@ -71,8 +76,8 @@ class Cutter:
         strays = [one for one in files if one.entry.path not in used and self._is_asked(one)]
         self.notes += [(str(one.entry), self._why_stray(one)) for one in strays]
         examples, seen = [], dict[bytes, str]()
-        for one, track in (pair for shelf in shelves.values() for pair in spread(shelf, most)):
-            for example in self._read(one, track):
+        for one, track, is_alone in ((*pair, len(own) == 1) for own in shelves.values() for pair in spread(own, most)):
+            for example in self._read(one, track, is_alone):
                 digest = hashlib.sha256(example.values[example.first : example.end].tobytes()).digest()
                 if digest in seen and example.name:  # a copy could be both taught and judged
                     self.notes.append((str(one.entry), "repeats another example exactly: left out"))
@@ -84,6 +89,8 @@ class Cutter:
     def _why_stray(self, one: Found) -> str:
         sense = self._target.sense
         kinds, better = _UNREAD[sense]
+        if one.kind in _PHONES and one.kind in sense.value:
+            return "has been converted to a file of the same name, which is read instead"
         if one.kind in kinds:
             return f"is in a format that cannot be read: left out; convert it to {better}"
         what = {Sense.SOUND: "a recording of sound, or a label track of one", Sense.PICTURES: "a picture"}
@@ -98,7 +105,8 @@ class Cutter:
         found = [one for one in files if one.kind in self._target.sense.value and self._is_asked(one)]
         if any(one.kind in (*TABLES, ARRAYS) for one in found):  # then text files are notes, not serial logs
             found = [one for one in found if one.kind not in (*CAPTURES, ".json")]
-        return found
+        converted = {one.entry.path.with_name(one.stem) for one in found if one.kind not in _PHONES}
+        return [one for one in found if one.kind not in _PHONES or one.entry.path.with_name(one.stem) not in converted]
 
     def _name(self, one: Found) -> tuple[str | None, str]:
         name, group = self._namer.of_path(one.folders, one.stem)
@@ -106,7 +114,8 @@ class Cutter:
             return self._namer.of_word(stated) or stated, ""
         return name, group
 
-    def _read(self, one: Found, track: Found | None) -> Iterator[Example]:
+    def _read(self, one: Found, track: Found | None, is_alone: bool) -> Iterator[Example]:
+        """Yield the examples of a file; `is_alone` says that its person has no other file of its class."""
         name, group = self._name(one)
         whole = Example(
             np.zeros(0, np.int16), 0, 0, name, group, str(one.entry.path.parent), self._namer.is_held_out(one)
@@ -116,11 +125,7 @@ class Cutter:
         elif (values := self._decode(one)) is None:
             return
         elif track is None:
-            if name is not None and self._has_several_events(name, values):
-                what = "has sound for longer than two windows, but counts as one example"
-                fix = "put each example into a file of its own, or label each one in Audacity"
-                self.notes.append((str(one.entry), f"{what}; {fix}"))
-            yield replace(whole, values=values, end=len(values))
+            yield from self._unmarked(replace(whole, values=values, end=len(values)), str(one.entry), is_alone)
         else:
             notes, rate_hz = list[str](), self._target.rate_hz
             spans = read_track(track.entry, len(values) / rate_hz, notes, self._namer.classes)
@@ -134,12 +139,33 @@ class Cutter:
                 else:
                     yield example
 
-    def _has_several_events(self, name: str, samples: NDArray[np.int16]) -> bool:
-        """Tell whether the loud parts of a clip are too far apart for one event. Silence around them is harmless."""
-        target, own = self._target, self._target.fleet and self._target.fleet.own
+    def _unmarked(self, whole: Example, where: str, is_alone: bool) -> list[Example]:
+        """Return the utterances of a voice memo, and any other file as one example."""
+        target, own, name = self._target, self._target.fleet and self._target.fleet.own, whole.name
         is_event = not target.is_state and name in (target.classes or (name,)) and not (own and own.background == name)
+        if target.sense is not Sense.SOUND or name is None or not is_event:
+            return [whole]
+        has_several = self._has_several_events(whole.values)
+        if whole.end > (2 if is_alone else _CLIP_WINDOWS) * target.window:
+            memo = split_memo(whole.values, target.rate_hz, 2 * target.window)
+            if len(memo.spans) >= (2 if has_several else 3):  # one loud tap hides the words from `has_several`
+                self.changes.append((where, memo.describe(target.rate_hz)))
+                if memo.is_doubtful:
+                    fix = "if the count is wrong, record it in a quieter place, or label each example in Audacity"
+                    self.notes.append((where, f"has sounds of very different lengths; {fix}"))
+                parts = self._marked(whole, [(*span, name) for span in memo.spans], where)
+                return [replace(part, name=name) for part in parts if part.name]
+        if has_several:
+            what = "has sound for longer than two windows, but counts as one example"
+            fix = "record the examples in one longer memo with pauses of a second, or label each one in Audacity"
+            self.notes.append((where, f"{what}; {fix}"))
+        return [whole]
+
+    def _has_several_events(self, samples: NDArray[np.int16]) -> bool:
+        """Tell whether the loud parts of a clip are too far apart for one event. Silence around them is harmless."""
+        target = self._target
         frame = max(1, target.rate_hz // 10)
-        if target.sense is not Sense.SOUND or not is_event or len(samples) <= max(frame, 2 * target.window):
+        if len(samples) <= max(frame, 2 * target.window):
             return False
         powers = frame_powers(samples, frame)
         loud = np.flatnonzero(powers >= _LOUD * powers.max())
@@ -159,6 +185,8 @@ class Cutter:
                 self.notes += [(where, fault) for fault in audio.faults]
         except RunError as error:
             self.notes.append((where, "; ".join(filter(None, (f"{error.what}: left out", error.mend)))))
+            if isinstance(error, NoDecoderError):
+                self.no_decoder = self.no_decoder or error
             return None
         self.changes += [(where, change) for change in changes]
         return values

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import Fleet
 from gossamer.fleet._traces.audio import AUDIO
+from gossamer.fleet._traces.decoders import PHONE_AUDIO, PHONE_PICTURES
 from gossamer.fleet._traces.formats import CAPTURES, TABLES
 from gossamer.fleet._traces.pictures import PICTURES, Shape
 
@@ -22,8 +23,8 @@ Notes = list[tuple[str, str]]  # a file, and a warning about it
 class Sense(Enum):
     """List the kinds of recordings by their files' extensions."""
 
-    SOUND = AUDIO
-    PICTURES = PICTURES
+    SOUND = (*AUDIO, *PHONE_AUDIO)
+    PICTURES = (*PICTURES, *PHONE_PICTURES)
     READINGS = (*TABLES, *CAPTURES, ".json", ARRAYS)
 
 

@@ -12,6 +12,7 @@ lessons   the boards' traces from recordings that are sorted by class
 media     which files are traces of sound or pictures
 sounds    a trace of sound; `audio` decodes it, `tracks` reads its labels
 pictures  a trace of pictures, and their decoding
+decoders  the optional decoders for what phones record
 entries   a file on disk or in a zip file
 board     the trace of one board
 rows      how a trace is stored while it is in use

@@ -12,6 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import RunError
+from gossamer.fleet._traces.decoders import decode_with_ffmpeg, needs_ffmpeg
 from gossamer.fleet._traces.entries import Entry
 
 AUDIO: Final = (".wav", ".flac", ".ogg", ".mp3", ".aif", ".aiff")
@@ -39,7 +40,7 @@ class Audio:
 
 
 def read_audio(entry: Entry, rate_hz: int, channels: int) -> Audio:
-    """Read a file in any format that libsndfile knows. Raises RunError."""
+    """Read a file in any format that libsndfile knows, or in a phone's with ffmpeg. Raises RunError."""
     values, own_hz, subtype, faults = _decode(entry)
     changes = [] if subtype == "PCM_16" else [f"has {_describe(subtype)} samples: converted to 16 bits"]
     if not np.isfinite(values).all():
@@ -88,8 +89,11 @@ def _decode(entry: Entry) -> tuple[NDArray[np.float32], int, str, list[str]]:
     import soundfile  # it loads a shared library, which only fleets that listen need
 
     fix = "export it again as 16-bit WAV"
+    content, faults = entry.read(), list[str]()
+    if needs_ffmpeg(content, entry.path.suffix.lower()):
+        content, faults = decode_with_ffmpeg(content, str(entry))
     try:
-        with soundfile.SoundFile(io.BytesIO(entry.read())) as file:
+        with soundfile.SoundFile(io.BytesIO(content)) as file:
             # A damaged header may state any length, so the end is found by reading.
             blocks = [file.read(_FRAMES, "float32", always_2d=True)]
             while len(blocks[-1]) == _FRAMES:
@@ -97,7 +101,7 @@ def _decode(entry: Entry) -> tuple[NDArray[np.float32], int, str, list[str]]:
             rate_hz, subtype, log = file.samplerate, file.subtype, file.extra_info
     except soundfile.LibsndfileError as error:
         raise RunError(f"cannot be read as audio: {error.error_string.rstrip('.')}", str(entry), fix) from error
-    values, faults = np.concatenate(blocks), []
+    values = np.concatenate(blocks)
     if not len(values):
         raise RunError("has no samples", str(entry), "record it again; the recorder may have been interrupted")
     if not 100 <= rate_hz <= _RATE_MAX:

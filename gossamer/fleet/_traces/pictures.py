@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 from gossamer.errors import RunError
 from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.cells import need_class
+from gossamer.fleet._traces.decoders import heif_formats
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, Spool, blank_rows
 from gossamer.models.files import PictureError, as_shown, opened_picture
@@ -32,8 +33,9 @@ def read_picture(entry: Entry, shape: Shape, changes: list[str]) -> NDArray[np.u
     from PIL import Image, ImageOps
 
     height, width, colours = shape
+    content = entry.read()
     try:
-        with opened_picture(entry.read()) as opened:
+        with opened_picture(content, heif_formats(content, str(entry))) as opened:
             if opened.size != (width, height):
                 changes.append(f"has a different size: its centre is scaled to {width} x {height}")
             opened.draft(None, (4 * max(width, height),) * 2)  # a camera's JPEG decodes much faster at a smaller size

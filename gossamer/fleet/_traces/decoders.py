@@ -1,0 +1,68 @@
+"""Read what phones record with decoders that the user installs: ffmpeg for sound, and pillow-heif for photos.
+
+Neither is a dependency, because their usual builds are under the GPL.
+"""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import Final
+
+from gossamer.errors import RunError
+
+PHONE_AUDIO: Final = (".m4a", ".aac", ".mp4", ".3gp", ".amr", ".caf", ".opus", ".webm", ".wma")
+PHONE_PICTURES: Final = (".heic", ".heif", ".hif")
+# ffmpeg goes by a file's content, and some of its other formats are playlists that name files and addresses.
+_CONTAINERS: Final = "mov,aac,amr,caf,ogg,matroska,asf,mp3,wav"
+_HEIF_BRANDS: Final = (b"heic", b"heix", b"mif1")
+_INSTALLERS: Final = {
+    "apt-get": "sudo apt install ffmpeg",
+    "dnf": "sudo dnf install ffmpeg-free",
+    "pacman": "sudo pacman -S ffmpeg",
+    "brew": "brew install ffmpeg",
+}
+
+
+class NoDecoderError(RunError):
+    """Report a file whose decoder is not installed; the fix is the command that installs it."""
+
+
+def needs_ffmpeg(content: bytes, kind: str) -> bool:
+    """Tell whether libsndfile cannot read a file. It reads Opus, but not an M4A that was renamed."""
+    return content[4:8] == b"ftyp" or (kind in PHONE_AUDIO and not content.startswith(b"OggS"))
+
+
+def decode_with_ffmpeg(content: bytes, where: str) -> tuple[bytes, list[str]]:
+    """Return a file's first audio stream as a 16-bit WAV file, and warnings. Raises RunError."""
+    if (program := shutil.which("ffmpeg")) is None:
+        usual = _INSTALLERS["brew" if sys.platform == "darwin" else "apt-get"]
+        command = next((line for tool, line in _INSTALLERS.items() if shutil.which(tool)), usual)
+        raise NoDecoderError("needs ffmpeg", where, f"run `{command}`, or convert it to WAV")
+    with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:  # an M4A's index may be at its end, so no pipe
+        Path(folder, "in").write_bytes(content)
+        options = ["-nostdin", "-v", "error", "-protocol_whitelist", "file", "-format_whitelist", _CONTAINERS]
+        line = [program, *options, "-i", "in", "-map", "0:a:0", "-c:a", "pcm_s16le", "out.wav"]
+        done = subprocess.run(line, cwd=folder, capture_output=True, text=True, errors="replace", check=False)
+        if done.returncode:
+            reason = (done.stderr.strip().splitlines() or ["no reason given"])[0].rpartition("] ")[2]
+            what = f"cannot be read as audio (ffmpeg: {reason.removeprefix('in: ')})"
+            raise RunError(what, where, "copy it again, or export it as WAV")
+        faults = ["is damaged, so parts of it may be missing; copy it again"] if done.stderr.strip() else []
+        return Path(folder, "out.wav").read_bytes(), faults
+
+
+def heif_formats(content: bytes, where: str) -> tuple[str, ...]:
+    """Return the formats that Pillow needs for a picture beyond the usual ones. Raises NoDecoderError."""
+    if content[4:8] != b"ftyp" or content[8:12] not in _HEIF_BRANDS:
+        return ()
+    try:
+        from pillow_heif import register_heif_opener
+    except ImportError as error:
+        fix = "run `pip install 'gossamer-twin[heic]'`, or convert it to JPEG"
+        raise NoDecoderError("needs a decoder for HEIC", where, fix) from error
+    register_heif_opener()
+    return ("HEIF",)
