@@ -31,10 +31,10 @@ scaling = "traces"
 """
 
 
-@pytest.fixture(scope="module")
-def released(tmp_path_factory: pytest.TempPathFactory) -> Path:
+@pytest.fixture(scope="module", params=[pytest.param("13c47dc", marks=pytest.mark.slow), "18049c45"])
+def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("released")
-    with archive_of("13c47dc", "firmware") as archive:
+    with archive_of(request.param, "firmware") as archive:
         archive.extractall(folder, filter="data")
     firmware = folder / "firmware"
     portable = firmware / "port/esp_idf/components/gossamer_node/portable"
