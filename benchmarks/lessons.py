@@ -27,7 +27,7 @@ from gossamer.spec._learners.examples import distance
 from gossamer.spec.front import to_bytes
 
 RATE_HZ, LEVEL = 8000, 2500  # the RMS of every word, in counts
-STANDS_OUT, CLOSE = 1.41, 0.75  # as in SPEC.md 15.19
+STANDS_OUT = 1.41  # as in SPEC.md 15.19
 ROOMS = {"quiet": (48, 0.0), "fan at 20 dB, echo": (20, 0.5), "fan at 10 dB": (10, 0.0)}  # dB, and reverberation in s
 FLEET = 'name = "lessons"\n[model]\nkind = "examples"\n[fleet]\nclasses = ["a", "b"]\nfront = {{ kind = "words"{} }}\n'
 
@@ -127,7 +127,7 @@ def main() -> None:
         for task, in_pairs in ("wakewords", False), ("digits", False), ("digits", True):
             right = list(memos(tasks[task], room, in_pairs=in_pairs))
             print(f"  memos of {task}{' in pairs' if in_pairs else ''}: {sum(right)} of {len(right)} are split exactly")
-    limit = CLOSE * (1 - fleet.own.unknown_below)
+    limit = 1 - fleet.own.unknown_below
     for task, groups in tasks.items():
         proper, twice = (np.concatenate(own) for own in zip(*(nearness(fleet, words) for words in groups), strict=True))
         print(f"{task}: a warning for {(proper < limit).sum()} of {len(proper)} proper lessons,", end=" ")

@@ -11,8 +11,6 @@
 #define EXAMPLES_UNDO UINT32_MAX /* or else this number, to undo the last lesson */
 #define EXAMPLES_FREE 255u       /* the label of a note about a place that was freed */
 #define EXAMPLES_QUIET 16u       /* unlabelled windows that a board shares at most */
-#define EXAMPLES_CLOSE \
-    0.75f /* of the greatest distance that the limit accepts: a word that is closer to another class is warned of */
 
 typedef struct {
     gs_ledger_t ledger;
@@ -250,7 +248,7 @@ static void examples_undo_lesson(gs_fleet_t *fleet, examples_t *own)
     }
 }
 
-/* Once the class means are up to date: warn if the last lesson's word is close to another class. */
+/* Once the class means are up to date: warn if the last lesson's word is within the limit of another class. */
 static void examples_compare_lesson(gs_fleet_t *fleet, examples_t *own)
 {
     const gs_entry_t *last = own->owes_comparison ? gs_ledger_last_taught(&own->ledger) : NULL;
@@ -259,7 +257,7 @@ static void examples_compare_lesson(gs_fleet_t *fleet, examples_t *own)
         return;
     }
     const uint8_t *features = gs_ledger_offer(&own->ledger, last).features;
-    float least = EXAMPLES_CLOSE * (1.0f - fleet->learning.unknown_below);
+    float least = 1.0f - fleet->learning.unknown_below;
     uint8_t closest = last->label;
     for (uint8_t label = 0; label < fleet->config->model.classes; ++label) {
         const float distance = gs_discriminant_distance(&own->solver, features, label);

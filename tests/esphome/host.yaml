@@ -49,6 +49,9 @@ api:
         - gossamer.label:
             class: !lambda return name;
             last: 2s
+    - action: undo
+      then:
+        - gossamer.undo:
     - action: forget
       then:
         - gossamer.forget:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet.boards import Air
+from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.image import build_fleet_image, scaling_of
 from gossamer.fleet.owner import Here
 from gossamer.native import executable
@@ -118,3 +118,21 @@ def test_examples_agree_across_restarts_a_renamed_class_and_an_upgrade(released:
         air.wait(65)
         assert len({here.samples for here in air.heres.values()}) == 1
         assert not any(here.trouble & Trouble.NONSENSE for here in air.heres.values())
+
+
+def test_older_firmware_passes_an_undo_on_and_reads_the_flash_after_it(released: Path, tmp_path: Path) -> None:
+    file = write_fleet(tmp_path / "fleet", 80, labelled=(0,), boards=3)
+    file.write_text(EXAMPLES)
+    with Mixed(released, {1, 2}, file, tmp_path / "run") as air:
+        air.wait(85)
+        air.programs = build_board(Path(__file__).with_name("undoing_app.c")), released
+        (taught,) = {here.samples for here in air.heres.values() if here.samples}
+        air.stop(air.boards[2])
+        air.restart(0)
+        air.wait(10)
+        air.old.add(0)
+        air.restart(0)
+        air.start(air.boards[2])
+        air.wait(65)
+        assert [(here.samples, here.trouble & Trouble.NONSENSE) for here in air.heres.values()] == [(taught - 1, 0)] * 3
+        assert len(air.solutions()) == 1
