@@ -1,4 +1,4 @@
-"""Boards with the firmware of release 0.2.0 work beside boards with this one, and this one takes over their flash."""
+"""Boards with the firmware of a release work beside boards with this one, and this one takes over their flash."""
 
 from __future__ import annotations
 
