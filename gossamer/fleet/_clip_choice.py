@@ -93,11 +93,13 @@ def _mistakes(fleet: Fleet, board: int, answers: Answers, score: Score) -> Itera
         else:
             lasts = duration_text((end - first) * own.front.step / own.front.rate_hz / 3600)
             from_ms = mistake.first_ms - _span_ms(fleet)
-            yield _Moment(kind, label, board, from_ms, mistake.last_ms, f"{taken} for {lasts}".strip(), first - end)
+            yield _Moment(
+                kind, label, board, from_ms, mistake.last_ms, ", ".join(filter(None, (taken, lasts))), first - end
+            )
 
 
 def _taken(fleet: Fleet, guess: int) -> str:
-    return f'taken for "{fleet.own.classes[guess]}"' if guess < len(fleet.own.classes) else ""
+    return f'as "{fleet.own.classes[guess]}"' if guess < len(fleet.own.classes) else ""
 
 
 def _wrong_event(fleet: Fleet, board: int, mistake: Mistake) -> _Moment:

@@ -87,8 +87,9 @@ def _class_table(fleet: Fleet, pairs: Pairs, lessons: Counter[int]) -> ScoreTabl
 
 
 def _limit_table(limits: Limits) -> ScoreTable:
-    rows = limits.rows()
-    marked = next((at for at, row in enumerate(rows) if row[0] == f"{limits.own:.2f}"), None)
+    (_, *head, _), *listed = limits.rows()
+    rows = [["limit", *head], *([f"{limit} {mark}".rstrip(), *figures] for limit, *figures, mark in listed)]
+    marked = next((at for at, row in enumerate(listed, 1) if float(row[0]) == limits.own), None)
     return ScoreTable(rows, f"{limits.basis}.", limits.advice.splitlines(), marked)
 
 

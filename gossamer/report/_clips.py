@@ -9,6 +9,7 @@ from statistics import median
 from typing import Final, Literal
 
 from gossamer.report._assets import COLORS
+from gossamer.report._markup import with_units
 from gossamer.report._numbers import amount
 from gossamer.words import counted
 
@@ -120,7 +121,7 @@ def _figure(group: ClipGroup, clip: Clip, least_swing: float) -> str:
         shown = _plot(clip, least_swing, label)
     else:
         shown = '<p class="nothing">no readings</p>'
-    remark = f"<b>{escape(clip.remark)}</b>" if clip.remark else ""
+    remark = f"<b>{with_units(clip.remark)}</b>" if clip.remark else ""
     return f"<figure>{shown}<figcaption>{remark}{where}</figcaption></figure>"
 
 
@@ -158,7 +159,7 @@ def _plot(clip: Clip, least_swing: float, label: str) -> str:
         floors, swing, scale = [min(low, 0)], high - min(low, 0), f"{amount(low)} to {amount(high)}"
     else:
         swing = max(least_swing, _swing(clip.plot))
-        floors, scale = [(low + high - swing) / 2 for low, high in ranges], f"±{amount(swing / 2)}"
+        floors, scale = [(low + high - swing) / 2 for low, high in ranges], f"±{amount(float(f'{swing / 2:.2g}'))}"
     lane, shapes = _HEIGHT / len(ranges), []
     if clip.marked:
         shapes.append(f'<rect x="{clip.marked[0]}" width="{max(2, clip.marked[1] - clip.marked[0])}" height="100%"/>')

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from html import escape
 from typing import Any
@@ -18,6 +19,11 @@ def heading(title: str, facts: Iterable[str], ending: str = "") -> str:
     ended = f'<b class="ended">{ending}</b> ' if ending else ""
     lead = "  &middot;  ".join(escape(fact) for fact in facts if fact)  # ASCII is sent without being encoded
     return f'<h1>{escape(title)}</h1><p class="lead">{ended}{lead}</p>'
+
+
+def with_units(text: str) -> str:
+    """Return a text as markup in which a number and its unit have a space between them, and stay on one line."""
+    return re.sub(r"(?<=\d)(?:%| (s|min|h)\b)", lambda found: f"&nbsp;{found[1] or '%'}", escape(text))
 
 
 def card(title: str, note: str, inside: str, kind: str = "") -> str:

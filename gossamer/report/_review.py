@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass
 from html import escape
@@ -14,12 +13,12 @@ from pydantic import TypeAdapter, ValidationError
 from gossamer.errors import RunError
 from gossamer.report._clips import ClipGroup
 from gossamer.report._files import read_stored
-from gossamer.report._markup import card, grid, tiles
+from gossamer.report._markup import card, grid, tiles, with_units
 
 REVIEW: Final = "review.json"  # in a run folder; gossamer/fleet/_review_file.py writes it
 REVIEW_FORMAT: Final = 1
 _BOARDS_LISTED: Final = 50
-_COLUMNS_BESIDE: Final = 4  # a table with more has a row of its own
+_COLUMNS_BESIDE: Final = 6  # a table with more has a row of its own
 _PENDING: Final = "Scores and clips follow when the traces end."
 
 Headline = tuple[str, str, str]  # a figure's name, its value, and a remark
@@ -62,14 +61,16 @@ def read_review(folder: Path) -> Review | None:
 
 def headline_tiles(headlines: Sequence[Headline]) -> str:
     """Return a row of figures, each with its remark."""
-    figures = {escape(name): f"{_text(value)}<small>{_text(remark)}</small>" for name, value, remark in headlines}
+    figures = {
+        escape(name): f"{with_units(value)}<small>{with_units(remark)}</small>" for name, value, remark in headlines
+    }
     return tiles(figures)
 
 
 def answers_section(review: Review) -> str:
     """Return the headline figures, what to teach next, and the scores by board, by class and by limit."""
     advice = f"Teach next: {escape(review.teach_next)}" if review.teach_next else "Nothing to teach"
-    verdict = f'<p class="card verdict other"><b>{advice}</b><span>{_text(review.reason)}</span></p>'
+    verdict = f'<p class="card verdict other"><b>{advice}</b><span>{with_units(review.reason)}</span></p>'
     boards = _table_card("Score of each board", review.boards, left=(0, 1), most=_BOARDS_LISTED)
     cards = [
         _table_card("Lessons and score of each class", review.classes, left=(0,)) if review.classes else "",
@@ -89,14 +90,11 @@ def unscored_section(status: Mapping[str, Any]) -> str:
     return headline_tiles(figures) + grid([_table_card("Lessons so far", table, left=(0,))])
 
 
-def _text(text: str) -> str:
-    """Return a text of the terminal as markup, with the page's space before a percent sign."""
-    return re.sub(r"(?<=\d)%", "&nbsp;%", escape(text))
-
-
 def _table_card(title: str, table: ScoreTable, left: Container[int], most: int | None = None) -> str:
     def cells(row: Sequence[str], tag: str) -> str:
-        return "".join(f"<{tag}{'' if at in left else ' class=n'}>{_text(cell)}</{tag}>" for at, cell in enumerate(row))
+        return "".join(
+            f"<{tag}{'' if at in left else ' class=n'}>{with_units(cell)}</{tag}>" for at, cell in enumerate(row)
+        )
 
     rows, notes = table.rows[1:], table.notes
     if most is not None and len(rows) > most:
@@ -105,6 +103,6 @@ def _table_card(title: str, table: ScoreTable, left: Container[int], most: int |
     lines = "".join(
         f"<tr{' class=marked' if at == table.marked else ''}>{cells(row, 'td')}</tr>" for at, row in enumerate(rows, 1)
     )
-    below = "".join(f'<p class="note">{_text(note[:1].upper() + note[1:])}.</p>' for note in notes)
+    below = "".join(f'<p class="note">{with_units(note[:1].upper() + note[1:])}.</p>' for note in notes)
     inside = f'<div class="scroll"><table class="scores"><thead>{head}</thead><tbody>{lines}</tbody></table></div>'
     return card(title, table.basis, inside + below)

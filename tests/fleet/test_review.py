@@ -111,7 +111,7 @@ def test_the_figures_and_the_advice_are_those_counted_by_hand(tmp_path: Path) ->
         ["tap", "1", "1 of 1", "1"],
     ]
     assert review.boards.rows[1][:5] == ["0", "hall", "4", "2 of 5", "1"]
-    assert review.limits.rows[review.limits.marked][:4] == ["0.70", "40.0%", "1", "1"]
+    assert review.limits.rows[review.limits.marked][:4] == ["0.70 in the file", "40.0%", "1", "1"]
     assert review.teach_next == "bell" and mentions(review.reason, "1 lesson", "2 of its 2")
     page = answers_section(review) + clips_section(review.groups)
     assert "&lt;knock&gt;" in page and "<knock>" not in page and "left out" not in page
