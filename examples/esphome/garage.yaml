@@ -1,4 +1,4 @@
-# The camera of a XIAO ESP32S3 Sense, facing a garage door. Teach each class by day, by night, with and without the car.
+# The camera of a XIAO ESP32S3 Sense, facing a garage door. Teach each class with and without the car.
 # Make the backbone first: gossamer fleet backbone pictures -o eye.zip
 esphome:
   name: garage
@@ -30,4 +30,5 @@ gossamer:
   classes: [open, closed]
   camera: eye
   backbone: eye.zip
+  low_light: true # what is taught by day also holds at dusk, and a black picture is unknown
   transport: none # another camera sees another door

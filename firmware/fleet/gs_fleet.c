@@ -42,7 +42,8 @@ uint32_t gs_fleet_wish(gs_fleet_t *fleet, gs_wish_t wish, const uint8_t *feature
     wish.number = wish.number ? wish.number : ++fleet->last_number;
     wish.lesson = fleet->lesson;
     fleet->wishes[place] = wish;
-    memcpy(fleet->wished + place * fleet->config->row_bytes, features, fleet->config->row_bytes);
+    memcpy(fleet->wished + place * gs_fleet_window_bytes(&fleet->fleet), features,
+           (1u + wish.copies) * fleet->config->row_bytes);
     return wish.number;
 }
 
@@ -70,7 +71,7 @@ static uint32_t stride(const gs_fleet_t *fleet)
 
 static gossamer_err_t label_window(gs_fleet_t *fleet, gs_recent_window_t *window, uint8_t label)
 {
-    const gs_wish_t wish = {.number = window->number, .label = label};
+    const gs_wish_t wish = {.number = window->number, .label = label, .copies = (uint8_t)fleet->fleet.copies};
     const uint32_t number = gs_fleet_wish(fleet, wish, gs_recent_features(&fleet->recent, window));
     if (number) {
         window->number = number;
@@ -206,7 +207,10 @@ gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms
     const uint32_t now_ms = fleet->port.now_ms(fleet->port.ctx);
     gs_recent_window_t *liveliest = gs_recent_name(&fleet->recent, now_ms, last_ms);
     gossamer_err_t err = GOSSAMER_NO_SAMPLE;
-    if (liveliest && fleet->fleet.meaning == GS_MEANING_STATE) {
+    if (fleet->darkness ==
+        GS_FLEET_DAWN_PICTURES) { /* the last picture was dark; earlier ones may show another class */
+        err = gs_lesson_refuse(fleet, label, GS_LESSON_DARK);
+    } else if (liveliest && fleet->fleet.meaning == GS_MEANING_STATE) {
         ++fleet->lesson;
         err = label_state(fleet, liveliest, label, now_ms, last_ms);
         if (err == GOSSAMER_OK) {
@@ -267,15 +271,16 @@ static uint32_t recent_places(const gs_fleet_config_t *form)
 
 size_t gs_fleet_sensing_bytes(const gs_fleet_config_t *form)
 {
-    return gs_recent_bytes(recent_places(form), form->features) + gs_sense_bytes(form);
+    return gs_recent_bytes(recent_places(form), gs_fleet_window_bytes(form)) + gs_sense_bytes(form);
 }
 
 gs_err_t gs_fleet_open_sensing(gs_fleet_t *fleet, void *memory)
 {
     gs_fleet_config_t *form = &fleet->fleet;
     form->backbone = fleet->port.backbone;
-    gs_recent_init(&fleet->recent, memory, recent_places(form), form->features);
-    gs_sense_open(&fleet->sense, form, (uint8_t *)memory + gs_recent_bytes(recent_places(form), form->features));
+    const size_t window_bytes = gs_fleet_window_bytes(form);
+    gs_recent_init(&fleet->recent, memory, recent_places(form), window_bytes);
+    gs_sense_open(&fleet->sense, form, (uint8_t *)memory + gs_recent_bytes(recent_places(form), window_bytes));
     return gs_front_refusal(form, form->backbone) ? GS_ERR_CONFIG : GS_OK;
 }
 
@@ -360,13 +365,32 @@ bool gs_fleet_sense(gs_fleet_t *fleet, const int16_t *channels, gossamer_guess_t
     return gs_fleet_feed(fleet, channels, &count, guess);
 }
 
+/* Keep the trouble DARK up to date, and answer a picture that shows nothing. The learner does not see it. */
+static void take_light(gs_fleet_t *fleet, gossamer_guess_t *guess)
+{
+    gs_fleet_enter(fleet);
+    fleet->darkness =
+        fleet->sense.is_dark ? GS_FLEET_DAWN_PICTURES : (uint8_t)(fleet->darkness - (fleet->darkness > 0));
+    fleet->trouble = fleet->darkness ? fleet->trouble | GS_TROUBLE_DARK : fleet->trouble & ~GS_TROUBLE_DARK;
+    if (fleet->sense.is_dark) {
+        note_silence(fleet, false);
+        gs_fleet_answer(fleet, fleet->sense.features, guess); /* only for its round */
+        *guess = (gossamer_guess_t){.label = GOSSAMER_UNKNOWN, .distance = 1.0f, .round = guess->round};
+        gs_show_window(fleet, guess);
+    }
+    gs_fleet_leave(fleet);
+}
+
 bool gs_fleet_look(gs_fleet_t *fleet, const uint8_t *pixels, gossamer_guess_t *guess)
 {
     const bool has_window = pixels && gs_sense_look(&fleet->sense, pixels);
+    if (pixels && fleet->sense.plan.is_dark) {
+        take_light(fleet, guess);
+    }
     if (has_window) {
         take_window(fleet, guess);
     } else if (!pixels) {
         take_gap(fleet);
     }
-    return has_window;
+    return has_window || (pixels && fleet->sense.is_dark);
 }

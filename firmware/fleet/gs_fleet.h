@@ -64,6 +64,7 @@ typedef struct {
 } gs_fleet_port_t;
 
 #define GS_FLEET_WISHES 8u
+#define GS_FLEET_DAWN_PICTURES 3u /* in a row that show something end the trouble DARK, which would flicker at dusk */
 
 /* What was said and is not yet among the samples. */
 typedef struct {
@@ -72,6 +73,7 @@ typedef struct {
     bool quiet;
     bool is_answer; /* the label is a model's, not a person's */
     uint8_t lesson; /* the same in all samples of one lesson */
+    uint8_t copies; /* whose features follow its own; each becomes a sample with the same number */
 } gs_wish_t;
 
 typedef struct gs_asking gs_asking_t;
@@ -97,7 +99,8 @@ struct gs_fleet {
     gs_recent_t recent;
     uint32_t waits; /* windows that a label may still wait for the middle of its event; 0: none does */
     uint8_t waiting_label;
-    bool is_live; /* no gap has come since the newest window */
+    bool is_live;     /* no gap has come since the newest window */
+    uint8_t darkness; /* GS_FLEET_DAWN_PICTURES after a dark picture, and one less after each other, down to 0 */
     gs_learned_t learned;
     float *room; /* for answers */
     gs_wish_t wishes[GS_FLEET_WISHES];
@@ -169,7 +172,8 @@ bool gs_fleet_sense(gs_fleet_t *fleet, const int16_t *channels, gossamer_guess_t
 /* Likewise for up to *count readings, at least one: stops at the end of a window, and sets *count to those that it took. */
 bool gs_fleet_feed(gs_fleet_t *fleet, const int16_t *readings, size_t *count, gossamer_guess_t *guess);
 
-/* Likewise for a picture of fleet.channels bytes. A fleet of pictures (sense.plan.look) takes only these, and no other does. */
+/* Likewise for a picture of fleet.channels bytes. A fleet of pictures (sense.plan.look) takes only these, and no other does.
+   A picture that is too dark gives no window, but the guess GOSSAMER_UNKNOWN. */
 bool gs_fleet_look(gs_fleet_t *fleet, const uint8_t *pixels, gossamer_guess_t *guess);
 
 /* For gs_fleet_init: the bytes that sensing and the recent windows need, and their start in zeroed memory. */

@@ -36,7 +36,14 @@ typedef struct {
     const gs_backbone_t *backbone; /* the program's; whoever runs the front end sets it */
     bool has_background;
     uint32_t hold_ms; /* the block HOLD; 0 without it */
+    uint32_t copies;  /* of each window that are taught beside it; whoever knows the learner sets it */
 } gs_fleet_config_t;
+
+/* Bytes of the features of a window, followed by those of its copies. */
+static inline size_t gs_fleet_window_bytes(const gs_fleet_config_t *fleet)
+{
+    return (size_t)(1 + fleet->copies) * fleet->features;
+}
 
 /* Read the block of an image that was loaded. GS_ERR_CONFIG: there is none, or word *bad_word of it (GS_FLEET_...) is out of
    range; GS_FLEET_WORDS: it is the block's length, or the block FRONT or HOLD. */

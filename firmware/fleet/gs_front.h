@@ -18,8 +18,11 @@ typedef struct {
     bool is_sound;            /* it streams one channel, whose level the board watches */
     uint32_t backbone_inputs; /* of fleet->backbone; 0: it needs none */
     uint32_t other_features;  /* how many of the features are not outputs of that backbone */
-    /* Set if a reading is a picture of `channels` bytes: called in place of `read`. */
+    /* Set if a reading is a picture of `channels` bytes: called in place of `read`. It writes gs_fleet_window_bytes. */
     void (*look)(const gs_fleet_config_t *fleet, const uint8_t *pixels, uint8_t *features);
+    uint32_t copies; /* of a picture, that `look` can make for a learner to be taught beside it */
+    /* May be set beside `look`: whether a picture shows nothing, and so gives no window. */
+    bool (*is_dark)(const gs_fleet_config_t *fleet, const uint8_t *pixels);
 } gs_front_plan_t;
 
 typedef struct {

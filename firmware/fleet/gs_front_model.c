@@ -1,8 +1,12 @@
 /* The front end `model`: the outputs of an int8 model of a picture or a window of readings (SPEC.md 15.2).
-   Its tables are the factor and the offset that turn a reading into an input; pictures have none. */
+   Its tables are the factor and the offset that turn a reading into an input. Pictures have none, or with
+   `low_light` their height, width and colours. */
 #include "gs_front.h"
+#include "gs_light.h"
 
 #ifdef GS_PARTS /* a part of gs_front.c */
+
+#define SHAPE_FLOATS 3u
 
 static int8_t *model_begin(const gs_fleet_config_t *fleet)
 {
@@ -27,8 +31,59 @@ static void model_look(const gs_fleet_config_t *fleet, const uint8_t *pixels, ui
     model_end(fleet, features);
 }
 
+/* A size that no picture has, or NaN, becomes 0. */
+static uint32_t model_size(const gs_fleet_config_t *fleet, uint32_t at)
+{
+    const float size = fleet->tables[at];
+    return size >= 1.0f && size <= 65535.0f ? (uint32_t)size : 0;
+}
+
+static gs_light_shape_t model_shape(const gs_fleet_config_t *fleet)
+{
+    return (gs_light_shape_t){model_size(fleet, 0), model_size(fleet, 1), model_size(fleet, 2)};
+}
+
+static bool model_is_dark(const gs_fleet_config_t *fleet, const uint8_t *pixels)
+{
+    return gs_light_is_dark(model_shape(fleet), pixels);
+}
+
+/* A label comes when the pixels are gone, so every picture gets its copies. They are made in the backbone's input. */
+static void model_look_levelled(const gs_fleet_config_t *fleet, const uint8_t *pixels, uint8_t *features)
+{
+    const gs_light_shape_t shape = model_shape(fleet);
+    gs_light_level(shape, pixels, model_begin(fleet));
+    model_end(fleet, features);
+    for (uint32_t copy = 0; copy < fleet->copies; ++copy) {
+        int8_t *input = model_begin(fleet);
+        gs_light_darken(shape, pixels, copy, (uint8_t *)input);
+        gs_light_level(shape, (const uint8_t *)input, input);
+        model_end(fleet, features + (1 + copy) * fleet->features);
+    }
+}
+
+static gs_front_plan_t model_plan_levelled(const gs_fleet_config_t *fleet)
+{
+    const gs_light_shape_t shape = model_shape(fleet);
+    const bool is_picture = shape.height >= GS_LIGHT_SIDE_MIN && shape.width >= GS_LIGHT_SIDE_MIN &&
+                            (shape.colours == 1 || shape.colours == 3) &&
+                            (uint64_t)shape.height * shape.width * shape.colours == fleet->channels;
+    return (gs_front_plan_t){
+        .takes_window = is_picture && fleet->window == 1 && fleet->step == 1,
+        .features = fleet->features,
+        .backbone_inputs = fleet->channels,
+        .table_floats = SHAPE_FLOATS,
+        .look = model_look_levelled,
+        .copies = GS_PICTURE_COPIES,
+        .is_dark = model_is_dark,
+    };
+}
+
 static gs_front_plan_t model_plan(const gs_fleet_config_t *fleet)
 {
+    if (fleet->table_floats == SHAPE_FLOATS) {
+        return model_plan_levelled(fleet);
+    }
     const bool is_picture = fleet->table_floats == 0;
     return (gs_front_plan_t){
         .takes_window = !is_picture || (fleet->window == 1 && fleet->step == 1),

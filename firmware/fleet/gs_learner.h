@@ -49,6 +49,8 @@ typedef struct {
     /* The learner trains the image's model. Its boards can ask questions, and a guess is judged by its probability instead of
        its distance. */
     bool trains;
+    /* It is taught the copies that a front end makes of a window. They would spoil a network's held-out samples. */
+    bool takes_copies;
 
     /* Behind the guard: what gossamer.h says. May be NULL. */
     gossamer_err_t (*undo)(gs_fleet_t *fleet);

@@ -212,23 +212,39 @@ static bool examples_publish(gs_fleet_t *fleet, examples_t *own)
     return gs_ledger_publish(&own->ledger, examples_random(fleet));
 }
 
-static void examples_add(gs_fleet_t *fleet, examples_t *own, const gs_sample_t *sample)
+/* Find an entry of a sample that has its label, or else one that has another; NULL if there is none. */
+static const gs_entry_t *examples_find(const gs_ledger_t *ledger, const gs_sample_t *sample, bool has_label)
 {
-    gs_ledger_t *ledger = &own->ledger;
-    const gs_entry_t *old = NULL;
     for (uint32_t rank = 0; rank < ledger->count; ++rank) {
         const gs_entry_t *entry = &ledger->entries[ledger->order[rank]];
-        old = entry->number == sample->number ? entry : old;
+        if (entry->number == sample->number && (entry->label == sample->label) == has_label) {
+            return entry;
+        }
     }
-    if (sample->quiet ? !examples_takes_quiet(fleet, own, &old) : old && old->label == sample->label) {
-        return;
-    }
+    return NULL;
+}
+
+static void examples_store(gs_fleet_t *fleet, examples_t *own, const gs_sample_t *sample, const gs_entry_t *old)
+{
+    gs_ledger_t *ledger = &own->ledger;
     const uint32_t random = gs_crc32(examples_random(fleet), sample->features, fleet->config->row_bytes);
     gs_sync_vouch(&own->sync);
     gs_entry_t *entry = gs_ledger_add(ledger, sample->label, sample->quiet, sample->features, old, random);
     if (entry) {
         entry->number = sample->number;
         gs_sync_announce(&own->sync, entry);
+    }
+}
+
+/* A correction replaces the entries of the sample and its copies, one for one. */
+static void examples_add(gs_fleet_t *fleet, examples_t *own, gs_sample_t sample, uint32_t copies)
+{
+    const gs_entry_t *old = NULL;
+    if (sample.quiet ? !examples_takes_quiet(fleet, own, &old) : examples_find(&own->ledger, &sample, true) != NULL) {
+        return;
+    }
+    for (uint32_t row = 0; row <= copies; ++row, sample.features += fleet->config->row_bytes) {
+        examples_store(fleet, own, &sample, sample.quiet ? old : examples_find(&own->ledger, &sample, false));
     }
 }
 
@@ -291,7 +307,7 @@ static bool examples_take_wish(gs_fleet_t *fleet, examples_t *own)
             own->lesson = lesson;
             own->ledger.begins_lesson = own->owes_comparison = true;
         }
-        examples_add(fleet, own, &sample);
+        examples_add(fleet, own, sample, fleet->wishes[fleet->wishes_first].copies);
     }
     gs_fleet_end_wish(fleet);
     return true;
@@ -411,6 +427,7 @@ static const gs_learner_t learner_examples = {.bytes = examples_bytes,
                                               .open = examples_open,
                                               .work = examples_work,
                                               .guess = examples_guess,
+                                              .takes_copies = true,
                                               .hear = examples_hear,
                                               .forget = examples_forget,
                                               .seal = examples_seal,

@@ -109,6 +109,8 @@ static void log_troubles(const gs_fleet_t *fleet, uint32_t before, uint32_t now)
          "the audio has the right sample rate again"},
         {GS_TROUBLE_CLIPPED, "the audio is clipped, which makes answers worse; lower the microphone's gain",
          "the audio is no longer clipped"},
+        {GS_TROUBLE_DARK, "the picture is too dark, so the answer is unknown; uncover the lens, or add light",
+         "the picture is bright enough again"},
     };
     for (uint32_t i = 0; fleet->port.log && i < sizeof texts / sizeof *texts; ++i) {
         if ((now ^ before) & texts[i].trouble) {

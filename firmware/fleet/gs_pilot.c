@@ -30,7 +30,7 @@ static size_t list_parts(const gs_config_t *config, const gs_fleet_config_t *fle
     parts[PART_LEARNER] = learners[learning->kind]->bytes(config, learning);
     parts[PART_SENSING] = gs_fleet_sensing_bytes(fleet);
     parts[PART_ROOM] = sizeof(float) * answer_floats;
-    parts[PART_WISHED] = (size_t)GS_FLEET_WISHES * config->row_bytes;
+    parts[PART_WISHED] = GS_FLEET_WISHES * gs_fleet_window_bytes(fleet);
     (void)gs_asking_bytes(config, &parts[PART_ASKING]);
     return gs_parts_align(parts, BOARD_PARTS);
 }
@@ -65,7 +65,11 @@ static gs_err_t load(uint16_t id, gs_config_t *config, gs_fleet_config_t *fleet,
     err = err || gs_config_select(config, id) ? err : GS_ERR_IMAGE_BLOCK;
     err = err || config->model.task == GS_TASK_CLASSIFICATION ? err : GS_ERR_IMAGE_BLOCK; /* boards only classify */
     err = err ? err : gs_fleet_config_load(fleet, config, bad_word);
-    return err || (load_learning(learning, config) && takes_asking(learning, config)) ? err : GS_ERR_CONFIG;
+    err = err || (load_learning(learning, config) && takes_asking(learning, config)) ? err : GS_ERR_CONFIG;
+    if (!err && learners[learning->kind]->takes_copies) {
+        fleet->copies = gs_front_get(fleet->front)->plan(fleet).copies;
+    }
+    return err;
 }
 
 size_t gs_fleet_bytes(const uint8_t *image, size_t image_len, uint32_t *bad_word)
@@ -146,7 +150,7 @@ bool gs_fleet_first_wish(gs_fleet_t *fleet, gs_sample_t *sample)
     const gs_wish_t wish = fleet->wishes[fleet->wishes_first];
     gs_fleet_leave(fleet); /* nobody else takes wishes away, and a new one has another place */
     *sample = (gs_sample_t){wish.number, wish.label, wish.quiet,
-                            fleet->wished + fleet->wishes_first * fleet->config->row_bytes};
+                            fleet->wished + fleet->wishes_first * gs_fleet_window_bytes(&fleet->fleet)};
     return any;
 }
 

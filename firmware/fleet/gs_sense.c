@@ -21,7 +21,8 @@ size_t gs_sense_bytes(const gs_fleet_config_t *form)
 {
     const gs_front_plan_t plan = gs_front_get(form->front)->plan(form);
     return sizeof(float) * (plan.room_floats + past_windows(form)) +
-           sizeof(int16_t) * ring_rows(form, &plan) * form->channels + (1 + past_windows(form)) * form->features;
+           sizeof(int16_t) * ring_rows(form, &plan) * form->channels +
+           (1 + past_windows(form)) * gs_fleet_window_bytes(form);
 }
 
 void gs_sense_open(gs_sense_t *sense, const gs_fleet_config_t *form, void *memory)
@@ -30,7 +31,7 @@ void gs_sense_open(gs_sense_t *sense, const gs_fleet_config_t *form, void *memor
     sense->past_lively = sense->room + sense->plan.room_floats;
     sense->readings = (void *)(sense->past_lively + past_windows(form));
     sense->features = (void *)(sense->readings + ring_rows(form, &sense->plan) * form->channels);
-    sense->past = sense->features + form->features;
+    sense->past = sense->features + gs_fleet_window_bytes(form);
 }
 
 void gs_sense_skip(gs_sense_t *sense)
@@ -46,7 +47,7 @@ void gs_sense_skip(gs_sense_t *sense)
 static bool average(gs_sense_t *sense)
 {
     const uint32_t count = sense->form->mean_of;
-    const uint32_t features = sense->form->features;
+    const uint32_t features = (uint32_t)gs_fleet_window_bytes(sense->form);
     const uint32_t place = sense->windows++ % count;
     if (count == 1) {
         return true;
@@ -125,6 +126,10 @@ bool gs_sense_take(gs_sense_t *sense, const int16_t *readings, size_t *count)
 
 bool gs_sense_look(gs_sense_t *sense, const uint8_t *pixels)
 {
+    sense->is_dark = sense->plan.is_dark && sense->plan.is_dark(sense->form, pixels);
+    if (sense->is_dark) {
+        return false;
+    }
     sense->plan.look(sense->form, pixels, sense->features);
     sense->lively = 0.0f;
     return average(sense);

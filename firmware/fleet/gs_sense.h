@@ -7,10 +7,11 @@
 #include "gs_front.h"
 
 typedef struct {
-    uint8_t *features; /* of the newest window, averaged over `mean_of` */
+    uint8_t *features; /* of the newest window, averaged over `mean_of`; then those of its copies */
     float lively;
     bool is_flat;    /* sound: the samples of the last step were all but equal */
     bool is_clipped; /* sound: it has hit the limits repeatedly of late */
+    bool is_dark;    /* pictures: the last one showed nothing */
     gs_audio_rate_t rate;
 
     const gs_fleet_config_t *form;
@@ -45,7 +46,7 @@ static inline bool gs_sense_has_clipped(const gs_sense_t *sense)
     return sense->clipped_steps > 0 && sense->clean_rows < sense->form->span;
 }
 
-/* Take a picture, where plan.look is set; returns likewise. */
+/* Take a picture, where plan.look is set; returns likewise. One that is dark gives no window. */
 bool gs_sense_look(gs_sense_t *sense, const uint8_t *pixels);
 
 #endif

@@ -2,7 +2,7 @@
 
 The file is a zip archive with `model.tflite`, a folder of generated C for each target, and `model.json`. That has the
 format, the shape and quantization of `input` and `output`, and for each of the `targets` its files, the kernels that
-they call and its memory. A speech embedding also has the `scaling` of its features, and `speech` if
+they call and its memory. A model of speech or pictures also has the `scaling` of its features, and `speech` if
 its file has the entry `gossamer.words`.
 """
 
@@ -15,6 +15,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
+from gossamer._exporting.picture_scaling import picture_scaling
 from gossamer.codegen import parse_model
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet, read_backbone
@@ -72,6 +73,8 @@ def export_bundle(model: Path, out: Path, ram_limit: int | None = None) -> str:
         about["scaling"] = _speech_scaling(backbone)
     if backbone.speech:
         about["speech"] = asdict(backbone.speech)
+    if (scaling := picture_scaling(backbone)) is not None:
+        about["scaling"] = scaling
     out.parent.mkdir(parents=True, exist_ok=True)
     with whole_file(out) as partial, zipfile.ZipFile(partial, "w") as archive:
         for name, content in {_MANIFEST: json.dumps(about).encode(), **files}.items():

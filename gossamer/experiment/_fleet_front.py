@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     class _Registered(Section):
         kind: str
         file: Backbone | None = None
+        low_light: bool | None = None
 
 else:  # the keys that come from the front ends' classes; an option that is left out has its class's default
     _Registered = create_model(

@@ -23,7 +23,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._person import Interview
     from gossamer.fleet._project import link_project
     from gossamer.fleet._questions import Answerer, Counts, Question, Teacher
-    from gossamer.fleet._recordings import Recordings, TraceReader, measure_scaling, read_recordings
+    from gossamer.fleet._recordings import Recordings, TraceReader, measure_scaling, read_recordings, scaling_for_spread
     from gossamer.fleet._releases.review import history
     from gossamer.fleet._releases.rollout import Plan, Rollout
     from gossamer.fleet._releases.signing import HEAD_BYTES

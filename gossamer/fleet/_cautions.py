@@ -21,6 +21,11 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
             f"warning: fleet.peers is 1, which gives none of {boards} boards a neighbour while all are on, because a "
             "ring takes one on each side; set it to 2 or more, or pair the boards with fleet.links"
         )
+    if fleet.own.front.picture and fleet.own.front.low_light is None:
+        yield (
+            "hint: add low_light = true to fleet.front, so that lessons also hold in dim light and a black picture is "
+            "unknown; boards must then be taught again, and low_light = false hides this hint"
+        )
     yield from wear_warnings(fleet, image, boards)
     yield from _speech_hint(fleet)
 

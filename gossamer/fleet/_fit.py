@@ -18,12 +18,14 @@ from gossamer.experiment import (
     describe_untrained,
 )
 from gossamer.fleet._profiles import Needs, check_group
+from gossamer.fleet._sdkconfig import enables_psram
 from gossamer.native import FIRMWARE, BuildError, core_sources, shared_library
 from gossamer.spec import roles_of
 from gossamer.spec.constants import COORDINATOR
 from gossamer.spec.image import parse_image
 
 _CHECKPOINT_BYTES_MAX: Final = 0x80000 // 3 // 4096 * 4096 - 32  # three must fit the partition (gs_flash.h)
+_LEAST_PSRAM_BYTES: Final = 1_500_000  # of the smallest PSRAM, 2 MiB, beside a camera's frames
 _SMALLER: Final = "choose a smaller model, or lower fleet.keep or fleet.peers"
 _CUT: Final = "choose a smaller backbone or input, or end it earlier with `gossamer codegen --cut`"
 
@@ -115,7 +117,12 @@ def _check_ram(fleet: Fleet, image: bytes, arena_bytes: int, room_bytes: int) ->
         raise RunError(f"boards refuse this image, whose model has {parameters:,} parameters", where, _SMALLER)
     heap_bytes += arena_bytes
     needs = f"a board needs {more}{heap_bytes:,} bytes of RAM"
-    if heap_bytes > FREE_RAM_BYTES:
+    has_camera = fleet.own.front.picture is not None
+    spills = has_camera and arena_bytes <= BLOCK_BYTES_WITH_CAMERA < heap_bytes  # all but the backbone can be in PSRAM
+    is_external = spills and heap_bytes <= _LEAST_PSRAM_BYTES and enables_psram(fleet.path.parent)
+    if spills and not is_external and heap_bytes <= _LEAST_PSRAM_BYTES:
+        smaller += ", or enable PSRAM with CONFIG_SPIRAM=y in sdkconfig.defaults"
+    if heap_bytes > FREE_RAM_BYTES and not is_external:
         raise RunError(f"{needs}, but an ESP32-S3 has at most {FREE_RAM_BYTES:,} free", where, smaller)
     if fleet.learner.trains and checkpoint_bytes > _CHECKPOINT_BYTES_MAX:  # only a network writes any
         what = (
@@ -123,8 +130,10 @@ def _check_ram(fleet: Fleet, image: bytes, arena_bytes: int, room_bytes: int) ->
         )
         kept = f"; the rules keep {kept_bytes:,} of them" if kept_bytes >= 4 * parameters else ""
         raise RunError(what + kept, where, "choose a smaller model, or lower policy.bits or fleet.peers")
+    if is_external:
+        return f"{needs}{note}; all but the backbone goes into the PSRAM that the project enables"
     if heap_bytes > room_bytes:
         return f"warning: {needs}, and with Wi-Fi only about {room_bytes:,} are free; {smaller}"
-    if fleet.own.front.picture is not None and heap_bytes > BLOCK_BYTES_WITH_CAMERA:
+    if has_camera and heap_bytes > BLOCK_BYTES_WITH_CAMERA:
         note += f"; beside a camera about {BLOCK_BYTES_WITH_CAMERA:,} are free, so the program must enable PSRAM"
     return needs + note

@@ -48,6 +48,12 @@ def front_features(front: FrontSection, windows: NDArray[np.int16]) -> F32:
     return definition.read(windows)[0]
 
 
+def without_darkness(front: FrontSection, windows: NDArray[np.int16]) -> NDArray[np.int16]:
+    """Leave out the pictures that a board finds too dark."""
+    definition = front.definition
+    return windows[~definition.is_dark(windows)] if isinstance(definition, Model) and front.low_light else windows
+
+
 def _warn_about_units(model: Model, windows: NDArray[np.int16]) -> None:
     """Warn if the readings miss the range of the backbone's input, which would give features without meaning."""
     inputs, name = model.inputs(windows).astype(np.int16), model.backbone.name

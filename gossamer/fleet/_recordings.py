@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.fleet._front import front_features
+from gossamer.fleet._front import front_features, without_darkness
 from gossamer.fleet._traces.columns import Reference
 from gossamer.fleet._traces.folders import Listing, is_held_out, list_recordings
 from gossamer.fleet._traces.formats import split_name
@@ -201,12 +201,21 @@ def measure_scaling(fleet: Fleet, read: Mapping[Path, Trace], say: Say = _to_std
         reader.warn(say)
     spool = Spool(np.float32, (front.features,))
     for windows in _batches(fleet, [traces[path] for path in sorted(traces)]):
-        spool.add(front_features(front, windows))
-    if not len(values := spool.array()):
+        if len(shown := without_darkness(front, windows)):
+            spool.add(front_features(front, shown))
+    values = spool.array()
+    if not len(values) and front.low_light:
+        raise RunError("has no picture that is bright enough", str(folder), "add pictures that were taken by day")
+    if not len(values):
         fix = "record longer ones, or lower fleet.front.window"
         raise RunError(f"no trace has {front.window} readings without a gap", str(folder), fix)
     mean = _mean(values, lambda rows: rows)
     spread = np.sqrt(_mean(values, lambda rows: np.square(rows - mean)))
+    return scaling_for_spread(mean, spread)
+
+
+def scaling_for_spread(mean: NDArray[np.float64], spread: NDArray[np.float64]) -> tuple[F32, F32]:
+    """Return the mean and gain that give features with this standard deviation a spread of 32 steps."""
     return mean.astype(np.float32), (32 / (spread + _LEAST_SPREAD)).astype(np.float32)
 
 

@@ -100,6 +100,7 @@ def explain_troubles(fleet: Fleet, troubles: int) -> tuple[str, ...]:
         Trouble.FULL: f"the store was full, so examples were dropped; raise fleet.keep, which is {fleet.own.keep}",
         Trouble.CROWDED: "too many boards taught, so the examples of some were dropped; teach fewer boards",
         Trouble.CLIPPED: "the audio was clipped, which makes answers worse; record with less gain",
+        Trouble.DARK: "some pictures were too dark, so their answers are unknown; record with more light",
         Trouble.RULES: "its rules failed, so it stopped learning; its log names the file and line",
     }
     return tuple(note for trouble, note in notes.items() if troubles & trouble)

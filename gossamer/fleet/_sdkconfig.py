@@ -36,17 +36,28 @@ def declared(option: str) -> tuple[range, int]:
     return range(low, high + 1), default
 
 
-def read_radio_options(app: Path) -> RadioOptions:
-    """Read the project around an application; as in ESP-IDF, sdkconfig overrides the defaults. Raises RunError."""
-    folder = app if app.is_dir() else app.parent
-    project = folder.parent if folder.name == "main" else folder
-    defaults, configured = project / "sdkconfig.defaults", project / "sdkconfig"
-    settings: dict[str, tuple[str, str]] = {}  # value, and where it is set
-    for path in (defaults, project / "sdkconfig.defaults.esp32s3", configured):
+def _read_settings(project: Path) -> dict[str, tuple[str, str]]:
+    """Return each option's value, and where it is set; as in ESP-IDF, sdkconfig overrides the defaults."""
+    settings: dict[str, tuple[str, str]] = {}
+    for path in (project / "sdkconfig.defaults", project / "sdkconfig.defaults.esp32s3", project / "sdkconfig"):
         lines = path.read_text("utf-8-sig", "replace").splitlines() if path.is_file() else []
         for number, line in enumerate(lines, 1):
             if found := _SETTING.fullmatch(line.strip()):
                 settings[found[1] or found[3]] = (found[2] or "n").strip(), f"{path}:{number}"
+    return settings
+
+
+def enables_psram(project: Path) -> bool:
+    """Tell whether a folder has an ESP-IDF project that enables PSRAM."""
+    return _read_settings(project).get("SPIRAM", ("n",))[0] == "y"
+
+
+def read_radio_options(app: Path) -> RadioOptions:
+    """Read the project around an application. Raises RunError."""
+    folder = app if app.is_dir() else app.parent
+    project = folder.parent if folder.name == "main" else folder
+    defaults, configured = project / "sdkconfig.defaults", project / "sdkconfig"
+    settings = _read_settings(project)
 
     def size(option: str) -> int:
         allowed, default = declared(option)

@@ -37,6 +37,7 @@ TROUBLES: Final = {
     Trouble.NONSENSE: "a neighbour sends nonsense",
     Trouble.RATE: "audio at a wrong sample rate",
     Trouble.CLIPPED: "clipped audio",
+    Trouble.DARK: "too dark",
     Trouble.RULES: "its rules made a mistake",
 }
 _HERE: Final = struct.Struct(f"<6I{NONCE_BYTES}s")

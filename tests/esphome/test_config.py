@@ -63,6 +63,8 @@ REFUSED = {
     "The microphone runs at 44100 Hz": f"udp:\n{MIC}, sample_rate: 44100}}]\n{GOOD}  microphone: mic\n",
     "eye.zip is no speech embedding": f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n  backbone: eye.zip\n",
     "A camera needs a `backbone`": EYE,
+    "lacks the scaling of its features": f"{EYE}  backbone: unscaled.zip\n  low_light: true\n",
+    "applies only to a camera": f"{FAST}  low_light: true\n",
     "absent.zip cannot be read": f"{EYE}  backbone: absent.zip\n",
     "cut.zip is not an exported model, or is damaged": f"{EYE}  backbone: cut.zip\n",
     "newer.zip comes from a newer Gossamer": f"{EYE}  backbone: newer.zip\n",
@@ -80,6 +82,8 @@ ACCEPTED = {
     "Sensor 'calm' is so slow that only its present value counts": FAST.replace("[fast]", "[calm]"),
     "only about 180,000 are free in one piece": f"{CAMERA}gossamer_model: {{model: tight.zip, camera: eye}}\n",
     f"name: Teach 关 ({zlib.crc32('关'.encode()):08x})": FAST.replace("[a, b]", "[开, 关]"),
+    "Add `low_light: true`": f"{EYE}  backbone: unscaled.zip\n",
+    "low_light: true\n": f"{EYE.replace('[a, b]', str(list('abcdefghij')))}  backbone: eye.zip\n  low_light: true\n",
     "name: Teach stop\n": FAST.replace("[a, b]", "[开, stop, 关]"),
     "partitions: ": f"{FAST}{CHIP}, partitions: whole.csv}}\n",
     "will get black as -2 and white as 3.1": f"{CAMERA}gossamer_model: {{model: normalized.zip, camera: eye}}\n",
@@ -88,9 +92,10 @@ ACCEPTED = {
 }
 
 
-def changed(folder: Path, name: str, format_=1, input_=(), **chip):
+def changed(folder: Path, name: str, format_=1, input_=(), without="", **chip):
     with zipfile.ZipFile(folder / "eye.zip") as source, zipfile.ZipFile(folder / name, "w") as target:
         about = json.loads(source.read("model.json")) | {"format": format_}
+        about.pop(without, None)
         about["input"].update(input_)
         about["targets"]["esp32s3"] |= chip
         for member in source.namelist():
@@ -103,6 +108,7 @@ def folder(tmp_path_factory, installed):
     assert main(["esphome", str(zoo.get("mnist_lenet5").tflite), "-o", str(folder / "eye.zip")]) == 0
     (folder / "cut.zip").write_bytes((folder / "eye.zip").read_bytes()[:5000])
     changed(folder, "newer.zip", format_=3)
+    changed(folder, "unscaled.zip", without="scaling")
     changed(folder, "wide.zip", ram_bytes=400_000)
     changed(folder, "heavy.zip", flash_bytes=900_000)
     changed(folder, "tight.zip", ram_bytes=190_000)

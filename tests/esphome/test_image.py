@@ -42,12 +42,12 @@ def bundle_of(path):
 
 
 def fleet_of(kind):
-    if kind in ("words", "pictures"):
+    if kind in ("words", "pictures", "low light"):
         words = kind == "words"
         bundle = bundle_of(
             outside("senses/models/speech_embedding_stream_int8.tflite") if words else zoo.get("mnist_lenet5").tflite
         )
-        front = plan.sound_front(bundle) if words else plan.picture_front(bundle)
+        front = plan.sound_front(bundle) if words else plan.picture_front(bundle, kind == "low light")
         return image.Fleet(["a", "b"], front, words, 60, 0.7 * words), bundle
     motion = plan.sensor_front([G] * 3, 20)
     return {
@@ -60,7 +60,7 @@ def fleet_of(kind):
 
 
 @pytest.mark.parametrize(
-    "kind", ["mel", "motion", "one slow channel", "present values", "anomaly", "words", "pictures"]
+    "kind", ["mel", "motion", "one slow channel", "present values", "anomaly", "words", "pictures", "low light"]
 )
 def test_the_image_is_that_of_its_fleet_file(kind, tmp_path):
     fleet, bundle = fleet_of(kind)

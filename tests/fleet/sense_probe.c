@@ -11,6 +11,7 @@ static gs_fleet_t fleet;
 static uint8_t flash[2][FLASH_BYTES];
 static uint64_t readings; /* so far */
 static bool is_locked;
+static gossamer_guess_t guess;
 uint32_t probe_rate_hz; /* at which the readings really come; 0: the fleet's */
 uint32_t probe_runs[2]; /* of the backbone: without the lock, and with it */
 
@@ -24,6 +25,11 @@ static void on_guard(void *ctx, bool enter)
 {
     (void)ctx;
     is_locked = enter;
+}
+
+static void on_send(void *ctx, const uint8_t *frame, size_t len)
+{
+    (void)ctx, (void)frame, (void)len;
 }
 
 static gs_err_t on_read(void *ctx, uint32_t offset, uint8_t *data, size_t len)
@@ -57,6 +63,7 @@ int probe_open(const uint8_t *image, size_t len)
     static void *memory;
     const gs_fleet_port_t port = {.now_ms = on_now_ms,
                                   .guard = on_guard,
+                                  .send = on_send,
                                   .samples = {flash[0], on_read, on_erase, on_program, FLASH_BYTES},
                                   .checkpoints = {flash[1], on_read, on_erase, on_program, FLASH_BYTES},
                                   .backbone = &counted};
@@ -73,14 +80,14 @@ int probe_open(const uint8_t *image, size_t len)
     return gs_fleet_init(&fleet, 0, key, &port, image, len, memory, bytes);
 }
 
-/* Feed readings, or a picture, up to the end of a window. Returns how many were taken, negated if a window ended. */
+/* `features` has room for those of a window and its copies.
+   Feed readings, or a picture, up to the end of a window. Returns how many were taken, negated if a window ended. */
 int probe_feed(const void *data, size_t count, uint8_t *features, float *lively)
 {
-    gossamer_guess_t guess;
     const bool has_window =
         fleet.sense.plan.look ? gs_fleet_look(&fleet, data, &guess) : gs_fleet_feed(&fleet, data, &count, &guess);
     readings += count;
-    memcpy(features, fleet.sense.features, fleet.fleet.features);
+    memcpy(features, fleet.sense.features, gs_fleet_window_bytes(&fleet.fleet));
     *lively = fleet.sense.lively;
     return has_window ? -(int)count : (int)count;
 }
@@ -97,10 +104,27 @@ int probe_sample(uint8_t *features)
         return -1;
     }
     const uint32_t first = fleet.wishes_first;
-    memcpy(features, fleet.wished + first * fleet.fleet.features, fleet.fleet.features);
+    memcpy(features, fleet.wished + first * gs_fleet_window_bytes(&fleet.fleet), gs_fleet_window_bytes(&fleet.fleet));
     fleet.wishes_first = (first + 1) % GS_FLEET_WISHES;
     --fleet.wishes_count;
     return fleet.wishes[first].label;
+}
+
+/* Do the work of the learning task, after an undo if that is asked for; returns the number of samples. */
+uint32_t probe_learn(bool undoes)
+{
+    if (undoes) {
+        (void)gs_fleet_undo(&fleet);
+    }
+    while (gs_fleet_work(&fleet)) {
+    }
+    return fleet.samples;
+}
+
+/* The label of the last window. */
+uint8_t probe_guess(void)
+{
+    return guess.label;
 }
 
 uint32_t probe_lesson(void)
@@ -110,5 +134,5 @@ uint32_t probe_lesson(void)
 
 uint32_t probe_trouble(void)
 {
-    return fleet.trouble & (GS_TROUBLE_SENSOR | GS_TROUBLE_CLIPPED | GS_TROUBLE_RATE);
+    return fleet.trouble & (GS_TROUBLE_SENSOR | GS_TROUBLE_CLIPPED | GS_TROUBLE_RATE | GS_TROUBLE_DARK);
 }

@@ -38,7 +38,8 @@ keep = 20
 """
 _CDEF = """int probe_open(const uint8_t *, size_t); int probe_feed(const void *, size_t, uint8_t *, float *);
            int probe_label(uint8_t, uint32_t); int probe_sample(uint8_t *); uint32_t probe_trouble(void);
-           uint32_t probe_lesson(void); extern uint32_t probe_runs[2], probe_rate_hz;"""
+           uint32_t probe_lesson(void); extern uint32_t probe_runs[2], probe_rate_hz;
+           uint32_t probe_learn(bool); uint8_t probe_guess(void);"""
 
 
 def _convolution(shape: tuple[int, int, int, int], taps: tuple[int, int], stride: tuple[int, int], seed: int) -> Graph:
@@ -134,7 +135,8 @@ class Probe:
         image = build_fleet_image(fleet, scaling=plain if scaling is None else scaling)
         self._image = self._ffi.new("uint8_t[]", image)
         assert self.board.probe_open(self._image, len(image)) == 0
-        self._features = self._ffi.new("uint8_t[]", self._front.features)
+        rows = 3 if self._front.low_light and fleet.learner.shares_samples else 1  # a picture and its copies
+        self._features = self._ffi.new("uint8_t[]", rows * self._front.features)
         self.windows: list[list[int]] = []
         self.lively: list[float] = []
 

@@ -107,7 +107,8 @@ def test_a_starter_learns_and_its_commands_work(
     assert {"words": "heard word 3", "camera": "sees class 3", "machine": "anomaly, at"}[kind] in printed.err
     assert main(replay) == main(["fleet", "fetch", "runs/mine-try", "-o", "fetched"]) == main(build) == 0
     assert read_run(Path("fetched")).rounds > 0
-    (needs,) = re.findall(r"a board needs ([\d,]+) bytes of RAM", capfd.readouterr().out)
+    inside = "the backbone takes" if kind == "camera" else "a board needs"  # a camera's examples are in PSRAM
+    (needs,) = re.findall(rf"{inside} ([\d,]+) bytes of (?:that )?RAM", capfd.readouterr().out)
     assert int(needs.replace(",", "")) < ROOM_BYTES[kind]
     listed = re.findall(r'"(\w+\.c)"', Path("mine/main/CMakeLists.txt").read_text())
     assert sorted(listed) == sorted(path.name for path in Path("mine/main").glob("*.c"))

@@ -1,7 +1,7 @@
 """Write edges.tflite, a front end for pictures that needs no training.
 
-It halves the picture, measures edges in eight directions and the three colours, and averages each over a grid of
-5 x 5 overlapping cells. Run: python make_edges.py
+It halves the picture, and measures edges in eight directions, thin lines, dark and bright areas, and the three colours.
+Each measure is averaged over a grid of overlapping cells, and over the whole picture. Run: python make_edges.py
 """
 
 from __future__ import annotations
@@ -15,42 +15,79 @@ from numpy.typing import NDArray
 from gossamer.codegen import ir
 
 SIDE, DIRECTIONS = 96, 8
+MAP_SIDE = SIDE // 2 - 2
+UNIT = 1 / 255  # pixels are 0 to 1, and so are the outputs
+
+Filter = tuple[NDArray[np.float64], float]  # weights [3, 3, colours], and the response below which it gives 0
 
 
-def filters() -> NDArray[np.float64]:
-    """Return the filters [outputs, 3, 3, colours]: Sobel's gradient of the brightness, turned, and the colours."""
-    sobel = np.outer([1, 2, 1], [-1, 0, 1])
+def on_brightness(weights: NDArray[np.float64], threshold: float) -> Filter:
+    """Return a filter that takes all colours alike. A threshold keeps out the noise of a dim picture."""
+    return np.multiply.outer(weights, np.ones(3) / 3), threshold
+
+
+def edges() -> list[Filter]:
+    """Return Sobel's gradient, turned."""
+    sobel = np.outer([2, 4, 2], [-1, 0, 1])
     angles = np.arange(DIRECTIONS) * 2 * np.pi / DIRECTIONS
-    edges = [np.multiply.outer(np.cos(angle) * sobel + np.sin(angle) * sobel.T, np.ones(3)) / 3 for angle in angles]
-    return np.array([*edges, *(np.multiply.outer(np.ones((3, 3)) / 36, colour) for colour in np.eye(3))])
+    return [on_brightness(np.cos(angle) * sobel + np.sin(angle) * sobel.T, 0.25) for angle in angles]
 
 
-def tensor(
-    name: str, shape: tuple[int, ...], scale: float, zero: int, data: NDArray[np.float64] | None = None
-) -> ir.Tensor:
-    """Return an int8 tensor, or an int32 one for a bias, whose real value is scale * (number - zero)."""
-    dtype = ir.DType.INT32 if name == "bias" else ir.DType.INT8
-    numbers = None if data is None else np.rint(data / scale).astype(dtype.numpy)
-    return ir.Tensor(name, shape, dtype, ir.Quantization(np.float32([scale]), np.int32([zero])), numbers)
+def surfaces() -> list[Filter]:
+    """Return filters for dark and bright lines in four directions, six levels of brightness, and the colours."""
+    upright, slanted, mean = np.outer(np.ones(3), [-1, 2, -1]), 3 * np.eye(3) - 1, np.ones((3, 3)) / 9
+    lines = [
+        on_brightness(gain * line, 0.75) for gain in (4, -4) for line in (upright, upright.T, slanted, slanted[::-1])
+    ]
+    darker = [on_brightness(-8 * mean, -8 * level * UNIT) for level in (32, 56, 80, 104)]
+    brighter = [on_brightness(8 * mean, 8 * level * UNIT) for level in (152, 192)]
+    return [*lines, *darker, *brighter, *((np.multiply.outer(mean / 4, colour), 0.0) for colour in np.eye(3))]
+
+
+def activation(name: str, *shape: int) -> ir.Tensor:
+    """Return an int8 tensor for values from 0 to 1."""
+    return ir.Tensor(name, (1, *shape), ir.DType.INT8, ir.Quantization(np.float32([UNIT]), np.int32([-128])))
+
+
+def constant(name: str, dtype: ir.DType, values: NDArray[np.float64], scales: NDArray[np.float32]) -> ir.Tensor:
+    """Return a tensor with one scale per filter."""
+    numbers = np.rint(values.T / scales).T.astype(dtype.numpy, order="C")
+    return ir.Tensor(name, values.shape, dtype, ir.Quantization(scales, np.zeros(len(scales), np.int32)), numbers)
+
+
+def measure(name: str, picture: ir.Tensor, filters: list[Filter], cells: int, stride: int) -> list[ir.Operator]:
+    """Return a convolution, and its means over cells x cells windows and over everything, each as a vector."""
+    weights, thresholds = (np.array(part) for part in zip(*filters, strict=True))
+    scales = (np.abs(weights).max(axis=(1, 2, 3)) / 127).astype(np.float32)
+    kernel = constant(f"{name}_filters", ir.DType.INT8, weights, scales)
+    bias = constant(f"{name}_bias", ir.DType.INT32, -thresholds, scales * np.float32(UNIT))
+    maps = activation(name, MAP_SIDE, MAP_SIDE, len(filters))
+    operators = [ir.Operator("CONV_2D", [picture, kernel, bias], [maps], ir.ConvOptions(activation=ir.Activation.RELU))]
+    for count in (cells, 1):
+        window = MAP_SIDE - (count - 1) * stride
+        means = activation(f"{name}_{count}", count, count, len(filters))
+        vector = activation(f"{name}_{count}_vector", means.size)
+        operators += [
+            ir.Operator(
+                "AVERAGE_POOL_2D", [maps], [means], ir.PoolOptions(stride=(stride, stride), window=(window, window))
+            ),
+            ir.Operator("RESHAPE", [means], [vector], ir.ReshapeOptions(vector.shape)),
+        ]
+    return operators
 
 
 def model() -> ir.Graph:
-    """Return the model. Pixels are 0 to 1, and so are its outputs."""
-    weights, half, unit = filters(), SIDE // 2, 1 / 255
-    count, weight_unit = len(weights), float(np.abs(weights).max()) / 127
-    picture, small = tensor("picture", (1, SIDE, SIDE, 3), unit, -128), tensor("small", (1, half, half, 3), unit, -128)
-    maps, cells = (
-        tensor("maps", (1, half - 2, half - 2, count), unit, -128),
-        tensor("cells", (1, 5, 5, count), unit, -128),
-    )
-    kernel = tensor("filters", weights.shape, weight_unit, 0, weights)
-    bias = tensor("bias", (count,), float(np.float32(unit) * np.float32(weight_unit)), 0, np.zeros(count))
+    """Return the model."""
+    picture, small = activation("picture", SIDE, SIDE, 3), activation("small", SIDE // 2, SIDE // 2, 3)
     operators = [
         ir.Operator("AVERAGE_POOL_2D", [picture], [small], ir.PoolOptions(stride=(2, 2), window=(2, 2))),
-        ir.Operator("CONV_2D", [small, kernel, bias], [maps], ir.ConvOptions(activation=ir.Activation.RELU)),
-        ir.Operator("AVERAGE_POOL_2D", [maps], [cells], ir.PoolOptions(stride=(8, 8), window=(14, 14))),
+        *measure("edges", small, edges(), cells=5, stride=8),
+        *measure("surfaces", small, surfaces(), cells=3, stride=12),
     ]
-    return ir.Graph("edges", operators, [picture], [cells])
+    vectors = [operator.output for operator in operators if operator.kind == "RESHAPE"]
+    features = activation("features", sum(vector.size for vector in vectors))
+    operators.append(ir.Operator("CONCATENATION", vectors, [features], ir.AxisOptions(1)))
+    return ir.Graph("edges", operators, [picture], [features])
 
 
 if __name__ == "__main__":

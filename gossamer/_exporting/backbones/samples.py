@@ -33,13 +33,18 @@ def sounds(own: Path | None, warn: Warn) -> list[Array]:
 def pictures(own: Path | None) -> list[Array]:
     """Return inputs (pixel - 128) / 128 of the pictures at `own`, or of generated ones."""
     if own is None:
-        draw = np.random.default_rng(0)
-        found = [_generated_picture(draw) for _ in range(_PICTURES)]
+        found = generated_pictures()
     else:
         found = [read_picture(Entry(path), PICTURE[1:], []) for path in _spread(_files(own, PICTURES), _PICTURES)]
         found = [picture for picture in found if np.ptp(picture, axis=(0, 1)).any()]
         _need_enough(len(found), "pictures that are not blank", own)
     return [((picture.astype(np.float32) - 128) / 128)[None] for picture in found]
+
+
+def generated_pictures() -> list[Array]:
+    """Return the same pictures [96, 96, 3] of shapes at every call."""
+    draw = np.random.default_rng(0)
+    return [_generated_picture(draw) for _ in range(_PICTURES)]
 
 
 def _files(path: Path, suffixes: Sequence[str]) -> list[Path]:

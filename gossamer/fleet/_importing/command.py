@@ -22,6 +22,7 @@ from gossamer.fleet._recordings import say_once
 from gossamer.fleet._traces.cells import need_class
 from gossamer.fleet._traces.formats import CAPTURES
 from gossamer.fleet._traces.media import listens
+from gossamer.spec.constants import PICTURE_COPIES
 
 _VIDEOS: Final = (".mp4", ".3gp", ".webm")  # they may hold sound, or lie beside photos and tables
 
@@ -90,6 +91,8 @@ def import_recordings(request: ImportRequest, say: Callable[[str], None]) -> Imp
             "has no example left for testing", where, "record at least two of each class, with pauses between them"
         )
     taught = sum(len(board.taught) for board in boards)
+    if fleet and fleet.own.front.low_light:
+        taught *= 1 + PICTURE_COPIES
     if fleet and fleet.learner.shares_samples and taught > fleet.own.keep:
         say(f"warning: the boards are taught {taught:,} examples, but keep {fleet.own.keep}; raise fleet.keep")
     with replacing(request.out) as folder:

@@ -10,8 +10,9 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.spec._fronts import F32, I8, Backbone, FrontEnd, remove_mean, row_sums, to_int8
+from gossamer.spec._fronts import F32, I8, Backbone, FrontEnd, _light, remove_mean, row_sums, to_int8
 from gossamer.spec._fronts.words import Words
+from gossamer.spec.constants import PICTURE_COPIES
 
 _SIDE_MIN: Final = 8  # of a picture; [1, 128, 6, 1] is a window of six channels
 _PICTURE_BYTES_MAX: Final = 1 << 18
@@ -28,6 +29,8 @@ class Model(FrontEnd):
     """The backbone: an int8 `.tflite` file, relative to the fleet file."""
     counts_per_unit: float = 1.0
     """Sensor counts per unit of the model's input."""
+    low_light: bool = False
+    """Level the brightness of pictures, teach two darker copies of each, and answer "unknown" when it is too dark."""
 
     @classmethod
     def defaults(cls, given: Mapping[str, object], is_event: bool) -> dict[str, object]:
@@ -84,18 +87,38 @@ class Model(FrontEnd):
         yield from ((name, f"{value}, {because}") for name, value in wanted.items() if getattr(self, name) != value)
         if not self.picture and self.channels > super().limits(None)["channels"]:
             yield "channels", f"1 .. {super().limits(None)['channels']}"
+        if self.low_light and not self.picture:
+            yield "low_light", f"only for pictures, {because}"
         if not 1e-6 <= self.counts_per_unit <= 1e6:
             yield "counts_per_unit", "0.000001 .. 1000000"
 
     def tables(self) -> list[F32]:
-        """Return the factor and offset that turn a reading into an input; pictures have none."""
+        """Return the factor and offset that turn a reading into an input, or the shape of a picture to level."""
+        if self.low_light:
+            return [np.array(self.picture, np.float32)]
         factor = 1 / (self.counts_per_unit * self.backbone.scale)
         return [] if self.picture else [np.array([factor, self.backbone.zero_point], np.float32)]
 
     def inputs(self, readings: NDArray[np.int16]) -> I8:
         """Return the backbone's inputs [n, numbers] of readings [n, window, channels]."""
+        if self.low_light:
+            readings = _light.level(self._pictures(readings)).astype(np.int16)
         factor, offset = np.array([1, -128], np.float32) if self.picture else self.tables()[0]
         return to_int8(readings.reshape(len(readings), -1).astype(np.float32) * factor + offset)
+
+    def is_dark(self, readings: NDArray[np.int16]) -> NDArray[np.bool_]:
+        """Tell which readings [n, window, channels] are pictures that are too dark to be a window."""
+        return _light.is_dark(self._pictures(readings)) if self.low_light else np.zeros(len(readings), np.bool_)
+
+    def copies(self, readings: NDArray[np.int16]) -> list[NDArray[np.int16]]:
+        """Return the darker copies of pictures, as readings of the same shape."""
+        darker = (
+            _light.darken(self._pictures(readings), copy) for copy in range(PICTURE_COPIES if self.low_light else 0)
+        )
+        return [pictures.reshape(readings.shape).astype(np.int16) for pictures in darker]
+
+    def _pictures(self, readings: NDArray[np.int16]) -> NDArray[np.int16]:
+        return readings.reshape(len(readings), *self.backbone.shape[1:])
 
     def read(self, readings: NDArray[np.int16]) -> tuple[F32, F32]:
         features = self.backbone(self.inputs(readings)[:, None])[:, 0].astype(np.float32)

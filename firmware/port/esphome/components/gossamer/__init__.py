@@ -39,6 +39,7 @@ CONF_GUESS, CONF_JOURNAL, CONF_KEEP, CONF_LAST, CONF_ON_GUESS = "guess", "journa
 CONF_LEARN_NORMAL, CONF_TRANSPORT, CONF_UNKNOWN_BELOW = "learn_normal", "transport", "unknown_below"
 CONF_HOLD = "hold"
 CONF_LESSON, CONF_UNDO = "lesson", "undo"
+CONF_LOW_LIGHT = "low_light"
 _CONF_IMAGE_ID, _CONF_KEY_ID = "image_id", "key_id"
 
 _namespace = cg.esphome_ns.namespace("gossamer")
@@ -49,6 +50,7 @@ UndoButton = _namespace.class_("UndoButton", button.Button)
 _TRANSPORTS: Final = {"udp": "UdpTransport", "espnow": "EspNowTransport", "mqtt": "MqttTransport"}
 _NORMAL_CLASSES: Final = ["normal", "anomaly"]
 _KEEP, _KEY_BYTES, _WORDS_UNKNOWN_BELOW = 200, 32, 0.7
+_KEEP_WITH_COPIES: Final = 300  # ten pictures of ten classes
 _MOTION_UNITS: Final = ("m/s²", "g", "°/s")
 _LOGGER: Final = logging.getLogger(__name__)
 _BOARD: Final = cv.int_range(0, 65533)
@@ -138,6 +140,8 @@ def _add_lesson_entities(config: ConfigType) -> ConfigType:
 def _check_options(config: ConfigType) -> ConfigType:
     if CONF_CAMERA in config and CONF_BACKBONE not in config:
         raise cv.Invalid("A camera needs a `backbone`; make one with `gossamer fleet backbone pictures -o FILE.zip`")
+    if CONF_LOW_LIGHT in config and CONF_CAMERA not in config:
+        raise cv.Invalid("This applies only to a camera; remove it", [CONF_LOW_LIGHT])
     if CONF_SENSORS in config and CONF_BACKBONE in config:
         raise cv.Invalid(
             "Sensors need no backbone; remove it, or run the model with `gossamer_model:`", [CONF_BACKBONE]
@@ -166,6 +170,7 @@ CONFIG_SCHEMA = cv.All(
             cv.Optional(CONF_SENSORS): _inputs.sensors_schema(has_range=True),
             cv.Optional(CONF_MICROPHONE): microphone.microphone_source_schema(),
             cv.Optional(CONF_BACKBONE): cv.string_strict,
+            cv.Optional(CONF_LOW_LIGHT): cv.boolean,
             cv.Optional(CONF_UNKNOWN_BELOW): cv.percentage,
             cv.Optional(CONF_HOLD): cv.All(cv.positive_time_period_milliseconds, cv.Range(max=cv.TimePeriod(days=1))),
             cv.Optional(CONF_KEEP): cv.int_range(min=6),
@@ -236,7 +241,8 @@ def _transport(config: ConfigType) -> str | None:
 
 def _keep(config: ConfigType, features: int, classes: int) -> int:
     most = _plan.most_examples(features)
-    keep: int = config.get(CONF_KEEP, min(most, max(_KEEP, classes)))
+    usual = _KEEP_WITH_COPIES if config.get(CONF_LOW_LIGHT) else _KEEP
+    keep: int = config.get(CONF_KEEP, min(most, max(usual, classes)))
     if most < max(classes, 6):
         raise cv.Invalid(
             f"The input gives {features} features, too many to store; use fewer sensors or a smaller backbone"
@@ -246,6 +252,19 @@ def _keep(config: ConfigType, features: int, classes: int) -> int:
             f"A board holds {classes} to {most} examples of this input; choose a number within that", [CONF_KEEP]
         )
     return keep
+
+
+def _camera_front(config: ConfigType, bundle: Bundle) -> _image.Front:
+    _inputs.check_camera(config, bundle)
+    if CONF_LOW_LIGHT not in config:
+        _LOGGER.info(
+            "Add `low_light: true`, so that lessons also hold in dim light and a black picture is unknown; "
+            "the board must then be taught again, and `low_light: false` hides this hint"
+        )
+    try:
+        return _plan.picture_front(bundle, config.get(CONF_LOW_LIGHT, False))
+    except ValueError as error:
+        raise cv.Invalid(str(error), [CONF_BACKBONE]) from None
 
 
 def _check_labels(part: Any, taught: list[str]) -> None:
@@ -290,8 +309,7 @@ def _final_validate(config: ConfigType) -> None:
             raise cv.Invalid(str(error), [CONF_BACKBONE]) from None
     else:
         assert bundle
-        _inputs.check_camera(config, bundle)
-        front = _plan.picture_front(bundle)
+        front = _camera_front(config, bundle)
     classes = config.get(CONF_CLASSES, _NORMAL_CLASSES)
     keep = _keep(config, len(front.mean), len(classes))
     if CONF_LEARN_NORMAL in config:  # single windows of a vibration hide small faults
@@ -362,6 +380,8 @@ async def _transport_to_code(name: str) -> cg.MockObj:
 
 def _default_last_ms(front: _image.Front) -> int:
     """Return how far back a label reaches: over the last word, the last three windows, or the present values."""
+    if front.has_low_light:
+        return 1500  # one picture or two, as each makes three examples
     return 1500 if front.kind == "raw" else max(3000, 3000 * front.step // front.rate_hz)
 
 

@@ -60,6 +60,11 @@ class Front:
     backbone_crc: int | None = None
     options: dict[str, Any] = field(default_factory=dict)  # its other keys in a fleet file
 
+    @property
+    def has_low_light(self) -> bool:
+        """Tell whether pictures are levelled, and taught with darker copies."""
+        return bool(self.options.get("low_light"))
+
 
 @dataclass(frozen=True)
 class Fleet:

@@ -88,12 +88,22 @@ def sound_front(bundle: Bundle | None) -> Front:
     )
 
 
-def picture_front(bundle: Bundle) -> Front:
-    """Return the front end that stores a model's int8 outputs as they are."""
+def picture_front(bundle: Bundle, low_light: bool = False) -> Front:
+    """Return the front end that stores a model's int8 outputs as they are, or levels pictures and centres the outputs.
+
+    Raises ValueError if the bundle lacks the scaling for that.
+    """
     mean, gain = [0.0] * bundle.outputs, [1.0] * bundle.outputs
-    return Front(
+    front = Front(
         "model", bundle.inputs, 1, 1, 1, mean, gain, backbone_crc=bundle.crc, options={"file": "backbone.tflite"}
     )
+    if not low_light:
+        return front
+    if bundle.scaling is None:
+        fix = "export it again with this version of Gossamer, on a machine with a C compiler"
+        raise ValueError(f"{bundle.name} lacks the scaling of its features, which low_light needs; {fix}")
+    mean, gain = bundle.scaling
+    return replace(front, mean=mean, gain=gain, tables=[bundle.shape[1:]], options=front.options | {"low_light": True})
 
 
 def most_examples(features: int) -> int:
@@ -105,4 +115,5 @@ def heap_bytes(front: Front, classes: int, keep: int) -> int:
     """Estimate what a board allocates: examples, recent windows, the solver's floats, and the front end's room."""
     features, is_sound = len(front.mean), front.rate_hz == tables.RATE_HZ
     room = 12_000 if is_sound else front.channels if front.window == 1 else 4 * front.channels * front.window
+    room += 41 * constants.PICTURE_COPIES * features if front.has_low_light else 0  # the copies of those windows
     return (keep + (136 if is_sound else 40)) * (features + 40) + 4 * features * (2 * classes + 5) + room + 8000

@@ -38,6 +38,7 @@ static constexpr struct {
      "their examples; if it belongs to this fleet, give both the same `gossamer:` block"},
     {GS_TROUBLE_RATE, "The microphone does not deliver its sample_rate, so guesses and lessons are wrong; check it"},
     {GS_TROUBLE_CLIPPED, "The sound is clipped, which makes guesses worse; lower the microphone's gain_factor"},
+    {GS_TROUBLE_DARK, "The picture is too dark, so the guess is unknown; uncover the lens, or add light"},
     {GS_TROUBLE_FULL, "New examples now replace old ones; raise `keep` to hold more"},
     {GS_TROUBLE_CROWDED, "More than 64 boards teach, so some examples are dropped; forget a board"},
     {GS_TROUBLE_ONE_CLASS, "All examples are of one class; teach another one"},
