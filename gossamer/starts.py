@@ -71,6 +71,7 @@ STARTS: Final[Mapping[str, Start]] = {
     "words": _starter("words", "boards that learn spoken commands"),
     "camera": _starter("camera", "boards that learn what they see", prepares="make_edges.py"),
     "machine": _starter("machine", "boards that learn how a machine normally vibrates"),
+    "meter": _starter("meter", "boards that learn from a power meter when a washing machine has finished"),
 }
 
 

@@ -2,7 +2,7 @@
 #ifndef GS_HOLD_H
 #define GS_HOLD_H
 
-#include "gossamer.h"
+#include "include/gossamer.h"
 
 #define GS_HOLD_MS_MAX 86400000u
 

@@ -2,6 +2,7 @@
 #include "gs_crc.h"
 #include "gs_discriminant.h"
 #include "gs_fleet_internal.h"
+#include "gs_nearest.h"
 #include "gs_nn.h"
 #include "gs_sync.h"
 
@@ -16,6 +17,7 @@ typedef struct {
     gs_ledger_t ledger;
     gs_discriminant_t solver;
     gs_sync_t sync;
+    gs_nearest_t nearest;
     bool is_solving;
     bool owes_report; /* to a new chapter */
     bool has_evicted;
@@ -38,6 +40,12 @@ static size_t list_examples_parts(const gs_config_t *config, size_t parts[EXAMPL
     return gs_parts_align(parts, EXAMPLES_PARTS);
 }
 
+static bool examples_is_nearest(const gs_learning_t *learning)
+{
+    return learning->options_bytes == 4 && gs_load_u32(learning->options) == 1;
+}
+
+/* The samples of `nearest` follow the parts. */
 static size_t examples_bytes(const gs_config_t *config, const gs_learning_t *learning)
 {
     const gs_model_t *model = &config->model;
@@ -46,8 +54,11 @@ static size_t examples_bytes(const gs_config_t *config, const gs_learning_t *lea
     (void)gs_config_block(config, GS_BLOCK_CLASSES, &names_bytes);
     const bool is_dense = model->layers == 1 && gs_model_is_perceptron(model) && model->classes <= EXAMPLES_FREE;
     const bool fits = config->shard_max <= GS_EXAMPLES_MAX && config->row_bytes <= GS_FLASH_SECTOR_BYTES / 2;
-    const bool is_taken = is_dense && fits && names_bytes == 4 * (size_t)model->classes && !learning->options_bytes;
-    return is_taken ? list_examples_parts(config, parts) : 0;
+    const bool is_taken = is_dense && fits && names_bytes == 4 * (size_t)model->classes;
+    if (!is_taken || (learning->options_bytes && !examples_is_nearest(learning))) {
+        return 0;
+    }
+    return list_examples_parts(config, parts) + (examples_is_nearest(learning) ? gs_nearest_bytes(config) : 0);
 }
 
 /* --- journal and owner ------------------------------------------------------------------------------------------ */
@@ -156,7 +167,8 @@ static gs_err_t examples_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES]
                                      .on_change = examples_on_change,
                                      .on_evict = examples_on_evict};
     (void)key;
-    (void)list_examples_parts(fleet->config, parts);
+    const size_t parts_bytes = list_examples_parts(fleet->config, parts);
+    own->nearest.rows = examples_is_nearest(&fleet->learning) ? (uint8_t *)own + parts_bytes : NULL;
     gs_parts_place(parts, EXAMPLES_PARTS, own, at);
     gs_ledger_open(&own->ledger, &owner, &fleet->port.samples, at[EXAMPLES_LEDGER]);
     gs_sync_open(&own->sync, fleet, &own->ledger, at[EXAMPLES_SYNC]);
@@ -354,6 +366,9 @@ static void examples_solve(gs_fleet_t *fleet, examples_t *own)
     ++fleet->round;
     gs_fleet_enter(fleet);
     gs_discriminant_set_means(&own->solver);
+    if (own->nearest.rows) {
+        gs_nearest_copy(&own->nearest, ledger);
+    }
     fleet->learned.weights = head->weights;
     fleet->learned.rounds = head->classes == 0 || is_alone ? 0 : fleet->round;
     gs_fleet_leave(fleet);
@@ -408,6 +423,10 @@ static float examples_guess(const gs_fleet_t *fleet, const uint8_t *features, go
 {
     const examples_t *own = fleet->state;
     guess->round = fleet->learned.rounds;
+    if (own->nearest.count > 0) {
+        gs_nearest_guess(&own->nearest, features, guess);
+        return 1.0f - guess->distance;
+    }
     guess->label = (uint8_t)gs_node_guess(&fleet->learned, features, &guess->probability);
     guess->distance = gs_discriminant_distance(&own->solver, features, guess->label);
     return 1.0f - guess->distance;

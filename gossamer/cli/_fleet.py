@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import asdict
 from typing import Any, Final
 
 from gossamer.cli._printing import print_table
@@ -16,6 +17,7 @@ from gossamer.fleet import (
     RadioReport,
     count_text,
     has_events,
+    notice_rows,
     score_notes,
     score_rows,
     scored_time,
@@ -56,7 +58,7 @@ def print_tried(request: TryRequest) -> dict[str, Any]:
 def _row(trace: str, score: Score) -> dict[str, Any]:
     row = {"trace": trace, **vars(score), "accuracy": score.accuracy if score.accuracy >= 0 else None}
     del row["by_limit"], row["confusion"]
-    return row | {"faults": score.faults and vars(score.faults)}
+    return row | {"faults": score.faults and vars(score.faults), "notices": score.notices and asdict(score.notices)}
 
 
 def _report_radio(radio: RadioReport) -> dict[str, Any]:
@@ -125,6 +127,10 @@ def _tell(event: Event, fleet: Fleet) -> None:
 
 def print_scores(fleet: Fleet, traces: Sequence[str], scores: Sequence[Score]) -> None:
     """Print one row per board, and the reasons for missing figures."""
+    for number, score in enumerate(scores):
+        if score.notices and len(rows := notice_rows(score.notices)) > 1:
+            print(f"\nboard {number} gives a notice when its state changes to {fleet.own.classes[-1]!r}:")
+            print_table(rows)
     print(f"\nguesses are scored {scored_time(scores)}:")
     print_table(score_rows(fleet, traces, scores))
     for line in score_notes(fleet, scores):

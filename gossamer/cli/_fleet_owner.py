@@ -116,6 +116,10 @@ def fetch_boards(
     for board, answer in sorted(answers.items()):
         print(f"board {board}: {_learned_words(built.fleet, answer)}")
     print(f"wrote {out}")
+    if built.fleet.own.model_dump()["nearest"]:
+        note(
+            "these weights are a linear classifier of the boards' examples; with fleet.nearest, boards answer otherwise"
+        )
     if len(answers) < len(wanted):
         what = f"has only {len(answers)} of {len(wanted)} boards"
         raise RunError(what, str(out), "if these are enough, name them with --node")

@@ -37,5 +37,7 @@ class TracesSection(Section):
     """Pattern for the names of the files to read, such as `"Accelerometer.csv"`. By default, all are read."""
     boards: Annotated[int, Field(ge=1, le=1000)] = 4
     """Number of boards among which recordings that are sorted by class are split."""
+    teach: Count = 1
+    """For the front end `levels` and traces without labels: which run of the appliance, such as a wash, is taught."""
     labels_per_class: Count | None = None
     """Maximum number of labels per class for each of these boards. By default, there is no limit."""

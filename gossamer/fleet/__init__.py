@@ -20,6 +20,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._importing.finding import TEST_FOLDERS
     from gossamer.fleet._importing.target import Sense
     from gossamer.fleet._limits import weigh_limits
+    from gossamer.fleet._notices import notice_rows, teach_run
     from gossamer.fleet._person import Interview
     from gossamer.fleet._project import link_project
     from gossamer.fleet._questions import Answerer, Counts, Question, Teacher

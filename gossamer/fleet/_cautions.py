@@ -26,6 +26,10 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
             "hint: add low_light = true to fleet.front, so that lessons also hold in dim light and a black picture is "
             "unknown; boards must then be taught again, and low_light = false hides this hint"
         )
+    own = fleet.own
+    if own.front.kind == "raw" and own.front.rate_hz == 1 and own.labels == "state":
+        options = 'front = { kind = "levels" }, nearest = true and hold_s = 300'
+        yield f"hint: for a power meter or another slow sensor, {options} work better"
     yield from wear_warnings(fleet, image, boards)
     yield from _speech_hint(fleet)
 

@@ -68,6 +68,10 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
         costs.append("firmware without learners and unknown_below refuses the new image: flash the program too")
     if Block.ASKING in new.blocks and Block.ASKING not in old.blocks:
         kept.append("firmware from before fleet.ask refuses the new image; if boards run that, flash the program too")
+    if _options(fleet)["fleet.nearest"] and not _options(before.fleet)["fleet.nearest"]:
+        kept.append(
+            "firmware from before fleet.nearest refuses the new image; if boards run that, flash the program too"
+        )
     if Block.HOLD in new.blocks and Block.HOLD not in old.blocks:
         kept.append(
             "firmware from before fleet.hold_s refuses the new image; if boards run that, flash the program too"

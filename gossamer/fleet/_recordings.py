@@ -56,6 +56,9 @@ class TraceReader:
         self.with_labels: list[Path] = []  # files with a column for labels, the truth or a pin
 
     def listing(self, folder: Path) -> Listing:
+        if self._wanted.is_slow and folder.is_file():  # an export, as it was downloaded
+            self._folder, self._spare = folder.parent, set()
+            return Listing([folder])
         found = list_media(self._fleet, folder) or list_recordings(
             folder, self._wanted.classes, self._wanted.options.files
         )
@@ -79,7 +82,8 @@ class TraceReader:
 
     def _trace(self, path: Path) -> Trace:
         if not is_media(path):
-            return trace_of(split_name(path)[0], self._read(path).rows)
+            recording = self._read(path)
+            return replace(trace_of(split_name(path)[0], recording.rows), began_s=recording.began_s)
         trace, notes = read_media(self._fleet, path)
         self.notes += [(path, note) for note in notes]
         return trace

@@ -8,6 +8,7 @@ from typing import Final
 
 from gossamer.experiment import Fleet
 from gossamer.fleet._faults import Faults
+from gossamer.fleet._notices import has_notices
 from gossamer.fleet._scoring import SHORT_TRACE, follows_reports, has_events
 from gossamer.fleet.score import Score
 
@@ -58,6 +59,11 @@ def _class_columns(fleet: Fleet) -> Columns:
     if fleet.learner.trains:
         columns["rounds"] = lambda score: str(score.rounds)
         columns["held-out"] = lambda score: f"{score.accuracy:.0%}" if score.accuracy >= 0 else "-"
+    if has_notices(fleet):
+        columns["runs with one right notice"] = lambda s: (
+            count_text(s.notices.right, s.notices.later) if s.notices else "-"
+        )
+        columns["stray notices"] = lambda score: str(len(score.notices.strays_ms)) if score.notices else "-"
     if not has_events(fleet):
         columns[f"{unit_of(fleet)} right"] = lambda score: share_text(score.right, score.windows)
         return columns

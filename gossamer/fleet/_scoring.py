@@ -14,6 +14,7 @@ from gossamer.fleet._events import LIMITS, confuse_reports, count_named, count_r
 from gossamer.fleet._faults import judge_faults
 from gossamer.fleet._guesses import Guesses, Truths
 from gossamer.fleet._lesson_book import LessonBook
+from gossamer.fleet._notices import has_notices, judge_notices, notice_advice
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score, _Runs, has_truth, judge
 from gossamer.fleet.trace import NOBODY, Trace
@@ -86,6 +87,11 @@ def judge_boards(
         score = _judge_board(fleet, trace, answers, (from_ms, end_ms), sure)
         score.scored = scored
         score.notes = (*notes, *_reasons(fleet, trace, answers, score, (from_ms, end_ms)))
+        if has_notices(fleet) and score.rounds:
+            lessons_ms = [event.ms for event in answers.told] or [taught_ms]
+            states = np.where(np.asarray(answers.probabilities) > 0, answers.labels, UNKNOWN).astype(np.uint8)
+            score.notices = judge_notices(fleet, trace, np.asarray(answers.ms, np.int64), states, lessons_ms, end_ms)
+            score.notes += tuple(notice_advice(fleet, score.notices))
         scores.append(score)
     was_answered = fleet.own.ask is not None and any(score.rounds for score in scores)
     if not fleet.learner.learns_normal and not was_answered and not any(score.told for score in scores):
@@ -145,6 +151,8 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
     background = own.classes.index(own.background) if own.background else None
     by_reports = follows_reports(fleet)
     windows = (_as_background(event, background) for event in answers) if by_reports else answers
+    if own.hold_ms and not own.unknown_below and not fleet.learner.learns_normal:
+        windows = _before_hold(answers, windows)
     score = judge(trace, windows, window_ms, background, span_ms, 0.0 if by_reports else sure)
     ms = np.asarray(answers.ms, np.int64)
     is_scored = ms >= span_ms[0]
@@ -167,6 +175,13 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
         guesses = Guesses(ms, likeliest, likeness, names, is_scored, window_ms, step_ms)
         _count_events(score, guesses, events, own.unknown_below)
     return score
+
+
+def _before_hold(answers: Answers, events: Iterable[Event]) -> Iterator[Event]:
+    """Give each window its own class. The state follows later by design, which is no mistake of the window."""
+    likeliest = iter(answers.likeliest)
+    for event in events:
+        yield Event(event.board, "W", event.ms, (next(likeliest), *event.values[1:])) if event.kind == "W" else event
 
 
 def _as_background(event: Event, background: int | None) -> Event:

@@ -27,6 +27,7 @@ from gossamer.toolchain import pack_identity
 
 Message = tuple[bytes, bytes]  # kind and data, as firmware/port/pc/gs_line.h has them
 STEP_MS: Final = 250  # frames are under way for up to so long; boards go on side by side meanwhile
+_LIVELY_MS: Final = 3000  # after a frame between boards, for which the steps stay short
 _HEAD: Final = struct.Struct("<cI")
 _IDF: Final = FIRMWARE / "port/esp_idf/components/gossamer_node/portable"
 _FOLDERS: Final = ("core", "fleet", "fleet/include", "port/bare", "port/pc", "port/pc/include")
@@ -148,6 +149,8 @@ class Air:
         self.radio: RadioModel | None = None
         self.replies: Callable[[int], Iterable[tuple[int, bytes]]] = lambda ms: ()
         self.step_ms = STEP_MS
+        self.idle_step_ms = 0  # a longer step, while the boards have nothing to say to each other
+        self._lively_until_ms = _LIVELY_MS
         self._dropped: set[bytes] = set()  # by the radio, in the last step
         self._logs = [NodeLog.of(folder / "nodes", board.number) for board in self.boards]
         (folder / "nodes").mkdir(parents=True, exist_ok=True)
@@ -186,7 +189,10 @@ class Air:
         """Go on until a time and yield what happens; at most `speed` times as fast as the clock."""
         begun_s, begun_ms = time.monotonic(), self.ms
         while self.ms < until_ms:
-            self.ms = min(self.ms + self.step_ms, until_ms)
+            if any(board.coming for board in self.boards):
+                self._lively_until_ms = self.ms + _LIVELY_MS
+            step_ms = max(self.step_ms, self.idle_step_ms if self.ms >= self._lively_until_ms else 0)
+            self.ms = min(self.ms + step_ms, until_ms)
             for event in self._step():
                 if event.kind == "T":
                     self._logs[event.board].note(f"{event.ms / 1000:.2f} s: {event.values[0]}".encode())

@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 from gossamer.fleet._events import Outcome, event_pairs
 from gossamer.fleet._faults import Faults
 from gossamer.fleet._guesses import Mistake
+from gossamer.fleet._notices import Notices
 from gossamer.fleet._traces.rows import spans
 from gossamer.fleet.boards import Event
 from gossamer.fleet.trace import NOBODY, Trace
@@ -51,6 +52,7 @@ class Score:
     mistaken: int | None = None  # reports of another class during an event
     unknown: int | None = None  # windows that were answered with "unknown"
     faults: Faults | None = None  # of a board that learns what is normal
+    notices: Notices | None = None  # of a board that follows a slow sensor's states
     by_limit: tuple[Outcome, ...] = ()  # for each value of `unknown_below` in steps of 0.01
     confusion: Confusion = field(default_factory=Confusion, compare=False, repr=False)  # for the report
 

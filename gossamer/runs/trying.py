@@ -35,6 +35,7 @@ from gossamer.fleet import (
     read_recordings,
     rules_sources,
     settle_bits,
+    teach_run,
     write_guesses,
     write_review,
 )
@@ -53,6 +54,7 @@ _SYNTHETIC: Final = (
     "the voices are synthetic, so this shows that the boards learn and teach each other, but not how well they hear "
     "your words; import recordings with `gossamer fleet traces RECORDINGS`"
 )
+_SLOW_STEP_MS: Final = 10_000  # a slow sensor's traces last for days
 _SLOW_BACKBONE: Final = (
     "the emulator runs the backbone's vector instructions in software, which takes up to 20 s per window or step "
     "and board; --seconds and --trace shorten the run"
@@ -93,7 +95,7 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
     app = request.app or fleet.path.parent / "main"
     check_backbone(fleet)
     read = read_recordings(fleet, request.traces, say)
-    image, traces = image_of(fleet, read), list(read.values())
+    image, traces = image_of(fleet, read), teach_run(fleet, list(read.values()), say)
     check_boards(fleet, len(traces))
     for line in describe_start(fleet):
         say(line)
@@ -128,6 +130,7 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
             watcher.recorder.facts({"counts_lost": True})
             follower = Follower(fleet, air, watcher)
             air.owner, air.lost, air.radio = follower.hear, watcher.rows.count_lost, radio
+            air.idle_step_ms = _SLOW_STEP_MS if fleet.own.front.definition.is_slow and not request.speed else 0
             air.fate = LinkModel(watcher.recorder.experiment.plan()).fate
             questions = Questions(fleet, air, Answerer(image, data_key(image, key), teacher))
             for event in follower.run(end_ms, request.speed):

@@ -401,10 +401,12 @@ void gs_os_sleep_until_us(uint64_t us)
     gs_tasks_sleep_until_us(us);
 }
 
-/* A piece of learning takes a board a millisecond or less, and as much rest. */
+/* A piece of learning takes a board a millisecond or less, and as much rest. An idle board of a slow sensor rests for
+   longer than on a chip, so that days of readings take seconds. */
 void gs_os_rest(bool is_busy)
 {
-    gs_tasks_sleep_until_us(gs_tasks_now_us() + (is_busy ? 2000 : 50000));
+    const uint32_t idle_us = form.front == GS_FRONT_LEVELS ? IDLE_US : 50000;
+    gs_tasks_sleep_until_us(gs_tasks_now_us() + (is_busy ? 2000 : idle_us));
 }
 
 bool gs_os_receive(gs_os_item_t *item)

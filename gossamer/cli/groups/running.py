@@ -32,7 +32,7 @@ def new(
         str,
         typer.Option(
             "--from",
-            metavar="digits|csv|rules|sensor|words|camera|machine",
+            metavar="digits|csv|rules|sensor|words|camera|machine|meter",
             help="The template. Experiments: a built-in data set (digits), your own table (csv) or your own algorithm"
             " (rules). Fleets: boards that learn knocks (sensor), spoken words (words), pictures (camera) or a"
             " machine's vibration (machine).",

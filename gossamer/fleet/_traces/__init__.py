@@ -8,6 +8,7 @@ times     the time column in milliseconds
 counts    readings in the sensor's counts
 reading   all of that for one file
 rates     the sample rate, and resampling
+history   Home Assistant's export, and readings that last until the next
 lessons   the boards' traces from recordings that are sorted by class
 media     which files are traces of sound or pictures
 sounds    a trace of sound; `audio` decodes it, `tracks` reads its labels

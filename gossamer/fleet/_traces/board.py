@@ -38,6 +38,7 @@ class Trace:
     tested_from_ms: int | None = None
     block: int = 1
     said_ms: NDArray[np.uint32] | None = None
+    began_s: float | None = None  # the Unix time of 0 ms, if the file tells it
 
     def pack(self) -> bytes:
         """Return the bytes that a board on this PC reads (firmware/port/pc/gs_trace.c)."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -12,6 +13,8 @@ from gossamer.errors import RunError
 from gossamer.fleet._traces.columns import Column
 from gossamer.fleet._traces.rows import NOBODY
 from gossamer.models.files import MISSING, Block, Mark, folded, number, numbers
+
+_NO_STATE: Final = ("unavailable", "unknown")  # as Home Assistant has a sensor without a value
 
 
 @dataclass(frozen=True)
@@ -32,7 +35,8 @@ class Page:
         if isinstance(cells, np.ndarray):
             return cells
         found: Sequence[float | None] = numbers(cells, self.mark) or []
-        if not found and None in (found := [number(cell, self.mark) for cell in cells]):
+        found = found or [np.nan if cell.strip() in _NO_STATE else number(cell, self.mark) for cell in cells]
+        if None in found:
             row = found.index(None)
             raise self.wrong(row, f"{column} is {cells[row].strip()!r}", fix)
         return np.array(found, np.float64)

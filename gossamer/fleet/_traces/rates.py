@@ -75,7 +75,7 @@ def resample(rows: Rows, times_ms: F64, from_hz: float, rate_hz: int) -> Rows:
             bisect_left(times_ms, times_ms[min(span.stop, len(rows) - 1)] + reach_ms),
         )
         near, near_ms = rows[around], times_ms[around]
-        pieces = [_happenings(rows, span)]
+        pieces = [happenings(rows, span)]
         for read_ms, readings in _stretches(near, near_ms, from_hz, rate_hz):
             low = max(first, math.ceil((read_ms[0] - _NEAR_MS) * rate_hz / 1000))
             high = math.floor((read_ms[-1] + _NEAR_MS) * rate_hz / 1000) + 1
@@ -94,7 +94,7 @@ def resample(rows: Rows, times_ms: F64, from_hz: float, rate_hz: int) -> Rows:
     return found if len(found) else blank_rows(1, rows["readings"].shape[1])
 
 
-def _happenings(rows: Rows, span: slice) -> Rows:
+def happenings(rows: Rows, span: slice) -> Rows:
     """Return the rows of a span that have a label or change a pin, without their readings."""
     own = rows[span]
     before = np.append(rows["pins"][span.start - 1] if span.start else np.uint64(RELEASED), own["pins"][:-1])

@@ -20,6 +20,7 @@ from gossamer.fleet._traces.cells import Page
 from gossamer.fleet._traces.columns import HEADER_WORDS, Layout, Reference, find_layout
 from gossamer.fleet._traces.counts import Counts
 from gossamer.fleet._traces.formats import is_imported, open_table
+from gossamer.fleet._traces.history import HISTORY_TAIL_MS, history_table, hold_readings, is_history
 from gossamer.fleet._traces.plain import plain_layout, plain_table
 from gossamer.fleet._traces.rates import F64, Rate, measure_rate, resample
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, Rows, Spool, blank_rows, is_gap, spans
@@ -46,6 +47,7 @@ class Wanted:
     rate_hz: int | None = None
     window: int | None = None
     is_lenient: bool = False
+    is_slow: bool = False  # a reading lasts until the next
 
     @classmethod
     def of(cls, fleet: Fleet) -> Wanted:
@@ -55,7 +57,9 @@ class Wanted:
             if (count := len(getattr(options, option))) not in (0, front.channels, *allowed):
                 what = f"fleet.traces.{option} has {count} entries, but fleet.front.channels is {front.channels}"
                 raise RunError(what, str(fleet.path), "write one per channel")
-        return cls(front.channels, fleet.own.classes, options, front.rate_hz, front.window)
+        return cls(
+            front.channels, fleet.own.classes, options, front.rate_hz, front.window, is_slow=front.definition.is_slow
+        )
 
 
 @dataclass(frozen=True)
@@ -65,6 +69,7 @@ class Recording:
     rows: Rows
     layout: Layout
     notes: list[str]
+    began_s: float | None = None  # the Unix time of a history's first row
 
 
 def read_recording(path: Path, wanted: Wanted, reference: Reference | None = None) -> Recording:
@@ -108,6 +113,8 @@ def _read(path: Path, wanted: Wanted, reference: Reference | None, plain: Layout
     with _explained(path, findings):
         header = HEADER_WORDS | {name.casefold() for name in options.channels}
         table = plain_table(path, wanted.classes) if plain else open_table(path, header, findings, wanted.classes)
+        if is_export := is_history(table):
+            table = history_table(table, options.channels, findings)
         blocks = table.blocks()
         if (head := next(blocks, None)) is None:
             raise RunError("has no rows", str(path))
@@ -121,7 +128,9 @@ def _read(path: Path, wanted: Wanted, reference: Reference | None, plain: Layout
             _note_rising(Page(str(path), head, mark), layout, findings)
         pages = (Page(str(path), block, mark) for block in chain([head], blocks))
         rows, times_ms = _convert(pages, layout, clock, wanted, findings)
-    if wanted.rate_hz is not None:
+    if wanted.rate_hz is not None and (wanted.is_slow or (is_export and wanted.rate_hz == 1)):
+        rows = hold_readings(rows, wanted.rate_hz, HISTORY_TAIL_MS if is_export else 0)
+    elif wanted.rate_hz is not None:
         try:
             if wanted.window != 1:  # single readings have no rate
                 rows = _at_rate(rows, times_ms, clock, wanted, wanted.rate_hz, findings)
@@ -132,7 +141,7 @@ def _read(path: Path, wanted: Wanted, reference: Reference | None, plain: Layout
         rows = _labels_after_readings(rows, wanted.rate_hz)
     if clock and wanted.is_lenient:
         rows = _from_start(rows, round(clock.first), findings)
-    return Recording(rows, layout, findings.notes)
+    return Recording(rows, layout, findings.notes, clock.first if clock and is_export else None)
 
 
 def _from_start(rows: Rows, start_ms: int, findings: Findings) -> Rows:

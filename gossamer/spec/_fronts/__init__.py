@@ -66,6 +66,7 @@ class FrontEnd(ABC):
     rate_hz: int = field(default=1, kw_only=True)
 
     is_sound: ClassVar[bool] = False
+    is_slow: ClassVar[bool] = False  # its sensor may report only changes, so a trace's reading lasts until the next
 
     @classmethod
     def defaults(cls, given: Mapping[str, object], is_event: bool) -> dict[str, object]:

@@ -11,6 +11,7 @@ from typing import Final
 RATE_HZ, FRAME, HOP, BANDS = 8000, 200, 80, 32  # a frame has FRAME samples and begins HOP after the previous one
 POINTS: Final = 256  # of a frame's Fourier transform
 POOLED_MAX: Final = 7  # outputs of a speech model that `words` averages; also the number for a model that names none
+LEVELS_GAIN: Final = 12.0  # of `levels`: a byte holds the logarithm of any reading, in steps of 9 %
 _LOW_HZ, _HIGH_HZ = 60, 3800
 # In decibels, from spoken digits and ESC-10: the mean level of the lowest and highest band; mean and gain of a spread
 # and of a change; the gain of a level.

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Final
 
 import numpy as np
@@ -20,8 +22,12 @@ _MARGIN: Final = np.float32(32)
 _SECTORS, _SECTOR_BYTES, _RECORD_BYTES = 52, 4096 - 12, 8 + 28
 
 
+@dataclass(frozen=True)
 class Examples(FleetLearner):
     """Solve a shrunk linear discriminant, which is one dense layer."""
+
+    nearest: bool = False
+    """Answer with the class of the nearest example instead, which suits classes that have several levels."""
 
     unused = ("held_out", "round_new")
     shares_samples = True
@@ -34,6 +40,9 @@ class Examples(FleetLearner):
             yield "keep", f"at most {most} samples of {self.features} features"
         elif self.keep < self.classes:
             yield "keep", f"at least {self.classes}, one sample per class"
+
+    def options(self) -> bytes:
+        return struct.pack("<I", 1) if self.nearest else b""
 
     def solve(self, features: U8, labels: U8) -> F32:
         x, groups = _arrange(features, labels)
@@ -57,6 +66,16 @@ def distance(samples: U8, window: U8) -> np.float32:
     both, own, other = (np.float32(np.add.reduce(a * b)) for a, b in ((x, mean), (x, x), (mean, mean)))
     lengths = np.sqrt(own * other)
     return np.float32(np.float32(1) - both / lengths if lengths > 0 else 1)
+
+
+def nearest_guess(samples: U8, labels: U8, window: U8) -> tuple[int, np.float32, np.float32]:
+    """Return the label, probability and distance of a window's features [F] with `nearest`; samples are [n, F]."""
+    squares = np.square(samples.astype(np.int64) - window).sum(axis=1)
+    by_class = {int(label): squares[labels == label] for label in np.unique(labels)}
+    ranks = sorted((own.min(), -(own == own.min()).sum(), label) for label, own in by_class.items())
+    best, *others = np.sqrt(np.array([rank[0] for rank in ranks], np.float32))
+    probability = 1 if not others else others[0] / (best + others[0]) if others[0] else 0.5
+    return ranks[0][2], np.float32(probability), best / (SPREAD * np.sqrt(np.float32(len(window))))
 
 
 def _centred(features: U8) -> F32:

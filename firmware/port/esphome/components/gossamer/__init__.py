@@ -37,7 +37,7 @@ AUTO_LOAD = ["gossamer_base", "sensor", "text_sensor", "button"]
 CONF_BACKBONE, CONF_BOARD, CONF_BUTTONS, CONF_CLASS, CONF_CLASSES = "backbone", "board", "buttons", "class", "classes"
 CONF_GUESS, CONF_JOURNAL, CONF_KEEP, CONF_LAST, CONF_ON_GUESS = "guess", "journal", "keep", "last", "on_guess"
 CONF_LEARN_NORMAL, CONF_TRANSPORT, CONF_UNKNOWN_BELOW = "learn_normal", "transport", "unknown_below"
-CONF_HOLD = "hold"
+CONF_HOLD, CONF_LEVELS = "hold", "levels"
 CONF_LESSON, CONF_UNDO = "lesson", "undo"
 CONF_LOW_LIGHT = "low_light"
 _CONF_IMAGE_ID, _CONF_KEY_ID = "image_id", "key_id"
@@ -52,6 +52,7 @@ _NORMAL_CLASSES: Final = ["normal", "anomaly"]
 _KEEP, _KEY_BYTES, _WORDS_UNKNOWN_BELOW = 200, 32, 0.7
 _KEEP_WITH_COPIES: Final = 300  # ten pictures of ten classes
 _MOTION_UNITS: Final = ("m/s²", "g", "°/s")
+_POWER_UNITS: Final = ("W", "kW", "A")
 _LOGGER: Final = logging.getLogger(__name__)
 _BOARD: Final = cv.int_range(0, 65533)
 _MEASUREMENT: Final = {"state_class": "measurement", "accuracy_decimals": 0}
@@ -148,6 +149,8 @@ def _check_options(config: ConfigType) -> ConfigType:
         )
     if CONF_LEARN_NORMAL in config and CONF_UNKNOWN_BELOW in config:
         raise cv.Invalid("This has no effect with learn_normal; remove it", [CONF_UNKNOWN_BELOW])
+    if CONF_LEVELS in config and CONF_SENSORS not in config:
+        raise cv.Invalid("This is only for `sensors`; remove it", [CONF_LEVELS])
     if CONF_HOLD in config and CONF_MICROPHONE in config and CONF_CLASSES in config:
         raise cv.Invalid("Words and sounds are reported once each, and have no hold time; remove it", [CONF_HOLD])
     return config
@@ -172,6 +175,9 @@ CONFIG_SCHEMA = cv.All(
             cv.Optional(CONF_BACKBONE): cv.string_strict,
             cv.Optional(CONF_LOW_LIGHT): cv.boolean,
             cv.Optional(CONF_UNKNOWN_BELOW): cv.percentage,
+            cv.Optional(CONF_LEVELS): cv.All(
+                cv.positive_time_period_seconds, cv.Range(cv.TimePeriod(seconds=2), cv.TimePeriod(seconds=1024))
+            ),
             cv.Optional(CONF_HOLD): cv.All(cv.positive_time_period_milliseconds, cv.Range(max=cv.TimePeriod(days=1))),
             cv.Optional(CONF_KEEP): cv.int_range(min=6),
             cv.Optional(CONF_BOARD): _BOARD,
@@ -204,6 +210,16 @@ def _warn_of_held_motion(config: ConfigType) -> None:
     if entry := next((entry for entry in config[CONF_SENSORS] if _unit(entry) in _MOTION_UNITS), None):
         fix = "to learn vibrations or gestures, set its update_interval to 20ms, and use no filter that drops values"
         _LOGGER.warning("Sensor '%s' is so slow that only its present value counts; %s", entry[CONF_ID], fix)
+
+
+def _hint_at_levels(config: ConfigType, is_fast: bool) -> None:
+    units = {_unit(entry) for entry in config[CONF_SENSORS]}
+    if CONF_CLASSES not in config:
+        return
+    if not units & {*_MOTION_UNITS} and (not is_fast or units & {*_POWER_UNITS}):
+        _LOGGER.info("For a power meter or another slow sensor, add `levels: 2min` and `hold: 5min`, and teach again")
+    elif CONF_HOLD not in config:
+        _LOGGER.info("To report a new state only after it has lasted, add a time such as `hold: 5min`")
 
 
 def _check_partitions(config: ConfigType) -> None:
@@ -294,13 +310,19 @@ def _final_validate(config: ConfigType) -> None:
     with cv.prepend_path(CONF_BACKBONE):
         bundle = _read_backbone(config[CONF_BACKBONE]) if CONF_BACKBONE in config else None
     ranges, intervals, halves = [], [], False
-    if CONF_SENSORS in config:
+    if CONF_LEVELS in config:
+        ranges = [_plan.levels_range(*ends) for ends in _ranges(config)]
+        # A row is taken once per second, so a faster sensor is not late before that.
+        intervals = [interval and max(interval, _plan.HELD_ABOVE_MS) for interval in _inputs.intervals_ms(config)]
+        front = _plan.levels_front(ranges, config[CONF_LEVELS].total_seconds)
+    elif CONF_SENSORS in config:
         ranges, intervals = _ranges(config), _inputs.intervals_ms(config)
         if is_fast := any(0 < interval <= _plan.HELD_ABOVE_MS for interval in intervals):
             _inputs.check_one_pace(config, intervals)
         else:
             _warn_of_held_motion(config)
         front = _plan.sensor_front(ranges, intervals[0] if is_fast else 0)
+        _hint_at_levels(config, is_fast)
     elif CONF_MICROPHONE in config:
         halves = _inputs.microphone_halves(config)
         try:
@@ -318,7 +340,7 @@ def _final_validate(config: ConfigType) -> None:
     else:
         has_words = CONF_MICROPHONE in config
         unknown_below = config.get(CONF_UNKNOWN_BELOW, _words_limit(bundle) if has_words else 0.0)
-        fleet = _image.Fleet(classes, front, has_words, keep, unknown_below)
+        fleet = _image.Fleet(classes, front, has_words, keep, unknown_below, nearest=CONF_LEVELS in config)
     if CONF_HOLD in config:
         fleet = replace(fleet, hold_ms=config[CONF_HOLD].total_milliseconds)
     _check_partitions(config)
@@ -364,7 +386,7 @@ def _write_fleet_folder(plan: _Plan) -> None:
 
 async def _input_to_code(config: ConfigType, plan: _Plan) -> cg.MockObj:
     if CONF_SENSORS in config:
-        return await _inputs.sensors_to_code(config, plan.intervals_ms, plan.fleet.front.kind == "raw")
+        return await _inputs.sensors_to_code(config, plan.intervals_ms, plan.fleet.front.kind in ("raw", "levels"))
     if CONF_MICROPHONE in config:
         return await _inputs.microphone_to_code(config, plan.halves)
     assert plan.bundle
@@ -382,6 +404,8 @@ def _default_last_ms(front: _image.Front) -> int:
     """Return how far back a label reaches: over the last word, the last three windows, or the present values."""
     if front.has_low_light:
         return 1500  # one picture or two, as each makes three examples
+    if front.kind == "levels":
+        return 2500
     return 1500 if front.kind == "raw" else max(3000, 3000 * front.step // front.rate_hz)
 
 
@@ -401,6 +425,8 @@ async def to_code(config: ConfigType) -> None:
     for ends in plan.ranges:
         cg.add(fleet.add_range(*ends))
     cg.add(fleet.set_labels(CONF_MICROPHONE in config and CONF_CLASSES in config, _default_last_ms(plan.fleet.front)))
+    if plan.fleet.hold_ms:
+        cg.add(fleet.set_holds())
     if CONF_BOARD in config:
         cg.add(fleet.set_board(config[CONF_BOARD]))
     if config[CONF_JOURNAL]:

@@ -77,6 +77,7 @@ class Fleet:
     unknown_below: float = 0.0
     learn_normal_s: int | None = None
     hold_ms: int = 0
+    nearest: bool = False
 
     def image(self) -> bytes:
         """Return the image."""
@@ -108,7 +109,8 @@ class Fleet:
             "round_every_s": 900,
             "peers": _PEERS,
         }
-        own = struct.pack("<I", self.learn_normal_s) if self.learn_normal_s else b""
+        option = self.learn_normal_s or int(self.nearest)
+        own = struct.pack("<I", option) if option else b""
         return {
             "FLEET": b"".join(struct.pack("<I", words.get(name, 0)) for name in constants.FLEET_WORDS) + numbers,
             "CLASSES": b"".join(struct.pack("<I", zlib.crc32(name.encode())) for name in self.classes),
@@ -127,6 +129,8 @@ class Fleet:
         else:
             labels = "event" if self.has_events else "state"
             fleet |= {"classes": list(self.classes), "labels": labels, "unknown_below": self.unknown_below}
+        if self.nearest:
+            fleet["nearest"] = True
         if self.hold_ms:
             fleet["hold_s"] = self.hold_ms / 1000
         sections: dict[str, dict[str, Any]] = {

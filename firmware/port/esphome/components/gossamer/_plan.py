@@ -21,6 +21,7 @@ PARTITIONS: Final = {"gs_journal": 0x20000, "gs_samples": 0x40000}
 ENGLISH: Final = "english_1"  # the built-in speech model; its export is beside this file
 HELD_ABOVE_MS: Final = 1000  # slower sensors are classified by their present values
 _RANGE_COUNTS: Final = 32768  # as in fleet.cpp: a sensor's range becomes the readings -16384 to 16384
+_LEVELS_COUNTS: Final = 3600  # with `levels`, the far end of a range; so a reading in W is a count
 _LEVEL: Final = (0.0, 255 / _RANGE_COUNTS)  # mean and gain of a reading
 _LOG_POWER: Final = (14.0, 9.0)  # from 0, for a constant, to 28, for a wave over the whole range
 _CORRELATION: Final = (0.0, 1.0)  # from -32 to 32
@@ -35,6 +36,7 @@ RANGES: Final = {
     "°C": (-20.0, 80.0),
     "%": (0.0, 100.0),
     "W": (0.0, 3600.0),
+    "kW": (0.0, 3.6),
     "A": (0.0, 16.0),
 }
 
@@ -62,13 +64,31 @@ def sensor_front(ranges: Sequence[Sequence[float]], interval_ms: int) -> Front:
             constant,
             options={"pose": True, "shape": False},
         )
-    # Readings do not show their ranges. Shifting one mean by under a quarter step makes other ranges another model, so
-    # that boards neither mix their examples nor keep those from before a change.
-    mark = zlib.crc32(b"".join(struct.pack("<2f", *ends) for ends in ranges)) % 4096 / 16384
-    means = [front.mean[0] + mark / front.gain[0], *front.mean[1:]]
+    means = _marked_means(front, ranges)
     if interval_ms and 1000 % interval_ms:  # the rate in whole hertz does not tell it from other intervals either
         means[1] += interval_ms / (4 * HELD_ABOVE_MS) / front.gain[1]
     return replace(front, mean=means)
+
+
+def _marked_means(front: Front, ranges: Sequence[Sequence[float]]) -> list[float]:
+    # Readings do not show their ranges. Shifting one mean by under a quarter step makes other ranges another model, so
+    # that boards neither mix their examples nor keep those from before a change.
+    mark = zlib.crc32(b"".join(struct.pack("<2f", *ends) for ends in ranges)) % 4096 / 16384
+    return [front.mean[0] + mark / front.gain[0], *front.mean[1:]]
+
+
+def levels_front(ranges: Sequence[Sequence[float]], seconds: int) -> Front:
+    """Return the logarithmic levels of sensors over so many seconds; `ranges` are from `levels_range`."""
+    features = 2 * len(ranges)
+    front = Front("levels", len(ranges), 1, seconds, 2, [0.0] * features, [tables.LEVELS_GAIN] * features)
+    return replace(front, mean=_marked_means(front, ranges))
+
+
+def levels_range(low: float, high: float) -> tuple[float, float]:
+    """Return what fleet.cpp needs as a range, so that the value nearest to zero becomes the reading 0."""
+    origin = min(max(0.0, low), high)
+    half = max(high - origin, origin - low) * _RANGE_COUNTS / 2 / _LEVELS_COUNTS
+    return origin - half, origin + half
 
 
 def sound_front(bundle: Bundle | None) -> Front:

@@ -71,6 +71,11 @@ void Fleet::set_labels(bool are_events, uint32_t default_last_ms)
     default_last_ms_ = default_last_ms;
 }
 
+void Fleet::set_holds()
+{
+    holds_ = true;
+}
+
 void Fleet::set_board(uint16_t board)
 {
     config_.id = board;
@@ -316,7 +321,8 @@ void Fleet::show_class(uint8_t label, const gossamer_guess_t &guess)
     if (has_events_ || label != shown_) {
         shown_ = label;
         guess_text_sensor_->publish_state(label == GOSSAMER_UNKNOWN ? UNKNOWN : classes_[label]);
-        if (label != GOSSAMER_UNKNOWN) {
+        // A held state that comes back after an outage of the sensor is no news.
+        if (label != GOSSAMER_UNKNOWN && !(holds_ && label == std::exchange(announced_, label))) {
             on_guess_.call(classes_[label], guess.probability);
         }
     }

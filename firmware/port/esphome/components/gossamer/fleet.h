@@ -27,6 +27,7 @@ class Fleet : public Component, gossamer_base::Sink
     void add_class(const char *name);
     void add_range(float low, float high); // of the next sensor
     void set_labels(bool are_events, uint32_t default_last_ms);
+    void set_holds(); // the image has a hold time
     void set_board(uint16_t board);
     void set_backbone(const gs_backbone_t *backbone);
     void set_transport(Transport *transport);
@@ -88,6 +89,7 @@ class Fleet : public Component, gossamer_base::Sink
     bool has_nonce_{false};
     bool has_board_{false};
     bool has_events_{false};
+    bool holds_{false};
     uint32_t default_last_ms_{0};
 
     gossamer_base::Jobs to_worker_;
@@ -98,6 +100,7 @@ class Fleet : public Component, gossamer_base::Sink
     std::deque<std::vector<uint8_t>> unsent_;
     bool was_up_{false};
     uint8_t shown_{GOSSAMER_UNKNOWN};
+    uint8_t announced_{GOSSAMER_UNKNOWN}; // to on_guess
     gossamer_guess_t best_{.label = GOSSAMER_UNKNOWN};
     uint32_t figures_ms_{0};
     uint32_t trouble_{0};
