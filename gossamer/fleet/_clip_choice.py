@@ -93,9 +93,8 @@ def _mistakes(fleet: Fleet, board: int, answers: Answers, score: Score) -> Itera
         else:
             lasts = duration_text((end - first) * own.front.step / own.front.rate_hz / 3600)
             from_ms = mistake.first_ms - _span_ms(fleet)
-            yield _Moment(
-                kind, label, board, from_ms, mistake.last_ms, ", ".join(filter(None, (taken, lasts))), first - end
-            )
+            remark = f"{taken}, {lasts}" if taken else lasts
+            yield _Moment(kind, label, board, from_ms, mistake.last_ms, remark, first - end)
 
 
 def _taken(fleet: Fleet, guess: int) -> str:

@@ -32,6 +32,7 @@ class Follower:
         self._ends = deque(sorted(ends))
         # A note arrives before the events of its step, which may hold the label that it is about.
         self._notes: deque[tuple[int, int, int, int]] = deque()
+        watcher.statuses.is_tried = True
         watcher.on_lesson = lambda board, outcome, label: self._notes.append((air.ms, board, outcome, label))
 
     def hear(self, ms: int, frame: bytes) -> None:

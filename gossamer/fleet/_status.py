@@ -18,9 +18,10 @@ from gossamer.fleet._limits import limit_in_use
 from gossamer.fleet.owner import TROUBLES, Here
 from gossamer.report import BOARDS, BOARDS_FORMAT, REQUESTS, TRACE_ENDED
 from gossamer.spec import ANOMALY, UNKNOWN
+from gossamer.spec.constants import Lesson
 
 NORMAL_MS: Final = 60_000  # that the button "This is normal, too" covers
-_WORDS: Final = struct.Struct("<iiIIIIiII")
+_WORDS: Final = struct.Struct("<iiIIIIiIIIIII")
 _WRITE_EVERY_S: Final = 0.25
 _STALE_S: Final = 30  # after which a request is about another time
 _SENSED: Final = 20
@@ -39,11 +40,25 @@ class Status:
     event: int = -1
     events: int = 0
     learning_s: int = 0
+    outcome: int = 0  # of the last lesson, as are the next two
+    lesson_class: int = 0
+    resembled: int = 0
+    outcomes: int = 0  # since the board started
 
     @classmethod
     def parse(cls, data: bytes) -> Self:
         """Read the note STATUS; later firmware may append words."""
         return cls(*_WORDS.unpack_from(data.ljust(4 * len(fields(cls)), b"\0")))
+
+
+def _lessons_added(before: Status, now: Status) -> int:
+    """Return 1 for a new lesson, and -1 for an undone one. A status may skip a TAUGHT that is soon superseded."""
+    new = now.outcomes - (before.outcomes if before.outcomes <= now.outcomes else 0)  # fewer after a restart
+    if new and now.outcome in (Lesson.TAUGHT, Lesson.CLIPPED):
+        return 1
+    if now.outcome == Lesson.CLOSE:
+        return int(new > 1)
+    return -1 if now.outcome == Lesson.UNDONE and new == 1 else 0
 
 
 def requests_of(fleet: Fleet) -> list[str]:
@@ -57,7 +72,8 @@ class Statuses:
     def __init__(self, fleet: Fleet, boards: int, folder: Path, there: Mapping[int, Here]) -> None:
         self.offers: list[str] = []  # the requests that somebody carries to the boards
         self.last: dict[int, Status] = {}
-        self.lessons: Counter[int] | None = None  # by class; only `fleet try` knows them
+        self.lessons: Counter[int] | None = None  # by class
+        self.is_tried = False  # then the caller sets `lessons`; otherwise they are counted from the statuses
         self.ended: set[int] = set()  # the boards of `fleet try` whose trace has ended
         self._fleet, self._boards, self._folder, self._there = fleet, boards, folder, there
         self._sensed: deque[tuple[str, int, str]] = deque(maxlen=_SENSED)
@@ -66,6 +82,9 @@ class Statuses:
     def take(self, board: int, status: Status, when: str) -> list[str]:
         """Note a status; return in words what the board has sensed since its last one."""
         before, self.last[board] = self.last.get(board), status
+        if before and not self.is_tried and (change := _lessons_added(before, status)):
+            self.lessons = self.lessons or Counter()
+            self.lessons[status.lesson_class] = max(0, self.lessons[status.lesson_class] + change)
         news = list(self._news(before, status))
         self._sensed.extend((when, board, text) for text in news)
         return news
@@ -77,7 +96,7 @@ class Statuses:
             return
         self._due_s = time.monotonic() + _WRITE_EVERY_S
         is_mute = fleet.own.home == "off" and not self.last
-        classes = enumerate(fleet.own.classes)
+        classes = [(at, name) for at, name in enumerate(fleet.own.classes) if name != fleet.own.background]
         content = {
             "format": BOARDS_FORMAT,
             "learner": fleet.kind.name.lower(),
@@ -85,6 +104,7 @@ class Statuses:
             "offers": self.offers,
             "boards": [self._describe(board) for board in range(self._boards)],
             "sensed": list(self._sensed),
+            "is_tried": self.is_tried,
             "limit": limit_in_use(fleet),
             "lessons": None if self.lessons is None else [(name, self.lessons[at]) for at, name in classes],
         }

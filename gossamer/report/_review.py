@@ -19,7 +19,6 @@ REVIEW: Final = "review.json"  # in a run folder; gossamer/fleet/_review_file.py
 REVIEW_FORMAT: Final = 1
 _BOARDS_LISTED: Final = 50
 _COLUMNS_BESIDE: Final = 6  # a table with more has a row of its own
-_PENDING: Final = "Scores and clips follow when the traces end."
 
 Headline = tuple[str, str, str]  # a figure's name, its value, and a remark
 
@@ -69,8 +68,6 @@ def headline_tiles(headlines: Sequence[Headline]) -> str:
 
 def answers_section(review: Review) -> str:
     """Return the headline figures, what to teach next, and the scores by board, by class and by limit."""
-    advice = f"Teach next: {escape(review.teach_next)}" if review.teach_next else "Nothing to teach"
-    verdict = f'<p class="card verdict other"><b>{advice}</b><span>{with_units(review.reason)}</span></p>'
     boards = _table_card("Score of each board", review.boards, left=(0, 1), most=_BOARDS_LISTED)
     cards = [
         _table_card("Lessons and score of each class", review.classes, left=(0,)) if review.classes else "",
@@ -78,16 +75,27 @@ def answers_section(review: Review) -> str:
     ]
     is_narrow = not review.limits and all(len(row) <= _COLUMNS_BESIDE for row in review.boards.rows)
     tables = grid([boards, *cards], "lists") if is_narrow else boards + grid(cards, "lists")
-    return headline_tiles(review.headlines) + (verdict if review.reason else "") + tables
+    return headline_tiles(review.headlines) + _advice(review.teach_next, review.reason) + tables
 
 
 def unscored_section(status: Mapping[str, Any]) -> str:
     """Return what `BOARDS` tells of a fleet that has no review: its limit, and the lessons so far if they are known."""
-    figures = [status["limit"]] if status.get("limit") else []
-    if not (lessons := status.get("lessons")):
-        return headline_tiles(figures) if figures else ""
-    table = ScoreTable([["class", "lessons"], *([name, str(count)] for name, count in lessons)], _PENDING, [])
-    return headline_tiles(figures) + grid([_table_card("Lessons so far", table, left=(0,))])
+    limit = headline_tiles([status["limit"]]) if status.get("limit") else ""
+    if not (lessons := dict(status.get("lessons") or ())):
+        return limit
+    basis, advice = "Scores and clips follow when the traces end.", ""
+    if not status.get("is_tried"):
+        basis = "Counted since watching began. Boards do not report earlier lessons."
+        fewest = min(lessons, key=lessons.__getitem__)
+        if lessons[fewest] < max(lessons.values()):
+            advice = _advice(fewest, "It has had the fewest lessons since watching began.")
+    table = ScoreTable([["class", "lessons"], *([name, str(count)] for name, count in lessons.items())], basis, [])
+    return limit + advice + grid([_table_card("Lessons so far", table, left=(0,))])
+
+
+def _advice(teach_next: str, reason: str) -> str:
+    title = f"Teach next: {escape(teach_next)}" if teach_next else "Nothing to teach"
+    return f'<p class="card verdict other"><b>{title}</b><span>{with_units(reason)}</span></p>' if reason else ""
 
 
 def _table_card(title: str, table: ScoreTable, left: Container[int], most: int | None = None) -> str:

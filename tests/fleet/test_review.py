@@ -6,7 +6,9 @@ import base64
 import gzip
 import io
 import json
+import re
 import shutil
+import struct
 import subprocess
 from collections.abc import Sequence
 from dataclasses import replace
@@ -25,11 +27,12 @@ from gossamer.fleet import _clip_choice
 from gossamer.fleet._cutting import _picture, cut_clip
 from gossamer.fleet._review_file import write_review
 from gossamer.fleet._scoring import Answers, judge_boards
+from gossamer.fleet._status import Status, Statuses
 from gossamer.fleet.boards import Event
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.live import LiveRun, LiveServer
 from gossamer.record import RunReader, read_run
-from gossamer.report import Clip, Review, body
+from gossamer.report import Clip, Review, body, read_boards
 from gossamer.report._clips import clips_section
 from gossamer.report._review import answers_section, read_review, unscored_section
 from gossamer.spec.constants import Lesson
@@ -207,9 +210,23 @@ def test_a_picture_is_the_newest_one_and_a_plot_keeps_gaps_and_units(tmp_path: P
     assert cut_clip(fleet, trace, 9000, 9500) == Clip(9000)
 
 
-def test_a_fleet_without_scores_shows_its_limit_and_its_lessons() -> None:
-    page = unscored_section({"limit": ["limit in use", "0.7", ""], "lessons": [["<a>", 3], ["b", 0]]})
-    assert mentions(page, "0.7", "&lt;a&gt;", "3", "b", "0") and unscored_section({}) == ""
+def test_watch_counts_the_lessons_that_it_sees_and_names_the_least_taught_class(tmp_path: Path) -> None:
+    statuses = Statuses(fleet_of(tmp_path, LIMIT), 1, tmp_path, {})
+    for outcome, label, count in [
+        (Lesson.TAUGHT, 1, 7),  # before watching began
+        *[(Lesson.TAUGHT, 0, 8)] * 2,
+        (Lesson.CLOSE, 0, 9),
+        (Lesson.CLOSE, 2, 11),  # its TAUGHT was not sent
+        (Lesson.SILENT, 1, 12),
+        (Lesson.CLIPPED, 1, 13),
+        (Lesson.UNDONE, 1, 14),
+        (Lesson.TAUGHT, 0, 1),  # after a restart
+    ]:
+        statuses.take(0, Status.parse(struct.pack("<36x4I", outcome, label, 0, count)), "")
+    statuses.write()
+    page = unscored_section(read_boards(tmp_path))
+    assert re.findall("<td>(.*?)</td><td class=n>(.*?)<", page) == [("&lt;knock&gt;", "2"), ("bell", "0"), ("tap", "1")]
+    assert mentions(page, "limit in use", "0.7", "Teach next: bell")
 
 
 @pytest.mark.parametrize(

@@ -144,6 +144,7 @@ def test_watch_hears_each_event_and_few_other_messages(file: Path, tmp_path: Pat
             carry(air, watcher, 99_000)
     assert [text for text in said if text.startswith("1 senses")] == ["1 senses low", "1 senses <high>"] * 5
     assert not any("round" in text for text in said if "is there" not in text)
+    assert watcher.statuses.lessons == {0: 2, 1: 2}
     assert "<button" not in LiveRun(RunReader(tmp_path / "watch")).body()
 
 
