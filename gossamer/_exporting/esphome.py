@@ -69,7 +69,7 @@ def export_bundle(model: Path, out: Path, ram_limit: int | None = None) -> str:
             "flash_bytes": code.constant_bytes,
         }
     about = {"format": FORMAT if backbone.speech else 1, **_ends(files["model.tflite"], str(model)), "targets": targets}
-    if backbone.shape == Words.INPUT:
+    if backbone.shape == Words.INPUT or (backbone.speech and not Words.refuses(backbone)):
         about["scaling"] = _speech_scaling(backbone)
     if backbone.speech:
         about["speech"] = asdict(backbone.speech)

@@ -37,12 +37,15 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
 def _speech_hint(fleet: Fleet) -> Iterator[str]:
     """Point a fleet that may be listening for words with an older front end to the built-in speech model."""
     own, front = fleet.own, fleet.own.front
-    has_model = front.file is not None and front.file.speech is not None
-    if front.is_sound and own.labels == "event" and not own.learn_normal_s and not has_model:
-        yield (
-            'hint: for spoken commands, write front = { kind = "words" } and remove unknown_below, to use the '
-            "built-in speech model and its limit; boards must then be taught again"
-        )
+    if not front.is_sound or own.labels != "event" or own.learn_normal_s or (front.file and front.file.speech):
+        return
+    hint = (
+        'hint: for spoken commands, write front = { kind = "words" } without unknown_below, to use the built-in '
+        "speech model and its limit; boards must then be taught again"
+    )
+    if not fleet.learner.trains and own.background is None and "unknown_below" not in own.model_fields_set:
+        hint += "; with the present front end, set unknown_below (0.7 is a start), or every sound gets a class"
+    yield hint
 
 
 def settle_bits(fleet: Fleet, before: FleetFolder | None) -> tuple[Fleet, list[str]]:

@@ -160,7 +160,9 @@ def test_older_ways_to_listen_for_events_get_a_hint(
 ) -> None:
     fleet = fleet_of(tmp_path, front, backbone, *overrides)
     hints = [line for line in cautions(fleet, image_of(fleet), 2) if line.startswith("hint:")]
-    assert [mentions(line, 'kind = "words"') for line in hints] == [True] * has_hint
+    assert [mentions(line, 'kind = "words"', "0.7") for line in hints] == [True] * has_hint
+    limited = fleet_of(tmp_path, front, backbone, *overrides, "fleet.unknown_below=0.5")
+    assert not any("0.7" in line for line in cautions(limited, image_of(limited), 2))
 
 
 @pytest.mark.long

@@ -49,7 +49,7 @@ class Model(FrontEnd):
     @classmethod
     def refuses(cls, backbone: Backbone) -> str | None:
         sizes, limits = _sizes(backbone), super().limits(backbone)
-        if backbone.shape == Words.INPUT:
+        if backbone.shape == Words.INPUT or backbone.speech:
             return 'that is a speech embedding: write kind = "words"'
         if _picture_of(backbone):
             fits = math.prod(sizes) <= _PICTURE_BYTES_MAX

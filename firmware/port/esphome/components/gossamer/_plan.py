@@ -26,7 +26,7 @@ _LEVEL: Final = (0.0, 255 / _RANGE_COUNTS)  # mean and gain of a reading
 _LOG_POWER: Final = (14.0, 9.0)  # from 0, for a constant, to 28, for a wave over the whole range
 _CORRELATION: Final = (0.0, 1.0)  # from -32 to 32
 _SOUND_STEPS, _SOUND_STEP = 16, 640
-_SPEECH_INPUT: Final = (1, 8, tables.BANDS, 1)
+_SPEECH_INPUT: Final = [8, tables.BANDS]  # without its axes of size 1
 
 # The usual range of a sensor, by its unit. Scaling uses it, so it should not be far wider than the readings.
 RANGES: Final = {
@@ -98,7 +98,7 @@ def sound_front(bundle: Bundle | None) -> Front:
     if bundle is None:
         mean, gain = zip(*tables.mel_scaling(), strict=True)
         return Front("mel", *shape, mean, gain, constant)
-    if bundle.shape != _SPEECH_INPUT or bundle.scaling is None:
+    if [size for size in bundle.shape if size > 1] != _SPEECH_INPUT or bundle.scaling is None:
         raise ValueError(f"{bundle.name} is no speech embedding; write `backbone: {ENGLISH}` for the built-in one")
     constant.append(tables.log_mel_quantization(*bundle.input_quantization))
     if bundle.speech:
