@@ -93,7 +93,9 @@ def measure(file: Path, traces: Path, asked: int, options: Sequence[str]) -> dic
     day, dusk, *dark = json.loads(command("fleet", "try", file, "--json", *words))["boards"]
     assert day["windows"] == dusk["windows"] == asked
     figures = {"right by day": 100 * day["right"] / asked, "right at dusk": 100 * dusk["right"] / asked}
-    return figures | {"of the dark unknown": 100 * board["unknown"] / board["windows"] for board in dark}
+    if dark:
+        figures["of the dark pictures unknown"] = 100 * dark[0]["unknown"] / dark[0]["windows"]
+    return figures
 
 
 def main() -> None:
