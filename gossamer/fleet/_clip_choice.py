@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass, replace
 from itertools import zip_longest
@@ -15,11 +15,12 @@ from gossamer.experiment import Fleet
 from gossamer.fleet._cutting import cut_clip
 from gossamer.fleet._guesses import Mistake
 from gossamer.fleet._limits import duration_text
+from gossamer.fleet._notices import Notices
 from gossamer.fleet._scoring import Answers, has_events
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.report import Clip, ClipGroup, ClipKind
-from gossamer.spec import NORMAL
+from gossamer.spec import NORMAL, UNKNOWN
 
 CLIPS_MAX, CLIPS_BYTES = 400, 3_000_000  # with these, a page stays below 5 MB
 _AROUND_MS: Final = 200  # of a missed event, whose label may cut a word short
@@ -79,6 +80,9 @@ def _lessons(fleet: Fleet, board: int, answers: Answers) -> Iterator[_Moment]:
 
 def _mistakes(fleet: Fleet, board: int, answers: Answers, score: Score) -> Iterator[_Moment]:
     own = fleet.own
+    if score.notices:
+        yield from _wrong_notices(fleet, board, score.notices)
+        return
     if has_events(fleet) or fleet.learner.learns_normal:
         yield from (_wrong_event(fleet, board, mistake) for mistake in score.confusion.wrong_events)
         return
@@ -89,12 +93,41 @@ def _mistakes(fleet: Fleet, board: int, answers: Answers, score: Score) -> Itera
         label, taken = (mistake.guess, "") if is_alarm else (mistake.truth, _taken(fleet, mistake.guess) or "unknown")
         first, end = np.searchsorted(ends_ms, [mistake.first_ms, mistake.last_ms + 1])
         if own.front.picture:
-            yield from (_Moment(kind, label, board, ms, ms, taken) for ms in ends_ms[first:end].tolist())
+            for at in range(first, end):
+                remark = "too dark" if _is_dark(answers, at) else taken
+                yield _Moment(kind, label, board, answers.ms[at], answers.ms[at], remark)
         else:
             lasts = duration_text((end - first) * own.front.step / own.front.rate_hz / 3600)
             from_ms = mistake.first_ms - _span_ms(fleet)
             remark = f"{taken}, {lasts}" if taken else lasts
             yield _Moment(kind, label, board, from_ms, mistake.last_ms, remark, first - end)
+
+
+def count_dark(fleet: Fleet, answers: Answers, score: Score) -> Counter[tuple[int, int]]:
+    """Count by truth and guess the wrong pictures that were too dark to be judged, which no lesson would change."""
+    counts, ends_ms = Counter[tuple[int, int]](), np.asarray(answers.ms, np.int64)
+    for mistake in score.confusion.wrong_windows if fleet.own.front.picture else ():
+        windows = range(*np.searchsorted(ends_ms, [mistake.first_ms, mistake.last_ms + 1]))
+        counts[mistake.truth, mistake.guess] += sum(_is_dark(answers, at) for at in windows)
+    return +counts
+
+
+def _is_dark(answers: Answers, at: int) -> bool:
+    """Tell a dark picture from one below the limit, and from one of a board that has learned nothing."""
+    return answers.labels[at] == UNKNOWN and not answers.probabilities[at] and answers.ms[at] >= answers.learned_ms
+
+
+def _wrong_notices(fleet: Fleet, board: int, notices: Notices) -> Iterator[_Moment]:
+    """Yield each run without a notice, and the readings that led to each notice that was not due."""
+    finished, led_ms = len(fleet.own.classes) - 1, _span_ms(fleet) + fleet.own.hold_ms
+    wrong = dict.fromkeys(notices.strays_ms, "no run has just ended")
+    for number, run in enumerate(notices.runs, 1):
+        if run.outcome == "missed":
+            yield _Moment("miss", finished, board, run.began_ms, run.ended_ms, f"no notice after run {number}")
+        elif run.outcome in ("early", "repeated"):
+            wrong |= {at: f"early, in run {number}" for at in run.notices_ms if at < run.ended_ms}
+            wrong |= dict.fromkeys([at for at in run.notices_ms if at >= run.ended_ms][1:], f"again after run {number}")
+    yield from (_Moment("false alarm", finished, board, at - led_ms, at, remark) for at, remark in wrong.items())
 
 
 def _taken(fleet: Fleet, guess: int) -> str:

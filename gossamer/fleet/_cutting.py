@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import base64
 from bisect import bisect_left, bisect_right
+from dataclasses import replace
+from datetime import datetime
 from itertools import pairwise
 from typing import Final
 
@@ -20,6 +22,7 @@ from gossamer.report import PLOT_WIDTH, Clip, Stretch
 _SOUND_MS, _SEARCHED_MS = 5000, 60_000  # a longer sound is shortened to the loudest part of its first minute
 _PEAK, _GAIN_MAX = 0.8, 30.0  # more gain would make a quiet room sound like a storm
 _LEVELS: Final = 40  # bars in the outline of a sound
+_SLOW_MARGIN_MS: Final = 30 * 60_000  # enough to see where in a wash a reading was
 _COLUMNS, _CHANNELS = 100, 6  # of a plot, at most
 
 
@@ -30,7 +33,10 @@ def cut_clip(fleet: Fleet, trace: Trace, first_ms: int, last_ms: int) -> Clip:
         return _picture(trace, last_ms, front.picture)
     if front.is_sound:
         return _sound(trace, first_ms, min(last_ms, first_ms + _SEARCHED_MS), front.rate_hz)
-    return _plot(fleet, trace, first_ms, last_ms)
+    clip = _plot(fleet, trace, first_ms, last_ms)
+    if trace.began_s is None:
+        return clip
+    return replace(clip, date=f"{datetime.fromtimestamp(trace.began_s + first_ms / 1000):%b %d %H:%M}")
 
 
 def _rows(trace: Trace, first_ms: int, last_ms: int) -> NDArray[np.intp]:
@@ -75,6 +81,8 @@ def _sound(trace: Trace, first_ms: int, last_ms: int, rate_hz: int) -> Clip:
 def _plot(fleet: Fleet, trace: Trace, first_ms: int, last_ms: int) -> Clip:
     """Plot the time with half as much before and after it, in the units of the trace's file."""
     margin_ms = max(last_ms - first_ms, 1000 // fleet.own.front.rate_hz, 2) // 2
+    if fleet.own.front.definition.is_slow:
+        margin_ms = max(margin_ms, _SLOW_MARGIN_MS)
     from_ms, length_ms = first_ms - margin_ms, last_ms - first_ms + 2 * margin_ms
     if not len(rows := _rows(trace, from_ms, from_ms + length_ms)):
         return Clip(first_ms)

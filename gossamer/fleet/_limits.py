@@ -77,7 +77,9 @@ def limit_in_use(fleet: Fleet, sure: float | None = None) -> Headline:
         return name, f"{own.unknown_below:g}{held}", "unknown_below in the fleet file"
     if sure is not None and own.background and not follows_reports(fleet):
         return name, f"{sure:g}{held}", "--sure; less probable guesses count as the background"
-    return name, "none", f"a state is reported once it has lasted{held}" if held else "the likeliest class always wins"
+    if held:
+        return "hold time in use", duration_text(own.hold_s / 3600), "hold_s in the fleet file; there is no other limit"
+    return name, "none", "the likeliest class always wins"
 
 
 def duration_text(hours: float) -> str:

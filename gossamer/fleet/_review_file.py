@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
 
 from gossamer.experiment import Fleet
 from gossamer.files import write_whole
-from gossamer.fleet._clip_choice import choose_clips
+from gossamer.fleet._clip_choice import choose_clips, count_dark
 from gossamer.fleet._guess_file import confusion_of
 from gossamer.fleet._limits import Limits, duration_text, limit_in_use, weigh_limits
+from gossamer.fleet._notices import Notices, notice_rows
 from gossamer.fleet._score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
 from gossamer.fleet._scoring import Answers, count_lessons, has_events
 from gossamer.fleet.score import Score
@@ -31,13 +32,22 @@ def write_review(folder: Path, fleet: Fleet, boards: Sequence[tuple[Trace, Answe
     lessons = count_lessons(answers for _, answers, _ in boards)
     limits = weigh_limits(scores, fleet.own.unknown_below)
     rows = score_rows(fleet, [trace.name for trace, *_ in boards], scores)
+    notices = {board: score.notices for board, score in enumerate(scores) if score.notices}
+    if fleet.learner.learns_normal:
+        advice = _normal_next(scores)
+    elif any(own.later for own in notices.values()):
+        advice = _state_next(fleet, list(notices.values()))
+    else:
+        dark = sum((count_dark(fleet, answers, score) for _, answers, score in boards), Pairs())
+        advice = _class_next(fleet, pairs - dark, lessons, has_dark=bool(dark))
     review = Review(
         [*_headlines(fleet, scores), limit_in_use(fleet, sure)],
-        *(_normal_next(scores) if fleet.learner.learns_normal else _class_next(fleet, pairs, lessons)),
+        *advice,
         ScoreTable(rows, f"Guesses are scored {scored_time(scores)}.", score_notes(fleet, scores)),
         None if fleet.learner.learns_normal else _class_table(fleet, pairs, lessons),
         None if limits is None else _limit_table(limits),
         choose_clips(fleet, boards),
+        _notice_table(fleet, notices),
     )
     write_whole(folder / REVIEW, json.dumps({"format": REVIEW_FORMAT, **asdict(review)}, separators=(",", ":")))
 
@@ -50,6 +60,11 @@ def _headlines(fleet: Fleet, scores: Sequence[Score]) -> list[Headline]:
         alarms = sum(mistake.truth == NORMAL for score in scores for mistake in score.confusion.wrong_events)
         hours = sum(own.normal_windows for own in faults) * fleet.own.front.step / fleet.own.front.rate_hz / 3600
         return [("faults found", count_text(found, total), ""), _alarm_rate(alarms, hours, "of normal running")]
+    if notices := [score.notices for score in scores if score.notices and score.notices.later]:
+        right, total = sum(own.right for own in notices), sum(own.later for own in notices)
+        strays = sum(len(own.strays_ms) for own in notices)
+        share = ("runs with one right notice", count_text(right, total), share_text(right, total))
+        return [share, ("stray notices", f"{strays:,}", "when no run had just ended")]
     if has_events(fleet):
         found, total = sum(score.found for score in scores), sum(score.events for score in scores)
         alarms, hours = sum(score.alarms for score in scores), sum(score.quiet_h for score in scores)
@@ -93,7 +108,29 @@ def _limit_table(limits: Limits) -> ScoreTable:
     return ScoreTable(rows, f"{limits.basis}.", limits.advice.splitlines(), marked)
 
 
-def _class_next(fleet: Fleet, pairs: Pairs, lessons: Counter[int]) -> tuple[str, str]:
+def _notice_table(fleet: Fleet, notices: Mapping[int, Notices]) -> ScoreTable | None:
+    tables = {board: notice_rows(own) for board, own in notices.items()}
+    if not (rows := [[str(board), *row] for board, table in tables.items() for row in table[1:]]):
+        return None
+    head = ["board", *next(iter(tables.values()))[0]]
+    return ScoreTable([head, *rows], f'A notice is a change of the state to "{fleet.own.classes[-1]}".', [])
+
+
+def _state_next(fleet: Fleet, notices: Sequence[Notices]) -> tuple[str, str]:
+    """Choose by the notices, as single wrong windows do no harm within the hold time."""
+    outcomes = Counter(run.outcome for own in notices for run in own.runs)
+    *_, running, finished = fleet.own.classes
+    early, missed = outcomes["early"], outcomes["missed"]
+    if early and early >= missed:
+        return running, f"A notice came early in {counted(early, 'run')}. Teach it in the pauses shown below."
+    if missed:
+        return finished, f"No notice followed {counted(missed, 'run')}. Teach it in each idle state of the machine."
+    if outcomes["repeated"] or any(own.strays_ms for own in notices):
+        return finished, "Some notices were not due. If the machine was idle before them, teach it in that state."
+    return "", "Every run after the lessons ended with exactly one notice."
+
+
+def _class_next(fleet: Fleet, pairs: Pairs, lessons: Counter[int], has_dark: bool) -> tuple[str, str]:
     """Choose a class without lessons, or else the one that goes wrong most often; of equals, the least taught."""
     names = fleet.own.classes
     labels = [label for label, name in enumerate(names) if name != fleet.own.background]
@@ -112,6 +149,8 @@ def _class_next(fleet: Fleet, pairs: Pairs, lessons: Counter[int]) -> tuple[str,
         guess, count = guesses.most_common(1)[0]
         missed = f"It has {has}, and the boards missed {wrong[label]:,} of its {tested[label]:,} {unit}."
         return names[label], f'{missed} They took {count:,} for "{names[guess]}".' if guess < len(names) else missed
+    if has_dark:
+        return "", "The boards missed only pictures that were too dark. They need light, not lessons."
     if not any(tested.values()):
         is_fewest = any(lessons[other] > lessons[label] for other in labels)
         return (names[label], f"Nothing was scored, and it has only {has}.") if is_fewest else ("", "")

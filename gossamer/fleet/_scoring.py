@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from array import array
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -34,6 +35,7 @@ class Answers:
         self.distances, self.likeliest = array("f"), array("B")
         self.told: list[Event] = []
         self.lessons = LessonBook()
+        self.learned_ms = math.inf  # of the first window that was answered after learning
         self._round: list[Event] = []
         self._board = 0
 
@@ -42,6 +44,8 @@ class Answers:
         self._board = event.board
         if event.kind == "W":
             self.ms.append(event.ms)
+            if event.values[2]:
+                self.learned_ms = min(self.learned_ms, event.ms)
             self.labels.append(event.values[0])
             self.probabilities.append(event.values[1])
             self.distances.append(event.more[0])

@@ -44,6 +44,7 @@ class Clip:
     plot: list[Stretch] = field(default_factory=list)
     marked: tuple[int, int] | None = None
     boards: list[int] = field(default_factory=list)
+    date: str = ""  # of `at_ms`, if the trace has dates
 
 
 @dataclass(frozen=True)
@@ -110,7 +111,8 @@ def _group(group: ClipGroup, least_swing: float) -> str:
 def _figure(group: ClipGroup, clip: Clip, least_swing: float) -> str:
     boards = ", ".join(map(str, clip.boards))
     who = f"board {boards}" if len(clip.boards) == 1 else f"boards {boards}"
-    where = f"{counted(len(clip.boards), 'board') if len(clip.boards) > _BOARDS_NAMED else who}, {_clock(clip.at_ms)}"
+    who = counted(len(clip.boards), "board") if len(clip.boards) > _BOARDS_NAMED else who
+    where = f"{who}, {clip.date or _clock(clip.at_ms)}"
     label = escape(f"{group.kind}, {group.name}, {where}")
     if clip.media.startswith("data:audio/"):
         sound = f'<audio preload="none" src="{escape(clip.media)}"></audio>'
@@ -122,7 +124,7 @@ def _figure(group: ClipGroup, clip: Clip, least_swing: float) -> str:
     else:
         shown = '<p class="nothing">no readings</p>'
     remark = f"<b>{with_units(clip.remark)}</b>" if clip.remark else ""
-    return f"<figure>{shown}<figcaption>{remark}{where}</figcaption></figure>"
+    return f"<figure>{shown}<figcaption>{remark}{escape(where)}</figcaption></figure>"
 
 
 def _clock(ms: int) -> str:

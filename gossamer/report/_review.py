@@ -17,7 +17,7 @@ from gossamer.report._markup import card, grid, tiles, with_units
 
 REVIEW: Final = "review.json"  # in a run folder; gossamer/fleet/_review_file.py writes it
 REVIEW_FORMAT: Final = 1
-_BOARDS_LISTED: Final = 50
+_ROWS_LISTED: Final = 50
 _COLUMNS_BESIDE: Final = 6  # a table with more has a row of its own
 
 Headline = tuple[str, str, str]  # a figure's name, its value, and a remark
@@ -44,6 +44,7 @@ class Review:
     classes: ScoreTable | None
     limits: ScoreTable | None
     groups: list[ClipGroup]
+    runs: ScoreTable | None = None  # of an appliance, with their notices
 
 
 def read_review(folder: Path) -> Review | None:
@@ -68,13 +69,15 @@ def headline_tiles(headlines: Sequence[Headline]) -> str:
 
 def answers_section(review: Review) -> str:
     """Return the headline figures, what to teach next, and the scores by board, by class and by limit."""
-    boards = _table_card("Score of each board", review.boards, left=(0, 1), most=_BOARDS_LISTED)
+    boards = _table_card("Score of each board", review.boards, left=(0, 1), most=_ROWS_LISTED)
     cards = [
         _table_card("Lessons and score of each class", review.classes, left=(0,)) if review.classes else "",
         _table_card("Events found against false alarms", review.limits, left=(0,)) if review.limits else "",
     ]
     is_narrow = not review.limits and all(len(row) <= _COLUMNS_BESIDE for row in review.boards.rows)
     tables = grid([boards, *cards], "lists") if is_narrow else boards + grid(cards, "lists")
+    if review.runs:
+        tables += _table_card("Notices", review.runs, left=range(len(review.runs.rows[0])), most=_ROWS_LISTED)
     return headline_tiles(review.headlines) + _advice(review.teach_next, review.reason) + tables
 
 
