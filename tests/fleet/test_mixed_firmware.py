@@ -124,9 +124,8 @@ def test_older_firmware_passes_an_undo_on_and_reads_the_flash_after_it(released:
     file = write_fleet(tmp_path / "fleet", 80, labelled=(0,), boards=3)
     file.write_text(EXAMPLES)
     with Mixed(released, {1, 2}, file, tmp_path / "run") as air:
-        air.wait(85)
+        air.wait(85)  # board 0 gets 12 lessons
         air.programs = build_board(Path(__file__).with_name("undoing_app.c")), released
-        (taught,) = {here.samples for here in air.heres.values() if here.samples}
         air.stop(air.boards[2])
         air.restart(0)
         air.wait(10)
@@ -134,5 +133,5 @@ def test_older_firmware_passes_an_undo_on_and_reads_the_flash_after_it(released:
         air.restart(0)
         air.start(air.boards[2])
         air.wait(65)
-        assert [(here.samples, here.trouble & Trouble.NONSENSE) for here in air.heres.values()] == [(taught - 1, 0)] * 3
+        assert [(here.samples, here.trouble & Trouble.NONSENSE) for here in air.heres.values()] == [(11, 0)] * 3
         assert len(air.solutions()) == 1
