@@ -39,4 +39,19 @@ static inline uint8_t gs_hold_window(gs_hold_t *hold, uint32_t hold_ms, uint8_t 
     return hold->state;
 }
 
+/* Likewise where the labels are normal (0) and anomaly (1). A window with the label of the state takes its time off the count
+   instead of ending it, because a small fault does not show in every window. */
+static inline uint8_t gs_hold_alarm(gs_hold_t *hold, uint32_t hold_ms, uint8_t label, uint32_t passed_ms)
+{
+    passed_ms = passed_ms < hold_ms ? passed_ms : hold_ms;
+    if (label == hold->state) {
+        hold->lasted_ms -= passed_ms < hold->lasted_ms ? passed_ms : hold->lasted_ms;
+    } else if (hold->lasted_ms >= hold_ms) {
+        *hold = gs_hold_start(label);
+    } else {
+        hold->lasted_ms += passed_ms;
+    }
+    return hold->state;
+}
+
 #endif

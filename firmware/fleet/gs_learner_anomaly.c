@@ -1,16 +1,18 @@
 /* The learner `anomaly`: a board keeps samples of what is normal, and reports how far each window is from them
    (SPEC.md 15.16). Samples stay on the board. */
+#include "gs_drift.h"
 #include "gs_fleet_internal.h"
+#include "gs_rest.h"
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 
-#define ANOMALY_NEAREST 3u
+#define ANOMALY_NEAREST GS_DRIFT_NEAREST
 #define ANOMALY_LESSON 6u          /* the fewest samples of a learning time: a state needs neighbours of its own */
 #define ANOMALY_PIECE 0x10000u     /* differences of features per piece of work */
 #define ANOMALY_FEATURES_MAX 1900u /* so that a score is below 2^29 */
 #define ANOMALY_NONE UINT32_MAX    /* a place */
 
-enum { ANOMALY_STATE, ANOMALY_SCORES, ANOMALY_PENDING, ANOMALY_LAYER, ANOMALY_STORE, ANOMALY_PARTS };
+enum { ANOMALY_STATE, ANOMALY_SCORES, ANOMALY_PENDING, ANOMALY_LAYER, ANOMALY_DRIFT, ANOMALY_STORE, ANOMALY_PARTS };
 
 typedef struct {
     /* Behind the guard. */
@@ -24,6 +26,9 @@ typedef struct {
     bool forgets;
     bool has_pending;
     uint8_t *pending; /* the next sample */
+    gs_drift_t drift;
+    float lowest; /* the level of the quietest sample */
+    enum { ANOMALY_RUNS, ANOMALY_STOPPED, ANOMALY_STOP_TOLD } stop;
 
     /* Of the task that learns. */
     uint32_t *scores; /* of each sample against the others; guesses read them outside learning times */
@@ -76,6 +81,15 @@ static uint32_t anomaly_limit_near(const anomaly_t *own, const uint32_t nearest[
     return median + median / 2 > own->limit ? median + median / 2 : own->limit;
 }
 
+/* Behind the guard, outside learning times: return a window's distance, and write its nearest samples. */
+static float anomaly_distance(const gs_fleet_t *fleet, const uint8_t *features, uint32_t nearest[ANOMALY_NEAREST])
+{
+    const anomaly_t *own = fleet->state;
+    const uint32_t score = anomaly_score(fleet, features, own->count, own->written, nearest);
+    const uint32_t limit = anomaly_limit_near(own, nearest); /* below 2^30, so three times as much still fits */
+    return (float)score / (float)(limit + (uint32_t)((uint64_t)limit * gs_drift_allowance(&own->drift, nearest) / 100));
+}
+
 static void anomaly_score_some(const gs_fleet_t *fleet, anomaly_t *own)
 {
     const gs_keep_t *keep = &fleet->keep;
@@ -114,6 +128,66 @@ static uint32_t anomaly_limit(const gs_fleet_t *fleet, const uint32_t *scores)
     }
     greatest += greatest / 4;
     return greatest > least ? greatest : least;
+}
+
+/* --- drift and rest --------------------------------------------------------------------------------------------- */
+
+static uint32_t anomaly_windows_in(const gs_fleet_config_t *form, uint32_t seconds)
+{
+    return (seconds * form->rate_hz + form->step - 1) / form->step;
+}
+
+/* Behind the guard: take a window outside the learning times. */
+static void anomaly_watch(gs_fleet_t *fleet, anomaly_t *own, const uint8_t *features)
+{
+    const gs_fleet_config_t *form = &fleet->fleet;
+    if (own->drift.bound > 0) {
+        uint32_t nearest[ANOMALY_NEAREST];
+        const float distance = anomaly_distance(fleet, features, nearest);
+        gs_drift_follow(&own->drift, nearest, distance, anomaly_windows_in(form, GS_DRIFT_CALM_S));
+    }
+    if (fleet->guess != 1) { /* what the board reported last */
+        own->stop = ANOMALY_RUNS;
+    } else if (own->stop == ANOMALY_RUNS && form->front == GS_FRONT_MOTION &&
+               gs_rest_level(form, features) < own->lowest - GS_REST_LOUDER) {
+        own->stop = ANOMALY_STOPPED;
+    }
+}
+
+/* Do what those windows have left for the learning task; returns whether there was anything. */
+static bool anomaly_after_watching(gs_fleet_t *fleet, anomaly_t *own)
+{
+    uint8_t note[GS_KEEP_NOTE_BYTES];
+    size_t len = 0;
+    gs_fleet_enter(fleet);
+    const bool has_stopped = own->stop == ANOMALY_STOPPED;
+    own->stop = has_stopped ? ANOMALY_STOP_TOLD : own->stop;
+    if (own->drift.is_changed && own->drift.save_in == 0) {
+        len = gs_drift_pack(&own->drift, &fleet->keep, note);
+        own->drift.is_changed = false;
+        own->drift.save_in = anomaly_windows_in(&fleet->fleet, GS_DRIFT_SAVE_S);
+    }
+    gs_fleet_leave(fleet);
+    if (has_stopped) {
+        gs_fleet_log(fleet, "the machine vibrates far less than it did while the board learned; if it is switched off "
+                            "on purpose, teach that as normal");
+    }
+    if (len > 0) {
+        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_write_note(&fleet->keep, note, len) != GS_OK);
+    }
+    return has_stopped || len > 0;
+}
+
+/* Note the level of the quietest sample, and whether enough of them show the machine running. */
+static void anomaly_check_rest(gs_fleet_t *fleet, anomaly_t *own)
+{
+    const gs_fleet_config_t *form = &fleet->fleet;
+    const gs_keep_t *keep = &fleet->keep;
+    if (form->front == GS_FRONT_MOTION) {
+        own->lowest = gs_rest_lowest(form, keep->features, keep->count); /* windows read it after the learning time */
+        gs_fleet_set_trouble(fleet, GS_TROUBLE_AT_REST,
+                             !gs_rest_has_run(form, keep->features, keep->count, own->lowest, ANOMALY_LESSON));
+    }
 }
 
 /* --- learning times --------------------------------------------------------------------------------------------- */
@@ -156,6 +230,11 @@ static void anomaly_see(gs_fleet_t *fleet, const uint8_t *features)
         own->wait = anomaly_stride(&fleet->fleet);
         anomaly_want(fleet, own->wanted - 1);
     }
+    if (own->is_learning) {
+        own->drift.calm = 0;
+    } else {
+        anomaly_watch(fleet, own, features);
+    }
 }
 
 static gossamer_err_t anomaly_normal(gs_fleet_t *fleet, uint32_t for_ms)
@@ -183,11 +262,12 @@ static float anomaly_guess(const gs_fleet_t *fleet, const uint8_t *features, gos
     const anomaly_t *own = fleet->state;
     uint32_t nearest[ANOMALY_NEAREST];
     guess->round = own->round;
-    if (own->round > 0) {
-        const uint32_t score = anomaly_score(fleet, features, own->count, own->written, nearest);
-        guess->distance = (float)score / (float)(own->is_learning ? own->limit : anomaly_limit_near(own, nearest));
-        guess->probability = own->is_learning ? 0.0f : 1.0f;
-        guess->label = !own->is_learning && guess->distance > 1.0f;
+    if (!own->is_learning) {
+        guess->distance = anomaly_distance(fleet, features, nearest);
+        guess->probability = 1.0f;
+        guess->label = guess->distance > 1.0f;
+    } else if (own->round > 0) {
+        guess->distance = (float)anomaly_score(fleet, features, own->count, own->written, nearest) / (float)own->limit;
     }
     return 1.0f;
 }
@@ -236,6 +316,9 @@ static void anomaly_keep(gs_fleet_t *fleet, anomaly_t *own, const uint8_t *featu
     gs_fleet_enter(fleet);
     own->written = place; /* the flash is too slow to hold the guard */
     own->is_learning = true;
+    if (own->drift.bound > 0) {
+        own->drift.allowances[place] = 0;
+    }
     gs_fleet_leave(fleet);
     const gs_sample_t sample = {keep->newest + 1, 0, false, features};
     gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_put_at(keep, place, &sample) != GS_OK);
@@ -256,6 +339,7 @@ static void anomaly_drop_all(gs_fleet_t *fleet, anomaly_t *own)
     own->count = 0;
     gs_fleet_leave(fleet);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_drop_all(&fleet->keep) != GS_OK);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_AT_REST, false);
     fleet->samples = own->scored = 0;
     fleet->asked_for |= GS_ASK_CHAPTER;
     anomaly_set_layer(fleet, own, 0);
@@ -267,6 +351,7 @@ static void anomaly_drop_all(gs_fleet_t *fleet, anomaly_t *own)
 static void anomaly_finish(gs_fleet_t *fleet, anomaly_t *own)
 {
     const uint32_t limit = anomaly_limit(fleet, own->scores);
+    anomaly_check_rest(fleet, own);
     gs_fleet_enter(fleet);
     const bool is_over = own->wanted == 0 && !own->has_pending;
     if (is_over) {
@@ -320,7 +405,7 @@ static bool anomaly_work(gs_fleet_t *fleet)
     } else if (fleet->asked_for & GS_ASK_WEIGHTS) {
         gs_owner_tell_weights(fleet, keep->labels);
     } else {
-        return false;
+        return anomaly_after_watching(fleet, own);
     }
     return true;
 }
@@ -333,6 +418,7 @@ static size_t anomaly_parts(const gs_config_t *config, size_t parts[ANOMALY_PART
     parts[ANOMALY_SCORES] = sizeof(uint32_t) * config->shard_max;
     parts[ANOMALY_PENDING] = config->row_bytes;
     parts[ANOMALY_LAYER] = sizeof(float) * config->model.parameters;
+    parts[ANOMALY_DRIFT] = config->shard_max <= GS_DRIFT_SAMPLES_MAX ? config->shard_max : 0;
     parts[ANOMALY_STORE] = gs_update_store_bytes(config);
     return gs_parts_align(parts, ANOMALY_PARTS);
 }
@@ -340,9 +426,11 @@ static size_t anomaly_parts(const gs_config_t *config, size_t parts[ANOMALY_PART
 static size_t anomaly_bytes(const gs_config_t *config, const gs_learning_t *learning)
 {
     size_t parts[ANOMALY_PARTS];
+    uint32_t bound;
     const bool fits = config->shard_max >= ANOMALY_LESSON && config->row_bytes <= ANOMALY_FEATURES_MAX &&
                       config->model.classes == 2 && config->model.layers == 1 && gs_model_is_perceptron(&config->model);
-    return fits && learning->options_bytes >= 4 ? anomaly_parts(config, parts) : 0;
+    return fits && learning->options_bytes >= 4 && gs_drift_read_bound(config, &bound) ? anomaly_parts(config, parts)
+                                                                                       : 0;
 }
 
 static gs_err_t anomaly_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
@@ -359,6 +447,9 @@ static gs_err_t anomaly_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
     fleet->learned.weights = own->layer = at[ANOMALY_LAYER];
     fleet->ranges = own->range;
     gs_update_open_store(fleet, at[ANOMALY_STORE]);
+    (void)gs_drift_read_bound(fleet->config, &own->drift.bound);
+    own->drift.allowances = at[ANOMALY_DRIFT];
+    gs_drift_unpack(&own->drift, keep);
     own->count = keep->count;
     own->written = ANOMALY_NONE;
     /* Samples are numbered without gaps, so the first learning time goes on where the power went. */

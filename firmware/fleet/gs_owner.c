@@ -96,6 +96,10 @@ static void log_troubles(const gs_fleet_t *fleet, uint32_t before, uint32_t now)
         {GS_TROUBLE_ONE_CLASS,
          "all samples are of one class, so answers have probability 0; teach another, or set unknown_below",
          "the samples are no longer of one class"},
+        {GS_TROUBLE_AT_REST,
+         "the machine seems to have been off while the board learned, so running it will raise an alarm; run it, and "
+         "teach that as normal",
+         "the samples are no longer those of a machine that is off"},
         {GS_TROUBLE_CIPHER, "AES-GCM is missing or fails, so no samples are shared; enable it in Mbed TLS",
          "AES-GCM works again"},
         {GS_TROUBLE_STRANGER,

@@ -26,7 +26,9 @@ static bool apply_hold(gs_fleet_t *fleet, gossamer_guess_t *guess)
     }
     show->is_holding = guess->probability > 0.0f; /* not before anything is learned, nor in a learning time */
     const uint8_t before = show->hold.state;
-    if (show->is_holding) {
+    if (show->is_holding && fleet->learner->normal) {
+        guess->label = gs_hold_alarm(&show->hold, fleet->fleet.hold_ms, guess->label, passed_ms);
+    } else if (show->is_holding) {
         guess->label = gs_hold_window(&show->hold, fleet->fleet.hold_ms, guess->label, passed_ms);
     }
     return show->hold.state != before;

@@ -42,7 +42,7 @@ from gossamer.experiment._sections import (
 )
 from gossamer.experiment._topologies import FullTopology, Link
 from gossamer.spec import FleetLearner, learner_class
-from gossamer.spec.constants import MILESTONES_MAX, MTU_MAX, MTU_MIN, Learner
+from gossamer.spec.constants import DRIFT_PERCENT_MAX, MILESTONES_MAX, MTU_MAX, MTU_MIN, Learner
 
 NODES: Final = 65534  # the most boards that a fleet can have
 PEERS_MAX: Final = 64
@@ -95,6 +95,9 @@ class FleetSection(LearnerOptions):
     """A new state, or an anomaly, is reported only after it has lasted this many seconds. 0 reports it at once."""
     learn_normal_s: Annotated[int, Field(ge=1, le=4_000_000)] | None = None
     """Learn what is normal for this many seconds, and then report anomalies. It replaces `classes` and `[model]`."""
+    follow_drift: Annotated[float, Field(ge=0, le=DRIFT_PERCENT_MAX / 100)] | None = None
+    """Let the limit of anomalies rise with slow drift, by at most this fraction, in steps of 0.01. Only with
+    `learn_normal_s`."""
     ask: AskSection | None = None
 
     def learner(self, kind: Learner) -> FleetLearner:
@@ -106,6 +109,11 @@ class FleetSection(LearnerOptions):
     def hold_ms(self) -> int:
         """Return the hold time as the image has it."""
         return round(1000 * self.hold_s)
+
+    @property
+    def drift_percent(self) -> int:
+        """Return the bound of drift as the image has it."""
+        return round(100 * (self.follow_drift or 0))
 
     @property
     def pairs(self) -> list[Link]:

@@ -30,6 +30,8 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
     if own.front.kind == "raw" and own.front.rate_hz == 1 and own.labels == "state":
         options = 'front = { kind = "levels" }, nearest = true and hold_s = 300'
         yield f"hint: for a power meter or another slow sensor, {options} work better"
+    if fleet.learner.learns_normal and "hold_s" not in fleet.own.model_fields_set:
+        yield "hint: every brief anomaly raises an alarm; set hold_s = 15 under [fleet] to report only those that last"
     yield from wear_warnings(fleet, image, boards)
     yield from _speech_hint(fleet)
 

@@ -76,6 +76,10 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
         kept.append(
             "firmware from before fleet.hold_s refuses the new image; if boards run that, flash the program too"
         )
+    elif Block.DRIFT in new.blocks and Block.DRIFT not in old.blocks:
+        kept.append(
+            "firmware from before fleet.follow_drift refuses the new image; if boards run that, flash the program too"
+        )
     if Block.CLASSES not in old.blocks:
         if moved and has_same_features:
             what = f"its image has no class names, so stored samples of {moved[0]!r} would get another class"

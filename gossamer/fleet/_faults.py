@@ -2,13 +2,32 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
+from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.fleet._guesses import Truths
-from gossamer.spec import ANOMALY
+from gossamer.spec import ANOMALY, NORMAL
+from gossamer.words import counted
+
+_I64 = NDArray[np.int64]
+_TIMES_LISTED: Final = 5
+
+
+@dataclass(frozen=True)
+class Watched:
+    """Hold a board's windows [n] outside its learning times, and when its alarms began."""
+
+    ends_ms: _I64
+    distance: NDArray[np.float32]
+    rings: NDArray[np.bool_]  # the board reports an anomaly, which has lasted for the hold time
+    alarms_ms: _I64
+    span_ms: int
+    step_ms: int
+    hold_ms: int
 
 
 @dataclass(frozen=True)
@@ -22,23 +41,65 @@ class Faults:
     fault_windows_found: int
     normal_windows: int
     false_windows: int
+    normal_ms: int = 0  # that the normal windows stand for
+    false_alarms_ms: tuple[int, ...] = ()  # when each began
+    began_ms: tuple[int, ...] = ()  # of each fault, as is the next
+    found_after_ms: tuple[int | None, ...] = ()  # None: it was missed
+    too_short: int = 0  # missed faults that ended before an alarm was due
 
 
-def judge_faults(ends_ms: NDArray[np.int64], distance: NDArray[np.float32], span_ms: int, truths: Truths) -> Faults:
-    """Judge the windows that end at these times; `truths` covers the whole trace, also where nothing is known."""
-    first, end = truths.overlapped(ends_ms, span_ms)
-    within = (end - first == 1) & truths.is_asked[np.minimum(first, len(truths.label) - 1)]
-    stretch, distance = first[within], distance[within]
-    is_fault, rings = truths.label[stretch] == ANOMALY, distance > 1
+def judge_faults(watched: Watched, truths: Truths) -> Faults:
+    """Judge what a board reported; `truths` covers the whole trace, also where nothing is known."""
+    first, end = truths.overlapped(watched.ends_ms, watched.span_ms)
+    stretch = np.minimum(first, len(truths.label) - 1)
+    within = (end - first == 1) & truths.is_asked[stretch]
+    is_fault = within & (truths.label[stretch] == ANOMALY)
+    # An alarm outlasts its fault by the hold time.
+    due_ms = watched.span_ms + watched.hold_ms + (watched.step_ms if watched.hold_ms else 0)
+    is_normal = within & ~_follows_fault(watched.ends_ms, due_ms, truths)
+    # The window must be an anomaly by itself, or the rest of an earlier alarm would find any fault.
+    finds = is_fault & watched.rings & (watched.distance > 1)
+    faults = np.unique(stretch[is_fault])
+    found, at = np.unique(stretch[finds], return_index=True)
+    delays_ms = dict(zip(found.tolist(), (watched.ends_ms[finds][at] - truths.first_ms[found]).tolist(), strict=True))
+    missed = np.setdiff1d(faults, found)
+    then = np.searchsorted(truths.first_ms, watched.alarms_ms, "right") - 1
+    is_false = (truths.label[then] == NORMAL) & ~_follows_fault(watched.alarms_ms, due_ms, truths)
     return Faults(
-        _area_under_curve(distance[~is_fault], distance[is_fault]),
-        len(np.unique(stretch[is_fault])),
-        len(np.unique(stretch[is_fault & rings])),
+        _area_under_curve(watched.distance[is_normal], watched.distance[is_fault]),
+        len(faults),
+        len(found),
         int(is_fault.sum()),
-        int((is_fault & rings).sum()),
-        int((~is_fault).sum()),
-        int((~is_fault & rings).sum()),
+        int((is_fault & watched.rings).sum()),
+        int(is_normal.sum()),
+        int((is_normal & watched.rings).sum()),
+        int(is_normal.sum()) * watched.step_ms,
+        tuple(watched.alarms_ms[is_false].tolist()),
+        tuple(truths.first_ms[faults].tolist()),
+        tuple(delays_ms.get(fault) for fault in faults.tolist()),
+        int((truths.last_ms[missed] - truths.first_ms[missed] < due_ms).sum()) if watched.hold_ms else 0,
     )
+
+
+def explain_faults(faults: Faults) -> Iterator[str]:
+    """Yield the notes below the table of `fleet try`."""
+    if faults.auc is None:
+        yield "the AUC needs both normal and anomaly in the column truth, after the learning time"
+    if times_ms := faults.false_alarms_ms:
+        times = ", ".join(f"{ms / 1000:.0f} s" for ms in times_ms[:_TIMES_LISTED])
+        more = " and later" if len(times_ms) > _TIMES_LISTED else ""
+        fix = "let it learn what the machine did then, or raise fleet.hold_s or fleet.follow_drift"
+        yield f"raised {counted(len(times_ms), 'false alarm')}, at {times}{more}; {fix}"
+    if faults.too_short:
+        fix = "record for longer, or lower fleet.hold_s"
+        yield f"{counted(faults.too_short, 'fault')} did not last long enough for an alarm; {fix}"
+
+
+def _follows_fault(times_ms: _I64, within_ms: int, truths: Truths) -> NDArray[np.bool_]:
+    """Tell for each time whether there was a fault at most so long before."""
+    first, end = truths.overlapped(times_ms, within_ms)
+    before = np.append(0, np.cumsum(truths.label == ANOMALY))
+    return np.asarray(before[end] > before[first])
 
 
 def _area_under_curve(normal: NDArray[np.float32], faulty: NDArray[np.float32]) -> float | None:

@@ -14,6 +14,7 @@ from gossamer.fleet.score import Score
 
 Columns = dict[str, Callable[[Score], str]]
 _NO_FAULTS: Final = Faults(None, 0, 0, 0, 0, 0, 0)
+_DELAYS_LISTED: Final = 6
 
 
 def score_rows(fleet: Fleet, traces: Sequence[str], scores: Sequence[Score]) -> list[list[str]]:
@@ -78,12 +79,22 @@ def _class_columns(fleet: Fleet) -> Columns:
 
 def _fault_columns() -> Columns:
     cells: dict[str, Callable[[Faults], str]] = {
-        "AUC": lambda own: "-" if own.auc is None else f"{own.auc:.1%}",
+        "false alarms": lambda own: (
+            f"{len(own.false_alarms_ms)} in {own.normal_ms / 60_000:.1f} min" if own.normal_ms else "-"
+        ),
         "faults found": lambda own: count_text(own.faults_found, own.faults),
-        "share of their time": lambda own: share_text(own.fault_windows_found, own.fault_windows),
-        "false alarms, share of normal time": lambda own: share_text(own.false_windows, own.normal_windows),
+        "found after": lambda own: _delays_text(own.found_after_ms),
+        "AUC": lambda own: "-" if own.auc is None else f"{own.auc:.1%}",
     }
     return {name: _of_faults(cell) for name, cell in cells.items()}
+
+
+def _delays_text(delays_ms: Sequence[int | None]) -> str:
+    """List the time to find each fault, or give the range if there are many."""
+    found = [ms / 1000 for ms in delays_ms if ms is not None]
+    if found and len(delays_ms) > _DELAYS_LISTED:
+        return f"{min(found):.0f} to {max(found):.0f} s"
+    return ", ".join("missed" if ms is None else f"{ms / 1000:.0f} s" for ms in delays_ms) if found else "-"
 
 
 def _of_faults(cell: Callable[[Faults], str]) -> Callable[[Score], str]:

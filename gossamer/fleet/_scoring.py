@@ -12,14 +12,14 @@ import numpy as np
 
 from gossamer.experiment import Fleet
 from gossamer.fleet._events import LIMITS, confuse_reports, count_named, count_reports, list_mistakes, quiet_hours
-from gossamer.fleet._faults import judge_faults
+from gossamer.fleet._faults import Watched, explain_faults, judge_faults
 from gossamer.fleet._guesses import Guesses, Truths
 from gossamer.fleet._lesson_book import LessonBook
 from gossamer.fleet._notices import has_notices, judge_notices, notice_advice
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score, _Runs, has_truth, judge
 from gossamer.fleet.trace import NOBODY, Trace
-from gossamer.spec import UNKNOWN
+from gossamer.spec import ANOMALY, UNKNOWN
 from gossamer.spec.constants import Trouble
 from gossamer.words import counted
 
@@ -36,6 +36,7 @@ class Answers:
         self.told: list[Event] = []
         self.lessons = LessonBook()
         self.learned_ms = math.inf  # of the first window that was answered after learning
+        self.reported_ms = array("I")  # of the windows with `guess->event`
         self._round: list[Event] = []
         self._board = 0
 
@@ -50,6 +51,8 @@ class Answers:
             self.probabilities.append(event.values[1])
             self.distances.append(event.more[0])
             self.likeliest.append(event.more[1])
+            if event.more[2] != UNKNOWN:
+                self.reported_ms.append(event.ms)
         elif event.kind == "L":
             self.told.append(event)
             self.lessons.add(event)
@@ -111,6 +114,7 @@ def explain_troubles(fleet: Fleet, troubles: int) -> tuple[str, ...]:
         Trouble.CROWDED: "too many boards taught, so the examples of some were dropped; teach fewer boards",
         Trouble.CLIPPED: "the audio was clipped, which makes answers worse; record with less gain",
         Trouble.DARK: "some pictures were too dark, so their answers are unknown; record with more light",
+        Trouble.AT_REST: "the machine seems to have been off while it learned; let it run from the start of the trace",
         Trouble.RULES: "its rules failed, so it stopped learning; its log names the file and line",
     }
     return tuple(note for trouble, note in notes.items() if troubles & trouble)
@@ -168,7 +172,10 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
     probability, distance = np.asarray(answers.probabilities), np.asarray(answers.distances)
     if fleet.learner.learns_normal:
         truths = Truths(runs.first_ms, runs.last_ms, runs.truth, runs.truth != NOBODY)
-        score.faults = judge_faults(ms[probability > 0], distance[probability > 0], window_ms, truths)
+        watches, alarms_ms = probability > 0, np.asarray(answers.reported_ms, np.int64)
+        rings = np.asarray(answers.labels) == ANOMALY
+        watched = Watched(ms[watches], distance[watches], rings[watches], alarms_ms, window_ms, step_ms, own.hold_ms)
+        score.faults = judge_faults(watched, truths)
     elif by_reports and has_events(fleet):
         is_event = (runs.truth != NOBODY) & (runs.truth != background)
         first_ms, last_ms = runs.first_ms[is_event], runs.last_ms[is_event]
@@ -236,8 +243,7 @@ def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms
     elif span_ms[0] >= span_ms[1]:
         yield f"answers are not scored, as the test recordings begin after {span_ms[0] // 1000} s; run longer"
     elif score.faults is not None:
-        if score.faults.auc is None:
-            yield "the AUC needs both normal and anomaly in the column truth, after the learning time"
+        yield from explain_faults(score.faults)
     elif not score.windows and not score.by_limit and own.front.picture:
         yield f"answers are not scored: no picture from {span_ms[0] // 1000} to {span_ms[1] // 1000} s has a truth"
     elif not score.windows and not score.by_limit:

@@ -88,6 +88,8 @@ def build_fleet_image(
         behind += pack_block(Block.LEARNER, struct.pack("<If", fleet.kind, own.unknown_below) + fleet.learner.options())
     if own.hold_ms:
         behind += pack_block(Block.HOLD, struct.pack("<I", own.hold_ms))
+    if own.drift_percent:
+        behind += pack_block(Block.DRIFT, struct.pack("<I", own.drift_percent))
     behind += asking_blocks(fleet, voters)
 
     def image_with(roles: Roles) -> bytes:

@@ -32,6 +32,7 @@ TROUBLES: Final = {
     Trouble.FULL: "store is full, so old samples give way",
     Trouble.CROWDED: "too many boards teach",
     Trouble.ONE_CLASS: "all samples are of one class",
+    Trouble.AT_REST: "learned a machine that was off",
     Trouble.CIPHER: "cannot encrypt, so it shares nothing",
     Trouble.STRANGER: "hears another fleet",
     Trouble.NONSENSE: "a neighbour sends nonsense",

@@ -14,7 +14,6 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.spec._fronts.model import Model
     from gossamer.spec._fronts.words import Words
     from gossamer.spec._frugal import FrugalNodes
-    from gossamer.spec._holding import hold_states
     from gossamer.spec._learners import FleetLearner, learner_class, learner_named
     from gossamer.spec._learners.anomaly import ANOMALY, NEAREST, NORMAL
     from gossamer.spec._metric import ACCURACY, Metric

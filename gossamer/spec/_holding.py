@@ -26,3 +26,20 @@ def hold_states(labels: ArrayLike, passed_ms: ArrayLike, hold_ms: int, first: in
             state, seen_ms = UNKNOWN, now_ms
         states.append(state)
     return np.array(states, np.uint8)
+
+
+def hold_alarms(labels: ArrayLike, passed_ms: ArrayLike, hold_ms: int) -> NDArray[np.uint8]:
+    """Return the same for a board that has learned what is normal (0), and reports anomalies (1).
+
+    The state changes once the windows against it have outlasted those for it by the hold time.
+    """
+    labels = np.asarray(labels, np.uint8)
+    steps_ms = np.minimum(np.broadcast_to(passed_ms, labels.shape), hold_ms)
+    states, state, lead_ms = [], 0, 0
+    for label, step_ms in zip(labels.tolist(), steps_ms.tolist(), strict=True):
+        if label != state and lead_ms >= hold_ms:
+            state, lead_ms = label, 0
+        else:
+            lead_ms = max(0, lead_ms + (step_ms if label != state else -step_ms))
+        states.append(state)
+    return np.array(states, np.uint8)

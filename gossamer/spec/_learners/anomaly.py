@@ -14,12 +14,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.spec._learners import FleetLearner
+from gossamer.spec.constants import DRIFT_SAMPLES_MAX
 
 F32 = NDArray[np.float32]
 U8 = NDArray[np.uint8]
 NORMAL, ANOMALY = 0, 1
 NEAREST: Final = 3
 LESSON: Final = 6  # the fewest samples of a learning time
+_CALM_S, _AIM = 5, 0.75  # as in gs_drift.h
 
 
 @dataclass(frozen=True)
@@ -27,6 +29,7 @@ class Anomaly(FleetLearner):
     """Keep samples of the first `learn_normal_s` seconds, and measure how far later windows are from them."""
 
     learn_normal_s: int = 400
+    follow_drift: float = 0.0
 
     unused = ("labels", "background", "held_out", "round_new", "round_every_s", "peers", "links", "unknown_below")
     learns_normal = True
@@ -35,6 +38,8 @@ class Anomaly(FleetLearner):
     def problems(self) -> Iterator[tuple[str, str]]:
         if self.keep < LESSON:
             yield "keep", f"{LESSON} or more"
+        if self.follow_drift and self.keep > DRIFT_SAMPLES_MAX:
+            yield "keep", f"{LESSON} .. {DRIFT_SAMPLES_MAX} with follow_drift"
 
     def options(self) -> bytes:
         return struct.pack("<I", self.learn_normal_s)
@@ -77,14 +82,32 @@ def next_place(samples: U8, places: int) -> int:
     return len(samples) if len(samples) < places else int(np.argmin(own_scores(samples)))
 
 
-def distances(samples: U8, windows: U8) -> F32:
+def calm_windows(rate_hz: int, step: int) -> int:
+    """Return how many normal windows in a row it takes to follow drift by one percent."""
+    return -(-_CALM_S * rate_hz // step)
+
+
+def distances(samples: U8, windows: U8, drift_percent: int = 0, calm: int = 1) -> F32:
     """Return the scores of windows [m, F] as multiples of their limits; above 1 is an anomaly.
 
-    The limit is wider where the nearest samples themselves have high scores.
+    The limit is wider where the nearest samples themselves have high scores. It follows drift by up to
+    `drift_percent`, in steps after `calm` windows each.
     """
     common, scores, found = limit(samples), np.array(own_scores(samples)), []
+    allowances, normal = np.zeros(len(samples), np.int64), 0
     for features in windows:
         nearest = np.argsort(_squares(samples, features), kind="stable")[:NEAREST]
         median = int(np.sort(scores[nearest])[1])
-        found.append(np.float32(score(samples, features)) / np.float32(max(common, median + median // 2)))
+        own, near = score(samples, features), max(common, median + median // 2)
+        allowance = int(allowances[nearest].max())
+        distance = _distance(own, near, allowance)
+        normal = 0 if distance > 1 else normal + 1
+        if normal == calm:
+            allowance = min(allowance + 1, drift_percent) if distance > _AIM else max(allowance - 1, 0)
+            allowances[nearest], normal = allowance, 0
+        found.append(_distance(own, near, allowance))
     return np.array(found, np.float32)
+
+
+def _distance(own: int, near: int, allowance: int) -> np.float32:
+    return np.float32(own) / np.float32(near + near * allowance // 100)

@@ -40,6 +40,7 @@ CONF_LEARN_NORMAL, CONF_TRANSPORT, CONF_UNKNOWN_BELOW = "learn_normal", "transpo
 CONF_HOLD, CONF_LEVELS = "hold", "levels"
 CONF_LESSON, CONF_UNDO = "lesson", "undo"
 CONF_LOW_LIGHT = "low_light"
+CONF_FOLLOW_DRIFT = "follow_drift"
 _CONF_IMAGE_ID, _CONF_KEY_ID = "image_id", "key_id"
 
 _namespace = cg.esphome_ns.namespace("gossamer")
@@ -147,6 +148,10 @@ def _check_options(config: ConfigType) -> ConfigType:
         raise cv.Invalid(
             "Sensors need no backbone; remove it, or run the model with `gossamer_model:`", [CONF_BACKBONE]
         )
+    if CONF_FOLLOW_DRIFT in config and CONF_LEARN_NORMAL not in config:
+        raise cv.Invalid("This has no effect without learn_normal; remove it", [CONF_FOLLOW_DRIFT])
+    if config.get(CONF_FOLLOW_DRIFT) and config.get(CONF_KEEP, 0) > (most := _image.constants.DRIFT_SAMPLES_MAX):
+        raise cv.Invalid(f"With follow_drift, a board holds at most {most} examples; lower this", [CONF_KEEP])
     if CONF_LEARN_NORMAL in config and CONF_UNKNOWN_BELOW in config:
         raise cv.Invalid("This has no effect with learn_normal; remove it", [CONF_UNKNOWN_BELOW])
     if CONF_LEVELS in config and CONF_SENSORS not in config:
@@ -169,6 +174,9 @@ CONFIG_SCHEMA = cv.All(
             cv.Optional(CONF_CLASSES): _classes,
             cv.Optional(CONF_LEARN_NORMAL): cv.All(
                 cv.positive_time_period_seconds, cv.Range(cv.TimePeriod(seconds=1), cv.TimePeriod(days=45))
+            ),
+            cv.Optional(CONF_FOLLOW_DRIFT): cv.All(
+                cv.unbounded_percentage, cv.Range(max=_image.constants.DRIFT_PERCENT_MAX / 100)
             ),
             cv.Optional(CONF_SENSORS): _inputs.sensors_schema(has_range=True),
             cv.Optional(CONF_MICROPHONE): microphone.microphone_source_schema(),
@@ -337,6 +345,9 @@ def _final_validate(config: ConfigType) -> None:
     if CONF_LEARN_NORMAL in config:  # single windows of a vibration hide small faults
         front = replace(front, mean_of=8) if front.kind == "motion" else front
         fleet = _image.Fleet(classes, front, True, keep, learn_normal_s=config[CONF_LEARN_NORMAL].total_seconds)
+        fleet = replace(fleet, drift_percent=round(100 * config.get(CONF_FOLLOW_DRIFT, 0)))
+        if CONF_HOLD not in config:
+            _LOGGER.info("Every brief anomaly raises an alarm; add `hold: 15s` to report only those that last")
     else:
         has_words = CONF_MICROPHONE in config
         unknown_below = config.get(CONF_UNKNOWN_BELOW, _words_limit(bundle) if has_words else 0.0)

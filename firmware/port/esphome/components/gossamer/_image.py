@@ -78,6 +78,7 @@ class Fleet:
     learn_normal_s: int | None = None
     hold_ms: int = 0
     nearest: bool = False
+    drift_percent: int = 0
 
     def image(self) -> bytes:
         """Return the image."""
@@ -117,6 +118,7 @@ class Fleet:
             "FRONT": options,
             "LEARNER": struct.pack("<If", learner, self.unknown_below) + own,
             "HOLD": struct.pack("<I", self.hold_ms) if self.hold_ms else b"",
+            "DRIFT": struct.pack("<I", self.drift_percent) if self.drift_percent else b"",
         }
 
     def fleet_file(self) -> str:
@@ -133,6 +135,8 @@ class Fleet:
             fleet["nearest"] = True
         if self.hold_ms:
             fleet["hold_s"] = self.hold_ms / 1000
+        if self.drift_percent:
+            fleet["follow_drift"] = self.drift_percent / 100
         sections: dict[str, dict[str, Any]] = {
             "model": {"kind": "anomaly" if self.learn_normal_s else "examples"},
             "link": {"mtu_bytes": MTU_BYTES},

@@ -42,6 +42,8 @@ static constexpr struct {
     {GS_TROUBLE_FULL, "New examples now replace old ones; raise `keep` to hold more"},
     {GS_TROUBLE_CROWDED, "More than 64 boards teach, so some examples are dropped; forget a board"},
     {GS_TROUBLE_ONE_CLASS, "All examples are of one class; teach another one"},
+    {GS_TROUBLE_AT_REST, "The machine seems to have been off while the board learned, so running it will raise an "
+                         "alarm; run it, and press 'Teach normal' in each of its states"},
     {GS_TROUBLE_CIPHER, "AES-GCM fails, so no examples are shared; enable CONFIG_MBEDTLS_GCM_C"},
 };
 
