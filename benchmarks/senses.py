@@ -1,6 +1,6 @@
-"""Measure how well fleets learn words, sounds, pictures, exercises and a fan's health from recordings.
+"""Measure how well fleets learn words, sounds, pictures and exercises from recordings.
 
-Run: python benchmarks/senses.py DATA [--only digits fan ...] [--draws 4] [--keep DIR]
+Run: python benchmarks/senses.py DATA [--only digits hands ...] [--draws 4] [--keep DIR]
 
 docs/results/senses.md describes the folder DATA, the method and the results. The figures come from the commands
 `gossamer fleet traces` and `gossamer fleet try`, except for the false alarms of `stream`.
@@ -40,7 +40,6 @@ APP = '#include "gossamer.h"\nvoid app_main(void) { static const gossamer_app_t 
 WORDS, EYE = "speech_embedding_stream_int8.tflite", "mobilenet_025_96_inner_int8.tflite"
 DIGITS = ("zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine")
 EXERCISES = ("ABD", "ER", "FEL", "IR", "PEN", "ROW", "TRAP")
-FAN_NORMAL, FAN_FAULTS = ("off", "low", "med", "high"), ("low_coin", "med_coin", "high_coin")
 SPAN_MS, STEP_MS, POOLED = 1280, 80, 7  # of the front end `words`
 
 Figures = dict[str, float]
@@ -60,9 +59,9 @@ class Setting:
         return f'kind = "{kind}", file = "{(self.models / name).resolve()}"'
 
     def write_fleet(self, classes: Sequence[str], front: str, more: str = "") -> None:
-        """Write the fleet file and an application; without classes, the fleet learns what is normal."""
+        """Write the fleet file and an application."""
         self.work.mkdir(parents=True)
-        head = f'[model]\nkind = "examples"\n[fleet]\nclasses = {json.dumps(list(classes))}' if classes else "[fleet]"
+        head = f'[model]\nkind = "examples"\n[fleet]\nclasses = {json.dumps(list(classes))}'
         text = f'name = "senses"\n{head}\nfront = {{ {front} }}\nscaling = "traces"\n{more}\n'
         (self.work / "fleet.toml").write_text(text)
         (self.work / "main.c").write_text(APP)
@@ -139,32 +138,6 @@ def exercises(setting: Setting, arm: str) -> Figures:
     return setting.accuracy()
 
 
-def fan(setting: Setting) -> Figures:
-    """Learn 96 s of each of four speeds, then score other seconds of them, and three speeds with a coin on a blade."""
-    rate_hz, recorded = 200, np.load(setting.data / "fan/fan.npz")
-    front = f'kind = "motion", channels = 3, rate_hz = {rate_hz}, window = 128, step = {rate_hz}, mean_of = 8'
-    setting.write_fleet((), front, "learn_normal_s = 384")
-    seconds = {name: np.roll(recorded[name], -50 * setting.draw, axis=0) for name in (*FAN_NORMAL, *FAN_FAULTS)}
-    learned = [(seconds[name][:96], "") for name in FAN_NORMAL]
-    tested = [(seconds[name][100:], "normal" if name in FAN_NORMAL else "anomaly") for name in seconds]
-    for folder, parts in ("traces", learned), ("tested", learned + tested):
-        # The first second of each part has no truth, so windows that mix two speeds are not scored.
-        rows = [
-            f"{','.join(map(str, row))},{truth * (at >= rate_hz)}"
-            for readings, truth in parts
-            for at, row in enumerate(readings.reshape(-1, 3).tolist())
-        ]
-        (setting.work / folder).mkdir()
-        lines = "".join(f"{1000 * at // rate_hz},{row}\n" for at, row in enumerate(rows))
-        (setting.work / folder / "0.csv").write_text(f"ms,x,y,z,truth\n{lines}")
-    faults = setting.try_fleet("--trace", str(setting.work / "tested"))["boards"][0]["faults"]
-    return {
-        "% AUC": 100 * faults["auc"],
-        "% of faulty windows found": 100 * faults["fault_windows_found"] / faults["fault_windows"],
-        "% false alarms": 100 * faults["false_windows"] / faults["normal_windows"],
-    }
-
-
 def alarms_in_talk(run: Path, embeddings: NDArray[np.int8]) -> list[int]:
     """Count the false alarms at each of `LIMITS` in talk that is given as the backbone's outputs [steps, 96].
 
@@ -238,7 +211,6 @@ TASKS: dict[str, Callable[[Setting], Figures]] = {
     "exercises": lambda setting: exercises(setting, "right"),
     "both-arms": lambda setting: exercises(setting, ""),
     "stream": stream,
-    "fan": fan,
     "delay": delay,
     "listen-mel": lambda setting: listening(setting, 'kind = "mel"'),
     "listen-words": lambda setting: listening(setting, setting.backbone("words", WORDS)),  # about eight minutes

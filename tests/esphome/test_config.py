@@ -33,6 +33,7 @@ sensor:
 """
 GOOD = f"gossamer:\n  key: {KEY}\n  classes: [a, b]\n"
 FAST = f"udp:\n{GOOD}  sensors: [fast]\n"
+MACHINE = f"gossamer:\n  key: {KEY}\n  learn_normal: 5min\n  sensors: [fast]\n"
 MIC = """i2s_audio: {i2s_lrclk_pin: 42}
 microphone: [{platform: i2s_audio, id: mic, adc_type: external, i2s_din_pin: 41, pdm: true"""
 CAMERA = re.search(r"^psram:.*?(?=^gossamer:)", (EXAMPLES / "garage.yaml").read_text(), re.DOTALL | re.MULTILINE)[0]
@@ -59,6 +60,8 @@ REFUSED = {
     "uses the state 'unknown' itself": FAST.replace("[a, b]", "[a, unknown]"),
     "A board holds 2 to 1024 examples": f"{FAST}  keep: 5000\n",
     "Cannot specify more than one of": f"{FAST}  learn_normal: 5min\n",
+    "no effect without learn_normal": f"{FAST}  follow_drift: 12%\n",
+    "at most 384 examples": f"{MACHINE}  follow_drift: 12%\n  keep: 400\n",
     "There is no class 'c'": f"{FAST}  on_guess:\n    - gossamer.label: c\n",
     "The microphone runs at 44100 Hz": f"udp:\n{MIC}, sample_rate: 44100}}]\n{GOOD}  microphone: mic\n",
     "eye.zip is no speech embedding": f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n  backbone: eye.zip\n",
@@ -88,6 +91,8 @@ ACCEPTED = {
     "partitions: ": f"{FAST}{CHIP}, partitions: whole.csv}}\n",
     "will get black as -2 and white as 3.1": f"{CAMERA}gossamer_model: {{model: normalized.zip, camera: eye}}\n",
     "name: Teach normal": f"gossamer: {{key: {KEY}, learn_normal: 9s, sensors: [{{id: odd, range: [0, 9]}}]}}\n",
+    "add `hold: 15s`": MACHINE,
+    "follow_drift: 1.5": f"{MACHINE}  hold: 15s\n  follow_drift: 150%\n",
     "name: It is b": f"mqtt: {{broker: localhost}}\n{GOOD}  sensors: fast\n  buttons: {{class: b, name: It is b}}\n",
 }
 

@@ -10,7 +10,7 @@ import pytest
 from scipy.special import gammaincinv
 
 from gossamer.fleet._events import LIMITS, Outcome, count_named, count_reports, quiet_hours, rate_bound, suggest_limit
-from gossamer.fleet._faults import Faults, judge_faults
+from gossamer.fleet._faults import Faults, Watched, judge_faults
 from gossamer.fleet._guesses import Guesses, Truths
 from gossamer.native import FIRMWARE, shared_library
 from gossamer.spec._spotting import UNKNOWN, spot_events
@@ -111,5 +111,18 @@ def test_the_bound_of_a_rate_is_that_of_the_poisson_distribution(alarms: int) ->
 def test_faults_are_scored_on_windows_within_one_truth() -> None:
     truths = truths_of((0, 39, 0), (40, 69, 1), (70, 89, 255), (90, 119, 1))
     distance = {20: 0.5, 30: 1.1, 45: 9.0, 50: 1.5, 60: 1.1, 80: 9.0, 100: 0.4, 110: 1.0}
-    found = judge_faults(np.array(list(distance)), np.array(list(distance.values()), np.float32), 10, truths)
-    assert found == Faults((2 + 1.5 + 0 + 1) / 8, 2, 1, 4, 2, 2, 1)
+    distances = np.array(list(distance.values()), np.float32)
+    found = judge_faults(
+        Watched(np.array(list(distance)), distances, distances > 1, np.array([30, 80]), 10, 5, 0), truths
+    )
+    assert found == Faults((2 + 1.5 + 0 + 1) / 8, 2, 1, 4, 2, 2, 1, 10, (30,), (40, 90), (10, None))
+
+
+def test_an_alarm_that_outlasts_its_fault_is_not_false_and_finds_no_other() -> None:
+    truths = truths_of((1, 100, 0), (101, 200, 1), (201, 300, 0), (301, 400, 1), (401, 420, 1), (421, 500, 0))
+    ms = np.arange(10, 501, 10)
+    distances = np.where((ms > 100) & (ms <= 200) | (ms > 300) & (ms <= 400), 2, 0.5).astype(np.float32)
+    rings = (ms >= 140) & (ms < 240) | (ms >= 340) & (ms < 440) | (ms >= 490)
+    found = judge_faults(Watched(ms, distances, rings, np.array([140, 340, 490]), 10, 10, 30), truths)
+    assert (found.found_after_ms, found.too_short) == ((39, 39, None), 1)
+    assert (found.false_alarms_ms, found.false_windows) == ((490,), 2)

@@ -14,7 +14,7 @@ from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
 from gossamer.fleet.image import build_fleet_image, fleet_words
 from gossamer.native import FIRMWARE, shared_library
-from gossamer.spec import UNKNOWN, hold_states
+from gossamer.spec import UNKNOWN, hold_alarms, hold_states
 from tests.fleet.sensors import write_files
 from tests.messages import mentions
 
@@ -44,14 +44,19 @@ void app_main(void)
     gossamer_start(&app);
 }
 """
-_CDEF = "void hold_all(uint32_t, uint8_t, size_t, const uint32_t *, uint8_t *);"
+_CDEF = """void hold_all(uint32_t, uint8_t, size_t, const uint32_t *, uint8_t *);
+void hold_alarms(uint32_t, size_t, const uint32_t *, uint8_t *);"""
 
 
-def in_c(labels: Sequence[int], passed_ms: Sequence[int], hold_ms: int, first: int) -> list[int]:
+def in_c(labels: Sequence[int], passed_ms: Sequence[int], hold_ms: int, first: int | None) -> list[int]:
+    """Hold states that begin as `first`, or else alarms."""
     flags = ("-O2", f"-I{FIRMWARE / 'fleet'}", f"-I{FIRMWARE / 'fleet/include'}")
     ffi, lib = shared_library("hold", [Path(__file__).with_name("hold.c")], _CDEF, flags)
     states = ffi.new("uint8_t[]", list(labels))
-    lib.hold_all(hold_ms, first, len(labels), list(passed_ms), states)
+    if first is None:
+        lib.hold_alarms(hold_ms, len(labels), list(passed_ms), states)
+    else:
+        lib.hold_all(hold_ms, first, len(labels), list(passed_ms), states)
     return list(states)
 
 
@@ -70,6 +75,20 @@ def test_a_state_begins_two_seconds_after_its_first_window(labels: str, states: 
     assert hold_states(given, 1000, 2000).tolist() == expected
 
 
+@pytest.mark.parametrize(
+    ("labels", "states"),
+    [
+        ("1111100000", "0001111100"),
+        ("110110110110", "000000011111"),  # a fault that shows in two windows of three
+        ("111000111000111", "000000000000000"),  # changes of speed
+        ("11110010010010", "00011111111000"),
+    ],
+)
+def test_an_alarm_needs_three_seconds_more_of_anomaly_than_of_normal(labels: str, states: str) -> None:
+    given, expected = ([int(each) for each in text] for text in (labels, states))
+    assert in_c(given, [1000] * len(given), 3000, None) == hold_alarms(given, 1000, 3000).tolist() == expected
+
+
 @pytest.mark.parametrize(("hold_ms", "longest_ms"), [(1, 3), (3000, 1500), (86_400_000, 2**32)])
 def test_numpy_and_c_agree_at_any_pace(hold_ms: int, longest_ms: int) -> None:
     draw = np.random.default_rng(hold_ms)
@@ -78,6 +97,8 @@ def test_numpy_and_c_agree_at_any_pace(hold_ms: int, longest_ms: int) -> None:
     states = hold_states(labels, passed_ms, hold_ms, 0).tolist()
     assert set(states) == {0, 1, 2, UNKNOWN}
     assert in_c(labels.tolist(), passed_ms.tolist(), hold_ms, 0) == states
+    alarms = hold_alarms(labels % 2, passed_ms, hold_ms).tolist()
+    assert set(alarms) == {0, 1} and in_c((labels % 2).tolist(), passed_ms.tolist(), hold_ms, None) == alarms
 
 
 def test_the_hold_time_needs_states_and_leaves_the_model_alone(tmp_path: Path) -> None:

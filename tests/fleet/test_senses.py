@@ -18,11 +18,6 @@ def measure(task: str, data: Path, models: Path, work: Path) -> dict[str, float]
     return figures
 
 
-def test_a_coin_on_a_fan_is_an_anomaly(tmp_path: Path) -> None:
-    found = measure("fan", outside("senses/data/fan/fan.npz").parents[1], tmp_path, tmp_path)
-    assert found["% AUC"] >= 98 and found["% of faulty windows found"] >= 75 and found["% false alarms"] <= 2
-
-
 def test_a_board_that_was_never_taught_finds_wake_words_and_ignores_talk(tmp_path: Path) -> None:
     models = outside("senses/models/speech_embedding_stream_int8.tflite").parent
     outside("senses/data/talk")
