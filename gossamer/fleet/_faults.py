@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.fleet._guesses import Truths
+from gossamer.fleet._guesses import Mistake, Truths
 from gossamer.spec import ANOMALY, NORMAL
 from gossamer.words import counted
 
@@ -79,6 +79,18 @@ def judge_faults(watched: Watched, truths: Truths) -> Faults:
         tuple(delays_ms.get(fault) for fault in faults.tolist()),
         int((truths.last_ms[missed] - truths.first_ms[missed] < due_ms).sum()) if watched.hold_ms else 0,
     )
+
+
+def list_wrong_alarms(faults: Faults, watched: Watched, truths: Truths) -> list[Mistake]:
+    """Return each missed fault, and each false alarm from the windows that raised it to its last one."""
+    missed_ms = [ms for ms, after_ms in zip(faults.began_ms, faults.found_after_ms, strict=True) if after_ms is None]
+    ended_ms = truths.last_ms[np.searchsorted(truths.first_ms, missed_ms)].tolist()
+    wrong = [Mistake(first_ms, last_ms, ANOMALY, NORMAL) for first_ms, last_ms in zip(missed_ms, ended_ms, strict=True)]
+    lasts_ms = watched.ends_ms[watched.rings & ~np.append(watched.rings[1:], False)]
+    for ms in faults.false_alarms_ms:
+        last_ms = int(lasts_ms[np.searchsorted(lasts_ms, ms)])
+        wrong.append(Mistake(max(0, ms - watched.span_ms - watched.hold_ms), last_ms, NORMAL, ANOMALY))
+    return wrong
 
 
 def explain_faults(faults: Faults) -> Iterator[str]:

@@ -12,7 +12,7 @@ import numpy as np
 
 from gossamer.experiment import Fleet
 from gossamer.fleet._events import LIMITS, confuse_reports, count_named, count_reports, list_mistakes, quiet_hours
-from gossamer.fleet._faults import Watched, explain_faults, judge_faults
+from gossamer.fleet._faults import Watched, explain_faults, judge_faults, list_wrong_alarms
 from gossamer.fleet._guesses import Guesses, Truths
 from gossamer.fleet._lesson_book import LessonBook
 from gossamer.fleet._notices import has_notices, judge_notices, notice_advice
@@ -176,6 +176,7 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
         rings = np.asarray(answers.labels) == ANOMALY
         watched = Watched(ms[watches], distance[watches], rings[watches], alarms_ms, window_ms, step_ms, own.hold_ms)
         score.faults = judge_faults(watched, truths)
+        score.confusion.wrong_events = list_wrong_alarms(score.faults, watched, truths)
     elif by_reports and has_events(fleet):
         is_event = (runs.truth != NOBODY) & (runs.truth != background)
         first_ms, last_ms = runs.first_ms[is_event], runs.last_ms[is_event]

@@ -56,11 +56,13 @@ def fleet_of(kind):
         "one slow channel": image.Fleet(["a", "b"], plan.sensor_front([(0, 3600)], 1000), False, 1000),
         "present values": image.Fleet(["a", "b", "c"], plan.sensor_front([G, (0, 100)], 0), False, 50),
         "anomaly": image.Fleet(["normal", "anomaly"], replace(motion, mean_of=8), True, 200, learn_normal_s=600),
+        "drift": image.Fleet(["normal", "anomaly"], motion, True, 200, 0, 600, hold_ms=15_000, drift_percent=12),
     }[kind], None
 
 
 @pytest.mark.parametrize(
-    "kind", ["mel", "motion", "one slow channel", "present values", "anomaly", "words", "pictures", "low light"]
+    "kind",
+    ["mel", "motion", "one slow channel", "present values", "anomaly", "drift", "words", "pictures", "low light"],
 )
 def test_the_image_is_that_of_its_fleet_file(kind, tmp_path):
     fleet, bundle = fleet_of(kind)

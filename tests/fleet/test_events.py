@@ -10,7 +10,7 @@ import pytest
 from scipy.special import gammaincinv
 
 from gossamer.fleet._events import LIMITS, Outcome, count_named, count_reports, quiet_hours, rate_bound, suggest_limit
-from gossamer.fleet._faults import Faults, Watched, judge_faults
+from gossamer.fleet._faults import Faults, Watched, judge_faults, list_wrong_alarms
 from gossamer.fleet._guesses import Guesses, Truths
 from gossamer.native import FIRMWARE, shared_library
 from gossamer.spec._spotting import UNKNOWN, spot_events
@@ -123,6 +123,9 @@ def test_an_alarm_that_outlasts_its_fault_is_not_false_and_finds_no_other() -> N
     ms = np.arange(10, 501, 10)
     distances = np.where((ms > 100) & (ms <= 200) | (ms > 300) & (ms <= 400), 2, 0.5).astype(np.float32)
     rings = (ms >= 140) & (ms < 240) | (ms >= 340) & (ms < 440) | (ms >= 490)
-    found = judge_faults(Watched(ms, distances, rings, np.array([140, 340, 490]), 10, 10, 30), truths)
+    watched = Watched(ms, distances, rings, np.array([140, 340, 490]), 10, 10, 30)
+    found = judge_faults(watched, truths)
+    wrong = [(own.first_ms, own.last_ms, own.truth) for own in list_wrong_alarms(found, watched, truths)]
+    assert wrong == [(401, 420, 1), (450, 500, 0)]
     assert (found.found_after_ms, found.too_short) == ((39, 39, None), 1)
     assert (found.false_alarms_ms, found.false_windows) == ((490,), 2)

@@ -14,7 +14,8 @@ from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
 from gossamer.fleet.image import build_fleet_image, fleet_words
 from gossamer.native import FIRMWARE, shared_library
-from gossamer.spec import UNKNOWN, hold_alarms, hold_states
+from gossamer.spec import UNKNOWN
+from gossamer.spec._holding import hold_alarms, hold_states
 from tests.fleet.sensors import write_files
 from tests.messages import mentions
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import runpy
 from pathlib import Path
 from typing import Any
@@ -21,7 +22,8 @@ from gossamer.fleet.image import build_fleet_image, fleet_words, scaling_of
 from gossamer.fleet.journal import SAMPLE
 from gossamer.fleet.owner import Owner
 from gossamer.fleet.replay import replay
-from gossamer.spec import ANOMALY, hold_alarms
+from gossamer.spec import ANOMALY
+from gossamer.spec._holding import hold_alarms
 from gossamer.spec._learners import anomaly
 from gossamer.spec.constants import Ask
 from gossamer.spec.front import to_bytes
@@ -191,7 +193,7 @@ def test_a_machine_that_is_switched_off_has_a_defined_result(tmp_path: Path, cap
     boards, said = try_fleet(tmp_path, capfd)
     assert [len(board["faults"]["false_alarms_ms"]) for board in boards] == [1, 0, 0, 1, 1]
     assert [any("been off" in note for note in board["notes"]) for board in boards] == [True, True, False, False, False]
-    assert [said.count(f"board {board}  the machine vibrates far less") for board in range(5)] == [0, 0, 0, 1, 0]
+    assert re.findall(r"board (\d) .*switched off", said) == ["3"]
 
 
 @pytest.mark.long

@@ -23,7 +23,8 @@ from gossamer.fleet.image import build_fleet_image
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.native import FIRMWARE, executable
 from gossamer.runs.trying import TryRequest, try_boards
-from gossamer.spec import UNKNOWN, hold_states
+from gossamer.spec import UNKNOWN
+from gossamer.spec._holding import hold_states
 from gossamer.spec._learners.examples import nearest_guess
 from gossamer.spec.front import to_bytes
 from gossamer.starts import begin
