@@ -13,14 +13,15 @@ import numpy as np
 
 from gossamer.experiment import Fleet
 from gossamer.fleet._cutting import cut_clip
+from gossamer.fleet._faults import Faults
 from gossamer.fleet._guesses import Mistake
 from gossamer.fleet._limits import duration_text
 from gossamer.fleet._notices import Notices
 from gossamer.fleet._scoring import Answers, has_events
-from gossamer.fleet.score import Score
+from gossamer.fleet.score import Score, _Runs
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.report import Clip, ClipGroup, ClipKind
-from gossamer.spec import NORMAL, UNKNOWN
+from gossamer.spec import ANOMALY, NORMAL, UNKNOWN
 
 CLIPS_MAX, CLIPS_BYTES = 400, 3_000_000  # with these, a page stays below 5 MB
 _AROUND_MS: Final = 200  # of a missed event, whose label may cut a word short
@@ -42,8 +43,8 @@ class _Moment:
 def choose_clips(fleet: Fleet, boards: Sequence[tuple[Trace, Answers, Score]]) -> list[ClipGroup]:
     """Return a group per kind and class. They take turns, so that many false alarms do not crowd out the lessons."""
     moments: dict[tuple[ClipKind, int], list[_Moment]] = defaultdict(list)
-    for board, (_, answers, score) in enumerate(boards):
-        for moment in *_lessons(fleet, board, answers), *_mistakes(fleet, board, answers, score):
+    for board, (trace, answers, score) in enumerate(boards):
+        for moment in *_lessons(fleet, board, answers), *_mistakes(fleet, board, trace, answers, score):
             moments[moment.kind, moment.label].append(moment)
     clips: dict[tuple[ClipKind, int], dict[str, Clip]] = {key: {} for key in sorted(moments)}
     queues = [sorted(moments[key], key=lambda moment: (moment.rank, moment.first_ms)) for key in clips]
@@ -78,12 +79,15 @@ def _lessons(fleet: Fleet, board: int, answers: Answers) -> Iterator[_Moment]:
             yield _Moment("lesson" if own.is_used else "unused lesson", own.label, board, first_ms, last_ms, own.remark)
 
 
-def _mistakes(fleet: Fleet, board: int, answers: Answers, score: Score) -> Iterator[_Moment]:
+def _mistakes(fleet: Fleet, board: int, trace: Trace, answers: Answers, score: Score) -> Iterator[_Moment]:
     own = fleet.own
     if score.notices:
         yield from _wrong_notices(fleet, board, score.notices)
         return
-    if has_events(fleet) or fleet.learner.learns_normal:
+    if fleet.learner.learns_normal:
+        yield from _wrong_alarms(fleet, board, trace, score.faults) if score.faults else ()
+        return
+    if has_events(fleet):
         yield from (_wrong_event(fleet, board, mistake) for mistake in score.confusion.wrong_events)
         return
     ends_ms = np.asarray(answers.ms, np.int64)
@@ -130,6 +134,18 @@ def _wrong_notices(fleet: Fleet, board: int, notices: Notices) -> Iterator[_Mome
     yield from (_Moment("false alarm", finished, board, at - led_ms, at, remark) for at, remark in wrong.items())
 
 
+def _wrong_alarms(fleet: Fleet, board: int, trace: Trace, faults: Faults) -> Iterator[_Moment]:
+    """Yield each fault without an alarm, and the readings that led to each false alarm."""
+    runs = _Runs.of(trace, NOBODY)
+    for began_ms, after_ms in zip(faults.began_ms, faults.found_after_ms, strict=True):
+        if after_ms is None:
+            last_ms = int(runs.last_ms[np.searchsorted(runs.first_ms, began_ms, "right") - 1])
+            lasted = duration_text((last_ms - began_ms) / 3_600_000)
+            yield _Moment("miss", ANOMALY, board, began_ms, last_ms, f"lasted {lasted}")
+    for ms in faults.false_alarms_ms:
+        yield _Moment("false alarm", ANOMALY, board, ms - _span_ms(fleet) - fleet.own.hold_ms, ms)
+
+
 def _taken(fleet: Fleet, guess: int) -> str:
     return f'as "{fleet.own.classes[guess]}"' if guess < len(fleet.own.classes) else ""
 
@@ -137,10 +153,6 @@ def _taken(fleet: Fleet, guess: int) -> str:
 def _wrong_event(fleet: Fleet, board: int, mistake: Mistake) -> _Moment:
     """Rank the most confident false alarms first, because a higher limit removes them last."""
     first_ms, last_ms, likeness = mistake.first_ms, mistake.last_ms, mistake.likeness
-    if fleet.learner.learns_normal:
-        lasts = f"for {duration_text((last_ms - first_ms) / 3_600_000)}"
-        kind: ClipKind = "false alarm" if mistake.truth == NORMAL else "miss"
-        return _Moment(kind, max(mistake.truth, mistake.guess), board, first_ms, last_ms, lasts, first_ms - last_ms)
     confidence = "" if likeness is None else f"confidence {likeness:.2f}"
     if mistake.truth == NOBODY:
         rank = -(likeness or 0.0)

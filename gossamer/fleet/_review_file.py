@@ -19,7 +19,6 @@ from gossamer.fleet._scoring import Answers, count_lessons, has_events
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.report import REVIEW, REVIEW_FORMAT, Headline, Review, ScoreTable
-from gossamer.spec import NORMAL
 from gossamer.words import counted
 
 Pairs = Counter[tuple[int, int]]  # by true class and guess
@@ -57,8 +56,8 @@ def _headlines(fleet: Fleet, scores: Sequence[Score]) -> list[Headline]:
     if fleet.learner.learns_normal:
         faults = [score.faults for score in scores if score.faults]
         found, total = sum(own.faults_found for own in faults), sum(own.faults for own in faults)
-        alarms = sum(mistake.truth == NORMAL for score in scores for mistake in score.confusion.wrong_events)
-        hours = sum(own.normal_windows for own in faults) * fleet.own.front.step / fleet.own.front.rate_hz / 3600
+        alarms = sum(len(own.false_alarms_ms) for own in faults)
+        hours = sum(own.normal_ms for own in faults) / 3_600_000
         return [("faults found", count_text(found, total), ""), _alarm_rate(alarms, hours, "of normal running")]
     if notices := [score.notices for score in scores if score.notices and score.notices.later]:
         right, total = sum(own.right for own in notices), sum(own.later for own in notices)
@@ -159,9 +158,9 @@ def _class_next(fleet: Fleet, pairs: Pairs, lessons: Counter[int], has_dark: boo
 
 
 def _normal_next(scores: Sequence[Score]) -> tuple[str, str]:
-    truths = {mistake.truth for score in scores for mistake in score.confusion.wrong_events}
-    if NORMAL in truths:
+    faults = [score.faults for score in scores if score.faults]
+    if any(own.false_alarms_ms for own in faults):
         return "normal", "Label the states of the false alarms below as normal, or include them in the learning time."
-    if truths:
-        return "", "Lessons cannot help with a missed fault. Check that it was absent while the board learned."
-    return "", ""
+    if any(own.faults_found < own.faults for own in faults):
+        return "", "There was no false alarm, and lessons cannot help with a missed fault."
+    return "", "There was no false alarm in these traces." if any(own.normal_ms for own in faults) else ""

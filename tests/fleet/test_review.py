@@ -25,10 +25,13 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet import _clip_choice
 from gossamer.fleet._cutting import _picture, cut_clip
+from gossamer.fleet._faults import Faults
+from gossamer.fleet._notices import Notices, Run
 from gossamer.fleet._review_file import write_review
 from gossamer.fleet._scoring import Answers, judge_boards
 from gossamer.fleet._status import Status, Statuses
 from gossamer.fleet.boards import Event
+from gossamer.fleet.score import Score
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.live import LiveRun, LiveServer
 from gossamer.record import RunReader, read_run
@@ -150,6 +153,28 @@ def test_a_class_without_lessons_is_taught_first_and_none_if_nothing_is_missed(t
     assert reviewed(fleet, (trace_of(truth), answers_of(" " * 100, LESSONS[:2]))).teach_next == "tap"
     review = reviewed(fleet, (trace_of(truth), answers_of(truth, LESSONS)))
     assert review.teach_next == "" and mentions(review.reason, "not test", "tap")
+
+
+def test_a_machine_has_a_clip_of_each_missed_fault_and_false_alarm(tmp_path: Path) -> None:
+    text = 'name = "f"\n[fleet]\nscaling = "traces"\nlearn_normal_s = 20\n' + FLEET[FLEET.index("front") :]
+    fleet, truth = fleet_of(tmp_path, text=text), "0" * 60 + "1" * 10 + "0" * 10 + "1" * 10 + "0" * 10
+    faults = Faults(None, 2, 1, 20, 5, 60, 1, 60_000, (40_000,), (60_100, 80_100), (3000, None))
+    write_review(tmp_path, fleet, [(trace_of(truth), Answers(), Score(faults=faults))], 0.5)
+    review = read_review(tmp_path)
+    assert [value for _, value, _ in review.headlines[:2]] == ["1 of 2", "60.0"] and review.teach_next == "normal"
+    found = {group.kind: [clip.at_ms for clip in group.clips] for group in review.groups}
+    assert found == {"miss": [80_100], "false alarm": [39_000], "lesson": [0]}
+
+
+def test_a_meter_has_a_clip_of_each_wrong_notice_and_its_advice_follows_them(tmp_path: Path) -> None:
+    runs = (Run(10_000, 30_000, "early", (20_000, 32_000)), Run(40_000, 50_000, "missed", ()))
+    runs += (Run(60_000, 70_000, "right", (72_000,)),)
+    score = Score(notices=Notices(runs, (90_000,), 3, 1))
+    write_review(tmp_path, fleet_of(tmp_path, "fleet.labels=state"), [(trace_of(TRUTH), Answers(), score)], 0.5)
+    review = read_review(tmp_path)
+    assert [value for _, value, _ in review.headlines[:2]] == ["1 of 3", "1"] and review.teach_next == "bell"
+    found = {group.kind: [clip.at_ms for clip in group.clips] for group in review.groups}
+    assert found == {"miss": [40_000], "false alarm": [19_000, 89_000]} and len(review.runs.rows) == 5
 
 
 def test_refused_and_undone_lessons_are_shown_but_not_counted(tmp_path: Path) -> None:
