@@ -1,25 +1,21 @@
-# An MPU-6050 on a washing machine. Press "Teach normal" a few times in each phase of a wash, and "Teach finished" after it.
+# A washing machine on a smart plug that Home Assistant knows. The board needs no wiring. Press "Teach running" in each
+# phase of one wash, and "Teach finished" a few times from five minutes after it.
 esphome:
   name: washer
 
 packages:
   - !include board.yaml
 
-i2c:
-  sda: GPIO5
-  scl: GPIO6
-  frequency: 400kHz
-
 sensor:
-  - platform: mpu6050
-    update_interval: 20ms
-    accel_x: { id: accel_x }
-    accel_y: { id: accel_y }
-    accel_z: { id: accel_z }
-
-udp:
+  - platform: homeassistant
+    id: power
+    entity_id: sensor.washing_machine_power
+    unit_of_measurement: W
 
 gossamer:
   key: !secret fleet_key
-  classes: [normal, finished]
-  sensors: [accel_x, accel_y, accel_z]
+  classes: [running, finished]
+  sensors: [power]
+  levels: 2min
+  hold: 5min
+  transport: none

@@ -43,6 +43,10 @@ api:
             id(rows).clear();
             id(place) = 0;
             for (float value; file.read(reinterpret_cast<char *>(&value), sizeof value);) id(rows).push_back(value);
+    - action: set_power
+      variables: { watts: string }
+      then:
+        - lambda: id(power).publish_state(atof(std::string(watts).c_str()));
     - action: label
       variables: { name: string }
       then:
@@ -81,6 +85,7 @@ sensor:
       id(y).publish_state(row[1]);
       id(z).publish_state(row[2]);
       return row[0];
+  - { platform: template, id: power, unit_of_measurement: W, update_interval: never }
   - { platform: template, id: y, unit_of_measurement: g, update_interval: 20ms }
   - { platform: template, id: z, unit_of_measurement: g, update_interval: 20ms }
 

@@ -66,6 +66,8 @@ REFUSED = {
     "The microphone runs at 44100 Hz": f"udp:\n{MIC}, sample_rate: 44100}}]\n{GOOD}  microphone: mic\n",
     "eye.zip is no speech embedding": f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n  backbone: eye.zip\n",
     "A camera needs a `backbone`": EYE,
+    "This is only for `sensors`": f"{EYE}  backbone: eye.zip\n  levels: 2min\n",
+    "have no hold time": f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n  hold: 5s\n",
     "lacks the scaling of its features": f"{EYE}  backbone: unscaled.zip\n  low_light: true\n",
     "applies only to a camera": f"{FAST}  low_light: true\n",
     "absent.zip cannot be read": f"{EYE}  backbone: absent.zip\n",
@@ -80,6 +82,8 @@ REFUSED = {
     "needs ESPHome 2026.6 or newer, and this is 2025.12.1": f"# as 2025.12.1\n{FAST}",
 }
 ACCEPTED = {
+    "add `levels: 2min` and `hold: 5min`": FAST.replace("[fast]", "[slow]"),
+    "add a time such as `hold: 5min`": FAST,
     "write `backbone: english_1` and remove": f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n",
     "tested with ESPHome 2026.10, not 2027.1.0": f"# as 2027.1.0\n{FAST}",
     "Sensor 'calm' is so slow that only its present value counts": FAST.replace("[fast]", "[calm]"),
@@ -142,7 +146,7 @@ def test_esphome_config(expected, answers):
     assert said.split()[-1] == ("2" if expected in REFUSED else "0"), said
 
 
-@pytest.mark.parametrize("name", ["washer", "commands", "garage"])
+@pytest.mark.parametrize("name", ["washer", "vibration", "commands", "garage"])
 def test_an_example_generates_a_project(name, folder, python, tmp_path):
     shutil.copytree(EXAMPLES, tmp_path, dirs_exist_ok=True)
     board = tmp_path / "board.yaml"
@@ -163,4 +167,4 @@ def test_an_example_generates_a_project(name, folder, python, tmp_path):
     assert re.match(r"gs_samples, 0x40, 0x0, *, 0x40000", last)
     assert "gossamer_core" in (project / "src" / "idf_component.yml").read_text()
     cmake = (project / "gossamer_core" / "CMakeLists.txt").read_text()
-    assert "-ffp-contract=off" in cmake and ("_vector.S" in cmake) == (name != "washer")
+    assert "-ffp-contract=off" in cmake and ("_vector.S" in cmake) == (name not in ("washer", "vibration"))

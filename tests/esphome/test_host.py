@@ -125,6 +125,33 @@ def test_one_board_is_taught_exercises_and_another_reports_them(folder, python, 
     pupil.wait_for("Guess", "unknown")
 
 
+def test_a_plug_that_reports_changes_gives_one_notice(folder, start):
+    """With a linear boundary, the heater's lessons put 140 W and 60 W on the side of `finished`."""
+    block = {"classes": ["running", "finished"], "sensors": ["power"], "levels": "2s", "hold": "4s"}
+    board = start(build(folder, block), "a")
+    board.wait_for("Examples", 0)
+
+    def play(watts, seconds):
+        board.call("set_power", watts=str(watts))
+        time.sleep(seconds)
+
+    for watts, name in (2000, "running"), (140, "running"), (60, "running"), (1, "finished"):
+        had = board.states["Examples"]
+        play(watts, 5.5)  # a window, and the time that a label reaches back
+        board.press(f"Teach {name}")
+        board.wait(lambda had=had: board.states["Examples"] > had)
+    play(60, 0)
+    board.wait_for("Heard", "running")
+    before = len(board.history)
+    for watts, seconds in (1, 2), (140, 7), ("nan", 2), (450, 3), (-1, 0):  # a pause, the motor, an outage, and the end
+        assert not [value for name, value in board.history[before:] if name in ("Guess", "Heard")]
+        play(watts, seconds)
+    ended_s = time.monotonic()
+    board.wait_for("Heard", "finished")
+    assert time.monotonic() - ended_s > 3 and "outside its `range`" not in board.log
+    assert [value for name, value in board.history[before:] if name == "Guess"] == ["finished"]
+
+
 def test_spoken_words_at_16_khz_through_a_backbone(folder, start, tmp_path, capsys):
     recordings = outside("senses/data/wakewords")
     embedding = outside("senses/models/speech_embedding_stream_int8.tflite")

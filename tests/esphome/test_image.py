@@ -55,6 +55,7 @@ def fleet_of(kind):
         "motion": image.Fleet(["normal", "finished"], motion, False, 200),
         "one slow channel": image.Fleet(["a", "b"], plan.sensor_front([(0, 3600)], 1000), False, 1000),
         "present values": image.Fleet(["a", "b", "c"], plan.sensor_front([G, (0, 100)], 0), False, 50),
+        "levels": image.Fleet(["a", "b"], plan.levels_front([G], 120), False, 200, hold_ms=300_000, nearest=True),
         "anomaly": image.Fleet(["normal", "anomaly"], replace(motion, mean_of=8), True, 200, learn_normal_s=600),
         "drift": image.Fleet(["normal", "anomaly"], motion, True, 200, 0, 600, hold_ms=15_000, drift_percent=12),
     }[kind], None
@@ -62,7 +63,18 @@ def fleet_of(kind):
 
 @pytest.mark.parametrize(
     "kind",
-    ["mel", "motion", "one slow channel", "present values", "anomaly", "drift", "words", "pictures", "low light"],
+    [
+        "mel",
+        "motion",
+        "one slow channel",
+        "present values",
+        "levels",
+        "anomaly",
+        "drift",
+        "words",
+        "pictures",
+        "low light",
+    ],
 )
 def test_the_image_is_that_of_its_fleet_file(kind, tmp_path):
     fleet, bundle = fleet_of(kind)
@@ -87,6 +99,15 @@ RELEASED = {
 @pytest.mark.parametrize("kind", RELEASED)
 def test_a_configuration_keeps_its_model_number(kind):
     assert fleet_words(fleet_of(kind)[0].image())["model"] == RELEASED[kind]
+
+
+@pytest.mark.parametrize(
+    ("ends", "zero", "far"), [((0, 3600), 0, 3600), ((0, 3.6), 0, 3.6), ((-16, 4), 0, 16), ((400, 2000), 400, 2000)]
+)
+def test_levels_count_from_the_value_nearest_to_zero(ends, zero, far):
+    low, high = plan.levels_range(*ends)
+    counts = [(value - (low + high) / 2) * 32768 / (high - low) for value in (zero, far)]  # as in fleet.cpp
+    assert counts == pytest.approx([0, 3600], abs=1e-6)
 
 
 def test_other_ranges_are_another_model():

@@ -178,6 +178,21 @@ def file(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.long
+def test_the_starter_teaches_a_second_board_and_its_commands_work(
+    file: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    run = str(tmp_path / "run")
+    assert main(["fleet", "try", str(file), "-o", run, "--json"]) == 0
+    printed = capfd.readouterr()
+    for board, told in zip(json.loads(printed.out)["boards"], (True, False), strict=True):
+        assert (board["told"] > 0, board["notices"]["right"], board["notices"]["later"]) == (told, 2, 2)
+    assert "warning" not in printed.err and "hint" not in printed.err
+    assert main(["fleet", "replay", run]) == main(["fleet", "fetch", run, "-o", str(tmp_path / "fetched")]) == 0
+    assert "fleet.nearest" in capfd.readouterr().err
+    assert main(["fleet", "build", str(file), "--boards=2", "-o", str(tmp_path / "out")]) == 0
+
+
+@pytest.mark.long
 def test_a_history_gives_one_notice_per_wash(file: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """The second wash soaks for 4 minutes and loses the plug twice. Then the drum turns once, and the display is on."""
     second = [*WASH[:2], (1, 4), (140, 5), ("unavailable", 3), *WASH[2:], ("unavailable", 0.1)]
