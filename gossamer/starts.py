@@ -40,7 +40,7 @@ class Start:
 _FLEET_COMMANDS: Final = (
     "gossamer fleet try {file}",
     "gossamer fleet replay {run}-try",
-    "gossamer fleet build {file} --boards 4 --out {folder}/out",
+    "gossamer fleet flash {file}",
 )
 
 

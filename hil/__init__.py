@@ -7,6 +7,7 @@ from gossamer.hil.bench import Bench, Contents, Port
 from gossamer.hil.place import HilPlace
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.hil._modules import check_module
     from gossamer.hil.check import _as_it_was as as_it_was
 
 share_lazily(globals())

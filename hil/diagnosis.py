@@ -29,6 +29,7 @@ _GONE: Final = _Sign(
 _SIGNS: Final = (
     _Sign("not installed", "{error}", "pip install 'esptool>=5.4'"),
     _Sign("it is an ", "{error}", "that chip is not supported; use an ESP32-S3"),
+    _Sign("has taken its place", "{error}", "leave the cables as they are"),
     _Sign(
         "(?i)permission denied|no permission to open",
         "you have no permission to open it",

@@ -122,8 +122,49 @@ def read_board(port: Port, parts: Sequence[tuple[int, int, str]], told: Told, st
     return facts["about"], facts["flash"]
 
 
+def survey_board(port: Port, regions: Sequence[tuple[int, int]]) -> tuple[dict[str, Any], list[bytes]]:
+    """Return a board's `mac`, `about`, `flash_mb` and `psram_mb`, and regions of its flash (address, bytes).
+
+    The board starts anew. Raises RunError.
+    """
+    with tempfile.TemporaryDirectory(prefix="gossamer-flash-") as folder:
+        parts = [(at, size_bytes, f"{folder}/{at:x}") for at, size_bytes in regions]
+        total_bytes = sum(size_bytes for _, size_bytes in regions)
+        facts = _with_loader({"do": "survey", "parts": parts}, port, total_bytes, FLASH_BAUD, True, lambda *_: None)
+        return facts, [Path(file).read_bytes() for _, _, file in parts]
+
+
+def write_in_order(
+    port: Port, mac: str, parts: Sequence[tuple[int, bytes]], on_progress: Callable[[int, int], None]
+) -> None:
+    """Write parts (address, contents) one after the other, unless the port now has a board with another MAC address.
+
+    `on_progress` gets the bytes written and their total. The board starts anew. Raises RunError.
+    """
+    sizes = [len(contents) for _, contents in parts]
+
+    def on_facts(facts: Mapping[str, Any]) -> None:
+        if "part" in facts:
+            share = facts["done"] / facts["total"] if facts["total"] else 0
+            on_progress(sum(sizes[: facts["part"]]) + int(share * sizes[facts["part"]]), sum(sizes))
+
+    with tempfile.TemporaryDirectory(prefix="gossamer-flash-") as folder:
+        files = [(at, f"{folder}/{number}") for number, (at, _) in enumerate(parts)]
+        for (_, file), (_, contents) in zip(files, parts, strict=True):
+            Path(file).write_bytes(contents)
+        request = {"do": "in_order", "parts": files, "mac": mac}
+        _with_loader(request, port, sum(sizes), FLASH_BAUD, True, lambda *_: None, on_facts)
+    on_progress(sum(sizes), sum(sizes))
+
+
 def _with_loader(
-    request: Mapping[str, Any], port: Port, size_bytes: int, baud: int, stub: bool, told: Told
+    request: Mapping[str, Any],
+    port: Port,
+    size_bytes: int,
+    baud: int,
+    stub: bool,
+    told: Told,
+    on_facts: Callable[[Mapping[str, Any]], None] = lambda known: None,
 ) -> dict[str, Any]:
     """Have a board's loader do something with so many bytes; return what was said of the board. Raises RunError."""
     rate = baud if stub else 115200
@@ -134,6 +175,7 @@ def _with_loader(
     def heard(facts: Mapping[str, Any]) -> None:
         nonlocal shown
         known.update(facts)
+        on_facts(known)
         if "mac" in facts:
             told(port, f"{facts['chip']}, MAC {facts['mac']}")
         if facts.get("total"):

@@ -64,6 +64,10 @@ class UsbBench:
             self._locks.take(port)
         flash_boards(contents, self._baud, self._stub, self._told, int(self.ticks_mhz))
 
+    def take(self, port: Port) -> None:
+        """Lock a board for us until `close`. Raises RunError, which says who has it."""
+        self._locks.take(port)
+
     def open(self, port: Port, *, reset: bool) -> SerialStream:
         """Open a port; with `reset` the board starts anew, if the port has control lines."""
         self._locks.take(port)

@@ -31,6 +31,8 @@ def test_the_commands_that_are_printed_work(kind: str, capsys: pytest.CaptureFix
     assert '\nname = "my.first"\n' in text and text.count("#") > 5
     for command in commands:
         program, *arguments = shlex.split(command)
+        if "flash" in arguments:  # it needs boards, so only its first step is taken here
+            arguments = ["fleet", "build", *arguments[2:], "--boards=4", "--out=my.first/out"]
         short = {"run": ["--set", "experiment.rounds=2"], "fleet": ["--seconds", "70"] if "try" in arguments else []}
         assert program == "gossamer" and main([*arguments, *short.get(arguments[0], [])]) == 0
     if kind == "sensor":

@@ -4,6 +4,8 @@
 #include <stdatomic.h>
 
 #include "gs_asking.h"
+#include "gs_bytes.h"
+#include "gs_crc.h"
 #include "gs_os.h"
 
 #define GS_PARTS
@@ -210,6 +212,22 @@ gossamer_err_t gossamer_label(uint8_t label, uint32_t last_ms)
     const gossamer_err_t err = runs ? gs_fleet_label(&fleet, label, last_ms) : GOSSAMER_NO_SAMPLE;
     gs_os_on_label(label, last_ms, err);
     return err;
+}
+
+uint8_t gossamer_class(const char *name)
+{
+    size_t bytes = 0;
+    uint32_t crc = 0;
+    const uint8_t *crcs = runs ? gs_config_block(fleet.config, GS_BLOCK_CLASSES, &bytes) : NULL;
+    for (; *name; ++name) {
+        crc = gs_crc32(crc, (const uint8_t *)name, 1);
+    }
+    for (uint8_t label = 0; crcs && label < bytes / 4; ++label) {
+        if (gs_load_u32(crcs + 4 * label) == crc) {
+            return label > 0 && fleet.learner->normal ? GOSSAMER_UNKNOWN : label;
+        }
+    }
+    return GOSSAMER_UNKNOWN;
 }
 
 static gossamer_err_t feed(gs_os_block_t block)

@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 import math
-import os
 import re
 import shlex
 import sys
-import threading
 import time
 from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
-from queue import SimpleQueue
 from typing import Final
 
-from gossamer.cli._printing import note
+from gossamer.cli._printing import note, typed_lines
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.files import write_together
@@ -203,8 +200,10 @@ def list_releases(folder: Path) -> None:
         print(line)
 
 
-def update_boards(folder: Path, broker: str | None, name: str | None, to: int | None, plan: Plan) -> None:
-    """Send a release through a broker, or without one write it to a file. Raises RunError."""
+def update_boards(
+    folder: Path, broker: str | None, name: str | None, to: int | None, plan: Plan, ports: Sequence[str] = ()
+) -> None:
+    """Send a release through a broker, or without one by cable. Raises RunError."""
     built = FleetFolder.read(folder)
     rollout = Rollout(built, plan, None if to is None else planned_release(built, to))
 
@@ -213,25 +212,30 @@ def update_boards(folder: Path, broker: str | None, name: str | None, to: int | 
             print(f"release {number} repeats release {to}, and is now the image in {built.path}")
 
     if broker is None:
-        _write_for_cable(built, plan, rollout, restore)
+        _write_for_cable(built, plan, rollout, restore, ports)
         return
     with closing(FleetBroker(broker, name or built.fleet.name)) as met:
         for line in rollout.run(met.converse, restore):
             print(line, flush=True)
 
 
-def _write_for_cable(built: FleetFolder, plan: Plan, rollout: Rollout, restore: Callable[[], None]) -> None:
-    offset, size = places_of(built.path / "partitions.csv")["experiment"]
+def _write_for_cable(
+    built: FleetFolder, plan: Plan, rollout: Rollout, restore: Callable[[], None], ports: Sequence[str]
+) -> None:
+    from gossamer.cli._fleet_flash import Terminal
+    from gossamer.fleet import send_by_cable
+
+    _, size = places_of(built.path / "partitions.csv")["experiment"]
     half_partition = rollout.for_cable(size // 2 - HEAD_BYTES)
     restore()
     keep_out_of_git(built.path, [_FOR_CABLE])  # its ticket lets any holder of the fleet's key skip the trial
     write_together(built.path, {_FOR_CABLE: half_partition})
     for line in rollout.cable_warnings():
         print(line)
-    path = built.path / _FOR_CABLE
-    print(f"wrote {path}; flash it onto board {plan.nodes[0]}, into the half that its log calls free:")
-    for half, at in ("first", offset), ("second", offset + size // 2):
-        print(f"  {half + ':':7} python -m esptool --chip esp32s3 write_flash {at:#x} {path}")
+    board, release = plan.nodes[0], max(Store(built.path).releases)
+    with Terminal() as terminal:
+        if not send_by_cable(built.path, board, release, half_partition, ports, terminal):
+            print(f"wrote {built.path / _FOR_CABLE}, but no board is connected; plug in board {board} and repeat this")
 
 
 def answer_boards(
@@ -266,28 +270,12 @@ def answer_boards(
                 print(f"{model} {teacher.role}")
             if person:
                 print(f"type {', '.join(own.classes)}, or only Enter to skip a question")
-            typed = _typed_lines() if person else list
+            typed = typed_lines() if person else list
             end_s = time.monotonic() + (seconds or math.inf)
             in_home = person and own.home == "teach"
             met.answer(answerer, interview, typed, lambda: time.monotonic() > end_s, _say, in_home=in_home)
         labelled = f", of which a person answered {interview.labelled}" if interview is not None else ""
         print(f"received {counted(asked, 'question')}{labelled}")
-
-
-def _typed_lines() -> Callable[[], list[str]]:
-    """Return a function that gives the lines typed since its last call. The input may end, as in a service."""
-    lines: SimpleQueue[str] = SimpleQueue()
-
-    def read() -> None:
-        rest = b""
-        with suppress(OSError):
-            while data := os.read(0, 4096):  # sys.stdin has a lock, which a blocked thread would hold at the exit
-                *whole, rest = (rest + data).split(b"\n")
-                for line in whole:
-                    lines.put(line.decode(errors="replace"))
-
-    threading.Thread(target=read, daemon=True).start()
-    return lambda: [lines.get() for _ in range(lines.qsize())]
 
 
 def forget_board(folder: Path, board: int, broker: str, name: str | None, timeout_s: float) -> None:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import sys
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from gossamer.cli._check import prepare
+from gossamer.cli._printing import typed_lines
 from gossamer.errors import RunError
 from gossamer.hil import Bench, Port
 from gossamer.hil.hear import Voice, hear, listen
@@ -19,6 +21,10 @@ from gossamer.runs.bench import BenchRequest, check_fits, known_boards, missing_
 from gossamer.runs.progress import print_board
 from gossamer.spec.constants import SPEC_VERSION, SPEC_VERSION_PLAIN, WIRE_VERSION
 
+if TYPE_CHECKING:
+    from gossamer.fleet import Keyboard
+
+_READ_BYTES: Final = 1 << 12
 _POLL_S: Final = 0.05
 _LOOK_S: Final = 0.5  # for ports that are new, or free again
 
@@ -112,8 +118,15 @@ def flash_boards(path: Path, overrides: Sequence[str], request: BenchRequest) ->
         print(f"node {node}: {port}")
 
 
-def monitor(paths: Sequence[str], time_s: float | None) -> None:
-    """Print what boards say, each line behind its port, until interrupted; ports may come and go."""
+def monitor(paths: Sequence[str], time_s: float | None, fleet: Path | None = None) -> None:
+    """Print what boards say, each line behind its port, until interrupted; ports may come and go.
+
+    With a fleet, lines begin with the board's number instead, and typed lines go to a board.
+    """
+    from gossamer.fleet import Keyboard
+
+    keyboard = Keyboard.for_fleet(fleet)
+    typed: Callable[[], list[str]] = list
     heard: dict[Port, tuple[Stream, Voice]] = {}
     deadline_s = float("inf") if time_s is None else time.monotonic() + time_s
     with _bench(paths) as bench, contextlib.ExitStack() as stack:
@@ -125,6 +138,9 @@ def monitor(paths: Sequence[str], time_s: float | None) -> None:
             raise RunError("no board found", "monitor", mend)
         for path in missing_ports(paths):
             print(f"{path}: not there yet", file=sys.stderr, flush=True)
+        if keyboard is not None and not _is_in_background():
+            print(keyboard.help, flush=True)
+            typed = typed_lines()
         while time.monotonic() < deadline_s:
             if time.monotonic() >= look_s:
                 look_s = time.monotonic() + _LOOK_S
@@ -138,11 +154,30 @@ def monitor(paths: Sequence[str], time_s: float | None) -> None:
                         told[port] = why
                     print_board(port, told[port])
             for port, (stream, voice) in list(heard.items()):
-                if not _show(stream, voice):
+                if not (_show(stream, voice) if keyboard is None else _show_fleet(stream, port, keyboard)):
                     stream.close()
                     del heard[port]
                     print_board(port, "gone")
+            if keyboard is not None:
+                for line in typed():
+                    print(keyboard.type(line, {port: stream for port, (stream, _) in heard.items()}), flush=True)
             time.sleep(_POLL_S)
+
+
+def _is_in_background() -> bool:
+    """Tell whether reading the terminal would stop this process."""
+    return os.isatty(0) and os.tcgetpgrp(0) != os.getpgrp()
+
+
+def _show_fleet(stream: Stream, port: Port, keyboard: Keyboard) -> bool:
+    """Do as `_show` for a board of a fleet."""
+    try:
+        data = stream.recv(_READ_BYTES)
+    except OSError as error:
+        return isinstance(error, BlockingIOError)
+    for line in keyboard.hear(port, data):
+        print(line, flush=True)
+    return bool(data)
 
 
 def _without_place(error: OSError | RunError) -> str:

@@ -1,9 +1,13 @@
-"""Print tables, notes and warnings for people."""
+"""Print tables, notes and warnings for people, and read what they type."""
 
 from __future__ import annotations
 
+import os
 import sys
-from collections.abc import Container, Sequence
+import threading
+from collections.abc import Callable, Container, Sequence
+from contextlib import suppress
+from queue import SimpleQueue
 
 from gossamer.words import aligned
 
@@ -24,3 +28,19 @@ def note(text: str) -> None:
 def warn(text: str) -> None:
     """Print what is allowed but rarely meant."""
     print(f"warning: {text}", file=sys.stderr)
+
+
+def typed_lines() -> Callable[[], list[str]]:
+    """Return a function that gives the lines typed since its last call. The input may end, as in a service."""
+    lines: SimpleQueue[str] = SimpleQueue()
+
+    def read() -> None:
+        rest = b""
+        with suppress(OSError):
+            while data := os.read(0, 4096):  # sys.stdin has a lock, which a blocked thread would hold at the exit
+                *whole, rest = (rest + data).split(b"\n")
+                for line in whole:
+                    lines.put(line.decode(errors="replace"))
+
+    threading.Thread(target=read, daemon=True).start()
+    return lambda: [lines.get() for _ in range(lines.qsize())]

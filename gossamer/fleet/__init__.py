@@ -11,6 +11,10 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._espnow import REASSEMBLY, RadioModel, RadioReport, fits_radio
     from gossamer.fleet._events import LIMITS
     from gossamer.fleet._fit import board_sizes, check_backbone, check_fit
+    from gossamer.fleet._flashing.cable import send_by_cable
+    from gossamer.fleet._flashing.command import FlashRequest, FlashResult, flash_fleet
+    from gossamer.fleet._flashing.monitor import Keyboard
+    from gossamer.fleet._flashing.report import report_board
     from gossamer.fleet._following import Follower
     from gossamer.fleet._forget import Forgetter
     from gossamer.fleet._front import front_sources, runnable_front
@@ -22,7 +26,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._limits import weigh_limits
     from gossamer.fleet._notices import notice_rows, teach_run
     from gossamer.fleet._person import Interview
-    from gossamer.fleet._project import link_project
+    from gossamer.fleet._project import OUT, link_project
     from gossamer.fleet._questions import Answerer, Counts, Question, Teacher
     from gossamer.fleet._recordings import Recordings, TraceReader, measure_scaling, read_recordings, scaling_for_spread
     from gossamer.fleet._releases.review import history

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -37,9 +38,14 @@ def declared(option: str) -> tuple[range, int]:
 
 
 def _read_settings(project: Path) -> dict[str, tuple[str, str]]:
-    """Return each option's value, and where it is set; as in ESP-IDF, sdkconfig overrides the defaults."""
+    """Read a project's options; as in ESP-IDF, sdkconfig overrides the defaults."""
+    return read_settings(project / name for name in ("sdkconfig.defaults", "sdkconfig.defaults.esp32s3", "sdkconfig"))
+
+
+def read_settings(files: Iterable[Path]) -> dict[str, tuple[str, str]]:
+    """Return each option's value and where it is set, without the prefix CONFIG_; later files override earlier ones."""
     settings: dict[str, tuple[str, str]] = {}
-    for path in (project / "sdkconfig.defaults", project / "sdkconfig.defaults.esp32s3", project / "sdkconfig"):
+    for path in files:
         lines = path.read_text("utf-8-sig", "replace").splitlines() if path.is_file() else []
         for number, line in enumerate(lines, 1):
             if found := _SETTING.fullmatch(line.strip()):

@@ -16,6 +16,7 @@ from gossamer.files import partial_files, write_together
 from gossamer.fleet._cautions import cautions, settle_bits
 from gossamer.fleet._changes import compare
 from gossamer.fleet._fit import check_backbone, check_fit
+from gossamer.fleet._flashing.register import EMPTY_REGISTER, REGISTER
 from gossamer.fleet._given import describe_start, image_of
 from gossamer.fleet._profiles import fleet_module_files, module_advice
 from gossamer.fleet._project import OUT, PROGRAM_CMAKE, program_cmake
@@ -33,7 +34,6 @@ from gossamer.toolchain import pack_identity
 
 _TABLE, _RULES, _EARLIER = "partitions.csv", "rules.c", "earlier"
 _BOARDS: Final = 2
-NEXT_STEP: Final = "to put it on boards:"
 _SECRETS: Final = (KEY, OWNER_KEY, "identity-*.bin")
 _READING: Final = (
     "channels",
@@ -57,11 +57,21 @@ def flash_mb_of(folder: Path) -> int:
 
 
 def build_folder(
-    fleet: Fleet, out: Path, boards: int | None, flash_mb: int | None, *, replace: bool, rescale: bool, new_key: bool
+    fleet: Fleet,
+    out: Path,
+    boards: int | None,
+    flash_mb: int | None,
+    *,
+    replace: bool,
+    rescale: bool,
+    new_key: bool,
+    quiet: bool = False,
+    dry_run: bool = False,
 ) -> Iterator[str]:
     """Build a fleet's image and write it as `write_partitions` does; what is not given stays as the folder has it.
 
-    That includes the scaling of the features, unless `rescale` is set or their meaning has changed.
+    That includes the scaling of the features, unless `rescale` is set or their meaning has changed. `quiet` leaves out
+    the estimates of memory and the next steps, for a caller that links the program. `dry_run` writes nothing.
     """
     check_backbone(fleet)
     before, scaling = _read_if_fleet(out), None
@@ -81,10 +91,13 @@ def build_folder(
             yield f"fleet.traces.{changed[0]} has changed, so the scaling is measured again"
         else:
             scaling = scaling_of(before.image)
-            yield f"using the scaling of {out}/experiment.bin; --rescale measures it again from the traces"
+            option = "`gossamer fleet build --rescale`" if quiet else "--rescale"
+            yield f"using the scaling of {out}/experiment.bin; {option} measures it again from the traces"
     image = image_of(fleet, {}, scaling)
     folder = FleetFolder(out, fleet, image, boards or (before.boards if before else _BOARDS))
-    yield from _write(folder, before, flash_mb or flash_mb_of(out), replace=replace, new_key=new_key)
+    yield from _write(
+        folder, before, flash_mb or flash_mb_of(out), replace=replace, new_key=new_key, quiet=quiet, dry_run=dry_run
+    )
 
 
 def write_partitions(
@@ -138,6 +151,8 @@ def _write(
     replace: bool,
     new_key: bool,
     copy_of: Release | None = None,
+    quiet: bool = False,
+    dry_run: bool = False,
 ) -> Iterator[str]:
     out, fleet, image, boards = new.path, new.fleet, new.image, new.boards
     places = places_of(TABLES[flash_mb])
@@ -145,7 +160,8 @@ def _write(
         what = f"the image has {len(image):,} bytes; boards have room for {places['experiment'][1]:,}"
         raise RunError(what, None, "choose a smaller model or window")
     check_boards(fleet, boards)
-    lines = [check_fit(fleet, image, boards)]
+    estimates = check_fit(fleet, image, boards)
+    lines = [] if quiet else [estimates]
     lines += cautions(fleet, image, boards)
     lines += describe_asking(fleet, image, boards, fleet.path.parent)
     if before is not None and not replace and before.image == without_class_names(image):
@@ -153,6 +169,9 @@ def _write(
     if before is not None:
         lines += _review(before, fleet, image, replace)
     key = new_secret() if new_key else _key_of(out, before)
+    if dry_run:
+        yield from lines
+        return
 
     generated = _generated(fleet, image)
     draft = Draft(FleetFolder(out, fleet, image, boards), generated, new_key=new_key, copy_of=copy_of)
@@ -160,6 +179,8 @@ def _write(
     secret |= {KEY: f"{key.hex()}\n".encode(), OWNER_KEY: draft.key.pem()}
     public = {_TABLE: TABLES[flash_mb].read_bytes()} | generated | FleetFolder(out, fleet, image, boards).files()
     public |= fleet_module_files(fleet)
+    if before is None and not (out / KEY).exists() and not (out / REGISTER).exists():  # no board can have this key yet
+        public = {REGISTER: EMPTY_REGISTER.encode()} | public
     out.mkdir(parents=True, exist_ok=True)
     with guarding(out, _SECRETS) as exposed:
         lines += _tidy(out, public, exposed)
@@ -177,10 +198,14 @@ def _write(
     if before is not None and new_key:
         needed = "their identity and the image" if draft.is_key_new else "their identity"
         yield f"the key is new: boards with the old key are excluded until you flash {needed} again"
+    if quiet:
+        if before is None:
+            yield f"wrote {out}; back up its {KEY} and {OWNER_KEY}, which git ignores"
+        return
     keys = f"{KEY} and {OWNER_KEY} (secret)"
     yield f"wrote {out}: {_TABLE}, experiment.bin, {keys}, identity-0.bin to identity-{boards - 1}.bin"
     yield from module_advice(fleet)
-    yield f"{NEXT_STEP} gossamer fleet flash {shlex.join([str(fleet.path), *_repeated(fleet, out)])}"
+    yield f"to put it on boards: gossamer fleet flash {shlex.join([str(fleet.path), *_repeated(fleet, out)])}"
 
 
 def _repeated(fleet: Fleet, out: Path) -> list[str]:

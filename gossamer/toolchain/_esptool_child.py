@@ -2,7 +2,7 @@
 
 A process of its own, as esptool logs through one logger for all, may hang with its port, and has another licence. Each
 line of output is a JSON object: `say`, `done`/`total` (bytes of flash), `chip`/`mac`, `about`/`flash`,
-`flash_mb`/`psram_mb`, and last `ok` or `error`.
+`flash_mb`/`psram_mb`, `part`, and last `ok` or `error`.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import re
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from typing import Any
 
 
@@ -34,9 +35,11 @@ def merge(request: dict[str, Any]) -> None:
     merge_bin(list(map(tuple, request["parts"])), request["chip"], output=request["whole"])
 
 
-def introduce(board: Any) -> None:
-    """Tell what chip it is."""
-    tell(chip=board.CHIP_NAME, mac=":".join(f"{byte:02x}" for byte in board.read_mac()))
+def introduce(board: Any) -> str:
+    """Tell what chip it is; return its MAC address."""
+    mac = ":".join(f"{byte:02x}" for byte in board.read_mac())
+    tell(chip=board.CHIP_NAME, mac=mac)
+    return mac
 
 
 @contextmanager
@@ -45,9 +48,11 @@ def loader(request: dict[str, Any]) -> Iterator[Any]:
     from esptool.cmds import attach_flash, detect_chip, reset_chip, run_stub
 
     with detect_chip(request["port"]) as board:
-        introduce(board)
+        mac = introduce(board)
         if board.CHIP_NAME != request["chip"]:
             raise ValueError(f"it is an {board.CHIP_NAME}, not an {request['chip']}")
+        if request.get("mac", mac) != mac:
+            raise ValueError(f"another board, {mac}, has taken its place")
         ready = run_stub(board) if request["stub"] else board
         if request["baud"] > 115200:
             ready.change_baud(request["baud"])
@@ -65,6 +70,16 @@ def flash(request: dict[str, Any]) -> None:
         write_flash(board, parts, skip_flashed=True, force=request.get("force", False))
 
 
+def in_order(request: dict[str, Any]) -> None:
+    """Write `parts` as `flash` does, but each one completely before the next; they may overlap."""
+    from esptool.cmds import write_flash
+
+    with loader(request) as board:
+        for number, (at, file) in enumerate(request["parts"]):
+            tell(part=number, done=0, total=0)
+            write_flash(board, [(at, file)], skip_flashed=True)
+
+
 def read(request: dict[str, Any]) -> None:
     """Write `parts` of a board's flash (address, bytes, file) to files; tell what chip and flash it has."""
     from esptool.cmds import read_flash
@@ -76,14 +91,35 @@ def read(request: dict[str, Any]) -> None:
             read_flash(board, at, size_bytes, file)
 
 
-def memory(request: dict[str, Any]) -> None:
-    """Tell the megabytes of a board's flash, and of the PSRAM in its chip's package; None where unknown."""
+def tell_memory(board: Any) -> int | None:
+    """Tell the megabytes of a board's flash, and of the PSRAM in its chip's package; return the first, if known."""
     from esptool.cmds import detect_flash_size
 
+    psram = next((feature for feature in board.get_chip_features() if "PSRAM" in feature), "0MB")
+    sizes = [re.search(r"(\d+)MB", text) for text in (detect_flash_size(board) or "", psram)]
+    flash_mb, psram_mb = (int(size[1]) if size else None for size in sizes)
+    tell(flash_mb=flash_mb, psram_mb=psram_mb)
+    return flash_mb
+
+
+def memory(request: dict[str, Any]) -> None:
+    """Tell the sizes of a board's memories; None where unknown."""
     with loader(request) as board:
-        psram = next((feature for feature in board.get_chip_features() if "PSRAM" in feature), "0MB")
-        sizes = [re.search(r"(\d+)MB", text) for text in (detect_flash_size(board) or "", psram)]
-        tell(**{name: size and int(size[1]) for name, size in zip(("flash_mb", "psram_mb"), sizes, strict=True)})
+        tell_memory(board)
+
+
+def survey(request: dict[str, Any]) -> None:
+    """Do `memory` and `read` at once. What lies beyond a small flash reads as erased."""
+    from esptool.cmds import read_flash
+
+    with loader(request) as board:
+        tell(about=board.get_chip_description())
+        flash_mb = tell_memory(board)
+        for at, size_bytes, file in request["parts"]:
+            if flash_mb and at + size_bytes > flash_mb << 20:
+                Path(file).write_bytes(b"\xff" * size_bytes)
+            else:
+                read_flash(board, at, size_bytes, file)
 
 
 def chip(request: dict[str, Any]) -> None:
@@ -128,7 +164,7 @@ def main() -> int:
 
     log.set_logger(Lines())
     try:
-        works = {"image": image, "merge": merge, "flash": flash, "read": read, "memory": memory, "chip": chip}
+        works = {work.__name__: work for work in (image, merge, flash, in_order, read, memory, survey, chip)}
         works[request["do"]](request)
     except Exception as error:  # esptool's own kinds differ by version
         tell(error=str(error) or type(error).__name__)

@@ -48,7 +48,11 @@ void app_main(void)
         }
         vTaskDelay(pdMS_TO_TICKS(5));
     }
-    for (;;) {
+    for (bool has_names = false;;) {
+        if (!has_names && gossamer_class("shaken") != GOSSAMER_UNKNOWN) {
+            ESP_LOGI("app", "shaken is class %u, other %u", gossamer_class("shaken"), gossamer_class("shake"));
+            has_names = true;
+        }
         uint32_t right = 0;
         gossamer_guess_t guess = {0};
         for (uint32_t number = 100; number < 140; ++number) {

@@ -208,6 +208,11 @@ int usb_serial_jtag_read_bytes(void *into, uint32_t length, TickType_t ticks)
     return 1;
 }
 
+uint8_t gossamer_class(const char *name)
+{
+    return strcmp(name, "living room") == 0 ? 0 : strcmp(name, "7") == 0 ? 3 : GOSSAMER_UNKNOWN;
+}
+
 gossamer_err_t gossamer_undo(void)
 {
     printf("[undoes]");

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import threading
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -14,6 +15,7 @@ from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.partitions import places_of, table_of
 from gossamer.fleet.replay import replay
 from gossamer.link.broker import LocalBroker
+from tests.fleet.flashing import Chip, plugged, table_bytes
 from tests.fleet.releasing import needs_mbedtls
 from tests.fleet.sensors import write_fleet
 from tests.hil.idf.nodes import EXPERIMENT_AT, IDENTITY_AT, RESTARTED, Board
@@ -70,6 +72,32 @@ class Home:
         until(lambda: all(KNOWS in board.said.partition(after)[2] for board in self.boards), 150)
 
 
+class OnCable(Chip):
+    """Be a board's bootloader. A restart runs the firmware on what was written, and passes its log on."""
+
+    def __init__(self, board: Board) -> None:
+        super().__init__(board.folder / "port", board.node)
+        self._board, self._file = board, board.folder / "flash.bin"
+        self.flash = bytearray(self._file.read_bytes())
+        self.put(0x8000, table_bytes([(name, *place) for name, place in places_of(table_of(4)).items()]))
+
+    def restart(self) -> None:
+        board, environment = self._board, {"STUB_AIR": str(self._file.parents[1] / "air")}
+        self._file.write_bytes(self.flash)
+        begin = len(board.said) if board.log.exists() else 0
+
+        def has_started() -> bool:
+            if board.process is None or board.process.poll() is not None:
+                board.start(environment)
+            return "runs" in board.said[begin:] and "other 255" in board.said[begin:]
+
+        until(has_started, 60)
+        board.cut()
+        self.flash = bytearray(self._file.read_bytes())
+        self.log = re.sub(r"(?m)^(\w) \((\w+)\)", r"\1 (0) \2:", board.said[begin:])[-3000:]  # as ESP-IDF logs
+        super().restart()
+
+
 @needs_mosquitto
 def test_a_release_goes_through_a_broker(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     home = Home(tmp_path, {})
@@ -95,11 +123,14 @@ def test_a_release_goes_through_a_broker(tmp_path: Path, capfd: pytest.CaptureFi
     assert [(found.difference, found.foreign) for found in replay(FleetFolder.read(home.out))] == [(None, 0)] * 2
 
 
-def test_a_release_goes_from_board_to_board_over_esp_now(tmp_path: Path) -> None:
+def test_a_release_goes_from_board_to_board_over_esp_now(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "air").mkdir()
     home = Home(tmp_path, {**SERIAL, **RADIO})
-    assert main(["fleet", "update", str(home.out), "--cable", "--node", "0"]) == 0
-    write_flash(home.boards[0], EXPERIMENT_AT + 0x80000, home.out / "release.bin")
+    with plugged(OnCable(home.boards[1]), OnCable(home.boards[0])) as ports:
+        assert main(["fleet", "update", str(home.out), "--cable", "--node", "0", *ports]) == 0
+    assert "board 0 runs release 2" in capfd.readouterr().out and "shaken is class 1, other 255" in home.boards[0].said
+    halves = [(board.folder / "flash.bin").read_bytes()[EXPERIMENT_AT + 0x80000 :][:4] for board in home.boards]
+    assert halves == [b"GREL", b"\xff" * 4]
     with home.powered(STUB_AIR=str(tmp_path / "air")):
         until(lambda: all("running release 2; the first half" in board.said for board in home.boards), 150)
     assert "receiving a release" in home.boards[1].said

@@ -72,6 +72,7 @@ def test_the_accelerometer_is_set_up_and_comes_back_after_losing_power() -> None
         ("#" * 100 + "." * 20, ""),
         ("12\r\n" + "5\x7f2\n", "12,2"),
         ("forget 3\nforget\nforget -1\n", "forgets 3,I,W,W"),
+        ("living room\n7\nliving\n", "1,4,W"),
         ("undo\nundo 2\n", "undoes,I,W"),
         ("0\n256\n1x\n" + "9" * 99 + "\n", "W,W,W,W"),
     ],
@@ -94,7 +95,8 @@ def test_a_starter_learns_and_its_commands_work(
 ) -> None:
     kind, folder, commands = starter
     monkeypatch.chdir(folder)
-    try_, replay, build = (shlex.split(command)[1:] for command in commands)
+    try_, replay, flash = (shlex.split(command)[1:] for command in commands)
+    build = ["fleet", "build", *flash[2:], "--boards=4", "--out=mine/out"]  # tests/fleet/test_flash.py has the rest
     assert main([*try_, "--json"]) == 0
     printed = capfd.readouterr()
     last = json.loads(printed.out)["boards"][-1]
@@ -112,8 +114,7 @@ def test_a_starter_learns_and_its_commands_work(
     assert int(needs.replace(",", "")) < ROOM_BYTES[kind]
     listed = re.findall(r'"(\w+\.c)"', Path("mine/main/CMakeLists.txt").read_text())
     assert sorted(listed) == sorted(path.name for path in Path("mine/main").glob("*.c"))
-    named = re.findall(r"out/[\w.-]*\w", Path("mine/README.md").read_text())
-    assert len(named) >= 3 and all(Path("mine", name).exists() for name in named)
+    assert f"$ gossamer fleet flash {kind}.toml" in Path("mine/README.md").read_text()
     assert Path("mine/sdkconfig.defaults").read_text().count("CONFIG_GOSSAMER_RADIO=y") == 1
 
 

@@ -1,6 +1,7 @@
 /* Learns what a knock at the door is. BOOT button, short: "that was a knock"; long: "that was nothing". */
 #include "driver/gpio.h"
 #include "driver/i2c_master.h"
+#include "driver/usb_serial_jtag.h"
 #include "esp_log.h"
 #include "freertos/FreeRTOS.h"
 #include "freertos/task.h"
@@ -47,12 +48,33 @@ static void on_window(void *ctx, const gossamer_guess_t *guess)
     }
 }
 
+/* The name of a class, typed into `gossamer board monitor`, labels the last five seconds. */
+static void read_keyboard(void)
+{
+    static char line[128];
+    static size_t len;
+    while (usb_serial_jtag_read_bytes(&line[len], 1, 0) == 1) {
+        if (line[len] != '\n' && line[len] != '\r') {
+            len += len < sizeof line - 1;
+        } else if (len > 0) {
+            line[len] = '\0';
+            len = 0;
+            gossamer_label(gossamer_class(line), 5000);
+        }
+    }
+}
+
 void app_main(void)
 {
     static const gossamer_app_t app = {.open = open_sensor, .read = read_sensor, .on_window = on_window};
+    usb_serial_jtag_driver_config_t console = USB_SERIAL_JTAG_DRIVER_CONFIG_DEFAULT();
+    const bool has_keyboard = usb_serial_jtag_driver_install(&console) == ESP_OK;
     gpio_set_direction(BUTTON, GPIO_MODE_INPUT);
     gossamer_start(&app);
     for (uint32_t held_ms = 0;; vTaskDelay(pdMS_TO_TICKS(20))) {
+        if (has_keyboard) {
+            read_keyboard();
+        }
         if (gpio_get_level(BUTTON) == 0) {
             held_ms += 20;
         } else if (held_ms > 0) {

@@ -68,6 +68,10 @@ void gossamer_start(const gossamer_app_t *app);
    the sound's middle; if it is refused then, only the log and the status say so. */
 gossamer_err_t gossamer_label(uint8_t label, uint32_t last_ms);
 
+/* Return the label of the class with a name, such as one that the owner has typed. It is GOSSAMER_UNKNOWN if the board
+   has not started, or has no such class that can be taught. */
+uint8_t gossamer_class(const char *name);
+
 /* Supply `count` readings, oldest first. Use it instead of `read` for a sensor that delivers blocks, such as a
    microphone. Call it from one task only; `on_window` runs in that task. Pass NULL to mark a gap. */
 gossamer_err_t gossamer_feed(const int16_t *readings, size_t count);

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Annotated
 
 import typer
@@ -83,11 +84,36 @@ def monitor(
     seconds: Annotated[
         float | None, typer.Option(min=0.1, help="How long to listen [default: until Ctrl-C].", show_default=False)
     ] = None,
+    fleet: Annotated[
+        Path | None,
+        typer.Argument(
+            metavar="[FLEET]",
+            help="A fleet file or its folder [default: out, if it is a fleet's folder].",
+            show_default=False,
+        ),
+    ] = None,
 ) -> None:
-    """Print the boards' log output, prefixed with the port."""
+    """Print the boards' logs, and teach a fleet's boards from the keyboard.
+
+    With a fleet, guesses are shown by name, and typing the name of a class teaches it.
+    """
     from gossamer.cli._hil import monitor as show
 
-    show(port or [], seconds)
+    show(port or [], seconds, fleet)
+
+
+def report(
+    port: Ports = None,
+    seconds: Annotated[float, typer.Option(min=0.1, max=3600, help="How long to record the log.")] = 15.0,
+) -> None:
+    """Print a bug report about a fleet's board, without its keys, network settings or samples.
+
+    The board restarts, and keeps what it has learned.
+    """
+    from gossamer.fleet import report_board
+
+    for line in report_board(port or [], seconds):
+        print(line, flush=True)
 
 
 def selftest(
@@ -123,5 +149,5 @@ def selftest(
 
 
 app.command("list")(boards_)
-for _command in (monitor, running.build, flash, selftest, exporting.bench, running.calibrate):
+for _command in (monitor, report, running.build, flash, selftest, exporting.bench, running.calibrate):
     app.command()(_command)

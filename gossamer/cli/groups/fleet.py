@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Commands, Json, Overrides, Seeds
+from gossamer.cli._options import PARTED_EXIT, Commands, Json, Overrides, Ports, Seeds
 
 app = typer.Typer(
     cls=Commands,
@@ -204,6 +204,54 @@ def build_fleet(
     build_partitions(fleet, set_ or [], boards, out, flash_mb, replace=replace, rescale=rescale, new_key=new_key)
 
 
+@app.command("flash")
+def flash_fleet(
+    fleet: FleetFile,
+    port: Ports = None,
+    out: Annotated[
+        Path | None,
+        typer.Option("--out", "-o", metavar="DIR", help="The fleet's folder [default: out, beside the fleet file]."),
+    ] = None,
+    replaces: Annotated[
+        int | None, typer.Option(min=0, metavar="N", help="Give the new board the number of board N, which is gone.")
+    ] = None,
+    wifi: Annotated[
+        str | None,
+        typer.Option(
+            metavar="SSID", help="The Wi-Fi network. Its password is asked for, or read from GOSSAMER_WIFI_PASSWORD."
+        ),
+    ] = None,
+    broker: Annotated[
+        str | None,
+        typer.Option(metavar="URI", help="Use an MQTT broker instead of ESP-NOW, as mqtt[s]://[USER@]HOST[:PORT]."),
+    ] = None,
+    name: Name = None,
+    set_: Overrides = None,
+    replace: Annotated[
+        bool, typer.Option("--replace", help="Replace the previous image even if flashed boards would lose data.")
+    ] = False,
+    yes: Annotated[
+        bool, typer.Option("--yes", help="Do not ask before overwriting other firmware or a number.")
+    ] = False,
+    dry_run: Annotated[
+        bool, typer.Option("--dry-run", help="Read the boards and show the plan, but write nothing.")
+    ] = False,
+    json_: Json = False,
+) -> None:
+    """Build the program, flash the connected boards, and wait until they run.
+
+    A known board keeps its number and what it has learned, and a new board gets the next number. The network settings
+    are remembered. If the command is interrupted, repeat it.
+    """
+    from gossamer.cli._fleet_flash import flash
+    from gossamer.experiment import load_fleet
+    from gossamer.fleet import OUT, FlashRequest
+
+    loaded, out = load_fleet(fleet, set_ or []), out or fleet.parent / OUT
+    request = FlashRequest(loaded, out, port or [], replaces, wifi, broker, name, replace, dry_run)
+    flash(request, agrees=yes, as_json=json_)
+
+
 @app.command("update")
 def update_fleet(
     built: Built,
@@ -228,10 +276,11 @@ def update_fleet(
         int | None, typer.Option(min=1, metavar="RELEASE", help="Go back to a release, under a new number.")
     ] = None,
     cable: Annotated[
-        bool, typer.Option("--cable", help="Write a file to flash onto one board (--node), which passes it on.")
+        bool, typer.Option("--cable", help="Write it over USB to one board (--node), which passes it on.")
     ] = False,
     list_: Annotated[bool, typer.Option("--list", help="List the releases, their parents and what differs.")] = False,
     timeout: Annotated[float, typer.Option(min=0.1, help="Seconds to wait for a board that makes no progress.")] = 60,
+    port: Ports = None,
 ) -> None:
     """Send the newest release to running boards.
 
@@ -244,10 +293,12 @@ def update_fleet(
         raise typer.BadParameter("give one of --broker, --cable and --list")
     if cable and len(node or []) != 1:
         raise typer.BadParameter("--cable needs one --node: the board that you will flash")
+    if port and not cable:
+        raise typer.BadParameter("--port is for --cable")
     if list_:
         list_releases(built)
     else:
-        update_boards(built, broker, name, to, Plan(first, node or [], tolerance, anew, timeout))
+        update_boards(built, broker, name, to, Plan(first, node or [], tolerance, anew, timeout), port or [])
 
 
 @app.command("replay")

@@ -74,11 +74,15 @@ class OwnerKey:
         form = serialization.PrivateFormat.PKCS8
         return self._key.private_bytes(serialization.Encoding.PEM, form, serialization.NoEncryption())
 
+    @property
+    def public(self) -> bytes:
+        """Return the public key [65] as boards hold it."""
+        form = serialization.PublicFormat.UncompressedPoint
+        return self._key.public_key().public_bytes(serialization.Encoding.X962, form)
+
     def record(self, number: int, image: bytes) -> bytes:
         """Return what follows a board's identity: the public key, and the release that is flashed with it."""
-        form = serialization.PublicFormat.UncompressedPoint
-        public = self._key.public_key().public_bytes(serialization.Encoding.X962, form)
-        return _OWNER.pack(b"GOWN", number, image_crc(image), public)
+        return _OWNER.pack(b"GOWN", number, image_crc(image), self.public)
 
     def ticket(self, parcel: Parcel, *, is_open: bool, judge: int = COORDINATOR, tolerance: int = 100) -> bytes:
         """Return a signed ticket. Unless it `is_open`, only the board `judge` takes it, and does not pass it on.

@@ -68,7 +68,8 @@ static long number_of(const char *text, long most)
 /* Carry out a line; return the number that it names, or 0. */
 static uint8_t take_line(const char *line)
 {
-    const long number = number_of(line, UINT8_MAX);
+    const uint8_t label = gossamer_class(line);
+    const long number = label == GOSSAMER_UNKNOWN ? number_of(line, UINT8_MAX) : label + 1;
     const long board = strncmp(line, FORGET, strlen(FORGET)) == 0 ? number_of(line + strlen(FORGET), UINT16_MAX) : -1;
     if (number > 0) {
         return (uint8_t)number;
@@ -78,15 +79,15 @@ static uint8_t take_line(const char *line)
     } else if (strcmp(line, "undo") == 0) {
         controls_report(gossamer_undo());
     } else {
-        ESP_LOGW(TAG, "type a number from 1 to teach, \"undo\" to withdraw the last lesson, or \"forget N\" to "
-                      "withdraw what board N was taught");
+        ESP_LOGW(TAG, "type a class's name or number from 1 to teach, \"undo\" to withdraw the last lesson, or "
+                      "\"forget N\" to withdraw what board N was taught");
     }
     return 0;
 }
 
 static uint8_t poll_console(void)
 {
-    static char line[24];
+    static char line[128];
     static size_t len;
     char key;
     while (has_console && usb_serial_jtag_read_bytes(&key, 1, 0) == 1) {

@@ -9,8 +9,8 @@
 
 void controls_open(void);
 
-/* Wait until the owner presses the button N times in a row, or types the line "N", and return N, which is 1 to 255.
-   Meanwhile the line "undo" withdraws the last lesson, and "forget N" what board N was taught. */
+/* Wait until the owner presses the button N times in a row, or types "N" or the name of the Nth class, and return
+   N, which is 1 to 255. Meanwhile the line "undo" withdraws the last lesson, and "forget N" what board N was taught. */
 uint8_t controls_wait(void);
 
 void controls_light(bool is_on);

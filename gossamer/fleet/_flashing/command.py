@@ -1,0 +1,240 @@
+"""Do `gossamer fleet flash`: everything that can be refused is checked before the first board is written."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from typing import Protocol
+
+from gossamer.errors import RunError
+from gossamer.experiment import Fleet
+from gossamer.fleet._flashing.console import await_start
+from gossamer.fleet._flashing.contents import Board, connected, read_board
+from gossamer.fleet._flashing.idf import Idf, find_idf
+from gossamer.fleet._flashing.network import Network, changed_network
+from gossamer.fleet._flashing.plan import Marks, Placement, place_boards
+from gossamer.fleet._flashing.program import Program, Variant, leave_radio
+from gossamer.fleet._flashing.register import Register
+from gossamer.fleet._flashing.writing import Parts, check_layout, clearing, installing
+from gossamer.fleet._project import link_project
+from gossamer.fleet._sdkconfig import RADIO
+from gossamer.fleet.folder import FleetFolder, is_fleet_folder
+from gossamer.fleet.partitions import build_folder
+from gossamer.hil import Port
+from gossamer.hil.flash import side_by_side, write_in_order
+from gossamer.hil.usb import UsbBench
+
+
+@dataclass(frozen=True)
+class FlashRequest:
+    """Hold the command's options."""
+
+    fleet: Fleet
+    out: Path
+    ports: Sequence[str] = ()
+    replaces: int | None = None
+    wifi: str | None = None
+    broker: str | None = None
+    name: str | None = None
+    replace: bool = False
+    dry_run: bool = False
+
+
+class Dialog(Protocol):
+    """The owner's terminal. `say` and `progress` are called from several threads."""
+
+    def say(self, line: str) -> None:
+        """Show a line."""
+
+    def progress(self, task: str, done: int, total: int) -> None:
+        """Show how far a task is."""
+
+    def confirm(self, concerns: Sequence[str]) -> None:
+        """Raise RunError unless the owner agrees."""
+
+    def ask_secret(self, what: str, variable: str) -> str:
+        """Return a password. Raises RunError if nobody can be asked."""
+
+
+@dataclass
+class FlashResult:
+    """Hold what was planned and built. A board runs unless it has an error, or this was a dry run."""
+
+    idf: Idf
+    placements: list[Placement] = field(default_factory=list)
+    programs: dict[int, Program] = field(default_factory=dict)  # by board
+    errors: dict[Port, RunError] = field(default_factory=dict)
+
+    def attempt(self, work: Callable[[Port], object], ports: Sequence[Port]) -> None:
+        """Do something to all boards without an error at once; the failure of one does not stop the others."""
+
+        def guarded(port: Port) -> None:
+            try:
+                work(port)
+            except RunError as error:
+                self.errors[port] = error
+
+        side_by_side(guarded, [port for port in ports if port not in self.errors])
+
+
+def flash_fleet(request: FlashRequest, dialog: Dialog) -> FlashResult:
+    """Build, flash and start the connected boards. Raises GossamerError, OSError for what concerns all of them."""
+    fleet, out, project = request.fleet, request.out, request.fleet.path.parent
+    if not (project / "CMakeLists.txt").is_file():
+        mend = "put it into a project that `gossamer new NAME --from sensor` has made"
+        raise RunError("has no CMakeLists.txt beside it", str(fleet.path), mend)
+    if not request.dry_run:
+        link_project(fleet.path, out)
+    result = FlashResult(find_idf())
+    with _only_one(project), closing(UsbBench(request.ports)) as bench:
+        ports = connected(bench, request.ports)
+        settings = request.wifi, request.broker, request.name
+        network = changed_network(Network.read(out), *settings, fleet.name, dialog.ask_secret)
+        register = Register.read(out)
+        _plan(request, bench, ports, register, result)
+        if not result.placements:
+            return result
+        for placement in result.placements:
+            dialog.say(str(placement))
+        concerns = [concern for placement in result.placements for concern in placement.concerns]
+        if request.dry_run:
+            for concern in concerns:
+                dialog.say(f"would ask first: {concern}")
+        elif concerns:
+            dialog.confirm(concerns)
+        for line in _build_folder(request, register, result.placements):
+            dialog.say(line)
+        if request.dry_run:
+            dialog.say(f"would build the program with {result.idf}; nothing was written")
+            return result
+        _settle_network(request, network, result.placements, dialog)
+        _build_programs(request, result, dialog)
+        _write(request, register, network, result, dialog)
+        numbers = {placement.board.port: placement.number for placement in result.placements}
+
+        def start(port: Port) -> None:
+            await_start(bench, port, numbers[port], lambda line: dialog.say(f"board {numbers[port]}  {line}"))
+
+        result.attempt(start, list(numbers))
+    return result
+
+
+@contextmanager
+def _only_one(project: Path) -> Iterator[None]:
+    """Keep a second command out of a project, because both would hand out the same number."""
+    handle = os.open(project, os.O_RDONLY)
+    try:
+        with suppress(OSError):  # some network file systems have no locks
+            try:
+                fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                raise RunError("another `fleet flash` is using it", str(project), "wait for it to finish") from None
+        yield
+    finally:
+        os.close(handle)
+
+
+def _variant(request: FlashRequest, number: int) -> Variant:
+    return Variant(request.fleet.path.parent, request.out, request.fleet.rules.boards.declared(number))
+
+
+def _plan(
+    request: FlashRequest, bench: UsbBench, ports: Sequence[Port], register: Register, result: FlashResult
+) -> None:
+    """Read the boards, and place those that the program can run on."""
+    boards: dict[Port, Board] = {}
+
+    def read(port: Port) -> None:
+        bench.take(port)
+        boards[port] = read_board(port)
+
+    result.attempt(read, ports)
+    marks = Marks.read(request.out)
+    while usable := [boards[port] for port in ports if port not in result.errors]:
+        placements = place_boards(usable, register, marks, request.replaces)
+        for placement in placements:
+            try:
+                _variant(request, placement.number).check_board(placement.board)
+            except RunError as error:
+                result.errors[placement.board.port] = error
+                break  # the number that it would have got is free again
+        else:
+            result.placements = placements
+            return
+
+
+def _build_folder(request: FlashRequest, register: Register, placements: Sequence[Placement]) -> Iterator[str]:
+    fleet, out = request.fleet, request.out
+    linked = [high for _, high in fleet.own.pairs]
+    highest = max([*register.macs, *linked, *(placement.number for placement in placements)])
+    boards = max(highest + 1, FleetFolder.read(out).boards if is_fleet_folder(out) else 0)
+    is_unused = not register.macs and not any(placement.keeps for placement in placements)
+    replace = request.replace or is_unused
+    return build_folder(
+        fleet, out, boards, None, replace=replace, rescale=False, new_key=False, quiet=True, dry_run=request.dry_run
+    )
+
+
+def _settle_network(
+    request: FlashRequest, network: Network | None, placements: Sequence[Placement], dialog: Dialog
+) -> None:
+    project = request.fleet.path.parent
+    if network is not None:
+        network.save(request.out)
+    if request.broker is not None and leave_radio(project):
+        dialog.say(f"set CONFIG_{RADIO}=n in {project / 'sdkconfig.defaults'}: boards on ESP-NOW need flashing again")
+    new = [_variant(request, placement.number) for placement in placements if not placement.keeps]
+    if network is None and any(variant.settings().get(RADIO) != "y" for variant in new):
+        mend = f"add --wifi and --broker, or set CONFIG_{RADIO}=y in sdkconfig.defaults for ESP-NOW"
+        dialog.say(f"warning: new boards cannot reach any others, and learn alone; {mend}")
+
+
+def _build_programs(request: FlashRequest, result: FlashResult, dialog: Dialog) -> None:
+    image, built, said = FleetFolder.read(request.out).image, dict[Path, Program](), set()
+    for placement in result.placements:
+        variant = _variant(request, placement.number)
+        if variant.configured not in built:
+            for line in variant.stale_settings():
+                dialog.say(line)
+            dialog.say(f"building the program{f' for {variant.profile}' if variant.profile else ''} with {result.idf}")
+            built[variant.configured] = variant.build(result.idf, partial(dialog.progress, "building"))
+            dialog.say(built[variant.configured].describe())
+        program = result.programs[placement.number] = built[variant.configured]
+        if (line := program.check_ram(image, placement.number)) not in said:
+            said.add(line)
+            dialog.say(line)
+        if not request.replace:
+            check_layout(placement, program.table)
+
+
+def _write(
+    request: FlashRequest, register: Register, network: Network | None, result: FlashResult, dialog: Dialog
+) -> None:
+    """Clear the new boards, register all, and install. So a registered board never holds another fleet's data."""
+    image = FleetFolder.read(request.out).image
+    placements = {placement.board.port: placement for placement in result.placements}
+    clear, install = {}, {}
+    for port, placement in placements.items():
+        program, identity = result.programs[placement.number], request.out / f"identity-{placement.number}.bin"
+        install[port] = installing(placement, program, image, identity.read_bytes(), network)
+        if not placement.keeps:
+            clear[port] = clearing(program.table)
+
+    def write(verb: str, parts: Mapping[Port, Parts], port: Port) -> None:
+        number, mac = placements[port].number, placements[port].board.mac
+        try:
+            write_in_order(port, mac, parts[port], partial(dialog.progress, f"{verb} board {number}"))
+        except RunError as error:
+            again = "repeat the command to finish; nothing that the board has learned is lost"
+            raise RunError(error.what, f"board {number} at {port.path}", f"{error.mend}, and {again}") from error
+
+    result.attempt(partial(write, "clearing", clear), list(clear))
+    for port, placement in placements.items():
+        if port not in result.errors:
+            register.enter(placement.number, placement.board.mac)
+    result.attempt(partial(write, "writing", install), list(install))

@@ -1,0 +1,132 @@
+"""Read what a board is and what its flash holds, through its bootloader."""
+
+from __future__ import annotations
+
+import os
+import struct
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from gossamer.errors import RunError
+from gossamer.fleet._tables import TABLES, places_of
+from gossamer.hil import Port
+from gossamer.hil.flash import survey_board
+from gossamer.hil.usb import UsbBench
+
+Table = Mapping[str, tuple[int, int]]  # name -> (offset, bytes)
+
+SECTOR_BYTES: Final = 4096
+_TABLE_AT, _TABLE_BYTES = 0x8000, 0xC00
+_ENTRY: Final = struct.Struct("<2s2xII16s4x")  # ESP-IDF's esp_partition_info_t
+_PROGRAM: Final = struct.Struct("<32xI12x32s32s32x32s")  # its esp_app_desc_t, behind the image's headers
+_PROGRAM_MAGIC: Final = 0xABCD5432
+_IDENTITY: Final = struct.Struct("<4sI4x32s4sII65s")  # `pack_identity`, followed by `OwnerKey.record`
+_TICKET: Final = struct.Struct("<4s4xI")  # the start of `OwnerKey.ticket`
+HEAD_BYTES: Final = 256  # that are read of a partition
+
+
+@dataclass(frozen=True)
+class Identity:
+    """Hold a board's number and key. The last three fields are empty on boards that take no releases."""
+
+    number: int
+    key: bytes = field(repr=False)
+    release: int = 0
+    image_crc: int | None = None
+    owner: bytes = b""
+
+
+@dataclass(frozen=True)
+class Board:
+    """Hold a connected board. `heads` has the first bytes of some partitions, and so holds secrets."""
+
+    port: Port
+    mac: str
+    chip: str
+    flash_mb: int | None  # None where the bootloader cannot tell
+    psram_mb: int | None
+    table: Table
+    heads: Mapping[str, bytes] = field(repr=False)
+
+    def __str__(self) -> str:
+        return f"{self.port.path} ({self.mac})"
+
+    @property
+    def identity(self) -> Identity | None:
+        """Return the identity in its flash, of whatever fleet."""
+        magic, number, key, owner_magic, *record = _IDENTITY.unpack_from(self.heads["identity"])
+        if magic != b"GSID":
+            return None
+        return Identity(number, key, *(record if owner_magic == b"GOWN" else ()))
+
+    @property
+    def newest_release(self) -> int:
+        """Return the highest release that it was flashed with or has received; 0 if there is none."""
+        tickets = (_TICKET.unpack_from(self.heads[half]) for half in ("experiment", "second half"))
+        identity = self.identity
+        return max([identity.release if identity else 0, *(number for magic, number in tickets if magic == b"GREL")])
+
+    @property
+    def has_other_firmware(self) -> bool:
+        """Tell whether it holds a program that does not use a fleet's partitions."""
+        if self.table:
+            return not {"identity", "samples"} <= self.table.keys()
+        return bool(self.heads["bootloader"].strip(b"\xff"))
+
+    @property
+    def program(self) -> str:
+        """Return the name, version and ESP-IDF of its program; nothing if there is none in a fleet's place."""
+        magic, *texts = _PROGRAM.unpack_from(self.heads["factory"])
+        version, name, idf = map(_text, texts)
+        return f"{name} {version}, ESP-IDF {idf}" if magic == _PROGRAM_MAGIC else ""
+
+
+def parse_table(data: bytes) -> Table:
+    """Return the partitions of a table in ESP-IDF's binary form; none if it is something else."""
+    table = {}
+    for magic, offset, size_bytes, name in _ENTRY.iter_unpack(data[: len(data) - len(data) % _ENTRY.size]):
+        if magic != b"\xaa\x50":
+            break
+        table[_text(name)] = offset, size_bytes
+    return table
+
+
+def connected(bench: UsbBench, paths: Sequence[str]) -> Sequence[Port]:
+    """Return the ports of a bench that was opened for `paths`. Raises RunError if there is none, or one is missing."""
+    if missing := [path for path in paths if not os.path.exists(path)]:
+        raise RunError("does not exist", missing[0], "plug the board in; `gossamer board list` shows the ports")
+    if not (ports := bench.ports()):
+        mend = "plug one in with a cable that carries data; if no port appears, hold BOOT while you plug it in"
+        raise RunError("no board is connected", None, mend)
+    return ports
+
+
+def read_board(port: Port) -> Board:
+    """Read a board, which then restarts. Raises RunError."""
+    usual = places_of(TABLES[min(TABLES)])
+    board = _read(port, usual)
+    own = {**usual, **board.table}
+    return board if board.has_other_firmware or _regions(own) == _regions(usual) else _read(port, own)
+
+
+def _regions(table: Table) -> dict[str, tuple[int, int]]:
+    regions = {name: (table[name][0], HEAD_BYTES) for name in ("identity", "experiment", "factory")}
+    return regions | {
+        "second half": (table["experiment"][0] + table["experiment"][1] // 2, HEAD_BYTES),
+        "nvs": (table["nvs"][0], 2 * SECTOR_BYTES),
+        "bootloader": (0, HEAD_BYTES),
+        "table": (_TABLE_AT, _TABLE_BYTES),
+    }
+
+
+def _read(port: Port, table: Table) -> Board:
+    regions = _regions(table)
+    facts, contents = survey_board(port, list(regions.values()))
+    heads = dict(zip(regions, contents, strict=True))
+    sizes = facts["flash_mb"], facts["psram_mb"]
+    return Board(port, facts["mac"], facts["about"], *sizes, parse_table(heads.pop("table")), heads)
+
+
+def _text(field_: bytes) -> str:
+    return field_.partition(b"\0")[0].decode("ascii", "replace")

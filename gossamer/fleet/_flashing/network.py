@@ -1,0 +1,134 @@
+"""Keep a fleet's Wi-Fi and broker settings in a private file of its folder, and pack them for a board's NVS."""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+import re
+from collections.abc import Callable
+from dataclasses import asdict, dataclass, field, replace
+from pathlib import Path
+from typing import Final, Self
+
+from gossamer.broker import CA_FILE_VARIABLE, PASSWORD_VARIABLE, Address
+from gossamer.errors import RunError
+from gossamer.files import write_whole
+from gossamer.fleet._flashing.contents import SECTOR_BYTES
+from gossamer.keys import guarding
+
+NETWORK: Final = "network.json"
+WIFI_VARIABLE: Final = "GOSSAMER_WIFI_PASSWORD"
+AskSecret = Callable[[str, str], str]  # takes what it is for, and the variable that could have given it
+_PAGE_HEAD_BYTES: Final = 64  # of a page of NVS: its state and those of its entries, which the board changes
+# As in gs_settings.h. A certificate must fit one page of NVS.
+_MOST_BYTES: Final = {
+    "wifi_ssid": (32, "the network's name"),
+    "wifi_pass": (64, "the Wi-Fi password"),
+    "broker_uri": (128, "the broker's address"),
+    "mqtt_user": (64, "the broker's user"),
+    "mqtt_pass": (128, "the broker's password"),
+    "mqtt_ca": (3900, f"the certificate in {CA_FILE_VARIABLE}"),
+}
+
+
+@dataclass(frozen=True)
+class Network:
+    """Hold the settings under their keys in NVS."""
+
+    mqtt_ca: str = field(default="", repr=False)
+    wifi_ssid: str = ""
+    wifi_pass: str = field(default="", repr=False)
+    broker_uri: str = ""
+    mqtt_user: str = ""
+    mqtt_pass: str = field(default="", repr=False)
+    run: str = ""
+
+    @classmethod
+    def read(cls, out: Path) -> Self | None:
+        """Return a folder's settings, if it has any. Raises RunError."""
+        if not (out / NETWORK).exists():
+            return None
+        try:
+            return cls(**{key: str(value) for key, value in json.loads((out / NETWORK).read_bytes()).items()})
+        except (ValueError, TypeError, AttributeError):
+            raise RunError("is damaged", str(out / NETWORK), "delete it, and give --wifi and --broker again") from None
+
+    def save(self, out: Path) -> None:
+        """Write the file, for this user alone and hidden from git. Raises OSError."""
+        with guarding(out, [NETWORK]):
+            write_whole(out / NETWORK, json.dumps(asdict(self), indent=1) + "\n", private=True)
+
+    def packed(self, partition_bytes: int) -> bytes:
+        """Return the contents of the partition `nvs`. Raises RunError."""
+        try:
+            from esp_idf_nvs_partition_gen import nvs_partition_gen as nvs
+        except ImportError as missing:
+            what = "esp-idf-nvs-partition-gen is not installed"
+            raise RunError(what, None, "pip install 'gossamer-twin[hil]'") from missing
+        packed = io.BytesIO()
+        with nvs.nvs_open(packed, partition_bytes - SECTOR_BYTES, nvs.Page.VERSION2) as pages:  # it adds a spare page
+            nvs.write_entry(pages, "gossamer", "namespace", "", "")
+            for key, value in asdict(self).items():
+                if value or key != "mqtt_ca":  # an empty certificate would hide one that is built into the program
+                    nvs.write_entry(pages, key, "data", "string", value)
+        return packed.getvalue()
+
+
+def has_entries(head: bytes, packed: bytes) -> bool:
+    """Tell whether the first pages of a board's NVS begin with the packed entries; it appends its own to them."""
+    return all(
+        head[at:].startswith(packed[at : at + SECTOR_BYTES - _PAGE_HEAD_BYTES].rstrip(b"\xff"))
+        for at in range(_PAGE_HEAD_BYTES, len(head), SECTOR_BYTES)
+    )
+
+
+def changed_network(
+    stored: Network | None, wifi: str | None, broker: str | None, name: str | None, fleet_name: str, ask: AskSecret
+) -> Network | None:
+    """Return the stored settings with those of the command line; None if there are neither. Raises RunError."""
+    if stored is None and wifi is None and broker is None and name is None:
+        return None
+    if stored is None and not (wifi and broker):
+        mend = "give both, as in --wifi home --broker mqtt://broker.local"
+        raise RunError("boards need both a network and a broker", "--broker" if wifi else "--wifi", mend)
+    network = stored or Network()
+    network = replace(network, run=name or network.run or fleet_name)
+    if not re.fullmatch(r"[A-Za-z0-9_-]{1,32}", network.run):
+        mend = "give --name with up to 32 letters, digits, '_' and '-'"
+        raise RunError(f"{network.run!r} cannot be a fleet's name at a broker", None, mend)
+    if broker is not None:
+        network = _with_broker(network, broker, ask)
+    if wifi is not None:
+        password = os.environ.get(WIFI_VARIABLE)
+        if password is None:
+            password = ask(f"Wi-Fi password of {wifi} (none for an open network)", WIFI_VARIABLE)
+        if 0 < len(password) < 8:
+            raise RunError("a Wi-Fi password has at least 8 characters", "--wifi", "check it")
+        network = replace(network, wifi_ssid=wifi, wifi_pass=password)
+    for key, (most_bytes, what) in _MOST_BYTES.items():
+        if len(getattr(network, key).encode()) > most_bytes:
+            raise RunError(f"{what} is too long", None, f"a board takes up to {most_bytes:,} bytes")
+    return network
+
+
+def _with_broker(network: Network, broker: str, ask: AskSecret) -> Network:
+    try:
+        address = Address.parse(broker)
+    except ValueError:  # the text may contain a password, so it is not repeated
+        mend = f"write mqtt[s]://[USER@]HOST[:PORT]; the password is asked for, or read from {PASSWORD_VARIABLE}"
+        raise RunError("is not a broker's address", "--broker", mend) from None
+    if address.host in ("localhost", "127.0.0.1", "::1"):
+        raise RunError(f"on a board, {address.host} is the board itself", "--broker", "give this machine's address")
+    authority = ""
+    if address.tls:
+        file = os.environ.get(CA_FILE_VARIABLE)
+        authority = Path(file).read_text("ascii", "replace") if file else ""
+        if "-----BEGIN CERTIFICATE-----" not in authority or "PRIVATE KEY" in authority:
+            mend = f"set {CA_FILE_VARIABLE} to a PEM file that holds only the certificate of its CA"
+            raise RunError("boards cannot verify the broker", "--broker", mend)
+    password = address.password if address.user else ""
+    if password is None:
+        password = ask(f"Password of {address.user} at {address.host}", PASSWORD_VARIABLE)
+    uri = str(replace(address, user=None))
+    return replace(network, broker_uri=uri, mqtt_user=address.user or "", mqtt_pass=password, mqtt_ca=authority)

@@ -1,0 +1,125 @@
+"""Decide which number each connected board gets, whether it keeps its data, and what needs the owner's consent."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Self
+
+from gossamer.errors import RunError
+from gossamer.fleet._flashing.contents import Board, Identity
+from gossamer.fleet._flashing.register import Register
+from gossamer.fleet._releases.signing import OWNER_KEY, OwnerKey
+from gossamer.fleet._releases.store import Store
+from gossamer.fleet.folder import KEY
+from gossamer.keys import read_key
+
+
+@dataclass(frozen=True)
+class Marks:
+    """Hold what shows that a board belongs to a folder's fleet: its present and earlier keys, and its releases."""
+
+    keys: frozenset[bytes]
+    image_crcs: frozenset[int]
+    newest_release: int
+
+    @classmethod
+    def read(cls, out: Path) -> Self:
+        """Read a folder, which need not exist. Raises RunError if its releases are damaged."""
+        keys, store = set(), Store(out)
+        for path in out / KEY, *out.glob(f"earlier/*/{KEY}"):
+            with suppress(RunError):
+                keys.add(read_key(path, ""))
+        with suppress(RunError):
+            keys.add(OwnerKey.read(out / OWNER_KEY).public)
+        return cls(frozenset(keys), frozenset(store.by_image_crc()), max(store.releases, default=0))
+
+    def own_identity(self, board: Board, register: Register) -> Identity | None:
+        """Return a board's identity if it is of this fleet. Once both keys are lost, the register and image tell."""
+        if (identity := board.identity) is None or {identity.key, identity.owner} & self.keys:
+            return identity
+        is_known = register.number_of(board.mac) == identity.number and identity.image_crc in self.image_crcs
+        return identity if is_known else None
+
+
+@dataclass(frozen=True)
+class Placement:
+    """Hold a board's number. Unless it `keeps` its data, that is erased. `concerns` need the owner's consent."""
+
+    board: Board
+    number: int
+    keeps: bool
+    concerns: tuple[str, ...] = ()
+    replaced: str | None = None  # the MAC address of the board that had the number
+
+    def __str__(self) -> str:
+        outcome = "keeps what it has learned" if self.keeps else "is new"
+        instead = "" if self.replaced is None else f", and replaces {self.replaced or 'the earlier one'}"
+        return f"board {self.number}  {self.board} {outcome}{instead}"
+
+
+def place_boards(boards: Sequence[Board], register: Register, marks: Marks, replaces: int | None) -> list[Placement]:
+    """Return the boards' placements in the order of their numbers; the register is not changed. Raises RunError.
+
+    The register decides first, then a board's own identity. Other boards get the numbers after the highest in use.
+    """
+    boards = list({board.mac: board for board in boards}.values())  # a board may be connected by both of its sockets
+    owns = {board.mac: marks.own_identity(board, register) for board in boards}
+    numbers = {mac: number for mac in owns if (number := register.number_of(mac)) is not None}
+    for mac, own in owns.items():
+        if own and mac not in numbers and not register.macs.get(own.number) and own.number not in numbers.values():
+            numbers[mac] = own.number
+    substitute = None if replaces is None else _substitute(boards, numbers, register, replaces)
+    if substitute is not None and replaces is not None:
+        numbers[substitute.mac] = replaces
+    for mac in owns:
+        numbers.setdefault(mac, max([*register.macs, *numbers.values()], default=-1) + 1)
+
+    placements = []
+    for board in boards:
+        own, number = owns[board.mac], numbers[board.mac]
+        # A registered board without an identity is one whose flashing was interrupted.
+        keeps = own is not None or (board.identity is None and register.number_of(board.mac) is not None)
+        concerns = tuple(_concerns(board, own, number, keeps, marks))
+        replaced = register.macs.get(number, "") if board is substitute else None
+        placements.append(Placement(board, number, keeps, concerns, replaced))
+    return sorted(placements, key=lambda placement: placement.number)
+
+
+def _substitute(boards: Sequence[Board], numbers: dict[str, int], register: Register, number: int) -> Board | None:
+    """Return the board that takes over a number; None if an earlier run of the command has already done that."""
+    where, strangers = f"--replaces {number}", [board for board in boards if board.mac not in numbers]
+    holder = next((board for board in boards if numbers.get(board.mac) == number), None)
+    if holder is not None and not strangers:
+        return None
+    if holder is not None:
+        raise RunError(f"board {number} is connected as {holder}", where, "unplug it, or leave the option out")
+    if number not in register.macs:
+        known = f"choose one of {', '.join(map(str, sorted(register.macs)))}" if register.macs else "leave it out"
+        raise RunError(f"the fleet has no board {number}", where, known)
+    if len(strangers) != 1:
+        mend = "name the new one with --port" if strangers else "plug in the new board"
+        raise RunError(f"needs one board that is not in the fleet yet, but there are {len(strangers)}", where, mend)
+    return strangers[0]
+
+
+def _concerns(board: Board, own: Identity | None, number: int, keeps: bool, marks: Marks) -> Iterator[str]:
+    if own is None and board.identity is not None:
+        yield (
+            f"{board} is board {board.identity.number} of another fleet or experiment, and will lose what it has "
+            "learned there (if it belongs to this fleet, name its folder with --out)"
+        )
+    elif board.has_other_firmware and (board.table or not keeps):  # an interrupted write can leave no table
+        yield f"{board} holds other firmware, which will be overwritten"
+    if own is not None and own.number != number:
+        yield (
+            f"{board} has the number {own.number}, which belongs to another board, and will become board {number} "
+            f"(if the other one is gone, add --replaces {own.number} instead)"
+        )
+    if own is not None and board.newest_release > marks.newest_release:
+        yield (
+            f"{board} has release {board.newest_release}, which is newer than those in this folder, and may lose "
+            "what it has learned (use the folder that made that release)"
+        )

@@ -1,0 +1,164 @@
+"""Build a fleet's program for one kind of board, and check it against the boards and the fleet's needs."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from gossamer.errors import RunError
+from gossamer.experiment import Profile
+from gossamer.files import write_whole
+from gossamer.fleet._fit import board_sizes
+from gossamer.fleet._flashing.contents import Board, Table, parse_table
+from gossamer.fleet._flashing.idf import Idf
+from gossamer.fleet._sdkconfig import RADIO, read_settings
+from gossamer.fleet.partitions import flash_mb_of
+from gossamer.hil import check_module
+
+# A program's static RAM plus the largest free block once Wi-Fi runs. It was 323,499 bytes for the starter `words` and
+# 339,271 for `machine`, with ESP-IDF 5.5.4 on an emulator of the whole chip (docs/hardware/profiles.md).
+_USUAL_RAM_BYTES, _MOST_RAM_BYTES = 320_000, 340_000
+_STATIC: Final = re.compile(r"^\.(?:iram0\.(?:vectors|text)|dram0\.(?:data|bss)|noinit)\s+0x\w+\s+(0x\w+)", re.M)
+_FLASH_SIZE: Final = r"ESPTOOLPY_FLASHSIZE_(\d+)MB"
+_TABLE_FILE: Final = "PARTITION_TABLE_CUSTOM_FILENAME"
+_PARTITIONS: Final = ("nvs", "identity", "experiment", "samples", "checkpoints")
+
+
+@dataclass(frozen=True)
+class Program:
+    """Hold a build: its files by offset, the partitions, and the application's bytes in flash and in static RAM."""
+
+    parts: Mapping[int, bytes]
+    table: Table
+    flash_bytes: int
+    room_bytes: int  # of the application's partition
+    static_bytes: int
+    uses_psram: bool
+
+    def describe(self) -> str:
+        """Return a line with its sizes."""
+        flash = f"{self.flash_bytes:,} of {self.room_bytes:,} bytes of flash"
+        return f"the program takes {flash}, and {self.static_bytes:,} bytes of static RAM"
+
+    def check_ram(self, image: bytes, board: int) -> str:
+        """Return a line about the memory that a board allocates. Raises RunError if the program leaves too little."""
+        needed, free = board_sizes(image, board)[0], max(_USUAL_RAM_BYTES - self.static_bytes, 0)
+        what = f"the fleet needs {needed:,} bytes of RAM, and the program leaves about {free:,}"
+        mend = "lower fleet.keep, choose a smaller model, or set CONFIG_SPIRAM=y for boards that have PSRAM"
+        if needed <= free:
+            return what
+        if self.uses_psram:
+            return f"{what}, so boards use their PSRAM"
+        if needed > _MOST_RAM_BYTES - self.static_bytes:
+            raise RunError(what, None, mend)
+        return f"warning: {what}; if a board does not start, {mend}"
+
+
+@dataclass(frozen=True)
+class Variant:
+    """Hold a project with its fleet folder, and the module of [[boards]] that it is built for, if there is one."""
+
+    project: Path
+    out: Path
+    profile: Profile | None = None
+
+    @property
+    def configured(self) -> Path:
+        """Return the file in which ESP-IDF keeps the configuration."""
+        return self.project / (f"build-{self.profile.hardware}/sdkconfig" if self.profile else "sdkconfig")
+
+    def settings(self) -> dict[str, str]:
+        """Return the options that the project sets, without their prefix; `configured` overrides the defaults."""
+        return _values(self.project / "sdkconfig.defaults", self.configured)
+
+    def stale_settings(self) -> Iterator[str]:
+        """Warn about edits of the defaults that ESP-IDF ignores."""
+        defaults = self.project / "sdkconfig.defaults"
+        if defaults.exists() and self.configured.exists():
+            if defaults.stat().st_mtime > self.configured.stat().st_mtime:
+                now = _values(self.configured)
+                if ignored := [key for key, value in _values(defaults).items() if now.get(key, value) != value]:
+                    yield f"warning: CONFIG_{ignored[0]} in {defaults} has no effect until you delete {self.configured}"
+
+    def check_board(self, board: Board) -> None:
+        """Raise RunError if a board has less flash or PSRAM than the program needs."""
+        if self.profile is not None:
+            check_module(board.port, self.profile, {"flash_mb": board.flash_mb, "psram_mb": board.psram_mb})
+            return
+        settings = self.settings()
+        needed_mb = max(flash_mb_of(self.out), _flash_mb(settings))
+        if board.flash_mb is not None and board.flash_mb < needed_mb:
+            smaller = ", or run `gossamer fleet build --flash-mb 4` and delete sdkconfig" if board.flash_mb >= 4 else ""
+            what = f"has {board.flash_mb} MB of flash, but the fleet needs {needed_mb} MB"
+            raise RunError(what, str(board), f"use a board with more{smaller}")
+        if settings.get("SPIRAM") != "y" or settings.get("SPIRAM_IGNORE_NOTFOUND") == "y" or board.psram_mb is None:
+            return
+        mode = "OCT" if board.psram_mb >= 8 else "QUAD"  # of the PSRAM in an ESP32-S3's package
+        if board.psram_mb == 0:
+            mend = "use a board with PSRAM; if this one has a separate chip, set CONFIG_SPIRAM_IGNORE_NOTFOUND=y"
+            raise RunError("has no PSRAM, but the program needs it", str(board), mend)
+        if (mode == "OCT") != (settings.get("SPIRAM_MODE_OCT") == "y"):
+            what = f"has {board.psram_mb} MB of PSRAM, which the program would start in the wrong mode"
+            raise RunError(what, str(board), f"set CONFIG_SPIRAM_MODE_{mode}=y in sdkconfig.defaults, delete sdkconfig")
+
+    def build(self, idf: Idf, on_step: Callable[[int, int], None]) -> Program:
+        """Build what is out of date. Raises RunError, OSError."""
+        self._forget_old_layout()
+        module = self.profile.hardware if self.profile else ""
+        # CMake cannot share a folder between this machine and a container.
+        folder = "-".join(filter(None, ["build", module, "" if idf.path else "docker"]))
+        options = ["-B", folder, f"-DGOSSAMER_OUT={self.out.resolve()}"]
+        if module:
+            self.configured.parent.mkdir(exist_ok=True)
+            options += [f"-DGOSSAMER_MODULE={module}", f"-DSDKCONFIG={self.configured.resolve()}"]
+        idf.run(self.project, self.out, [*options, "build"], on_step)
+        return self._read(self.project / folder)
+
+    def _forget_old_layout(self) -> None:
+        """Remove a flash size or partition table that no longer fits from `configured`, so that the defaults apply."""
+        now = _values(self.configured)
+        if 0 < _flash_mb(now) < flash_mb_of(self.out) and self.profile is None:
+            _replace_lines(self.configured, r"ESPTOOLPY_FLASHSIZE(_\d+MB)?", "")
+        if _TABLE_FILE in now and not (self.project / now[_TABLE_FILE].strip('"')).exists():
+            _replace_lines(self.configured, _TABLE_FILE, "")
+
+    def _read(self, folder: Path) -> Program:
+        listed = json.loads((folder / "flasher_args.json").read_bytes())
+        parts = {int(offset, 0): (folder / name).read_bytes() for offset, name in listed["flash_files"].items()}
+        table = parse_table(parts[int(listed["partition-table"]["offset"], 0)])
+        if missing := [name for name in _PARTITIONS if name not in table]:
+            mend = f"delete the project's own partitions.csv and sdkconfig, so that the table in {self.out} is used"
+            raise RunError(f"its partition table has no {missing[0]}", str(self.project), mend)
+        at = int(listed["app"]["offset"], 0)
+        linked = (folder / listed["app"]["file"]).with_suffix(".map").read_text("utf-8", "replace")
+        static_bytes = sum(int(size, 16) for size in _STATIC.findall(linked))
+        return Program(
+            parts, table, len(parts[at]), dict(table.values())[at], static_bytes, self.settings().get("SPIRAM") == "y"
+        )
+
+
+def leave_radio(project: Path) -> bool:
+    """Switch a project from ESP-NOW to a broker; return whether it used ESP-NOW. Raises OSError."""
+    files = [project / "sdkconfig.defaults", project / "sdkconfig", *project.glob("build-*/sdkconfig")]
+    using = [file for file in files if _values(file).get(RADIO) == "y"]
+    for file in using:
+        _replace_lines(file, RADIO, f"CONFIG_{RADIO}=n\n")
+    return bool(using)
+
+
+def _values(*files: Path) -> dict[str, str]:
+    return {key: value for key, (value, _) in read_settings(files).items()}
+
+
+def _flash_mb(settings: Mapping[str, str]) -> int:
+    chosen = (re.fullmatch(_FLASH_SIZE, key) for key, value in settings.items() if value == "y")
+    return max((int(found[1]) for found in chosen if found), default=0)
+
+
+def _replace_lines(file: Path, option: str, line: str) -> None:
+    pattern = rf"^[ \t]*(CONFIG_{option}=.*|# CONFIG_{option} is not set)\n?"
+    write_whole(file, re.sub(pattern, line, file.read_text("utf-8-sig"), flags=re.MULTILINE))

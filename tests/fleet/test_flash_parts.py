@@ -1,0 +1,207 @@
+"""The decisions of `gossamer fleet flash` and `board monitor`, without a port."""
+
+from __future__ import annotations
+
+import os
+import struct
+import sys
+import zlib
+from dataclasses import replace
+from pathlib import Path
+from typing import cast
+
+import pytest
+
+from gossamer.errors import RunError
+from gossamer.experiment import load_fleet
+from gossamer.fleet._flashing import idf
+from gossamer.fleet._flashing.contents import Board
+from gossamer.fleet._flashing.monitor import Keyboard
+from gossamer.fleet._flashing.network import changed_network
+from gossamer.fleet._flashing.plan import Marks, Placement, place_boards
+from gossamer.fleet._flashing.program import Variant
+from gossamer.fleet._flashing.register import Register
+from gossamer.fleet._flashing.writing import check_layout
+from gossamer.hil import Port
+from gossamer.link.lines import Stream
+from tests.fleet.flashing import install_idf
+from tests.fleet.sensors import DOOR, write_files
+from tests.messages import mentions
+
+KEY, TABLE = b"k" * 32, {"identity": (0xF0000, 4096), "samples": (0x40000, 4096), "checkpoints": (0x380000, 4096)}
+MARKS = Marks(frozenset([KEY]), frozenset([7]), 2)
+
+
+def board(mac: str, number: int | None = None, key: bytes = KEY, release: int = 1, image_crc: int = 0) -> Board:
+    heads = dict.fromkeys(("identity", "experiment", "second half", "bootloader"), b"\xff" * 256)
+    if number is not None:
+        heads["identity"] = struct.pack("<4sII32s4sII68x", b"GSID", number, 0, key, b"GOWN", release, image_crc)
+    return Board(Port(f"/dev/{mac}"), mac, "ESP32-S3", 8, 0, {} if number is None else TABLE, heads)
+
+
+def placed(boards: list[Board], macs: dict[int, str], replaces: int | None = None) -> str:
+    """Return each board's name and number, with + if it keeps its data and ? if the owner is asked."""
+    placements = place_boards(boards, Register(Path(), macs), MARKS, replaces)
+    return " ".join(f"{one.board.mac}{one.number}{'+' * one.keeps}{'?' * bool(one.concerns)}" for one in placements)
+
+
+@pytest.mark.parametrize(
+    ("boards", "macs", "replaces", "outcome"),
+    [
+        pytest.param([board("n"), board("b", 1)], {0: "a", 1: "b", 4: "c"}, None, "b1+ n5", id="next"),
+        pytest.param([board("n"), board("a", 0)], {}, None, "a0+ n1", id="own number first"),
+        pytest.param([board("a", 0), board("b", 0)], {}, None, "a0+ b1+?", id="two with one number"),
+        pytest.param([board("b", 0)], {0: "a"}, None, "b1+?", id="the other is absent"),
+        pytest.param([board("b", 0)], {0: "a"}, 0, "b0+", id="the other is gone"),
+        pytest.param([board("a", 1)], {0: "a", 1: "b"}, None, "a0+?", id="the register decides"),
+        pytest.param([board("a"), board("a")], {}, None, "a0", id="both sockets"),
+        pytest.param([board("n"), board("b", 1)], {0: "a", 1: "b"}, 0, "n0 b1+", id="replaces"),
+        pytest.param([board("n")], {0: "n", 1: "b"}, 0, "n0+", id="replaces, repeated"),
+        pytest.param([board("a", 0, b"other")], {0: "a"}, None, "a0?", id="was lent to another fleet"),
+        pytest.param([board("a", 0, b"lost", image_crc=7)], {0: "a"}, None, "a0+", id="both keys were lost"),
+        pytest.param([board("a", 0, release=3)], {0: "a"}, None, "a0+?", id="the folder is behind"),
+    ],
+)
+def test_numbers(boards: list[Board], macs: dict[int, str], replaces: int | None, outcome: str) -> None:
+    assert placed(boards, macs, replaces) == outcome
+
+
+@pytest.mark.parametrize(
+    ("boards", "replaces", "says"),
+    [
+        ([board("n"), board("a", 0)], 0, "board 0 is connected"),
+        ([board("n"), board("m")], 0, "there are 2"),
+        ([board("b", 1)], 0, "plug in the new board"),
+        ([board("n")], 2, "choose one of 0, 1"),
+    ],
+)
+def test_a_replacement_must_be_unambiguous(boards: list[Board], replaces: int, says: str) -> None:
+    with pytest.raises(RunError, match=says):
+        placed(boards, {0: "a", 1: "b"}, replaces)
+
+
+@pytest.mark.parametrize(
+    "text", ["<<<<<<< HEAD", 'x = ""', "0 = 1", '0 = "no"', '0 = "a0b1c2d3e4f5"\n1 = "A0B1C2D3E4F5"']
+)
+def test_a_damaged_register_is_refused(text: str, tmp_path: Path) -> None:
+    (tmp_path / "register.toml").write_text(text)
+    with pytest.raises(RunError, match="register.toml.*correct it"):
+        Register.read(tmp_path)
+
+
+def test_a_table_that_moves_the_weights_needs_consent() -> None:
+    placement, moved = Placement(board("a", 0), 0, keeps=True), TABLE | {"checkpoints": (0x800000, 4096)}
+    check_layout(placement, TABLE | {"ota_0": (0x400000, 4096)})
+    check_layout(replace(placement, keeps=False), moved)
+    with pytest.raises(RunError, match="its weights, .*--replace"):
+        check_layout(placement, moved)
+
+
+@pytest.mark.parametrize(
+    ("wifi", "broker", "says"),
+    [
+        ("home", None, "--broker"),
+        ("home", "mqtt://me:hunter2@broker.example", "GOSSAMER_MQTT_PASSWORD"),
+        ("home", "mqtts://broker.example", "GOSSAMER_MQTT_CA_FILE"),
+        ("home", "mqtt://localhost", "the board itself"),
+        ("é" * 17, "mqtt://broker.example", "32 bytes"),
+    ],
+)
+def test_settings_that_cannot_work_are_refused(wifi: str, broker: str | None, says: str) -> None:
+    with pytest.raises(RunError, match=says) as caught:
+        changed_network(None, wifi, broker, None, "door", lambda what, variable: "long enough")
+    assert "hunter2" not in str(caught.value)
+
+
+@pytest.fixture
+def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Return a home folder on a machine without ESP-IDF, where `docker` is a script whose daemon is off."""
+    for name in "IDF_PATH", "IDF_TOOLS_PATH", "IDF_PYTHON_ENV_PATH":
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("PATH", f"{tmp_path}{os.pathsep}{os.environ['PATH']}")
+    monkeypatch.setattr(idf, "_IN_SYSTEM", ())
+    (tmp_path / "docker").write_text("#!/bin/sh\nexit 1\n")
+    (tmp_path / "docker").chmod(0o755)
+    return tmp_path
+
+
+def test_the_newest_supported_installation_is_used_unless_one_is_named(
+    home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with pytest.raises(RunError, match="not installed; install Docker, or .*git clone -b v5.5.4 .*install.sh esp32s3"):
+        idf.find_idf()
+    old = install_idf(home / "esp/v5.2/esp-idf", "5.2.6")
+    with pytest.raises(RunError, match=r"5\.2\.6 .* not supported; .* 5\.3 to 6\.x; install"):
+        idf.find_idf()
+    usual = install_idf(home / "esp/esp-idf", "5.3.1")
+    assert idf.find_idf().path == usual
+    managed = install_idf(home / "elsewhere", "5.10.0")
+    (home / ".espressif/tools").mkdir(parents=True)
+    record = f'{{"idfInstalled": [{{"path": "{managed}", "activationScript": "/activate.sh"}}]}}'
+    (home / ".espressif/tools/eim_idf.json").write_text(record)
+    assert idf.find_idf() == idf.Idf(managed, (5, 10, 0), Path("/activate.sh"))
+    for named, says in (old, "5.2.6"), (home, "not an ESP-IDF"):
+        monkeypatch.setenv("IDF_PATH", str(named))
+        with pytest.raises(RunError, match=f"IDF_PATH: .*{says}"):
+            idf.find_idf()
+
+
+def test_docker_sees_the_project_and_the_firmware_at_their_own_paths(home: Path) -> None:
+    (home / "docker").write_text(f'#!/bin/sh\necho "$@" > {home}/called; echo "[3/4] Linking"\n')
+    steps: list[tuple[int, int]] = []
+    idf.find_idf().run(home, home / "out", ["build"], lambda *step: steps.append(step))
+    parts = f"--volume={home}:{home}", "firmware:ro", f"--user={os.getuid()}", "espressif/idf:v5.5.4 idf.py build"
+    assert mentions((home / "called").read_text(), *parts) and steps == [(3, 4)]
+
+
+def test_idf_py_does_not_see_gossamers_python(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    path = install_idf(home / "esp/esp-idf")
+    monkeypatch.setattr(sys, "prefix", str(home / "venv"))
+    monkeypatch.setenv("PATH", f"{home}/venv/bin:{os.environ['PATH']}")
+    monkeypatch.setenv("VIRTUAL_ENV", str(home / "venv"))
+    (path / "export.sh").write_text(f'echo "$VIRTUAL_ENV$PATH" > {home}/seen; echo "no such environment"; false\n')
+    with pytest.raises(RunError, match=f"(?s){path}/install.sh esp32s3.*no such environment"):
+        idf.find_idf().run(home, home, ["build"], print)
+    assert f"{home}/venv" not in (home / "seen").read_text()
+
+
+@pytest.mark.parametrize(
+    ("said", "shown"),
+    [
+        ("noise\nmain.c:3:1: error: 'x' undeclared", ":\n  main.c:3:1: error: 'x' undeclared"),
+        ("Error: app partition is too small for binary a.bin size 0x181000:\n (overflow 0x1000)", "4,096 bytes too"),
+    ],
+)
+def test_a_failed_build_shows_its_cause(said: str, shown: str, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    install_idf(home / "esp/esp-idf")
+    monkeypatch.setenv("IDF_SAYS", said)
+    (home / "sdkconfig").write_text('CONFIG_PARTITION_TABLE_CUSTOM_FILENAME="gone.csv"\nCONFIG_MINE=y\n')
+    with pytest.raises(RunError, match=shown):
+        Variant(home, home / "out").build(idf.find_idf(), print)
+    assert (home / "sdkconfig").read_text() == "CONFIG_MINE=y\n"
+
+
+class Line(list[bytes]):
+    def send(self, data: bytearray) -> None:
+        self.append(bytes(data))
+
+
+def test_the_monitor_speaks_in_names(tmp_path: Path) -> None:
+    fleet = load_fleet(write_files(tmp_path, {}, DOOR.replace("layers = [51, 8, 2]", 'kind = "examples"')))
+    keyboard = Keyboard(fleet, Register(tmp_path, {2: "aa"}))
+    known, unknown, lines = Port("/dev/a", mac="aa"), Port("/dev/b"), (Line(), Line())
+    streams = {known: cast(Stream, lines[0]), unknown: cast(Stream, lines[1])}
+    log = f"\x1b[0;32mI (9) gossamer: guess: class 0 [{zlib.crc32(b'knock'):08x}]\x1b[0m\r\n".encode()
+    assert [*keyboard.hear(known, log[:30]), *keyboard.hear(known, log[30:])] == ["board 2  guess: knock"]
+    assert mentions(keyboard.type("knock", streams), "board /dev/b", "board 2")
+    heard = keyboard.hear(
+        unknown, b"I (1) gossamer: board 5 runs\nW (2) gossamer: the lesson of the 2nd class is refused\n"
+    )
+    assert list(heard)[1] == "board 5  warning: the lesson of 'knock' is refused"
+    assert mentions(keyboard.help, "nothing | knock", "undo", "forget N")
+    for typed in "board 5", "knock", "undo", "2", "board 2", " forget 5 ":
+        keyboard.type(typed, streams)
+    assert "'knock'" in keyboard.type("knok", streams)
+    assert "board 2 is not connected" in keyboard.type("knock", {unknown: streams[unknown]})
+    assert lines == ([b"forget 5\n"], [b"knock\n", b"undo\n"])
