@@ -30,6 +30,27 @@ jobs:
       arguments: ${{ matrix.steps }}
       minutes: 45
 
+  starters:
+    name: starters with ESP-IDF ${{ matrix.version }}
+    strategy:
+      fail-fast: false
+      matrix:
+        version: [v5.3.4, v6.0.2] # the oldest and the newest supported
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    container: espressif/idf:${{ matrix.version }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: Install Gossamer beside ESP-IDF's Python
+        run: |
+          apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev python3-venv
+          /usr/bin/python3 -m venv /tmp/venv
+          /tmp/venv/bin/pip install --editable '.[hil]' pytest pytest-xdist hypothesis
+      - name: Link every starter
+        run: test -f "$IDF_PATH/export.sh" && /tmp/venv/bin/python -m pytest tests/fleet/test_idf_builds.py
+
   nightly:
     name: nightly ${{ matrix.steps }}
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' || github.ref_type == 'tag'

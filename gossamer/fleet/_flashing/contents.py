@@ -64,8 +64,8 @@ class Board:
     def newest_release(self) -> int:
         """Return the highest release that it was flashed with or has received; 0 if there is none."""
         tickets = (_TICKET.unpack_from(self.heads[half]) for half in ("experiment", "second half"))
-        identity = self.identity
-        return max([identity.release if identity else 0, *(number for magic, number in tickets if magic == b"GREL")])
+        received: list[int] = [number for magic, number in tickets if magic == b"GREL"]
+        return max([self.identity.release if self.identity else 0, *received])
 
     @property
     def has_other_firmware(self) -> bool:
