@@ -15,6 +15,7 @@
 enum { WINDOW = GS_PHASE_WORDS, PILOT, KINDS };
 
 extern uint8_t gs_experiment[], gs_checkpoints[]; /* link.ld; this machine's flash is memory */
+extern uint8_t gs_psram[], gs_psram_end[];
 
 /* Where the build has no rules of an author, or no backbone. */
 __attribute__((weak)) const gs_rules_t gs_rules = {0};
@@ -148,8 +149,13 @@ static void start(const uint8_t *data)
     memcpy(port.nonce, data, GS_NONCE_BYTES);
     memcpy(&who, data + GS_NONCE_BYTES, sizeof who);
     memcpy(gs_experiment, data + GS_NONCE_BYTES + sizeof who, who.image_bytes);
-    costs.memory_bytes = sizeof fleet + gs_fleet_bytes_of((uint16_t)who.id, gs_experiment, who.image_bytes, &bad_word);
-    const size_t memory_len = gs_board_memory(&memory);
+    const size_t bytes = gs_fleet_bytes_of((uint16_t)who.id, gs_experiment, who.image_bytes, &bad_word);
+    costs.memory_bytes = sizeof fleet + bytes;
+    size_t memory_len = gs_board_memory(&memory);
+    if (bytes > memory_len && bytes <= (uintptr_t)gs_psram_end - (uintptr_t)gs_psram) { /* as a board with PSRAM does */
+        memory = gs_psram;
+        memory_len = bytes;
+    }
     if (gs_fleet_init(&fleet, (uint16_t)who.id, who.key, &port, gs_experiment, who.image_bytes, memory, memory_len)) {
         FAIL("the emulated processor has not enough memory; choose a smaller model or fleet.keep");
     }
