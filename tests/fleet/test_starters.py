@@ -123,7 +123,13 @@ def test_a_starter_runs_on_emulated_processors(starter: tuple[str, Path, list[st
     kind, folder, _ = starter
     short = {
         "words": ["--seconds=4"],
-        "camera": ["--seconds=1", "--set=fleet.traces.files=0-*"],  # the vector unit takes seconds per picture there
+        # The vector unit takes seconds per picture there, and as long for each copy. These examples need the PSRAM.
+        "camera": [
+            "--seconds=1",
+            "--set=fleet.traces.files=0-*",
+            "--set=fleet.front.low_light=false",
+            "--set=fleet.keep=400",
+        ],
         "machine": ["--seconds=15", "--set=fleet.learn_normal_s=8", "--set=fleet.front.mean_of=2"],
     }
     file = folder / f"mine/{kind}.toml"
