@@ -158,6 +158,7 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
     window_ms, step_ms = (max(1, 1000 * readings // front.rate_hz) for readings in (front.span, front.step))
     background = own.classes.index(own.background) if own.background else None
     by_reports = follows_reports(fleet)
+    windows: Iterable[Event]
     windows = (_as_background(event, background) for event in answers) if by_reports else answers
     if own.hold_ms and not own.unknown_below and not fleet.learner.learns_normal:
         windows = _before_hold(answers, windows)
