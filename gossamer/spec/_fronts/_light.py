@@ -41,7 +41,7 @@ def darken(pictures: Pictures, copy: int) -> NDArray[np.uint8]:
         values[:] = (77 * values[..., :1] + 150 * values[..., 1:2] + 29 * values[..., 2:]) // 256
     first = np.add.reduce(_means(pictures), axis=1) << 18
     index = (first[:, None] + np.arange(height * width)).astype(np.uint32).reshape(-1, height, width, 1)
-    return (np.clip(values * light + noise * _noise(index) + 128, 0, 65535) // 256).astype(np.uint8)
+    return np.asarray(np.clip(values * light + noise * _noise(index) + 128, 0, 65535) // 256, np.uint8)
 
 
 def level(pictures: Pictures) -> NDArray[np.uint8]:
@@ -61,6 +61,6 @@ def _means(pictures: Pictures) -> NDArray[np.int64]:
 
 
 def _noise(index: NDArray[np.uint32]) -> NDArray[np.int32]:
-    mixed = index * np.uint32(0x9E3779B1)
+    mixed: NDArray[np.integer[Any]] = index * np.uint32(0x9E3779B1)
     mixed = (mixed ^ mixed >> 15) * np.uint32(0x85EBCA77)
     return np.asarray((mixed >> 24) + (mixed >> 16 & 255), np.int32) - 255
