@@ -9,7 +9,7 @@ from typing import Final
 from gossamer.spec.constants import Lesson
 
 # Home Assistant shows these too, and a state has at most 255 characters.
-OUTCOMES: Final = {
+OUTCOMES: Final[dict[int, str]] = {
     Lesson.TAUGHT: "taught '{name}'",
     Lesson.SILENT: "a lesson of '{name}' was refused, as nothing stood out from the noise; say it again, closer "
     '(steady sounds need labels = "state")',
