@@ -75,7 +75,8 @@ def _sound(trace: Trace, first_ms: int, last_ms: int, rate_hz: int) -> Clip:
     peaks = np.array([np.abs(part).max(initial=0) for part in np.array_split(samples, _LEVELS)])
     gain = _PEAK / max(float(peaks.max()), _PEAK / _GAIN_MAX)
     levels = np.rint(100 * np.sqrt(peaks.clip(max=1))).astype(int).tolist()  # the root keeps quiet sounds visible
-    return Clip(begun_ms, media=_data_url(*encode_audio(samples * gain, rate_hz)), levels=levels)
+    louder = (samples * gain).astype(np.float32)
+    return Clip(begun_ms, media=_data_url(*encode_audio(louder, rate_hz)), levels=levels)
 
 
 def _plot(fleet: Fleet, trace: Trace, first_ms: int, last_ms: int) -> Clip:

@@ -9,8 +9,12 @@ from typing import Final
 from gossamer.fleet.boards import Event
 from gossamer.spec.constants import Lesson
 
-_WITHDRAWN: Final = {Lesson.SILENT: "refused: silent", Lesson.DARK: "refused: too dark", Lesson.UNDONE: "undone"}
-_DOUBTED: Final = {Lesson.CLIPPED: "clipped", Lesson.CLOSE: "close to another class"}
+_WITHDRAWN: Final[dict[int, str]] = {
+    Lesson.SILENT: "refused: silent",
+    Lesson.DARK: "refused: too dark",
+    Lesson.UNDONE: "undone",
+}
+_DOUBTED: Final[dict[int, str]] = {Lesson.CLIPPED: "clipped", Lesson.CLOSE: "close to another class"}
 _ERRORS: Final = {1: "refused: too soon", 2: "refused: no readings"}  # by `gossamer_err_t`
 
 

@@ -71,7 +71,7 @@ def clips_section(groups: Sequence[ClipGroup]) -> str:
         "False alarms": ("false alarm",),
         "Lessons": ("lesson", "unused lesson"),
     }
-    parts = []
+    parts: list[str] = []
     for title, kinds in sections.items():
         if own := [group for kind in kinds for group in groups if group.kind == kind]:
             rows = "".join(_group(group, least_swing) for group in own)

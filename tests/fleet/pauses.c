@@ -31,6 +31,13 @@ void gs_inbox_log_losses(void)
 {
 }
 
+void stub_log(char level, const char *tag, const char *format, ...)
+{
+    (void)level;
+    (void)tag;
+    (void)format;
+}
+
 static TickType_t ticks_of_sleep(int64_t us)
 {
     slept = 0;

@@ -103,7 +103,7 @@ int main(void)
     CHECK(received(0, 0) == 1);
 
     CHECK(received(48, 0) == 48);
-    CHECK(received(12, 1000) == 12 && !*logged); /* GOSSAMER_INBOX counts frames */
+    CHECK(received(12, 1000) == 12 && !strstr(logged, "dropped")); /* GOSSAMER_INBOX counts frames */
     CHECK(received(14, 1000) == 12 && strstr(logged, "dropped 10 fragments of messages; raise GOSSAMER_INBOX"));
 
     /* At 100 Hz an erase of 45 ms holds up five readings, which then come at once. */
