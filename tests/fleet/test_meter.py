@@ -155,6 +155,13 @@ def test_one_run_is_taught_and_each_later_one_is_judged(tmp_path: Path) -> None:
     assert (notices.right, notices.later, notices.strays_ms) == (1, 5, (490 * 60_000,))
 
 
+def test_importing_a_history_points_to_the_trial(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "history.csv").write_text("time,power\n0,5\n")
+    command = ["fleet", "traces", str(tmp_path / "history.csv"), "-o", str(tmp_path / "traces")]
+    assert main([*command, "--fleet", str(meter().path)]) == 2
+    assert mentions(capfd.readouterr().err, "fleet try --trace", "history.csv")
+
+
 def test_present_values_get_a_hint() -> None:
     old = meter('fleet.front={kind="raw",channels=1,rate_hz=1,window=1,step=1}')
     for fleet, count in (old, 1), (meter(), 0):

@@ -64,6 +64,8 @@ def import_recordings(request: ImportRequest, say: Callable[[str], None]) -> Imp
         raise RunError(
             "holds the recordings, which would be replaced", str(request.out), "choose another folder with -o"
         )
+    if fleet and fleet.own.front.kind == "levels" and [path.suffix for path in request.recordings] == [".csv"]:
+        raise RunError("is one meter's history, which needs no import", where, f"use `fleet try --trace {where}`")
     check_output(request.out)
     labels = request.labels or (fleet and fleet.own.traces.labels_per_class) or 3
     shares = Shares(request.boards, request.untaught, labels, request.judged)
