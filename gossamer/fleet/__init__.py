@@ -6,7 +6,7 @@ from gossamer._lazy import share_lazily
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._answering import AnsweringBroker
-    from gossamer.fleet._backbone import export_backbone
+    from gossamer.fleet._backbone import export_backbone, runnable
     from gossamer.fleet._cautions import cautions, settle_bits
     from gossamer.fleet._espnow import REASSEMBLY, RadioModel, RadioReport, fits_radio
     from gossamer.fleet._events import LIMITS

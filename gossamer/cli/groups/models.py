@@ -10,7 +10,7 @@ import typer
 from gossamer.cli._options import PARTED_EXIT, Commands, Jobs, Json, RayAddress, Workers, WorkersEngine
 
 app = typer.Typer(
-    cls=Commands, name="models", help="Work with the bundled models, or export one for ESPHome.", rich_markup_mode=None
+    cls=Commands, name="models", help="Work with bundled, speech and ESPHome models.", rich_markup_mode=None
 )
 
 
@@ -78,6 +78,47 @@ def esphome(
     from gossamer._exporting.esphome import export_bundle
 
     print(export_bundle(model, out, number_of_bytes(ram_limit, "--ram-limit")))
+
+
+@app.command()
+def speech(
+    corpora: Annotated[
+        list[Path],
+        typer.Argument(
+            metavar="CORPUS...",
+            help="Folders in the layout of LibriSpeech, Kaldi or Common Voice, or with a folder per word.",
+            show_default=False,
+        ),
+    ],
+    out: ModelFolder = Path("speech"),
+    dictionary: Annotated[
+        Path | None,
+        typer.Option(metavar="FILE", help="Pronunciations, as in CMUdict. Without them, letters stand for sounds."),
+    ] = None,
+    noise: Annotated[
+        list[Path] | None, typer.Option(metavar="DIR", help="Noise and music to train with. Can be repeated.")
+    ] = None,
+    without: Annotated[
+        str, typer.Option(metavar="WORD,...", help="Keep these words out of training, to test with them later.")
+    ] = "",
+    commands: Annotated[
+        Path | None, typer.Option(metavar="DIR", help="Recordings WORD/SPEAKER_N.wav on which the limit is set.")
+    ] = None,
+    talk: Annotated[
+        list[Path] | None,
+        typer.Option(metavar="DIR", help="Talk and music on which the limit is set. Can be repeated."),
+    ] = None,
+    steps: Annotated[int, typer.Option(min=1, help="Training steps; a core does about 4 per second.")] = 10_000,
+    seed: Annotated[int, typer.Option(min=0, help="On one machine, the same seed gives the same model.")] = 1,
+) -> None:
+    """Train a speech model for spoken commands. Needs PyTorch.
+
+    English commands need no training, because a model is built in. Repeat an interrupted command to continue.
+    """
+    from gossamer._speech import SpeechRequest
+    from gossamer.cli._speech import train_speech_model
+
+    train_speech_model(SpeechRequest(corpora, out, steps, seed, dictionary, noise or (), without, commands, talk or ()))
 
 
 def fit(

@@ -1,0 +1,154 @@
+"""Draw batches of windows: commands with their texts, and talk and noise that must resemble no command."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+import torch
+from torch import Tensor
+
+from gossamer._speech.cuts import UNITS_MAX, Cuts
+from gossamer._speech.network import UNIT_FRAMES, WINDOW
+from gossamer._speech.rooms import Rooms, chance, uniform
+from gossamer._speech.spectra import LINES, Spectra, band_weights
+
+COMMANDS, TALK, NOISES = 144, 36, 12  # windows of a batch
+_JOINED: Final = 40  # commands that are made of two cuts
+_OTHER_TEXTS: Final = 384
+_VOICES: Final = 512
+_TIME: Final = torch.arange(WINDOW)
+
+
+@dataclass(frozen=True)
+class Batch:
+    """Hold windows of commands, talk and noise, in that order."""
+
+    levels: Tensor  # [windows, WINDOW, BANDS]
+    units: Tensor  # [COMMANDS + TALK, guesses]; -1 where unknown
+    texts: Tensor  # those of the commands, and then others
+
+
+class Examples:
+    """Draw from torch's global generator."""
+
+    def __init__(self, spectra: Spectra, cuts: Cuts, noise: Spectra) -> None:
+        self._spectra, self._noise, self._rooms = spectra, noise, Rooms()
+        self._frames, self._texts = torch.from_numpy(cuts.frames), torch.from_numpy(cuts.texts)
+        self._speakers, self._units = torch.from_numpy(cuts.speakers), torch.from_numpy(cuts.units)
+        short = (cuts.frames[:, 2] - cuts.frames[:, 1] <= 55) & (cuts.texts[:, UNITS_MAX // 2] == 0)
+        self._any, self._short = (torch.from_numpy(np.cumsum(cuts.weights * own)) for own in (1, short + 1e-9))
+        self._bands = torch.from_numpy(band_weights())
+        self._voices = torch.stack([_warped(self._bands) for _ in range(_VOICES)])
+
+    def draw(self) -> Batch:
+        """Return the next batch."""
+        parts = zip(self._joined(_JOINED), self._single(COMMANDS - _JOINED), strict=True)
+        commands, units, texts = (torch.cat(part) for part in parts)
+        talk, talk_units = self._talk(TALK)
+        levels = self._rooms.heard(commands, talk, self._noises(2 * NOISES), NOISES)
+        others = self._texts[_drawn(self._any, _OTHER_TEXTS + COMMANDS)].long()
+        texts = torch.cat([texts, _near_misses(texts, others[:COMMANDS]), others[COMMANDS:]])
+        return Batch(levels, torch.cat([units, talk_units])[:, UNIT_FRAMES], texts)
+
+    def _single(self, count: int) -> tuple[Tensor, Tensor, Tensor]:
+        """Return cuts, mostly slowed down, as commands are. Some long ones keep the words that do not fit."""
+        cuts = _drawn(self._any, count)
+        frames = (self._length(cuts) * uniform(0.85, 1.6, count, 1)).minimum(uniform(95, 130, count, 1))
+        overflows = (frames > 105) & chance(0.15, count, 1)
+        sound, units = self._placed(cuts, _start(frames), frames, self._voice(count), overflows)
+        return sound, units, self._texts[cuts].long()
+
+    def _joined(self, count: int) -> tuple[Tensor, Tensor, Tensor]:
+        """Return two cuts of one speaker, with a gap or without."""
+        first = _drawn(self._short, count)
+        nearby = (self._short[first] + torch.randn(count) * 200 * self._short[-1] / len(self._short)).clamp(min=0)
+        second = torch.searchsorted(self._short, nearby).clamp(max=len(self._short) - 1)
+        second = torch.where(self._speakers[first] == self._speakers[second], second, first)
+        frames = [self._length(cuts) * uniform(0.95, 1.5, count, 1) for cuts in (first, second)]
+        gap = 30 * uniform(0, 1, count, 1) ** 2
+        scale = (uniform(105, 128, count, 1) / (frames[0] + gap + frames[1])).clamp(max=1)
+        start, voice = _start(scale * (frames[0] + gap + frames[1])), self._voice(count)
+        sound, units = self._placed(first, start, scale * frames[0], voice)
+        later, later_units = self._placed(second, start + scale * (frames[0] + gap), scale * frames[1], voice)
+        head, tail = self._texts[first].long(), self._texts[second].long()
+        texts = _spliced(head, (head > 0).sum(dim=1, keepdim=True), tail, torch.zeros(count, 1, dtype=torch.long))
+        return sound + later * 10 ** uniform(-0.6, 0.4, count, 1, 1), units.maximum(later_units), texts
+
+    def _talk(self, count: int) -> tuple[Tensor, Tensor]:
+        """Return windows of running speech, wherever they fall."""
+        middle = self._frames[torch.randint(len(self._frames), (count,)), 1:2] + uniform(-30, 90, count, 1).long()
+        return self._read(middle + ((_TIME - WINDOW / 2) * uniform(0.75, 1.15, count, 1)).long(), self._voice(count))
+
+    def _noises(self, count: int) -> Tensor | None:
+        if not (frames := len(self._noise.packed)):
+            return None
+        at = (torch.randint(frames, (count, 1)) + (_TIME * uniform(0.7, 1.4, count, 1)).long()) % frames
+        return torch.from_numpy(self._noise.powers(at.numpy())) @ self._voice(count)
+
+    def _placed(
+        self, cuts: Tensor, start: Tensor, frames: Tensor, voice: Tensor, overflows: Tensor | None = None
+    ) -> tuple[Tensor, Tensor]:
+        """Stretch cuts unevenly to so many frames from `start` on, and fade what lies around them."""
+        count = len(cuts)
+        lead, begin, end, trail = self._frames[cuts].split(1, dim=1)
+        share = (_TIME - start) / frames
+        turn = share.clamp(0, 1) * math.pi  # the end of a command is drawn out more often than its beginning
+        bend = uniform(-0.25, 0.45, count, 1) * turn.sin() + uniform(-0.2, 0.2, count, 1) * (2 * turn).sin()
+        at = begin + ((end - begin) * (share + bend / math.pi)).floor().long()
+        gain = ((at - lead + 2) / 3).clamp(0, 1) ** 3 * ((trail + 1 - at) / uniform(2, 5, count, 1)).clamp(0, 1) ** 3
+        gain = gain * 10 ** (-uniform(0, 1, count, 1) * (2 * share - 1).clamp(0, 1) ** 2)
+        if overflows is not None:
+            gain = torch.where(overflows, 1, gain)
+        sound, units = self._read(at, voice)
+        return sound * gain[..., None], units * (gain > 0.02)
+
+    def _read(self, at: Tensor, voice: Tensor) -> tuple[Tensor, Tensor]:
+        """Return the power in each band, and the units, of frames [n, WINDOW]."""
+        at = at.clamp(0, len(self._units) - 1)
+        units = self._units[at].long()
+        return (torch.from_numpy(self._spectra.powers(at.numpy())) @ voice) * (units >= 0)[..., None], units
+
+    def _length(self, cuts: Tensor) -> Tensor:
+        return self._frames[cuts, 2:3] - self._frames[cuts, 1:2]
+
+    def _voice(self, count: int) -> Tensor:
+        return self._voices[torch.randint(_VOICES, (count,))]
+
+
+def _drawn(cumulative: Tensor, count: int) -> Tensor:
+    return torch.searchsorted(cumulative, torch.rand(count, dtype=cumulative.dtype) * cumulative[-1])
+
+
+def _start(frames: Tensor) -> Tensor:
+    """Place commands about as near the middle as the liveliest window of a lesson has them."""
+    room = (WINDOW - frames) / 2
+    return room + uniform(-1, 1, len(frames), 1) * (room + 6).clamp(4, 14)
+
+
+def _warped(bands: Tensor) -> Tensor:
+    """Return the bands [LINES, BANDS] as they hear a longer or shorter vocal tract, with its formants moved apart."""
+    knots = np.array([0, 400, 900, 1700, 2800, 4000]) * LINES / 4000
+    moved = knots * torch.exp(uniform(-0.17, 0.17, 1) + 0.035 * torch.randn(len(knots))).numpy()
+    moved[-1] = max(moved[-1], 0.97 * LINES)
+    lines = np.arange(LINES)
+    heard_at = np.interp(lines, knots, moved)
+    return torch.from_numpy(np.stack([np.interp(heard_at, lines, band) for band in bands.T.numpy()], axis=1)).float()
+
+
+def _spliced(head: Tensor, kept: Tensor, tail: Tensor, skipped: Tensor) -> Tensor:
+    """Return the first `kept` units of each head, followed by those of its tail after the `skipped` ones."""
+    places = torch.arange(UNITS_MAX)
+    from_tail = places - kept + skipped
+    return torch.where(places < kept, head, tail.gather(1, from_tail.clamp(0, UNITS_MAX - 1)) * (from_tail < UNITS_MAX))
+
+
+def _near_misses(texts: Tensor, others: Tensor) -> Tensor:
+    """Return texts that share one half with these, or that differ in scattered units."""
+    half, other_half = ((own > 0).sum(dim=1, keepdim=True) // 2 for own in (texts, others))
+    is_replaced = chance(0.45, *texts.shape) & (texts > 0)
+    scattered = torch.where(is_replaced, others[torch.randint(len(others), texts.shape), 1], texts)
+    choices = _spliced(texts, half, others, other_half), _spliced(others, other_half, texts, half), scattered
+    return torch.stack(choices)[torch.randint(len(choices), (len(texts),)), torch.arange(len(texts))]

@@ -1,0 +1,68 @@
+"""Turn the trained network into a streaming int8 model."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+import torch
+from torch import Tensor as Values
+
+from gossamer._exporting import Layers
+from gossamer._speech.network import WINDOW, Ear
+from gossamer._speech.validation import Embed
+from gossamer.codegen import fitted, fold, measure_ranges, shapes, stream, to_int8, write_marked
+from gossamer.codegen.ir import Activation, ConvOptions, DType, Graph, PoolOptions, Tensor
+from gossamer.experiment import read_backbone
+from gossamer.fleet import runnable
+from gossamer.spec import BANDS, F32
+
+_NAME: Final = "the speech model"
+_LEVELS: Final = (0.0, 13.0)  # of a band, from silence to a full-scale tone
+_SPREAD: Final = 32  # of a feature, in steps of its byte, as the learner `examples` expects
+
+
+@torch.no_grad()
+def export(ear: Ear, windows: Values) -> bytes:
+    """Return a .tflite file; the ranges come from these levels [n, WINDOW, BANDS]."""
+    samples = [[window[None, :, None].numpy()] for window in windows]
+    graph, ranges = measure_ranges(_graph(ear), samples, _NAME)
+    step = float(ear.eval()(windows)[0].square().mean().sqrt()) / _SPREAD
+    ranges[graph.inputs[0]], ranges[graph.outputs[0]] = _LEVELS, (-128 * step, 127 * step)
+    whole = to_int8(graph, {tensor: fitted(np.array(ends)) for tensor, ends in ranges.items()})
+    return write_marked(stream(fold.fold(shapes.infer(whole)), None, _NAME).graph, "By `gossamer models speech`.")
+
+
+@contextmanager
+def embedder(content: bytes) -> Iterator[Embed]:
+    """Yield a function that runs an exported model's generated C. Raises ModelError, BuildError."""
+    with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:
+        path = Path(folder) / "speech.tflite"
+        path.write_bytes(content)
+        model = runnable(read_backbone(_NAME, path))
+
+        def embed(levels: F32) -> F32:
+            inputs = np.rint(levels / model.scale + model.zero_point).clip(-128, 127).astype(np.int8)
+            return model(inputs.reshape(1, len(levels), -1))[0, WINDOW // levels.shape[1] :].astype(np.float32)
+
+        yield embed
+
+
+def _graph(ear: Ear) -> Graph:
+    net = Layers(Tensor("levels", (1, WINDOW, 1, BANDS), DType.FLOAT32))
+
+    def convolved(x: Tensor, weights: Values, biases: Values, options: ConvOptions) -> Tensor:
+        constants = (net.constant(values.numpy(), DType.FLOAT32) for values in (weights[:, :, None], biases))
+        return net.add("CONV_2D", [x, *constants], options)
+
+    x = net.source
+    for layer, weights, biases in ear.folded():
+        if layer.smooths > 1:
+            x = net.add("AVERAGE_POOL_2D", [x], PoolOptions(window=(layer.smooths, 1)))
+        options = ConvOptions(stride=(layer.stride, 1), dilation=(layer.dilation, 1), activation=Activation.RELU)
+        x = convolved(x, weights, biases, options)
+    return net.graph(convolved(x, ear.output.weight.detach()[:, None], ear.output.bias.detach(), ConvOptions()))

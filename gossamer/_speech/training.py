@@ -1,0 +1,127 @@
+"""Train the speech model so that a command's features point where its text does, and nothing else does."""
+
+from __future__ import annotations
+
+import math
+import pickle
+import time
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+import torch
+from torch import Tensor
+from torch.nn.functional import cross_entropy, normalize, softplus
+
+from gossamer._speech.examples import COMMANDS, TALK, Batch, Examples
+from gossamer._speech.network import Ear, TextEncoder
+from gossamer._speech.progress import tracked
+from gossamer.errors import GossamerError
+from gossamer.files import whole_file
+
+_ADAM_RATE, _MUON_RATE, _DECAY = 4e-3, 0.015, 0.05
+_WARM_STEPS: Final = 30
+_STEADY: Final = 0.4  # of the steps have the full rates, which then fall to zero
+_SHARPNESS, _MARGIN = 18.0, 0.1  # of the cosines in the losses
+_SHARED_WEIGHT, _UNIT_WEIGHT, _LENGTH_WEIGHT = 1.0, 1.0, 0.5
+_LENGTH: Final = 5  # of a feature vector; a steady length makes good use of int8
+_SAVE_S: Final = 30
+
+
+@dataclass
+class Trainer:
+    """Hold all that changes during training. Each step has a seed of its own, so a resumed run equals a whole one."""
+
+    kinds: int
+    seed: int
+    step: int = 0
+
+    def __post_init__(self) -> None:
+        torch.manual_seed(self.seed)
+        self.ear, self.text = Ear(self.kinds), TextEncoder(self.kinds)
+        self._matrices = [linear.weight for linear in self.ear.linears[1:]]
+        self._momenta = [torch.zeros_like(matrix) for matrix in self._matrices]
+        rest = [one for one in (*self.ear.parameters(), *self.text.parameters()) if one not in set(self._matrices)]
+        self._adam = torch.optim.AdamW(rest, _ADAM_RATE, (0.9, 0.98), weight_decay=0.02, fused=True)
+
+    def train(self, examples: Examples, steps: int, checkpoint: Path) -> None:
+        """Continue up to so many steps, and save from time to time. Raises GossamerError, OSError."""
+        saved_s = time.monotonic()
+        for _ in tracked(range(self.step, steps), "training"):
+            torch.manual_seed(int(np.random.SeedSequence([self.seed, self.step]).generate_state(1)[0]))
+            rate = min(1, (self.step + 1) / _WARM_STEPS, (steps - self.step) / ((1 - _STEADY) * steps))
+            if not math.isfinite(self._advance(examples.draw(), rate)):
+                raise GossamerError(f"training diverged in step {self.step:,}", None, "try another --seed")
+            if self.step == steps or time.monotonic() > saved_s + _SAVE_S:
+                self._save(checkpoint, steps)
+                saved_s = time.monotonic()
+
+    def resume(self, checkpoint: Path, steps: int) -> None:
+        """Take over a checkpoint, if a run of so many steps would have passed through it. Raises GossamerError."""
+        try:
+            state = torch.load(checkpoint, weights_only=True)
+        except (OSError, RuntimeError, EOFError, pickle.UnpicklingError) as error:
+            raise GossamerError("is damaged", str(checkpoint), "delete it to train from the start") from error
+        if state["steps"] != steps and state["step"] > _STEADY * min(steps, state["steps"]):
+            what = f"is at step {state['step']:,} of {state['steps']:,}, too late to change the number of steps"
+            raise GossamerError(what, str(checkpoint), f"use --steps {state['steps']}, or delete it")
+        self.step, self._momenta = state["step"], state["momenta"]
+        for name, part in (("ear", self.ear), ("text", self.text), ("adam", self._adam)):
+            part.load_state_dict(state[name])
+
+    def _save(self, checkpoint: Path, steps: int) -> None:
+        parts = {"ear": self.ear.state_dict(), "text": self.text.state_dict(), "adam": self._adam.state_dict()}
+        with whole_file(checkpoint) as partial:
+            torch.save({**parts, "momenta": self._momenta, "step": self.step, "steps": steps}, partial)
+
+    def _advance(self, batch: Batch, rate: float) -> float:
+        features, units = self.ear(batch.levels)
+        features, guesses = features[:, 0], units[: len(batch.units)].flatten(0, 1)
+        loss = (
+            matching_loss(normalize(features), self.text(batch.texts), batch.texts)
+            + _UNIT_WEIGHT * cross_entropy(guesses, batch.units.flatten(), ignore_index=-1)
+            + _LENGTH_WEIGHT * (features.norm(dim=1) / _LENGTH - 1).square().mean()
+        )
+        self.ear.zero_grad()
+        self.text.zero_grad()
+        loss.backward()
+        self._adam.param_groups[0]["lr"] = _ADAM_RATE * rate
+        self._adam.step()
+        with torch.no_grad():  # Muon (Jordan and others, 2024); torch's own computes in bfloat16, which few CPUs have
+            for matrix, momentum in zip(self._matrices, self._momenta, strict=True):
+                update = _orthogonal(matrix.grad + 0.9 * momentum.mul_(0.9).add_(matrix.grad))
+                matrix.mul_(1 - _DECAY * _MUON_RATE * rate).sub_(update, alpha=_MUON_RATE * rate)
+        self.step += 1
+        return float(loss.item())
+
+
+def matching_loss(heard: Tensor, written: Tensor, texts: Tensor) -> Tensor:
+    """Return the loss of directions for a batch's windows and for its texts.
+
+    The first term makes each command pick its own text. A board, however, has one limit for all words, and compares
+    sound with sound. So the second term holds each command's cosine against the wrong pairs of the whole batch,
+    including those of two windows, which share a room or a voice more easily than a window and a text do.
+    """
+    keys = texts.unique(dim=0, return_inverse=True)[1]
+    is_own = torch.zeros(len(heard), len(texts), dtype=torch.bool)
+    is_own[:COMMANDS] = keys[:COMMANDS, None] == keys
+    cosines = heard @ written.T
+    right = _SHARPNESS * (cosines.diagonal()[:COMMANDS] - _MARGIN)
+    wrong = (_SHARPNESS * cosines).masked_fill(is_own, -math.inf).logsumexp(dim=1)
+    # Noise may resemble noise: silence has nothing by which it could differ from itself.
+    spoken = COMMANDS + TALK
+    is_same = torch.eye(len(heard), spoken, dtype=torch.bool)
+    is_same[:, :COMMANDS] |= is_own[:, :COMMANDS]
+    alike = (_SHARPNESS * heard @ heard[:spoken].T).masked_fill(is_same, -math.inf).logsumexp(dim=1)
+    shared = torch.cat([wrong, alike + math.log(4)]).logsumexp(dim=0) - math.log(len(heard))
+    return softplus(wrong[:COMMANDS] - right).mean() + _SHARED_WEIGHT * softplus(shared - right).mean()
+
+
+def _orthogonal(matrix: Tensor) -> Tensor:
+    """Bring all singular values of a wide matrix near 1, by Muon's Newton-Schulz iteration."""
+    x = matrix / (matrix.norm() + 1e-7)
+    for _ in range(4):
+        gram = x @ x.T
+        x = torch.addmm(x, torch.addmm(gram, gram, gram, beta=-4.775, alpha=2.0315), x, beta=3.4445)
+    return x

@@ -1,0 +1,18 @@
+"""Carry out `gossamer models speech`."""
+
+from __future__ import annotations
+
+from importlib.util import find_spec
+
+from gossamer._speech import SpeechRequest
+from gossamer.cli._codegen import CONSOLE
+from gossamer.errors import GossamerError
+
+
+def train_speech_model(request: SpeechRequest) -> None:
+    """Train it, and print what happens. Raises GossamerError, OSError."""
+    if find_spec("torch") is None:
+        raise GossamerError("training a speech model needs PyTorch", None, "pip install 'gossamer-twin[torch]'")
+    from gossamer._speech import train_speech
+
+    train_speech(request, CONSOLE)

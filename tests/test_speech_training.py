@@ -1,0 +1,128 @@
+"""`gossamer models speech` on a made-up language whose letters are tones, so that every word's place is known."""
+
+import shutil
+
+import numpy as np
+import pytest
+import soundfile
+
+from gossamer.cli import main
+from gossamer.experiment import read_backbone
+from tests.messages import mentions
+
+pytestmark = pytest.mark.long
+TONES_HZ = dict(zip("abcdef", (300, 600, 1000, 1500, 2200, 3000), strict=True))
+WORDS = ("abc", "fed", "cafe", "bad", "dace", "ebf")
+
+
+@pytest.fixture(scope="module")
+def torch():
+    torch = pytest.importorskip("torch")
+    threads = torch.get_num_threads()
+    yield torch
+    torch.set_num_threads(threads)
+
+
+def say(path, words, draw):
+    """Write a recording, and return the first frame and the end of each word."""
+    parts, spans = [np.zeros(1600)], []
+    for word in words:
+        first = sum(map(len, parts)) // 80
+        parts += [np.sin(2 * np.pi * TONES_HZ[c] / 8000 * np.arange(160 * draw.integers(4, 7))) for c in word]
+        spans.append((first, sum(map(len, parts)) // 80))
+        parts.append(np.zeros(draw.choice([1200, 1600])))
+    sound = np.concatenate(parts)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    soundfile.write(path, 0.2 * sound + draw.normal(0, 0.001, len(sound)), 8000)
+    return spans
+
+
+@pytest.fixture(scope="module")
+def trained(torch, tmp_path_factory):
+    """Return the folder of a whole run, the command without its output and steps, and each recording's words."""
+    root, draw, truth, lines = tmp_path_factory.mktemp("speech"), np.random.default_rng(0), [], []
+    for number in range(40):
+        words = draw.choice(WORDS, 3).tolist()
+        truth += zip(words, say(root / f"corpus/{number % 4}-1-{number}.flac", words, draw), strict=True)
+        lines.append(f"{number % 4}-1-{number} {' '.join(words).upper()}\n")
+    (root / "corpus/all.trans.txt").write_text("".join(lines))
+    command = ["models", "speech", str(root / "corpus"), "--without", "bad"]
+    assert main([*command, "-o", str(root / "whole"), "--steps", "5"]) == 0
+    return root, command, truth
+
+
+def prepared(root):
+    from gossamer._exporting import Listener
+    from gossamer._speech.request import SpeechRequest
+    from gossamer._speech.run import prepare
+
+    return prepare(SpeechRequest([root / "corpus"], root / "whole", 5, without="bad"), Listener(print, print, print))
+
+
+def test_words_are_found_and_a_barred_one_is_never_heard(trained):
+    root, _, truth = trained
+    words = np.load(next(root.glob("whole/work/alignment-*")))["words"]
+    starts = np.load(max(root.glob("whole/work/spectra-*.npy"), key=lambda path: path.stat().st_size))
+    expected = np.array([span for _, span in truth])[3 * words[:, 0] + words[:, 1]] + starts[words[:, :1]]
+    assert len(words) > 100 and np.median(np.abs(words[:, 2:] - expected)) <= 3
+    cuts = prepared(root)[1]
+    is_barred = np.array([word == "bad" for word, _ in truth])[3 * words[:, 0] + words[:, 1]]
+    middles = expected.sum(axis=1) // 2
+    assert (
+        is_barred.any() and (cuts.units[middles[is_barred]] == -1).all() and (cuts.units[middles[~is_barred]] > 0).all()
+    )
+    assert not ((cuts.frames[:, 1:2] < middles[is_barred]) & (middles[is_barred] < cuts.frames[:, 2:3])).any()
+
+
+def test_an_interrupted_run_ends_with_the_same_bytes(trained, monkeypatch, capfd):
+    from gossamer._speech import training
+
+    root, command, _ = trained
+    shutil.copytree(root / "whole/work", root / "parts/work", ignore=shutil.ignore_patterns("training-*"))
+    command = [*command, "-o", str(root / "parts")]
+    advance = training.Trainer._advance
+
+    def interrupted(trainer, *more):
+        if trainer.step == 3:
+            raise OSError("the power failed")
+        return advance(trainer, *more)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(training, "_SAVE_S", -1)
+        patch.setattr(training.Trainer, "_advance", interrupted)
+        assert main([*command, "--steps", "5"]) != 0
+    assert main([*command, "--steps", "6"]) != 0 and mentions(capfd.readouterr().err, "--steps 5")
+    assert main([*command, "--steps", "5"]) == 0
+    printed = capfd.readouterr()
+    assert mentions(printed.out, "step 3 of 5") and mentions(printed.err, "LibriSpeech", "--commands", "--talk")
+    assert (root / "parts/speech.tflite").read_bytes() == (root / "whole/speech.tflite").read_bytes()
+
+
+def test_the_streaming_int8_model_follows_the_network(trained, torch):
+    from gossamer._speech.exporting import embedder
+    from gossamer._speech.training import Trainer
+
+    root = trained[0]
+    examples, cuts, key = prepared(root)
+    trainer = Trainer(cuts.kinds, 1)
+    trainer.resume(root / f"whole/work/training-{key}.pt", 5)
+    levels = examples.draw().levels[:4].reshape(-1, 32)
+    with embedder((root / "whole/speech.tflite").read_bytes()) as embed:
+        rounded = embed(levels.numpy().reshape(-1, 8, 32))
+    exact = trainer.ear.eval()(levels[None, 4:])[0][0].detach().numpy()
+    assert np.corrcoef((rounded - rounded.mean(axis=0)).ravel(), (exact - exact.mean(axis=0)).ravel())[0, 1] > 0.95
+
+
+def test_the_limit_rises_above_the_talk_that_resembles_a_command(trained, capfd):
+    root, command, _ = trained
+    draw = np.random.default_rng(1)
+    for word in WORDS[:3]:
+        for take in range(4):
+            say(root / f"commands/{word}/ann_{take}.wav", [word], draw)
+    say(root / "talk/all.wav", WORDS[:3], draw)
+    command = [*command, "-o", str(root / "limit"), "--steps", "5", "--commands", str(root / "commands")]
+    assert main([*command, "--talk", str(root / "corpus")]) != 0 and mentions(capfd.readouterr().err, "trained on")
+    shutil.copytree(root / "whole/work", root / "limit/work")
+    assert main([*command, "--talk", str(root / "talk")]) == 0
+    limit = read_backbone("speech", root / "limit/speech.tflite").speech.unknown_below
+    assert limit > 0.85 and mentions(capfd.readouterr().out, f"{limit:.2f}", "nearby")
