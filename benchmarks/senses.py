@@ -38,6 +38,7 @@ from gossamer.spec.front import to_bytes
 UNTAUGHT = 3  # the number of the board that is never taught
 APP = '#include "gossamer.h"\nvoid app_main(void) { static const gossamer_app_t app; gossamer_start(&app); }\n'
 WORDS, EYE = "speech_embedding_stream_int8.tflite", "mobilenet_025_96_inner_int8.tflite"
+BUILT_IN = 'kind = "words"'  # the keys of the front end with the built-in speech model; WORDS is Google's
 DIGITS = ("zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine")
 EXERCISES = ("ABD", "ER", "FEL", "IR", "PEN", "ROW", "TRAP")
 SPAN_MS, STEP_MS, POOLED = 1280, 80, 7  # of the front end `words`
@@ -203,17 +204,22 @@ def listening(setting: Setting, front: str) -> Figures:
 
 
 TASKS: dict[str, Callable[[Setting], Figures]] = {
-    "digits": lambda setting: sounds(setting, "digits", setting.backbone("words", WORDS)),
-    "wakewords": lambda setting: sounds(setting, "wakewords", setting.backbone("words", WORDS)),
+    "digits": lambda setting: sounds(setting, "digits", BUILT_IN),
+    "wakewords": lambda setting: sounds(setting, "wakewords", BUILT_IN),
     "sounds": lambda setting: sounds(setting, "sounds", 'kind = "mel"'),
-    "sounds-words": lambda setting: sounds(setting, "sounds", setting.backbone("words", WORDS) + ", mel = true"),
+    "sounds-words": lambda setting: sounds(setting, "sounds", BUILT_IN),
+    "sounds-both": lambda setting: sounds(setting, "sounds", f"{BUILT_IN}, mel = true"),
+    "digits-google": lambda setting: sounds(setting, "digits", setting.backbone("words", WORDS)),
+    "wakewords-google": lambda setting: sounds(setting, "wakewords", setting.backbone("words", WORDS)),
+    "sounds-google": lambda setting: sounds(setting, "sounds", setting.backbone("words", WORDS) + ", mel = true"),
     "hands": hands,
     "exercises": lambda setting: exercises(setting, "right"),
     "both-arms": lambda setting: exercises(setting, ""),
     "stream": stream,
     "delay": delay,
     "listen-mel": lambda setting: listening(setting, 'kind = "mel"'),
-    "listen-words": lambda setting: listening(setting, setting.backbone("words", WORDS)),  # about eight minutes
+    "listen-words": lambda setting: listening(setting, BUILT_IN),
+    "listen-google": lambda setting: listening(setting, setting.backbone("words", WORDS)),  # about eight minutes
 }
 
 
@@ -235,7 +241,7 @@ def main() -> None:
             for name in draws[0]:
                 values = [found[name] for found in draws]
                 each = ", ".join(f"{value:.4g}" for value in values)
-                print(f"{task:12} {np.mean(values):7.2f} {name} ({each})", flush=True)
+                print(f"{task:16} {np.mean(values):7.2f} {name} ({each})", flush=True)
 
 
 if __name__ == "__main__":

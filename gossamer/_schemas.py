@@ -119,7 +119,7 @@ def _front() -> Schema:
             properties[option.name] = {"description": attribute_docstring(option.name, cls), **value}
         needed = [name for name, field in common.items() if field.is_required() and name not in cls.defaults({}, False)]
         required = ["file"] if "file" in properties else needed  # a backbone can supply the sizes
-        variants.append(_object(cls, properties, required))
+        variants.append(_object(cls, properties, [] if kind is Front.WORDS else required))  # its model is built in
     return {"description": in_one_line(FrontSection.__doc__), **_choice("kind", variants)}
 
 

@@ -44,8 +44,8 @@ _FLEET_COMMANDS: Final = (
 )
 
 
-def _starter(kind: str, about: str, prepares: str | None = None) -> Start:
-    return Start(about, _FLEET_COMMANDS, file=f"{kind}.toml", makes="make_traces.py", prepares=prepares, board="xiao")
+def _starter(kind: str, about: str, prepares: str | None = None, makes: str | None = "make_traces.py") -> Start:
+    return Start(about, _FLEET_COMMANDS, file=f"{kind}.toml", makes=makes, prepares=prepares, board="xiao")
 
 
 STARTS: Final[Mapping[str, Start]] = {
@@ -68,7 +68,7 @@ STARTS: Final[Mapping[str, Start]] = {
         file="door.toml",
         makes="make_traces.py",
     ),
-    "words": _starter("words", "boards that learn spoken commands"),
+    "words": _starter("words", "boards that learn spoken commands", makes=None),
     "camera": _starter("camera", "boards that learn what they see", prepares="make_edges.py"),
     "machine": _starter("machine", "boards that learn how a machine normally vibrates"),
     "meter": _starter("meter", "boards that learn from a power meter when a washing machine has finished"),

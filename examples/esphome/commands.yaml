@@ -1,5 +1,4 @@
 # Spoken commands on a XIAO ESP32S3 Sense. Say a word and press its "Teach" button within two seconds, three times each.
-# Make the backbone first: gossamer fleet backbone words -o speech.zip
 esphome:
   name: commands
 
@@ -27,7 +26,7 @@ gossamer:
   key: !secret fleet_key
   classes: [lights, blinds, stop]
   microphone: mic
-  backbone: speech.zip
+  backbone: english_1 # the built-in speech model
   on_guess:
     - homeassistant.event:
         event: esphome.spoken_command

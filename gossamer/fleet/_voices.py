@@ -49,7 +49,8 @@ def synthetic_traces(fleet: Fleet) -> Iterator[Path]:
         voices.mkdir()
         for voice in range(_VOICES):
             _write_voice(voices / f"synthetic{voice}.wav", fleet.own.classes, voice)
-        import_recordings(ImportRequest([voices], traces, fleet.path, fleet.overrides), lambda warning: None)
+        overrides = (*fleet.overrides, 'fleet.traces.files="*"')  # the fleet's own pattern chooses among the traces
+        import_recordings(ImportRequest([voices], traces, fleet.path, overrides), lambda warning: None)
         yield traces
 
 
@@ -65,7 +66,7 @@ def _spoken(sounds: NDArray[np.int64], voice: int, draw: np.random.Generator) ->
         shape = sum(1 / (1 + ((hz - peak) / 90) ** 2) / 2**rank for rank, peak in enumerate(peaks))
         source = draw.normal(0, 0.05, frame) if sounds[round(place)] >= _HISSES else buzz[own]
         word[own] += np.fft.irfft(np.fft.rfft(source * np.hanning(frame)) * shape)
-    return word * np.hanning(len(word)) ** 0.5 / word.std()
+    return np.asarray(word * np.hanning(len(word)) ** 0.5 / word.std())
 
 
 def _noise(draw: np.random.Generator) -> _Audio:
@@ -73,7 +74,7 @@ def _noise(draw: np.random.Generator) -> _Audio:
     time_s = np.arange(int(RATE_HZ * draw.uniform(0.3, 1.2))) / RATE_HZ
     rustle = np.convolve(draw.normal(0, 1, len(time_s)), np.ones(draw.integers(1, 30)), "same")
     sound = np.sin(2 * np.pi * draw.uniform(200, 3000) * time_s) if draw.random() < 0.3 else rustle
-    return sound / sound.std() * np.exp(-time_s * draw.uniform(2, 20))
+    return np.asarray(sound / sound.std() * np.exp(-time_s * draw.uniform(2, 20)))
 
 
 def _write_voice(path: Path, classes: Sequence[str], voice: int) -> None:

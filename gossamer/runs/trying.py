@@ -145,10 +145,11 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
         scores = judge_boards(fleet, traces, events, end_ms, request.sure)
         for board, score in enumerate(scores):
             score.notes += explain_troubles(fleet, watcher.troubles.get(board, 0))
-            score.notes += tuple(dict.fromkeys(watcher.lessons.get(board, ())))
-            if read.is_synthetic:
-                score.by_limit = ()  # so that no limit is suggested
+            if read.is_synthetic:  # made-up words support neither a limit nor remarks on the owner's words
+                score.by_limit = ()
                 score.notes += (_SYNTHETIC,)
+            else:
+                score.notes += tuple(dict.fromkeys(watcher.lessons.get(board, ())))
         boards = list(zip(traces, events, scores, strict=True))
         write_review(kept, fleet, boards, request.sure)
         write_guesses(kept, fleet, boards, end_ms, request.sure)

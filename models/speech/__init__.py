@@ -1,1 +1,1 @@
-"""The speech model that Gossamer ships, `english_1.tflite`, and its training."""
+"""The speech model that Gossamer ships, `english_1.tflite` (docs/fleets/speech-model.md)."""

@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
+from gossamer.fleet.folder import FleetFolder
 from gossamer.models import zoo
 from tests.esphome.conftest import COMPONENTS, KEY, ROOT, esphome
-from tests.outside import outside
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("installed")]
 
@@ -157,9 +157,6 @@ def test_an_example_generates_a_project(name, folder, python, tmp_path):
     if name == "washer":
         with (tmp_path / "washer.yaml").open("a") as file:
             file.write("  journal: true\n")
-    if name == "commands":
-        embedding = outside("senses/models/speech_embedding_stream_int8.tflite")
-        assert main(["esphome", str(embedding), "-o", str(tmp_path / "speech.zip")]) == 0
     done = esphome("compile", "--only-generate", f"{name}.yaml", cwd=tmp_path, python=python)
     assert done.returncode == 0, done.stdout
     project = tmp_path / ".esphome" / "build" / name
@@ -168,3 +165,6 @@ def test_an_example_generates_a_project(name, folder, python, tmp_path):
     assert "gossamer_core" in (project / "src" / "idf_component.yml").read_text()
     cmake = (project / "gossamer_core" / "CMakeLists.txt").read_text()
     assert "-ffp-contract=off" in cmake and ("_vector.S" in cmake) == (name not in ("washer", "vibration"))
+    if name == "commands":
+        fleet = FleetFolder.read(project / "gossamer-fleet").fleet.own
+        assert fleet.unknown_below == fleet.front.file.speech.unknown_below and "built-in speech" not in done.stdout

@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 import importlib
+import json
 import struct
 import sys
 import types
+import zipfile
 import zlib
 from dataclasses import replace
 
 import pytest
 
+from gossamer.experiment import load_fleet
 from gossamer.experiment._backbone_file import read_backbone
 from gossamer.fleet._fit import board_sizes
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image, fleet_words, scaling_of
 from gossamer.models import zoo
 from gossamer.spec._learners.examples import Examples
-from tests.esphome.conftest import COMPONENTS
+from tests.esphome.conftest import COMPONENTS, ROOT
 from tests.outside import outside
 
 # The package's own __init__.py needs ESPHome, and these two modules do not.
@@ -38,6 +41,7 @@ def bundle_of(path):
         outputs=model.outputs,
         input_quantization=(model.scale, model.zero_point),
         scaling=([0.5] * model.outputs, [2.0] * model.outputs),
+        speech=model.speech and (model.speech.pooled, model.speech.unknown_below),
     )
 
 
@@ -132,3 +136,19 @@ def test_each_interval_is_another_model():
     for first, second in ((700, 1000), (400, 600)):
         images = [image.Fleet(["a", "b"], fronts[ms - 20], False, 20).image() for ms in (first, second)]
         assert fleet_words(images[0])["model"] != fleet_words(images[1])["model"]
+
+
+def test_the_built_in_speech_model_gives_the_image_of_a_fleet_file_that_sets_nothing(tmp_path):
+    model, export = "models/speech/english_1.tflite", (COMPONENTS / "gossamer/english_1.zip").relative_to(ROOT)
+    with zipfile.ZipFile(ROOT / export) as archive:
+        is_current = archive.read("model.tflite") == (ROOT / model).read_bytes()
+        about = json.loads(archive.read("model.json"))
+    assert is_current, f"run `gossamer models esphome {model} -o {export}`"
+    assert about["format"] == 2, "a component that knows only format 1 would average seven outputs"
+    bundle = bundle_of(ROOT / model)
+    bundle.scaling = about["scaling"]["mean"], about["scaling"]["gain"]
+    bundle.speech = about["speech"]["pooled"], about["speech"]["unknown_below"]
+    fleet = image.Fleet(["a", "b"], plan.sound_front(bundle), True, 200, bundle.speech[1])
+    own = '[fleet]\nclasses = ["a", "b"]\nfront.kind = "words"'
+    (tmp_path / "x.toml").write_text(f'name = "x"\nmodel.kind = "examples"\nlink.mtu_bytes = 250\n{own}')
+    assert build_fleet_image(load_fleet(tmp_path / "x.toml")) == fleet.image()

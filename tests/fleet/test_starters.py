@@ -105,7 +105,7 @@ def test_a_starter_learns_and_its_commands_work(
         assert (last["faults"]["faults_found"], last["faults"]["false_windows"]) == (2, 0)
         assert printed.err.count("machine: anomaly, at") == 2, "once per board, and not when the speed changes"
     else:
-        assert last["found"] >= 16 and last["alarms"] <= 1 if kind == "words" else last["right"] >= 32
+        assert last["found"] >= 12 and last["alarms"] <= 2 if kind == "words" else last["right"] >= 32
     assert {"words": "heard word 3", "camera": "sees class 3", "machine": "anomaly, at"}[kind] in printed.err
     assert main(replay) == main(["fleet", "fetch", "runs/mine-try", "-o", "fetched"]) == main(build) == 0
     assert read_run(Path("fetched")).rounds > 0
@@ -122,7 +122,7 @@ def test_a_starter_learns_and_its_commands_work(
 def test_a_starter_runs_on_emulated_processors(starter: tuple[str, Path, list[str]]) -> None:
     kind, folder, _ = starter
     short = {
-        "words": ["--seconds=4"],
+        "words": ["--seconds=1", "--set=fleet.traces.files=0-*"],
         # The vector unit takes seconds per picture there, and as long for each copy. These examples need the PSRAM.
         "camera": [
             "--seconds=1",

@@ -1,0 +1,108 @@
+"""The starter `words` with the built-in speech model, as its owner gets it."""
+
+from __future__ import annotations
+
+import gzip
+import io
+import json
+import wave
+from collections.abc import Sequence
+from pathlib import Path
+
+import numpy as np
+import pytest
+import soundfile
+from numpy.typing import NDArray
+
+from gossamer.cli import main
+from gossamer.experiment import load_fleet
+from gossamer.fleet.folder import FleetFolder
+from gossamer.starts import begin
+from tests.fleet.sensing import RATE_HZ, STEP
+from tests.fleet.test_sensing import SOUND, assert_streams_agree
+from tests.messages import mentions
+from tests.outside import outside
+
+MODEL = Path(__file__).parents[2] / "models/speech/english_1.tflite"
+COMMANDS = {"lights": ("zero", "four"), "blinds": ("seven", "two"), "stop": ("nine", "six")}
+Said = list[tuple[NDArray[np.float64], str]]
+
+
+@pytest.fixture
+def file(tmp_path: Path) -> Path:
+    begin(tmp_path / "mine", "words")
+    return tmp_path / "mine/words.toml"
+
+
+def test_the_starter_has_the_model_and_its_limit_and_no_traces(file: Path) -> None:
+    own = load_fleet(file).own
+    assert own.front.file.path.read_bytes() == MODEL.read_bytes()
+    assert f'"unknown_below": {own.unknown_below}'.encode() in MODEL.read_bytes() and 0.2 < own.unknown_below < 0.9
+    assert not [*file.parent.glob("*traces*")]
+
+
+@pytest.mark.long
+def test_editing_the_classes_is_enough(file: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    file.write_text(file.read_text().replace('"lights", "blinds", "stop"', '"Licht an", "Küche"'), "utf-8")
+    assert main(["fleet", "build", str(file), "-o", str(tmp_path / "out")]) == 0
+    said = "".join(capfd.readouterr())
+    assert not any(word in said for word in ("warning", "hint", "synthetic"))
+    stored = FleetFolder.read(tmp_path / "out").fleet.own
+    assert stored.front.file.path == tmp_path / "out/backbone.tflite"
+    assert stored.unknown_below == load_fleet(file).own.unknown_below
+
+    assert main(["fleet", "try", str(file), "-o", str(tmp_path / "run"), "--json"]) == 0
+    printed = capfd.readouterr()
+    found = json.loads(printed.out)
+    assert [board["told"] for board in found["boards"]] == [6, 6, 6, 0] and found["boards"][3]["found"] > 0
+    assert found["unknown_below"] is None, "made-up words must not lead to a limit"
+    assert mentions(printed.err, "synthetic", "fleet traces") and "silent" not in printed.err
+
+
+@pytest.mark.long
+def test_the_model_has_the_bits_of_tflite_micro_in_numpy_and_in_c(file: Path) -> None:
+    assert_streams_agree(load_fleet(file), SOUND[: 32 * STEP], 512)
+
+
+def commands(speaker: str, takes: int) -> Said:
+    """Return commands of two digits each, with an RMS of 2,500 counts."""
+    path = outside("senses/data/digits") / speaker
+    sound = soundfile.read(io.BytesIO(gzip.decompress(path.with_suffix(".wav.gz").read_bytes())))[0]
+    clips: dict[str, list[NDArray[np.float64]]] = {}
+    for first_s, end_s, digit in map(str.split, path.with_suffix(".txt").read_text().splitlines()):
+        clip = sound[round(RATE_HZ * float(first_s)) : round(RATE_HZ * float(end_s))]
+        clips.setdefault(digit, []).append(2500 * clip / clip.std())
+    return [
+        (np.concatenate([clips[digit][take] for digit in digits]), name)
+        for take in range(takes)
+        for name, digits in COMMANDS.items()
+    ]
+
+
+def write_trace(path: Path, said: Said, wait_s: float, tracks: Sequence[str]) -> None:
+    """Write clips 2.5 s apart, over a microphone's noise."""
+    sound, lines = np.random.default_rng(0).normal(0, 10, round(RATE_HZ * (wait_s + 2.5 * len(said) + 2))), []
+    for turn, (clip, name) in enumerate(said):
+        first = round(RATE_HZ * (wait_s + 2.5 * turn))
+        sound[first : first + len(clip)] += clip
+        lines.append(f"{first / RATE_HZ}\t{(first + len(clip)) / RATE_HZ}\t{name}\n")
+    with wave.open(f"{path}.wav", "wb") as file:
+        file.setparams((1, 2, RATE_HZ, 0, "NONE", ""))
+        file.writeframes(sound.clip(-32768, 32767).astype("<i2").tobytes())
+    for ending in tracks:
+        path.with_suffix(ending).write_text("".join(lines))
+
+
+@pytest.mark.long
+def test_an_untaught_board_hears_all_who_taught_another(
+    file: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    """These three have different accents. If jackson alone teaches, only 9 of 30 commands of the others are found."""
+    (home := tmp_path / "home").mkdir()
+    jackson, nicolas, george = (commands(speaker, 8) for speaker in ("jackson", "nicolas", "george"))
+    write_trace(home / "0", jackson[:9] + nicolas[:9] + george[:9], 2, [".txt", ".told.txt"])
+    write_trace(home / "1", nicolas[9:] + george[9:], 80, [".txt"])
+    assert main(["fleet", "try", str(file), "--trace", str(home), "-o", str(tmp_path / "run"), "--json"]) == 0
+    board = json.loads(capfd.readouterr().out)["boards"][1]
+    assert (board["told"], board["events"], board["alarms"]) == (0, 30, 0)
+    assert board["found"] >= 23
