@@ -40,7 +40,7 @@ __all__ = [
     "run",
     "study",
 ]
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 
 _HOMES: Final = {  # of the names above: `import gossamer` itself loads nothing, and takes no time
     "Comparison": "gossamer.comparison",
