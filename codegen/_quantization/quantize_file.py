@@ -5,25 +5,25 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen._formats.channels import arranged_samples, check_axes
 from gossamer.codegen._formats.read import parse_model, read_model
 from gossamer.codegen._formats.write import write
 from gossamer.codegen._inspection import host
-from gossamer.codegen._inspection.accuracy import quantize, read_arrays
+from gossamer.codegen._inspection.accuracy import quantize
+from gossamer.codegen._inspection.source import real
 from gossamer.codegen._passes import shapes
-from gossamer.codegen._quantization._unsigned import is_unsigned, real_range, to_reals, to_signed
-from gossamer.codegen._quantization.quantize_model import check_reals, quantize_graph, with_real_weights
-from gossamer.codegen.ir import Graph, ModelError, OperatorError, Tensor, shape_text
+from gossamer.codegen._quantization._calibration import Wanted, calibrate
+from gossamer.codegen._quantization._samples import SAVE, read_calibration
+from gossamer.codegen._quantization._unsigned import is_unsigned, to_reals, to_signed
+from gossamer.codegen._quantization.quantize_model import check_reals, with_real_weights
+from gossamer.codegen.ir import Graph, ModelError, OperatorError, shape_text
 from gossamer.codegen.program import Settings, compile_graph
 
 Array = NDArray[Any]
-_CLIPPED_MOST: Final = 0.1  # share of the elements; more means that the samples have another unit
-_SAVE: Final = "save it as numpy.savez(FILE, x=inputs), with y=labels to compare accuracy"
 
 
 @dataclass(frozen=True)
@@ -40,14 +40,14 @@ def quantize_file(model: Path, data: Path) -> Quantized:
     An .npz with x [n, ...], as the model takes them (x0, x1, ... for several inputs), and perhaps labels y [n]:
     classes, or real numbers. Raises ModelError.
     """
-    quantized, cost = quantize_on(read_model(model), data, str(model))
+    quantized, cost = quantize_on(read_model(model), data, str(model), Wanted())
     return Quantized(write(quantized), (cost,))
 
 
-def quantize_on(graph: Graph, data: Path, file: str, *, is_cut: bool = False) -> tuple[Graph, str]:
+def quantize_on(graph: Graph, data: Path, file: str, wanted: Wanted) -> tuple[Graph, str]:
     """Return the int8 form of a float32 or uint8 graph, and what it costs in words. Raises ModelError.
 
-    `data` is as for `quantize_file`. The outputs of a graph that `is_cut` are features, so labels are ignored.
+    `data` is as for `quantize_file`.
     """
     if is_unsigned(graph):
         try:
@@ -56,67 +56,28 @@ def quantize_on(graph: Graph, data: Path, file: str, *, is_cut: bool = False) ->
         except OperatorError as refused:
             raise ModelError.of(refused, file) from None
         whole = compile_graph(reals, Settings(name="whole"), file)
-        inputs, labels = _read(data, graph)
+        samples = read_calibration(data, graph)
     else:
         check_reals(graph, file)
         whole = compile_graph(with_real_weights(graph), Settings(name="whole"), file)
-        inputs, labels = _read(data, whole.graph)
-        quantized = quantize_graph(graph, inputs, file)
+        samples = read_calibration(data, whole.graph)
+        calibrated = calibrate(whole.graph, samples, wanted)
+        quantized = calibrated.to_int8()
     small = compile_graph(parse_model(write(quantized), file), Settings(name="small"), file)
+    inputs, labels = list(zip(*samples.inputs, strict=True)), samples.labels
     before, after = (real_outputs(model, inputs) for model in host.build([whole, small]))
     if is_unsigned(graph):
         sizes = f"uint8 -> int8: {small.flash_bytes:,} bytes of constants; against its weights in float32"
     else:
         sizes = f"float32 -> int8: {whole.flash_bytes:,} -> {small.flash_bytes:,} bytes of constants"
-    cost = _differences(before, after) if is_cut else _compared(before, after, labels, data)
+    cost = _differences(before, after) if wanted.is_cut else _compared(before, after, labels, data)
     return quantized, f"{sizes}{',' if is_unsigned(graph) else ';'} {cost}"
 
 
 def quantized_samples(data: Path, graph: Graph) -> list[list[Array]]:
     """Return the samples of `quantize_file` as the quantized graph takes them. Raises ModelError."""
-    return [list(map(quantize, given, graph.inputs)) for given in _read(data, graph)[0]]
-
-
-def _read(path: Path, graph: Graph) -> tuple[list[list[Array]], Array | None]:
-    """Return one list of inputs for each sample, and the labels."""
-    names = ["x"] if len(graph.inputs) == 1 else [f"x{number}" for number in range(len(graph.inputs))]
-    stored = read_arrays(path, _SAVE)
-    missing = [name for name in names if name not in stored]
-    if missing:
-        raise ModelError(f"has no {' and no '.join(missing)}", str(path), _SAVE)
-    arrays, labels = [stored[name] for name in names], stored.get("y")
-    count = len(arrays[0]) if arrays[0].ndim else 0
-    for name, array, tensor in zip(names, arrays, graph.inputs, strict=True):
-        if not np.issubdtype(array.dtype, np.number) or not np.isfinite(array).all():
-            raise ModelError(
-                f"{name} contains NaN, infinity or values that are not numbers", str(path), "leave these samples out"
-            )
-        if not count or len(array) != count or array[0].size != tensor.size:
-            raise ModelError(
-                f"{name} is {shape_text(array.shape)}; the model takes samples of {shape_text(tensor.shape[1:])}",
-                str(path),
-                _SAVE,
-            )
-    if labels is not None and (len(labels) != count if labels.ndim else True):
-        raise ModelError(f"y is {shape_text(labels.shape)} for {count:,} samples", str(path), _SAVE)
-    if labels is not None and labels[0].size == graph.outputs[0].size:
-        labels = arranged_samples(labels, graph.outputs[0]) if labels.ndim > 2 else labels
-    reals = [_as_reals(*one, path) for one in zip(names, arrays, graph.inputs, strict=True)]
-    return [[array[row] for array in reals] for row in range(count)], labels
-
-
-def _as_reals(name: str, array: Array, tensor: Tensor, path: Path) -> Array:
-    """Return the samples of one input as float32; a uint8 model may also be given its own bytes."""
-    check_axes(array, tensor, name, str(path))
-    array = arranged_samples(array, tensor)
-    if tensor.quantization is not None and array.dtype == tensor.dtype.numpy:
-        return _real(array, tensor)
-    if tensor.quantization is not None:
-        least, most = real_range(tensor)
-        if np.mean((array < least - tensor.scale) | (array > most + tensor.scale)) > _CLIPPED_MOST:
-            what = f"{name} ranges from {array.min():.3g} to {array.max():.3g}, the model's input from {least:.3g} to "
-            raise ModelError(f"{what}{most:.3g}", str(path), f"scale it, or save raw inputs as {tensor.dtype.value}")
-    return array.astype(np.float32)
+    inputs = read_calibration(data, graph).inputs
+    return [list(map(quantize, given, graph.inputs)) for given in zip(*inputs, strict=True)]
 
 
 def real_outputs(model: host.HostModel, inputs: Sequence[Sequence[Array]]) -> Array:
@@ -125,14 +86,8 @@ def real_outputs(model: host.HostModel, inputs: Sequence[Sequence[Array]]) -> Ar
     for given in inputs:
         values = [quantize(value, tensor) for value, tensor in zip(given, graph.inputs, strict=True)]
         model.forget()
-        rows.append(_real(model.invoke(values)[0], graph.outputs[0]).reshape(-1))
+        rows.append(real(model.invoke(values)[0], graph.outputs[0]).reshape(-1))
     return np.stack(rows)
-
-
-def _real(values: Array, tensor: Tensor) -> Array:
-    if tensor.quantization is None:
-        return values
-    return (values.astype(np.float32) - tensor.zero_point) * tensor.scale
 
 
 def _compared(before: Array, after: Array, labels: Array | None, path: Path) -> str:
@@ -153,7 +108,7 @@ def _compared(before: Array, after: Array, labels: Array | None, path: Path) -> 
         wanted = labels.reshape(before.shape)
         first, last = (np.abs(outputs - wanted).mean() for outputs in (before, after))
         return f"mean error {first:.4g} -> {last:.4g} over {count}"
-    raise ModelError(f"y is {shape_text(labels.shape)}, outputs are {shape_text(before.shape)}", str(path), _SAVE)
+    raise ModelError(f"y is {shape_text(labels.shape)}, outputs are {shape_text(before.shape)}", str(path), SAVE)
 
 
 def _stray_labels(labels: Array, classes: int) -> str:

@@ -6,7 +6,17 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from gossamer.codegen import cutting, drop_float_ends, fold, quantize_on, read_model, shapes, streaming, write_marked
+from gossamer.codegen import (
+    Quantizing,
+    cutting,
+    drop_float_ends,
+    fold,
+    quantize_on,
+    read_model,
+    shapes,
+    streaming,
+    write_marked,
+)
 from gossamer.codegen.ir import DType, Graph, ModelError, OperatorError, Tensor, shape_text
 
 
@@ -20,6 +30,7 @@ class Rewrite:
     stream: bool = False
     stream_rows: int | None = None
     integer_ends: bool = False
+    quantizing: Quantizing = Quantizing()
 
 
 @dataclass(frozen=True)
@@ -54,7 +65,7 @@ def _rewrite(model: Path, wanted: Rewrite, note: Callable[[str], None]) -> list[
         graph = cutting.head(graph, graph.outputs)  # without the operators that only computed shapes
         lines.append(f"ends at {_listed(graph.outputs)}")
     if wanted.quantize is not None:  # before a split, so that both parts have the same scales at the cut
-        graph, cost = quantize_on(graph, wanted.quantize, str(model), is_cut=is_ended)
+        graph, cost = quantize_on(graph, wanted.quantize, str(model), replace(wanted.quantizing, is_cut=is_ended))
         lines.append(cost)
     if wanted.integer_ends:
         before, graph = graph, drop_float_ends(graph, str(model))

@@ -1,0 +1,189 @@
+"""Measure how well a quantized model follows the float model, as the signal-to-noise ratio of its worst channel.
+
+The signal is what varies from sample to sample, and the noise is the difference between both models. One ratio for a
+whole output would let coordinates in pixels hide the scores beside them. One for each channel alone would be decided
+by chance, or by a class that never occurs. So each channel is measured together with the channels of similar spread,
+and all probabilities of an output are measured together.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import Final
+
+import numpy as np
+
+from gossamer.codegen._quantization._arithmetic import MOVES, aligned, rule_for
+from gossamer.codegen._quantization._quantizer import LAYERS
+from gossamer.codegen._quantization._simulator import Batch
+from gossamer.codegen.ir import Activation, Array, Graph, Operator, Tensor
+
+SOUND_DB: Final = 12.0  # below it, a model gets a warning
+EXACT_DB: Final = 100.0  # stands for no difference at all
+_SIMILAR: Final = 4.0**2  # ratio of the variances of channels that are measured together
+_NOISIER: Final = 8.0  # a channel with more than this many times their noise is measured by its own
+_FEATURES_LEAST: Final = 33  # so many channels behind an activation function share one unit, and some are idle
+_PROBABILITY_STEP: Final = 1 / 256  # smaller errors do not count
+_PROBABILITY_SIGNAL: Final = 0.1**2  # at least, in each sample; for samples that all have the same class
+
+
+@dataclass(frozen=True)
+class OutputFidelity:
+    """Hold the worst channel of one output."""
+
+    name: str
+    snr_db: float
+    channel: str  # in words; empty if the output is measured as a whole
+    largest_error: float  # in that channel
+
+
+@dataclass(frozen=True)
+class Fidelity:
+    """Hold how well a model follows the float model."""
+
+    outputs: tuple[OutputFidelity, ...]
+
+    @property
+    def worst(self) -> OutputFidelity:
+        """Return the output with the lowest ratio."""
+        return min(self.outputs, key=lambda output: output.snr_db)
+
+    @property
+    def snr_db(self) -> float:
+        """Return the lowest ratio."""
+        return self.worst.snr_db
+
+    @property
+    def noise(self) -> float:
+        """Return the sum of the outputs' noise-to-signal ratios, to which independent errors add linearly."""
+        return sum(10 ** (-output.snr_db / 10) for output in self.outputs)
+
+
+class Reference:
+    """Hold the outputs of a folded float32 graph for some samples, to compare other models with them.
+
+    The signal is measured on `typical`, its outputs for other samples, too. `are_features` says that each output has
+    one unit, as at a cut.
+    """
+
+    def __init__(self, graph: Graph, outputs: Batch, typical: Batch = (), *, are_features: bool = False) -> None:
+        self.outputs = outputs
+        every = [np.concatenate(both) for both in zip(outputs, typical, strict=True)] if typical else outputs
+        labels = [np.ones(t.shape, np.int64) for t in graph.outputs] if are_features else _channels(graph)
+        self._outputs = list(map(_Output, graph.outputs, labels, every))
+
+    def compare(self, outputs: Batch) -> Fidelity:
+        """Compare another model's outputs for the same samples."""
+        return Fidelity(tuple(map(_Output.compare, self._outputs, self.outputs, outputs)))
+
+
+def decibels(signal: float, noise: float) -> float:
+    """Return a ratio of powers in dB, within ±EXACT_DB."""
+    if noise == 0:
+        return EXACT_DB
+    with np.errstate(divide="ignore"):
+        return float(np.clip(10 * np.log10(np.float64(signal) / noise), -EXACT_DB, EXACT_DB))
+
+
+def differences(exact: Array, found: Array) -> Array:
+    """Return the absolute errors [samples, elements]. Where the float model's result is not finite, there is none."""
+    exact, found = (values.reshape(len(values), -1).astype(np.float64) for values in (exact, found))
+    with np.errstate(invalid="ignore"):
+        return np.where(np.isfinite(exact), np.nan_to_num(np.abs(found - exact), nan=1e30, posinf=1e30), 0)
+
+
+class _Output:
+    def __init__(self, tensor: Tensor, labels: Array, values: Array) -> None:
+        self.tensor = tensor
+        labels = labels.reshape(-1)
+        self.is_probability = labels < 0
+        _, self.channel_of = np.unique(np.where(self.is_probability, -1, labels), return_inverse=True)
+        self.sizes = np.bincount(self.channel_of)
+        rows = np.nan_to_num(values.reshape(len(values), -1).astype(np.float64), posinf=0, neginf=0)
+        self.signal = self._means(rows.var(0))
+        is_idle = (self.signal == 0) | (self._means((rows == 0).mean(0)) > 0.9)
+        if not self.signal.any():  # nothing varies, so the values themselves are all that can be kept
+            self.signal = self._means(np.square(rows).mean(0))
+        self.first = int(self.is_probability.any())  # the channel of the probabilities comes before it
+        if self.first:
+            self.signal[0] = max(self.signal[0], _PROBABILITY_SIGNAL / self.sizes[0])
+        # An idle channel has no spread that tells its unit, so it counts among the widest.
+        spreads = np.where(is_idle, self.signal[self.first :].max(initial=0), self.signal)[self.first :]
+        self.order = np.argsort(spreads, kind="stable") + self.first
+        spreads = np.sort(spreads)
+        self.similar = (
+            np.searchsorted(spreads, spreads / _SIMILAR),
+            np.searchsorted(spreads, spreads * _SIMILAR, "right"),
+        )
+
+    def compare(self, exact: Array, found: Array) -> OutputFidelity:
+        errors = differences(exact, found)
+        own = self._means(np.square(np.maximum(errors - _PROBABILITY_STEP * self.is_probability, 0)).mean(0))
+        signal, noise = self._pooled(self.signal), np.maximum(self._pooled(own), own / _NOISIER)
+        worst = int(np.lexsort((-own, signal / np.maximum(noise, 1e-60)))[0])
+        elements = self.channel_of == worst
+        snr_db, largest = decibels(signal[worst], noise[worst]), float(errors[:, elements].max())
+        return OutputFidelity(self.tensor.name, snr_db, self._described(elements), largest)
+
+    def _means(self, values: Array) -> Array:
+        return np.asarray(np.bincount(self.channel_of, values) / self.sizes)
+
+    def _pooled(self, powers: Array) -> Array:
+        """Return for each channel the mean over the channels of similar spread."""
+        sums, (starts, ends) = np.append(0, np.cumsum(powers[self.order])), self.similar
+        pooled = powers.copy()
+        pooled[self.order] = (sums[ends] - sums[starts]) / (ends - starts)
+        return pooled
+
+    def _described(self, elements: Array) -> str:
+        """Name some elements by the axis along which they are the smallest part of the output."""
+        if elements.all():
+            return ""
+        places = [np.unique(along) for along in np.nonzero(elements.reshape(self.tensor.shape))]
+        _, along = min(zip(self.tensor.shape, places, strict=True), key=lambda pair: len(pair[1]) / pair[0])
+        return f"channel {along[0]}" if len(along) == 1 else f"channels {along[0]} to {along[-1]}"
+
+
+def _channels(graph: Graph) -> list[Array]:
+    """Number the elements of each output by the channel that computed them; the numbers of probabilities are negative.
+
+    An output's own axes do not tell, because models transpose, flatten and join their results.
+    """
+    makers = {operator.output: operator for operator in graph.operators}
+    needed, way = set(graph.outputs), []
+    for operator in reversed(graph.operators):
+        if operator.output in needed and _keeps_channels(operator):
+            needed |= {tensor for tensor in operator.inputs if tensor is not None}
+            way.append(operator)
+    labels, count = {}, 1
+    for tensor in graph.tensors():
+        if tensor in needed:
+            labels[tensor] = _new_labels(tensor, makers.get(tensor), count)
+            count += tensor.shape[-1] if tensor.shape else 1
+    for operator in reversed(way):
+        inputs = [labels[tensor] for tensor in operator.inputs if tensor is not None]
+        if operator.kind in MOVES:
+            found = MOVES[operator.kind](replace(operator, inputs=operator.inputs[:2]), inputs)
+        else:
+            one, other = (aligned(values, len(operator.output.shape)) for values in inputs)
+            found = np.maximum(abs(one), abs(other)) * np.where((one < 0) & (other < 0), -1, 1)
+        labels[operator.output] = found.reshape(1, *operator.output.shape)
+    return [labels[tensor] for tensor in graph.outputs]
+
+
+def _keeps_channels(operator: Operator) -> bool:
+    return operator.kind in (*MOVES, "ADD", "SUB", "MUL", "DIV") and rule_for(operator) is not None
+
+
+def _new_labels(tensor: Tensor, maker: Operator | None, first: int) -> Array:
+    channels = tensor.shape[-1] if tensor.shape else 1
+    numbers = first + np.arange(channels)
+    if tensor.data is not None:
+        numbers[:] = 0
+    elif maker is not None:
+        is_linear = maker.kind in LAYERS and getattr(maker.options, "activation", None) is Activation.NONE
+        if channels >= _FEATURES_LEAST and not is_linear:
+            numbers[:] = first
+        if maker.kind in ("LOGISTIC", "SOFTMAX"):
+            numbers = -numbers
+    return np.broadcast_to(numbers, (1, *tensor.shape))

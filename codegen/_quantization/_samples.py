@@ -1,0 +1,113 @@
+"""Read the samples of `--quantize`, and divide them into those that calibrate and those that judge the result."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+
+from gossamer.codegen._formats.channels import arranged_samples, check_axes
+from gossamer.codegen._inspection.accuracy import read_arrays
+from gossamer.codegen._inspection.source import real
+from gossamer.codegen._quantization._unsigned import real_range
+from gossamer.codegen.ir import Array, Graph, ModelError, Tensor, shape_text
+
+SAVE: Final = "save it as numpy.savez(FILE, x=inputs), with y=labels to compare accuracy"
+_CLIPPED_MOST: Final = 0.1  # share of the elements; more means that the samples have another unit
+_CALIBRATING_MOST: Final = 500
+_HELD_OUT_MOST: Final = 500
+_PROBE_ELEMENTS: Final = 1 << 20  # of the inputs of all samples on which variants are tried
+_PROBE_LEAST: Final = 12
+_PROBE_MOST: Final = 128
+
+
+@dataclass(frozen=True, eq=False)
+class Samples:
+    """Hold the samples of a file in its order, and the rows that serve each purpose.
+
+    The choice depends on the samples' values alone, so a file gives the same model in any order.
+    """
+
+    inputs: Sequence[Array]  # [n, *shape] for each input of the model
+    labels: Array | None
+    calibrating: Array  # set the ranges
+    probing: Array  # a few of those, on which variants of the model are tried
+    held_out: Array  # only judge the result; none if all samples are equal
+
+    @classmethod
+    def of(cls, inputs: Sequence[Array], labels: Array | None = None) -> Samples:
+        """Hold out a quarter of the distinct samples, evenly from the weakest to the strongest."""
+        rows = _distinct_by_strength(inputs)
+        # The extremes of the inputs always calibrate, however rare they are.
+        flat = [values.reshape(len(values), -1) for values in inputs]
+        ends = [rows[end[rows].argmax()] for values in flat for end in (values.max(1), -values.min(1).astype(float))]
+        extremes = np.array(list(dict.fromkeys(ends))[: max(1, len(rows) // 2)])
+        others = rows[~np.isin(rows, extremes)]
+        held_out = _evenly(others, min(max(1, len(rows) // 4, len(rows) - _CALIBRATING_MOST), _HELD_OUT_MOST))
+        chosen = _evenly(others[~np.isin(others, held_out)], _CALIBRATING_MOST - len(extremes))
+        calibrating = rows[np.isin(rows, [*extremes, *chosen])]
+        probes = np.clip(_PROBE_ELEMENTS // sum(values.shape[1] for values in flat), _PROBE_LEAST, _PROBE_MOST)
+        return cls(inputs, labels, calibrating, _evenly(calibrating, int(probes)), held_out)
+
+    def take(self, rows: Array) -> list[Array]:
+        """Return the inputs of some samples."""
+        return [values[rows] for values in self.inputs]
+
+
+def _distinct_by_strength(inputs: Sequence[Array]) -> Array:
+    """Return the row of each distinct sample, sorted by the sum of its magnitudes."""
+    keys: dict[tuple[float, bytes], int] = {}
+    for row, sample in enumerate(zip(*inputs, strict=True)):
+        strength = sum(float(np.abs(values).sum(dtype=np.float64)) for values in sample)
+        keys.setdefault((strength, hashlib.sha256(b"".join(values.tobytes() for values in sample)).digest()), row)
+    return np.array([keys[key] for key in sorted(keys)])
+
+
+def _evenly(rows: Array, count: int) -> Array:
+    return rows if count >= len(rows) else rows[(2 * np.arange(count) + 1) * len(rows) // (2 * count)]
+
+
+def read_calibration(path: Path, graph: Graph) -> Samples:
+    """Read an .npz with x [n, ...] (x0, x1, ... for several inputs) and perhaps labels y. Raises ModelError."""
+    names = ["x"] if len(graph.inputs) == 1 else [f"x{number}" for number in range(len(graph.inputs))]
+    stored = read_arrays(path, SAVE)
+    missing = [name for name in names if name not in stored]
+    if missing:
+        raise ModelError(f"has no {' and no '.join(missing)}", str(path), SAVE)
+    arrays, labels = [stored[name] for name in names], stored.get("y")
+    count = len(arrays[0]) if arrays[0].ndim else 0
+    for name, array, tensor in zip(names, arrays, graph.inputs, strict=True):
+        if not np.issubdtype(array.dtype, np.number) or not np.isfinite(array).all():
+            raise ModelError(
+                f"{name} contains NaN, infinity or values that are not numbers", str(path), "leave these samples out"
+            )
+        if not count or len(array) != count or array[0].size != tensor.size:
+            raise ModelError(
+                f"{name} is {shape_text(array.shape)}; the model takes samples of {shape_text(tensor.shape[1:])}",
+                str(path),
+                SAVE,
+            )
+    if labels is not None and (len(labels) != count if labels.ndim else True):
+        raise ModelError(f"y is {shape_text(labels.shape)} for {count:,} samples", str(path), SAVE)
+    if labels is not None and labels[0].size == graph.outputs[0].size:
+        labels = arranged_samples(labels, graph.outputs[0]) if labels.ndim > 2 else labels
+    reals = [_as_reals(*one, path) for one in zip(names, arrays, graph.inputs, strict=True)]
+    return Samples.of(reals, labels)
+
+
+def _as_reals(name: str, array: Array, tensor: Tensor, path: Path) -> Array:
+    """Return the samples of one input as float32; a uint8 model may also be given its own bytes."""
+    check_axes(array, tensor, name, str(path))
+    array = arranged_samples(array, tensor)
+    if tensor.quantization is not None and array.dtype == tensor.dtype.numpy:
+        return real(array, tensor)
+    if tensor.quantization is not None:
+        least, most = real_range(tensor)
+        if np.mean((array < least - tensor.scale) | (array > most + tensor.scale)) > _CLIPPED_MOST:
+            what = f"{name} ranges from {array.min():.3g} to {array.max():.3g}, the model's input from {least:.3g} to "
+            raise ModelError(f"{what}{most:.3g}", str(path), f"scale it, or save raw inputs as {tensor.dtype.value}")
+    return array.astype(np.float32)
