@@ -1,7 +1,10 @@
-"""Rewrite a float32 graph as an int8 graph, given the scale and zero point of each activation.
+"""Rewrite a float32 graph as an integer graph, given the scale and zero point of each activation.
 
 Weights are symmetric, with one scale per output channel. Activations are affine, with one scale per tensor. Biases are
 int32, scaled by the product of both. Operators without an int8 form stay float32, between DEQUANTIZE and QUANTIZE.
+
+A `Mix` lets single operators compute in float32, or as 16x8: with symmetric int16 activations, the same int8 weights,
+and biases of int64. QUANTIZE and DEQUANTIZE convert between neighbours of different types.
 
 Source: TensorFlow Lite 8-bit quantization specification.
 """
@@ -9,19 +12,35 @@ Source: TensorFlow Lite 8-bit quantization specification.
 from __future__ import annotations
 
 from collections.abc import Mapping, Set
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen.ir import DType, Graph, Operator, Options, Quantization, Tensor
+from gossamer.codegen.ir import (
+    Activation,
+    ConvOptions,
+    DType,
+    FusedOptions,
+    Graph,
+    LeakyOptions,
+    Operator,
+    Options,
+    Quantization,
+    ReshapeOptions,
+    Tensor,
+)
 
 Array = NDArray[Any]
 F32 = NDArray[np.float32]
 _LEAST_SCALE: Final = np.float32(1e-8)  # of what is always 0
 # A channel whose weights have all but vanished takes a coarser scale, so that its bias and its sums fit int32.
 _BIAS_MOST: Final = np.float32(2**30)
+_BIAS_MOST16: Final = np.float32(2**37)  # the vector unit's sums have 40 bits
+_LEAST_SCALE16: Final = 1e-12
+_INT16_MOST: Final = 2**15 - 1
+_HEADROOM: Final = 2  # int16 can spare a bit for values that the samples did not show
 
 # Positions of input, weights and bias, and the axis of the weights that counts the output channels.
 LAYERS: Final = {
@@ -43,6 +62,19 @@ _JOINING: Final = frozenset({"CONCATENATION", "MAXIMUM", "MINIMUM", "PACK"})
 _OWN: Final = frozenset("ABS ADD BATCH_MATMUL ELU HARD_SWISH LEAKY_RELU MEAN MUL PRELU RELU SUB SUM".split())
 _FIXED: Final = {"LOGISTIC": (1 / 256, -128), "SOFTMAX": (1 / 256, -128), "TANH": (1 / 128, 0)}
 _SEARCHING: Final = frozenset({"ARG_MAX", "ARG_MIN"})
+_INTEGER_KINDS: Final = frozenset({*LAYERS, *_KEEPING, *_JOINING, *_OWN, *_FIXED, "PADV2"})
+_INT8_ONLY: Final = frozenset(
+    "DEPTH_TO_SPACE ELU GATHER MIRROR_PAD REDUCE_MAX REDUCE_MIN RESIZE_BILINEAR SPACE_TO_DEPTH".split()
+)
+
+
+@dataclass(frozen=True, eq=False)
+class Mix:
+    """Say what is not int8; the tensors are those of the float32 graph."""
+
+    types: Mapping[Tensor, DType] = field(default_factory=dict)  # of operators, by their first output
+    ends: Mapping[Tensor, DType] = field(default_factory=dict)  # of the model's inputs and outputs
+    extremes: Mapping[Tensor, tuple[float, float]] = field(default_factory=dict)  # set the scales of int16
 
 
 def to_int8(graph: Graph, activations: Mapping[Tensor, Quantization], reals: Set[Tensor] = frozenset()) -> Graph:
@@ -51,7 +83,12 @@ def to_int8(graph: Graph, activations: Mapping[Tensor, Quantization], reals: Set
     `activations` holds the quantization that calibration found for each tensor. Operators that dictate the scale of
     their output ignore it. Operators whose output is among `reals` stay float32.
     """
-    return _Quantizer(graph, activations, reals).graph()
+    return to_mixed(graph, activations, Mix(dict.fromkeys(reals, DType.FLOAT32)))
+
+
+def to_mixed(graph: Graph, activations: Mapping[Tensor, Quantization], mix: Mix) -> Graph:
+    """Return what `to_int8` does, but with the types of a mix."""
+    return _Quantizer(graph, activations, mix).graph()
 
 
 def quantize_weights(
@@ -60,17 +97,18 @@ def quantize_weights(
     """Return weights of int8, one scale for each index of `axis`, and the bias [channels] for the input x."""
     others = tuple(index for index in range(weights.ndim) if index != axis)
     scales = np.maximum(np.abs(weights).max(axis=others) / np.float32(127), least_scale).astype(np.float32)
-    scales = np.maximum(scales, np.abs(bias) / (x.scale * _BIAS_MOST)).astype(np.float32)
+    bias_type, bias_most = (DType.INT64, _BIAS_MOST16) if x.dtype is DType.INT16 else (DType.INT32, _BIAS_MOST)
+    scales = np.maximum(scales, np.abs(bias) / (x.scale * bias_most)).astype(np.float32)
     shape = [1] * weights.ndim
     shape[axis] = -1
     integers = np.clip(np.rint(weights / scales.reshape(shape)), -127, 127).astype(np.int8)
     zeros = np.zeros(len(scales), np.int32)
     both = (x.scale * scales).astype(np.float32)
-    limits = np.iinfo(np.int32)
-    biases = np.clip(np.rint(bias.astype(np.float64) / both), limits.min, limits.max).astype(np.int32)
+    limits = np.iinfo(bias_type.numpy)
+    biases = np.clip(np.rint(bias.astype(np.float64) / both), limits.min, limits.max).astype(bias_type.numpy)
     return (
         Tensor(f"{label}_weights", integers.shape, DType.INT8, Quantization(scales, zeros, axis), integers),
-        Tensor(f"{label}_bias", biases.shape, DType.INT32, Quantization(both, zeros, 0), biases),
+        Tensor(f"{label}_bias", biases.shape, bias_type, Quantization(both, zeros, 0), biases),
     )
 
 
@@ -87,149 +125,184 @@ def fitted(values: Array | None) -> Quantization:
     return affine(values) if values is not None and np.any(values) else _quantization(1.0, 0)
 
 
-@dataclass
-class _Value:
-    """Hold the forms that a tensor has by now."""
+def symmetric(reach: float) -> Quantization:
+    """Return the quantization of int16 for magnitudes up to `reach`; its zero point is always 0."""
+    return _quantization(max(reach / _INT16_MOST, _LEAST_SCALE16) if reach else 1.0, 0)
 
-    real: Tensor | None = None
-    int8: Tensor | None = None
+
+def type_of(operator: Operator, wanted: DType) -> DType:
+    """Return the type in which an operator computes: the wanted one if it has a kernel for it, or else float32."""
+    if operator.kind in _SEARCHING:
+        return wanted if wanted is DType.INT8 else DType.FLOAT32
+    is_mirroring = isinstance(operator.options, LeakyOptions) and operator.options.alpha < 0
+    lacks_int16 = operator.kind in _INT8_ONLY or is_mirroring
+    if operator.output.dtype is not DType.FLOAT32 or (wanted is DType.INT16 and lacks_int16):
+        return DType.FLOAT32
+    return wanted if operator.kind in _INTEGER_KINDS else DType.FLOAT32
 
 
 class _Quantizer:
-    def __init__(self, graph: Graph, activations: Mapping[Tensor, Quantization], reals: Set[Tensor]) -> None:
+    def __init__(self, graph: Graph, activations: Mapping[Tensor, Quantization], mix: Mix) -> None:
         self.source = graph
-        self.reals = reals
         self.activations = activations
-        self.values: dict[int, _Value] = {}
+        self.mix = mix
+        self.forms: dict[Tensor, dict[DType, Tensor]] = {}  # that a tensor has by now; the first is the computed one
         self.operators: list[Operator] = []
 
     def graph(self) -> Graph:
         inputs = []
         for tensor in self.source.inputs:
-            inputs.append(self._int8_like(tensor, self._calibrated(tensor)))
-            self.values[id(tensor)] = _Value(int8=inputs[-1])
+            dtype = self.mix.ends.get(tensor, DType.INT8)
+            is_real = dtype is DType.FLOAT32
+            inputs.append(replace(tensor) if is_real else _like(tensor, dtype, self._calibrated(tensor, dtype)))
+            self.forms[tensor] = {dtype: inputs[-1]}
         for operator in self.source.operators:
-            self._take(operator)
+            self._take(operator, type_of(operator, self.mix.types.get(operator.output, DType.INT8)))
         outputs = [self._end(tensor) for tensor in self.source.outputs]
         return replace(self.source, operators=self.operators, inputs=inputs, outputs=outputs)
 
     def _end(self, tensor: Tensor) -> Tensor:
-        """Return an output of the model: int8, unless it comes from an operator that has no int8 form."""
-        value = self.values.get(id(tensor))
-        if value is None:
-            return tensor
-        found = value.int8 or value.real
-        assert found is not None
-        return found
+        """Return an output in the type that the mix names; else as int8, unless the model has no int8 form of it."""
+        computed = self._computed(tensor)
+        if tensor in self.mix.ends:
+            return self._as(tensor, self.mix.ends[tensor])
+        return self.forms[tensor].get(DType.INT8, computed)
 
-    def _take(self, operator: Operator) -> None:
-        kind, x = operator.kind, operator.optional(0)
-        if operator.output.dtype is not DType.FLOAT32 and kind not in _SEARCHING:
-            self._append(operator, [t and self._real(t) for t in operator.inputs], operator.output)
-        elif operator.output in self.reals:
+    def _take(self, operator: Operator, dtype: DType) -> None:
+        kind = operator.kind
+        if kind in _SEARCHING:
+            self._append(operator, [self._as(operator.input(0), dtype), *operator.inputs[1:]], operator.output)
+        elif operator.output.dtype is not DType.FLOAT32:
+            self._append(operator, [t and self._as(t, DType.FLOAT32) for t in operator.inputs], operator.output)
+        elif dtype is DType.FLOAT32 or (kind == "PADV2" and not self._holds_padding(operator, dtype)):
             self._keep_real(operator)
         elif kind in LAYERS:
-            self._layer(operator)
-        elif kind in _SEARCHING:
-            self._append(operator, [self._int8(operator.input(0)), *operator.inputs[1:]], operator.output)
-        elif kind in _KEEPING and x is not None:
-            source = self._int8(x)
+            self._layer(operator, dtype)
+        elif kind in _KEEPING or kind == "PADV2":
+            source = self._as(operator.input(0), dtype)
             assert source.quantization is not None
-            self._made(operator, [source, *operator.inputs[1:]], source.quantization)
-        elif kind == "PADV2" and self._holds_padding(operator):
-            source = self._int8(operator.input(0))
-            assert source.quantization is not None
-            value = self._scaled(operator.input(2), source.quantization)
-            self._made(operator, [source, operator.input(1), value], source.quantization)
+            fill = [self._scaled(operator.input(2), dtype, source.quantization)] if kind == "PADV2" else []
+            inputs = [source, *operator.inputs[1 : len(operator.inputs) - len(fill)], *fill]
+            self._made(operator, inputs, dtype, source.quantization)
         elif kind in _JOINING:
-            wanted = self._calibrated(operator.output)
-            self._made(operator, [t and self._scaled(t, wanted) for t in operator.inputs], wanted)
-        elif kind in _OWN or kind in _FIXED:
-            scale, zero = _FIXED.get(kind, (0, 0))
-            wanted = _quantization(scale, zero) if scale else self._calibrated(operator.output)
-            inputs = [t and (self._int8(t) if t.dtype is DType.FLOAT32 else t) for t in operator.inputs]
-            self._made(operator, inputs, wanted)
+            wanted = self._calibrated(operator.output, dtype)
+            self._made(operator, [t and self._scaled(t, dtype, wanted) for t in operator.inputs], dtype, wanted)
+        elif kind == "HARD_SWISH" and dtype is DType.INT16:
+            self._hard_swish(operator)
         else:
-            self._keep_real(operator)
+            self._rescaling(operator, dtype)
 
     def _keep_real(self, operator: Operator) -> None:
-        inputs, outputs = [t and self._real(t) for t in operator.inputs], [replace(t) for t in operator.outputs]
+        inputs = [t and self._as(t, DType.FLOAT32) for t in operator.inputs]
+        outputs = [replace(t) for t in operator.outputs]
         self.operators.append(replace(operator, inputs=inputs, outputs=outputs))
-        self.values |= {id(old): _Value(real=new) for old, new in zip(operator.outputs, outputs, strict=True)}
+        self.forms |= {old: {DType.FLOAT32: new} for old, new in zip(operator.outputs, outputs, strict=True)}
 
-    def _holds_padding(self, operator: Operator) -> bool:
-        """Tell whether the input's int8 holds the value of a PADV2. Before a max pool, -128 serves for -inf."""
+    def _holds_padding(self, operator: Operator, dtype: DType) -> bool:
+        """Tell whether the input's integers hold the value of a PADV2. Before a max pool, the least serves for -inf."""
         value = operator.optional(2)
         if value is None or value.data is None:
             return False
-        source, fill = self._int8(operator.input(0)), float(value.data.reshape(-1)[0])
-        least, greatest = ((end - source.zero_point) * float(source.scale) for end in (-128.5, 127.5))
+        source, fill = self._as(operator.input(0), dtype), float(value.data.reshape(-1)[0])
+        limits = np.iinfo(dtype.numpy)
+        ends = limits.min - 0.5, limits.max + 0.5
+        least, greatest = ((end - source.zero_point) * float(source.scale) for end in ends)
         readers = {other.kind for other in self.source.operators if operator.output in other.inputs}
         is_pooled = readers == {"MAX_POOL_2D"} and operator.output not in self.source.outputs
         return fill <= greatest and (fill >= least or is_pooled)
 
-    def _layer(self, operator: Operator) -> None:
+    def _layer(self, operator: Operator, dtype: DType) -> None:
         at, weights_at, bias_at, axis = LAYERS[operator.kind]
-        x = self._int8(operator.input(at))
+        x = self._as(operator.input(at), dtype)
         weights = operator.constant(weights_at)
         given = operator.optional(bias_at)
         bias = np.zeros(weights.shape[axis], np.float32) if given is None else operator.constant(bias_at).reshape(-1)
         inputs: list[Tensor | None] = [*operator.inputs[:bias_at], None][: bias_at + 1]
         inputs[at] = x
         inputs[weights_at], inputs[bias_at] = quantize_weights(operator.output.name, x, weights, bias, axis)
-        self._made(operator, inputs, self._calibrated(operator.output))
+        self._made(operator, inputs, dtype, self._calibrated(operator.output, dtype))
 
-    def _made(self, operator: Operator, inputs: list[Tensor | None], quantization: Quantization) -> None:
-        output = self._int8_like(operator.output, quantization)
+    def _rescaling(self, operator: Operator, dtype: DType) -> None:
+        """Append an operator whose inputs and output have scales of their own."""
+        types = [dtype, DType.INT8] if operator.kind == "PRELU" else [dtype] * len(operator.inputs)
+        inputs = [tensor and self._as(tensor, each) for tensor, each in zip(operator.inputs, types, strict=True)]
+        if operator.kind in _FIXED:
+            wanted = _quantization(*_FIXED[operator.kind]) if dtype is DType.INT8 else _quantization(2.0**-15, 0)
+        else:
+            wanted = self._calibrated(operator.output, dtype)
+        self._made(operator, inputs, dtype, wanted)
+
+    def _hard_swish(self, operator: Operator) -> None:
+        """Append x * clamp(x / 6 + 0.5, 0, 1), since tflite-micro has no HARD_SWISH of int16.
+
+        A depthwise layer computes the second factor, whose int16 saturates at 1.
+        """
+        x, name = self._as(operator.input(0), DType.INT16), f"{operator.output.name}_gate"
+        channels = x.shape[-1] if x.shape else 1
+        image = x if len(x.shape) == 4 else self._reshaped(x, (1, 1, x.size // channels, channels), f"{name}_input")
+        slope, offset = np.full((1, 1, 1, channels), 1 / 6, np.float32), np.full(channels, 0.5, np.float32)
+        gate = Tensor(name, image.shape, DType.INT16, symmetric(1))
+        inputs: list[Tensor | None] = [image, *quantize_weights(name, x, slope, offset, 3)]
+        self.operators.append(Operator("DEPTHWISE_CONV_2D", inputs, [gate], ConvOptions(activation=Activation.RELU)))
+        gate = gate if image is x else self._reshaped(gate, x.shape, f"{name}_output")
+        product = replace(operator, kind="MUL", options=FusedOptions())
+        self._made(product, [x, gate], DType.INT16, self._calibrated(operator.output, DType.INT16))
+
+    def _reshaped(self, x: Tensor, shape: tuple[int, ...], name: str) -> Tensor:
+        target = Tensor(f"{name}_shape", (len(shape),), DType.INT32, None, np.array(shape, np.int32))
+        reshaped = replace(x, name=name, shape=shape)
+        self.operators.append(Operator("RESHAPE", [x, target], [reshaped], ReshapeOptions(shape)))
+        return reshaped
+
+    def _made(self, operator: Operator, inputs: list[Tensor | None], dtype: DType, quantization: Quantization) -> None:
+        output = _like(operator.output, dtype, quantization)
         self._append(operator, inputs, output)
-        self.values[id(operator.output)] = _Value(int8=output)
+        self.forms[operator.output] = {dtype: output}
 
     def _append(self, operator: Operator, inputs: list[Tensor | None], output: Tensor) -> None:
         self.operators.append(replace(operator, inputs=inputs, outputs=[output]))
 
-    def _int8(self, tensor: Tensor) -> Tensor:
-        value = self._value(tensor)
-        if value.int8 is None:
-            assert value.real is not None
-            value.int8 = self._scaled(tensor, self._calibrated(tensor))
-        return value.int8
-
-    def _real(self, tensor: Tensor) -> Tensor:
+    def _as(self, tensor: Tensor, dtype: DType) -> Tensor:
+        """Return a tensor of the float32 graph in a type; indices and conditions stay as they are."""
         if tensor.dtype is not DType.FLOAT32:
             return tensor
-        value = self._value(tensor)
-        if value.real is None:
-            assert value.int8 is not None
-            value.real = replace(tensor, name=f"{tensor.name}_real")
-            self.operators.append(Operator("DEQUANTIZE", [value.int8], [value.real], Options()))
-        return value.real
+        computed, forms = self._computed(tensor), self.forms[tensor]
+        if dtype not in forms and dtype is DType.FLOAT32:
+            forms[dtype] = replace(tensor, name=f"{tensor.name}_real")
+            self.operators.append(Operator("DEQUANTIZE", [computed], [forms[dtype]], Options()))
+        elif dtype not in forms:
+            forms[dtype] = self._scaled(tensor, dtype, self._calibrated(tensor, dtype))
+        return forms[dtype]
 
-    def _scaled(self, tensor: Tensor, wanted: Quantization) -> Tensor:
-        """Return a tensor as int8 of this scale."""
-        value = self._value(tensor)
+    def _scaled(self, tensor: Tensor, dtype: DType, wanted: Quantization) -> Tensor:
+        """Return a tensor as integers of this type and scale."""
+        scaled = _like(tensor, dtype, wanted)
         if tensor.data is not None:
-            limits = np.iinfo(np.int8)
+            limits = np.iinfo(dtype.numpy)
             with np.errstate(over="ignore"):  # what overflows saturates
                 steps = np.rint(tensor.data / wanted.scale)
-            integers = np.clip(steps + wanted.zero_point, limits.min, limits.max)
-            return replace(self._int8_like(tensor, wanted), data=integers.astype(np.int8))
-        source = value.int8 or value.real
-        assert source is not None
-        if source.quantization is not None and _same(source.quantization, wanted):
+            return replace(scaled, data=np.clip(steps + wanted.zero_point, limits.min, limits.max).astype(dtype.numpy))
+        computed = self._computed(tensor)
+        source = self.forms[tensor].get(dtype, computed)
+        if source.dtype is dtype and source.quantization is not None and _same(source.quantization, wanted):
             return source
-        scaled = self._int8_like(tensor, wanted)
         scaled.name = f"{tensor.name}_scaled{len(self.operators)}"
         self.operators.append(Operator("QUANTIZE", [source], [scaled], Options()))
         return scaled
 
-    def _value(self, tensor: Tensor) -> _Value:
-        return self.values.setdefault(id(tensor), _Value(real=tensor))
+    def _computed(self, tensor: Tensor) -> Tensor:
+        return next(iter(self.forms.setdefault(tensor, {tensor.dtype: tensor}).values()))
 
-    def _calibrated(self, tensor: Tensor) -> Quantization:
-        return self.activations.get(tensor) or fitted(tensor.data)
+    def _calibrated(self, tensor: Tensor, dtype: DType) -> Quantization:
+        if dtype is DType.INT8:
+            return self.activations.get(tensor) or fitted(tensor.data)
+        if tensor.data is not None:
+            return symmetric(float(np.abs(tensor.data).max(where=np.isfinite(tensor.data), initial=0)))
+        return symmetric(_HEADROOM * max(map(abs, self.mix.extremes.get(tensor, (0.0,)))))
 
-    def _int8_like(self, tensor: Tensor, quantization: Quantization) -> Tensor:
-        return replace(tensor, dtype=DType.INT8, quantization=quantization, data=None)
+
+def _like(tensor: Tensor, dtype: DType, quantization: Quantization) -> Tensor:
+    return replace(tensor, dtype=dtype, quantization=quantization, data=None)
 
 
 def _quantization(scale: float, zero_point: int) -> Quantization:
