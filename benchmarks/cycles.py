@@ -79,6 +79,10 @@ ESP_NN = (
         estimated=340_000,
     ),
     Case("dense, 271 to 3", DENSE, (271,), (3, 271), 1_078, estimated=770),
+    Case("3 x 3, 16 to 16, stride 2, 8 x 8", CONV, (8, 8, 16), (16, 3, 3, 16), 46_838, (2, 2), Padding.SAME),
+    Case("dense, 384 to 512", DENSE, (384,), (512, 384), 171_671),
+    Case("dense, 64 to 64, 16 rows", DENSE, (16, 64), (64, 64), 47_009),
+    Case("dense, 160 to 32, 48 rows", DENSE, (48, 160), (32, 160), 105_845),
 )
 # Source: espressif/esp-dl at commit ebda7ce2, operator_performance.md, in microseconds at 240 MHz.
 _SAME, _RELU = Padding.SAME, Activation.RELU
@@ -118,7 +122,7 @@ def graph_of(case: Case) -> Graph:
     b = tensor("b", (channels,), scales, random.integers(-500, 500, channels, np.int32))
     x = tensor("x", (1, *case.source), 1)
     if case.kind == DENSE:
-        y = tensor("y", (1, channels), 1)
+        y = tensor("y", (math.prod(case.source[:-1]), channels), 1)
         return Graph("layer", [Operator(DENSE, [x, w, b], [y], DenseOptions())], [x], [y])
     size = [length + 2 * case.pad for length in case.source[:2]]
     lost = (0, 0) if case.padding is Padding.SAME else (case.weights[1] - 1, case.weights[2] - 1)
@@ -137,6 +141,22 @@ def graph_of(case: Case) -> Graph:
     options = ConvOptions(case.padding, case.stride, (1, 1), multiplier, case.activation)
     operators += [Operator(case.kind, [source, w, b], [result], options), Operator("MAX_POOL_2D", [result], [y], copy)]
     return Graph("layer", operators, [x], [y])
+
+
+def in_int16(graph: Graph) -> Graph:
+    """Return a model of `graph_of` with int16 activations of the same ranges."""
+    finer = Quantization(np.array([1 / 256], np.float32), np.zeros(1, np.int32))
+    tensors: dict[Tensor | None, Tensor] = {}
+    for each in (end for operator in graph.operators for end in (*operator.inputs, operator.output) if end):
+        if each.data is None:
+            tensors[each] = replace(each, dtype=DType.INT16, quantization=finer)
+        elif each.name == "b" and each.quantization:
+            tensors[each] = tensor("b", each.shape, each.quantization.scales / 256, each.data.astype(np.int64) * 256)
+    operators = [
+        replace(operator, inputs=[tensors.get(end, end) for end in operator.inputs], outputs=[tensors[operator.output]])
+        for operator in graph.operators
+    ]
+    return Graph("layer", operators, [tensors[graph.inputs[0]]], [tensors[graph.outputs[0]]])
 
 
 def checked(program: Program, model: bytes, board: Board) -> Timing:
@@ -180,6 +200,15 @@ def print_layers() -> None:
         print(f"in {place}: ahead on {ahead} of {len(some)} layers, by {mean:.2f} in the geometric mean")
 
 
+def print_int16() -> None:
+    """Print the same layers with int16 activations, beside their cycles with int8."""
+    print(f"\n{'in internal RAM':<36}{'int8':>11}{'16 x 8':>11}{'ratio':>7}")
+    for case in (*ESP_NN, *ESP_DL):
+        graph = graph_of(case)
+        narrow, wide = (layer_cycles(each, SETTINGS, IN_RAM) for each in (graph, in_int16(graph)))
+        print(f"{case.name:<36}{narrow:>11,}{wide:>11,}{wide / narrow:>7.2f}", flush=True)
+
+
 def print_models(folder: Path) -> None:
     """Print a row per model, with default options."""
     print(f"\n{'model':<36}{'floor':>11}{'in RAM':>11}{'QIO, 32 KB':>11}")
@@ -204,6 +233,7 @@ def main() -> None:
     if folder and not any(folder.glob("*.tflite")):
         parser.error(f"{folder} holds no .tflite file")
     print_layers()
+    print_int16()
     if folder:
         print_models(folder)
 

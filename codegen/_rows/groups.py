@@ -140,7 +140,7 @@ def _cycles(call: Call, stage: Stage, per_step: int, is_roomy: bool) -> int:
     strips = -(-rows // per_step)
     if not has_windows(call.operator):
         return rows * _BLOCK_CYCLES
-    if call.kernel != "gs_q8_vector":
+    if call.parameters.ctype != "gs_q8_vector_t":
         return strips * _STRIP_CYCLES
     parts, band_row = call.parameters.number("part_count"), call.parameters.number("band_row_bytes")
     blocks = rows if (band_row or call.parameters.fields["gather"]) and not is_roomy else strips

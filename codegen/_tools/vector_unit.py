@@ -60,6 +60,7 @@ FIELDS: Final = {
     "s4": Field("s", 4, (8, 9, 10, 11, 12, 13, 14, 22)),
     "n7": Field("n", 1, (8, 9, 10, 11, 12, 13, 14)),
     "n4": Field("n", 1, (4, 15, 20, 21)),
+    "n3": Field("n", 1, (15, 20, 21)),
     "n2": Field("n", 1, (10, 11)),
     "n1": Field("n", 1, (10,)),
     "m1": Field("n", 1, (14,)),
@@ -73,6 +74,7 @@ FIELDS: Final = {
     "S6": Field("s", 16, (8, 9, 10, 11, 26, 27)),
     "S4": Field("s", 16, (8, 9, 10, 11)),
     "N4": Field("n", 1, (20, 16, 17, 18)),
+    "N3": Field("n", 1, (16, 17, 18)),
     "f3": Field("f", 1, (19, 24, 25, 26)),
     "f2": Field("f", 1, (0, 16, 17, 18)),
     "f1": Field("f", 1, (12, 13, 14, 15)),
@@ -148,6 +150,8 @@ ee.vmulas.s8.qacc.ld.xp       f013000e  Q a d X Y
 ee.vmulas.s8.qacc.ldbc.incp     a70004  bc a x y
 ee.vsmulas.s8.qacc              8e0044  x y n4
 ee.vsmulas.s8.qacc.ld.incp    e0200c0e  Q a X Y N4
+ee.vsmulas.s16.qacc             8e20c4  x y n3
+ee.vsmulas.s16.qacc.ld.incp   e0700c0e  Q a X Y N3
 ee.vmulas.s16.qacc              1a2084  x y
 ee.vmulas.s16.qacc.ld.ip      f001000e  Q a S6 X Y
 ee.vmulas.s16.qacc.ld.xp      f011000e  Q a d X Y

@@ -9,7 +9,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen.ir import Operator, Tensor
+from gossamer.codegen.ir import DType, Operator, Tensor
 from gossamer.codegen.lower import Call, Struct, Table
 from gossamer.codegen.lower._calls import Field
 from gossamer.codegen.vector import packed
@@ -36,6 +36,12 @@ class View:
     pad: tuple[int, int] = (0, 0)
     around: int = 0  # what lies there
     abreast: int = 1  # pixels of the operator's output that count as one
+
+    @property
+    def out_row_bytes(self) -> int:
+        """Count the bytes of one row of outputs."""
+        output = self.operator.output
+        return self.out[1] * self.abreast * output.shape[-1] * output.dtype.numpy.itemsize
 
 
 Sized = Callable[[int], Call]
@@ -134,6 +140,7 @@ class Layer:
     sixteens: int = 0  # parts that multiply for sixteen outputs at once
     lead_bytes: int | None = None  # as in Call
     strip_rows: int = 0  # the most output rows of a call, if it runs in strips
+    unpack: Callable[[], Routine] = packed.unpack  # writes the routine that doubles the weights' bytes
 
     @property
     def _cached_rows(self) -> int:
@@ -143,7 +150,7 @@ class Layer:
         one part to the next. That does not apply to layers with many weights, which would be read again for each block.
         """
         w = self.view
-        row_bytes = w.stride[0] * w.size[1] * w.pixel + w.out[1] * w.abreast * w.operator.output.shape[-1]
+        row_bytes = w.stride[0] * w.size[1] * w.pixel + w.out_row_bytes
         weight_bytes = sum(table.values.nbytes for each in self.parts for table in each.tables())
         if len(self.parts) == 1 or row_bytes * w.out[0] <= _LARGE_BYTES or weight_bytes > _CACHED_BYTES // 2:
             return w.out[0]
@@ -180,7 +187,7 @@ class Layer:
             "rows": w.size[0],
             "row_bytes": w.size[1] * w.pixel,
             "out_rows": w.out[0],
-            "out_row_bytes": w.out[1] * w.abreast * w.operator.output.shape[-1],
+            "out_row_bytes": w.out_row_bytes,
             "stride_rows": w.stride[0],
             "reach_rows": reach,
             "pad_rows": w.pad[0],
@@ -190,7 +197,7 @@ class Layer:
             "band_first": left - w.pad[1] * w.pixel,
             "band_bytes": band_bytes,
             "zero_point": w.around,
-            "unpack": packed.unpack() if unpacked else None,
+            "unpack": self.unpack() if unpacked else None,
             "unpacked": band_bytes + columns,
             "runs": [Struct("gs_q8_vector_runs_t", runs.fields(results, w.operator.output.size // w.images))]
             if runs
@@ -198,7 +205,7 @@ class Layer:
         }
         return Call(
             w.operator,
-            "gs_q8_vector",
+            "gs_q8_vector16" if w.source.dtype is DType.INT16 else "gs_q8_vector",
             Struct("gs_q8_vector_t", fields),
             (w.source,),
             (w.operator.output,),

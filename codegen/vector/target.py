@@ -15,6 +15,7 @@ from gossamer.codegen.vector import (
     _prelu,
     _recurrent,
     layers,
+    layers16,
     packed,
     pooling,
     spectra,
@@ -117,6 +118,8 @@ def _lowering(call: Call) -> Lowering | None:
 
 def _multiplying(call: Call, ends: Ends) -> Sized:
     operator = call.operator
+    if call.kernel == "gs_q8_conv16":
+        return layers16.lower(call, ends)
     if call.inputs[0].dtype is not DType.INT8:
         raise NoKernelError(f"it takes {call.inputs[0].dtype.value}")
     if operator.input(1).bits not in (8, packed.BITS):

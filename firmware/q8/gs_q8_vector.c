@@ -110,3 +110,8 @@ void gs_q8_vector(const gs_q8_vector_t *p, const int8_t *in, int8_t *out, int8_t
         in += p->rows * p->row_bytes;
     }
 }
+
+void gs_q8_vector16(const gs_q8_vector_t *p, const int16_t *in, int16_t *out, int8_t *scratch)
+{
+    gs_q8_vector(p, (const int8_t *)in, (int8_t *)out, scratch);
+}

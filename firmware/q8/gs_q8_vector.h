@@ -16,7 +16,7 @@ typedef void gs_q8_vector_fill_fn(int8_t *to, int32_t byte, int32_t count);
 /* Put the windows of `rows` output rows into columns of whole vectors; `in` is the first window's first element. */
 typedef void gs_q8_vector_gather_fn(int8_t *columns, const int8_t *in, int32_t rows);
 
-/* Turn `count` vectors of weights of 4 bits into twice as many of 8. */
+/* Turn `count` vectors of weights into twice as many: of 4 bits into 8, or of 8 into 16. */
 typedef void gs_q8_vector_unpack_fn(int8_t *to, const int8_t *from, int32_t count);
 
 /* Compute `rows` output rows; `in` is the first window's first element, or its column. */
@@ -30,7 +30,7 @@ typedef struct {
     const int32_t *channels;
     int32_t in; /* the first of the input channels that they see, and of the outputs */
     int32_t out;
-    /* Weights of 4 bits, in bytes once unpacked, and what is ahead of them and behind; 0 if there are none. */
+    /* Packed weights, in bytes once unpacked, and what is ahead of them and behind; 0 if there are none. */
     int32_t packed;
     int16_t ahead;
     int16_t behind;
@@ -83,5 +83,8 @@ typedef struct {
 /* in[images][rows][row_bytes] to out[images][out_rows][out_row_bytes]; scratch, aligned to 16, holds the band, the
    columns, unpacked weights and runs. */
 void gs_q8_vector(const gs_q8_vector_t *p, const int8_t *in, int8_t *out, int8_t *scratch);
+
+/* The same for int16 values; the parameters count their bytes. */
+void gs_q8_vector16(const gs_q8_vector_t *p, const int16_t *in, int16_t *out, int8_t *scratch);
 
 #endif

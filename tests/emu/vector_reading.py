@@ -200,8 +200,9 @@ def _set(name, value):
     return lambda chip, o: setattr(chip, name, value(chip, o))
 
 
-def _scaled(chip, o):
-    chip.set_lanes(saturate(chip.lanes(20) + chip.get(o[0]) * int(chip.q[o[1], o[2]]), 20), 20)
+def _scaled(chip, o, size=1):
+    products = chip.get(o[0], size) * int(chip.get(o[1], size)[o[2]])
+    chip.set_lanes(saturate(chip.lanes(20 * size) + products, 20 * size), 20 * size)
 
 
 MOVES = {
@@ -225,6 +226,7 @@ MOVES = {
     "xorq": lambda c, o: c.put(o[0], c.q[o[1]] ^ c.q[o[2]]),
     "notq": lambda c, o: c.put(o[0], ~c.q[o[1]]),
     "vsmulas.s8.qacc": _scaled,
+    "vsmulas.s16.qacc": lambda c, o: _scaled(c, o, 2),
     "srs.accx": _shift_accx,
     "src.q": _join,
     "src.q.qup": lambda c, o: _join(c, o, shift_register=True),

@@ -42,6 +42,12 @@ uint64_t __lshrdi3(uint64_t a, int bits)
     return bits == 0 ? a : (uint64_t)(high >> bits) << 32 | (low >> bits | high << (32 - bits));
 }
 
+int64_t __ashrdi3(int64_t a, int bits);
+int64_t __ashrdi3(int64_t a, int bits)
+{
+    return (int64_t)(a < 0 ? ~__lshrdi3(~(uint64_t)a, bits) : __lshrdi3((uint64_t)a, bits));
+}
+
 /* 64-bit division: a bit at a time, from the first that can be set. */
 uint64_t __udivmoddi4(uint64_t a, uint64_t b, uint64_t *rest);
 uint64_t __udivmoddi4(uint64_t a, uint64_t b, uint64_t *rest)

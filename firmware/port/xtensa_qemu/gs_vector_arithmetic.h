@@ -127,6 +127,14 @@ static void add_to_wide(const vector_t *x, const vector_t *y)
     }
 }
 
+static void add_scaled_to_wide(const vector_t *x, int32_t factor)
+{
+    int64_t *lanes = wide_lanes();
+    for (int i = 0; i < 8; ++i) {
+        lanes[i] = saturate(lanes[i] + x->h[i] * factor, 40);
+    }
+}
+
 static void set_narrow(const vector_t *x)
 {
     int32_t *lanes = narrow_lanes();

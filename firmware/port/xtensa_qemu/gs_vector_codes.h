@@ -20,6 +20,7 @@
     X(AT_S4, 8, 4, 1, 8, 9, 10, 11, 12, 13, 14, 22) \
     X(AT_N7, 7, 1, 0, 8, 9, 10, 11, 12, 13, 14) \
     X(AT_N4, 4, 1, 0, 4, 15, 20, 21) \
+    X(AT_N3, 3, 1, 0, 15, 20, 21) \
     X(AT_N2, 2, 1, 0, 10, 11) \
     X(AT_N1, 1, 1, 0, 10) \
     X(AT_M1, 1, 1, 0, 14) \
@@ -32,6 +33,7 @@
     X(AT_WIDE_S6, 6, 16, 1, 8, 9, 10, 11, 26, 27) \
     X(AT_WIDE_S4, 4, 16, 1, 8, 9, 10, 11) \
     X(AT_WIDE_N4, 4, 1, 0, 20, 16, 17, 18) \
+    X(AT_WIDE_N3, 3, 1, 0, 16, 17, 18) \
     X(AT_F3, 4, 1, 0, 19, 24, 25, 26) \
     X(AT_F2, 4, 1, 0, 0, 16, 17, 18) \
     X(AT_F1, 4, 1, 0, 12, 13, 14, 15) \
@@ -105,6 +107,8 @@
     X(GS_EE_VMULAS_S8_QACC_LDBC_INCP, 0xef000fu, 0xa70004u, 3, AT_BC, AT_A, AT_X, AT_Y) \
     X(GS_EE_VSMULAS_S8_QACC, 0xcf20efu, 0x8e0044u, 3, AT_X, AT_Y, AT_N4) \
     X(GS_EE_VSMULAS_S8_QACC_LD_INCP, 0xfc600f0eu, 0xe0200c0eu, 4, AT_WIDE_Q, AT_A, AT_WIDE_X, AT_WIDE_Y, AT_WIDE_N4) \
+    X(GS_EE_VSMULAS_S16_QACC, 0xcf20ffu, 0x8e20c4u, 3, AT_X, AT_Y, AT_N3) \
+    X(GS_EE_VSMULAS_S16_QACC_LD_INCP, 0xfc700f0eu, 0xe0700c0eu, 4, AT_WIDE_Q, AT_A, AT_WIDE_X, AT_WIDE_Y, AT_WIDE_N3) \
     X(GS_EE_VMULAS_S16_QACC, 0xffa0ffu, 0x1a2084u, 3, AT_X, AT_Y) \
     X(GS_EE_VMULAS_S16_QACC_LD_IP, 0xf077000eu, 0xf001000eu, 4, AT_WIDE_Q, AT_A, AT_WIDE_S6, AT_WIDE_X, AT_WIDE_Y) \
     X(GS_EE_VMULAS_S16_QACC_LD_XP, 0xfc77000eu, 0xf011000eu, 4, AT_WIDE_Q, AT_A, AT_D, AT_WIDE_X, AT_WIDE_Y) \

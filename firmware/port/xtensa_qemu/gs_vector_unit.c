@@ -381,6 +381,13 @@ static bool compute(const decoded_t *found, uint32_t *a, uint32_t sar)
         add_scaled(Q(2), Q(3)->b[N(4)]);
         load(Q(0), A(1), 16);
         break;
+    case GS_EE_VSMULAS_S16_QACC:
+        add_scaled_to_wide(Q(0), Q(1)->h[N(2)]);
+        break;
+    case GS_EE_VSMULAS_S16_QACC_LD_INCP:
+        add_scaled_to_wide(Q(2), Q(3)->h[N(4)]);
+        load(Q(0), A(1), 16);
+        break;
     case GS_EE_SRCMB_S8_QACC:
         *Q(0) = shift_narrow(*A(1), N(2));
         break;

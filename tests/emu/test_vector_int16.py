@@ -1,0 +1,103 @@
+"""Layers of int16 activations on the emulated chip's vector unit, against tflite-micro."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from gossamer.codegen.ir import Activation, Array, DenseOptions, DType, Graph, Operator, Padding, PoolOptions, Tensor
+from gossamer.codegen.program import Settings, Target, compile_graph
+from tests.emu.on_chip import agree
+from tests.tflite.layers import Drawn
+from tests.tflite.single import int8, one_operator, quantized, random_inputs
+from tests.tflite.test_int16 import int16
+
+pytestmark = pytest.mark.usefixtures("chain")
+
+
+def widened(draw: Drawn, graph: Graph, bias_type: DType = DType.INT64, *, in_arena: bool = False) -> Graph:
+    """Make a layer of int16 from one of int8. Copies before and after it put its tensors `in_arena`."""
+    (layer,) = graph.operators
+    source, weights, output = layer.input(0), layer.input(1), layer.output
+    x = int16("x", source.shape, 1e-4)
+    y = int16("y", output.shape, 1e-4 * math.sqrt(weights.size / output.shape[-1]))
+    values = draw.random.integers(-(1 << 22), 1 << 22, output.shape[-1]).astype(bias_type.numpy)
+    assert weights.quantization is not None
+    constants = [
+        weights,
+        Tensor("b", values.shape, bias_type, quantized(weights.quantization.scales * x.scale), values),
+    ]
+    if not in_arena:
+        return one_operator(layer.kind, [x, *constants], y, layer.options)
+    first, last, copy = replace(x, name="first"), replace(y, name="last"), PoolOptions(Padding.VALID, (1, 1), (1, 1))
+    operators = [
+        Operator("MAX_POOL_2D", [x], [first], copy),
+        Operator(layer.kind, [first, *constants], [last], layer.options),
+        Operator("MAX_POOL_2D", [last], [y], copy),
+    ]
+    return Graph("layer", operators, [x], [y])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 10))])
+def test_layers_have_the_bits_of_tflite_micro(seed: int) -> None:
+    """Any window, stride, dilation, groups, padding and number of channels, in the arena and in the caller's memory."""
+    draw = Drawn(40, seed)
+    layers = [draw.conv() for _ in range(2)] + [draw.conv(channels=channels) for channels in (1, 3, 8, 64)]
+    layers += [draw.conv(dilation=draw.pair(1, 3)), draw.conv(groups=2), draw.conv(groups=3, channels=8, outputs=4)]
+    layers += [draw.conv(taps=(1, 1), channels=32, stride=(1, 1), outputs=16)]
+    graphs = [
+        widened(draw, each, DType.INT64 if draw.chance(0.7) else DType.INT32, in_arena=draw.chance(0.6))
+        for each in layers
+    ]
+    layers = [draw.depthwise(channels=channels) for channels in (1, 5, 12, 24)]
+    layers += [draw.depthwise(2, channels=4), draw.depthwise(dilation=(2, 2), channels=16, low=True)]
+    graphs += [widened(draw, each, in_arena=draw.chance(0.6)) for each in layers]
+    graphs += [widened(draw, draw.dense(), bias_type) for bias_type in (DType.INT64, DType.INT32)]
+    graphs += [widened(draw, draw.dense(terms=1603, units=3))]
+    assert agree(graphs, offset=2 * (seed % 2), is_windowed=seed == 0) == {"": len(graphs)}
+
+
+def dense(factors: list[float], weights: Array, bias: Array, activation: Activation = Activation.NONE) -> Graph:
+    """Make a layer of one row whose sums are multiplied with these factors."""
+    given = [int16("x", (1, weights.shape[1]), 2**-12), int8("w", weights.shape, factors, 0, weights)]
+    given.append(Tensor("b", bias.shape, DType(bias.dtype.name), None, bias))
+    return one_operator("FULLY_CONNECTED", given, int16("y", (1, len(bias)), 2**-12), DenseOptions(activation))
+
+
+def extremes(graph: Graph) -> list[list[Array]]:
+    """Return inputs that give the greatest sums of both signs, small sums, and random ones."""
+    weights = graph.operators[0].input(1).data
+    assert weights is not None
+    greatest = np.where(weights[:1] > 0, 32767, -32768).astype(np.int16)
+    drawn = [inputs[0] for inputs in random_inputs(graph, 8)]
+    return [[x] for x in (greatest, ~greatest, 0 * greatest, *(x >> 2 * shift for shift, x in enumerate(drawn)))]
+
+
+@pytest.mark.long
+def test_factors_far_apart_and_sums_beyond_32_bits() -> None:
+    """Nearly dead channels have tiny factors and huge biases. Powers of two make sums end exactly on a half."""
+    random, graphs = np.random.default_rng(41), []
+    factors = [2.3, 2**-1, 2**-3, 3e-3, 2**-14, 4e-5, 2**-15, 1e-5, 3e-7, 2**-24, 1e-9]
+    for terms, activation in ((1, Activation.NONE), (9, Activation.RELU_N1_TO_1), (300, Activation.RELU6)):
+        weights = random.integers(-127, 128, (len(factors), terms))
+        bias = random.uniform(-20000, 20000, len(factors)) / factors
+        graphs.append(dense(factors, weights, bias.astype(np.int64), activation))
+        graphs.append(dense(factors[1:], weights[1:], (bias[1:] / 100).clip(-1e8, 1e8).astype(np.int32), activation))
+    weights = np.tile(random.choice([-128, 127], 3000), (8, 1))
+    graphs.append(dense([1e-3, *factors[4:]], weights, random.integers(-(1 << 30), 1 << 30, 8)))
+    assert agree(graphs, draw=extremes) == {"": len(graphs)}
+
+
+@pytest.mark.parametrize(
+    ("factor", "bias_type", "reason"), [(1e-3, np.int64, ""), (1e-3, np.int32, "32 bits"), (17, np.int64, "too large")]
+)
+def test_what_stays_portable_says_why(factor: float, bias_type: type, reason: str) -> None:
+    """With a bias of int32, tflite-micro's sum of 600 products of 127 and 32,767 wraps."""
+    graph = dense([1e-3, factor], np.array([[127] * 600, [1] * 600]), np.zeros(2, bias_type))
+    program = compile_graph(graph, Settings(target=Target.ESP32S3))
+    assert reason in program.choices[0].reason
+    assert program.calls[0].kernel == ("gs_q8_conv16" if reason else "gs_q8_vector16")
