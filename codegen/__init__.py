@@ -14,6 +14,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._camera.text import Camera, camera_of
     from gossamer.codegen._esp32s3.cores import Split
     from gossamer.codegen._esp32s3.placement import DATA_RAM_BYTES
+    from gossamer.codegen._formats.fixed import Fixed
     from gossamer.codegen._formats.model_file import plain_bytes
     from gossamer.codegen._formats.read import parse_model, read_model
     from gossamer.codegen._formats.write import write as write_tflite

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+from gossamer.codegen._formats.fixed import Fixed
 from gossamer.codegen.ir import Graph
 
 
@@ -19,9 +20,10 @@ class Reader:
     only when it is called.
 
     A file goes to the reader that lists its suffix, or else to the first reader that `recognizes` it by its first
-    64 bytes or more.
+    64 bytes or more. A format whose shapes or branches can depend on its inputs also has `read_fixed`.
     """
 
     read: Callable[[bytes, Path], Graph | bytes]
     suffixes: tuple[str, ...]  # in lower case, with the dot
     recognizes: Callable[[bytes], bool] | None = None
+    read_fixed: Callable[[bytes, Path, Fixed], Graph] | None = None

@@ -9,6 +9,7 @@ from typing import Final
 
 from gossamer.codegen._formats import _c_array, _keras, _onnx, _pytorch, _schema
 from gossamer.codegen._formats._reader import Reader
+from gossamer.codegen._formats.fixed import Fixed
 from gossamer.codegen._formats.write import write
 from gossamer.codegen.ir import Graph, ModelError, OperatorError
 
@@ -25,18 +26,22 @@ READERS: Final = [
 ]
 
 
-def load(path: Path) -> Graph | bytes:
+def load(path: Path, fixed: Fixed | None = None) -> Graph | bytes:
     """Return what a file's reader makes of it: a graph, or the bytes of a .tflite model.
 
-    A file that no reader claims counts as a .tflite file. Raises ModelError; GossamerError if the format needs a
-    package that is not installed.
+    A graph has the `fixed` inputs built in, and bytes do not. A file that no reader claims counts as a .tflite file.
+    Raises ModelError; GossamerError if the format needs a package that is not installed.
     """
     data = plain_bytes(path, "a .tflite file")
+    reader = find_reader(path, data) or _TFLITE
     try:
-        model = (find_reader(path, data) or _TFLITE).read(data, path)
+        model = reader.read_fixed(data, path, fixed) if fixed and reader.read_fixed else reader.read(data, path)
     except OperatorError as refused:
         raise ModelError.of(refused, str(path)) from None
-    return replace(model, sha256=hashlib.sha256(data).hexdigest()) if isinstance(model, Graph) else model
+    if not isinstance(model, Graph):
+        return model
+    graph = fixed.applied_to(model) if fixed and not reader.read_fixed else model
+    return replace(graph, sha256=hashlib.sha256(data).hexdigest())
 
 
 def find_reader(path: Path, data: bytes) -> Reader | None:

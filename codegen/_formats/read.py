@@ -22,6 +22,7 @@ from gossamer.codegen._formats._custom import CUSTOM_KINDS, read_custom
 from gossamer.codegen._formats._read_tensor import read_tensor
 from gossamer.codegen._formats._read_variables import Variables
 from gossamer.codegen._formats._vectors import DAMAGE, FileError, Vectors
+from gossamer.codegen._formats.fixed import Fixed
 from gossamer.codegen._formats.model_file import load
 from gossamer.codegen._passes._refusals import refuse_all, unsupported
 from gossamer.codegen.ir import (
@@ -42,13 +43,16 @@ _KNOWN: Final = frozenset({*_schema.KINDS, *CUSTOM_KINDS, *VARIABLE_KINDS})
 _DAMAGED_MEND: Final = "the file is damaged: convert the model again"
 
 
-def read_model(path: Path, *, keep_unsupported: bool = False) -> Graph:
+def read_model(path: Path, *, keep_unsupported: bool = False, fixed: Fixed | None = None) -> Graph:
     """Read a model file of any format. Raises ModelError: the file, what is wrong, the fix.
 
     `keep_unsupported` is for a graph that will be cut: it leaves the refusal of unknown operators to `shapes.infer`.
     """
-    model = load(path)
-    return model if isinstance(model, Graph) else parse_model(model, str(path), keep_unsupported=keep_unsupported)
+    model = load(path, fixed)
+    if isinstance(model, Graph):
+        return model
+    graph = parse_model(model, str(path), keep_unsupported=keep_unsupported)
+    return fixed.applied_to(graph) if fixed else graph
 
 
 def parse_model(data: bytes, name: str, *, keep_unsupported: bool = False) -> Graph:

@@ -13,6 +13,7 @@ from gossamer._exporting.rewriting import Part, Rewrite, rewrite
 from gossamer.codegen import (
     WEIGHTS_SUFFIX,
     Camera,
+    Fixed,
     Split,
     camera_of,
     compare_bits,
@@ -68,6 +69,7 @@ class ModelRequest:
     origin: tuple[str, source.Run] | None = None  # the framework that wrote `model`, and its forward pass
     camera: str | None = None  # the values of pixels
     boxes: str | None = None
+    fixed: Fixed | None = None
 
 
 @dataclass(frozen=True)
@@ -122,8 +124,8 @@ def _compare_with_origin(request: ModelRequest, program: Program) -> list[str]:
     samples: int | source.Inputs = request.samples
     if request.quantize is not None:  # random inputs would leave the ranges that these have set
         samples = quantized_samples(request.quantize, program.graph)[: request.samples]
-    if request.origin is None:
-        return onnx_runtime.compare(request.model, program, samples)
+    if request.origin is None or request.fixed:
+        return onnx_runtime.compare(request.model, program, samples, request.fixed)
     name, run = request.origin
     return source.compare(program, run, name, samples)
 
@@ -133,6 +135,7 @@ def _compile(request: ModelRequest, settings: Settings, listener: Listener) -> l
     wanted = Rewrite(
         request.quantize, request.cut, request.split, request.stream, request.stream_rows, request.integer_ends
     )
+    wanted = replace(wanted, fixed=request.fixed or None)
     if wanted == Rewrite():
         graph = read_model(request.model)
         if is_unsigned(graph):

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer._exporting.common import Listener, Written
+from gossamer.codegen import Fixed
 from gossamer.codegen.forests.files import holds_trees
 from gossamer.codegen.forests.program import Layout
 from gossamer.codegen.forests.splits import Input
@@ -28,7 +29,7 @@ class Kind(StrEnum):
 _SHARED: Final = ("name", "target", "check", "data", "flash_limit", "plan", "samples")
 _FILES: Final = ("with_core", "weights_file", "camera", "boxes")
 _CHIP: Final = ("fast_bytes", "cores", "sdkconfig")
-_REWRITING: Final = ("cut", "integer_ends", "split", "stream", "stream_rows")
+_REWRITING: Final = ("constant", "shape", "cut", "integer_ends", "split", "stream", "stream_rows")
 _TAKES: Final = {
     Kind.NETWORK: (*_SHARED, "weights", "quantize", "ram_limit", "psram", "layers", *_FILES, *_REWRITING, *_CHIP),
     Kind.TREES: (*_SHARED, "input", "layout", "votes"),
@@ -83,6 +84,8 @@ def _fix_for(key: str, value: Any) -> str:
         return f"give a whole number from 1 to {_SAMPLES_MOST:,}"
     if key in ("camera", "boxes") and not isinstance(value, str):
         return 'give a string, as in camera="0..1", boxes="fomo"'
+    if key in ("constant", "shape") and not isinstance(value, Mapping | list | tuple | str):
+        return 'give a dictionary, as in constant={"sr": 16000}, shape={"input": (1, 576)}'
     if key == "stream_rows" and not isinstance(value, Integral):
         return "give a whole number"
     if key in ("integer_ends", "split", "stream", "weights_file") and value is not True:
@@ -108,4 +111,5 @@ def export_source(kind: Kind, source: Any, out: Path, given: Mapping[str, Any], 
     from gossamer._exporting.networks import ModelRequest, export_model
 
     bits, cut = int(options.pop("weights", 8)), tuple(options.pop("cut", ()))
+    options["fixed"] = Fixed.parse(options.pop("constant", ()), options.pop("shape", ()))
     return export_model(ModelRequest(source, out, weight_bits=bits, cut=cut, **options), listener)

@@ -1,4 +1,4 @@
-"""Rewrite a model as `--quantize`, `--cut`, `--split`, `--stream` and `--integer-ends` ask, into .tflite files."""
+"""Rewrite a model as `--constant`, `--quantize`, `--cut`, `--stream` and their kin ask, into .tflite files."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from gossamer.codegen import (
+    Fixed,
     Quantizing,
     cutting,
     drop_float_ends,
@@ -31,6 +32,7 @@ class Rewrite:
     stream_rows: int | None = None
     integer_ends: bool = False
     quantizing: Quantizing = Quantizing()
+    fixed: Fixed | None = None
 
 
 @dataclass(frozen=True)
@@ -50,14 +52,15 @@ def rewrite(model: Path, wanted: Rewrite, note: Callable[[str], None]) -> list[P
         raise ModelError.of(refused, str(model)) from None
 
 
-def list_cuts(model: Path) -> list[str]:
+def list_cuts(model: Path, constants: Sequence[str] = (), open_shapes: Sequence[str] = ()) -> list[str]:
     """Return a table of the places where a model can be cut. Raises ModelError."""
-    return cutting.candidates_table(_with_shapes(read_model(model, keep_unsupported=True)))
+    graph = read_model(model, keep_unsupported=True, fixed=Fixed.parse(constants, open_shapes))
+    return cutting.candidates_table(_with_shapes(graph))
 
 
 def _rewrite(model: Path, wanted: Rewrite, note: Callable[[str], None]) -> list[Part]:
     is_ended = bool(wanted.cut) and not wanted.split
-    graph = read_model(model, keep_unsupported=is_ended)
+    graph = read_model(model, keep_unsupported=is_ended, fixed=wanted.fixed)
     names = [tensor.name for tensor in _places(graph, wanted.cut, note)]
     lines = list(graph.notes)
     if is_ended:  # first, so that the dropped operators need not be supported

@@ -30,7 +30,7 @@ def export(
     if given.get("cut") == ["list"]:
         from gossamer._exporting.rewriting import list_cuts
 
-        print(*list_cuts(source), sep="\n")
+        print(*list_cuts(source, given.get("constant", ()), given.get("shape", ())), sep="\n")
         return True
     if not as_json:
         return export_source(kind, source, out, given, CONSOLE).equal

@@ -31,6 +31,8 @@ class _Options(TypedDict, total=False):
     weights: Literal[8, 4, 2, 1]
     quantize: Samples | None
     cut: int | str | Sequence[int | str] | None
+    constant: Mapping[str, ArrayLike] | None
+    shape: Mapping[str, Sequence[int]] | None
     integer_ends: bool
     split: bool
     stream: bool
@@ -93,7 +95,7 @@ def export(
     or exported program, a fitted estimator of scikit-learn, XGBoost or LightGBM, a run or its folder, or an experiment.
     A PyTorch module needs an `example` of its input, which fixes the shape: a tensor, or a tuple of them. `options` are
     the command's other options, with underscores: `ram_limit="64k"`. `quantize` and `data` take an .npz file, a mapping
-    of its arrays, or the array x alone.
+    of its arrays, or the array x alone. `constant` and `shape` map the names of inputs to values and to shapes.
 
     Raises: GossamerError, also if `check` finds a difference; TypeError for an unknown option.
     """
@@ -175,7 +177,9 @@ def _as_option(key: str, value: Any, scratch: Path) -> Any:
     """Return an option as the command line has it."""
     if key in ("ram_limit", "flash_limit", "fast_bytes"):
         return str(value)
-    if key == "cut":
+    if key in ("constant", "shape") and isinstance(value, Mapping):
+        return [f"{name}={','.join(map(str, np.ravel(as_array(one)).tolist()))}" for name, one in value.items()]
+    if key in ("cut", "constant", "shape"):
         return tuple(map(str, value if isinstance(value, list | tuple) else [value]))
     if key in ("plan", "sdkconfig") or (key in ("quantize", "data") and isinstance(value, str | os.PathLike)):
         return Path(value)

@@ -43,7 +43,7 @@ def dense(opset: int = 20) -> Net:
 
 def test_a_dynamic_shape(refusal: Refusal) -> None:
     line = refusal(Net(["n", 3, "height", "width"]).then("Relu").model())
-    assert mentions(line, "input x", "[n, 3, height, width]") and "make_dynamic_shape_fixed" in line
+    assert mentions(line, "input x", "[n, 3, height, width]") and "--shape x=1x3xNxN" in line
 
 
 def test_a_shape_that_depends_on_values(refusal: Refusal) -> None:

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.codegen._formats._reader import Reader
+from gossamer.codegen._formats.fixed import Fixed
 from gossamer.codegen.ir import Graph
 from gossamer.errors import GossamerError
 
@@ -15,12 +16,12 @@ from gossamer.errors import GossamerError
 _BEGINNING: Final = re.compile(rb"\x08[\x03-\x1f][\x12\x1a\x22\x28\x3a\x42]")
 
 
-def _read(data: bytes, path: Path) -> Graph:
+def _read(data: bytes, path: Path, fixed: Fixed | None = None) -> Graph:
     if importlib.util.find_spec("onnx") is None:
         raise GossamerError("reading ONNX needs the package onnx", str(path), "pip install 'gossamer-twin[onnx]'")
     from gossamer.codegen._formats._onnx.convert import read_graph
 
-    return read_graph(data, path)
+    return read_graph(data, path, fixed)
 
 
-READER: Final = Reader(_read, (".onnx",), lambda data: _BEGINNING.match(data) is not None)
+READER: Final = Reader(_read, (".onnx",), lambda data: _BEGINNING.match(data) is not None, _read)

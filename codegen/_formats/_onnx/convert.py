@@ -17,6 +17,7 @@ from gossamer.codegen._formats._onnx.fusing import fuse
 from gossamer.codegen._formats._onnx.integers import to_integers
 from gossamer.codegen._formats._onnx.network import Network, Node, NodeError, Value, one_line, require
 from gossamer.codegen._formats._onnx.views import View, channels_last, laid_out
+from gossamer.codegen._formats.fixed import Fixed
 from gossamer.codegen._passes import cutting
 from gossamer.codegen._passes._evaluate import same_quantization
 from gossamer.codegen.ir import DType, Graph, ModelError, Operator, OperatorError, Quantization, Tensor, shape_text
@@ -29,12 +30,16 @@ _NAMED_MOST: Final = 20  # operators in one message
 _DYNAMIC: Final = ("ConvInteger", "DynamicQuantizeLinear", "MatMulInteger")
 
 
-def read_graph(data: bytes, path: Path) -> Graph:
+def read_graph(data: bytes, path: Path, fixed: Fixed | None = None) -> Graph:
     """Return the graph of an ONNX file's bytes; external data lie beside `path`. Raises ModelError."""
-    file = str(path)
+    file, fixed = str(path), fixed or Fixed()
     model = loading.load(data, path)
-    _check_operators(folding.unsupported(model, {*CONVERTERS, "Upsample"}), file)  # which `upgraded` makes Resize
-    network = folding.fold(loading.upgraded(model, file), file)
+    refused = folding.unsupported(model, {*CONVERTERS, "Upsample"}, fixed)  # which `upgraded` makes Resize
+    if set(refused) - {"If"}:  # no option helps
+        _check_operators(refused, file)
+    inputs, notes = folding.settle_inputs(model, fixed, file)
+    _check_operators(refused, file)
+    network = folding.fold(loading.upgraded(model, file), inputs, notes, file)
     with np.errstate(all="ignore"):  # weights that are no finite numbers stay so
         graph, rounded = to_integers(fuse(_with_best_layouts(network, file)))
     graph = _named(_without_idle(_without_copies(graph)))

@@ -15,13 +15,14 @@ import numpy as np
 import onnx
 from onnx import helper, numpy_helper
 
+from gossamer.codegen._formats._onnx import open_inputs
 from gossamer.codegen._formats._onnx.loading import REJECTED, STANDARD, opset_of
 from gossamer.codegen._formats._onnx.network import FIXED, Network, Node, NodeError, Value, one_line, require
 from gossamer.codegen._formats._onnx.qoperators import expanded
+from gossamer.codegen._formats.fixed import Fixed
 from gossamer.codegen._passes._shape_rules import DAMAGED, Shape
 from gossamer.codegen.ir import Array, ModelError, Quantization, shape_text
 
-_MEASURING: Final = ("Shape", "Size")  # their results are known whatever the input holds
 _KEEPING_GRID: Final = ("Flatten", "Identity", "Reshape", "Squeeze", "Transpose", "Unsqueeze")
 _NEVER_FOLDED: Final = ("Bernoulli", "Loop", "Multinomial", "Random", "Scan", "Sequence")  # how their names begin
 _PARAMETER_MOST: Final = 1 << 10  # elements of a constant that shape inference gets to see
@@ -29,12 +30,12 @@ _ELEMENTS_MOST: Final = 1 << 26  # of one tensor, and of all computed constants 
 _RANK_MOST: Final = 8
 
 
-def unsupported(model: onnx.ModelProto, supported: Collection[str]) -> list[str]:
+def unsupported(model: onnx.ModelProto, supported: Collection[str], fixed: Fixed) -> list[str]:
     """List the kinds of the nodes that the outputs need, and that can be neither converted nor computed now."""
-    varying = {one.name for one in _inputs(model.graph)}
+    varying = {one.name for one in _inputs(model.graph) if one_line(one.name) not in fixed.constants}
     found = []
     for node in _needed(model.graph):
-        is_varying = node.op_type not in _MEASURING and not varying.isdisjoint(node.input)
+        is_varying = node.op_type not in open_inputs.MEASURING and not varying.isdisjoint(node.input)
         if node.domain not in STANDARD:
             found.append(one_line(f"{node.domain}.{node.op_type}"))
         elif is_varying and node.op_type not in supported:
@@ -46,13 +47,28 @@ def unsupported(model: onnx.ModelProto, supported: Collection[str]) -> list[str]
     return found
 
 
-def fold(model: onnx.ModelProto, file: str) -> Network:
-    """Return the nodes that depend on the inputs' values. An open batch is 1. Raises ModelError."""
+def settle_inputs(model: onnx.ModelProto, fixed: Fixed, file: str) -> tuple[list[Value], list[str]]:
+    """Return the inputs with fixed shapes, constants among them, and notes for the user.
+
+    Raises ModelError, which names every option that is still needed.
+    """
+    declared = _inputs(model.graph)
+    if not declared:
+        raise ModelError("the model has no inputs", file, "export it with an example input")
+    fixed.check_names([one_line(one.name) for one in declared])
+    shapes, notes, needs = open_inputs.shapes_of(declared, fixed)
+    needs += open_inputs.switches(declared, _needed(model.graph), model.graph.initializer, fixed)
+    if needs:
+        raise ModelError("; ".join(need.reason for need in needs), file, f"add {' '.join(n.option for n in needs)}")
+    return [_input(one, shape, fixed, file) for one, shape in zip(declared, shapes, strict=True)], notes
+
+
+def fold(model: onnx.ModelProto, inputs: Sequence[Value], notes: list[str], file: str) -> Network:
+    """Return the nodes that depend on the values of the inputs, which `settle_inputs` gave. Raises ModelError."""
     folder = _Folder(opset_of(model), file)
-    inputs, notes = _fixed_inputs(_inputs(model.graph), file)
     folder.values |= {one.name: value for one, value in zip(_inputs(model.graph), inputs, strict=True)}
-    names = [one_line(one.name) for one in model.graph.output]
-    return Network(folder.nodes, inputs, list(zip(names, folder.run(model.graph), strict=True)), notes)
+    outputs = list(zip((one_line(one.name) for one in model.graph.output), folder.run(model.graph), strict=True))
+    return Network(folder.nodes, [value for value in inputs if value.data is None], outputs, notes)
 
 
 def _inputs(graph: onnx.GraphProto) -> list[onnx.ValueInfoProto]:
@@ -78,37 +94,14 @@ def _read_by(node: onnx.NodeProto) -> Iterable[str]:
             yield from _read_by(inner)
 
 
-def _fixed_inputs(declared: Sequence[onnx.ValueInfoProto], file: str) -> tuple[list[Value], list[str]]:
-    """Give the inputs fixed shapes. The batch is an open first axis, or an axis that is named as a batch is."""
-    if not declared:
-        raise ModelError("the model has no inputs", file, "export it with an example input")
-    batches = {dim.dim_param for one in declared for dim in one.type.tensor_type.shape.dim[:1]} - {"", "?", "None"}
-    inputs, notes = [], []
-    for one in declared:
-        name, dims = one_line(one.name), one.type.tensor_type.shape.dim
-        lengths = [str(dim.dim_value) if dim.dim_value > 0 else one_line(dim.dim_param) or "?" for dim in dims]
-        is_fixed = [
-            (dim.HasField("dim_value") and dim.dim_value >= 0)
-            or not axis
-            or dim.dim_param in batches
-            or "batch" in lengths[axis].lower()
-            for axis, dim in enumerate(dims)
-        ]
-        if not one.type.tensor_type.HasField("shape") or not all(is_fixed):
-            tool = (
-                f"python -m onnxruntime.tools.make_dynamic_shape_fixed --input_name {name} --input_shape 1,... IN OUT"
-            )
-            what = f"input {name} has the dynamic shape [{', '.join(lengths) or '...'}]"
-            raise ModelError(what, file, f"export it with a fixed shape, or run `{tool}`")
-        shape = tuple(max(1, dim.dim_value) for dim in dims)
-        if any(dim.dim_value <= 0 for dim in dims):
-            notes.append(f"input {name} is [{', '.join(lengths)}] in the file; it is taken as {shape_text(shape)}")
-        try:
-            require(not any(dim.HasField("dim_value") and not dim.dim_value for dim in dims), "it has no elements")
-            inputs.append(Value(name, _checked(shape), _dtype(one.type.tensor_type.elem_type)))
-        except NodeError as refused:
-            raise ModelError(refused.reason, f"{file}: input {name}", refused.mend) from None
-    return inputs, notes
+def _input(declared: onnx.ValueInfoProto, shape: Shape, fixed: Fixed, file: str) -> Value:
+    name = one_line(declared.name)
+    try:
+        require(0 not in shape, "it has no elements")
+        shape, dtype = _checked(shape), _dtype(declared.type.tensor_type.elem_type)
+    except NodeError as refused:
+        raise ModelError(refused.reason, f"{file}: input {name}", refused.mend) from None
+    return Value(name, shape, dtype, fixed.values(name, shape, dtype) if name in fixed.constants else None)
 
 
 def _checked(shape: Shape) -> Shape:
@@ -171,7 +164,7 @@ class _Folder:
             return self.run(_branch(node, inputs))
         schema = onnx.defs.get_schema(node.op_type, self.opset)
         outputs = self._inferred(node, schema, inputs)
-        if node.op_type in _MEASURING or all(value is None or value.data is not None for value in inputs):
+        if node.op_type in open_inputs.MEASURING or all(value is None or value.data is not None for value in inputs):
             return self._computed(node, inputs, outputs)
         if not all(value or not name for name, value in zip(node.output, outputs, strict=True)):
             raise NodeError("the shape of its output depends on the values of the inputs", FIXED)
@@ -246,10 +239,10 @@ def _grid(kind: str, inputs: list[Value | None]) -> Quantization | None:
 
 
 def _branch(node: onnx.NodeProto, inputs: list[Value | None]) -> onnx.GraphProto:
-    """Return the branch of an If whose condition follows from shapes, as those of PyTorch's `squeeze` do."""
+    """Return the branch of an If whose condition follows from constants and shapes."""
     condition = inputs[0].data if inputs and inputs[0] else None
     if condition is None or condition.size != 1:
-        raise NodeError("its condition is computed at run time", "export only the branch that is needed")
+        raise NodeError("its condition is computed at run time", "export only one branch, or give --constant")
     name = "then_branch" if condition.any() else "else_branch"
     found: list[onnx.GraphProto] = [attribute.g for attribute in node.attribute if attribute.name == name]
     require(found, f"it has no {name}")

@@ -12,7 +12,7 @@ import numpy as np
 from gossamer.codegen._passes._shape_rules import DAMAGED, Shape
 from gossamer.codegen.ir import Array, Quantization
 
-FIXED: Final = "export the model with fixed shapes and constant parameters"
+FIXED: Final = "export the model with fixed shapes and constant parameters, or fix an input with --constant NAME=VALUE"
 _TEXT_MOST: Final = 160
 
 

@@ -185,6 +185,23 @@ def codegen(
             show_default=False,
         ),
     ] = None,
+    constant: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="INPUT=VALUE",
+            help="Replace an input by a constant, such as sr=16000, which also removes the branches that depend on it."
+            " Can be repeated.",
+            show_default=False,
+        ),
+    ] = None,
+    shape: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="INPUT=SHAPE",
+            help="ONNX only: the shape of an input that the file leaves open, such as input=1x576. Can be repeated.",
+            show_default=False,
+        ),
+    ] = None,
     node: Node = None,
 ) -> None:
     """Compile a model, a run's result or an experiment to C.
