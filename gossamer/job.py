@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any
 
 import numpy as np
@@ -11,6 +12,7 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import READING, Experiment, Placement
 from gossamer.spec import Roles, TaskDefinition
+from gossamer.spec.local import epoch_steps
 from gossamer.spec.nn import Model
 from gossamer.spec.plan import Plan
 
@@ -40,6 +42,15 @@ class Job:
     placements: Mapping[int, Placement] = field(default_factory=dict)  # for each group of [[boards]] that has nodes
     recorded_warnings: tuple[str, ...] = ()  # the same as `warnings`, which a run's record keeps
     reading: int = READING  # an older one computes as the version did that recorded a run
+
+    @cached_property
+    def local_steps(self) -> NDArray[np.int64]:
+        """Return each node's steps in a round, [N], unless an author's rules choose others."""
+        most, batch, permille = (int(self.config[name]) for name in ("local_steps", "batch", "val_permille"))
+        if "epochs" not in self.config:
+            return np.full(len(self.shards), most, np.int64)
+        epochs = int(self.config["epochs"])
+        return np.array([min(most, epoch_steps(epochs, len(y), permille, batch)) for _, y in self.shards], np.int64)
 
     @property
     def task(self) -> TaskDefinition:

@@ -18,6 +18,7 @@ from numpy.typing import NDArray
 
 from gossamer.air.agenda import Agenda
 from gossamer.errors import NodeLostError
+from gossamer.experiment import chooses_steps
 from gossamer.job import Job
 from gossamer.link.dialogue import Patience
 from gossamer.link.free import FreeCoordinator, medium_of
@@ -31,6 +32,7 @@ from gossamer.twin_sim.timetable import Timetable
 
 _PATIENCE: Final = Patience(1e9)  # nobody is silent here
 _LEFT: Final = "it left, and does not return"
+_TRAIN: Final = PHASES.index("train")
 _TRAINING: Final = [PHASES.index(name) for name in ("train", "validate", "share")]
 _MERGING: Final = [PHASES.index(name) for name in ("merge", "evaluate")]
 
@@ -62,6 +64,12 @@ class Speeds:
         instructions, wait_s = self._predicted(round_)
         return float(instructions[node, phases].sum() * self._instruction_s[node] + wait_s[node, phases].sum())
 
+    def extra_s(self, node: int, round_: int, local_steps: int) -> float:
+        """Return how much longer than `work_s` says a round takes whose steps an author's rules chose."""
+        instructions, wait_s = self._predicted(round_)
+        train_s = instructions[node, _TRAIN] * self._instruction_s[node] + wait_s[node, _TRAIN]
+        return float(train_s * (local_steps / self._job.local_steps[node] - 1))
+
     def _predicted(self, round_: int) -> tuple[NDArray[np.float64], NDArray[np.float64]]:
         """Return instructions and waits for memory, [N, PHASES]: rounds differ in whether they end with a test."""
         head = self._job.experiment.experiment
@@ -77,6 +85,7 @@ class VirtualTime:
     def __init__(self, nodes: NativeNodes, speeds: Pace, timetable: Timetable) -> None:
         self.now_s = 0.0
         self.on_commit: Callable[[int, int], None] | None = None  # is told the node and the round that it has ended
+        self.extra_s: Callable[[int, int, int], float] | None = None  # `Speeds.extra_s`, if rules choose the steps
         self._nodes = nodes
         self._speeds = speeds
         self._timetable = timetable
@@ -96,8 +105,11 @@ class VirtualTime:
             if work_s == math.inf:
                 self._events.put(self.now_s, (node, None))
                 return
+            answers = self._nodes.run(node, [frame])
+            if self.extra_s is not None and head.type == MessageType.ROUND:
+                work_s += self.extra_s(node, head.round, self._nodes.local_steps(node))
             when_s, done = self._timetable.works_until(node, self.now_s, work_s) if work_s else (self.now_s, True)
-            for said in self._nodes.run(node, [frame]):
+            for said in answers:
                 self._events.put(when_s, (node, said if done else None))
             if self.on_commit is not None and head.type == MessageType.COMMIT:
                 self.on_commit(node, head.round)
@@ -133,7 +145,10 @@ class EventPlace:
         self._tell = tell
         key, timetable = secrets.token_bytes(KEY_BYTES), Timetable(job.experiment)
         self._nodes = NativeNodes(job, key, threads=1)
-        self._time = VirtualTime(self._nodes, pace or Speeds(job), timetable)
+        pace = pace or Speeds(job)
+        self._time = VirtualTime(self._nodes, pace, timetable)
+        if isinstance(pace, Speeds) and chooses_steps(job.experiment):
+            self._time.extra_s = pace.extra_s
         self._medium = medium_of(job, timetable)
         self._coordinator = FreeCoordinator(
             job, self._time, key, _PATIENCE, self._time.clock_s, self._on_lost, self._medium

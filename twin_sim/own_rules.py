@@ -49,6 +49,7 @@ class OwnRules(Policy):
             if program is not None:
                 self._programs.append(program)
                 self._options.append(job.experiment.own_values(name))
+        self._planned_steps = self.local_steps = job.local_steps
         self._lies = liars(settings)
         self._peers: I64 = np.zeros((0, settings.nodes), np.int64)
         self.merges = "merge" in self._programs[-1].entries
@@ -112,8 +113,8 @@ class OwnRules(Policy):
                 nodes[number].forget_peers()
 
     def begin_round(self, round_: int, present: Bool, w: F32, n_train: I64, degree: I64, rate: F32) -> None:
-        """Begin a round of the present nodes; `rate` [N] changes in place."""
-        self._round = round_
+        """Begin a round of the present nodes, and set `local_steps`; `rate` [N] changes in place."""
+        self._round, self.local_steps = round_, self._planned_steps.copy()
         who = _numbers(present)
         for nodes in self._nodes:
             for number in who:
@@ -130,7 +131,15 @@ class OwnRules(Policy):
                 )
         for number in who:
             self._engines[number].round, self._engines[number].w = round_, w[:, number]
-        self._move_rate(self._at("begin_round"), "begin_round", who, rate)
+        for nodes in self._at("begin_round"):
+            for number in who:
+                nodes[number].begin(local_steps=self.local_steps[number])
+                self._move_rate([nodes], "begin_round", [number], rate)
+                if (chosen := nodes[number].chosen_steps) is not None:
+                    self.local_steps[number] = chosen
+        for nodes in self._nodes:
+            for number in who:
+                nodes[number].begin(local_steps=self.local_steps[number])
 
     def see_gradient(self, step: int, who: I64, batch: I64, w: F32, start: F32, gradient: F32, rate: F32) -> None:
         """Show the nodes `who` a local step: batch [B, n], the rest [P, n], which they change in place; `rate` [N]."""
@@ -156,17 +165,20 @@ class OwnRules(Policy):
                     w=state.w[:, number],
                     start=state.start[:, number],
                 )
-        self._move_rate(self._at("see_loss"), "see_loss", who, rate, loss)
+        self._move_rate(self._at("see_loss"), "see_loss", _numbers(state.present & (self.local_steps > 0)), rate, loss)
         for number in who:
             self._sharing[number].begin(rate=rate[number])
             self._engines[number].w = state.w[:, number]
 
     def report(self, rows: list[Row]) -> None:
-        """Add the kept fields that are metrics to the rows of present nodes."""
-        if any(program.metrics for program in self._programs):
+        """Add the kept fields that are metrics, and steps that rules chose, to the rows of present nodes."""
+        chooses = any(program.sets_steps_at for program in self._programs)
+        if chooses or any(program.metrics for program in self._programs):
             for row in filter(lambda row: row["present"], rows):
                 own = [nodes[row["node"]].metrics() for nodes in reversed(self._nodes)]
                 row["extra"] = {name: value for metrics in own for name, value in metrics.items()}
+                if chooses:
+                    row["extra"]["local_steps"] = float(self.local_steps[row["node"]])
 
     def _move_rate(self, classes: Iterable[list[Node]], entry: str, who: list[int], rate: F32, *given: F32) -> None:
         for nodes in classes:

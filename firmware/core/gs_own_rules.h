@@ -20,7 +20,8 @@ void gs_rules_forget_peers(gs_node_t *node);
 void gs_rules_begin_round(gs_node_t *node);
 void gs_rules_see_loss(gs_node_t *node);
 
-/* Write the kept fields that are metrics, the policy's and then the schedule's, a word each; returns their end. */
+/* Write the kept fields that are metrics, the policy's and then the schedule's, a word each, and the local steps if
+   rules choose them; returns their end. */
 uint8_t *gs_rules_report(const gs_node_t *node, uint8_t *out);
 
 /* Whether the policy is an author's. Only then may the next three be called. */

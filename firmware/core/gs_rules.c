@@ -60,6 +60,23 @@ static void take_rate(gs_node_t *node, const gs_rules_node_t *view)
     node->state->rate.lr = rate == rate ? rate : gs_float_of(GS_CANONICAL_NAN);
 }
 
+/* Take the steps that rules chose at `where`, unless that is NULL. They have the bounds of the image's (SPEC.md 3.4, 14.6). */
+static void take_steps(gs_node_t *node, gs_rules_node_t *view, const char *where)
+{
+    const uint32_t steps = view->local_steps;
+    if (where &&
+        (steps > GS_LOCAL_STEPS_MAX || (uint64_t)steps * view->batch * node->config.model.dropped > 1ull << 32)) {
+        gs_rules_fail(view, GS_RULES_FAULT_LOCAL_STEPS, where);
+    } else {
+        node->local_steps = steps;
+    }
+}
+
+static bool choose_steps(const gs_rules_t *rules)
+{
+    return rules->policy.sets_steps_at || rules->schedule.sets_steps_at;
+}
+
 /* The rules of the schedule come first, then those of the policy. */
 #define FOR_EACH_CLASS(number) for (uint32_t number = CLASSES; has_rules(&node->config) && number-- > 0;)
 
@@ -74,7 +91,7 @@ bool gs_rules_fit(const gs_node_t *node)
         (node->config.policy == GS_POLICY_RULES) != (rules->policy.name != NULL) ||
         (node->config.lr_policy == GS_LR_RULES) != (rules->schedule.name != NULL) ||
         rules->policy.option_words + rules->schedule.option_words > GS_RULES_OPTIONS_MAX ||
-        rules->policy.metric_count + rules->schedule.metric_count >
+        rules->policy.metric_count + rules->schedule.metric_count + choose_steps(rules) >
             2 * (GS_LAYERS_MAX - trained_layers(&node->config.model))) { /* they take the room of CRCs */
         return false;
     }
@@ -149,6 +166,7 @@ void gs_rules_begin_round(gs_node_t *node)
                 memcpy(node->start, node->w, view.parameters * sizeof(float));
             }
             take_rate(node, &view);
+            take_steps(node, &view, class_of(node, number)->sets_steps_at);
             keep(node, number, &view);
         }
     }
@@ -174,6 +192,10 @@ uint8_t *gs_rules_report(const gs_node_t *node, uint8_t *out)
         for (uint32_t i = 0; i < own->metric_count; ++i, out += 4) {
             memcpy(out, kept_of(node, number) + 4 * (size_t)own->metrics[i], 4);
         }
+    }
+    if (has_rules(&node->config) && choose_steps(node->port.rules)) {
+        gs_store_u32(out, node->local_steps);
+        out += 4;
     }
     return out;
 }

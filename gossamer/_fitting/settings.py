@@ -103,12 +103,12 @@ def tune_settings(folder: Path, seed: int, workers: Workers, watcher: Watcher) -
 
 def _steps(fleet: Fleet) -> Iterator[list[Settings]]:
     """Yield the changes to try, option by option. The first is no change, so that it wins a tie."""
-    train, policy = fleet.rules.train, fleet.rules.policy
+    train, policy, steps = fleet.rules.train, fleet.rules.policy, fleet.train.local_steps
     yield [{}, *({"train.lr": float(f"{train.lr * factor:.3g}")} for factor in _RATE_FACTORS)]
     for key, now, values in (
         ("train.weight_decay", train.weight_decay, (0.0, 0.001, 0.01)),
         ("policy.merge_momentum", policy.merge_momentum, (0.0, 0.4)),
-        ("train.local_steps", train.local_steps, (train.local_steps // 2, min(2 * train.local_steps, _STEPS_MAX))),
+        ("train.local_steps", steps, (steps // 2, min(2 * steps, _STEPS_MAX))),
     ):
         yield [{key: value} for value in values if value != now]
 

@@ -158,6 +158,10 @@ def _plain_sgd(e: Setup) -> Breach:
 
 
 def _one_step(e: Setup) -> Breach:
+    if e.train.local_steps is None:
+        return "train.local_epochs is set", "replace it with local_steps = 1"
+    if (schedule := e.schedule.program) is not None and schedule.sets_steps_at:
+        return f"{schedule.name} sets local_steps", "choose another schedule"
     return (f"train.local_steps is {e.train.local_steps}", "set it to 1") if e.train.local_steps > 1 else None
 
 

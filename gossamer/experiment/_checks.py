@@ -101,6 +101,10 @@ def _starts(model: ModelSection, policy: PolicySection) -> Iterator[Finding]:
 
 
 def _train(train: TrainSection) -> Iterator[Finding]:
+    if train.local_steps is None and train.local_epochs is None:
+        yield ("train", "local_steps"), "is missing", "add it to [train], or add local_epochs"
+    elif train.local_steps is not None and train.local_epochs is not None:
+        yield ("train", "local_epochs"), "cannot be combined with train.local_steps", "remove one of the two"
     for key in sorted(set(train.unused()) & train.model_fields_set):
         other = "sgd" if train.optimizer == "adam" else "adam"
         mend = f"remove it, or choose '{other}'"
@@ -108,7 +112,7 @@ def _train(train: TrainSection) -> Iterator[Finding]:
 
 
 def _dropout(network: Model, train: TrainSection) -> Iterator[Finding]:
-    draws = train.local_steps * train.batch * sum(network.dropout_sizes.values())
+    draws = (train.local_steps or 0) * train.batch * sum(network.dropout_sizes.values())
     if draws > _DROPOUT_DRAWS_MAX:
         what = f"{train.local_steps} steps of {train.batch} samples need {draws:,} dropout draws per round"
         yield ("train", "local_steps"), what, f"allowed up to {_DROPOUT_DRAWS_MAX:,}"

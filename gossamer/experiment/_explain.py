@@ -26,7 +26,7 @@ _BOUNDS: Final = {"greater_than": ("gt", ">"), "greater_than_equal": ("ge", ">="
 _LENGTHS: Final = {"too_short": ("min_length", "at least"), "too_long": ("max_length", "at most")}
 _UNSUPPORTED: Final[dict[Key, str]] = {  # what other libraries have; a similar name here would mean something else
     ("train", "loss"): 'the loss follows from train.task, such as "regression" for the squared error',
-    ("train", "epochs"): "write train.local_steps, the number of batches in a round",
+    ("train", "epochs"): "write train.local_epochs for the passes in each round, or train.local_steps for the batches",
 }
 
 

@@ -59,7 +59,7 @@ def _conflicts(experiment: Setup) -> Iterator[Finding]:
 def _misnamed_metrics(experiment: Setup) -> Iterator[Finding]:
     """Find the kept fields that cannot be columns of the metrics."""
     room = 2 * (LAYERS_MAX - len(experiment.network.trainable))  # in METRICS (SPEC.md 14.4)
-    taken: set[str] = set()
+    taken = {"local_steps"} if chooses_steps(experiment) else set()
     for name, tag in _KEYS:
         program = getattr(experiment, name).program
         for field in program.metrics if program else ():
@@ -78,6 +78,13 @@ def _misnamed_metrics(experiment: Setup) -> Iterator[Finding]:
 
 
 def metrics_of(experiment: Setup) -> dict[str, str]:
-    """Return the kept fields that are metrics with their types, in the order of METRICS."""
+    """Return the words that rules add to METRICS, with their types: kept fields, then the steps if they choose them."""
     programs = [getattr(experiment, name).program for name, _ in _KEYS]
-    return {field: kind for program in programs if program for field, kind in program.metrics.items()}
+    kept = {field: kind for program in programs if program for field, kind in program.metrics.items()}
+    return kept | {"local_steps": "u32"} if chooses_steps(experiment) else kept
+
+
+def chooses_steps(experiment: Setup) -> bool:
+    """Tell whether rules set `local_steps`; the rows of present nodes then have it as an extra column."""
+    programs = [getattr(experiment, name).program for name, _ in _KEYS]
+    return any(program and program.sets_steps_at for program in programs)

@@ -8,7 +8,18 @@ from typing import Any, Final
 from gossamer.rules import _tree as tree
 from gossamer.rules._c_function import C_TYPES, Function, literal, text
 from gossamer.rules._c_names import safe
-from gossamer.rules._layout import HOMES, WIDTHS, arrays, by_peers, metrics, needs, option_count, option_places, singles
+from gossamer.rules._layout import (
+    HOMES,
+    WIDTHS,
+    arrays,
+    by_peers,
+    metrics,
+    needs,
+    option_count,
+    option_places,
+    sets_steps_at,
+    singles,
+)
 from gossamer.rules._read_class import ReadClass
 from gossamer.rules._writes import Writes
 from gossamer.rules.declare import TYPE_NAMES, Declared
@@ -39,6 +50,8 @@ class ClassWriter:
         rows |= {name: f"{prefix}_{name}" for name in self._read.entries}
         rows |= {f"{name}_writes_at": text(where) for name, where in self._writes.blamed(self._read).items()}
         rows |= {name: "true" for name, needed in needs(self._read).items() if needed}
+        if where := sets_steps_at(self._read):
+            rows["sets_steps_at"] = text(where)
         if words := metrics(self._read).values():
             rows["metrics"] = f"(const uint32_t[]){{{', '.join(f'{word}u' for word in words)}}}"
             rows["metric_count"] = f"{len(words)}u"

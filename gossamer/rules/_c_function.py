@@ -13,7 +13,7 @@ import numpy as np
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._c_names import Names, assigned, homes, loop_names, mentioned, safe
-from gossamer.rules._table import FUNCTIONS, PACKS
+from gossamer.rules._table import FUNCTIONS, PACKS, SETTABLE
 from gossamer.rules._tree import Expr, Piece
 
 C_TYPES: Final = {"u16": "uint16_t", "u32": "uint32_t", "f32": "float", "bool": "bool", "none": "void"}
@@ -176,7 +176,9 @@ class Function:
 
     def _fixed(self, side: Expr, changed: set[str], depth: int) -> str:
         """Return the end of a range as something that stays what it is while the loop runs."""
-        stays = isinstance(side, tree.Literal | tree.Option | tree.Fact | tree.Length)
+        stays = isinstance(side, tree.Literal | tree.Option | tree.Length) or (
+            isinstance(side, tree.Fact) and side.name not in SETTABLE
+        )
         if stays or (isinstance(side, tree.Local) and side.name not in changed):
             return self._value(side)
         self._ends += 1
@@ -251,8 +253,8 @@ class Function:
                 return self._local(name), ATOM
             case tree.Length(name=name):
                 return self._length(name), ATOM
-            case tree.Fact(name="rate"):
-                return "node->rate", ATOM
+            case tree.Fact(name=name) if name in SETTABLE:
+                return f"node->{name}", ATOM
             case tree.Fact(name=name):
                 return self._once(name, f"const {C_TYPES[value.type]} {{}} = node->{_MEMBERS.get(name, name)};"), ATOM
             case tree.Option(name=name):

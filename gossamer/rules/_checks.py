@@ -20,7 +20,12 @@ _START: Final = "self.start"
 _ORDER: Final = "self.order"
 _WITH_START: Final = ("see_gradient", "see_loss", "share", "merge")
 _DRAWING: Final = ("next", "normal")  # they change only the number of the next draw
-_CANNOT: Final = {"a field": "change fields", "set rate": "set the rate", "set w": "change the weights"}
+_CANNOT: Final = {
+    "a field": "change fields",
+    "set rate": "set the rate",
+    "set local_steps": "set local_steps",
+    "set w": "change the weights",
+}
 
 State = frozenset[str] | None  # what has a value; None: the path ends before
 
@@ -101,8 +106,8 @@ class _Checks:
                 summary.changes |= called.changes
             case tree.Array(home="node", name=name):
                 use(name)
-            case tree.Assign(target=tree.Fact(name="rate")):
-                use("set rate")
+            case tree.Assign(target=tree.Fact(name=name)):
+                use(f"set {name}")
                 summary.changes = True
             case tree.Assign(target=tree.Field()):
                 use("a field")

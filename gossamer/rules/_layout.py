@@ -88,6 +88,19 @@ def needs(read: ReadClass) -> dict[str, bool]:
     }
 
 
+def sets_steps_at(read: ReadClass) -> str | None:
+    """Return file and line where a class sets `local_steps`, or those of `begin_round` if there are several."""
+    places = {
+        f"{read.sources[method.name].file}:{getattr(piece.at, 'lineno', 0)}"
+        for method in read.methods
+        for piece in tree.inside(method)
+        if isinstance(piece, tree.Assign) and isinstance(piece.target, tree.Fact) and piece.target.name == "local_steps"
+    }
+    if len(places) > 1:
+        return f"{read.sources['begin_round'].file}:{read.authors['begin_round'].function.lineno}"
+    return places.pop() if places else None
+
+
 def metrics(read: ReadClass) -> dict[str, int]:
     """Return the kept fields that are metrics, each with the number of its word."""
     return {name: word for word, (name, item) in enumerate(singles(read, "kept").items()) if item.metric}

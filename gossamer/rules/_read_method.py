@@ -13,7 +13,7 @@ import numpy as np
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._lookup import NOTHING, Nothing, is_zero, keyword, kind_of, suggest, text_of, type_named
-from gossamer.rules._table import ARRAYS, BY_SAMPLE, FACTS, FUNCTIONS, PLANS, VERBS
+from gossamer.rules._table import ARRAYS, BY_SAMPLE, FACTS, FUNCTIONS, PLANS, SETTABLE, VERBS
 from gossamer.rules._tree import Expr, Piece
 from gossamer.rules.declare import TYPE_NAMES, f32, u16, u32
 from gossamer.rules.errors import Source
@@ -188,7 +188,7 @@ class MethodReader:
                 return tree.Assign(tree.Local(kind, name, at=target), self._settle(value, kind), at=n)
             case _:
                 place = self._expr(target)
-                if isinstance(place, tree.Option) or (isinstance(place, tree.Fact) and place.name != "rate"):
+                if isinstance(place, tree.Option) or (isinstance(place, tree.Fact) and place.name not in SETTABLE):
                     self.wrong(target, f"{text_of(target)} is read-only", "write to a kept or scratch field")
                 elif isinstance(place, tree.Literal | tree.Array) and place.type != "?":
                     self.wrong(target, "cannot be assigned", "write to one element, or to a kept or scratch field")

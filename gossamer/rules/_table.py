@@ -66,7 +66,9 @@ FACTS: Final[dict[str, str]] = {
     "layers": "u32",
     "batch": "u32",
     "messages": "u32",
+    "local_steps": "u32",
 }
+SETTABLE: Final = ("rate", "local_steps")
 
 # The node's arrays. Those of BY_SAMPLE have a row for each sample of a batch, the others `parameters` elements.
 BY_SAMPLE: Final = ("outputs", "targets")
@@ -102,6 +104,7 @@ _ANYWHERE: Final = frozenset({"peer", "layer_start", "bias_start", "layer_end"})
 # Names that the first release did not have. A class may have a field, constant or method of such a name, which wins.
 YIELDING: Final = _ANYWHERE | {
     *("node", "lies", "layers", "batch", "messages", "weight_decay", "gradient", *BY_SAMPLE),
+    "local_steps",
     *("normal", "read", "sender", "compute", "validate", "see_gradient", "merge"),
 }
 
@@ -115,7 +118,7 @@ _ACTS: Final = _DRAWS | _KEEPS | {"w"}
 _MOVES: Final = _ACTS | {"set w", "validate"}
 _RANKS: Final = frozenset({"importance", "order", "rank", "pack_units"})
 ENTRIES: Final[dict[str, Entry]] = {
-    "begin_round": Entry("none", (), _MOVES | {"set rate"}),
+    "begin_round": Entry("none", (), _MOVES | {"set rate", "set local_steps"}),
     "see_gradient": Entry("none", (), _MOVES | {"start", "gradient", "compute", *BY_SAMPLE}),
     "see_loss": Entry("none", ("f32",), _ACTS | {"start", "set rate"}),
     "share": Entry("none", (), _MOVES | _SENDS | _RANKS | {"start", "ask"}),

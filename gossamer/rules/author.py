@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 from gossamer.rules.errors import RulesFaultError
 from gossamer.rules.functions import log, sqrt, unit
 from gossamer.spec import rng
-from gossamer.spec.constants import CANONICAL_NAN, RULES_STEPS, RULES_STEPS_EACH
+from gossamer.spec.constants import CANONICAL_NAN, LOCAL_STEPS_MAX, RULES_STEPS, RULES_STEPS_EACH
 from gossamer.spec.topology import source_at
 
 F32 = NDArray[np.float32]
@@ -88,6 +88,8 @@ class State:
     peer_ids: Sequence[int] = range(2**16)
     waiting: Sequence[Message] = ()
     costly_calls: dict[str, int] = field(default_factory=dict)  # in this call, by verb
+    sets_steps_at: str | None = None  # the file and line where the class sets `local_steps`
+    local_steps_max: int = LOCAL_STEPS_MAX
     engine: Engine = field(init=False, compare=False, repr=False)
 
 
@@ -138,6 +140,8 @@ class Rules:
     """The number of layers with trainable parameters."""
     batch: np.uint32
     """The number of samples in one local step."""
+    local_steps: np.uint32
+    """The number of local steps in this round, which `begin_round` may set, also to 0."""
     messages: np.uint32
     """The number of waiting messages, in `merge`."""
 

@@ -93,6 +93,8 @@ class Node:
                 raise RulesFaultError("GRADIENT", blamed)
         elif was_finite and not np.isfinite(self._rules.w).all():
             raise RulesFaultError("WEIGHT", blamed)
+        if name == "begin_round" and (self.chosen_steps or 0) > self._state.local_steps_max:
+            raise RulesFaultError("LOCAL_STEPS", self._state.sets_steps_at)
         return None if result is None else settled(result)
 
     def _guarded(self, entry: str) -> list[NDArray[np.float32]]:
@@ -108,6 +110,11 @@ class Node:
     def rate(self) -> np.float32:
         """The learning rate, as last set by the rules."""
         return settled(self._rules.rate)
+
+    @property
+    def chosen_steps(self) -> int | None:
+        """The round's number of local steps, if the class sets it."""
+        return int(self._rules.local_steps) if self._state.sets_steps_at else None
 
     @property
     def steps_taken(self) -> int:

@@ -16,7 +16,7 @@ import numpy as np
 from gossamer.rules import _c_class
 from gossamer.rules._checks import check
 from gossamer.rules._file import read_file, read_text
-from gossamer.rules._layout import HOMES, arrays, count, home_bytes, metrics, needs, option_words, uses
+from gossamer.rules._layout import HOMES, arrays, count, home_bytes, metrics, needs, option_words, sets_steps_at, uses
 from gossamer.rules._limits import memory_bytes_max
 from gossamer.rules._python_form import python_form
 from gossamer.rules._read_class import ReadClass, fits, has_own, problem_at, read_class
@@ -30,6 +30,7 @@ from gossamer.rules.declare import TYPE_NAMES
 from gossamer.rules.errors import RulesError, RulesProblem
 from gossamer.rules.node import Node
 from gossamer.spec.constants import Stream
+from gossamer.spec.local import most_steps
 from gossamer.spec.nn import Model
 
 Role = Literal["policy", "schedule"]
@@ -79,6 +80,7 @@ class Program:
         self.uses, self.needs = uses(read), needs(read)
         self.indexed, self.asks, self.ranks = (verb in self.uses for verb in ("pack_units", "ask", "rank"))
         self.metrics = {name: TYPE_NAMES[read.fields[name].type] for name in metrics(read)}  # with their types
+        self.sets_steps_at = sets_steps_at(read)
         self.everybody = bool(read.cls.everybody)
 
     def __reduce__(self) -> Any:
@@ -213,8 +215,11 @@ class Program:
         stream = Stream.SHARE if self.role == "policy" else Stream.SCHEDULE
         state = State(seed, int(stream), id, plan.parts, plan.largest_part)
         state.layers, state.moves = _layers(model, parameters), "share" in self._blamed
+        state.sets_steps_at = self.sets_steps_at
+        if model is not None:
+            state.local_steps_max = most_steps(model, batch)
         facts = {"nodes": nodes, "peers_max": peers, "parameters": parameters, "rounds": rounds}
-        facts |= {"node": id, "lies": False, "layers": len(state.layers), "batch": batch}
+        facts |= {"node": id, "lies": False, "layers": len(state.layers), "batch": batch, "local_steps": 1}
         node = Node(python_form(self.read), self.read, values, facts, state, self._blamed)
         if "batch_outputs" in self.uses:
             node.begin(**{name: np.zeros(batch * (model.classes if model else 1), np.float32) for name in BY_SAMPLE})

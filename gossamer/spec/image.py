@@ -118,12 +118,12 @@ def build_image(
     """Return the image of an experiment, whose words are `CONFIG_WORDS` and, with an author's rules, `RULES_WORDS`.
 
     `test_x` is [n, d0] as stored, `test_y` the stored targets, `given` the given parameters, `behind` any number of
-    blocks from `pack_block`, joined. A `task` in the config becomes the blocks TASK and TARGETS, and `convex` the
-    block CONVEX.
+    blocks from `pack_block`, joined. A `task` in the config becomes the blocks TASK and TARGETS, `convex` the
+    block CONVEX, and `epochs` the block EPOCHS.
     """
     version = image_version(config)
     names = _NAMES[version]
-    if wrong := {name for name in config if not name.startswith(("task", "convex"))} ^ set(names):
+    if wrong := {name for name in config if not name.startswith(("task", "convex", "epochs"))} ^ set(names):
         raise ValueError(f"words missing or unknown: {sorted(wrong)}")
     model = Model.from_words(config)
     if test_x.shape != (config["test_count"], model.input.numbers):
@@ -133,6 +133,8 @@ def build_image(
     words = _WORDS[version].pack(*(config[name] for name in names))
     if "convex" in config:
         behind += pack_block(Block.CONVEX, b"")
+    if "epochs" in config:
+        behind += pack_block(Block.EPOCHS, struct.pack("<I", config["epochs"]))
     if model.task is not Task.CLASSIFICATION:
         behind += _task_blocks(model, test_y)
         test_y = np.zeros(len(test_y), np.uint8)  # the blocks can be found without knowing the task
@@ -182,6 +184,10 @@ def parse_image(image: bytes) -> Image:
         raise MalformedError(f"the image does not hold {held}")
     config |= _parse_task(blocks[Block.TASK]) if Block.TASK in blocks else {}
     config |= {"convex": 1} if Block.CONVEX in blocks else {}
+    if Block.EPOCHS in blocks:
+        config["epochs"] = int.from_bytes(blocks[Block.EPOCHS], "little")
+        if len(blocks[Block.EPOCHS]) != 4 or not 1 <= config["epochs"] <= 65535:
+            raise MalformedError("the image's block EPOCHS does not hold a number from 1 to 65535")
     model = Model.from_words(config)
     for what, _ in model.objective.misfits():
         raise MalformedError(f"the image's layers: {what}")

@@ -6,7 +6,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.spec import rng
-from gossamer.spec.constants import Stream
+from gossamer.spec.constants import LOCAL_STEPS_MAX, Stream
+from gossamer.spec.nn import Model
 
 I64 = NDArray[np.int64]
 
@@ -15,6 +16,16 @@ def validation_count(samples: int, val_permille: int) -> int:
     """Return how many of a shard's samples are held out."""
     wanted = samples * val_permille // 1000
     return min(max(wanted, 1), samples - 1) if val_permille else 0
+
+
+def epoch_steps(epochs: int, samples: int, val_permille: int, batch: int) -> int:
+    """Return the fewest steps that use each training sample of a shard `epochs` times."""
+    return -(-epochs * (samples - validation_count(samples, val_permille)) // batch)
+
+
+def most_steps(model: Model, batch: int) -> int:
+    """Return the most steps that a round may have: the draws of dropout have 32-bit numbers (SPEC.md 3.4)."""
+    return min(LOCAL_STEPS_MAX, 2**32 // max(1, batch * sum(model.dropout_sizes.values())))
 
 
 def split(seed: int, node: int, samples: int, val_permille: int) -> tuple[I64, I64]:

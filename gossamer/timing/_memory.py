@@ -32,14 +32,17 @@ def memory_wait_s(job: Job, round_: int = 1) -> NDArray[np.float64]:
         if (at := boards.group_of(node)) is None:
             continue
         placement = job.placements[at]
-        passes = _passes(settings, placement, len(features), len(job.test_y) if is_tested else 0)
+        steps, tests = int(job.local_steps[node]), len(job.test_y) if is_tested else 0
+        passes = _passes(settings, placement, len(features), steps, tests)
         found[node] = [_wait_s(placement, passes.get(phase, {})) for phase in PHASES]
     return found
 
 
-def _passes(settings: Settings, placement: Placement, samples: int, tests: int) -> dict[str, dict[str, float]]:
+def _passes(
+    settings: Settings, placement: Placement, samples: int, steps: int, tests: int
+) -> dict[str, dict[str, float]]:
     """Count by phase how often each part crosses the bus, if the cache cannot hold it."""
-    steps, batch = settings.local_steps, settings.batch
+    batch = settings.batch
     together = batch if is_perceptron(settings.model) else 1  # samples that go through the layers at a time
     sweeps, validated = steps * batch / together, held_out(settings, samples)
 

@@ -140,7 +140,7 @@ class Costs:
 
     @cached_property
     def train(self) -> Work:
-        """Count the steps of a round."""
+        """Count the steps of a round, of the nodes that take the most."""
         settings = self.settings
         step = gradient(self._trained, settings.batch, self._features, self.method.cuts)
         step["batch"] += 1
@@ -158,6 +158,15 @@ class Costs:
         work.add(step, settings.local_steps)
         if self.rules is not None and self.rules.learns:
             work.add(self._effort(self._habits().training, self._held_out_max))
+        return work
+
+    def _train_of(self, steps: int) -> Work:
+        """Count the training of a node with so many steps."""
+        if steps == self.settings.local_steps:
+            return self.train
+        work = Work()
+        work.add(self.train, steps / self.settings.local_steps)
+        work["check"] = self.train["check"]  # once a round
         return work
 
     def _habits(self, messages: float = 0) -> Habits:
@@ -360,7 +369,7 @@ class Costs:
         n_val = held_out(self.settings, samples)
         return (
             self.receive(traffic),
-            self.train,
+            self._train_of(int(self.job.local_steps[node])),
             self.evaluation(n_val),
             self.share(traffic),
             self.answer(traffic),

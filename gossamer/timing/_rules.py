@@ -91,7 +91,7 @@ class Rehearsal:
         start, _ = settings.model.start(settings.seed, settings.init, self._job.given)
         wave = np.float32(0.01) * np.cos(np.arange(count, dtype=np.float32)).astype(np.float32)
         facts = {"samples": 100, "floor": settings.lr_floor, "first_rate": settings.lr, "rate": settings.lr}
-        facts["weight_decay"] = settings.weight_decay
+        facts |= {"weight_decay": settings.weight_decay, "local_steps": settings.local_steps}
         facts |= {"peers": degree, "success": 0.5, "validation_loss": 1.0}
         waiting = [Message(m % degree, np.float32(1), start, np.ones(count, np.bool_)) for m in range(messages)]
         rounds = 1 if count >= _LARGE else _ROUNDS

@@ -10,6 +10,7 @@ from gossamer.errors import CoreError
 from gossamer.twin_emu import EmuPlace
 from tests.conformance.test_equal import first_difference, prepare, run
 from tests.conformance.test_learning_rules import tables
+from tests.rules.test_local_steps import choosing_job
 
 pytestmark = [pytest.mark.usefixtures("chain"), pytest.mark.long]
 
@@ -21,6 +22,14 @@ def test_the_bits_of_the_simulation_also_when_resumed(tmp_path: Path) -> None:
             assert place.start(number) == number
             rows.append(place.round(number))
             place.save()
+    assert first_difference(run(job, "numpy", tmp_path), rows) is None
+
+
+def test_epochs_and_chosen_steps_give_the_bits_of_the_simulation(tmp_path: Path) -> None:
+    job = choosing_job(tmp_path, rounds=2)
+    with EmuPlace(job, tmp_path / "emu") as place:
+        place.start(0)
+        rows = [place.round(number) for number in range(2)]
     assert first_difference(run(job, "numpy", tmp_path), rows) is None
 
 
