@@ -79,3 +79,8 @@ def test_the_index_lists_every_page() -> None:
     docs = ROOT / "docs"
     listed = {docs / link for link in LINK.findall((docs / "README.md").read_text("utf-8"))}
     assert set(docs.rglob("*.md")) - listed == {docs / "README.md"}
+
+
+def test_no_page_asks_for_a_flash_offset() -> None:
+    offset = re.compile(r"\b0x[0-9a-f]+ +\S+\.bin\b|(?:write|read|erase)[-_](?:flash|region) +0x", re.IGNORECASE)
+    assert [path for path in list_files() if path.suffix == ".md" and offset.search(path.read_text("utf-8"))] == []

@@ -44,10 +44,11 @@ jobs:
         with:
           persist-credentials: false
       - name: Install Gossamer beside ESP-IDF's Python
-        run: |
+        run: | # the image of 5.3 has only Python 3.10, and its export.sh must go on finding that one
           apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev python3-venv
-          /usr/bin/python3 -m venv /tmp/venv
-          /tmp/venv/bin/pip install --editable '.[hil]' pytest pytest-xdist hypothesis
+          /usr/bin/python3 -m venv /tmp/uv && /tmp/uv/bin/pip install uv
+          /tmp/uv/bin/uv venv --python 3.12 /tmp/venv
+          /tmp/uv/bin/uv pip install --python /tmp/venv --editable '.[hil]' pytest pytest-xdist hypothesis
       - name: Link every starter
         run: test -f "$IDF_PATH/export.sh" && /tmp/venv/bin/python -m pytest tests/fleet/test_idf_builds.py
 

@@ -65,7 +65,10 @@ class Terminal:
         """Return a password that is typed without an echo. Raises RunError without a terminal."""
         if not sys.stdin.isatty():
             raise RunError("there is no terminal on which to ask for a password", None, f"set {variable}")
-        return getpass.getpass(f"{what}: ")
+        try:
+            return getpass.getpass(f"{what}: ")
+        except EOFError:
+            raise RunError("no password was given", None, f"type it, or set {variable}") from None
 
     def _hide_bars(self) -> None:
         if self._bars is not None:
@@ -82,7 +85,8 @@ def flash(request: FlashRequest, *, agrees: bool, as_json: bool) -> None:
             monitor = shlex.join(["gossamer", "board", "monitor", str(request.out)])
             terminal.say(f"{counted(len(running), 'board')} flashed and running; to teach and watch: {monitor}")
     if as_json:
-        print_object({"dry_run": request.dry_run, "esp_idf": str(result.idf), "boards": _boards(request, result)})
+        idf = None if result.idf is None else str(result.idf)
+        print_object({"dry_run": request.dry_run, "esp_idf": idf, "boards": _boards(request, result)})
     if result.errors:
         raise RunError("\n".join(str(error) for _, error in sorted(result.errors.items(), key=lambda e: e[0].path)))
 

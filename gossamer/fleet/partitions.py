@@ -71,7 +71,8 @@ def build_folder(
     """Build a fleet's image and write it as `write_partitions` does; what is not given stays as the folder has it.
 
     That includes the scaling of the features, unless `rescale` is set or their meaning has changed. `quiet` leaves out
-    the estimates of memory and the next steps, for a caller that links the program. `dry_run` writes nothing.
+    the estimates of memory and the next steps, for a caller that links the program. `dry_run` writes nothing, and
+    keeps the estimates.
     """
     check_backbone(fleet)
     before, scaling = _read_if_fleet(out), None
@@ -161,7 +162,7 @@ def _write(
         raise RunError(what, None, "choose a smaller model or window")
     check_boards(fleet, boards)
     estimates = check_fit(fleet, image, boards)
-    lines = [] if quiet else [estimates]
+    lines = [] if quiet and not dry_run else [estimates]
     lines += cautions(fleet, image, boards)
     lines += describe_asking(fleet, image, boards, fleet.path.parent)
     if before is not None and not replace and before.image == without_class_names(image):
@@ -273,7 +274,7 @@ def _can_send(before: FleetFolder, fleet: Fleet) -> bool:
 def _key_of(out: Path, before: FleetFolder | None) -> bytes:
     """Return a folder's key, or a new one if no boards were built from it. Raises RunError."""
     if (out / KEY).exists() or (before is not None and (out / _TABLE).exists()):
-        return read_key(out / KEY, "restore it, or add --new-key and flash every board's identity again")
+        return read_key(out / KEY, "restore it, or add --new-key to `gossamer fleet build` and flash every board again")
     return new_secret()
 
 

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import json
+import os
+import pty
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._flashing import console
+from gossamer.fleet._flashing import console, idf
+from gossamer.fleet._flashing.contents import parse_table
 from gossamer.hil import usb
 from tests.fleet.flashing import (
     APP,
@@ -88,7 +92,7 @@ def test_four_boards_get_numbers_and_keep_them_and_their_samples(capfd: Capture)
             (number, board.mac, True) for number, board in enumerate(boards)
         ]
         assert (rows[0]["program_bytes"], rows[0]["static_ram_bytes"]) == (len(PROGRAM), STATIC_BYTES)
-        assert "board 3  board 3 runs" in printed.err and "noise" not in printed.err and "warning" not in printed.err
+        assert "board 3  is running" in printed.err and "noise" not in printed.err and "warning" not in printed.err
         assert all(is_complete(board, number) for number, board in enumerate(boards))
         assert len({bytes(board.flash[IDENTITY : IDENTITY + 8]) for board in boards}) == 4
 
@@ -207,6 +211,69 @@ def test_a_program_that_cannot_run_is_not_written_or_is_reported(
         board.log = "W (300) gossamer: there is not enough free RAM"
         monkeypatch.setattr(console, "START_S", 0.3)
         assert mentions(flash(capfd, *ports, "--set=model.layers=[17,9,2]", code=2), "has not said", "enough free RAM")
+
+
+@long
+def test_a_dry_run_needs_neither_esp_idf_nor_passwords_and_changes_no_file(
+    capfd: Capture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv("IDF_PATH")
+    monkeypatch.setattr(idf, "installed", list)
+    monkeypatch.setattr(idf, "_has_docker", bool)
+    before = {path: path.read_bytes() for path in Path("home").rglob("*") if path.is_file()}
+    words = ["fleet", "flash", "home/fleet.toml", "--wifi=home", "--broker=mqtt://me@broker.example", "--json"]
+    with plugged(board := chip(1)) as ports:
+        assert main([*words, *ports, "--dry-run"]) == 0
+        plan, said = capfd.readouterr()
+        assert "install.sh" in flash(capfd, *ports, code=2)
+    assert mentions(said, "Wi-Fi password", "bytes of RAM", "would set CONFIG_GOSSAMER_RADIO=n", "install.sh esp32s3")
+    (row,) = json.loads(plan)["boards"]
+    assert (json.loads(plan)["esp_idf"], row["number"], row["runs"]) == (None, 0, False) and not board.written
+    assert {path: path.read_bytes() for path in before} == before and not OUT.exists()
+
+
+@long
+def test_a_forbidden_port_is_named_with_the_fix() -> None:
+    pytest.importorskip("esptool", reason="esptool is not installed")
+    unprivileged = ["setpriv", "--bounding-set=-dac_override", "--inh-caps=-dac_override"] if os.geteuid() == 0 else []
+    far, near = pty.openpty()
+    port = os.ttyname(near)
+    os.fchmod(near, 0)
+    os.close(near)
+    words = [*unprivileged, sys.executable, "-m", "gossamer.cli", "fleet", "flash", "home/fleet.toml", f"--port={port}"]
+    with open(far, "rb"):
+        done = subprocess.run(words, capture_output=True, text=True, timeout=120)
+    assert done.returncode == 2 and mentions(done.stderr.splitlines(), port, "no permission", "dialout"), done.stderr
+    assert not OUT.exists()
+
+
+@long
+def test_a_replacement_takes_the_number_unless_it_is_unsuitable(capfd: Capture) -> None:
+    assert main(["fleet", "build", "home/fleet.toml", "-o", str(OUT)]) == 0
+    (OUT / "register.toml").write_text('0 = "34:85:18:00:00:09"\n1 = "34:85:18:00:00:01"\n')
+    known, small, new = taught(chip(1)), chip(2, flash_mb=2), chip(3)
+    with plugged(known, small, new) as ports:
+        assert mentions(flash(capfd, *ports[:2], "--replaces=0", code=2), "2 MB of flash", "--replaces 0")
+        assert "replaces 34:85:18:00:00:09" in flash(capfd, ports[2], "--replaces=0")
+    assert is_complete(new, 0) and not known.written and not small.written
+    assert f'0 = "{new.mac}"' in (OUT / "register.toml").read_text()
+
+
+@long
+def test_each_module_gets_its_own_program_and_table(capfd: Capture) -> None:
+    with Path("home/fleet.toml").open("a") as file:
+        file.write('\n[[boards]]\nnodes = "1, 2"\nmodule = "n16r8"\n')
+    plain, lacking, large = chip(1), chip(2), chip(3, flash_mb=16)
+    large.registers[PSRAM_CAP], large.flash = 1 << 3, large.flash * 4
+    with plugged(large, plain, lacking) as ports:
+        assert mentions(flash(capfd, *ports, code=2).splitlines(), "port2", "no PSRAM", "8 MB of flash", "N16R8")
+        assert is_complete(plain, 0) and is_complete(large, 1) and not lacking.written
+        tables = [parse_table(bytes(board.flash[0x8000:0x8C00])) for board in (plain, large)]
+        assert [table["checkpoints"][0] for table in tables] == [CHECKPOINTS, 8 << 20]
+
+        Path("home/fleet.toml").write_text(Path("home/fleet.toml").read_text().replace('"1, 2"', '"2"'))
+        large.written.clear()
+        assert mentions(flash(capfd, ports[0], code=2), "weights", "--replace") and not large.written
 
 
 @pytest.mark.parametrize(

@@ -3,21 +3,26 @@
 from __future__ import annotations
 
 import os
+import pty
 import struct
 import sys
+import threading
 import zlib
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import cast
 
 import pytest
 
+from gossamer.cli._fleet_flash import Terminal
 from gossamer.errors import RunError
 from gossamer.experiment import load_fleet
 from gossamer.fleet._flashing import idf
 from gossamer.fleet._flashing.contents import Board
 from gossamer.fleet._flashing.monitor import Keyboard
-from gossamer.fleet._flashing.network import changed_network
+from gossamer.fleet._flashing.network import Network, changed_network
 from gossamer.fleet._flashing.plan import Marks, Placement, place_boards
 from gossamer.fleet._flashing.program import Variant
 from gossamer.fleet._flashing.register import Register
@@ -28,6 +33,7 @@ from tests.fleet.flashing import install_idf
 from tests.fleet.sensors import DOOR, write_files
 from tests.messages import mentions
 
+Capture = pytest.CaptureFixture[str]
 KEY, TABLE = b"k" * 32, {"identity": (0xF0000, 4096), "samples": (0x40000, 4096), "checkpoints": (0x380000, 4096)}
 MARKS = Marks(frozenset([KEY]), frozenset([7]), 2)
 
@@ -41,7 +47,7 @@ def board(mac: str, number: int | None = None, key: bytes = KEY, release: int = 
 
 def placed(boards: list[Board], macs: dict[int, str], replaces: int | None = None) -> str:
     """Return each board's name and number, with + if it keeps its data and ? if the owner is asked."""
-    placements = place_boards(boards, Register(Path(), macs), MARKS, replaces)
+    placements = place_boards(boards, Register(Path(), macs), MARKS, replaces, lambda board, number: True)
     return " ".join(f"{one.board.mac}{one.number}{'+' * one.keeps}{'?' * bool(one.concerns)}" for one in placements)
 
 
@@ -103,6 +109,7 @@ def test_a_table_that_moves_the_weights_needs_consent() -> None:
         ("home", None, "--broker"),
         ("home", "mqtt://me:hunter2@broker.example", "GOSSAMER_MQTT_PASSWORD"),
         ("home", "mqtts://broker.example", "GOSSAMER_MQTT_CA_FILE"),
+        ("", "mqtt://broker.example", "--wifi"),
         ("home", "mqtt://localhost", "the board itself"),
         ("é" * 17, "mqtt://broker.example", "32 bytes"),
     ],
@@ -111,6 +118,87 @@ def test_settings_that_cannot_work_are_refused(wifi: str, broker: str | None, sa
     with pytest.raises(RunError, match=says) as caught:
         changed_network(None, wifi, broker, None, "door", lambda what, variable: "long enough")
     assert "hunter2" not in str(caught.value)
+
+
+def test_boards_can_log_in_under_their_own_numbers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def ask(what: str, variable: str) -> str:
+        return f"typed for {what}"[:40]
+
+    for user in "coordinator", "3":
+        (tmp_path / user).write_text(f"secret of {user}\n")
+    monkeypatch.setenv("GOSSAMER_MQTT_PASSWORD_FILE", str(tmp_path / "coordinator"))
+    network = changed_network(None, "home", "mqtt://{board}@broker.example", None, "door", ask)
+    assert network is not None
+    network.with_logins([12], ask).save(tmp_path)
+    monkeypatch.setenv("GOSSAMER_MQTT_PASSWORD_FILE", str(tmp_path / "{board}"))
+    assert (network := Network.read(tmp_path)) is not None
+    third, twelfth = (network.with_logins([3, 12], ask).packed(board, 0x6000) for board in (3, 12))
+    assert b"secret of 3\0" in third and b"board 12" not in third
+    assert b"board 12" in twelfth and b"secret of" not in twelfth
+    for packed, user in (third, b"3\0"), (twelfth, b"12\0"):  # a string fills the entry after that of its key
+        assert packed[packed.index(b"mqtt_user") + 24 :].startswith(user)
+
+
+def test_a_project_for_another_chip_is_not_built(tmp_path: Path) -> None:
+    (tmp_path / "sdkconfig").write_text('CONFIG_IDF_TARGET="esp32c3"\n')
+    with pytest.raises(RunError, match="esp32c3.*set-target esp32s3"):
+        Variant(tmp_path, tmp_path / "out").build(idf.Idf(tmp_path), print)
+
+
+@contextmanager
+def terminal(monkeypatch: pytest.MonkeyPatch, stream: str) -> Iterator[int]:
+    """Make sys.stdin or sys.stderr a terminal, and yield its other end."""
+    far, near = pty.openpty()
+    monkeypatch.setenv("TERM", "xterm")
+    with open(far, "rb"), open(near, "r" if stream == "stdin" else "w", encoding="utf-8") as file:
+        with monkeypatch.context() as patch:
+            patch.setattr(sys, stream, file)
+            yield far
+
+
+@pytest.mark.parametrize(("typed", "agrees"), [(b"y\n", True), (b" Yes\n", True), (b"\n", False), (b"\x04", False)])
+def test_only_a_yes_is_consent(typed: bytes, agrees: bool, monkeypatch: pytest.MonkeyPatch, capsys: Capture) -> None:
+    with terminal(monkeypatch, "stdin") as far, nullcontext() if agrees else pytest.raises(RunError, match="--port"):
+        os.write(far, typed)
+        Terminal().confirm(["it holds other firmware"])
+    assert mentions(capsys.readouterr().out, "other firmware", "[y/N]")
+
+
+@pytest.mark.parametrize("typed", [b"hunter2\n", b"\x04"])
+def test_a_password_is_typed_without_an_echo(typed: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
+    shown = []
+
+    def answer(far: int) -> None:
+        shown.append(os.read(far, 100))
+        os.write(far, typed)
+
+    with terminal(monkeypatch, "stdin") as far, monkeypatch.context() as patch:
+        real_open, name = os.open, os.ttyname(sys.stdin.fileno())
+        patch.setattr(os, "open", lambda path, flags: real_open(name, flags))  # in place of /dev/tty
+        threading.Thread(target=answer, args=[far], daemon=True).start()
+        with nullcontext() if b"\n" in typed else pytest.raises(RunError, match="set SECRET"):
+            assert Terminal().ask_secret("Password", "SECRET") == "hunter2"
+        os.write(sys.stdin.fileno(), b"end")
+        assert shown == [b"Password: "] and b"hunter2" not in os.read(far, 100)
+
+
+def test_bars_appear_only_on_a_terminal(monkeypatch: pytest.MonkeyPatch, capsys: Capture) -> None:
+    def work() -> None:
+        with Terminal() as shown:
+            shown.progress("writing board 0", 1, 4)
+            shown.progress("writing board 1", 3, 4)
+            shown.say("done")
+
+    work()
+    assert capsys.readouterr() == ("done\n", "")
+    with terminal(monkeypatch, "stderr") as far:
+        work()
+        print("end", file=sys.stderr, flush=True)
+        drawn = b""
+        while b"end" not in drawn:
+            drawn += os.read(far, 1 << 16)
+    assert mentions(drawn.decode().splitlines(), "writing board 1", "75%") and capsys.readouterr().out == "done\n"
+    assert drawn.rindex(b"\x1b[?25h") > drawn.rindex(b"\x1b[?25l")  # the cursor is visible again
 
 
 @pytest.fixture
@@ -129,6 +217,9 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_the_newest_supported_installation_is_used_unless_one_is_named(
     home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    with pytest.raises(RunError, match="not installed, and `docker info` fails; start Docker .* or install ESP-IDF"):
+        idf.find_idf()
+    monkeypatch.setenv("PATH", str(home / "empty"))
     with pytest.raises(RunError, match="not installed; install Docker, or .*git clone -b v5.5.4 .*install.sh esp32s3"):
         idf.find_idf()
     old = install_idf(home / "esp/v5.2/esp-idf", "5.2.6")
@@ -170,6 +261,8 @@ def test_idf_py_does_not_see_gossamers_python(home: Path, monkeypatch: pytest.Mo
     ("said", "shown"),
     [
         ("noise\nmain.c:3:1: error: 'x' undeclared", ":\n  main.c:3:1: error: 'x' undeclared"),
+        ("noise\n\x1b[01m\x1b[Ka.c:3:\x1b[01;31m\x1b[Kerror: \x1b[m\x1b[Kx" + "\nmore" * 20, ":\n  a.c:3:error: x"),
+        ("/tools" * 50 + "/bin/ld: undefined reference to `x'", "  ld: undefined reference to `x'"),
         ("Error: app partition is too small for binary a.bin size 0x181000:\n (overflow 0x1000)", "4,096 bytes too"),
     ],
 )

@@ -16,7 +16,7 @@ from gossamer.experiment import Fleet
 from gossamer.fleet._flashing.console import await_start
 from gossamer.fleet._flashing.contents import Board, connected, read_board
 from gossamer.fleet._flashing.idf import Idf, find_idf
-from gossamer.fleet._flashing.network import Network, changed_network
+from gossamer.fleet._flashing.network import AskSecret, Network, changed_network
 from gossamer.fleet._flashing.plan import Marks, Placement, place_boards
 from gossamer.fleet._flashing.program import Program, Variant, leave_radio
 from gossamer.fleet._flashing.register import Register
@@ -65,7 +65,7 @@ class Dialog(Protocol):
 class FlashResult:
     """Hold what was planned and built. A board runs unless it has an error, or this was a dry run."""
 
-    idf: Idf
+    idf: Idf | None  # only a dry run does without one
     placements: list[Placement] = field(default_factory=list)
     programs: dict[int, Program] = field(default_factory=dict)  # by board
     errors: dict[Port, RunError] = field(default_factory=dict)
@@ -88,32 +88,24 @@ def flash_fleet(request: FlashRequest, dialog: Dialog) -> FlashResult:
     if not (project / "CMakeLists.txt").is_file():
         mend = "put it into a project that `gossamer new NAME --from sensor` has made"
         raise RunError("has no CMakeLists.txt beside it", str(fleet.path), mend)
-    if not request.dry_run:
-        link_project(fleet.path, out)
-    result = FlashResult(find_idf())
+    if request.dry_run:
+        return _rehearse(request, dialog)
+    link_project(fleet.path, out)
+    result = FlashResult(idf := find_idf())
     with _only_one(project), closing(UsbBench(request.ports)) as bench:
         ports = connected(bench, request.ports)
-        settings = request.wifi, request.broker, request.name
-        network = changed_network(Network.read(out), *settings, fleet.name, dialog.ask_secret)
-        register = Register.read(out)
-        _plan(request, bench, ports, register, result)
+        network, register = _network(request, dialog.ask_secret), Register.read(out)
+        concerns = _plan(request, bench, ports, register, result, dialog)
         if not result.placements:
             return result
-        for placement in result.placements:
-            dialog.say(str(placement))
-        concerns = [concern for placement in result.placements for concern in placement.concerns]
-        if request.dry_run:
-            for concern in concerns:
-                dialog.say(f"would ask first: {concern}")
-        elif concerns:
+        if concerns:
             dialog.confirm(concerns)
+        if network is not None:
+            network = network.with_logins((placement.number for placement in result.placements), dialog.ask_secret)
         for line in _build_folder(request, register, result.placements):
             dialog.say(line)
-        if request.dry_run:
-            dialog.say(f"would build the program with {result.idf}; nothing was written")
-            return result
         _settle_network(request, network, result.placements, dialog)
-        _build_programs(request, result, dialog)
+        _build_programs(request, idf, result, dialog)
         _write(request, register, network, result, dialog)
         numbers = {placement.board.port: placement.number for placement in result.placements}
 
@@ -122,6 +114,37 @@ def flash_fleet(request: FlashRequest, dialog: Dialog) -> FlashResult:
 
         result.attempt(start, list(numbers))
     return result
+
+
+def _rehearse(request: FlashRequest, dialog: Dialog) -> FlashResult:
+    """Read the boards and say what would happen. This needs neither ESP-IDF nor a password."""
+
+    def would_ask(what: str, variable: str) -> str:
+        dialog.say(f"would ask first: {what}")
+        return ""
+
+    result = FlashResult(None)
+    with closing(UsbBench(request.ports)) as bench:
+        ports = connected(bench, request.ports)
+        network, register = _network(request, would_ask), Register.read(request.out)
+        for concern in _plan(request, bench, ports, register, result, dialog):
+            dialog.say(f"would ask first: {concern}")
+    if result.placements:
+        for line in _build_folder(request, register, result.placements):
+            dialog.say(line)
+        _settle_network(request, network, result.placements, dialog)
+    try:
+        result.idf = find_idf()
+        dialog.say(f"would build the program with {result.idf}")
+    except RunError as error:
+        dialog.say(f"warning: the program cannot be built yet: {error}")
+    dialog.say("nothing was written")
+    return result
+
+
+def _network(request: FlashRequest, ask: AskSecret) -> Network | None:
+    stored = Network.read(request.out)
+    return changed_network(stored, request.wifi, request.broker, request.name, request.fleet.name, ask)
 
 
 @contextmanager
@@ -144,19 +167,33 @@ def _variant(request: FlashRequest, number: int) -> Variant:
 
 
 def _plan(
-    request: FlashRequest, bench: UsbBench, ports: Sequence[Port], register: Register, result: FlashResult
-) -> None:
-    """Read the boards, and place those that the program can run on."""
+    request: FlashRequest,
+    bench: UsbBench,
+    ports: Sequence[Port],
+    register: Register,
+    result: FlashResult,
+    dialog: Dialog,
+) -> list[str]:
+    """Read the boards, and place those that the program can run on; return what needs the owner's consent."""
     boards: dict[Port, Board] = {}
 
     def read(port: Port) -> None:
         bench.take(port)
         boards[port] = read_board(port)
 
+    def suits(board: Board, number: int) -> bool:
+        with suppress(RunError):
+            _variant(request, number).check_board(board)
+            return True
+        return False
+
     result.attempt(read, ports)
     marks = Marks.read(request.out)
     while usable := [boards[port] for port in ports if port not in result.errors]:
-        placements = place_boards(usable, register, marks, request.replaces)
+        try:
+            placements = place_boards(usable, register, marks, request.replaces, suits)
+        except RunError as error:  # the board that --replaces misses may be one that has failed
+            raise RunError("\n".join(map(str, [*result.errors.values(), error]))) from error
         for placement in placements:
             try:
                 _variant(request, placement.number).check_board(placement.board)
@@ -165,7 +202,10 @@ def _plan(
                 break  # the number that it would have got is free again
         else:
             result.placements = placements
-            return
+            break
+    for placement in result.placements:
+        dialog.say(str(placement))
+    return [concern for placement in result.placements for concern in placement.concerns]
 
 
 def _build_folder(request: FlashRequest, register: Register, placements: Sequence[Placement]) -> Iterator[str]:
@@ -184,25 +224,26 @@ def _settle_network(
     request: FlashRequest, network: Network | None, placements: Sequence[Placement], dialog: Dialog
 ) -> None:
     project = request.fleet.path.parent
-    if network is not None:
+    if network is not None and not request.dry_run:
         network.save(request.out)
-    if request.broker is not None and leave_radio(project):
-        dialog.say(f"set CONFIG_{RADIO}=n in {project / 'sdkconfig.defaults'}: boards on ESP-NOW need flashing again")
+    if request.broker is not None and leave_radio(project, dry_run=request.dry_run):
+        change = f"{'would set' if request.dry_run else 'set'} CONFIG_{RADIO}=n in {project / 'sdkconfig.defaults'}"
+        dialog.say(f"{change}: boards on ESP-NOW need flashing again")
     new = [_variant(request, placement.number) for placement in placements if not placement.keeps]
     if network is None and any(variant.settings().get(RADIO) != "y" for variant in new):
         mend = f"add --wifi and --broker, or set CONFIG_{RADIO}=y in sdkconfig.defaults for ESP-NOW"
         dialog.say(f"warning: new boards cannot reach any others, and learn alone; {mend}")
 
 
-def _build_programs(request: FlashRequest, result: FlashResult, dialog: Dialog) -> None:
+def _build_programs(request: FlashRequest, idf: Idf, result: FlashResult, dialog: Dialog) -> None:
     image, built, said = FleetFolder.read(request.out).image, dict[Path, Program](), set()
     for placement in result.placements:
         variant = _variant(request, placement.number)
         if variant.configured not in built:
             for line in variant.stale_settings():
                 dialog.say(line)
-            dialog.say(f"building the program{f' for {variant.profile}' if variant.profile else ''} with {result.idf}")
-            built[variant.configured] = variant.build(result.idf, partial(dialog.progress, "building"))
+            dialog.say(f"building the program{f' for {variant.profile}' if variant.profile else ''} with {idf}")
+            built[variant.configured] = variant.build(idf, partial(dialog.progress, "building"))
             dialog.say(built[variant.configured].describe())
         program = result.programs[placement.number] = built[variant.configured]
         if (line := program.check_ram(image, placement.number)) not in said:

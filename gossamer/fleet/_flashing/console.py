@@ -36,6 +36,7 @@ def for_owner(line: str, classes: Sequence[str]) -> str:
     """Return a line without ESP-IDF's prefix, and with the names of classes, which boards know only by their CRCs."""
     if prefix := _LOGGED.match(line):
         line = _LEVELS[prefix[1]] + line[prefix.end() :]
+    line = re.sub(r"^board \d+ runs$", "is running", line)  # the caller puts the board's number in front
     names = {f"{class_crc(name):08x}": name for name in classes}
     line = _ORDINAL.sub(lambda found: _nth(classes, int(found[1])) or found[0], line)
     return _CLASS.sub(lambda found: names.get(found[1], found[0]), line)

@@ -21,7 +21,7 @@ OLDEST, TOO_NEW = (5, 3), (7, 0)
 RECOMMENDED: Final = "v5.5.4"
 IMAGE: Final = f"espressif/idf:{RECOMMENDED}"
 _INSTALL: Final = (
-    f"install Docker, or ESP-IDF outside any virtual environment: git clone -b {RECOMMENDED} --recursive "
+    f"install ESP-IDF outside any virtual environment: git clone -b {RECOMMENDED} --recursive "
     "https://github.com/espressif/esp-idf ~/esp/esp-idf && ~/esp/esp-idf/install.sh esp32s3"
 )
 _IN_HOME: Final = ("esp/esp-idf*", "esp/*/esp-idf", ".espressif/*/esp-idf", "esp-idf")
@@ -36,6 +36,7 @@ _NOT_ACTIVATED: Final = 97
 _DOCKER_FAILED: Final = 125
 _STEP: Final = re.compile(r"\[(\d+)/(\d+)\] ")
 _CAUSE: Final = re.compile(r"\berror\b|undefined reference|overflowed|too small", re.IGNORECASE)
+_CLUTTER: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|^\S+/bin/(?=ld: )")  # idf.py forces colours on the compiler
 _LINES_SHOWN, _LINE_CHARS = 15, 300
 
 
@@ -67,7 +68,7 @@ class Idf:
             errors="replace",
         ) as child:
             assert child.stdout is not None
-            for line in child.stdout:
+            for line in (_CLUTTER.sub("", line) for line in child.stdout):
                 if step := _STEP.match(line):
                     on_step(int(step[1]), int(step[2]))
                 elif line.strip() and len(line) < _LINE_CHARS:  # longer ones are the compiler's commands
@@ -120,10 +121,14 @@ def find_idf() -> Idf:
     needed = f"Gossamer needs version {OLDEST[0]}.{OLDEST[1]} to {TOO_NEW[0] - 1}.x"
     if chosen := os.environ.get("IDF_PATH"):
         what = f"names {found[0]}, but {needed}" if found else f"names {chosen}, which is not an ESP-IDF"
-        raise RunError(what, "IDF_PATH", f"unset it, and {_INSTALL}")
+        raise RunError(what, "IDF_PATH", f"unset it, and if you have no other, {_INSTALL}")
     if _has_docker():
         return Idf()
-    raise RunError(f"{found[0]} is not supported; {needed}" if found else "ESP-IDF is not installed", None, _INSTALL)
+    what = f"{found[0]} is not supported; {needed}" if found else "ESP-IDF is not installed"
+    if shutil.which("docker"):
+        mend = f"start Docker and join the group docker, or {_INSTALL}"
+        raise RunError(f"{what}, and `docker info` fails", None, mend)
+    raise RunError(what, None, f"install Docker, or {_INSTALL}")
 
 
 def installed() -> list[Idf]:

@@ -6,12 +6,12 @@ import io
 import json
 import os
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Final, Self
 
-from gossamer.broker import CA_FILE_VARIABLE, PASSWORD_VARIABLE, Address
+from gossamer.broker import CA_FILE_VARIABLE, PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Address
 from gossamer.errors import RunError
 from gossamer.files import write_whole
 from gossamer.fleet._flashing.contents import SECTOR_BYTES
@@ -19,6 +19,7 @@ from gossamer.keys import guarding
 
 NETWORK: Final = "network.json"
 WIFI_VARIABLE: Final = "GOSSAMER_WIFI_PASSWORD"
+EACH_BOARD: Final = "{board}"  # stands for a board's number, as the broker's user and in the name of a password file
 AskSecret = Callable[[str, str], str]  # takes what it is for, and the variable that could have given it
 _PAGE_HEAD_BYTES: Final = 64  # of a page of NVS: its state and those of its entries, which the board changes
 # As in gs_settings.h. A certificate must fit one page of NVS.
@@ -34,7 +35,7 @@ _MOST_BYTES: Final = {
 
 @dataclass(frozen=True)
 class Network:
-    """Hold the settings under their keys in NVS."""
+    """Hold the settings under their keys in NVS, and the boards' passwords if each logs in under its number."""
 
     mqtt_ca: str = field(default="", repr=False)
     wifi_ssid: str = ""
@@ -43,6 +44,7 @@ class Network:
     mqtt_user: str = ""
     mqtt_pass: str = field(default="", repr=False)
     run: str = ""
+    logins: dict[str, str] = field(default_factory=dict, repr=False)
 
     @classmethod
     def read(cls, out: Path) -> Self | None:
@@ -50,7 +52,9 @@ class Network:
         if not (out / NETWORK).exists():
             return None
         try:
-            return cls(**{key: str(value) for key, value in json.loads((out / NETWORK).read_bytes()).items()})
+            stored = json.loads((out / NETWORK).read_bytes())
+            logins = {user: str(password) for user, password in stored.pop("logins", {}).items()}
+            return cls(**{key: str(value) for key, value in stored.items()}, logins=logins)
         except (ValueError, TypeError, AttributeError):
             raise RunError("is damaged", str(out / NETWORK), "delete it, and give --wifi and --broker again") from None
 
@@ -59,8 +63,28 @@ class Network:
         with guarding(out, [NETWORK]):
             write_whole(out / NETWORK, json.dumps(asdict(self), indent=1) + "\n", private=True)
 
-    def packed(self, partition_bytes: int) -> bytes:
-        """Return the contents of the partition `nvs`. Raises RunError."""
+    def with_logins(self, boards: Iterable[int], ask: AskSecret) -> Self:
+        """Add the passwords that boards with a login of their own still lack. Raises RunError, OSError."""
+        if self.mqtt_user != EACH_BOARD:
+            return self
+        logins, files = dict(self.logins), os.environ.get(PASSWORD_FILE_VARIABLE, "")
+        for user in map(str, boards):
+            if user in logins:
+                continue
+            if EACH_BOARD in files:  # any other file holds the owner's password, which no board may get
+                logins[user] = Path(files.replace(EACH_BOARD, user)).read_text("utf-8", "replace").rstrip("\n")
+            else:
+                variable = f"{PASSWORD_FILE_VARIABLE} to a path with {EACH_BOARD} in it"
+                logins[user] = ask(f"Password of board {user} at {self.broker_uri}", variable)
+            _check_length("mqtt_pass", logins[user])
+        return replace(self, logins=logins)
+
+    def packed(self, board: int, partition_bytes: int) -> bytes:
+        """Return the contents of a board's partition `nvs`. Raises RunError."""
+        entries = asdict(self)
+        del entries["logins"]
+        if self.mqtt_user == EACH_BOARD:
+            entries |= {"mqtt_user": str(board), "mqtt_pass": self.logins[str(board)]}
         try:
             from esp_idf_nvs_partition_gen import nvs_partition_gen as nvs
         except ImportError as missing:
@@ -69,7 +93,7 @@ class Network:
         packed = io.BytesIO()
         with nvs.nvs_open(packed, partition_bytes - SECTOR_BYTES, nvs.Page.VERSION2) as pages:  # it adds a spare page
             nvs.write_entry(pages, "gossamer", "namespace", "", "")
-            for key, value in asdict(self).items():
+            for key, value in entries.items():
                 if value or key != "mqtt_ca":  # an empty certificate would hide one that is built into the program
                     nvs.write_entry(pages, key, "data", "string", value)
         return packed.getvalue()
@@ -99,6 +123,8 @@ def changed_network(
         raise RunError(f"{network.run!r} cannot be a fleet's name at a broker", None, mend)
     if broker is not None:
         network = _with_broker(network, broker, ask)
+    if wifi == "":
+        raise RunError("is empty", "--wifi", "give the network's name")
     if wifi is not None:
         password = os.environ.get(WIFI_VARIABLE)
         if password is None:
@@ -106,10 +132,15 @@ def changed_network(
         if 0 < len(password) < 8:
             raise RunError("a Wi-Fi password has at least 8 characters", "--wifi", "check it")
         network = replace(network, wifi_ssid=wifi, wifi_pass=password)
-    for key, (most_bytes, what) in _MOST_BYTES.items():
-        if len(getattr(network, key).encode()) > most_bytes:
-            raise RunError(f"{what} is too long", None, f"a board takes up to {most_bytes:,} bytes")
+    for key in _MOST_BYTES:
+        _check_length(key, getattr(network, key))
     return network
+
+
+def _check_length(key: str, value: str) -> None:
+    most_bytes, what = _MOST_BYTES[key]
+    if len(value.encode()) > most_bytes:
+        raise RunError(f"{what} is too long", None, f"a board takes up to {most_bytes:,} bytes")
 
 
 def _with_broker(network: Network, broker: str, ask: AskSecret) -> Network:
@@ -127,8 +158,9 @@ def _with_broker(network: Network, broker: str, ask: AskSecret) -> Network:
         if "-----BEGIN CERTIFICATE-----" not in authority or "PRIVATE KEY" in authority:
             mend = f"set {CA_FILE_VARIABLE} to a PEM file that holds only the certificate of its CA"
             raise RunError("boards cannot verify the broker", "--broker", mend)
-    password = address.password if address.user else ""
+    user = address.user or ""
+    password = address.password if user and user != EACH_BOARD else ""
     if password is None:
         password = ask(f"Password of {address.user} at {address.host}", PASSWORD_VARIABLE)
     uri = str(replace(address, user=None))
-    return replace(network, broker_uri=uri, mqtt_user=address.user or "", mqtt_pass=password, mqtt_ca=authority)
+    return replace(network, broker_uri=uri, mqtt_user=user, mqtt_pass=password, mqtt_ca=authority, logins={})

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -60,10 +60,13 @@ class Placement:
         return f"board {self.number}  {self.board} {outcome}{instead}"
 
 
-def place_boards(boards: Sequence[Board], register: Register, marks: Marks, replaces: int | None) -> list[Placement]:
+def place_boards(
+    boards: Sequence[Board], register: Register, marks: Marks, replaces: int | None, suits: Callable[[Board, int], bool]
+) -> list[Placement]:
     """Return the boards' placements in the order of their numbers; the register is not changed. Raises RunError.
 
     The register decides first, then a board's own identity. Other boards get the numbers after the highest in use.
+    Each of these goes to the board with the least memory that `suits` it, which saves larger ones for larger modules.
     """
     boards = list({board.mac: board for board in boards}.values())  # a board may be connected by both of its sockets
     owns = {board.mac: marks.own_identity(board, register) for board in boards}
@@ -74,8 +77,13 @@ def place_boards(boards: Sequence[Board], register: Register, marks: Marks, repl
     substitute = None if replaces is None else _substitute(boards, numbers, register, replaces)
     if substitute is not None and replaces is not None:
         numbers[substitute.mac] = replaces
-    for mac in owns:
-        numbers.setdefault(mac, max([*register.macs, *numbers.values()], default=-1) + 1)
+    new = [board for board in boards if board.mac not in numbers]
+    new.sort(key=lambda board: (board.psram_mb or 0, board.flash_mb or 0))
+    while new:
+        number = max([*register.macs, *numbers.values()], default=-1) + 1
+        chosen = next((board for board in new if suits(board, number)), new[0])
+        numbers[chosen.mac] = number
+        new.remove(chosen)
 
     placements = []
     for board in boards:

@@ -23,6 +23,7 @@ from gossamer.hil import check_module
 # 339,271 for `machine`, with ESP-IDF 5.5.4 on an emulator of the whole chip (docs/hardware/profiles.md).
 _USUAL_RAM_BYTES, _MOST_RAM_BYTES = 320_000, 340_000
 _STATIC: Final = re.compile(r"^\.(?:iram0\.(?:vectors|text)|dram0\.(?:data|bss)|noinit)\s+0x\w+\s+(0x\w+)", re.M)
+_TARGET: Final = "esp32s3"
 _FLASH_SIZE: Final = r"ESPTOOLPY_FLASHSIZE_(\d+)MB"
 _TABLE_FILE: Final = "PARTITION_TABLE_CUSTOM_FILENAME"
 _PARTITIONS: Final = ("nvs", "identity", "experiment", "samples", "checkpoints")
@@ -107,6 +108,9 @@ class Variant:
 
     def build(self, idf: Idf, on_step: Callable[[int, int], None]) -> Program:
         """Build what is out of date. Raises RunError, OSError."""
+        if (target := self.settings().get("IDF_TARGET", _TARGET).strip('"')) != _TARGET:
+            mend = f"run `idf.py set-target {_TARGET}` in it"
+            raise RunError(f"is configured for the {target}, but fleets need an ESP32-S3", str(self.project), mend)
         self._forget_old_layout()
         module = self.profile.hardware if self.profile else ""
         # CMake cannot share a folder between this machine and a container.
@@ -141,12 +145,13 @@ class Variant:
         )
 
 
-def leave_radio(project: Path) -> bool:
+def leave_radio(project: Path, *, dry_run: bool) -> bool:
     """Switch a project from ESP-NOW to a broker; return whether it used ESP-NOW. Raises OSError."""
     files = [project / "sdkconfig.defaults", project / "sdkconfig", *project.glob("build-*/sdkconfig")]
     using = [file for file in files if _values(file).get(RADIO) == "y"]
-    for file in using:
-        _replace_lines(file, RADIO, f"CONFIG_{RADIO}=n\n")
+    if not dry_run:
+        for file in using:
+            _replace_lines(file, RADIO, f"CONFIG_{RADIO}=n\n")
     return bool(using)
 
 

@@ -43,7 +43,7 @@ def installing(placement: Placement, program: Program, image: bytes, identity: b
     parts = [] if is_current else [_erased(*table["identity"])]
     parts += sorted(program.parts.items())
     if network is not None:
-        settings = network.packed(table["nvs"][1])
+        settings = network.packed(placement.number, table["nvs"][1])
         if not placement.keeps or not has_entries(board.heads["nvs"], settings):
             parts.append((table["nvs"][0], settings))
     elif placement.keeps and board.table.get("nvs", table["nvs"]) != table["nvs"]:

@@ -1,0 +1,105 @@
+"""Steps 5 and 6 of the tutorial, as printed. Its main.c and the firmware run on stubs, from what was flashed."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import time
+from collections.abc import Generator, Iterator
+from contextlib import ExitStack
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from gossamer.cli import _hil, main
+from gossamer.fleet.partitions import table_of
+from gossamer.hil import usb
+from tests.fleet.flashing import SAMPLES, Chip, install_idf, plugged
+from tests.hil.idf.nodes import Board
+from tests.hil.idf.project import RADIO, SERIAL, build
+from tests.link.test_mqtt import until
+from tests.messages import mentions
+
+TUTORIAL = Path(__file__).parents[2] / "docs/start/teach-boards.md"
+ESPRESSIF = 0x303A
+
+pytestmark = pytest.mark.long
+
+
+class Door(Chip):
+    """Be a bootloader until the board is restarted, and from then on the firmware behind the same port."""
+
+    def __init__(self, folder: Path, program: Path, name: int) -> None:
+        super().__init__(folder / f"port{name}", name)
+        self.board = Board(folder, program, name, b"", bytes(32), table_of(4))
+        self._file, self._air = self.board.folder / "flash.bin", folder / "air"
+        self._is_restarted = False
+
+    def restart(self) -> None:
+        self._is_restarted = True
+        self._ended.set()
+
+    def run(self) -> None:
+        super().run()
+        if self._is_restarted:  # the firmware lives only as long as the thread that starts it
+            self._file.write_bytes(self.flash)
+            self.board.start({"STUB_AIR": str(self._air)}, line=self.master).wait()
+
+    def has_samples(self) -> bool:
+        return bool(self._file.read_bytes()[SAMPLES : SAMPLES + 4096].strip(b"\xff"))
+
+
+def printed(start: str) -> list[str]:
+    """Return the arguments of the tutorial's command that starts so."""
+    (command,) = re.findall(rf"^(?:\$ )?gossamer ({start} .*)", TUTORIAL.read_text("utf-8"), re.MULTILINE)
+    return shlex.split(command)
+
+
+def owner(capfd: pytest.CaptureFixture[str]) -> Iterator[list[str]]:
+    """Yield what is typed into the monitor at each of its turns, and end it with Ctrl-C."""
+    end_s = time.monotonic() + 120
+
+    def answer_to(lines: list[str], pattern: str) -> Generator[list[str], None, str]:
+        yield lines
+        shown = ""
+        while not (found := re.search(pattern, shown := shown + capfd.readouterr().out, re.MULTILINE)):
+            assert time.monotonic() < end_s, shown
+            yield []
+        return found[0]
+
+    assert mentions((yield from answer_to(["knock"], "choose a board.*")), "board 0", "board 3")
+    for board in range(4):
+        lesson = [f"board {board}", "nothing" if board == 2 else "knock"]
+        # A board that has only just started has no window yet, and says so.
+        while "but" in (said := (yield from answer_to(lesson, "^board .  the last .*"))):
+            time.sleep(0.3)
+        assert said == f"board {board}  the last 5000 ms are {lesson[1]}"
+    raise KeyboardInterrupt
+
+
+def test_one_command_flashes_four_boards_and_the_keyboard_teaches_them(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("IDF_PATH", str(install_idf(tmp_path / "idf")))
+    monkeypatch.delenv("IDF_PYTHON_ENV_PATH", raising=False)
+    assert main(printed("new")) == 0
+    Path("air").mkdir()
+    drivers = str(Path(__file__).with_name("door_drivers.c")), "-Wl,--wrap=stub_log", "-Wno-unused-parameter"
+    quickly = "-O0", "-g0", "-fno-sanitize=all"  # test_idf.py runs the same firmware under sanitizers
+    program = build(tmp_path, SERIAL | RADIO, Path("doors/main/main.c"), *drivers, *quickly)
+    doors = [Door(tmp_path, program, name) for name in range(4)]
+    on_usb = [SimpleNamespace(device=str(d.path), serial_number=d.mac, location="", vid=ESPRESSIF) for d in doors]
+    monkeypatch.setattr(usb, "_list_ports", lambda: on_usb)
+    with plugged(*doors), ExitStack() as stack:
+        for door in doors:
+            stack.callback(door.board.cut)
+        assert main(printed("fleet flash")) == 0
+        said = capfd.readouterr().out
+        assert all(f"board {number}  is running" in said for number in range(4)) and "warning" not in said
+        assert [door.number for door in doors] == [0, 1, 2, 3]
+
+        monkeypatch.setattr(_hil, "typed_lines", lambda: owner(capfd).__next__)
+        assert main(printed("board monitor")) == 130
+        until(lambda: all(door.has_samples() for door in doors), 30)
