@@ -19,6 +19,7 @@ from gossamer.codegen._passes._refusals import refuse_all
 from gossamer.codegen._passes._rings import is_shift
 from gossamer.codegen.ir import DType, Graph, Operator, OperatorError, Tensor
 from gossamer.codegen.lower._calls import Lowered, lower, supported
+from gossamer.codegen.lower._normalization import find_normalization
 from gossamer.codegen.lower._quantized import int8, same_shape
 from gossamer.codegen.lower.movement import shift_call
 from gossamer.codegen.lower.tables import table_call
@@ -28,7 +29,7 @@ _EVERY: Final[NDArray[Any]] = np.arange(-128, 128).astype(np.int8)
 
 
 def lower_graph(graph: Graph) -> list[Lowered]:
-    """Lower the operators of a graph in order; those of an island, or of a variable's shift, together.
+    """Lower the operators of a graph in order; those of an island, a normalization or a variable's shift together.
 
     The graph keeps its operators, so that it can still be written and judged; floats that only islands read are never
     computed, and have no place in memory. Raises one OperatorError for all operators that are refused.
@@ -44,6 +45,9 @@ def lower_graph(graph: Graph) -> list[Lowered]:
         if island := _island(operator, makers):
             taken = island[0].inputs
             steps.append(partial(_look_up, island))
+        elif normalization := find_normalization(operator, makers):
+            taken = [normalization.source]
+            steps.append(normalization.call)
         elif cut and (cut.optional(0), operator.output) in kept and is_shift(cut, operator):
             taken = operator.inputs[1:]
             steps.append(partial(shift_call, cut, operator))

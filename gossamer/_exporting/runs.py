@@ -62,7 +62,7 @@ def quantize_run(
             told += [f"the model reads scaled features; {name}_scale_input in {out / name}_scaling.h scales yours"]
         told += [job.task.meaning] if job.task.meaning else []
     if any(layer.kind is LayerKind.NORM for layer in run.experiment.network.layers):
-        told += ["its normalization layers run in float32; a model without them is several times faster on the chip"]
+        told += ["its normalization layers run in float32; a model without them is about twice as fast on the chip"]
     if Target(target) is not settings.target:
         settings = replace(settings, target=Target(target))
         program = compile_graph(graph, settings, str(model))
