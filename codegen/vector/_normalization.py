@@ -2,7 +2,7 @@
 
 Its statistics are sums of floats whose order counts, so they are scalar, at one instruction per cycle. The vector unit
 then applies each channel's line twice, a little too low and a little too high. Where both give the same output, the
-floats do too; gs_q8_normalize.c computes the rare other elements with floats.
+floats do too; gs_q8_normalize.h computes the rare other elements with floats.
 """
 
 from __future__ import annotations

@@ -19,6 +19,13 @@ class InlineRoutine(Routine):
     """Collect a routine that goes into the model's C file, so that it adds no file to a build."""
 
 
+def inlined(routine: Routine) -> InlineRoutine:
+    """Return a finished routine as one for the model's C file."""
+    found = InlineRoutine(routine.ctype)
+    found.lines = routine.lines
+    return found
+
+
 @contextmanager
 def borrowed(r: Routine, count: int) -> Iterator[list[str]]:
     """Take registers for a while."""

@@ -9,7 +9,7 @@ before the last shift, so nothing has to be searched for.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 import numpy as np
@@ -24,8 +24,7 @@ _DIGIT: Final = 15  # bits
 _DOUBLINGS_MOST: Final = 7  # of the 2^30 that two pieces hold
 _REPEATS_MOST: Final = 16  # of the multiplication with a highest digit, which is the greatest factor
 _QACC_BITS: Final = 40
-_LOW, _HIGH, _TOP, _SIGN, _ONE, _SPARE = "q0", "q1", "q2", "q3", "q4", "q5"
-RESULT: Final = _SPARE
+_LOW, _HIGH, _TOP, _SIGN, _ONE, RESULT = "q0", "q1", "q2", "q3", "q4", "q5"
 
 
 @dataclass(frozen=True)
@@ -40,15 +39,17 @@ class Lane:
     ends: tuple[int, int] = (0, 0)  # of x
 
     def output(self, x: int) -> int:
-        """Compute it, before it is clamped."""
-        return (x * self.factor + self.offset - (x < 0) * self.below) >> self.shift
+        """Compute it, with saturation."""
+        return max(LEAST, min(GREATEST, (x * self.factor + self.offset - (x < 0) * self.below) >> self.shift))
+
+    def __neg__(self) -> Lane:
+        offset = (1 << self.shift) - 1 - self.offset  # so that it still rounds the same way
+        return replace(self, factor=-self.factor, offset=offset, below=-self.below)
 
     def is_served(self, bits: int) -> bool:
         """Tell whether an x that saturates at so many bits and a sign still gives the same int16."""
-        low, high = -(1 << bits), (1 << bits) - 1
-        return (self.ends[0] >= low or self.output(low) <= LEAST) and (
-            self.ends[1] <= high or self.output(high) >= GREATEST
-        )
+        held = (max(-(1 << bits), min((1 << bits) - 1, end)) for end in self.ends)
+        return [*map(self.output, held)] == [*map(self.output, self.ends)]
 
 
 def rounded_once(multiplier: int, shift: int, bias: int, ends: tuple[int, int]) -> Lane:
@@ -76,7 +77,7 @@ def rounded_twice(multiplier: int, shift: int, bias: int, ends: tuple[int, int],
 
 
 def _simplified(lane: Lane) -> Lane:
-    least, greatest = (max(LEAST, min(GREATEST, lane.output(end))) for end in lane.ends)
+    least, greatest = map(lane.output, lane.ends)
     return Lane(offset=least) if least == greatest else lane
 
 
@@ -137,16 +138,8 @@ class Scaler:
 
     def finish(self, least: int = LEAST, greatest: int = GREATEST) -> None:
         """Turn QACC into outputs in RESULT, clamped to ends on both sides of 0. Raises NoKernelError."""
-        r, lanes = self._routine, self._lanes
-        pieces = self._cut()
-        terms = {vector: [lane.factor << place for lane in lanes] for vector, place in pieces.items()}
-        self._constants.load(1, _ONE)
-        terms[_ONE] = [lane.offset for lane in lanes]
-        if any(lane.below for lane in lanes):
-            r.op("ee.vmul.s16", _SIGN, next(iter(pieces)), _ONE)  # shifted by 8 twice: -1 or 0
-            r.op("ee.vmul.s16", _SIGN, _SIGN, _ONE)
-            terms[_SIGN] = [lane.below for lane in lanes]
-        self._multiply(terms)
+        r = self._routine
+        self.scale(self._cut(), self._lanes)
         # What is added with saturation and taken away again stops at the end.
         for distance in (LEAST - least, GREATEST - greatest):
             if distance:
@@ -168,12 +161,19 @@ class Scaler:
         self._shift(_LOW, 0)
         return pieces | {_LOW: 0}
 
-    def _multiply(self, terms: Mapping[str, Sequence[int]]) -> None:
-        """Add up the registers times their constants, and shift each lane's sum."""
+    def scale(self, pieces: Mapping[str, int], lanes: Sequence[Lane]) -> None:
+        """Compute outputs of an x that is in pieces: whole in QACC, and saturated in RESULT. It keeps q0 to q2."""
         r = self._routine
-        count = -(-max(lane.shift for lane in self._lanes) // _DIGIT)
+        terms = {vector: [lane.factor << place for lane in lanes] for vector, place in pieces.items()}
+        self._constants.load(1, _ONE)
+        terms[_ONE] = [lane.offset for lane in lanes]
+        if any(lane.below for lane in lanes):
+            r.op("ee.vmul.s16", _SIGN, next(iter(pieces)), _ONE)  # shifted by 8 twice: -1 or 0
+            r.op("ee.vmul.s16", _SIGN, _SIGN, _ONE)
+            terms[_SIGN] = [lane.below for lane in lanes]
+        count = -(-max(lane.shift for lane in lanes) // _DIGIT)
         digits = {
-            vector: [_digits(n << count * _DIGIT - lane.shift, count) for n, lane in zip(own, self._lanes, strict=True)]
+            vector: [_digits(n << count * _DIGIT - lane.shift, count) for n, lane in zip(own, lanes, strict=True)]
             for vector, own in terms.items()
         }
         r.op("ee.zero.qacc")

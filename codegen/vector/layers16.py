@@ -18,12 +18,14 @@ from numpy.typing import NDArray
 
 from gossamer.codegen.lower import Call, Table
 from gossamer.codegen.vector import _scaling16, packed
+from gossamer.codegen.vector._scalars import InlineRoutine, factor_of, values_of
 from gossamer.codegen.vector._scaling16 import LANES, Constants, Lane, Scaler
 from gossamer.codegen.vector._schedule import fused
 from gossamer.codegen.vector.assembly import Routine
 from gossamer.codegen.vector.columns import Column, column
 from gossamer.codegen.vector.pixels import Access, Steps, every_pixel
 from gossamer.codegen.vector.places import Ends, Layer, Place, View, part, row_of
+from gossamer.codegen.vector.pooling import summed_pixels
 
 _BYTES: Final = 2  # of a value
 _VECTOR: Final = _BYTES * LANES
@@ -40,7 +42,7 @@ def lower(call: Call, ends: Ends) -> Layer:
     """Write the routines of a call of gs_q8_conv16. Raises NoKernelError."""
     number, view = call.parameters.number, _view(call, ends)
     groups, per_group = number("groups"), number("rows")
-    rows = _values(call, "weights").reshape(groups * per_group, -1)
+    rows = values_of(call, "weights").reshape(groups * per_group, -1)
     is_depthwise = groups > 1 and per_group == number("channels") == 1
     place = _place(view, ends, _VECTOR if is_depthwise or groups == 1 else _BYTES * number("channels"))
     pixel = view.stride[1] * view.pixel
@@ -66,10 +68,27 @@ def lower(call: Call, ends: Ends) -> Layer:
     return Layer(view, place, parts, unpacked=unpacked, unpack=_widen)
 
 
-def _values(call: Call, name: str) -> NDArray[Any]:
-    table = call.parameters.fields[name]
-    assert isinstance(table, Table)
-    return table.values
+def lower_mean(call: Call, ends: Ends) -> Layer:
+    """Write the routines of a mean or a sum over neighbouring pixels, given the portable call. Raises NoKernelError."""
+    outputs, count, run = summed_pixels(call)
+    places = np.array([(0, pixel, 0) for pixel in range(count)])
+    view = View(call.operator, call.inputs[0], places, 1, (1, outputs * count), _BYTES * run, (1, outputs), (1, count))
+    place = _place(view, ends, _VECTOR)
+    steps = Steps(tuple(_offsets(view, 0).tolist()), view.pixel, outputs, count * view.pixel, place.row_bytes)
+    offset, zero_point = map(call.parameters.number, ("offset", "zero_point"))
+    lane = _scaling16.rounded_twice(*factor_of(call), offset, (-count << 15, count << 15), zero_point)
+
+    def add_up(constants: Constants, _: str) -> list[_Block]:
+        ones = constants.load(1)
+        return [[f"ee.vmulas.s16.qacc q{pixel % 2}, {ones}"] for pixel in range(count)]
+
+    parts = []
+    for first in range(0, view.pixel, _VECTOR):
+        unit = math.gcd(_VECTOR, view.pixel) if ends.output_aligned else 1
+        mine = replace(steps, anywhere=place.anywhere, lanes=min(_VECTOR, view.pixel - first), unit=unit)
+        routine, constants = _routine(mine, [lane] * LANES, add_up, _scaling16.LEAST, _scaling16.GREATEST)
+        parts.append(part(routine, Table(constants, "constants"), constants.view(np.int32), first, first))
+    return Layer(view, place, parts)
 
 
 def _view(call: Call, ends: Ends) -> View:
@@ -105,8 +124,8 @@ def _place(view: View, ends: Ends, group_bytes: int) -> Place:
 def _lanes(call: Call, rows: NDArray[Any]) -> list[Lane]:
     """Describe the requantization of every output. Raises NoKernelError."""
     describe = _scaling16.rounded_twice if call.parameters.number("narrow") else _scaling16.rounded_once
-    reaches = (np.abs(rows.astype(np.int64)).sum(axis=1) << 15).tolist()
-    numbers = [_values(call, name).tolist() for name in ("multipliers", "shifts", "bias")]
+    reaches = (np.abs(rows).sum(axis=1) << 15).tolist()
+    numbers = [values_of(call, name).tolist() for name in ("multipliers", "shifts", "bias")]
     return [
         describe(multiplier, shift, bias, (-reach, reach))
         for multiplier, shift, bias, reach in zip(*numbers, reaches, strict=True)
@@ -120,7 +139,7 @@ def _routine(
 
     gs_q8_vector_multiply_fn: a2 weights, a3 constants, a4 in, a5 out, a6 rows.
     """
-    r = Routine("gs_q8_vector_multiply_fn")
+    r = InlineRoutine("gs_q8_vector_multiply_fn")
     constants = Constants(r)
     scaler = Scaler(constants, lanes)
     weights, spare = r.register(), r.register()

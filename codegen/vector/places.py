@@ -13,6 +13,7 @@ from gossamer.codegen.ir import DType, Operator, Tensor
 from gossamer.codegen.lower import Call, Struct, Table
 from gossamer.codegen.lower._calls import Field
 from gossamer.codegen.vector import packed
+from gossamer.codegen.vector._scalars import inlined
 from gossamer.codegen.vector.assembly import Routine, copy, copy_rows, fill, narrow
 from gossamer.codegen.vector.columns import LANES, Column
 
@@ -203,9 +204,12 @@ class Layer:
             if runs
             else None,
         }
+        is_wide = w.source.dtype is DType.INT16
+        if is_wide:
+            fields |= {name: inlined(field) for name, field in fields.items() if isinstance(field, Routine)}
         return Call(
             w.operator,
-            "gs_q8_vector16" if w.source.dtype is DType.INT16 else "gs_q8_vector",
+            "gs_q8_vector16" if is_wide else "gs_q8_vector",
             Struct("gs_q8_vector_t", fields),
             (w.source,),
             (w.operator.output,),

@@ -152,19 +152,25 @@ def _parts(w: View, steps: Steps, group: lanes.Group, column: int = 0) -> list[S
     ]
 
 
-def lower_mean(call: Call, ends: Ends) -> Sized:
-    """Write the routine of a mean or a sum over neighbouring pixels, given the portable call. Raises NoKernelError."""
+def summed_pixels(call: Call) -> tuple[int, int, int]:
+    """Count the output pixels of a mean or a sum, the input pixels of each, and the channels. Raises NoKernelError."""
     names = "kept", "kept_step", "count", "step"
     kept, kept_step, count, step = (call.parameters.numbers(f"axes.{name}") for name in names)
     run = call.parameters.number("axes.run")
     if kept[0] != 1 or count[0] != 1 or step[1] != run or kept_step[1] not in (0, count[1] * run):
         raise NoKernelError("the elements that it sums are not contiguous")
-    w = View(call.operator, call.inputs[0], _places(1, count[1]), 1, (kept[1], count[1]), run, (kept[1], 1))
+    return kept[1], count[1], run
+
+
+def lower_mean(call: Call, ends: Ends) -> Sized:
+    """Write the routine of a mean or a sum over neighbouring pixels, given the portable call. Raises NoKernelError."""
+    outputs, count, run = summed_pixels(call)
+    w = View(call.operator, call.inputs[0], _places(1, count), 1, (outputs, count), run, (outputs, 1))
     found = _reading(w, ends, False)
     multiplier, shift, offset, zero_point = (
         call.parameters.number(name) for name in ("multiplier", "shift", "offset", "zero_point")
     )
-    channel = _channel(count[1], multiplier, shift, offset, zero_point, (-128, 127))
+    channel = _channel(count, multiplier, shift, offset, zero_point, (-128, 127))
     try:
         parts = _parts(w, found.steps, _group(channel))
     except NoKernelError:  # outputs on both sides of the zero point: each rounds its own way

@@ -23,6 +23,7 @@ from gossamer.codegen.vector import (
     streaming,
     transposed,
     values,
+    values16,
 )
 from gossamer.codegen.vector.assembly import NoKernelError
 from gossamer.codegen.vector.places import Ends, Sized
@@ -46,6 +47,11 @@ _BY_KERNEL: Mapping[str, Lowering] = {
     "gs_q8_sub": values.lower_sum,
     "gs_q8_mul": values.lower_product,
     "gs_q8_map": values.lower_map,
+    "gs_q8_add16": values16.lower_sum,
+    "gs_q8_sub16": values16.lower_sum,
+    "gs_q8_mul16": values16.lower_product,
+    "gs_q8_rectify16": values16.lower_rectifier,
+    "gs_q8_sum16": layers16.lower_mean,
     "gs_q8_prelu": _prelu.lower_prelu,
     "gs_q8_matmul": _matmul.lower_matmul,
     "gs_q8_normalize": _normalization.lower_normalization,
@@ -59,6 +65,7 @@ _UNLISTED: Mapping[str, Lowering] = {
     "gs_q8_join": _moves.lower_join,
     "gs_q8_shift": _moves.lower_shift,
     "gs_q8_quantize": _ends.lower_quantize,
+    "gs_q8_requantize": values16.lower_conversion,
     "gs_q8_softmax": _ends.lower_softmax,
     "gs_q8_softmax_to16": _ends.lower_softmax,
 }

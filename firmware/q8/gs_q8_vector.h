@@ -84,7 +84,4 @@ typedef struct {
    columns, unpacked weights and runs. */
 void gs_q8_vector(const gs_q8_vector_t *p, const int8_t *in, int8_t *out, int8_t *scratch);
 
-/* The same for int16 values; the parameters count their bytes. */
-void gs_q8_vector16(const gs_q8_vector_t *p, const int16_t *in, int16_t *out, int8_t *scratch);
-
 #endif

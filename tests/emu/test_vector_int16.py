@@ -8,12 +8,27 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from gossamer.codegen.ir import Activation, Array, DenseOptions, DType, Graph, Operator, Padding, PoolOptions, Tensor
+from gossamer.codegen.emit import emit
+from gossamer.codegen.ir import (
+    Activation,
+    Array,
+    DenseOptions,
+    DType,
+    FusedOptions,
+    Graph,
+    Operator,
+    Options,
+    Padding,
+    PoolOptions,
+    ReduceOptions,
+    Tensor,
+)
+from gossamer.codegen.kernels import header_of
 from gossamer.codegen.program import Settings, Target, compile_graph
 from tests.emu.on_chip import agree
 from tests.tflite.layers import Drawn
-from tests.tflite.single import int8, one_operator, quantized, random_inputs
-from tests.tflite.test_int16 import int16
+from tests.tflite.single import int8, int32, one_operator, quantized, random_inputs
+from tests.tflite.test_int16 import int16, mean, rectifier, scale
 
 pytestmark = pytest.mark.usefixtures("chain")
 
@@ -101,3 +116,42 @@ def test_what_stays_portable_says_why(factor: float, bias_type: type, reason: st
     program = compile_graph(graph, Settings(target=Target.ESP32S3))
     assert reason in program.choices[0].reason
     assert program.calls[0].kernel == ("gs_q8_conv16" if reason else "gs_q8_vector16")
+
+
+def test_a_build_that_lists_its_sources_needs_no_further_one() -> None:
+    draw = Drawn(43)
+    program = compile_graph(
+        widened(draw, draw.conv(padding=Padding.SAME, taps=(3, 3))), Settings(target=Target.ESP32S3)
+    )
+    assert sorted(emit(program)) == ["model.c", "model.h"]
+    assert not header_of(program.calls[0].kernel).with_suffix(".c").exists()
+
+
+def paired(draw: Drawn, kind: str, first: tuple[int, ...], second: tuple[int, ...], ratio: float) -> Graph:
+    x = int16("x", first, scale(draw))
+    y = int16("y", second, float(x.scale) * ratio)
+    reach = float(x.scale * y.scale) * 9000 if kind == "MUL" else float(max(x.scale, y.scale)) * 1.25
+    z = int16("z", np.broadcast_shapes(first, second), reach)
+    return one_operator(kind, [x, y], z, FusedOptions(draw.activation()))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 5))])
+def test_functions_of_values_have_the_bits_of_tflite_micro(seed: int) -> None:
+    """Either input may be repeated, and may have the greater scale; a ratio of 2^-15 rounds many halves."""
+    draw, whole = Drawn(42, seed), (1, 5, 4, 19)
+    graphs = [
+        paired(draw, "MUL", whole, (19,), 0.7),
+        paired(draw, "MUL", (5, 4, 1), whole, 1),
+        paired(draw, "ADD", whole, whole, draw.random.uniform(0.3, 3)),
+        paired(draw, "SUB", whole, whole, 2**-15),
+        paired(draw, "SUB", whole, (1,), 2.9),
+        mean(draw, "MEAN"),
+        one_operator(
+            "SUM", [int16("x", (2, 90, 24), 1e-4), int32("axes", [1])], int16("y", (2, 24), 2e-3), ReduceOptions()
+        ),
+        rectifier(draw, "RELU"),
+    ]
+    wide, narrow = int16("x", (406,), 2**-12), draw.image("y", (406,), 2**-4 if seed % 2 else 0.043)
+    graphs += [one_operator("QUANTIZE", [x], y, Options()) for x, y in ((wide, narrow), (narrow, wide))]
+    assert agree(graphs, offset=2 * (seed % 2), is_windowed=seed == 0) == {"": 8}
