@@ -18,7 +18,7 @@ from gossamer.codegen._esp32s3.text import Block, Constant, for_esp32s3_only, pa
 from gossamer.codegen._rows.strips import Strip
 from gossamer.codegen._rows.text import in_loop, strip_function
 from gossamer.codegen._weights_file import WeightsFile, declarations
-from gossamer.codegen.ir import DType, Tensor, shape_text
+from gossamer.codegen.ir import DType, Quantization, Tensor, shape_text
 from gossamer.codegen.kernels import header_of, sources_of
 from gossamer.codegen.lower import Call, Struct, Table
 from gossamer.codegen.lower._calls import Function
@@ -214,6 +214,8 @@ def _header(program: Program) -> Iterator[str]:
             elif _has_scale(tensor):
                 yield f"#define {macro}_SCALE {decimal(tensor.scale)}"
                 yield f"#define {macro}_ZERO_POINT ({tensor.zero_point})"
+            elif tensor.quantization is not None and not tensor.quantization.is_per_tensor:
+                yield from _channel_macros(macro, tensor.quantization)
     yield ""
     yield "#ifdef __cplusplus"
     yield 'extern "C" {'
@@ -249,6 +251,12 @@ def _shape_macros(macro: str, tensor: Tensor) -> Iterator[str]:
     if len(tensor.shape) == 4:
         names = ("ROWS", "COLUMNS", "CHANNELS")
         yield from (f"#define {macro}_{axis} {size}u" for axis, size in zip(names, tensor.shape[1:], strict=True))
+
+
+def _channel_macros(macro: str, quantization: Quantization) -> Iterator[str]:
+    yield f"/* At index c of axis {quantization.axis}: round(real / scales[c]) + zero_points[c], clamped. */"
+    yield f"#define {macro}_SCALES {{{', '.join(map(decimal, quantization.scales))}}}"
+    yield f"#define {macro}_ZERO_POINTS {{{', '.join(map(str, quantization.zero_points))}}} /* int32_t */"
 
 
 def _has_scale(tensor: Tensor) -> bool:

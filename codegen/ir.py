@@ -103,6 +103,14 @@ class Tensor:
         """Count the elements."""
         return prod(self.shape)
 
+    def scaling(self) -> tuple[NDArray[np.float32], NDArray[np.float32]]:
+        """Return the scales and the zero points, shaped to broadcast against the tensor."""
+        assert self.quantization is not None, self.name
+        shape = [1] * len(self.shape)
+        if not self.quantization.is_per_tensor:
+            shape[self.quantization.axis] = -1
+        return self.quantization.scales.reshape(shape), self.quantization.zero_points.astype(np.float32).reshape(shape)
+
     @property
     def bytes(self) -> int:
         """Count the bytes as an activation: whole elements, without gaps."""

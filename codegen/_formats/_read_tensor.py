@@ -19,16 +19,16 @@ _QUANTIZED: Final = {DType.INT8, DType.UINT8, DType.INT16, DType.INT32}
 _INT8_MEND: Final = "quantize the model fully to int8 (TFLITE_BUILTINS_INT8)"
 
 
-def read_tensor(table: Any, index: int, model: Any, vectors: Vectors) -> Tensor:
+def read_tensor(table: Any, index: int, model: Any, vectors: Vectors, *, is_input: bool = False) -> Tensor:
     """Return a tensor whose name may be empty. Raises FileError, or one of `DAMAGE`."""
     name = vectors.text(table.Name(), f"the name of tensor {index}")
     try:
-        return _read(table, name, index, model, vectors)
+        return _read(table, name, index, model, vectors, is_input)
     except FileError as damaged:
         raise FileError(f"tensor {index}{f' ({name})' if name else ''}: {damaged.what}", damaged.mend) from None
 
 
-def _read(table: Any, name: str, index: int, model: Any, vectors: Vectors) -> Tensor:
+def _read(table: Any, name: str, index: int, model: Any, vectors: Vectors, is_input: bool) -> Tensor:
     code = table.Type()
     four_bit = code == tflite.TensorType.INT4
     dtype = DType.INT8 if four_bit else _schema.DTYPES.get(code)
@@ -54,7 +54,7 @@ def _read(table: Any, name: str, index: int, model: Any, vectors: Vectors) -> Te
         dynamic=-1 in signature,
         index=index,
     )
-    tensor.quantization = _quantization(table.Quantization(), tensor, vectors)
+    tensor.quantization = _quantization(table.Quantization(), tensor, vectors, is_input)
     if raw.size or 0 in tensor.shape:
         tensor.data = _constant(raw, tensor, vectors)
     elif four_bit:
@@ -104,7 +104,7 @@ def _unpack_nibbles(raw: NDArray[np.uint8], count: int) -> NDArray[np.int8]:
     return halves[:count]
 
 
-def _quantization(table: Any, tensor: Tensor, vectors: Vectors) -> Quantization | None:
+def _quantization(table: Any, tensor: Tensor, vectors: Vectors, is_input: bool) -> Quantization | None:
     if table is None or tensor.dtype not in _QUANTIZED:
         return None
     if table.DetailsType() != 0:
@@ -124,7 +124,8 @@ def _quantization(table: Any, tensor: Tensor, vectors: Vectors) -> Quantization 
     wrong = scales[~(np.isfinite(scales) & (scales > 0))]
     if wrong.size:
         raise FileError(f"a scale of {wrong[0]}; scales are finite and above 0")
-    limits = np.iinfo(tensor.dtype.numpy)
+    # Only the caller uses the zero points of an input's channels, whose ranges need not include 0.
+    limits = np.iinfo(np.int32 if is_input and scales.size > 1 else tensor.dtype.numpy)
     beyond = zero_points[(zero_points < limits.min) | (zero_points > limits.max)]
     if beyond.size:
         raise FileError(f"a zero point of {beyond[0]} is out of range for {tensor.dtype.value}")

@@ -20,6 +20,11 @@ def marked(name: str) -> str:
     return name[-_NAME_MOST:] + _MARK
 
 
+def unmarked(name: str) -> str:
+    """Return a tensor's name as the model's file has it."""
+    return name.removesuffix(_MARK)
+
+
 def is_channels_last(tensor: Tensor) -> bool:
     """Tell whether a reader has moved axis 1 of an input or output to the end."""
     return tensor.name.endswith(_MARK) and len(tensor.shape) > 2

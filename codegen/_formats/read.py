@@ -128,7 +128,7 @@ class _Model:
             raise FileError(f"the model has no {what}")
         if len(set(numbers)) < len(numbers):
             raise FileError(f"a tensor appears twice among the model's {what}")
-        return [self._tensor(number) for number in numbers]
+        return [self._tensor(number, is_input=member == "Inputs") for number in numbers]
 
     def _check_open(self, tensor: Tensor) -> None:
         """Let an input leave its batch open and nothing else: nobody but its author knows how large an image is."""
@@ -140,12 +140,12 @@ class _Model:
                 "give the Input layer a fixed shape and convert the model again",
             )
 
-    def _tensor(self, number: int) -> Tensor:
+    def _tensor(self, number: int, *, is_input: bool = False) -> Tensor:
         if not 0 <= number < len(self.tensors):
             raise FileError(f"tensor {number} does not exist: there are {len(self.tensors)}")
         found = self.tensors[number]
         if found is None:
-            found = read_tensor(self.subgraph.Tensors(number), number, self.model, self.vectors)
+            found = read_tensor(self.subgraph.Tensors(number), number, self.model, self.vectors, is_input=is_input)
             found.name = self._unused(found.name or f"tensor_{number}", number)
             self.tensors[number] = found
         return found

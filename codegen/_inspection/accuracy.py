@@ -106,8 +106,12 @@ def quantize(values: Array, tensor: Tensor) -> Array:
     if values.dtype == tensor.dtype.numpy or tensor.dtype is DType.FLOAT32 or tensor.quantization is None:
         return values.astype(tensor.dtype.numpy)
     limits = np.iinfo(tensor.dtype.numpy)
-    quotient = values.astype(np.float32) / tensor.scale
-    rounded = np.trunc(quotient + np.copysign(np.float32(0.5), quotient)) + tensor.zero_point
+    if tensor.quantization.is_per_tensor:
+        quotient, zero_point = values.astype(np.float32) / tensor.scale, np.asarray(tensor.zero_point, np.float32)
+    else:
+        scales, zero_point = tensor.scaling()
+        quotient = values.astype(np.float32).reshape(tensor.shape) / scales
+    rounded = np.trunc(quotient + np.copysign(np.float32(0.5), quotient)) + zero_point
     clipped: Array = np.clip(rounded, limits.min, limits.max)
     return clipped.astype(tensor.dtype.numpy)
 

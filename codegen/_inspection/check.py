@@ -220,7 +220,7 @@ def _random_input(tensor: Tensor, number: int, draw: np.random.Generator) -> Arr
     if tensor.dtype is DType.BOOL:
         return draw.integers(0, 2, tensor.shape).astype(np.bool_)
     limits = np.iinfo(tensor.dtype.numpy)
-    zero = tensor.zero_point if tensor.quantization is not None else 0
+    zero = np.clip(tensor.scaling()[1], limits.min, limits.max) if tensor.quantization is not None else 0
     if 3 <= number < 6:
         return np.full(tensor.shape, (limits.min, limits.max, zero)[number - 3], tensor.dtype.numpy)
     return draw.integers(limits.min, limits.max, tensor.shape, tensor.dtype.numpy, endpoint=True)

@@ -27,15 +27,15 @@ _RUNGS: Final = 6  # limits between the smallest arena and that of whole layers
 STYLE: Final = asset("plan.css")
 
 
-def program_page(program: Program) -> str:
-    """Return the page about a compiled model."""
+def program_page(program: Program, more: str = "") -> str:
+    """Return the page about a compiled model; `more` is HTML that follows the memories."""
     settings = program.settings
     memories = [_memory("Internal RAM", program, Region.ARENA, program.arena, settings.ram_limit_bytes)]
     if settings.psram:
         memories.append(_memory("PSRAM", program, Region.PSRAM, program.psram, None))
     calls = [call.operator.kind for call in program.calls]
     lead = f"{program.file}, SHA-256 {program.graph.sha256 or 'unknown'}"
-    more = _trade_off(program) + _cuts(program)
+    more += _trade_off(program) + _cuts(program)
     return page(f"Memory of {settings.name}", lead, memories, calls, program.flash_rows(), more)
 
 

@@ -74,7 +74,8 @@ def real(values: Array, tensor: Tensor) -> Array:
     """Return the real numbers that the values of a tensor stand for."""
     if tensor.quantization is None:
         return values
-    return np.asarray((values.astype(np.float32) - tensor.zero_point) * tensor.scale)
+    scales, zero_points = tensor.scaling()
+    return np.asarray((values.astype(np.float32) - zero_points) * scales).reshape(values.shape)
 
 
 def _as_in_file(values: Array, tensor: Tensor) -> Array:

@@ -1,17 +1,30 @@
-"""Prepare a float32 graph for quantization: find the range of each activation on samples."""
+"""Prepare a float32 graph for quantization: find each activation's range, and apply the remedies that help.
+
+A remedy is kept only if the simulated int8 model follows the float model better with it than without it.
+"""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import Final
 
 import numpy as np
 
-from gossamer.codegen._quantization._fidelity import Fidelity, Reference
-from gossamer.codegen._quantization._quantizer import fitted, to_int8
+from gossamer.codegen._quantization._diagnosis import measure_layers
+from gossamer.codegen._quantization._equalization import corrected_biases, equalize, with_biases
+from gossamer.codegen._quantization._fidelity import SOUND_DB, Fidelity, Reference, decibels
+from gossamer.codegen._quantization._input_scales import Normalization, normalize_inputs
+from gossamer.codegen._quantization._quantizer import LAYERS, Mix, fitted, to_mixed
+from gossamer.codegen._quantization._ranges import choose_ranges, extremes_of, observe, read_by_layers
 from gossamer.codegen._quantization._samples import Samples
 from gossamer.codegen._quantization._simulator import Simulator
 from gossamer.codegen._quantization.quantize_model import Ranges
-from gossamer.codegen.ir import DType, Graph, Quantization, Tensor
+from gossamer.codegen.ir import Array, DType, Graph, Quantization, Tensor
+
+_GAIN_DB: Final = 0.1  # that a remedy must give
+_LOST_DB: Final = 3.0
+_NORMALIZING_GAIN_DB: Final = 6.0
 
 
 @dataclass(frozen=True)
@@ -19,26 +32,42 @@ class Wanted:
     """Hold the options of the quantizer."""
 
     is_cut: bool = False  # the outputs are features, so labels are ignored
+    needs_plain_inputs: bool = False  # other code takes one scale and an int8 zero point for each input
+    lists_layers: bool = False  # measure each layer, too
+    min_snr_db: float | None = None  # below it, the export fails
+
+    @property
+    def least_db(self) -> float:
+        """Return the signal-to-noise ratio below which the result gets a warning."""
+        return max(SOUND_DB, self.min_snr_db or 0)
 
 
 @dataclass(frozen=True, eq=False)
 class Calibrated:
-    """Hold a folded float32 graph with all that is needed to quantize it, and to try variants of it."""
+    """Hold a folded float32 graph with all that is needed to quantize it, and to try variants of it.
+
+    The graph and the samples have the inputs that the `normalizations` give.
+    """
 
     graph: Graph
     ranges: Ranges  # for int8
     extremes: Ranges  # the least and the greatest value that were seen
     samples: Samples
     reference: Reference  # the original model's outputs for `samples.probing`
+    biases: Mapping[Tensor, Array] = field(default_factory=dict)  # for layers with int8 weights, by their output
+    normalizations: Mapping[int, Normalization] = field(default_factory=dict)  # by the position of the input
+    remedies: tuple[str, ...] = ()
 
     @property
     def scales(self) -> dict[Tensor, Quantization]:
         """Return the int8 scale and zero point of each activation."""
         return {tensor: fitted(np.array(ends)) for tensor, ends in self.ranges.items()}
 
-    def to_int8(self) -> Graph:
-        """Return the int8 graph."""
-        return to_int8(self.graph, self.scales)
+    def to_int8(self, mix: Mix | None = None) -> Graph:
+        """Return the int8 graph, or the one with the types of a mix."""
+        mix = mix or Mix()
+        biases = {output: bias for output, bias in self.biases.items() if mix.types.get(output) is not DType.FLOAT32}
+        return to_mixed(with_biases(self.graph, biases), self.scales, replace(mix, extremes=self.extremes))
 
     def probe(self, variant: Graph | Simulator) -> Fidelity:
         """Simulate a variant of the model on a few calibration samples, and compare it with the original."""
@@ -47,12 +76,66 @@ class Calibrated:
 
 
 def calibrate(graph: Graph, samples: Samples, wanted: Wanted) -> Calibrated:
-    """Run a folded float32 graph on the calibration samples."""
-    simulator, ranges = Simulator(graph), Ranges()
-    for tensor, values in simulator.trace(samples.take(samples.calibrating)):
-        if tensor.dtype is DType.FLOAT32:
-            values = np.where(np.isinf(values), 0, values)  # paddings and masks: they saturate at any scale
-            least, most = ranges.get(tensor, (np.inf, -np.inf))
-            ranges[tensor] = min(least, float(values.min())), max(most, float(values.max()))
-    reference = Reference(graph, simulator.run(samples.take(samples.probing)), are_features=wanted.is_cut)
-    return Calibrated(graph, ranges, ranges, samples, reference)
+    """Run a folded float32 graph on the calibration samples, and prepare it for quantization."""
+    reference = Reference(graph, Simulator(graph).run(samples.take(samples.probing)), are_features=wanted.is_cut)
+    plain, plain_db = _improved(graph, samples, reference)
+    # A scale for each channel of an input changes the caller's code, so it is only for models that fail without it.
+    if plain_db >= wanted.least_db or wanted.needs_plain_inputs:
+        return plain
+    graph, normalizations = normalize_inputs(graph, samples.take(samples.calibrating))
+    if not normalizations:
+        return plain
+    inputs = [normalizations[at].apply(x) if at in normalizations else x for at, x in enumerate(samples.inputs)]
+    normalized, normalized_db = _improved(graph, replace(samples, inputs=inputs), reference)
+    if normalized_db < plain_db + _NORMALIZING_GAIN_DB:
+        return plain
+    return replace(normalized, normalizations=normalizations, remedies=("normalized inputs", *normalized.remedies))
+
+
+def _improved(graph: Graph, samples: Samples, reference: Reference) -> tuple[Calibrated, float]:
+    """Return a graph with the remedies that help it, and its score."""
+    inputs = samples.take(samples.calibrating)
+    seen = observe(graph, inputs)
+    best = Calibrated(graph, extremes_of(seen), extremes_of(seen), samples, reference)
+    trial = replace(best, biases=corrected_biases(graph, seen), remedies=("bias correction",))
+    if trial.biases and _weights_db(trial) >= _weights_db(best) + _GAIN_DB:
+        best = trial
+    if equalized := equalize(graph, seen):
+        graph, seen = equalized
+        biases, extremes = corrected_biases(graph, seen) if best.biases else {}, extremes_of(seen)
+        trial = replace(best, graph=graph, ranges=extremes, extremes=extremes, biases=biases)
+        best, _ = _better(best, trial, "equalization")
+    roomy, tight = choose_ranges(best.graph, inputs, best.extremes)
+    best = replace(best, ranges=roomy)
+    if tight == roomy:
+        return best, _score_db(best)
+    return _better(best, replace(best, ranges=tight), "ranges of least error")
+
+
+def _better(best: Calibrated, trial: Calibrated, remedy: str) -> tuple[Calibrated, float]:
+    """Return the trial if its remedy helps, or else the best so far, with the score."""
+    before, after = _score_db(best), _score_db(trial)
+    # Where nothing reaches the outputs, a remedy may still spare some layers a higher precision.
+    gain = after - before if max(before, after) > _LOST_DB else _layers_db(trial) - _layers_db(best)
+    return (replace(trial, remedies=(*best.remedies, remedy)), after) if gain >= _GAIN_DB else (best, before)
+
+
+def _score_db(trial: Calibrated) -> float:
+    return decibels(1, trial.probe(_with_real_tail(trial)).noise)
+
+
+def _weights_db(trial: Calibrated) -> float:
+    """Measure what rounding the weights costs, which is the same for activations of any precision."""
+    return decibels(1, trial.probe(Simulator(_with_real_tail(trial), only=[])).noise)
+
+
+def _layers_db(trial: Calibrated) -> float:
+    layers = measure_layers(trial.graph, trial.to_int8(), trial.samples.take(trial.samples.probing))
+    return float(np.mean([layer.snr_db for layer in layers]))
+
+
+def _with_real_tail(trial: Calibrated) -> Graph:
+    """Return the int8 graph, but with float32 behind the last layers, where rounding could hide any gain."""
+    inner, operators = read_by_layers(trial.graph), trial.graph.operators
+    tail = [operator.output for operator in operators if operator.kind not in LAYERS and operator.output not in inner]
+    return trial.to_int8(Mix(dict.fromkeys(tail, DType.FLOAT32)))

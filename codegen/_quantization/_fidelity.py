@@ -163,7 +163,8 @@ def _channels(graph: Graph) -> list[Array]:
     for operator in reversed(way):
         inputs = [labels[tensor] for tensor in operator.inputs if tensor is not None]
         if operator.kind in MOVES:
-            found = MOVES[operator.kind](replace(operator, inputs=operator.inputs[:2]), inputs)
+            unfilled = replace(operator, inputs=operator.inputs[:2]) if operator.kind == "PADV2" else operator
+            found = MOVES[operator.kind](unfilled, inputs)
         else:
             one, other = (aligned(values, len(operator.output.shape)) for values in inputs)
             found = np.maximum(abs(one), abs(other)) * np.where((one < 0) & (other < 0), -1, 1)

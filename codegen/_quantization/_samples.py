@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -14,10 +14,12 @@ from gossamer.codegen._formats.channels import arranged_samples, check_axes
 from gossamer.codegen._inspection.accuracy import read_arrays
 from gossamer.codegen._inspection.source import real
 from gossamer.codegen._quantization._unsigned import real_range
-from gossamer.codegen.ir import Array, Graph, ModelError, Tensor, shape_text
+from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor, shape_text
+from gossamer.words import counted
 
 SAVE: Final = "save it as numpy.savez(FILE, x=inputs), with y=labels to compare accuracy"
 _CLIPPED_MOST: Final = 0.1  # share of the elements; more means that the samples have another unit
+_ENOUGH: Final = 16  # distinct samples
 _CALIBRATING_MOST: Final = 500
 _HELD_OUT_MOST: Final = 500
 _PROBE_ELEMENTS: Final = 1 << 20  # of the inputs of all samples on which variants are tried
@@ -47,15 +49,28 @@ class Samples:
         ends = [rows[end[rows].argmax()] for values in flat for end in (values.max(1), -values.min(1).astype(float))]
         extremes = np.array(list(dict.fromkeys(ends))[: max(1, len(rows) // 2)])
         others = rows[~np.isin(rows, extremes)]
-        held_out = _evenly(others, min(max(1, len(rows) // 4, len(rows) - _CALIBRATING_MOST), _HELD_OUT_MOST))
-        chosen = _evenly(others[~np.isin(others, held_out)], _CALIBRATING_MOST - len(extremes))
+        held_out = evenly(others, min(max(1, len(rows) // 4, len(rows) - _CALIBRATING_MOST), _HELD_OUT_MOST))
+        chosen = evenly(others[~np.isin(others, held_out)], _CALIBRATING_MOST - len(extremes))
         calibrating = rows[np.isin(rows, [*extremes, *chosen])]
         probes = np.clip(_PROBE_ELEMENTS // sum(values.shape[1] for values in flat), _PROBE_LEAST, _PROBE_MOST)
-        return cls(inputs, labels, calibrating, _evenly(calibrating, int(probes)), held_out)
+        return cls(inputs, labels, calibrating, evenly(calibrating, int(probes)), held_out)
 
     def take(self, rows: Array) -> list[Array]:
         """Return the inputs of some samples."""
         return [values[rows] for values in self.inputs]
+
+
+def doubts_about(samples: Samples, file: str) -> Iterator[str]:
+    """Say why the samples cannot set ranges that hold for others."""
+    count, fix = len(samples.calibrating) + len(samples.held_out), f"give at least {_ENOUGH} different real samples"
+    if count == 1:
+        what = "has only one sample" if len(samples.inputs[0]) == 1 else "all samples are equal"
+        yield f"{file}: {what}, so the ranges are guesses and the accuracy cannot be checked; {fix}"
+    elif count < _ENOUGH:
+        yield f"{file}: {count} different samples are too few to set the ranges and to check the accuracy; {fix}"
+    for number, values in enumerate(samples.inputs):
+        if count > 1 and values.dtype == np.float32 and not values.any():
+            yield f"{file}: x{number} is 0 in all samples, so its range is a guess; give the values that it will have"
 
 
 def _distinct_by_strength(inputs: Sequence[Array]) -> Array:
@@ -67,7 +82,8 @@ def _distinct_by_strength(inputs: Sequence[Array]) -> Array:
     return np.array([keys[key] for key in sorted(keys)])
 
 
-def _evenly(rows: Array, count: int) -> Array:
+def evenly(rows: Array, count: int) -> Array:
+    """Return at most `count` of the rows, at equal distances."""
     return rows if count >= len(rows) else rows[(2 * np.arange(count) + 1) * len(rows) // (2 * count)]
 
 
@@ -81,10 +97,7 @@ def read_calibration(path: Path, graph: Graph) -> Samples:
     arrays, labels = [stored[name] for name in names], stored.get("y")
     count = len(arrays[0]) if arrays[0].ndim else 0
     for name, array, tensor in zip(names, arrays, graph.inputs, strict=True):
-        if not np.issubdtype(array.dtype, np.number) or not np.isfinite(array).all():
-            raise ModelError(
-                f"{name} contains NaN, infinity or values that are not numbers", str(path), "leave these samples out"
-            )
+        _check_numbers(array, name, path)
         if not count or len(array) != count or array[0].size != tensor.size:
             raise ModelError(
                 f"{name} is {shape_text(array.shape)}; the model takes samples of {shape_text(tensor.shape[1:])}",
@@ -99,13 +112,24 @@ def read_calibration(path: Path, graph: Graph) -> Samples:
     return Samples.of(reals, labels)
 
 
+def _check_numbers(array: Array, name: str, path: Path) -> None:
+    if array.dtype.kind not in "iuf":
+        raise ModelError(f"{name} holds {array.dtype}, not real numbers", str(path), SAVE)
+    with np.errstate(over="ignore"):
+        is_wrong = ~np.isfinite(np.atleast_1d(array).astype(np.float32))
+    if is_wrong.any():
+        rows = np.unique(np.nonzero(is_wrong)[0])
+        what = f"{name} contains NaN or infinity in {counted(len(rows), 'sample')}, first in {name}[{rows[0]}]"
+        raise ModelError(what, str(path), "leave these samples out")
+
+
 def _as_reals(name: str, array: Array, tensor: Tensor, path: Path) -> Array:
     """Return the samples of one input as float32; a uint8 model may also be given its own bytes."""
     check_axes(array, tensor, name, str(path))
     array = arranged_samples(array, tensor)
-    if tensor.quantization is not None and array.dtype == tensor.dtype.numpy:
+    if tensor.dtype is DType.UINT8 and array.dtype == np.uint8:
         return real(array, tensor)
-    if tensor.quantization is not None:
+    if tensor.dtype is DType.UINT8:
         least, most = real_range(tensor)
         if np.mean((array < least - tensor.scale) | (array > most + tensor.scale)) > _CLIPPED_MOST:
             what = f"{name} ranges from {array.min():.3g} to {array.max():.3g}, the model's input from {least:.3g} to "

@@ -29,13 +29,17 @@ _COMPILED: dict[bytes, host.HostModel] = {}  # single operators, by their .tflit
 class Simulator:
     """Run a folded graph; every sample starts from the initial state.
 
-    `rounding` has tensors of the graph that are rounded as if they had the type and scale of another tensor.
+    `rounding` has tensors of the graph that are rounded as if they had the type and scale of another tensor. If
+    `only` is given, no other activation is rounded.
     """
 
-    def __init__(self, graph: Graph, rounding: Mapping[Tensor, Tensor] | None = None) -> None:
+    def __init__(
+        self, graph: Graph, rounding: Mapping[Tensor, Tensor] | None = None, *, only: Sequence[Tensor] | None = None
+    ) -> None:
         self.graph = graph
         tensors = graph.tensors()
-        self._rounding = {tensor: tensor for tensor in tensors if tensor.quantization} | dict(rounding or {})
+        self._rounding = {tensor: tensor for tensor in (tensors if only is None else only) if tensor.quantization}
+        self._rounding |= rounding or {}
         self._reals = {tensor: _as_real(tensor) for tensor in tensors}
         self._last_readers = {tensor: operator for operator in graph.operators for tensor in operator.inputs}
         self._batch = max(1, _BATCH_ELEMENTS // max(tensor.size for tensor in tensors if tensor.data is None))
@@ -51,10 +55,15 @@ class Simulator:
             for tensor in self.graph.outputs
         ]
 
-    def trace(self, inputs: Batch) -> Iterator[tuple[Tensor, Array]]:
-        """Yield each input and each computed tensor with its values [samples, *shape], for a few samples at a time."""
+    def batches(self, inputs: Batch) -> Iterator[Batch]:
+        """Yield a few samples at a time, so that their tensors fit the processor's cache."""
         for start in range(0, len(inputs[0]), self._batch):
-            alive = self.given([values[start : start + self._batch] for values in inputs])
+            yield [values[start : start + self._batch] for values in inputs]
+
+    def trace(self, inputs: Batch, *, whole: bool = False) -> Iterator[tuple[Tensor, Array]]:
+        """Yield each input and each computed tensor with its values [samples, *shape], in batches unless `whole`."""
+        for batch in [inputs] if whole else self.batches(inputs):
+            alive = self.given(batch)
             yield from alive.items()
             for operator in self.graph.operators:
                 yield from zip(operator.outputs, self.step(operator, alive), strict=True)
@@ -102,7 +111,7 @@ class Simulator:
         like = self._rounding.get(tensor)
         if like is None:
             return values
-        (scales, zeros), limits = _along_axis(like), np.iinfo(like.dtype.numpy)
+        (scales, zeros), limits = like.scaling(), np.iinfo(like.dtype.numpy)
         with np.errstate(over="ignore"):
             steps: Array = np.rint(values / scales)
         np.clip(steps, limits.min - zeros, limits.max - zeros, out=steps)
@@ -119,19 +128,10 @@ def run_compiled(model: host.HostModel, inputs: Batch) -> list[Array]:
     return [np.stack(values) for values in zip(*rows, strict=True)]
 
 
-def _along_axis(tensor: Tensor) -> tuple[Array, Array]:
-    """Return a tensor's scales and zero points as float32, shaped to broadcast against it."""
-    assert tensor.quantization is not None
-    shape = [1] * len(tensor.shape)
-    if not tensor.quantization.is_per_tensor:
-        shape[tensor.quantization.axis] = -1
-    return tensor.quantization.scales.reshape(shape), tensor.quantization.zero_points.astype(np.float32).reshape(shape)
-
-
 def _as_real(tensor: Tensor) -> Tensor:
     if tensor.quantization is None:
         return tensor
-    scales, zeros = _along_axis(tensor)
+    scales, zeros = tensor.scaling()
     data = None if tensor.data is None else np.asarray((tensor.data.astype(np.float32) - zeros) * scales)
     return replace(tensor, dtype=DType.FLOAT32, quantization=None, bits=8, data=data)
 

@@ -34,6 +34,9 @@ class Written:
     fast_bytes: int = 0  # of the constants that take internal RAM, too
     cycles: int | None = None  # modelled, for QIO flash and a 32 KB cache; only a check for the ESP32-S3 finds them
     timings: tuple[Mapping[str, Any], ...] = ()  # the details of each model, for JSON
+    warnings: tuple[str, ...] = ()
+    quantization: Mapping[str, Any] | None = None  # what --quantize measured, for JSON
+    shortfall: str | None = None  # says how the model misses --min-snr
 
 
 def number_of_bytes(text: str | None, option: str) -> int | None:

@@ -14,7 +14,9 @@ from gossamer.codegen import (
     WEIGHTS_SUFFIX,
     Camera,
     Fixed,
+    Quantizing,
     Split,
+    Verdict,
     camera_of,
     compare_bits,
     file_name,
@@ -70,6 +72,7 @@ class ModelRequest:
     camera: str | None = None  # the values of pixels
     boxes: str | None = None
     fixed: Fixed | None = None
+    min_snr: float | None = None  # in dB
 
 
 @dataclass(frozen=True)
@@ -109,6 +112,9 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
             if not (request.cut or request.stream):  # or it is not the file's model
                 for line in _compare_with_origin(request, part.program):
                     listener.say(line)
+    verdict = parts[0].rewritten and parts[0].rewritten.verdict
+    for warning in verdict.warnings if verdict else ():  # last, where they are seen
+        listener.warn(warning)
     return Written(
         tuple(files),
         max(part.program.arena.peak_bytes for part in parts),
@@ -117,6 +123,9 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
         sum(part.program.placement.fast_bytes for part in parts),
         sum(report.cycles for report in reports) if equal and reports else None,
         tuple(report.values() for report in reports),
+        (*([camera.warning] if camera and camera.warning else ()), *(verdict.warnings if verdict else ())),
+        verdict and verdict.values(),
+        verdict and verdict.shortfall(request.min_snr),
     )
 
 
@@ -136,6 +145,8 @@ def _compile(request: ModelRequest, settings: Settings, listener: Listener) -> l
         request.quantize, request.cut, request.split, request.stream, request.stream_rows, request.integer_ends
     )
     wanted = replace(wanted, fixed=request.fixed or None)
+    if request.quantize is not None:
+        wanted = replace(wanted, quantizing=_quantizing(request))
     if wanted == Rewrite():
         graph = read_model(request.model)
         if is_unsigned(graph):
@@ -153,8 +164,16 @@ def _compile(request: ModelRequest, settings: Settings, listener: Listener) -> l
             raise GossamerError(what, str(model), "give another --name or --out")
         program = compile_graph(parse_model(part.content, str(model)), replace(settings, name=name), str(model))
         plan = request.plan and request.plan.with_stem(request.plan.stem + part.suffix)
-        compiled.append(_Compiled(model, program, _plan(plan, program), part))
+        compiled.append(_Compiled(model, program, _plan(plan, program, part.verdict), part))
     return compiled
+
+
+def _quantizing(request: ModelRequest) -> Quantizing:
+    return Quantizing(
+        needs_plain_inputs=request.camera is not None or request.weights_file,
+        lists_layers=request.plan is not None,
+        min_snr_db=request.min_snr,
+    )
 
 
 def _write(parts: Sequence[_Compiled], request: ModelRequest, beside: Mapping[str, bytes]) -> list[Path]:
@@ -218,6 +237,8 @@ def _settings(request: ModelRequest) -> Settings:
     if request.data is not None and (request.cut or request.stream):
         fix = "leave it out with --cut and --stream"
         raise GossamerError("measures the accuracy of a whole model on whole windows", "--data", fix)
+    if request.min_snr is not None and request.quantize is None:
+        raise GossamerError("limits what quantization may lose", "--min-snr", "add --quantize")
     if request.split and not request.cut:
         raise GossamerError("needs a place to split at", "--split", "add --cut")
     if request.boxes is not None and request.camera is None:
@@ -251,12 +272,12 @@ def _board(request: ModelRequest) -> Board | None:
     return read_board(request.sdkconfig, uses_psram=request.psram, cores=request.cores)
 
 
-def _plan(path: Path | None, program: Program) -> PlanPage | None:
+def _plan(path: Path | None, program: Program, verdict: Verdict | None = None) -> PlanPage | None:
     if path is None:
         return None
-    from gossamer.codegen import program_page
+    from gossamer.codegen import fidelity_section, program_page
 
-    return PlanPage(path, program_page(program).encode())
+    return PlanPage(path, program_page(program, fidelity_section(verdict) if verdict else "").encode())
 
 
 def find_checkers(target: Target) -> None:

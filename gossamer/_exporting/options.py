@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from enum import StrEnum
-from numbers import Integral
+from numbers import Integral, Real
 from pathlib import Path
 from typing import Any, Final
 
@@ -30,8 +30,9 @@ _SHARED: Final = ("name", "target", "check", "data", "flash_limit", "plan", "sam
 _FILES: Final = ("with_core", "weights_file", "camera", "boxes")
 _CHIP: Final = ("fast_bytes", "cores", "sdkconfig")
 _REWRITING: Final = ("constant", "shape", "cut", "integer_ends", "split", "stream", "stream_rows")
+_QUANTIZING: Final = ("quantize", "min_snr")
 _TAKES: Final = {
-    Kind.NETWORK: (*_SHARED, "weights", "quantize", "ram_limit", "psram", "layers", *_FILES, *_REWRITING, *_CHIP),
+    Kind.NETWORK: (*_SHARED, "weights", *_QUANTIZING, "ram_limit", "psram", "layers", *_FILES, *_REWRITING, *_CHIP),
     Kind.TREES: (*_SHARED, "input", "layout", "votes"),
     Kind.RUN: ("name", "target", "check", "node"),
     Kind.EXPERIMENT: ("set",),
@@ -86,6 +87,8 @@ def _fix_for(key: str, value: Any) -> str:
         return 'give a string, as in camera="0..1", boxes="fomo"'
     if key in ("constant", "shape") and not isinstance(value, Mapping | list | tuple | str):
         return 'give a dictionary, as in constant={"sr": 16000}, shape={"input": (1, 576)}'
+    if key == "min_snr" and (value is True or not (isinstance(value, Real) and 0 <= float(value) <= 100)):
+        return "give a number of dB from 0 to 100, such as 20"
     if key == "stream_rows" and not isinstance(value, Integral):
         return "give a whole number"
     if key in ("integer_ends", "split", "stream", "weights_file") and value is not True:

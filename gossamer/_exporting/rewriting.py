@@ -9,6 +9,7 @@ from pathlib import Path
 from gossamer.codegen import (
     Fixed,
     Quantizing,
+    Verdict,
     cutting,
     drop_float_ends,
     fold,
@@ -42,6 +43,7 @@ class Part:
     suffix: str  # of its name: none, _head or _tail
     content: bytes  # of its .tflite file
     lines: tuple[str, ...]  # for the report
+    verdict: Verdict | None = None  # on the whole model, if it was quantized
 
 
 def rewrite(model: Path, wanted: Rewrite, note: Callable[[str], None]) -> list[Part]:
@@ -62,14 +64,14 @@ def _rewrite(model: Path, wanted: Rewrite, note: Callable[[str], None]) -> list[
     is_ended = bool(wanted.cut) and not wanted.split
     graph = read_model(model, keep_unsupported=is_ended, fixed=wanted.fixed)
     names = [tensor.name for tensor in _places(graph, wanted.cut, note)]
-    lines = list(graph.notes)
+    lines, verdict = list(graph.notes), None
     if is_ended:  # first, so that the dropped operators need not be supported
         graph = shapes.infer(cutting.head(graph, _named(graph, names)))
         graph = cutting.head(graph, graph.outputs)  # without the operators that only computed shapes
         lines.append(f"ends at {_listed(graph.outputs)}")
     if wanted.quantize is not None:  # before a split, so that both parts have the same scales at the cut
-        graph, cost = quantize_on(graph, wanted.quantize, str(model), replace(wanted.quantizing, is_cut=is_ended))
-        lines.append(cost)
+        graph, verdict = quantize_on(graph, wanted.quantize, str(model), replace(wanted.quantizing, is_cut=is_ended))
+        lines += verdict.lines
     if wanted.integer_ends:
         before, graph = graph, drop_float_ends(graph, str(model))
         lines += _conversions(before, graph)
@@ -86,7 +88,7 @@ def _rewrite(model: Path, wanted: Rewrite, note: Callable[[str], None]) -> list[
             raise ModelError(what, "--split", "cut where the time axis has ended, or leave out --stream")
         lines += _feeding(streamed, graph)
         graph = streamed.graph
-    return [Part("_head" if tails else "", write_marked(graph), tuple(lines)), *tails]
+    return [Part("_head" if tails else "", write_marked(graph), tuple(lines), verdict), *tails]
 
 
 def _places(graph: Graph, places: Sequence[str], note: Callable[[str], None]) -> list[Tensor]:

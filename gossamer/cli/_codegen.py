@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Mapping
 from dataclasses import asdict
 from enum import Enum
 from pathlib import Path
 from typing import Any, Final
 
-from gossamer._exporting.common import Listener
+from gossamer._exporting.common import Listener, Written
 from gossamer._exporting.options import Kind, checked, export_source, kind_of
 from gossamer.cli._printing import note, print_table, warn
 from gossamer.errors import GossamerError
@@ -19,7 +20,7 @@ CONSOLE: Final = Listener(say=print, warn=warn, note=note)
 def export(
     source: Path, out: Path, options: Mapping[str, Any], samples_file: Path | None = None, *, as_json: bool = False
 ) -> bool:
-    """Export what a path holds and print the report; return False if a check found a difference."""
+    """Export what a path holds and print the report; return False if a check or --min-snr failed."""
     kind = kind_of(source)
     plain = {key: value.value if isinstance(value, Enum) else value for key, value in options.items()}
     given = checked(kind, plain, lambda key: f"--{key.replace('_', '-')}")
@@ -33,13 +34,19 @@ def export(
         print(*list_cuts(source, given.get("constant", ()), given.get("shape", ())), sep="\n")
         return True
     if not as_json:
-        return export_source(kind, source, out, given, CONSOLE).equal
+        return _has_passed(export_source(kind, source, out, given, CONSOLE))
     from gossamer.cli._judge import aside, print_object
 
     with aside(True):
         written = export_source(kind, source, out, given, CONSOLE)
     print_object(asdict(written) | {"equal": written.equal if given.keys() & {"check", "layers"} else None})
-    return written.equal
+    return _has_passed(written)
+
+
+def _has_passed(written: Written) -> bool:
+    if written.shortfall:
+        print(f"error: --min-snr: {written.shortfall}", file=sys.stderr)
+    return written.equal and not written.shortfall
 
 
 def print_operators() -> None:

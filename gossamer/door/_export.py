@@ -30,6 +30,7 @@ Samples = str | Path | Mapping[str, ArrayLike] | ArrayLike  # an .npz file, its 
 class _Options(TypedDict, total=False):
     weights: Literal[8, 4, 2, 1]
     quantize: Samples | None
+    min_snr: float | None
     cut: int | str | Sequence[int | str] | None
     constant: Mapping[str, ArrayLike] | None
     shape: Mapping[str, Sequence[int]] | None
@@ -74,6 +75,10 @@ class Export:
     """Size of the constants that are also kept in internal RAM."""
     cycles: int | None = None
     """Cycles that `check` modelled for the ESP32-S3, with QIO flash, a 32 KB cache and repeated invocation."""
+    snr_db: float | None = None
+    """Signal-to-noise ratio of the worst output channel after `quantize`, on held-out samples."""
+    warnings: tuple[str, ...] = ()
+    """The warnings that were printed, such as that `quantize` lost accuracy."""
 
     def __str__(self) -> str:
         return self.report
@@ -97,7 +102,7 @@ def export(
     the command's other options, with underscores: `ram_limit="64k"`. `quantize` and `data` take an .npz file, a mapping
     of its arrays, or the array x alone. `constant` and `shape` map the names of inputs to values and to shapes.
 
-    Raises: GossamerError, also if `check` finds a difference; TypeError for an unknown option.
+    Raises: GossamerError, also if `check` finds a difference or `min_snr` is missed; TypeError for an unknown option.
     """
     from gossamer._exporting.common import Listener
     from gossamer._exporting.options import checked
@@ -119,7 +124,10 @@ def export(
     report = "\n".join(lines)
     if not done.equal:
         raise GossamerError(f"the check found a difference, so do not use these files:\n{report}", str(out))
-    return Export(done.files, done.arena_bytes, done.flash_bytes, report, done.fast_bytes, done.cycles)
+    if done.shortfall:
+        raise GossamerError(done.shortfall, "min_snr", f"do not use the files in {out}")
+    sizes, snr_db = (done.arena_bytes, done.flash_bytes), (done.quantization or {}).get("snr_db")
+    return Export(done.files, *sizes, report, done.fast_bytes, done.cycles, snr_db, done.warnings)
 
 
 def _kind_of(source: Any) -> Kind:

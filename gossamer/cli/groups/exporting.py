@@ -202,12 +202,20 @@ def codegen(
             show_default=False,
         ),
     ] = None,
+    min_snr: Annotated[
+        float | None,
+        typer.Option(
+            metavar="DB",
+            help="With --quantize: exit with 1 if an output channel has a lower signal-to-noise ratio, such as 20.",
+            show_default=False,
+        ),
+    ] = None,
     node: Node = None,
 ) -> None:
     """Compile a model, a run's result or an experiment to C.
 
     The model can be a neural network (TensorFlow Lite, ONNX, Keras) or a tree ensemble. From a run folder, a node's
-    trained model is exported as int8 .tflite and C. The exit code is 1 if a check fails.
+    trained model is exported as int8 .tflite and C. The exit code is 1 if a check or --min-snr fails.
     """
     given = {key.rstrip("_"): value for key, value in locals().items() if _is_typed(context, key)}
     from gossamer.cli import _codegen
