@@ -178,8 +178,8 @@ def _write(
     draft = Draft(FleetFolder(out, fleet, image, boards), generated, new_key=new_key, copy_of=copy_of)
     secret = {f"identity-{board}.bin": pack_identity(board, len(image), key) + draft.record for board in range(boards)}
     secret |= {KEY: f"{key.hex()}\n".encode(), OWNER_KEY: draft.key.pem()}
-    public = {_TABLE: TABLES[flash_mb].read_bytes()} | generated | FleetFolder(out, fleet, image, boards).files()
-    public |= fleet_module_files(fleet)
+    for_program = {_TABLE: TABLES[flash_mb].read_bytes()} | generated | fleet_module_files(fleet)
+    public = for_program | FleetFolder(out, fleet, image, boards).files()
     if before is None and not (out / KEY).exists() and not (out / REGISTER).exists():  # no board can have this key yet
         public = {REGISTER: EMPTY_REGISTER.encode()} | public
     out.mkdir(parents=True, exist_ok=True)
@@ -187,6 +187,9 @@ def _write(
         lines += _tidy(out, public, exposed)
         if before is not None and (new_key or image != before.image):
             lines.append(f"to watch or fetch boards that are not flashed yet, name the folder {_archive(before)}")
+        for name, contents in for_program.items():
+            if (out / name).is_file() and (out / name).read_bytes() == contents:
+                del public[name]  # a newer file would make ESP-IDF configure and compile again
         write_together(out, secret | public, private=secret)
         draft.commit()
     for board in range(boards, before.boards if before else 0):

@@ -100,7 +100,10 @@ def test_four_boards_get_numbers_and_keep_them_and_their_samples(capfd: Capture)
         taught(boards[2])
         said = flash(capfd, ports[2], "--set=model.layers=[17,9,2]", code=2)
         assert mentions(said, "lose their weights", "--replace") and is_complete(boards[2], 2)
+        for_program = [OUT / "program.cmake", OUT / "partitions.csv", Path("home/gossamer.cmake")]
+        times = [path.stat().st_mtime_ns for path in for_program]
         flash(capfd, ports[2], "--set=train.lr=0.04")
+        assert [path.stat().st_mtime_ns for path in for_program] == times  # ESP-IDF has nothing to do
         assert is_complete(boards[2], 2) and has_learned(boards[2])
         assert not boards[2].flash.startswith(first_image, IMAGE) and (OUT / "identity-3.bin").exists()
 
