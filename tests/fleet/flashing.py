@@ -46,6 +46,8 @@ def idf_py() -> None:
     folder, defined = Path(sys.argv[2]), dict(word[2:].split("=") for word in sys.argv if word.startswith("-D"))
     if failure := os.environ.get("IDF_SAYS"):
         sys.exit(f"[1/9] Building\n{failure}")
+    if (folder / "bootloader/stale").exists():
+        sys.exit((folder / "bootloader/stale").read_text())
     module = f".{defined['GOSSAMER_MODULE']}" if "GOSSAMER_MODULE" in defined else ""
     lines = Path(defined["GOSSAMER_OUT"], f"partitions{module}.csv").read_text().splitlines()
     rows = [(row[0], int(row[3], 0), int(row[4], 0)) for row in csv.reader(lines) if row[0][0] != "#"]

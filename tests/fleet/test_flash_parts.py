@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pty
+import shutil
 import struct
 import sys
 import threading
@@ -12,13 +13,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import cast
 
 import pytest
 
 from gossamer.cli._fleet_flash import Terminal
 from gossamer.errors import RunError
-from gossamer.experiment import load_fleet
+from gossamer.experiment import Profile, load_fleet
 from gossamer.fleet._flashing import idf
 from gossamer.fleet._flashing.contents import Board
 from gossamer.fleet._flashing.monitor import Keyboard
@@ -27,9 +29,10 @@ from gossamer.fleet._flashing.plan import Marks, Placement, place_boards
 from gossamer.fleet._flashing.program import Variant
 from gossamer.fleet._flashing.register import Register
 from gossamer.fleet._flashing.writing import check_layout
+from gossamer.fleet._tables import TABLES
 from gossamer.hil import Port
 from gossamer.link.lines import Stream
-from tests.fleet.flashing import install_idf
+from tests.fleet.flashing import PROGRAM, install_idf
 from tests.fleet.sensors import DOOR, write_files
 from tests.messages import mentions
 
@@ -220,7 +223,7 @@ def test_the_newest_supported_installation_is_used_unless_one_is_named(
     with pytest.raises(RunError, match="not installed, and `docker info` fails; start Docker .* or install ESP-IDF"):
         idf.find_idf()
     monkeypatch.setenv("PATH", str(home / "empty"))
-    with pytest.raises(RunError, match="not installed; install Docker, or .*git clone -b v5.5.4 .*install.sh esp32s3"):
+    with pytest.raises(RunError, match="not installed; install Docker, or .*cmake.*clone -b v5.5.4 .*install.sh"):
         idf.find_idf()
     old = install_idf(home / "esp/v5.2/esp-idf", "5.2.6")
     with pytest.raises(RunError, match=r"5\.2\.6 .* not supported; .* 5\.3 to 6\.x; install"):
@@ -244,6 +247,9 @@ def test_docker_sees_the_project_and_the_firmware_at_their_own_paths(home: Path)
     idf.find_idf().run(home, home / "out", ["build"], lambda *step: steps.append(step))
     parts = f"--volume={home}:{home}", "firmware:ro", f"--user={os.getuid()}", "espressif/idf:v5.5.4 idf.py build"
     assert mentions((home / "called").read_text(), *parts) and steps == [(3, 4)]
+    assert not idf.find_idf().needs_download
+    (home / "docker").write_text('#!/bin/sh\n[ "$1" != image ]\n')
+    assert idf.find_idf().needs_download and not idf.Idf(home).needs_download
 
 
 def test_idf_py_does_not_see_gossamers_python(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -264,15 +270,41 @@ def test_idf_py_does_not_see_gossamers_python(home: Path, monkeypatch: pytest.Mo
         ("noise\n\x1b[01m\x1b[Ka.c:3:\x1b[01;31m\x1b[Kerror: \x1b[m\x1b[Kx" + "\nmore" * 20, ":\n  a.c:3:error: x"),
         ("/tools" * 50 + "/bin/ld: undefined reference to `x'", "  ld: undefined reference to `x'"),
         ("Error: app partition is too small for binary a.bin size 0x181000:\n (overflow 0x1000)", "4,096 bytes too"),
+        ('"cmake" must be available on the PATH to use idf.py', "apt install .*cmake ninja-build"),
+        ("error: always\nRun 'idf.py fullclean' to start again.", "error: always"),
     ],
 )
 def test_a_failed_build_shows_its_cause(said: str, shown: str, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     install_idf(home / "esp/esp-idf")
     monkeypatch.setenv("IDF_SAYS", said)
+    (home / "build").mkdir()
     (home / "sdkconfig").write_text('CONFIG_PARTITION_TABLE_CUSTOM_FILENAME="gone.csv"\nCONFIG_MINE=y\n')
     with pytest.raises(RunError, match=shown):
         Variant(home, home / "out").build(idf.find_idf(), print)
     assert (home / "sdkconfig").read_text() == "CONFIG_MINE=y\n"
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize(
+    "said",  # by ESP-IDF 5.5.4
+    [
+        'The source "/b/CMakeLists.txt" does not match the source "/a/CMakeLists.txt" used to generate cache.',
+        f"Build directory 'b' configured for project '{'/a' * 150}' not '/b'. Run 'idf.py fullclean' to start again.",
+    ],
+    ids=["cmake", "idf.py"],
+)
+def test_a_build_from_another_place_starts_over_and_keeps_its_configuration(said: str, home: Path) -> None:
+    found, build = idf.Idf(install_idf(home / "idf"), (5, 5, 4), home / "idf/export.sh"), home / "build-n16r8"
+    shutil.copy(TABLES[4], home / "partitions.n16r8.csv")
+    (build / "bootloader").mkdir(parents=True)
+    for name, text in ("bootloader/stale", said), ("sdkconfig", "CONFIG_MINE=y\n"), ("old.o", ""), (".git", ""):
+        (build / name).write_text(text)
+    variant = Variant(home, home, cast(Profile, SimpleNamespace(hardware="n16r8")))
+    with pytest.raises(RunError, match="failed"):  # the folder may hold the owner's work
+        variant.build(found, print)
+    (build / ".git").unlink()
+    assert variant.build(found, print).flash_bytes == len(PROGRAM)
+    assert (build / "sdkconfig").read_text() == "CONFIG_MINE=y\n" and not (build / "old.o").exists()
 
 
 class Line(list[bytes]):

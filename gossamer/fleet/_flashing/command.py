@@ -237,6 +237,8 @@ def _settle_network(
 
 def _build_programs(request: FlashRequest, idf: Idf, result: FlashResult, dialog: Dialog) -> None:
     image, built, said = FleetFolder.read(request.out).image, dict[Path, Program](), set()
+    if idf.needs_download:
+        dialog.say("Docker first downloads Espressif's image, which has several gigabytes")
     for placement in result.placements:
         variant = _variant(request, placement.number)
         if variant.configured not in built:

@@ -20,9 +20,10 @@ from gossamer.native import FIRMWARE
 OLDEST, TOO_NEW = (5, 3), (7, 0)
 RECOMMENDED: Final = "v5.5.4"
 IMAGE: Final = f"espressif/idf:{RECOMMENDED}"
+_PACKAGES: Final = "sudo apt install git python3-venv cmake ninja-build libusb-1.0-0"  # install.sh brings none of these
 _INSTALL: Final = (
-    f"install ESP-IDF outside any virtual environment: git clone -b {RECOMMENDED} --recursive "
-    "https://github.com/espressif/esp-idf ~/esp/esp-idf && ~/esp/esp-idf/install.sh esp32s3"
+    f"install ESP-IDF outside any virtual environment; on Debian or Ubuntu: {_PACKAGES} && git clone -b {RECOMMENDED} "
+    "--recursive https://github.com/espressif/esp-idf ~/esp/esp-idf && ~/esp/esp-idf/install.sh esp32s3"
 )
 _IN_HOME: Final = ("esp/esp-idf*", "esp/*/esp-idf", ".espressif/*/esp-idf", "esp-idf")
 _IN_SYSTEM: Final = (Path("/opt/esp/idf"), Path("/opt/esp-idf"))
@@ -36,8 +37,14 @@ _NOT_ACTIVATED: Final = 97
 _DOCKER_FAILED: Final = 125
 _STEP: Final = re.compile(r"\[(\d+)/(\d+)\] ")
 _CAUSE: Final = re.compile(r"\berror\b|undefined reference|overflowed|too small", re.IGNORECASE)
+_STALE: Final = re.compile(r"fullclean'|used to generate cache|where CMakeCache\.txt was created")
+_NO_TOOL: Final = re.compile(r'"cmake" must be available|must be available in the PATH')
 _CLUTTER: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|^\S+/bin/(?=ld: )")  # idf.py forces colours on the compiler
 _LINES_SHOWN, _LINE_CHARS = 15, 300
+
+
+class StaleBuildError(RunError):
+    """Raised if a build folder was made in another place, or with another ESP-IDF, compiler or Python."""
 
 
 @dataclass(frozen=True)
@@ -54,9 +61,15 @@ class Idf:
     def __str__(self) -> str:
         return f"ESP-IDF {'.'.join(map(str, self.version))} in {self.path}" if self.path else f"Docker's {IMAGE}"
 
+    @property
+    def needs_download(self) -> bool:
+        """Tell whether Docker has yet to fetch the image."""
+        return self.path is None and not _docker_succeeds("image", "inspect", IMAGE)
+
     def run(self, project: Path, out: Path, arguments: Sequence[str], on_step: Callable[[int, int], None]) -> None:
         """Run idf.py in a project; `on_step` gets the steps done and their total. Raises RunError with the cause."""
         said: list[str] = []
+        is_stale = False
         with subprocess.Popen(
             self._command(project.resolve(), out.resolve(), arguments),
             cwd=project,
@@ -69,12 +82,14 @@ class Idf:
         ) as child:
             assert child.stdout is not None
             for line in (_CLUTTER.sub("", line) for line in child.stdout):
+                is_stale = is_stale or bool(_STALE.search(line))
                 if step := _STEP.match(line):
                     on_step(int(step[1]), int(step[2]))
                 elif line.strip() and len(line) < _LINE_CHARS:  # longer ones are the compiler's commands
                     said.append(line.rstrip())
         if child.returncode:
-            raise self._failure(child.returncode, said, project)
+            failure = self._failure(child.returncode, said, project)
+            raise StaleBuildError(failure.what, failure.where, failure.mend) if is_stale else failure
 
     def _command(self, project: Path, out: Path, arguments: Sequence[str]) -> list[str]:
         if self.path is not None:
@@ -102,6 +117,8 @@ class Idf:
             return RunError("\n  ".join([what, *said[-3:]]), str(self))
         if self.path is None and status == _DOCKER_FAILED:
             return RunError(f"does not start: {' '.join(said[-2:])}", str(self), f"check `docker pull {IMAGE}`")
+        if any(map(_NO_TOOL.search, said)):
+            return RunError("needs CMake and Ninja", str(self), f"on Debian or Ubuntu, run `{_PACKAGES}`")
         if any("too small for binary" in line for line in said):
             sizes = re.search(r"overflow (0x[0-9a-f]+)", "\n".join(said))
             excess = f"{int(sizes[1], 16):,} bytes " if sizes else ""
@@ -167,7 +184,10 @@ def _version_of(path: Path) -> tuple[int, ...]:
 
 def _has_docker() -> bool:
     """Tell whether Docker is installed, and this user reaches its daemon."""
+    return _docker_succeeds("info")
+
+
+def _docker_succeeds(*arguments: str) -> bool:
     with suppress(OSError, subprocess.TimeoutExpired):
-        if shutil.which("docker"):
-            return subprocess.run(["docker", "info"], capture_output=True, timeout=30).returncode == 0
+        return subprocess.run(["docker", *arguments], capture_output=True, timeout=30).returncode == 0
     return False

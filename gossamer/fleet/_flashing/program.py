@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -14,7 +15,7 @@ from gossamer.experiment import Profile
 from gossamer.files import write_whole
 from gossamer.fleet._fit import board_sizes
 from gossamer.fleet._flashing.contents import Board, Table, parse_table
-from gossamer.fleet._flashing.idf import Idf
+from gossamer.fleet._flashing.idf import Idf, StaleBuildError
 from gossamer.fleet._sdkconfig import RADIO, read_settings
 from gossamer.fleet.partitions import flash_mb_of
 from gossamer.hil import check_module
@@ -26,6 +27,7 @@ _STATIC: Final = re.compile(r"^\.(?:iram0\.(?:vectors|text)|dram0\.(?:data|bss)|
 _TARGET: Final = "esp32s3"
 _FLASH_SIZE: Final = r"ESPTOOLPY_FLASHSIZE_(\d+)MB"
 _TABLE_FILE: Final = "PARTITION_TABLE_CUSTOM_FILENAME"
+_SIGNS_OF_SOURCES: Final = ("CMakeLists.txt", ".git", ".svn")  # idf.py does not clean a folder with these either
 _PARTITIONS: Final = ("nvs", "identity", "experiment", "samples", "checkpoints")
 
 
@@ -119,8 +121,22 @@ class Variant:
         if module:
             self.configured.parent.mkdir(exist_ok=True)
             options += [f"-DGOSSAMER_MODULE={module}", f"-DSDKCONFIG={self.configured.resolve()}"]
-        idf.run(self.project, self.out, [*options, "build"], on_step)
+        try:
+            idf.run(self.project, self.out, [*options, "build"], on_step)
+        except StaleBuildError:
+            if any((self.project / folder / name).exists() for name in _SIGNS_OF_SOURCES):
+                raise
+            self._clean(self.project / folder)
+            idf.run(self.project, self.out, [*options, "build"], on_step)
         return self._read(self.project / folder)
+
+    def _clean(self, folder: Path) -> None:
+        """Empty a build folder as `idf.py fullclean` does, but keep a module's configuration, which lies in it."""
+        for path in folder.iterdir():
+            if path.is_dir() and not path.is_symlink():
+                shutil.rmtree(path)
+            elif path != self.configured:
+                path.unlink()
 
     def _forget_old_layout(self) -> None:
         """Remove a flash size or partition table that no longer fits from `configured`, so that the defaults apply."""
