@@ -392,6 +392,7 @@ class Graph:
     sha256: str = ""  # of the file
     variables: list[Variable] = field(default_factory=list)
     notes: tuple[str, ...] = ()  # what its reader tells the user, such as a changed layout
+    states: tuple[tuple[int, int], ...] = ()  # for the quantizer: numbers of an input, and of the output that it is fed
 
     @property
     def results(self) -> list[Tensor]:

@@ -15,6 +15,7 @@ from gossamer.codegen._quantization._diagnosis import measure_layers
 from gossamer.codegen._quantization._equalization import corrected_biases, equalize, with_biases
 from gossamer.codegen._quantization._fidelity import SOUND_DB, Fidelity, Reference, decibels
 from gossamer.codegen._quantization._input_scales import Normalization, normalize_inputs
+from gossamer.codegen._quantization._masks import limit_masks
 from gossamer.codegen._quantization._quantizer import LAYERS, Mix, fitted, to_mixed
 from gossamer.codegen._quantization._ranges import choose_ranges, extremes_of, observe, read_by_layers
 from gossamer.codegen._quantization._samples import Samples
@@ -77,6 +78,8 @@ class Calibrated:
 
 def calibrate(graph: Graph, samples: Samples, wanted: Wanted) -> Calibrated:
     """Run a folded float32 graph on the calibration samples, and prepare it for quantization."""
+    graph, inputs = limit_masks(replace(graph, states=samples.states), samples.inputs, samples.probing)
+    samples = replace(samples, inputs=inputs)
     reference = Reference(graph, Simulator(graph).run(samples.take(samples.probing)), are_features=wanted.is_cut)
     plain, plain_db = _improved(graph, samples, reference)
     # A scale for each channel of an input changes the caller's code, so it is only for models that fail without it.

@@ -59,7 +59,7 @@ def normalize_inputs(graph: Graph, inputs: Batch) -> tuple[Graph, dict[int, Norm
     """Move the normalization of inputs out of a graph, where that gives finer steps; return them by position."""
     found = {}
     for position, (tensor, values) in enumerate(zip(graph.inputs, inputs, strict=True)):
-        if tensor.dtype is DType.FLOAT32 and tensor not in graph.outputs:
+        if tensor.dtype is DType.FLOAT32 and tensor not in graph.outputs and position not in dict(graph.states):
             axes = sorted(range(len(tensor.shape)), key=tensor.shape.__getitem__)
             options = [_moved_out(graph, tensor, axis, values) for axis in axes]
             gains = np.array([_gain(normalization, values) for _, normalization in options])

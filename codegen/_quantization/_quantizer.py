@@ -145,7 +145,8 @@ class _Quantizer:
     def __init__(self, graph: Graph, activations: Mapping[Tensor, Quantization], mix: Mix) -> None:
         self.source = graph
         self.activations = activations
-        self.mix = mix
+        self.mix = _with_equal_states(graph, mix)
+        self.tied = _tied(graph)
         self.forms: dict[Tensor, dict[DType, Tensor]] = {}  # that a tensor has by now; the first is the computed one
         self.operators: list[Operator] = []
 
@@ -153,12 +154,20 @@ class _Quantizer:
         inputs = []
         for tensor in self.source.inputs:
             dtype = self.mix.ends.get(tensor, DType.INT8)
+            if tensor.dtype is not DType.FLOAT32:  # tokens, indices and conditions
+                inputs.append(tensor)
+                continue
             is_real = dtype is DType.FLOAT32
             inputs.append(replace(tensor) if is_real else _like(tensor, dtype, self._calibrated(tensor, dtype)))
             self.forms[tensor] = {dtype: inputs[-1]}
         for operator in self.source.operators:
             self._take(operator, type_of(operator, self.mix.types.get(operator.output, DType.INT8)))
         outputs = [self._end(tensor) for tensor in self.source.outputs]
+        for before, after in self.source.states:
+            state, new = inputs[before], self.source.outputs[after]
+            if state.quantization is not None and outputs[after].dtype is state.dtype:
+                outputs[after] = self._scaled(new, state.dtype, state.quantization)
+            outputs[after].name = new.name
         return replace(self.source, operators=self.operators, inputs=inputs, outputs=outputs)
 
     def _end(self, tensor: Tensor) -> Tensor:
@@ -294,11 +303,38 @@ class _Quantizer:
         return next(iter(self.forms.setdefault(tensor, {tensor.dtype: tensor}).values()))
 
     def _calibrated(self, tensor: Tensor, dtype: DType) -> Quantization:
+        tied = self.tied.get(tensor, {tensor})
+        if dtype is DType.INT8 and len(tied) > 1:
+            grids = [self.activations[one] for one in tied if one in self.activations]
+            return fitted(np.array([(np.array([-128, 127]) - grid.zero_point) * grid.scale for grid in grids]))
         if dtype is DType.INT8:
             return self.activations.get(tensor) or fitted(tensor.data)
         if tensor.data is not None:
             return symmetric(float(np.abs(tensor.data).max(where=np.isfinite(tensor.data), initial=0)))
-        return symmetric(_HEADROOM * max(map(abs, self.mix.extremes.get(tensor, (0.0,)))))
+        return symmetric(_HEADROOM * max(abs(end) for one in tied for end in self.mix.extremes.get(one, (0.0,))))
+
+
+def _with_equal_states(graph: Graph, mix: Mix) -> Mix:
+    """Give the input and the output of each state the finer of their types."""
+    ends = dict(mix.ends)
+    for before, after in graph.states:
+        pair = graph.inputs[before], graph.outputs[after]
+        if types := [ends[tensor] for tensor in pair if tensor in ends]:
+            ends |= dict.fromkeys(pair, max(types, key=lambda dtype: dtype.numpy.itemsize))
+    return replace(mix, ends=ends)
+
+
+def _tied(graph: Graph) -> dict[Tensor, set[Tensor]]:
+    """Group the tensors that share a scale: a state's input, its output, and those from which that takes its scale."""
+    sources = {one.output: one.input(0) for one in graph.operators if one.kind in _KEEPING}
+    tied: dict[Tensor, set[Tensor]] = {}
+    for before, after in graph.states:
+        way = [graph.inputs[before], graph.outputs[after]]
+        while way[-1] in sources and sources[way[-1]].data is None:
+            way.append(sources[way[-1]])
+        group = set(way).union(*(tied.get(tensor, ()) for tensor in way))
+        tied |= dict.fromkeys(group, group)
+    return tied
 
 
 def _like(tensor: Tensor, dtype: DType, quantization: Quantization) -> Tensor:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
@@ -13,6 +13,8 @@ import numpy as np
 from gossamer.codegen._formats.channels import arranged_samples, check_axes
 from gossamer.codegen._inspection.accuracy import read_arrays
 from gossamer.codegen._inspection.source import real
+from gossamer.codegen._quantization._masks import MASKED, before_softmax
+from gossamer.codegen._quantization._states import States, find_states, with_states
 from gossamer.codegen._quantization._unsigned import real_range
 from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor, shape_text
 from gossamer.words import counted
@@ -39,6 +41,8 @@ class Samples:
     calibrating: Array  # set the ranges
     probing: Array  # a few of those, on which variants of the model are tried
     held_out: Array  # only judge the result; none if all samples are equal
+    states: States = ()
+    fed: States = ()  # the states that were computed by running the samples in order
 
     @classmethod
     def of(cls, inputs: Sequence[Array], labels: Array | None = None) -> Samples:
@@ -90,7 +94,7 @@ def evenly(rows: Array, count: int) -> Array:
 def read_calibration(path: Path, graph: Graph) -> Samples:
     """Read an .npz with x [n, ...] (x0, x1, ... for several inputs) and perhaps labels y. Raises ModelError."""
     names = ["x"] if len(graph.inputs) == 1 else [f"x{number}" for number in range(len(graph.inputs))]
-    stored = read_arrays(path, SAVE)
+    stored = _completed(read_arrays(path, SAVE), names, graph)
     missing = [name for name in names if name not in stored]
     if missing:
         raise ModelError(f"has no {' and no '.join(missing)}", str(path), SAVE)
@@ -109,7 +113,26 @@ def read_calibration(path: Path, graph: Graph) -> Samples:
     if labels is not None and labels[0].size == graph.outputs[0].size:
         labels = arranged_samples(labels, graph.outputs[0]) if labels.ndim > 2 else labels
     reals = [_as_reals(*one, path) for one in zip(names, arrays, graph.inputs, strict=True)]
-    return Samples.of(reals, labels)
+    reals, states, fed = with_states(graph, reals, str(path))
+    return replace(Samples.of(reals, labels), states=states, fed=fed)
+
+
+def _completed(stored: Mapping[str, Array], names: Sequence[str], graph: Graph) -> dict[str, Array]:
+    """Return the arrays with zeros for the states that they lack, and with masks that any scale can hold."""
+    found, masks = dict(stored), before_softmax(graph)
+    states = {names[before]: graph.inputs[before] for before, _ in find_states(graph)}
+    signals = [name for name in names if name not in states]
+    if len(signals) == 1 and "x" in found:
+        found.setdefault(signals[0], found["x"])
+    if signals and signals[0] in found:
+        count = found[signals[0]].shape[:1]
+        found = {name: np.zeros((*count, *tensor.shape), np.float32) for name, tensor in states.items()} | found
+    for name, tensor in zip(names, graph.inputs, strict=True):
+        if name in found and found[name].dtype.kind == "f" and tensor in masks:
+            found[name] = np.maximum(found[name], MASKED)
+        elif name in found and found[name].dtype == np.bool_:
+            found[name] = found[name].astype(np.int32)
+    return found
 
 
 def _check_numbers(array: Array, name: str, path: Path) -> None:
@@ -124,9 +147,16 @@ def _check_numbers(array: Array, name: str, path: Path) -> None:
 
 
 def _as_reals(name: str, array: Array, tensor: Tensor, path: Path) -> Array:
-    """Return the samples of one input as float32; a uint8 model may also be given its own bytes."""
+    """Return the samples of one input as float32, unless it takes tokens; a uint8 model may be given its own bytes."""
     check_axes(array, tensor, name, str(path))
     array = arranged_samples(array, tensor)
+    if tensor.quantization is None and tensor.dtype is not DType.FLOAT32:
+        with np.errstate(invalid="ignore"):
+            tokens = array.astype(tensor.dtype.numpy)
+        if (tokens != array).any():
+            what = f"{name} contains {array[tokens != array][0]:g}, but the input {tensor.name} is {tensor.dtype.value}"
+            raise ModelError(what, str(path), "save the samples as the model takes them")
+        return tokens
     if tensor.dtype is DType.UINT8 and array.dtype == np.uint8:
         return real(array, tensor)
     if tensor.dtype is DType.UINT8:

@@ -16,6 +16,7 @@ from gossamer.codegen._quantization._diagnosis import Culprit, LayerFidelity, fi
 from gossamer.codegen._quantization._fidelity import Fidelity, Reference, differences
 from gossamer.codegen._quantization._samples import SAVE, Samples, doubts_about, evenly
 from gossamer.codegen._quantization._simulator import Batch, Simulator, run_compiled
+from gossamer.codegen._quantization._states import describe_states, with_feedback
 from gossamer.codegen.ir import Array, Graph, ModelError, shape_text
 from gossamer.codegen.program import Program
 from gossamer.words import counted
@@ -80,6 +81,7 @@ def judge(
     rows = rows if is_held_out else np.arange(len(samples.inputs[0]))
     inputs, (model,) = samples.take(rows), host.build([program])
     before, after = Simulator(exact).run(inputs), run_compiled(model, inputs)
+    after = with_feedback(model, samples.inputs, samples.fed, rows, after)
     typical = origin[0].reference.outputs if origin else ()
     fidelity = Reference(exact, before, typical, are_features=wanted.is_cut).compare(after)
     count = counted(len(rows), "held-out sample" if origin and is_held_out else "sample")
@@ -93,7 +95,7 @@ def judge(
     lines = [cost]
     if is_held_out:
         lines.append(f"signal-to-noise ratio {_worst(fidelity)}{'; with ' * bool(remedies)}{', '.join(remedies)}")
-    lines += _scaled_inputs(program.graph)
+    lines += [*_scaled_inputs(program.graph), *describe_states(program.graph, samples.states)]
     warnings = [*(doubts_about(samples, str(data)) if origin else ()), *_undefined(exact, [before, typical], str(data))]
     culprit, layers = None, []
     if origin:

@@ -46,8 +46,9 @@ def check_reals(graph: Graph, file: str) -> None:
         what = "the model has variables, whose ranges cannot be calibrated from single samples"
         raise ModelError(what, file, "convert it with a representative_dataset")
     for tensor in graph.inputs:
-        if tensor.dtype is not DType.FLOAT32:
-            raise ModelError(f"the input {tensor.name} is {tensor.dtype.value}, not float32", file, "change the model")
+        if tensor.dtype not in (DType.FLOAT32, DType.INT32, DType.INT64, DType.BOOL):
+            what = f"the input {tensor.name} is {tensor.dtype.value}, not float32, int32 or bool"
+            raise ModelError(what, file, "change the model")
 
 
 def with_real_weights(graph: Graph) -> Graph:

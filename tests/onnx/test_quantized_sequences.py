@@ -1,0 +1,179 @@
+"""`--quantize` on models with states, attention masks and tokens, against ONNX Runtime and tflite-micro."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import numpy as np
+import onnx
+import pytest
+
+from gossamer.codegen import Quantizing, onnx_runtime, oracle, quantize_on, source, write_tflite
+from gossamer.codegen._inspection.accuracy import quantize
+from gossamer.codegen._quantization._states import find_states
+from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor
+from tests.messages import mentions
+from tests.onnx.nets import Net, converted
+
+
+def quantized(model: onnx.ModelProto, folder: Path, **samples: Array) -> Graph:
+    np.savez(folder / "samples.npz", **samples)
+    return quantize_on(converted(model), folder / "samples.npz", "net.onnx", Quantizing())[0]
+
+
+def both(model: onnx.ModelProto, graph: Graph, *samples: Array) -> tuple[Array, Array]:
+    """Return the first output of ONNX Runtime on the file, and of tflite-micro on the quantized graph."""
+    run, rows = onnx_runtime.runner(model.SerializeToString(), converted(model)), list(zip(*samples, strict=True))
+    answer = oracle.run(write_tflite(graph), [list(map(quantize, row, graph.inputs)) for row in rows])
+    ours = [source.real(outputs[0], graph.outputs[0]) for outputs in answer.outputs]
+    return np.array([run(row)[0] for row in rows]), np.array(ours)
+
+
+def noise(*shape: int, seed: int = 0) -> Array:
+    return np.random.default_rng(seed).normal(size=shape).astype(np.float32)
+
+
+def grid(tensor: Tensor) -> tuple[DType, float, int]:
+    return tensor.dtype, float(tensor.scale), tensor.zero_point
+
+
+def ends(inputs: str, outputs: str) -> Graph:
+    """Return a graph with inputs and outputs that are written as name/length."""
+
+    def tensors(text: str) -> list[Tensor]:
+        return [Tensor(name, (1, int(n)), DType.FLOAT32) for name, n in (word.split("/") for word in text.split())]
+
+    return Graph("", [], tensors(inputs), tensors(outputs))
+
+
+@pytest.mark.parametrize(
+    ("inputs", "outputs", "pairs"),
+    [
+        ("input/9 state/4", "output/1 stateN/4", [(1, 1)]),
+        ("x/4 h0/4 c0/4", "cn/4 hn/4 y/4", [(1, 1), (2, 0)]),
+        ("mix/4 conv_cache/4 tra_cache/4", "tra_cache_out/4 conv_cache_out/4 enh/4", [(1, 1), (2, 0)]),
+        ("audio_in/4 a/4 b/4", "audio_out/4 add_1/4 mul_2/4", [(1, 1), (2, 2)]),
+        ("serving_default_state:0/4 serving_default_x:0/3", "call:1/4 call:0/2", [(0, 0)]),
+        ("x/3 hx/4", "tanh/4", [(1, 0)]),
+        ("x/4 y/4", "sum/4", []),
+        ("x_in/4", "x_out/4 y/1", []),
+        ("state/4", "next_state/4", []),
+    ],
+)
+def test_which_inputs_are_states(inputs: str, outputs: str, pairs: list[tuple[int, int]]) -> None:
+    assert list(find_states(ends(inputs, outputs))) == pairs
+
+
+def leaky_sum(name: str, last: Sequence[str] = (), kept: float = 0.9) -> onnx.ModelProto:
+    """Return a model whose state is kept * state + x."""
+    net = Net([1, 4])
+    net.node("Add", net.node("Mul", net.input(name, [1, 4]), kept), "x")
+    for kind in last:
+        net.then(kind)
+    state = net.last
+    return net.model(net.node("MatMul", state, net.weights(4, 2)), state)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("given", [{}, {"x1": np.zeros((100, 4))}])
+def test_a_state_is_calibrated_by_running_the_samples_in_order(tmp_path: Path, given: dict[str, Array]) -> None:
+    graph = quantized(leaky_sum("s"), tmp_path, x=1 + noise(100, 4) / 100, **given)
+    assert grid(graph.inputs[1]) == grid(graph.outputs[1])
+    assert 10 <= graph.inputs[1].scale * 255 <= 13  # the sum tends to 1 / (1 - 0.9)
+    assert "QUANTIZE" not in [operator.kind for operator in graph.operators]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("last", [[], ["Tanh"], ["Relu"]])
+def test_a_given_state_has_one_scale(tmp_path: Path, last: list[str]) -> None:
+    graph = quantized(leaky_sum("state", last), tmp_path, x0=noise(40, 4), x1=noise(40, 4, seed=1) / 9)
+    assert grid(graph.inputs[1]) == grid(graph.outputs[1])
+    assert graph.outputs[1].name == leaky_sum("state", last).graph.output[1].name
+
+
+@pytest.mark.long
+def test_an_input_of_another_magnitude_is_no_state(tmp_path: Path) -> None:
+    graph = quantized(leaky_sum("offset"), tmp_path, x0=noise(40, 4), x1=noise(40, 4, seed=1) / 50)
+    assert graph.inputs[1].scale < graph.outputs[1].scale / 20
+
+
+@pytest.mark.long
+def test_errors_that_add_up_in_a_state_get_a_warning(tmp_path: Path) -> None:
+    """Each term of this sum is less than half a step of the total, so the int8 state never leaves 0."""
+    np.savez(tmp_path / "x.npz", x=1 + noise(1000, 4) / 10)
+    _, verdict = quantize_on(converted(leaky_sum("total", kept=1.0)), tmp_path / "x.npz", "net.onnx", Quantizing())
+    assert verdict.snr_db < 0 and mentions(verdict.warnings[0], "--precision auto")
+    assert mentions(verdict.lines[-1], "input 1 (total)", "output 1", "same type and scale")
+
+
+@pytest.mark.long
+def test_a_state_that_overflows_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(ModelError) as refused:
+        quantized(leaky_sum("state", ["Exp"]), tmp_path, x=1 + abs(noise(20, 4)))
+    assert mentions(str(refused.value), "state", "infinite", "x1")
+
+
+CAUSAL = np.triu(np.ones((6, 6), np.bool_), 1)
+
+
+def attention(form: str, masked: float) -> tuple[onnx.ModelProto, list[Array]]:
+    """Return the probabilities of causal attention, and the samples of a mask that is an input."""
+    net, additive = Net([6, 4]), np.where(CAUSAL, masked, 0).astype(np.float32)
+    scores, others = net.node("MatMul", "x", net.node("Transpose", "x")), []
+    if form == "constant":
+        net.node("Add", scores, additive)
+    elif form == "filled before scaling":
+        net.node("Mul", net.node("Where", CAUSAL, masked, scores), 0.5)
+    elif form == "input":
+        net.node("Add", scores, net.input("mask", [6, 6]))
+        others = [additive]
+    else:
+        kept = net.node("Cast", net.input("mask", [6, 6], np.int64), to=onnx.TensorProto.FLOAT)
+        net.node("Add", scores, net.node("Mul", net.node("Sub", 1.0, kept), masked))
+        others = [(~CAUSAL).astype(np.int32)]
+    return net.then("Softmax").model(), [np.stack([one] * 40) for one in others]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("form", "masked"),
+    [
+        ("constant", float(np.finfo(np.float32).min)),
+        ("constant", -np.inf),
+        ("constant", -100.0),
+        ("filled before scaling", -np.inf),
+        ("input", -np.inf),
+        ("ones and zeros", -10000.0),
+    ],
+)
+def test_a_mask_still_masks(tmp_path: Path, form: str, masked: float) -> None:
+    model, others = attention(form, masked)
+    x, new = (np.tanh(noise(40, 6, 4, seed=seed)) for seed in (0, 1))
+    graph = quantized(model, tmp_path, x=x, x0=x, **dict(zip(["x1"], others, strict=False)))
+    exact, ours = both(model, graph, new, *others)
+    assert not ours[:, CAUSAL].any()
+    assert np.abs(ours - exact).max() < 0.035
+
+
+def embedding() -> onnx.ModelProto:
+    net = Net([1, 6], dtype=np.int64)
+    net.node("Gather", net.weights(50, 8), "x")
+    return net.then("Flatten").then("MatMul", net.weights(3, 48).T).model()
+
+
+@pytest.mark.long
+def test_tokens_stay_integers_and_their_table_becomes_int8(tmp_path: Path) -> None:
+    tokens = np.random.default_rng(0).integers(50, size=(100, 1, 6), dtype=np.int32)
+    graph = quantized(embedding(), tmp_path, x=tokens.astype(np.int64))
+    assert graph.inputs[0].dtype is DType.INT32
+    assert DType.FLOAT32 not in {tensor.dtype for tensor in graph.tensors()}
+    exact, ours = both(embedding(), graph, tokens)
+    assert np.abs(ours - exact).mean() < 0.02 * exact.std()
+
+
+@pytest.mark.parametrize("wrong", [0.5, 2.0**40])
+def test_tokens_must_be_whole_numbers(tmp_path: Path, wrong: float) -> None:
+    with pytest.raises(ModelError) as refused:
+        quantized(embedding(), tmp_path, x=np.full((20, 6), wrong))
+    assert mentions(str(refused.value), f"{wrong:g}", "int32")
