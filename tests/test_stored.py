@@ -80,6 +80,17 @@ def test_an_interrupted_run_goes_on_to_the_same_bits(place: str, capsys: pytest.
     assert main(["compare", "run", f"cut-{place}"]) == 0
 
 
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize("cut", ["states/format-1", "states/format-2"])
+def test_messages_that_wait_in_a_saved_state_are_merged(cut: str) -> None:
+    needs("native")
+    unpack("states")
+    assert main(["run", "states/waiting.toml", "--out", cut, "--resume"]) == 0
+    events = [json.loads(line) for line in Path(cut, "events.jsonl").read_text().splitlines()]
+    assert {"event": "resumed", "round": 3}.items() <= events[-2].items(), "it goes on from its checkpoint"
+    assert Path(cut, "weights.npy").read_bytes() == Path("states/whole/weights.npy").read_bytes()
+
+
 @pytest.mark.parametrize(
     ("run", "options"),
     [
@@ -221,7 +232,7 @@ def test_newer_states_and_trials_are_refused(capsys: pytest.CaptureFixture[str])
     for path in (Path("cut-numpy/state/numpy.npz"), *Path("trials").iterdir()):
         with np.load(path) as stored:
             arrays = dict(stored)
-        np.savez(path, **arrays | {"format": np.array(2)})
+        np.savez(path, **arrays | {"format": np.array(99)})
     assert main(["run", "tiny.toml", "--engine", "numpy", "--out", "cut-numpy", "--resume"]) == 2
     assert mentions(capsys.readouterr().err, "cut-numpy/state/numpy.npz", "newer")
     assert main(["study", "study.toml", "--cache", "trials", "--out", "out"]) == 2

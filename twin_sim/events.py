@@ -11,7 +11,7 @@ import secrets
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from types import TracebackType
-from typing import Any, Final, Protocol, Self
+from typing import Any, Final, NamedTuple, Protocol, Self
 
 import numpy as np
 from numpy.typing import NDArray
@@ -20,10 +20,10 @@ from gossamer.air.agenda import Agenda
 from gossamer.errors import NodeLostError
 from gossamer.experiment import chooses_steps
 from gossamer.job import Job
-from gossamer.link.dialogue import Patience
+from gossamer.link.dialogue import InProcess, Patience
 from gossamer.link.free import FreeCoordinator, medium_of
 from gossamer.place import Row, Tell, tell_nobody
-from gossamer.spec.constants import KEY_BYTES, PHASES, MessageType
+from gossamer.spec.constants import DATA_TYPE_MIN, KEY_BYTES, PHASES, MessageType
 from gossamer.spec.wire import Header
 from gossamer.streams import EnvironmentStream, between, fractions
 from gossamer.timing import memory_wait_s, predict
@@ -32,7 +32,9 @@ from gossamer.twin_sim.timetable import Timetable
 
 _PATIENCE: Final = Patience(1e9)  # nobody is silent here
 _LEFT: Final = "it left, and does not return"
-_TRAIN: Final = PHASES.index("train")
+_ROUND: Final = int(MessageType.ROUND)
+_COMMIT: Final = int(MessageType.COMMIT)
+_TRAIN: Final = [PHASES.index("train")]
 _TRAINING: Final = [PHASES.index(name) for name in ("train", "validate", "share")]
 _MERGING: Final = [PHASES.index(name) for name in ("merge", "evaluate")]
 
@@ -45,6 +47,14 @@ class Pace(Protocol):
         ...
 
 
+class _Times(NamedTuple):
+    """Hold how long each node works in a round: at its local steps, from ROUND to DONE, and from COMMIT to METRICS."""
+
+    train_s: list[float]
+    until_done_s: list[float]
+    until_report_s: list[float]
+
+
 class Speeds:
     """Tell how long a node takes, from the instructions that the time model predicts and the options of [time]."""
 
@@ -54,32 +64,34 @@ class Speeds:
         slower = np.linspace(1.0, options.slowest, nodes) * between(1.0, options.spread, drawn)
         self._job = job
         self._instruction_s = slower * options.cycles_per_instruction / (options.clock_mhz * 1e6)
-        self._predictions: dict[bool, tuple[NDArray[np.float64], NDArray[np.float64]]] = {}
+        self._predictions: dict[bool, _Times] = {}
 
     def work_s(self, node: int, type_: int, round_: int) -> float:
         """Return how long a node works at a message: ROUND and COMMIT set off nearly all there is to do."""
-        if type_ not in (MessageType.ROUND, MessageType.COMMIT):
+        if type_ not in (_ROUND, _COMMIT):
             return 0.0
-        phases = _TRAINING if type_ == MessageType.ROUND else _MERGING
-        instructions, wait_s = self._predicted(round_)
-        return float(instructions[node, phases].sum() * self._instruction_s[node] + wait_s[node, phases].sum())
+        times = self._times(round_)
+        return (times.until_done_s if type_ == _ROUND else times.until_report_s)[node]
 
     def extra_s(self, node: int, round_: int, local_steps: int) -> float:
         """Return how much longer than `work_s` says a round takes whose steps an author's rules chose."""
-        instructions, wait_s = self._predicted(round_)
-        train_s = instructions[node, _TRAIN] * self._instruction_s[node] + wait_s[node, _TRAIN]
-        return float(train_s * (local_steps / self._job.local_steps[node] - 1))
+        return self._times(round_).train_s[node] * (local_steps / int(self._job.local_steps[node]) - 1)
 
-    def _predicted(self, round_: int) -> tuple[NDArray[np.float64], NDArray[np.float64]]:
-        """Return instructions and waits for memory, [N, PHASES]: rounds differ in whether they end with a test."""
+    def _times(self, round_: int) -> _Times:
+        """Add up the time of instructions and the waits for memory; rounds differ in whether they end with a test."""
         head = self._job.experiment.experiment
         tested = (round_ + 1) % head.eval_every == 0 or round_ + 1 == head.rounds
         if tested not in self._predictions:
-            self._predictions[tested] = predict(self._job, round_), memory_wait_s(self._job, round_)
+            instructions, wait_s = predict(self._job, round_), memory_wait_s(self._job, round_)
+            seconds = (
+                instructions[:, phases].sum(axis=1) * self._instruction_s + wait_s[:, phases].sum(axis=1)
+                for phases in (_TRAIN, _TRAINING, _MERGING)
+            )
+            self._predictions[tested] = _Times(*(own.tolist() for own in seconds))
         return self._predictions[tested]
 
 
-class VirtualTime:
+class VirtualTime(InProcess):
     """Carry frames to and from nodes of this process (`gossamer.link.Transport`); own the clock."""
 
     def __init__(self, nodes: NativeNodes, speeds: Pace, timetable: Timetable) -> None:
@@ -100,18 +112,22 @@ class VirtualTime:
     def send(self, node: int, frames: Sequence[bytes]) -> None:
         """Let a node take frames now; what it answers is heard when it has done the work."""
         for frame in frames:
+            if frame[1] >= DATA_TYPE_MIN:  # data take no time
+                for said in self._nodes.take(node, frame):
+                    self._events.put(self.now_s, (node, said))
+                continue
             head = Header.of(frame)
             work_s = self._speeds.work_s(node, head.type, head.round)
             if work_s == math.inf:
                 self._events.put(self.now_s, (node, None))
                 return
-            answers = self._nodes.run(node, [frame])
-            if self.extra_s is not None and head.type == MessageType.ROUND:
+            answers = self._nodes.take(node, frame)
+            if self.extra_s is not None and head.type == _ROUND:
                 work_s += self.extra_s(node, head.round, self._nodes.local_steps(node))
             when_s, done = self._timetable.works_until(node, self.now_s, work_s) if work_s else (self.now_s, True)
             for said in answers:
                 self._events.put(when_s, (node, said if done else None))
-            if self.on_commit is not None and head.type == MessageType.COMMIT:
+            if self.on_commit is not None and head.type == _COMMIT:
                 self.on_commit(node, head.round)
 
     def receive(self, timeout_s: float) -> Sequence[tuple[int, bytes]]:

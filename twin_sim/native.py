@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import itertools
 import secrets
-from collections.abc import Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
@@ -15,6 +13,7 @@ from numpy.typing import NDArray
 from gossamer.job import Job
 from gossamer.place import Row
 from gossamer.spec.constants import KEY_BYTES
+from gossamer.twin_sim._checkpoints import packed_checkpoints, stored_slots
 from gossamer.twin_sim.native_nodes import NativeNodes, node_parts
 from gossamer.twin_sim.native_rounds import NativeCoordinator
 from gossamer.twin_sim.state import StateFile
@@ -51,7 +50,7 @@ class NativePlace:
         if stored is not None and int(stored["rounds_done"]) > committed:
             stored = None
         nodes = self._job.experiment.experiment.nodes
-        self._nodes.open([(b"", b"")] * nodes if stored is None else _unpack_slots(stored))
+        self._nodes.open([(b"", b"")] * nodes if stored is None else stored_slots(stored))
         self._coordinator = NativeCoordinator(self._job, self._nodes, self._key)
         rounds = 0 if stored is None else int(stored["rounds_done"])
         self._rounds_done = self._coordinator.start(rounds)
@@ -76,22 +75,10 @@ class NativePlace:
                 "rounds_done": np.array(self._rounds_done),
                 "weights_crcs": np.array(weights, np.uint32),
                 "tensor_crcs": np.array(tensors, np.uint32),
-                **_pack_slots(self._nodes.slots()),
-            }
+            },
+            packed_checkpoints(self._nodes),
         )
 
     def weights(self) -> NDArray[np.float32]:
         """Return a copy of all weights, [P, N]."""
         return self._nodes.weights()
-
-
-def _pack_slots(slots: Sequence[tuple[bytes, bytes]]) -> dict[str, NDArray[Any]]:
-    """Return all slots as one array of bytes, and their lengths, [N, 2]."""
-    lengths = np.array([[len(data) for data in pair] for pair in slots], np.int64)
-    return {"slots": np.frombuffer(b"".join(itertools.chain(*slots)), np.uint8), "slot_lengths": lengths}
-
-
-def _unpack_slots(stored: Mapping[str, NDArray[Any]]) -> list[tuple[bytes, bytes]]:
-    ends = np.cumsum(stored["slot_lengths"])
-    pieces = [piece.tobytes() for piece in np.split(stored["slots"], ends[:-1])]
-    return list(zip(pieces[::2], pieces[1::2], strict=True))

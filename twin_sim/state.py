@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import zipfile
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, Final
 
@@ -15,7 +16,7 @@ from gossamer.errors import RunError
 from gossamer.files import whole_file
 from gossamer.formats import check_format
 
-_FORMAT: Final = 1
+_FORMAT: Final = 2  # 1 kept both checkpoint slots of the native engine's nodes, whole
 _NUMBER: Final = "format"  # of the array that has it
 
 
@@ -25,12 +26,15 @@ class StateFile:
     def __init__(self, path: Path) -> None:
         self._path = path
 
-    def save(self, arrays: Mapping[str, NDArray[Any]]) -> None:
-        """Replace the file."""
+    def save(self, arrays: Mapping[str, NDArray[Any]], more: Iterable[tuple[str, NDArray[Any]]] = ()) -> None:
+        """Replace the file; each of `more` is written before the next is asked for."""
         try:
             self._path.parent.mkdir(parents=True, exist_ok=True)
             with whole_file(self._path) as partial, partial.open("wb") as file:
-                np.savez(file, allow_pickle=False, **{_NUMBER: np.array(_FORMAT)}, **arrays)
+                with zipfile.ZipFile(file, "w") as archive:
+                    for name, array in itertools.chain([(_NUMBER, np.array(_FORMAT))], arrays.items(), more):
+                        with archive.open(f"{name}.npy", "w", force_zip64=True) as member:
+                            np.lib.format.write_array(member, np.asarray(array), allow_pickle=False)
                 file.flush()
                 os.fsync(file.fileno())
         except OSError as error:

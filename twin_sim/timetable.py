@@ -35,7 +35,7 @@ class Timetable:
 
     def awake(self, node: int, now_s: float) -> bool:
         """Whether a node computes, hears and can send."""
-        return self._state(node, _ns(now_s))[0]
+        return not self._sources or self._state(node, _ns(now_s))[0]
 
     def wakes_s(self, node: int, now_s: float) -> float:
         """Return when it does, from a time on; infinity: never again."""
@@ -45,6 +45,8 @@ class Timetable:
     def works_until(self, node: int, now_s: float, work_s: float) -> tuple[float, bool]:
         """Return when a node has worked so long, asleep not counted, and True; when it was awake last, and False."""
         at_ns, left_ns = _ns(now_s), _ns(work_s)
+        if not self._sources:
+            return (at_ns + left_ns) / 1e9, True
         while True:
             gone_ns, at_ns = at_ns, self._wakes(node, at_ns)
             if at_ns >= _NEVER:

@@ -10,6 +10,9 @@
    the port has set node->is_small, once for all who get it. Needs the port's `lent`. */
 gs_err_t gs_node_on_message(gs_node_t *node, const gs_frame_t *message);
 
+/* As gs_node_on_frame, for a frame that nobody can have changed or forged: its tag is not checked. */
+gs_err_t gs_node_on_trusted_frame(gs_node_t *node, const uint8_t *frame, size_t len);
+
 /* Whether the norm of a SEGMENT's values is surely within the bound. */
 bool gs_lend_is_small(const gs_node_t *node, const uint8_t *payload, size_t len);
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Protocol
 
 import numpy as np
@@ -11,7 +11,6 @@ from numpy.typing import NDArray
 
 from gossamer.air.agenda import Agenda
 from gossamer.air.shaping import LinkModel
-from gossamer.spec.wire import Header
 
 
 class Presence(Protocol):
@@ -104,15 +103,18 @@ class Links:
 
     def offer(self, frame: bytes, now_s: float) -> None:
         """Put a frame under way, or lose it."""
-        arrival_s, copies = self._links.arrival_s(frame, now_s), self._links.fate(frame)
-        head = Header.of(frame)
-        if self._senders_wait:
-            self._sending.put(self._links.sent_s(frame), head.src)
-            self._unsent[head.src] += 1
-        if copies:
-            self._under_way.put(arrival_s, (head.dst, copies))
-        else:
-            self.lost.append(frame)
+        self.offer_all([frame], now_s)
+
+    def offer_all(self, frames: Sequence[bytes], now_s: float) -> None:
+        """Do the same with several frames, which takes hardly longer than with one if their fates are drawn."""
+        for frame, (src, dst, sent_s, arrival_s, copies) in zip(frames, self._links.carry(frames, now_s), strict=True):
+            if self._senders_wait:
+                self._sending.put(sent_s, src)
+                self._unsent[src] += 1
+            if copies:
+                self._under_way.put(arrival_s, (dst, copies))
+            else:
+                self.lost.append(frame)
 
     def arrivals(self, now_s: float) -> Iterator[tuple[int, bytes]]:
         """Yield what has arrived; what comes to nobody is lost."""
@@ -122,7 +124,8 @@ class Links:
                 self.idle.append(node)
         for node, copies in self._under_way.due(now_s):
             if self._presence.awake(node, now_s):
-                yield from ((node, frame) for frame in copies)
+                for frame in copies:
+                    yield node, frame
             else:
                 self._missed += 1
                 self.lost.append(copies[0])

@@ -2,16 +2,24 @@
 
 from __future__ import annotations
 
+import itertools
 import struct
 import zlib
 from collections import defaultdict
-from typing import Final
+from collections.abc import Callable, Iterator, Sequence
+from operator import itemgetter
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
 
 from gossamer.spec.constants import DATA_TYPE_MIN, HEADER_BYTES, SERVER
 from gossamer.spec.plan import Plan
 from gossamer.spec.wire import Header
 
 ROUTE: Final = struct.Struct("<4xHHII")  # src, dst, round, seq of a header, for programs that read them so
+
+_Route = tuple[int, int, int, int]
 
 
 def is_data(frame: bytes) -> bool:
@@ -48,10 +56,16 @@ class LinkModel:
 
     def arrival_s(self, frame: bytes, now_s: float) -> float:
         """Return when a data frame would arrive; its link is busy until it is sent."""
-        head = Header.of(frame)
-        link = head.src, head.dst
-        self._free_s[link] = max(now_s, self._free_s[link]) + 8 * len(frame) / self._bandwidth(*link)
-        return self._free_s[link] + float(self._plan.delays_us(*link, head.round, head.seq)) / 1e6
+        route = ROUTE.unpack_from(frame)
+        return self._send(route[:2], frame, now_s) + self._delays_s([route])[0]
+
+    def carry(self, frames: Sequence[bytes], now_s: float) -> Iterator[tuple[int, int, float, float, list[bytes]]]:
+        """Yield source, destination, `sent_s`, `arrival_s` and `fate` of each data frame; all are drawn at once."""
+        routes = list(map(ROUTE.unpack_from, frames))
+        drawn = zip(frames, routes, self._delays_s(routes), self._fates(frames, routes), strict=True)
+        for frame, (src, dst, _, _), delay_s, copies in drawn:
+            sent_s = self._send((src, dst), frame, now_s)
+            yield src, dst, sent_s, sent_s + delay_s, copies
 
     def sent_s(self, frame: bytes) -> float:
         """Return when a frame's link has sent all that it was given in that direction."""
@@ -60,13 +74,30 @@ class LinkModel:
 
     def fate(self, frame: bytes) -> list[bytes]:
         """Return what arrives of a data frame of a free run: nothing, one that is corrupted, itself, or two of it."""
-        head = Header.of(frame)
-        way = head.src, head.dst, head.round, head.seq
-        if self._plan.lost(*way):
-            return []
-        if self._plan.corrupted(*way):
-            return [corrupt(frame)]
-        return [frame] * (2 if self._plan.duplicated(*way) else 1)
+        return self._fates([frame], [ROUTE.unpack_from(frame)])[0]
+
+    def _send(self, link: tuple[int, int], frame: bytes, now_s: float) -> float:
+        """Keep a link busy with one more frame; return when it is sent."""
+        self._free_s[link] = sent_s = max(now_s, self._free_s[link]) + 8 * len(frame) / self._bandwidth(*link)
+        return sent_s
+
+    def _delays_s(self, routes: Sequence[_Route]) -> list[float]:
+        if not self._plan.delays:
+            return [0.0] * len(routes)
+        return [delay_us / 1e6 for delay_us in _drawn(self._plan.delays_us, routes)]
+
+    def _fates(self, frames: Sequence[bytes], routes: Sequence[_Route]) -> list[list[bytes]]:
+        plan = self._plan
+        if plan.leaves_frames_alone:
+            return [[frame] for frame in frames]
+        never = [False] * len(frames)
+        lost = _drawn(plan.lost, routes)
+        changed = _drawn(plan.corrupted, routes) if plan.corrupts else never
+        twice = _drawn(plan.duplicated, routes) if plan.duplication24 else never
+        return [
+            [] if is_lost else [corrupt(frame)] if is_changed else [frame] * (1 + is_twice)
+            for frame, is_lost, is_changed, is_twice in zip(frames, lost, changed, twice, strict=True)
+        ]
 
     def _bandwidth(self, src: int, dst: int) -> float:
         if SERVER in (src, dst):
@@ -75,6 +106,15 @@ class LinkModel:
         if link not in self._bits_per_s:
             self._bits_per_s[link] = 1000.0 * float(self._plan.bandwidth(*link))
         return self._bits_per_s[link]
+
+
+def _drawn(draw: Callable[[Any, Any, int, Any], NDArray[Any]], routes: Sequence[_Route]) -> list[Any]:
+    """Apply a draw of the plan, which takes the frames of one round at a time."""
+    found: list[Any] = []
+    for round_, alike in itertools.groupby(routes, itemgetter(2)):
+        src, dst, _, seq = np.array(list(alike), np.int64).T
+        found += draw(src, dst, round_, seq).tolist()
+    return found
 
 
 Shaper = LinkModel  # its name in 0.1

@@ -21,6 +21,7 @@ from gossamer.spec.constants import (
     HEADER_BYTES,
     SERVER,
     START_TYPES,
+    WIRE_VERSION,
     MessageType,
     Pace,
 )
@@ -63,6 +64,13 @@ class Transport(Protocol):
         gone; the others can be heard on. Raises RunError when none can.
         """
         ...
+
+
+class InProcess:
+    """Mark a transport whose nodes are in this process, where nothing can change, forge or repeat a control frame.
+
+    The frames that begin and end the rounds of free nodes then need no tags and no checks.
+    """
 
 
 class Carrier(Transport, Protocol):
@@ -119,6 +127,7 @@ class Dialogue:
         self.dropped: Counter[str] = Counter()
         self._settings = settings
         self._transport = transport
+        self._is_in_process = isinstance(transport, InProcess)
         self._patience = patience
         self._clock_s = clock_s
         self._on_lost = on_lost
@@ -133,7 +142,7 @@ class Dialogue:
         self._sessions = Sessions(settings.nodes, self.key)
         self._flood_bytes = _flood_bytes(settings)
         self._data_bytes = [0] * settings.nodes  # of this round
-        self._heard: dict[int, str] = {}  # by node: its last control message, in words
+        self._heard: dict[int, tuple[int, int]] = {}  # by node: type and round of its last control message
         self._reassembler = Reassembler(settings.nodes, _CONTROL_MESSAGE_BYTES_MAX)
 
     def tell(self, node: int, type_: MessageType, payload: bytes = b"") -> None:
@@ -182,7 +191,11 @@ class Dialogue:
     def send_of(self, node: int, round_: int, type_: MessageType) -> None:
         """Send a message without a payload, of a round that is the node's alone; it begins a new count of its data."""
         self._data_bytes[node] = 0
-        self._send(node, type_, b"", round_)
+        if not self._is_in_process:
+            self._send(node, type_, b"", round_)
+            return
+        self._seq[node] = seq = self._seq.item(node) + 1
+        self._transport.send(node, [Header(WIRE_VERSION, type_, 0, 0, COORDINATOR, node, round_, seq, 0, 1, 0).pack()])
 
     def hear(self, timeout_s: float) -> Iterator[tuple[int, int, int, bytes]]:
         """Wait so long for what nodes say; yield node, type, round and message. A node that is lost is told as ever."""
@@ -191,6 +204,18 @@ class Dialogue:
         except NodeLostError as error:
             self.lose(error)
             return
+        if not self._is_in_process:
+            yield from self._messages(came)
+            return
+        for node, data in came:
+            if data[1] >= DATA_TYPE_MIN:
+                self._put_aside(node, data)
+            elif (head := Header.of(data)).type in _OF_A_ROUND and head.fragments == 1 and node not in self.gone:
+                yield node, head.type, head.round, data[HEADER_BYTES : HEADER_BYTES + head.payload_bytes]
+            else:
+                yield from self._messages([(node, data)])
+
+    def _messages(self, came: Sequence[tuple[int, bytes]]) -> Iterator[tuple[int, int, int, bytes]]:
         for node, frame, message in self._control(came):
             if frame.type == MessageType.HELLO:
                 if not self._sessions.is_welcome(node):
@@ -335,7 +360,7 @@ class Dialogue:
                 self.dropped["reassembly"] += self._reassembler.dropped - dropped
             if message is None or (frame.type in START_TYPES and not self._is_of_present(node, frame.type, message)):
                 continue
-            self._heard[node] = f"{_name(frame.type)} of round {frame.round}"
+            self._heard[node] = frame.type, frame.round
             if node in self.gone:
                 if frame.type == MessageType.HELLO:
                     self.returned[node] = message
@@ -361,7 +386,7 @@ class Dialogue:
     def _put_aside(self, node: int, data: bytes) -> None:
         """Keep a data frame by what its header says; whether it is true, its receiver checks."""
         head = Header.of(data)
-        if len(data) != head.frame_bytes:
+        if not self._is_in_process and len(data) != head.frame_bytes:
             self.dropped["length"] += 1
         elif head.src != node or not (head.dst < self._settings.nodes or head.dst == SERVER):
             self.dropped["peer"] += 1
@@ -387,7 +412,8 @@ class Dialogue:
     def _silence(self, answer: MessageType, silent: Sequence[int]) -> NodeLostError:
         patience = self._patience
         waited = f"{patience.timeout_s:g} s" + (f", asked {patience.tries} times" if patience.tries > 1 else "")
-        last = "; ".join(f"node {node}: {self._heard.get(node, 'nothing, ever')}" for node in silent[:_NAMED])
+        heard = {node: f"{_name(type_)} of round {round_}" for node, (type_, round_) in self._heard.items()}
+        last = "; ".join(f"node {node}: {heard.get(node, 'nothing, ever')}" for node in silent[:_NAMED])
         noise = ", ".join(f"{count} {reason}" for reason, count in sorted(self.dropped.items()))
         return NodeLostError(
             silent,

@@ -76,7 +76,8 @@ class FreeCoordinator(Coordinator):
         self._journal = journal
         self._held: dict[int, list[bytes]] = {}  # by node at work: the data that arrived meanwhile
         self._hears = bool(job.experiment.own_classes)  # an author's rules may share by what they heard
-        self._roles = job.roles  # a frugal node merges what it hears into the weights that it trains
+        # A frugal node merges what it hears into the weights that it trains.
+        self._is_frugal = [job.roles.of(node).frugal for node in range(nodes)]
         self._listed = job.plan.told(0)  # of all rounds
         self._sharing: set[int] = set()  # nodes that are done, but for frames which are not sent yet
         self._slowdowns = job.experiment.slowdowns()
@@ -132,13 +133,13 @@ class FreeCoordinator(Coordinator):
 
     def _ask_round(self, node: int, number: int) -> None:
         known, peers = self._told.get(node), self._medium.peers(self._listed[node], node, self._now_s())
-        if known is None or not np.array_equal(known, peers):
+        if known is None or (known is not peers and not np.array_equal(known, peers)):
             self._dialogue.tell(node, MessageType.PEERS, Peers(tuple(peers.tolist())).pack())
             self._told[node] = peers
             self._keep(Entry("peers", node, tuple(peers.tolist())))
         self._dialogue.send_of(node, number, MessageType.ROUND)
         self._keep(Entry("round", node, (number,)))
-        if self._hears or self._roles.of(node).frugal:
+        if self._hears or self._is_frugal[node]:
             self._held.setdefault(node, [])
 
     def _keep(self, entry: Entry) -> None:
@@ -160,9 +161,9 @@ class FreeCoordinator(Coordinator):
                 self._release(node)
             elif type_ == MessageType.METRICS:
                 self._note(node, at, message)
-        for frame in self._dialogue.data:
-            self._medium.offer(frame, self._now_s())
-        self._dialogue.data.clear()
+        if self._dialogue.data:
+            self._offer(self._dialogue.data)
+            self._dialogue.data.clear()
         for node in done:
             self._training_s[node] = self._now_s() - self._asked_s[node]
         self._sharing.update(done)
@@ -222,6 +223,13 @@ class FreeCoordinator(Coordinator):
                 self.lose(NodeLostError([node], what, f"node {node}, round {at}", mend))
 
     # --- the medium ---------------------------------------------------------------------------------------------------
+
+    def _offer(self, frames: list[bytes]) -> None:
+        if isinstance(self._medium, Links):
+            self._medium.offer_all(frames, self._now_s())
+            return
+        for frame in frames:
+            self._medium.offer(frame, self._now_s())
 
     def _carry(self) -> None:
         """Hand over what has arrived, count what was lost, and let those go on who have sent all."""

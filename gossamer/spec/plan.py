@@ -203,6 +203,16 @@ class Plan:
         chances = self.loss24, self.corruption24, self.duplication24
         return not (any(chances) or self.partitions or self.noises or self.own_links)
 
+    @property
+    def corrupts(self) -> bool:
+        """Whether any link ever changes a frame."""
+        return bool(self.corruption24 or self.noises)
+
+    @cached_property
+    def delays(self) -> bool:
+        """Whether any link has a delay, beside what its bandwidth takes."""
+        return bool(self.delay_us or self._own_values["delay_us"][0].size)
+
     @cached_property
     def peers_max(self) -> int:
         """The length of the longest PEERS list of the run."""
@@ -256,7 +266,7 @@ class Plan:
         """Return the bandwidth of links a < b in kbit/s (SPEC.md 7.4)."""
         low, high = self.bandwidth_kbps
         node = np.asarray(a, np.int64) | np.asarray(b, np.int64) << 16
-        draw = rng.draws(self.seed, Stream.BANDWIDTH, 0, node, 0)
+        draw = rng.draws(self.seed, Stream.BANDWIDTH, 0, node, 0) if high > low else np.zeros_like(node)
         drawn = low + np.asarray(rng.below(draw, high - low + 1), np.int64)
         return self._own("bandwidth_kbps", drawn, a, b)
 

@@ -45,7 +45,11 @@ class Header(NamedTuple):
     @classmethod
     def of(cls, frame: bytes) -> Self:
         """Read the first bytes of a frame, which has `HEADER_BYTES` or more."""
-        return cls._make(_HEADER.unpack_from(frame))
+        return tuple.__new__(cls, _HEADER.unpack_from(frame))  # half the time of `_make`
+
+    def pack(self) -> bytes:
+        """Return the bytes that `of` reads."""
+        return _HEADER.pack(*self)
 
     @property
     def frame_bytes(self) -> int:

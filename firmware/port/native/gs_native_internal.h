@@ -30,7 +30,7 @@ struct gs_native {
     gs_native_buffer_t sent; /* frames, each after its length */
     gs_native_outbox_t outbox;
     gs_native_outbox_t put_aside;
-    gs_native_buffer_t slots[2];
+    gs_native_buffer_t slots[2]; /* until WELCOME */
 };
 
 /* Room for `more` bytes at the end, or NULL. */
@@ -70,6 +70,12 @@ void gs_native_on_send(void *ctx, const uint8_t *frame, size_t len);
 
 /* Keep a whole message of data for the next turn. */
 void gs_native_on_send_message(void *ctx, const gs_frame_t *message);
+
+/* Keep a whole message as its frames, like gs_native_on_send, but leave the tags of data zeros. */
+void gs_native_on_send_trusted(void *ctx, const gs_frame_t *message);
+
+/* Once a node is welcome, drop the checkpoints that it was opened with, and let it write none. */
+void gs_native_end_start(gs_native_t *native);
 
 /* Put aside what a node sent; what comes next is written over what was put aside before. */
 void gs_native_put_aside(gs_native_t *native);

@@ -2,15 +2,42 @@
 #include "gs_lend.h"
 #include "gs_native_internal.h"
 
+#define FLAGS_AT 2u /* in a frame's header (SPEC.md 9.1) */
+#define TAGGED 1u
+
+/* Give a frame, which has the payload of its whole message, its own piece of it. */
+static gs_frame_t piece_of(const gs_node_t *sender, const gs_frame_t *frame)
+{
+    const uint32_t room = gs_wire_room(sender->config.mtu, sender->config.auth);
+    gs_frame_t piece = *frame;
+    piece.payload += (size_t)frame->fragment * room;
+    piece.len = gs_min_u32(room, frame->len - frame->fragment * room);
+    return piece;
+}
+
 /* Write a frame as it goes over a link; `frame` has the payload of its whole message. */
 static size_t pack(const gs_node_t *sender, const gs_frame_t *frame, uint8_t *out)
 {
-    const gs_hmac_key_t *key = gs_node_key(sender, frame->type);
-    const uint32_t room = gs_wire_room(sender->config.mtu, key != NULL);
-    gs_frame_t packed = *frame;
-    packed.payload += (size_t)frame->fragment * room;
-    packed.len = gs_min_u32(room, frame->len - frame->fragment * room);
-    return gs_wire_pack(&packed, key, out);
+    const gs_frame_t piece = piece_of(sender, frame);
+    return gs_wire_pack(&piece, gs_node_key(sender, frame->type), out);
+}
+
+void gs_native_on_send_trusted(void *ctx, const gs_frame_t *message)
+{
+    gs_native_t *native = ctx;
+    const gs_hmac_key_t *key = gs_node_key(&native->node, message->type);
+    const bool is_blank = key && gs_frame_is_data(message);
+    for (gs_frame_t frame = *message; frame.fragment < frame.fragments; ++frame.fragment, ++frame.seq) {
+        const gs_frame_t piece = piece_of(&native->node, &frame);
+        const uint32_t len = GS_HEADER_BYTES + piece.len + (key ? GS_TAG_BYTES : 0);
+        uint8_t *out = gs_native_extend_or_die(&native->sent, 4 + (size_t)len) + 4;
+        gs_store_u32(out - 4, len);
+        const size_t written = gs_wire_pack(&piece, is_blank ? NULL : key, out);
+        if (is_blank) {
+            out[FLAGS_AT] = TAGGED;
+            memset(out + written, 0, GS_TAG_BYTES);
+        }
+    }
 }
 
 /* Keep a message for the next turn. */

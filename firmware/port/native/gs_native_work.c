@@ -56,21 +56,52 @@ static void move_to(gs_node_t *node, const uint8_t *from, uint8_t *bench)
     }
 }
 
+/* Whether a node can work at a bench: not if its parts have other sizes, nor if it needs them from one question to the next. */
+static bool fits_bench(const gs_native_t *native)
+{
+    const gs_rules_t *rules = native->node.port.rules;
+    return native->bench_bytes != 0 && !(rules && rules->policy.needs_start);
+}
+
 /* Ask at the bench that a thread has for all nodes, so that it stays in the cache. */
 static bool ask_at(uint8_t *bench, const gs_native_work_t *work, size_t i)
 {
     gs_node_t *node = &work->nodes[work->asked[i]]->node;
     uint8_t *own = (uint8_t *)node->start;
-    if (!bench || work->nodes[work->asked[i]]->bench_bytes == 0) { /* its parts have other sizes */
-        return ask(work, i);
-    }
-    if (node->port.rules && node->port.rules->policy.needs_start) { /* the next node would overwrite it */
+    if (!bench || !fits_bench(work->nodes[work->asked[i]])) {
         return ask(work, i);
     }
     move_to(node, own, bench);
     const bool is_done = ask(work, i);
     move_to(node, bench, own);
     return is_done;
+}
+
+size_t gs_native_take(gs_native_t *native, const uint8_t *frame, size_t len, gs_native_buffer_t *bench, bool trusting)
+{
+    gs_node_t *node = &native->node;
+    uint8_t *own = (uint8_t *)node->start;
+    uint8_t *shared = NULL;
+    if (fits_bench(native)) {
+        bench->len = 0;
+        shared = gs_native_extend_or_die(bench, native->bench_bytes);
+        move_to(node, own, shared);
+    }
+    node->port.send_message = trusting ? gs_native_on_send_trusted : NULL;
+    const bool is_trusted = trusting || (len > 1 && frame[1] < GS_DATA_TYPE_MIN);
+    (void)(is_trusted ? gs_node_on_trusted_frame : gs_node_on_frame)(node, frame, len);
+    gs_native_work_off(node);
+    if (shared) {
+        move_to(node, shared, own);
+    }
+    gs_native_end_start(native);
+    return native->sent.len;
+}
+
+void gs_native_free_bench(gs_native_buffer_t *bench)
+{
+    free(bench->bytes);
+    *bench = (gs_native_buffer_t){0};
 }
 
 /* Whether a millisecond has gone by. */
