@@ -28,6 +28,7 @@ from gossamer.runs import studying as _study
 from gossamer.runs.studying import run_trial
 from gossamer.trials import Cache, Outcome, Study, Trial, figure, holm, load_study, one_interval, paired_p, rank
 from tests.link_fakes import small_job
+from tests.local_ray import local_ray
 from tests.messages import mentions
 
 EXAMPLE = Path(__file__).parents[1] / "examples" / "digits_gist.toml"
@@ -373,8 +374,8 @@ def test_a_folder_for_the_results_is_asked_for_before_the_first_run(
 
 @pytest.mark.long
 @pytest.mark.slow
-def test_a_cluster_gives_the_same_table(finished: Path, tmp_path: Path) -> None:
-    pytest.importorskip("ray", reason="Ray is not installed: pip install 'gossamer-twin[scale]'")
+def test_a_cluster_gives_the_same_table(finished: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    local_ray(monkeypatch, tmp_path / "home")
     out = tmp_path / "ray"
     assert gossamer(["study", str(finished / "study.toml"), "--out", str(out), "--engine", "ray"]) == 0
     assert (out / "table.csv").read_bytes() == (finished / "out" / "table.csv").read_bytes()

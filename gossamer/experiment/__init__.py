@@ -3,7 +3,7 @@
 from typing import TYPE_CHECKING
 
 from gossamer._lazy import share_lazily
-from gossamer.experiment._annotations import BOX_FORMATS, Annotated, Listing, list_images
+from gossamer.experiment._annotations import BOX_FORMATS, MIRROR, Annotated, Listing, list_images
 from gossamer.experiment._assumptions import assumed_by, broken_assumptions
 from gossamer.experiment._backbone_file import read_backbone
 from gossamer.experiment._boards import MIB, MODULES, BoardGroup, BoardsSection, Profile
@@ -52,6 +52,7 @@ from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSe
 from gossamer.experiment._speech_entry import with_speech_entry
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.experiment._named_files import named_files, with_files
     from gossamer.experiment._placement import (
         ACTIVATIONS,
         GRADIENT,

@@ -5,21 +5,26 @@ from __future__ import annotations
 import logging
 import socket
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
 from gossamer.errors import RunError
+from gossamer.experiment import Experiment
+from gossamer.runs._parcels import Delivery, Sender, remove_copies
 
 T = TypeVar("T")
 
 _KNOCK_S = 5.0
+_TIDY_S = 20.0  # to wait for the machines to remove their copies of files
 _MEND = "start one with `ray start --head`, or leave out the address to start one on this machine"
 
 
 class RayWorkers:
     """Work wherever a Ray cluster has a free core (`gossamer.runs.cores.Workers`); a context manager.
 
-    Every machine of it has gossamer installed. Raises RunError: Ray is missing, or no cluster answers at the address.
+    Every machine of it has gossamer installed. If the first argument of a call is an experiment, its files are sent
+    along. Raises RunError: Ray is missing, or no cluster answers at the address.
     """
 
     def __init__(self, address: str | None) -> None:
@@ -34,6 +39,7 @@ class RayWorkers:
             ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, include_dashboard=False)
         except (ConnectionError, ValueError, RuntimeError) as error:
             raise RunError(f"no cluster: {error}", f"--ray-address {address}", _MEND) from error
+        self._sender = Sender(ray.put)
 
     def __enter__(self) -> Self:
         return self
@@ -41,12 +47,27 @@ class RayWorkers:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self._ray.shutdown()
+        try:
+            if self._sender.has_sent:
+                self._tidy()
+        finally:
+            self._ray.shutdown()
+
+    def _tidy(self) -> None:
+        """Let every machine that can run trials remove its copies of files, as far as the cluster still answers."""
+        from ray.util.scheduling_strategies import NodeAffinitySchedulingStrategy
+
+        remote = self._ray.remote(num_cpus=0)(remove_copies)
+        with suppress(self._ray.exceptions.RayError, ConnectionError):
+            machines = [node["NodeID"] for node in self._ray.nodes() if node["Alive"] and node["Resources"].get("CPU")]
+            on_each = (NodeAffinitySchedulingStrategy(machine, soft=False) for machine in machines)
+            tasks = [remote.options(scheduling_strategy=one).remote(self._sender.study) for one in on_each]
+            self._ray.wait(tasks, num_returns=len(tasks), timeout=_TIDY_S)
 
     def map(self, function: Callable[..., T], calls: Sequence[tuple[Any, ...]]) -> Iterator[tuple[int, T]]:
         """Yield the number of each call and what it returned, in the order in which they end."""
-        remote = self._ray.remote(num_cpus=1)(function)
-        numbers = {remote.remote(*call): number for number, call in enumerate(calls)}
+        remote = self._ray.remote(num_cpus=1)(_call)
+        numbers = {remote.remote(function, self._delivery(call), *call): number for number, call in enumerate(calls)}
         while numbers:
             (done,), _ = self._ray.wait(list(numbers), num_returns=1)
             try:
@@ -54,6 +75,16 @@ class RayWorkers:
             except self._ray.exceptions.RayError as error:
                 mend = "finished runs are kept: repeat the command to continue"
                 raise RunError(f"a worker failed: {error}", "--engine ray", mend) from error
+
+    def _delivery(self, call: tuple[Any, ...]) -> Delivery | None:
+        return self._sender.send(call[0]) if call and isinstance(call[0], Experiment) else None
+
+
+def _call(function: Callable[..., T], delivery: Delivery | None, *arguments: Any) -> T:
+    """Make a call on a worker."""
+    import ray
+
+    return function(*arguments) if delivery is None else delivery.call(function, arguments[0], arguments[1:], ray.get)
 
 
 def _knock(address: str | None) -> None:

@@ -28,6 +28,7 @@ from gossamer.runs.watching import Terminal
 from gossamer.twin_emu._cycles import time_model
 from tests.fit.conftest import Backwards
 from tests.fleet.sensors import APP
+from tests.local_ray import local_ray
 from tests.messages import mentions
 
 pytestmark = pytest.mark.long
@@ -120,10 +121,10 @@ def test_an_interrupted_search_gives_the_same_files(digits: gs.FitResult, tmp_pa
 
 
 @pytest.mark.slow
-def test_ray_gives_the_same_files(digits: gs.FitResult, tmp_path: Path) -> None:
-    pytest.importorskip("ray", reason="Ray is not installed: pip install 'gossamer-twin[scale]'")
-    gs.fit("digits", out=tmp_path, engine="ray", **DIGITS)
-    assert files_of(tmp_path) == files_of(digits.folder)
+def test_ray_gives_the_same_files(digits: gs.FitResult, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    local_ray(monkeypatch, tmp_path / "home")
+    gs.fit("digits", out=tmp_path / "out", engine="ray", **DIGITS)
+    assert files_of(tmp_path / "out") == files_of(digits.folder)
 
 
 def test_a_limit_on_time_holds_on_the_cycle_model(tmp_path: Path, here: Backwards) -> None:

@@ -11,10 +11,10 @@ from typing import Final
 
 from gossamer.experiment._annotations._coco import read_coco
 from gossamer.experiment._annotations._edge_impulse import read_edge_impulse
-from gossamer.experiment._annotations._listing import Annotated, Box, Listing, MalformedError
+from gossamer.experiment._annotations._listing import MIRROR, Annotated, Box, Listing, MalformedError
 from gossamer.experiment._annotations._yolo import read_yolo
 
-__all__ = ["BOX_FORMATS", "Annotated", "Box", "Listing", "list_images"]
+__all__ = ["BOX_FORMATS", "MIRROR", "Annotated", "Box", "Listing", "list_images"]
 
 # Each reader adds the images of one file to a listing.
 BOX_FORMATS: Final[dict[str, Callable[[Path, Listing], None]]] = {

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple, TypeVar
 from gossamer.errors import Problem
 
 T = TypeVar("T")
+MIRROR = "gossamer-mirror"  # a folder that holds copies of another machine's files, each under its whole path
 _KINDS: dict[type, str] = {list: "a list", dict: "an object", str: "a string"}
 
 
@@ -49,6 +50,7 @@ class Listing:
     images: list[Annotated] = field(default_factory=list)
     classes: dict[str, None] = field(default_factory=dict)  # those that the files declare, in order
     files: list[Path] = field(default_factory=list)  # all that were read, without the images
+    left_out: list[Path] = field(default_factory=list)  # images and labels that were found, but are not used
     _refused: dict[tuple[str, str, str], list[str]] = field(default_factory=dict)
     _noted: dict[str, list[str]] = field(default_factory=dict)
 
@@ -140,5 +142,11 @@ def add_box(image: Annotated, label: str, corner_and_size: Any, listing: Listing
 
 
 def beside(folder: Path, name: str) -> Path:
-    """Return the path of a file that another names, perhaps with the backslashes of Windows."""
-    return folder / name.replace("\\", "/")
+    """Return the path of a file that another names, perhaps with the backslashes of Windows.
+
+    For a file in a mirror, an absolute path leads into the mirror, too.
+    """
+    name = name.replace("\\", "/")
+    if name.startswith("/") and MIRROR in folder.parts:
+        return Path(*folder.parts[: folder.parts.index(MIRROR) + 1], name.lstrip("/"))
+    return folder / name

@@ -49,6 +49,7 @@ def read_yolo(path: Path, listing: Listing) -> None:
     for folder in sorted({file.parent for file in label_files if "labels" in file.parts}):
         for file in sorted(set(folder.glob("*.txt")) - known - {folder / "classes.txt"}):
             listing.note("label files without an image in the data set are left out", file.name)
+            listing.left_out.append(file)
 
 
 def _read_yaml(path: Path) -> dict[Any, Any]:
@@ -79,6 +80,7 @@ def _parts(path: Path, content: dict[Any, Any], listing: Listing) -> tuple[list[
         raise MalformedError(f"there are no images in val: {content['val']}", "give a path from this file")
     if test and validation and test != validation:
         listing.note("the images of `val` are left out: nodes validate on a part of their own, and test on `test`")
+        listing.left_out += validation
     if (test or validation) == train:
         listing.note("tests on its training images, so data.test_fraction of them is held out instead")
         return train, []

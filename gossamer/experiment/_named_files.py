@@ -1,0 +1,51 @@
+"""Find the files that running an experiment reads, and let it read copies of them on another machine."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import lru_cache
+from typing import Any, Final
+
+from gossamer.experiment._annotations import BOX_FORMATS, list_images
+from gossamer.experiment._model import Experiment
+from gossamer.experiment._own_rules import names_rules, split
+
+# By section. Graphs and traces of absences are not among them, since loading an experiment puts their contents into it.
+_PATHS: Final = {"data": ("file", "test_file", "labels_file"), "model": ("weights", "node_weights")}
+_SOURCES: Final = {"policy": "name", "schedule": "policy", "metrics": "callback"}  # FILE.py:NAME
+
+
+def named_files(experiment: Experiment) -> list[str]:
+    """List the files of a loaded experiment, and those that its data files name in turn."""
+    files: list[str] = []
+
+    def note(path: str) -> str:
+        files.append(path)
+        return path
+
+    with_files(experiment, note)
+    if (data := experiment.data).kind in BOX_FORMATS:
+        files += _listed(str(data.kind), data.file or (), data.test_file or (), data.sha256)
+    return list(dict.fromkeys(files))
+
+
+@lru_cache(8)
+def _listed(kind: str, files: tuple[str, ...], test_files: tuple[str, ...], sha256: str | None) -> tuple[str, ...]:
+    """List images and labels once for all trials with the same data; the digest is only a part of the cache's key."""
+    listing = list_images(kind, files, test_files)
+    return (*listing.all_files, *map(str, listing.left_out))  # a copy without the latter would be read differently
+
+
+def with_files(experiment: Experiment, moved: Callable[[str], str]) -> Experiment:
+    """Return the same experiment with `moved(path)` for each path that it has."""
+    changes: dict[str, dict[str, Any]] = {name: {} for name in (*_PATHS, *_SOURCES)}
+    for name, keys in _PATHS.items():
+        for key in keys:
+            if (value := getattr(getattr(experiment, name), key)) is not None:
+                changes[name][key] = moved(value) if isinstance(value, str) else tuple(map(moved, value))
+    for name, key in _SOURCES.items():
+        if names_rules(source := getattr(getattr(experiment, name), key)):
+            file, member = split(source)
+            changes[name][key] = f"{moved(str(file))}:{member}"
+    sections = {name: getattr(experiment, name).model_copy(update=own) for name, own in changes.items() if own}
+    return experiment.model_copy(update=sections)
