@@ -1,8 +1,26 @@
 #include "gs_loss.h"
 
 #include "gs_inline.h"
+#include "gs_lanes.h"
 #include "gs_math.h"
 #include "gs_short_math.h"
+
+#if GS_LANES > 1
+/* Find the greatest logit of all lanes, and its class. From plain loops, gcc makes masked stores, which are slow. */
+GS_INLINE void find_tops(const float *z, size_t stride, uint32_t classes, float *top, uint32_t *best)
+{
+    gs_lanes_t tops = gs_lanes_load(z);
+    gs_lanes_mask_t bests = {0};
+    for (uint32_t i = 1; i < classes; ++i) {
+        const gs_lanes_t row = gs_lanes_load(z + i * stride);
+        const gs_lanes_mask_t higher = row > tops;
+        tops = (gs_lanes_t)GS_LANES_CHOOSE(higher, (gs_lanes_mask_t)row, (gs_lanes_mask_t)tops);
+        bests = GS_LANES_CHOOSE(higher, (int32_t)i, bests);
+    }
+    memcpy(top, &tops, sizeof tops);
+    memcpy(best, &bests, sizeof bests);
+}
+#endif
 
 /* Here and below, loops over `lanes`, a constant, are those that become vectors. */
 GS_INLINE void exponentials(float *z, size_t stride, uint32_t classes, const uint32_t lanes, gs_losses_t *losses)
@@ -16,7 +34,12 @@ GS_INLINE void exponentials(float *z, size_t stride, uint32_t classes, const uin
         losses->best[s] = 0;
         losses->sum[s] = 0.0f;
     }
-    for (uint32_t i = 1; i < classes; ++i) {
+#if GS_LANES > 1
+    if (lanes > 1) {
+        find_tops(z, stride, classes, top, losses->best);
+    }
+#endif
+    for (uint32_t i = 1; lanes == 1 && i < classes; ++i) {
         const float *row = z + i * stride;
         GS_SIDE_BY_SIDE for (uint32_t s = 0; s < lanes; ++s)
         {

@@ -1,6 +1,7 @@
 /* Merging the messages that wait (SPEC.md 6.9 to 6.13). */
 #include "gs_fifo.h"
 #include "gs_inline.h"
+#include "gs_lanes.h"
 #include "gs_own_rules.h"
 #include "gs_policy.h"
 #include "gs_robust.h"
@@ -147,6 +148,53 @@ static void add_values(const gs_segment_t *segment, uint32_t from, uint32_t bits
     }
 }
 
+#if GS_LANES > 1
+#define MESSAGES_MAX 16u
+#define VECTORS 4u
+
+/* Merge a few messages of floats in one pass, with the sums in registers; returns how many coordinates are done. */
+static uint32_t merge_floats(const gs_node_t *node, float own, float denominator)
+{
+    const uint8_t *values[MESSAGES_MAX];
+    float weights[MESSAGES_MAX];
+    uint32_t messages = 0;
+    if (node->config.bits != 32 || node->state->fifo_count > MESSAGES_MAX) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < node->state->fifo_count; ++i) {
+        gs_segment_t segment;
+        gs_fifo_get(node, i, &segment);
+        values[messages] = segment.values;
+        weights[messages] = node->fifo_weights[i];
+        messages += weights[messages] > 0.0f;
+    }
+    const uint32_t done = node->config.model.parameters / (VECTORS * GS_LANES) * (VECTORS * GS_LANES);
+    const float *w = node->w;
+    float *merged = node->start;
+    for (size_t c = 0; c < done; c += VECTORS * GS_LANES) {
+        gs_lanes_t sum[VECTORS];
+        GS_UNROLL for (size_t v = 0; v < VECTORS; ++v)
+        {
+            sum[v] = own * gs_lanes_load(w + c + v * GS_LANES);
+        }
+        for (uint32_t i = 0; i < messages; ++i) {
+            GS_UNROLL for (size_t v = 0; v < VECTORS; ++v)
+            {
+                gs_lanes_t lanes;
+                memcpy(&lanes, values[i] + (c + v * GS_LANES) * sizeof(float), sizeof lanes);
+                sum[v] = sum[v] + weights[i] * lanes;
+            }
+        }
+        GS_UNROLL for (size_t v = 0; v < VECTORS; ++v)
+        {
+            const gs_lanes_t mean = sum[v] / denominator;
+            gs_lanes_put(merged + c + v * GS_LANES, &mean, GS_LANES);
+        }
+    }
+    return done;
+}
+#endif
+
 void gs_merge_whole(gs_node_t *node, float own)
 {
     const gs_config_t *config = &node->config;
@@ -159,7 +207,11 @@ void gs_merge_whole(gs_node_t *node, float own)
             denominator = (denominator == denominator ? denominator : own) + weight;
         }
     }
-    for (uint32_t from = 0; from < parameters; from += STRETCH) {
+    uint32_t from = 0;
+#if GS_LANES > 1
+    from = merge_floats(node, own, denominator);
+#endif
+    for (; from < parameters; from += STRETCH) {
         const uint32_t count = gs_min_u32(STRETCH, parameters - from);
         const float *restrict w = node->w + from;
         float *restrict merged = node->start + from;

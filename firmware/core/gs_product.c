@@ -91,6 +91,9 @@ GS_INLINE void blocks(const gs_product_t *p, const bool listed)
         for (; r + 4 <= p->rows; r += 4) {
             block(p, r, 4, 2, listed);
         }
+        for (; r + 2 <= p->rows; r += 2) {
+            block(p, r, 2, 2, listed);
+        }
         for (; r < p->rows; ++r) {
             block(p, r, 1, 2, listed);
         }
