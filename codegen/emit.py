@@ -22,6 +22,7 @@ from gossamer.codegen.ir import DType, Quantization, Tensor, shape_text
 from gossamer.codegen.kernels import header_of, sources_of
 from gossamer.codegen.lower import Call, Struct, Table
 from gossamer.codegen.lower._calls import Function
+from gossamer.codegen.lower._scans import Step
 from gossamer.codegen.program import Program, Target
 from gossamer.codegen.vector._scalars import InlineRoutine
 from gossamer.codegen.vector.assembly import HEADER, in_c
@@ -487,6 +488,7 @@ class _Source:
         ):
             yield from [self.mark(number)] if self.mark else ()
             span = program.layout.span(number)
+            indent = "    " * (len(span) > 1)
             if self.block and number == span[0]:
                 waits = int(number in program.placement.awaited)
                 yield f"suspended |= gs_preload(&{struct}, &{self.block.name} + 1, {waits});"
@@ -501,8 +503,12 @@ class _Source:
                 )
             elif isinstance(call, Strip):
                 yield from in_loop(call, f"op{number}_strip", addresses, number == span[0], number == span[-1])
+            elif isinstance(call, Step):
+                yield from [f"for (uint32_t step = 0; step < {call.opens}; ++step) {{"] * bool(call.opens)
+                yield f"{indent}{call.kernel}({', '.join([f'&{struct}', call.row, *addresses])});"
+                yield from ["}"] * call.closes
             else:
-                yield statement
+                yield indent + statement
         yield from [self.mark(len(structs))] if self.mark else ()
         yield from ["gs_helper_release(helper);"] if self.has_halves else ()
         yield from ["gs_preload_end(suspended);"] if self.block else ()

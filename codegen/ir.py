@@ -8,8 +8,8 @@ Source: the operators and their options are TensorFlow Lite's (schema version 3)
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from math import prod
 from typing import Any, Final, TypeVar
@@ -288,6 +288,22 @@ class CumsumOptions(Options):
     reverse: bool = False
 
 
+SCAN: Final = "SCAN"  # no operator of the schema: a file holds it as a WHILE
+
+
+@dataclass(frozen=True)
+class ScanOptions(Options):
+    """SCAN, which runs a graph once for each row of a sequence, as a recurrent layer does.
+
+    Its inputs are the sequence [steps, batch, features] and the initial states [batch, units]. The body takes a row
+    and the states, and returns the new states. Output 0 is the first state after each step, or [1, batch, units] after
+    the last one only. The other outputs are the other states after the last step.
+    """
+
+    body: Graph
+    is_reversed: bool = False  # the last row comes first
+
+
 DETECTION: Final = "TFLite_Detection_PostProcess"
 
 
@@ -405,6 +421,21 @@ class Graph:
         for tensor in _mentioned(self):
             found.setdefault(id(tensor), tensor)
         return list(found.values())
+
+    def all_operators(self) -> list[Operator]:
+        """List the operators, and then those in the bodies of SCANs."""
+        bodies = [one.options.body for one in self.operators if isinstance(one.options, ScanOptions)]
+        return [*self.operators, *(operator for body in bodies for operator in body.operators)]
+
+    def with_bodies(self, rewrite: Callable[[Graph], Graph]) -> Graph:
+        """Return the graph with the body of each SCAN rewritten."""
+        operators = [
+            replace(one, options=replace(one.options, body=rewrite(one.options.body)))
+            if isinstance(one.options, ScanOptions)
+            else one
+            for one in self.operators
+        ]
+        return replace(self, operators=operators)
 
 
 def _mentioned(graph: Graph) -> Iterable[Tensor]:

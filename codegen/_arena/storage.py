@@ -15,6 +15,7 @@ from gossamer.codegen._arena._buffers import round_up
 from gossamer.codegen._arena.memory import Buffer
 from gossamer.codegen.ir import Graph, ModelError, Operator, Tensor, Variable
 from gossamer.codegen.lower import Alias, Call, Lowered
+from gossamer.codegen.lower._scans import Step
 
 _ALIGN = 16
 
@@ -78,6 +79,7 @@ class Layout:
     _begins: Mapping[int, int] = field(default_factory=dict)
     _sources: Mapping[int, Tensor] = field(default_factory=dict)
     _last_uses: Mapping[int, int] = field(default_factory=dict)
+    scans: tuple[Loop, ...] = ()  # the loops of recurrent layers; `loops` are those over the rows of images
 
     def of(self, tensor: Tensor) -> Storage:
         """Return where a tensor lives."""
@@ -101,7 +103,8 @@ class Layout:
 
     def span(self, number: int) -> range:
         """Return the calls that run in turns with one, itself included."""
-        return next((loop.calls for loop in self.loops if number in loop.calls), range(number, number + 1))
+        spans = (loop.calls for loop in (*self.loops, *self.scans))
+        return next((calls for calls in spans if number in calls), range(number, number + 1))
 
     def loads(self, *, with_scratch: bool = True) -> list[int]:
         """Count the bytes that are alive in the arenas at each call."""
@@ -168,6 +171,7 @@ class _Layouter:
         self.storages: list[Storage] = []
         self.copies: list[Copy] = []
         self.source = {id(step.output): step.source for step in lowered if isinstance(step, Alias)}
+        self.aliases = [step.output for step in lowered if isinstance(step, Alias)]
         self.last_use = self._last_uses()
 
     def layout(self, loops: Sequence[Loop]) -> Layout:
@@ -189,15 +193,28 @@ class _Layouter:
             else None
             for number, call in enumerate(self.calls)
         ]
-        for tensor in self.graph.tensors():
+        for tensor in dict.fromkeys([*self.graph.tensors(), *self.aliases]):
             root = self._root(tensor)
             if id(root) in self.of and root is not tensor:
                 self.of[id(tensor)] = self.of[id(root)]
                 self.of[id(root)].tensors.append(tensor)
-        for loop in loops:
+        scans = tuple(self._scans())
+        for loop in (*loops, *scans):
             self._keep_throughout(loop)
         places = tuple(self.calls), tuple(self.copies), tuple(self.storages), tuple(scratch), self.of
-        return Layout(*places, tuple(self._kept()), tuple(loops), self.begins, self.source, self.last_use)
+        return Layout(*places, tuple(self._kept()), tuple(loops), self.begins, self.source, self.last_use, scans)
+
+    def _scans(self) -> Iterator[Loop]:
+        """Find the loops of recurrent layers. Only the sequence, the states and the output outlast a step."""
+        first = 0
+        for number, call in enumerate(self.calls):
+            if isinstance(call, Step) and call.opens:
+                first = number
+            elif isinstance(call, Step) and call.closes:
+                inner = [one for one in self.calls[first:number] if not isinstance(one, Step)]
+                made = {tensor for one in (self.calls[first], *inner) for tensor in one.outputs}
+                renamed = (tensor for tensor in self.aliases if self._root(tensor) in made)
+                yield Loop(range(first, number + 1), frozenset({*made, *renamed}))
 
     def _keep_throughout(self, loop: Loop) -> None:
         for call in self.calls[loop.calls.start : loop.calls.stop]:

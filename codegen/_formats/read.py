@@ -6,9 +6,10 @@ and a file that is damaged or hostile ends in one ModelError, in time and memory
 
 from __future__ import annotations
 
+import copy
 import hashlib
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -17,7 +18,7 @@ from typing import Any, Final
 import tflite
 from flatbuffers.number_types import Int32Flags
 
-from gossamer.codegen._formats import _schema
+from gossamer.codegen._formats import _scans, _schema
 from gossamer.codegen._formats._custom import CUSTOM_KINDS, read_custom
 from gossamer.codegen._formats._read_tensor import read_tensor
 from gossamer.codegen._formats._read_variables import Variables
@@ -88,18 +89,24 @@ class _Model:
         if not subgraphs:
             raise _several(subgraphs)
         self.vectors.count(self.model, "Buffers", _TABLES_MOST)
-        self.subgraph = self.model.Subgraphs(0)
         self.kinds = [
             self._kind(self.model.OperatorCodes(i))
             for i in range(self.vectors.count(self.model, "OperatorCodes", _TABLES_MOST))
         ]
+        return self._graph(0, subgraphs - 1)
+
+    def _graph(self, number: int, others: int) -> Graph:
+        """Read a subgraph, which must use so many `others`."""
+        self.subgraph = self.model.Subgraphs(number)
         self.tensors: list[Tensor | None] = [None] * self.vectors.count(self.subgraph, "Tensors", _TABLES_MOST)
         count = self.vectors.count(self.subgraph, "Operators", _TABLES_MOST)
         self.variables = Variables(self.model, self.kinds, self.vectors, self._tensor)
+        self.loops = dict(self._loops(count)) if others and "WHILE" in self.kinds else {}
         if not self.keep_unsupported and not _KNOWN.issuperset(self.kinds):
             refuse_all([unsupported(operator) for operator in map(self._unknown, range(count)) if operator])
-        if subgraphs != 1 + len(self.variables.called(self.subgraph)):
-            raise _several(subgraphs)
+        looping = [one for pair in self.loops.values() for one in pair]
+        if others != len(looping) + len(self.variables.called(self.subgraph)) or len(set(looping)) < len(looping):
+            raise _several(self.model.SubgraphsLength())
         inputs = self._ends("Inputs")
         for tensor in inputs:
             self._check_open(tensor)
@@ -111,6 +118,24 @@ class _Model:
         graph = Graph(self.name, operators, inputs, self._ends("Outputs"), self.sha256, variables)
         _check_order(graph)
         return graph
+
+    def _loops(self, count: int) -> Iterator[tuple[int, tuple[int, int]]]:
+        """Find each WHILE that stands for a SCAN; yield its index, and the numbers of its two subgraphs."""
+        for index in range(count):
+            table = self.subgraph.Operators(index)
+            if self._bare(table, index).kind == "WHILE" and (union := table.BuiltinOptions()):
+                options = tflite.WhileOptions()
+                options.Init(union.Bytes, union.Pos)
+                numbers = options.CondSubgraphIndex(), options.BodySubgraphIndex()
+                is_inside = all(0 < number < self.model.SubgraphsLength() for number in numbers)
+                if is_inside and self.model.Subgraphs(numbers[1]).Name() == _scans.BODY.encode():
+                    yield index, numbers
+
+    def _scan(self, loop: Operator) -> Operator:
+        scan = _scans.as_scan(loop, *(copy.copy(self)._graph(number, 0) for number in self.loops[loop.index]))
+        if scan is None:
+            raise unsupported(loop)
+        return scan
 
     def _kind(self, code: Any) -> str:
         """Name a kind of operator; one that is not supported is so only where it is used."""
@@ -167,7 +192,7 @@ class _Model:
         """Return an operator whose kind is not supported, with its first output if that can be read; else None."""
         table = self.subgraph.Operators(index)
         operator = self._bare(table, index)
-        if operator.kind in _KNOWN:
+        if operator.kind in _KNOWN or index in self.loops:
             return None
         with suppress(FileError):
             numbers = self.vectors.numbers(table, "Outputs", _LINKS_MOST)
@@ -194,6 +219,7 @@ class _Model:
                 None if number == -1 else self._tensor(number)
                 for number in self.vectors.numbers(table, "Inputs", _LINKS_MOST)
             ]
+            operator = self._scan(operator) if index in self.loops else operator
         except FileError as damaged:
             raise OperatorError(operator, damaged.what, damaged.mend or _DAMAGED_MEND) from None
         self.variables.knows(operator.outputs)

@@ -18,7 +18,7 @@ def cut_rows(graph: Graph) -> Iterator[tuple[str, ...]]:
             head, _ = cutting.split(graph, operator.outputs)
         except ModelError:
             continue
-        read = {tensor for one in head.operators for tensor in one.inputs if tensor and tensor.data is not None}
+        read = {x for one in head.all_operators() for x in one.inputs if x and x.data is not None}
         sent, constants = (sum(tensor.bytes for tensor in tensors) for tensors in (head.outputs, read))
         if operator.index >= 0:
             sizes = f"{sent:,}", f"{sent / input_bytes:.0%}", f"{constants:,}"

@@ -238,4 +238,4 @@ def with_byte_weights(graph: Graph) -> Graph:
     operators = [
         replace(operator, inputs=[widened(tensor) for tensor in operator.inputs]) for operator in graph.operators
     ]
-    return replace(graph, operators=operators)
+    return replace(graph, operators=operators).with_bodies(with_byte_weights)

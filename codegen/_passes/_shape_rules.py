@@ -369,3 +369,12 @@ def _lstm(operator: Operator) -> Sequence[Shape]:
         state = operator.input(position)
         require(operator, state.size == batch * size, f"state {position} is {shape_text(state.shape)}")
     return [(*steps, recurrent[1])]
+
+
+@rule(ir.SCAN)
+def _scan(operator: Operator) -> Sequence[Shape]:
+    body, (steps, *row) = operator.options_as(ir.ScanOptions).body, ranked(operator, 0, 3).shape
+    states = [ranked(operator, position, 2).shape for position in range(1, len(operator.inputs))]
+    ends = [tensor.shape for tensor in (*body.inputs, *body.outputs)]
+    require(operator, bool(states) and ends == [tuple(row), *states, *states], "its step has other shapes than it")
+    return [(1 if operator.output.shape[:1] == (1,) else steps, *states[0]), *states[1:]]

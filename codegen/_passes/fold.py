@@ -38,7 +38,7 @@ def fold(graph: Graph) -> Graph:
     """
     for step in (_compute, _drop_copies, _drop_dead, dilate, decompose, _simplify, keep_whole, _drop_dead):
         graph = step(graph)
-    return graph
+    return graph.with_bodies(fold)
 
 
 def _compute(graph: Graph) -> Graph:

@@ -32,6 +32,7 @@ def infer(graph: Graph, batch: int = 1) -> Graph:
     each other or the file, or that depend on more than the batch; ModelError: an input that leaves more open.
     """
     refuse_all([unsupported(operator) for operator in graph.operators if not has_rule(operator.kind)])
+    graph = graph.with_bodies(infer)
     own = {id(tensor): replace(tensor) for tensor in graph.tensors()}
     inputs = [own[id(tensor)] for tensor in graph.inputs]
     for tensor in inputs:

@@ -32,6 +32,7 @@ def requantize(graph: Graph, bits: int) -> Graph:
     Raises OperatorError for weights of float32.
     Source: the optimal scale of signs is the mean magnitude (Rastegari et al., XNOR-Net, 2016).
     """
+    graph = graph.with_bodies(lambda body: requantize(body, bits))
     done: dict[int, Tensor] = {}  # weights that several operators share stay shared
     return replace(graph, operators=[_requantized(operator, bits, done) for operator in graph.operators])
 

@@ -19,6 +19,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.codegen.ir import (
+    SCAN,
     Activation,
     ConvOptions,
     DType,
@@ -29,6 +30,7 @@ from gossamer.codegen.ir import (
     Options,
     Quantization,
     ReshapeOptions,
+    ScanOptions,
     Tensor,
 )
 
@@ -62,7 +64,7 @@ _JOINING: Final = frozenset({"CONCATENATION", "MAXIMUM", "MINIMUM", "PACK"})
 _OWN: Final = frozenset("ABS ADD BATCH_MATMUL ELU HARD_SWISH LEAKY_RELU MEAN MUL PRELU RELU SUB SUM".split())
 _FIXED: Final = {"LOGISTIC": (1 / 256, -128), "SOFTMAX": (1 / 256, -128), "TANH": (1 / 128, 0)}
 _SEARCHING: Final = frozenset({"ARG_MAX", "ARG_MIN"})
-_INTEGER_KINDS: Final = frozenset({*LAYERS, *_KEEPING, *_JOINING, *_OWN, *_FIXED, "PADV2"})
+_INTEGER_KINDS: Final = frozenset({*LAYERS, *_KEEPING, *_JOINING, *_OWN, *_FIXED, "PADV2", SCAN})
 _INT8_ONLY: Final = frozenset(
     "DEPTH_TO_SPACE ELU GATHER MIRROR_PAD REDUCE_MAX REDUCE_MIN RESIZE_BILINEAR SPACE_TO_DEPTH".split()
 )
@@ -147,6 +149,7 @@ class _Quantizer:
         self.activations = activations
         self.mix = _with_equal_states(graph, mix)
         self.tied = _tied(graph)
+        self.dictated: dict[Tensor, Quantization] = {}  # by the graph around the body of a SCAN
         self.forms: dict[Tensor, dict[DType, Tensor]] = {}  # that a tensor has by now; the first is the computed one
         self.operators: list[Operator] = []
 
@@ -187,6 +190,8 @@ class _Quantizer:
             self._keep_real(operator)
         elif kind in LAYERS:
             self._layer(operator, dtype)
+        elif kind == SCAN:
+            self._scan(operator, dtype)
         elif kind in _KEEPING or kind == "PADV2":
             source = self._as(operator.input(0), dtype)
             assert source.quantization is not None
@@ -230,6 +235,26 @@ class _Quantizer:
         inputs[at] = x
         inputs[weights_at], inputs[bias_at] = quantize_weights(operator.output.name, x, weights, bias, axis)
         self._made(operator, inputs, dtype, self._calibrated(operator.output, dtype))
+
+    def _scan(self, operator: Operator, dtype: DType) -> None:
+        """Append a recurrent layer, all of whose steps share their weights, scales and tables."""
+        options = operator.options_as(ScanOptions)
+        body = replace(options.body, states=tuple((at + 1, at) for at in range(len(options.body.outputs))))
+        if body.inputs[0] not in self.activations:  # the calibration did not look inside
+            self._keep_real(operator)
+            return
+        types, sequence = dict.fromkeys(body.tensors(), dtype), self._as(operator.input(0), dtype)
+        inner = _Quantizer(body, self.activations, Mix(types, types, self.mix.extremes))
+        assert sequence.quantization is not None
+        inner.dictated[body.inputs[0]] = sequence.quantization
+        body = inner.graph()
+        inputs: list[Tensor | None] = [sequence]
+        for position, (state, output) in enumerate(zip(body.outputs, operator.outputs, strict=True), 1):
+            assert state.quantization is not None
+            inputs.append(self._scaled(operator.input(position), dtype, state.quantization))
+            self.forms[output] = {dtype: _like(output, dtype, state.quantization)}
+        outputs = list(map(self._computed, operator.outputs))
+        self.operators.append(replace(operator, inputs=inputs, outputs=outputs, options=replace(options, body=body)))
 
     def _rescaling(self, operator: Operator, dtype: DType) -> None:
         """Append an operator whose inputs and output have scales of their own."""
@@ -303,6 +328,8 @@ class _Quantizer:
         return next(iter(self.forms.setdefault(tensor, {tensor.dtype: tensor}).values()))
 
     def _calibrated(self, tensor: Tensor, dtype: DType) -> Quantization:
+        if tensor in self.dictated:
+            return self.dictated[tensor]
         tied = self.tied.get(tensor, {tensor})
         if dtype is DType.INT8 and len(tied) > 1:
             grids = [self.activations[one] for one in tied if one in self.activations]

@@ -12,7 +12,7 @@ import numpy as np
 from gossamer.codegen._quantization._quantizer import LAYERS
 from gossamer.codegen._quantization._simulator import Batch, Simulator
 from gossamer.codegen._quantization.quantize_model import Ranges
-from gossamer.codegen.ir import Array, DType, Graph, Operator, Tensor
+from gossamer.codegen.ir import SCAN, Array, DType, Graph, Operator, Tensor
 
 _BINS: Final = 512
 _ROUNDING: Final = 1 / (12 * 255**2)  # mean squared error of rounding to int8, for a range of 1
@@ -75,7 +75,7 @@ def extremes_of(seen: Seen) -> Ranges:
 def readers_of(graph: Graph) -> dict[Tensor, list[Operator]]:
     """Return the operators that read each tensor."""
     readers = defaultdict(list)
-    for operator in graph.operators:
+    for operator in graph.all_operators():
         for tensor in dict.fromkeys(operator.inputs):
             if tensor is not None:
                 readers[tensor].append(operator)
@@ -83,10 +83,10 @@ def readers_of(graph: Graph) -> dict[Tensor, list[Operator]]:
 
 
 def read_by_layers(graph: Graph) -> set[Tensor]:
-    """Return the tensors on which some convolution or dense layer depends."""
+    """Return the tensors on which some convolution, dense or recurrent layer depends."""
     found: set[Tensor] = set()
     for operator in reversed(graph.operators):
-        if operator.kind in LAYERS or found.intersection(operator.outputs):
+        if operator.kind in (*LAYERS, SCAN) or found.intersection(operator.outputs):
             found.update(tensor for tensor in operator.inputs if tensor is not None)
     return found
 
@@ -114,7 +114,7 @@ def choose_ranges(graph: Graph, inputs: Batch, extremes: Ranges) -> tuple[Ranges
 
 def _finite(graph: Graph, inputs: Batch) -> Iterator[tuple[Tensor, Array]]:
     """Yield the activations with 0 for infinity, which paddings and masks hold and which saturates at any scale."""
-    for tensor, values in Simulator(graph).trace(inputs):
+    for tensor, values in Simulator(graph).trace_steps(inputs):
         if tensor.dtype is DType.FLOAT32:
             is_finite = np.isfinite(values)
             yield tensor, values if is_finite.all() else np.where(is_finite, values, 0)

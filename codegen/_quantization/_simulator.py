@@ -17,7 +17,7 @@ from gossamer.codegen._inspection import host
 from gossamer.codegen._inspection.accuracy import quantize
 from gossamer.codegen._inspection.source import real
 from gossamer.codegen._quantization._arithmetic import CLAMPS, rule_for
-from gossamer.codegen.ir import Activation, Array, DType, Graph, Operator, Tensor
+from gossamer.codegen.ir import SCAN, Activation, Array, DType, Graph, Operator, ScanOptions, Tensor
 from gossamer.codegen.program import Settings, compile_graph
 
 Batch = Sequence[Array]  # for each input or output of a model, the values [samples, *shape] as real numbers
@@ -68,6 +68,17 @@ class Simulator:
             for operator in self.graph.operators:
                 yield from zip(operator.outputs, self.step(operator, alive), strict=True)
 
+    def trace_steps(self, inputs: Batch) -> Iterator[tuple[Tensor, Array]]:
+        """Yield what `trace` does, and the tensors inside each SCAN, for which every step counts as a sample."""
+        for batch in self.batches(inputs):
+            alive = self.given(batch)
+            yield from alive.items()
+            for operator in self.graph.operators:
+                if operator.kind == SCAN:
+                    steps = list(self._steps(operator, alive))
+                    yield from ((tensor, np.concatenate([step[tensor] for step in steps])) for tensor in steps[0])
+                yield from zip(operator.outputs, self.step(operator, alive), strict=True)
+
     def given(self, inputs: Batch) -> dict[Tensor, Array]:
         """Return the inputs as the first operator gets them."""
         pairs = zip(self.graph.inputs, inputs, strict=True)
@@ -87,6 +98,8 @@ class Simulator:
 
     def sums(self, operator: Operator, alive: Mapping[Tensor, Array]) -> list[Array]:
         """Return the outputs of an operator before they are clamped and rounded."""
+        if operator.kind == SCAN:
+            return self._scan(operator, alive)
         inputs = [
             tensor and (alive[tensor] if tensor in alive else self.constant(tensor)) for tensor in operator.inputs
         ]
@@ -100,6 +113,23 @@ class Simulator:
             return _run_alone(mine, inputs)
         with np.errstate(all="ignore"):  # the C, too, computes with infinity and NaN
             return [np.asarray(rule(mine, inputs), mine.output.dtype.numpy).reshape(-1, *mine.output.shape)]
+
+    def _scan(self, scan: Operator, alive: Mapping[Tensor, Array]) -> list[Array]:
+        options = scan.options_as(ScanOptions)
+        states = [[step[tensor] for tensor in options.body.outputs] for step in self._steps(scan, alive)]
+        rows = [first for first, *_ in states[-scan.output.shape[0] :]]
+        return [np.stack(rows[::-1] if options.is_reversed else rows, 1), *states[-1][1:]]
+
+    def _steps(self, scan: Operator, alive: Mapping[Tensor, Array]) -> Iterator[dict[Tensor, Array]]:
+        """Yield the tensors of each step; they are rounded if the output of the SCAN is."""
+        options = scan.options_as(ScanOptions)
+        inner = Simulator(options.body, only=None if scan.output in self._rounding else [])
+        given = [alive[tensor] if tensor in alive else self.constant(tensor) for tensor in scan.inputs if tensor]
+        sequence, *states = (np.broadcast_to(x, (max(map(len, given)), *x.shape[1:])) for x in given)
+        for row in sequence.swapaxes(0, 1)[:: -1 if options.is_reversed else 1]:
+            step = dict(inner.trace([row, *states], whole=True))
+            states = [step[tensor] for tensor in options.body.outputs]
+            yield step
 
     def constant(self, tensor: Tensor) -> Array:
         """Return the values [1, *shape] of a constant, or the zeros with which a state starts."""

@@ -17,10 +17,11 @@ from numpy.typing import NDArray
 from gossamer.codegen._passes._evaluate import REAL_FUNCTIONS, evaluate
 from gossamer.codegen._passes._refusals import refuse_all
 from gossamer.codegen._passes._rings import is_shift
-from gossamer.codegen.ir import DType, Graph, Operator, OperatorError, Tensor
+from gossamer.codegen.ir import SCAN, DType, Graph, Operator, OperatorError, Tensor
 from gossamer.codegen.lower._calls import Lowered, lower, supported
 from gossamer.codegen.lower._normalization import find_normalization
 from gossamer.codegen.lower._quantized import int8, same_shape
+from gossamer.codegen.lower._scans import lower_scan
 from gossamer.codegen.lower.movement import shift_call
 from gossamer.codegen.lower.tables import table_call
 
@@ -37,7 +38,7 @@ def lower_graph(graph: Graph) -> list[Lowered]:
     makers = {id(tensor): operator for operator in graph.operators for tensor in operator.outputs}
     needed = {id(tensor) for tensor in graph.results}
     kept = {(variable.before, variable.after) for variable in graph.variables}
-    steps: list[Callable[[], Lowered]] = []
+    steps: list[Callable[[], Lowered | list[Lowered]]] = []
     for operator in reversed(graph.operators):
         if not any(id(tensor) in needed for tensor in operator.outputs):
             continue
@@ -51,13 +52,16 @@ def lower_graph(graph: Graph) -> list[Lowered]:
         elif cut and (cut.optional(0), operator.output) in kept and is_shift(cut, operator):
             taken = operator.inputs[1:]
             steps.append(partial(shift_call, cut, operator))
+        elif operator.kind == SCAN:
+            steps.append(partial(lower_scan, operator, lower_graph))
         else:
             steps.append(partial(lower, operator))
         needed |= {id(tensor) for tensor in taken}
     lowered, refused = [], []
     for step in reversed(steps):
         try:
-            lowered.append(step())
+            found = step()
+            lowered += found if isinstance(found, list) else [found]
         except OperatorError as error:
             refused.append(error)
     refuse_all(refused)

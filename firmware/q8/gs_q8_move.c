@@ -144,6 +144,11 @@ void gs_q8_shift(const gs_q8_shift_t *p, const void *old, const void *in, void *
     memcpy((uint8_t *)out + p->kept_bytes, in, p->new_bytes);
 }
 
+void gs_q8_copy_row(const gs_q8_row_t *p, uint32_t row, const void *in, void *out)
+{
+    memcpy((uint8_t *)out + row * p->out_step, (const uint8_t *)in + row * p->in_step, p->bytes);
+}
+
 #define LANES 16u
 
 void gs_q8_vector_join(const gs_q8_vector_move_t *p, const void *in0, const void *in1, const void *in2, const void *in3,

@@ -79,6 +79,15 @@ typedef struct {
 /* Drop the first `new_bytes` of `old`, and append those of `in`. `out` may be `old`. */
 void gs_q8_shift(const gs_q8_shift_t *p, const void *old, const void *in, void *out);
 
+typedef struct {
+    uint32_t bytes;
+    uint32_t in_step; /* from one row to the next; 0 if the tensor is a single row */
+    uint32_t out_step;
+} gs_q8_row_t;
+
+/* Copy a row from or to a sequence, for one step of a recurrent layer. */
+void gs_q8_copy_row(const gs_q8_row_t *p, uint32_t row, const void *in, void *out);
+
 /* --- The same by routines that are written for one layer on the ESP32-S3 (codegen/vector/).
    They may read up to 32 bytes after an input or a state, to no effect. --- */
 

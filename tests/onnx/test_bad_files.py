@@ -134,10 +134,11 @@ def test_external_data_out_of_bounds(
 
 
 @pytest.mark.long
-def test_a_sequence_too_long_to_unroll(refusal: Refusal) -> None:
-    net = Net([900, 1, 2])
-    line = refusal(net.then("RNN", net.weights(1, 3, 2), net.weights(1, 3, 3), hidden_size=3).model())
-    assert mentions(line, "shorter sequence", "state")
+def test_too_many_operators(refusal: Refusal) -> None:
+    net = Net([1, 2])
+    for _ in range(240):
+        net.then("Erf")
+    assert mentions(refusal(net.model()), "3,000 operators", "state")
 
 
 def test_without_the_package(refusal: Refusal, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -63,11 +63,12 @@ def unscaled(value: Value) -> Quantization | None:
 class Builder:
     """Collect operators. Every method raises NodeError or OperatorError for what cannot be built."""
 
-    def __init__(self) -> None:
+    def __init__(self, needed: Collection[Value] = ()) -> None:
+        self.needed = needed  # the values that a node reads, and the model's outputs
         self.operators: list[Operator] = []
         self.views: dict[Value, View] = {}
         self.name = ""  # of the tensors that are made next
-        self._integers: dict[tuple[Shape, bytes], Tensor] = {}  # unrolled layers repeat them
+        self._integers: dict[tuple[Shape, bytes], Tensor] = {}  # many layers repeat them
         self._made: dict[View, Tensor] = {}
 
     def view(self, value: Value) -> View:
@@ -107,7 +108,7 @@ class Builder:
     ) -> Tensor:
         """Append an operator and return its output, which has the first input's type unless `dtype` is given."""
         if len(self.operators) >= _OPERATORS_MOST:
-            mend = "if it is recurrent, export a shorter sequence with the state as input and output"
+            mend = "if the exporter unrolled a loop, use LSTM, GRU or RNN, or export one step with its state"
             raise NodeError(f"the model takes more than {_OPERATORS_MOST:,} operators", mend)
         first = inputs[0]
         assert first is not None

@@ -95,14 +95,14 @@ def _cost(graph: Graph) -> tuple[int, int]:
 
 def _converted(network: Network, turned: Collection[Value], file: str) -> Graph:
     """Convert every node, and name all that are refused."""
-    builder = Builder()
-    needed = {value for node in network.nodes for value in node.inputs} | {value for _, value in network.outputs}
+    read = {value for node in network.nodes for value in node.inputs if value}
+    builder = Builder(read | {value for _, value in network.outputs})
     refusals: dict[tuple[str, str], tuple[str, str]] = {}
     try:
         inputs = [_input(builder, network, value, value in turned) for value in network.inputs]
         for node in network.nodes:
             try:
-                _convert(builder, node, needed)
+                _convert(builder, node)
             except (NodeError, OperatorError) as refused:
                 refusals.setdefault((node.kind, one_line(refused.reason)), (node.name, refused.mend))
                 builder.views |= {value: _stand_in(value) for value in node.outputs if value}
@@ -118,18 +118,20 @@ def _converted(network: Network, turned: Collection[Value], file: str) -> Graph:
     return _without_idle(Graph("", builder.operators, inputs, outputs))
 
 
-def _convert(builder: Builder, node: Node, needed: Collection[Value | None]) -> None:
+def _convert(builder: Builder, node: Node) -> None:
     if node.kind not in CONVERTERS:
         raise NodeError("this operator is not supported")
     builder.name = next(value.name for value in node.outputs if value)
     found = CONVERTERS[node.kind](builder, node)
     views = [found] if isinstance(found, View) else found
     for position, value in enumerate(node.outputs):
-        if value is not None and position < len(views):
+        if value is None or value not in builder.needed:
+            continue
+        if position < len(views):
             view = builder.views[value] = views[position]
             require(view.shape == value.shape, f"its output is {shape_text(view.shape)}, not {shape_text(value.shape)}")
             require(view.tensor.dtype is dtype_of(value), f"its output is not {value.dtype.name}")
-        elif value is not None and value in needed:
+        else:
             raise NodeError(f"its output {position} is not supported")
 
 

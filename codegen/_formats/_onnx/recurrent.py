@@ -1,4 +1,4 @@
-"""Unroll LSTM, GRU and RNN into dense layers, whose weights all steps share.
+"""Write one step of LSTM, GRU and RNN with dense layers, and repeat it with a SCAN.
 
 TensorFlow Lite's LSTM keeps its state from one invocation to the next, while ONNX starts each from a given state, and
 it has no GRU.
@@ -16,6 +16,7 @@ from gossamer.codegen._formats._onnx.movement import join
 from gossamer.codegen._formats._onnx.network import Node, NodeError, require
 from gossamer.codegen._formats._onnx.products import dense
 from gossamer.codegen._formats._onnx.views import View
+from gossamer.codegen.ir import SCAN, DType, Graph, Operator, ScanOptions, Tensor
 
 _GATES: Final = {"LSTM": 4, "GRU": 3, "RNN": 1}
 _ACTIVATIONS: Final = {"LSTM": ["Sigmoid", "Tanh", "Tanh"], "GRU": ["Sigmoid", "Tanh"], "RNN": ["Tanh"]}
@@ -32,21 +33,36 @@ def _recurrent(builder: Builder, node: Node) -> list[View]:
     require(x.rank == 3 and node.attributes["direction"] in _DIRECTIONS, "its input or direction is wrong")
     time, directions = (1 if is_batch_first else 0), _DIRECTIONS[node.attributes["direction"]]
     steps, batch, units = x.shape[time], x.shape[1 - time], _checked_units(node, len(directions), x.shape[time])
-    rows = [builder.slice(x, time, step, 1).reshaped((batch, x.shape[2])) for step in range(steps)]
+    x = builder.transposed(x, (1, 0, 2)) if is_batch_first else x
     sequences, finals = [], []
     for number, direction in enumerate(directions):
-        step = {"LSTM": _lstm, "GRU": _gru, "RNN": _rnn}[node.kind](builder, node, number, units)
         state = [_initial(builder, node, at, number, (batch, units)) for at in range(1 + (node.kind == "LSTM"))]
-        hidden = []
-        for row in rows[::direction]:
-            state = step(row, state)
-            hidden.append(state[0].reshaped((1, 1, batch, units)))
-        sequences.append(join(builder, hidden[::direction], 0))
-        finals.append([one.reshaped((1, batch, units)) for one in state])
+        if steps == 1:
+            hidden, *others = _STEPS[node.kind](builder, node, number, units)(x.reshaped(x.shape[1:]), state)
+        else:
+            hidden, *others = _scan(builder, node, number, [x, *state], is_reversed=direction < 0)
+        rows = hidden.tensor.size // (batch * units)
+        sequences.append(hidden.reshaped((rows, 1, batch, units)))
+        last = builder.slice(sequences[-1], 0, rows - 1 if direction > 0 else 0, 1)
+        finals.append([one.reshaped((1, batch, units)) for one in (last, *others)])
     outputs = [join(builder, sequences, 1), *(join(builder, states, 0) for states in zip(*finals, strict=True))]
     if is_batch_first:
         return [builder.transposed(one, (2, 0, 1, 3) if one.rank == 4 else (1, 0, 2)) for one in outputs]
     return outputs
+
+
+def _scan(builder: Builder, node: Node, direction: int, inputs: list[View], *, is_reversed: bool) -> list[View]:
+    """Append the SCAN of one direction. It keeps the hidden state of every step only if something reads that."""
+    sequence, *initial = map(builder.arranged, inputs)
+    inner, shape = Builder(), initial[0].shape
+    inner.name = f"{builder.name}/step"
+    row, *state = (Tensor(inner.name, one, DType.FLOAT32) for one in (sequence.shape[1:], *[shape] * len(initial)))
+    new = _STEPS[node.kind](inner, node, direction, shape[1])(View.of(row), list(map(View.of, state)))
+    body = Graph(inner.name, inner.operators, [row, *state], list(map(inner.arranged, new)))
+    rows = sequence.shape[0] if node.outputs[0] in builder.needed else 1
+    outputs = [Tensor(builder.name, one, DType.FLOAT32) for one in ((rows, *shape), *[shape] * (len(initial) - 1))]
+    builder.operators.append(Operator(SCAN, [sequence, *initial], outputs, ScanOptions(body, is_reversed)))
+    return list(map(View.of, outputs))
 
 
 def _checked_units(node: Node, directions: int, steps: int) -> int:
@@ -88,7 +104,7 @@ def _layers(builder: Builder, node: Node, direction: int, rows: slice) -> list[_
         def apply(x: View) -> View:
             if x.tensor.data is None:
                 return dense(builder, x, *constants)
-            return View.of(builder.constant(builder.arranged(x).data @ weights.T + bias))  # the first step
+            return View.of(builder.constant(builder.arranged(x).data @ weights.T + bias))  # a constant state
 
         return apply
 
@@ -131,3 +147,6 @@ def _rnn(builder: Builder, node: Node, direction: int, units: int) -> _Step:
     of_input, of_hidden = _layers(builder, node, direction, slice(units))
     kind = node.attributes["activations"][0].upper()
     return lambda x, state: [builder.map(kind, builder.combine("ADD", of_input(x), of_hidden(state[0])))]
+
+
+_STEPS: Final = {"LSTM": _lstm, "GRU": _gru, "RNN": _rnn}
