@@ -18,30 +18,14 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen.ir import (
-    SCAN,
-    Activation,
-    ConvOptions,
-    DType,
-    FusedOptions,
-    Graph,
-    LeakyOptions,
-    Operator,
-    Options,
-    Quantization,
-    ReshapeOptions,
-    ScanOptions,
-    Tensor,
-)
+from gossamer.codegen._passes._sixteen import BIAS_MOST, hard_swish16, lacks_int16, symmetric
+from gossamer.codegen.ir import SCAN, DType, Graph, Operator, Options, Quantization, ScanOptions, Tensor
 
 Array = NDArray[Any]
 F32 = NDArray[np.float32]
 _LEAST_SCALE: Final = np.float32(1e-8)  # of what is always 0
 # A channel whose weights have all but vanished takes a coarser scale, so that its bias and its sums fit int32.
 _BIAS_MOST: Final = np.float32(2**30)
-_BIAS_MOST16: Final = np.float32(2**37)  # the vector unit's sums have 40 bits
-_LEAST_SCALE16: Final = 1e-12
-_INT16_MOST: Final = 2**15 - 1
 _HEADROOM: Final = 2  # int16 can spare a bit for values that the samples did not show
 
 # Positions of input, weights and bias, and the axis of the weights that counts the output channels.
@@ -65,9 +49,6 @@ _OWN: Final = frozenset("ABS ADD BATCH_MATMUL ELU HARD_SWISH LEAKY_RELU MEAN MUL
 _FIXED: Final = {"LOGISTIC": (1 / 256, -128), "SOFTMAX": (1 / 256, -128), "TANH": (1 / 128, 0)}
 _SEARCHING: Final = frozenset({"ARG_MAX", "ARG_MIN"})
 _INTEGER_KINDS: Final = frozenset({*LAYERS, *_KEEPING, *_JOINING, *_OWN, *_FIXED, "PADV2", SCAN})
-_INT8_ONLY: Final = frozenset(
-    "DEPTH_TO_SPACE ELU GATHER MIRROR_PAD REDUCE_MAX REDUCE_MIN RESIZE_BILINEAR SPACE_TO_DEPTH".split()
-)
 
 
 @dataclass(frozen=True, eq=False)
@@ -99,7 +80,7 @@ def quantize_weights(
     """Return weights of int8, one scale for each index of `axis`, and the bias [channels] for the input x."""
     others = tuple(index for index in range(weights.ndim) if index != axis)
     scales = np.maximum(np.abs(weights).max(axis=others) / np.float32(127), least_scale).astype(np.float32)
-    bias_type, bias_most = (DType.INT64, _BIAS_MOST16) if x.dtype is DType.INT16 else (DType.INT32, _BIAS_MOST)
+    bias_type, bias_most = (DType.INT64, np.float32(BIAS_MOST)) if x.dtype is DType.INT16 else (DType.INT32, _BIAS_MOST)
     scales = np.maximum(scales, np.abs(bias) / (x.scale * bias_most)).astype(np.float32)
     shape = [1] * weights.ndim
     shape[axis] = -1
@@ -127,18 +108,11 @@ def fitted(values: Array | None) -> Quantization:
     return affine(values) if values is not None and np.any(values) else _quantization(1.0, 0)
 
 
-def symmetric(reach: float) -> Quantization:
-    """Return the quantization of int16 for magnitudes up to `reach`; its zero point is always 0."""
-    return _quantization(max(reach / _INT16_MOST, _LEAST_SCALE16) if reach else 1.0, 0)
-
-
 def type_of(operator: Operator, wanted: DType) -> DType:
     """Return the type in which an operator computes: the wanted one if it has a kernel for it, or else float32."""
     if operator.kind in _SEARCHING:
         return wanted if wanted is DType.INT8 else DType.FLOAT32
-    is_mirroring = isinstance(operator.options, LeakyOptions) and operator.options.alpha < 0
-    lacks_int16 = operator.kind in _INT8_ONLY or is_mirroring
-    if operator.output.dtype is not DType.FLOAT32 or (wanted is DType.INT16 and lacks_int16):
+    if operator.output.dtype is not DType.FLOAT32 or (wanted is DType.INT16 and lacks_int16(operator)):
         return DType.FLOAT32
     return wanted if operator.kind in _INTEGER_KINDS else DType.FLOAT32
 
@@ -202,7 +176,10 @@ class _Quantizer:
             wanted = self._calibrated(operator.output, dtype)
             self._made(operator, [t and self._scaled(t, dtype, wanted) for t in operator.inputs], dtype, wanted)
         elif kind == "HARD_SWISH" and dtype is DType.INT16:
-            self._hard_swish(operator)
+            output = _like(operator.output, dtype, self._calibrated(operator.output, dtype))
+            made = hard_swish16(self._as(operator.input(0), dtype), output)
+            self.operators += [replace(one, index=operator.index) for one in made]
+            self.forms[operator.output] = {dtype: output}
         else:
             self._rescaling(operator, dtype)
 
@@ -265,28 +242,6 @@ class _Quantizer:
         else:
             wanted = self._calibrated(operator.output, dtype)
         self._made(operator, inputs, dtype, wanted)
-
-    def _hard_swish(self, operator: Operator) -> None:
-        """Append x * clamp(x / 6 + 0.5, 0, 1), since tflite-micro has no HARD_SWISH of int16.
-
-        A depthwise layer computes the second factor, whose int16 saturates at 1.
-        """
-        x, name = self._as(operator.input(0), DType.INT16), f"{operator.output.name}_gate"
-        channels = x.shape[-1] if x.shape else 1
-        image = x if len(x.shape) == 4 else self._reshaped(x, (1, 1, x.size // channels, channels), f"{name}_input")
-        slope, offset = np.full((1, 1, 1, channels), 1 / 6, np.float32), np.full(channels, 0.5, np.float32)
-        gate = Tensor(name, image.shape, DType.INT16, symmetric(1))
-        inputs: list[Tensor | None] = [image, *quantize_weights(name, x, slope, offset, 3)]
-        self.operators.append(Operator("DEPTHWISE_CONV_2D", inputs, [gate], ConvOptions(activation=Activation.RELU)))
-        gate = gate if image is x else self._reshaped(gate, x.shape, f"{name}_output")
-        product = replace(operator, kind="MUL", options=FusedOptions())
-        self._made(product, [x, gate], DType.INT16, self._calibrated(operator.output, DType.INT16))
-
-    def _reshaped(self, x: Tensor, shape: tuple[int, ...], name: str) -> Tensor:
-        target = Tensor(f"{name}_shape", (len(shape),), DType.INT32, None, np.array(shape, np.int32))
-        reshaped = replace(x, name=name, shape=shape)
-        self.operators.append(Operator("RESHAPE", [x, target], [reshaped], ReshapeOptions(shape)))
-        return reshaped
 
     def _made(self, operator: Operator, inputs: list[Tensor | None], dtype: DType, quantization: Quantization) -> None:
         output = _like(operator.output, dtype, quantization)

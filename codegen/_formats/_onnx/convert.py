@@ -40,6 +40,7 @@ def read_graph(data: bytes, path: Path, fixed: Fixed | None = None) -> Graph:
     inputs, notes = folding.settle_inputs(model, fixed, file)
     _check_operators(refused, file)
     network = folding.fold(loading.upgraded(model, file), inputs, notes, file)
+    network = conversions.with_wide_pairs_joined(network)
     with np.errstate(all="ignore"):  # weights that are no finite numbers stay so
         graph, rounded = to_integers(fuse(_with_best_layouts(network, file)))
     graph = _named(_without_idle(_without_copies(graph)))
@@ -242,7 +243,7 @@ def _notes(graph: Graph, network: Network, rounded: int) -> Iterator[str]:
             yield f"{end} is {shape}, as in the file"
         if value.dtype == np.int64:
             yield f"{end} is int32; the file has int64"
-    if any(operator.output.dtype is DType.INT8 for operator in graph.operators):
+    if any(operator.output.dtype in (DType.INT8, DType.INT16) for operator in graph.operators):
         reals = [one.kind for one in graph.operators if one.output.dtype is DType.FLOAT32 and one.kind not in _FREE]
         if reals:
             yield f"the model is quantized, but these operators compute in float32: {_counted(reals)}"

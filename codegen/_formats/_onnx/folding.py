@@ -162,7 +162,7 @@ class _Folder:
             raise NodeError(f"this operator is not supported in opset {self.opset}")
         if node.op_type == "If":
             return self.run(_branch(node, inputs))
-        schema = onnx.defs.get_schema(node.op_type, self.opset)
+        schema = onnx.defs.get_schema(node.op_type, _opset_for(node, self.opset))
         outputs = self._inferred(node, schema, inputs)
         if node.op_type in open_inputs.MEASURING or all(value is None or value.data is not None for value in inputs):
             return self._computed(node, inputs, outputs)
@@ -184,7 +184,7 @@ class _Folder:
                 for name, value in given.items()
                 if value.data is not None and value.data.size <= _PARAMETER_MOST
             }
-            opsets = [helper.make_opsetid("", self.opset)]
+            opsets = [helper.make_opsetid("", _opset_for(node, self.opset))]
             found = onnx.shape_inference.infer_node_outputs(schema, node, types, data, opset_imports=opsets)
         except (*REJECTED, IndexError, TypeError) as error:
             raise NodeError(one_line(error), "export the model again, with fixed shapes") from None
@@ -209,13 +209,16 @@ class _Folder:
         return [Value(one_line(name), a.shape, a.dtype, a, grid) for name, a in zip(node.output, typed, strict=False)]
 
 
+def _opset_for(node: onnx.NodeProto, opset: int) -> int:
+    """Read conversions in an opset that has 16 bits, as ONNX Runtime's own ones do; earlier ones are special cases."""
+    return max(opset, 21) if node.op_type in ("QuantizeLinear", "DequantizeLinear") else opset
+
+
 def _evaluated(node: onnx.NodeProto, opset: int, feeds: dict[str, Array]) -> list[Array]:
     if node.op_type == "Constant" and node.attribute and node.attribute[0].HasField("t"):
         return [_array(node.attribute[0].t)]
     from onnx.reference import ReferenceEvaluator  # slow to import, and many files do without
 
-    if node.op_type in ("QuantizeLinear", "DequantizeLinear"):
-        opset = max(opset, 19)  # the evaluator lacks earlier versions, which are special cases of this one
     try:
         given, results = (
             [*map(helper.make_empty_tensor_value_info, filter(None, ends))] for ends in (feeds, node.output)
@@ -223,7 +226,10 @@ def _evaluated(node: onnx.NodeProto, opset: int, feeds: dict[str, Array]) -> lis
         graph = helper.make_graph([node], "node", given, results)
         with warnings.catch_warnings(), np.errstate(all="ignore"):
             warnings.simplefilter("ignore")
-            return [np.asarray(result) for result in ReferenceEvaluator(graph, {"": opset}).run(None, feeds)]
+            return [
+                np.asarray(result)
+                for result in ReferenceEvaluator(graph, {"": _opset_for(node, opset)}).run(None, feeds)
+            ]
     except Exception as error:  # it passes on whatever numpy raises
         raise NodeError(f"its constant result cannot be computed: {one_line(error)}", DAMAGED) from None
 
