@@ -35,7 +35,9 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._passes._float_ends import drop_float_ends
     from gossamer.codegen._passes._shape_rules import output_shapes
     from gossamer.codegen._passes.streaming import stream
+    from gossamer.codegen._quantization._calibration import Precision
     from gossamer.codegen._quantization._calibration import Wanted as Quantizing
+    from gossamer.codegen._quantization._pins import Pin
     from gossamer.codegen._quantization._quantizer import fitted, to_int8
     from gossamer.codegen._quantization._unsigned import is_unsigned, to_signed
     from gossamer.codegen._quantization._verdict import Verdict

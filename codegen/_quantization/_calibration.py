@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from enum import StrEnum
 from typing import Final
 
 import numpy as np
@@ -16,16 +17,28 @@ from gossamer.codegen._quantization._equalization import corrected_biases, equal
 from gossamer.codegen._quantization._fidelity import SOUND_DB, Fidelity, Reference, decibels
 from gossamer.codegen._quantization._input_scales import Normalization, normalize_inputs
 from gossamer.codegen._quantization._masks import limit_masks
+from gossamer.codegen._quantization._pins import Pin
 from gossamer.codegen._quantization._quantizer import LAYERS, Mix, fitted, to_mixed
 from gossamer.codegen._quantization._ranges import choose_ranges, extremes_of, observe, read_by_layers
 from gossamer.codegen._quantization._samples import Samples
 from gossamer.codegen._quantization._simulator import Simulator
 from gossamer.codegen._quantization.quantize_model import Ranges
 from gossamer.codegen.ir import Array, DType, Graph, Quantization, Tensor
+from gossamer.codegen.program import Settings
 
 _GAIN_DB: Final = 0.1  # that a remedy must give
 _LOST_DB: Final = 3.0
 _NORMALIZING_GAIN_DB: Final = 6.0
+_GOAL_DB: Final = 15.0
+_MARGIN_DB: Final = 2.0  # because the samples that judge a mix are not those that chose it
+
+
+class Precision(StrEnum):
+    """Types of the activations; `auto` chooses one for each operator."""
+
+    INT8 = "int8"
+    INT16 = "int16"
+    AUTO = "auto"
 
 
 @dataclass(frozen=True)
@@ -36,11 +49,19 @@ class Wanted:
     needs_plain_inputs: bool = False  # other code takes one scale and an int8 zero point for each input
     lists_layers: bool = False  # measure each layer, too
     min_snr_db: float | None = None  # below it, the export fails
+    precision: Precision = Precision.INT8
+    pins: tuple[Pin, ...] = ()
+    limits: Settings | None = None  # whose limits of memory `auto` keeps
 
     @property
     def least_db(self) -> float:
         """Return the signal-to-noise ratio below which the result gets a warning."""
         return max(SOUND_DB, self.min_snr_db or 0)
+
+    @property
+    def goal_db(self) -> float:
+        """Return the signal-to-noise ratio that `auto` must reach on the samples that it tries."""
+        return _GOAL_DB if self.min_snr_db is None else self.least_db + _MARGIN_DB
 
 
 @dataclass(frozen=True, eq=False)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -11,7 +12,7 @@ import numpy as np
 
 from gossamer.codegen._formats.channels import unmarked
 from gossamer.codegen._inspection import host
-from gossamer.codegen._quantization._calibration import Calibrated, Wanted
+from gossamer.codegen._quantization._calibration import Calibrated, Precision, Wanted
 from gossamer.codegen._quantization._diagnosis import Culprit, LayerFidelity, find_culprit, measure_layers
 from gossamer.codegen._quantization._fidelity import Fidelity, Reference, differences
 from gossamer.codegen._quantization._samples import SAVE, Samples, doubts_about, evenly
@@ -108,7 +109,7 @@ def judge(
             few = _worst_rows(before, after, len(samples.probing))
             reference = Reference(exact, [one[few] for one in before], typical, are_features=wanted.is_cut)
             culprit = find_culprit(calibrated.graph, quantized, calibrated.samples.take(rows[few]), reference)
-        warnings.append(_warning(fidelity, culprit))
+        warnings.append(_warning(fidelity, culprit, wanted))
     held = (fidelity, len(rows)) if is_held_out else (None, 0)
     return Verdict(tuple(lines), tuple(warnings), *held, culprit and culprit.name, remedies, tuple(layers))
 
@@ -124,7 +125,7 @@ def _worst(fidelity: Fidelity) -> str:
     return f"{worst.snr_db:.1f} dB in {worst.channel}{' of ' * bool(worst.channel)}the output {unmarked(worst.name)}"
 
 
-def _warning(fidelity: Fidelity, culprit: Culprit | None) -> str:
+def _warning(fidelity: Fidelity, culprit: Culprit | None, wanted: Wanted) -> str:
     what = (
         f"quantization loses accuracy: the signal-to-noise ratio is {_worst(fidelity)}, with errors of up to "
         f"{fidelity.worst.largest_error:.2g}"
@@ -132,9 +133,13 @@ def _warning(fidelity: Fidelity, culprit: Culprit | None) -> str:
     if culprit is None:
         return f"{what}; quantize the float32 model instead of the uint8 one"
     place = f"the {'input' if culprit.is_input else 'tensor'} {unmarked(culprit.name)}"
+    repair = "use --precision auto"
+    if wanted.precision is Precision.AUTO:
+        repair = "raise --min-snr" if not wanted.pins else "change --pin"
+        repair += f", or add --pin {shlex.quote(unmarked(culprit.name) + '=float32')}"
     if culprit.is_clipped:
-        return f"{what}; held-out samples leave the range of {place}; {_MORE_SAMPLES}, or use --precision auto"
-    return f"{what}; most is lost at {place}; use --precision auto"
+        return f"{what}; held-out samples leave the range of {place}; {_MORE_SAMPLES}, or {repair}"
+    return f"{what}; most is lost at {place}; {repair}"
 
 
 def _scaled_inputs(graph: Graph) -> Iterator[str]:

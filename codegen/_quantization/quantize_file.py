@@ -16,14 +16,15 @@ from gossamer.codegen._inspection import host
 from gossamer.codegen._inspection.accuracy import quantize
 from gossamer.codegen._inspection.source import real
 from gossamer.codegen._passes import shapes
-from gossamer.codegen._quantization._calibration import Wanted, calibrate
+from gossamer.codegen._quantization._calibration import Precision, Wanted, calibrate
 from gossamer.codegen._quantization._input_scales import with_normalizations
+from gossamer.codegen._quantization._precision import candidates
 from gossamer.codegen._quantization._samples import read_calibration
 from gossamer.codegen._quantization._unsigned import is_unsigned, to_reals, to_signed
 from gossamer.codegen._quantization._verdict import Verdict, judge
 from gossamer.codegen._quantization.quantize_model import check_reals, with_real_weights
 from gossamer.codegen.ir import Graph, ModelError, OperatorError
-from gossamer.codegen.program import Settings, compile_graph
+from gossamer.codegen.program import Program, Settings, compile_graph
 
 Array = NDArray[Any]
 
@@ -53,27 +54,42 @@ def quantize_on(graph: Graph, data: Path, file: str, wanted: Wanted) -> tuple[Gr
     `data` is as for `quantize_file`.
     """
     if is_unsigned(graph):
-        try:
-            graph = shapes.infer(graph)
-            quantized, reals = to_signed(graph), to_reals(graph)
-        except OperatorError as refused:
-            raise ModelError.of(refused, file) from None
-        whole = compile_graph(reals, Settings(name="whole"), file)
-        samples, origin = read_calibration(data, graph), None
-    else:
-        check_reals(graph, file)
-        whole = compile_graph(with_real_weights(graph), Settings(name="whole"), file)
-        samples = read_calibration(data, whole.graph)
-        calibrated = calibrate(whole.graph, samples, wanted)
-        quantized = calibrated.to_int8()
-        origin, quantized = (calibrated, quantized), with_normalizations(quantized, calibrated.normalizations)
-    small = compile_graph(parse_model(write(quantized), file), Settings(name="small"), file)
-    verdict = judge(whole.graph, small, samples, data, wanted, origin)
-    if is_unsigned(graph):
-        sizes = f"uint8 -> int8: {small.flash_bytes:,} bytes of constants; against its weights in float32,"
-    else:
-        sizes = f"float32 -> int8: {whole.flash_bytes:,} -> {small.flash_bytes:,} bytes of constants;"
+        return _signed(graph, data, file, wanted)
+    check_reals(graph, file)
+    whole = compile_graph(with_real_weights(graph), Settings(name="whole"), file)
+    samples = read_calibration(data, whole.graph)
+    calibrated, tried = calibrate(whole.graph, samples, wanted), []
+    for inner, types in candidates(calibrated, wanted, file):
+        quantized = with_normalizations(inner, calibrated.normalizations)
+        small = _as_written(quantized, file)
+        verdict = judge(whole.graph, small, samples, data, wanted, (calibrated, inner))
+        kind = "int8" if not types else "int16" if wanted.precision is Precision.INT16 else "mixed types"
+        sizes = f"float32 -> {kind}: {whole.flash_bytes:,} -> {small.flash_bytes:,} bytes of constants;"
+        verdict = replace(verdict, lines=(f"{sizes} {verdict.lines[0]}", *verdict.lines[1:], *types))
+        if verdict.snr_db is None or verdict.snr_db >= wanted.least_db:
+            return quantized, verdict
+        tried.append((quantized, verdict))
+    return tried[0]  # the finer ones cost time, and fail too
+
+
+def _signed(graph: Graph, data: Path, file: str, wanted: Wanted) -> tuple[Graph, Verdict]:
+    if wanted.precision is not Precision.INT8 or wanted.pins:
+        what = "a uint8 model has already lost what a finer type could keep"
+        raise ModelError(what, file, "leave out --precision and --pin, or quantize the float32 model")
+    try:
+        graph = shapes.infer(graph)
+        quantized, reals = to_signed(graph), to_reals(graph)
+    except OperatorError as refused:
+        raise ModelError.of(refused, file) from None
+    whole, samples = compile_graph(reals, Settings(name="whole"), file), read_calibration(data, graph)
+    small = _as_written(quantized, file)
+    verdict = judge(whole.graph, small, samples, data, wanted, None)
+    sizes = f"uint8 -> int8: {small.flash_bytes:,} bytes of constants; against its weights in float32,"
     return quantized, replace(verdict, lines=(f"{sizes} {verdict.lines[0]}", *verdict.lines[1:]))
+
+
+def _as_written(quantized: Graph, file: str) -> Program:
+    return compile_graph(parse_model(write(quantized), file), Settings(name="small"), file)
 
 
 def quantized_samples(data: Path, graph: Graph) -> list[list[Array]]:

@@ -14,6 +14,8 @@ from gossamer.codegen import (
     WEIGHTS_SUFFIX,
     Camera,
     Fixed,
+    Pin,
+    Precision,
     Quantizing,
     Split,
     Verdict,
@@ -73,6 +75,8 @@ class ModelRequest:
     boxes: str | None = None
     fixed: Fixed | None = None
     min_snr: float | None = None  # in dB
+    precision: str | None = None
+    pin: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -146,7 +150,7 @@ def _compile(request: ModelRequest, settings: Settings, listener: Listener) -> l
     )
     wanted = replace(wanted, fixed=request.fixed or None)
     if request.quantize is not None:
-        wanted = replace(wanted, quantizing=_quantizing(request))
+        wanted = replace(wanted, quantizing=_quantizing(request, settings))
     if wanted == Rewrite():
         graph = read_model(request.model)
         if is_unsigned(graph):
@@ -168,11 +172,14 @@ def _compile(request: ModelRequest, settings: Settings, listener: Listener) -> l
     return compiled
 
 
-def _quantizing(request: ModelRequest) -> Quantizing:
+def _quantizing(request: ModelRequest, settings: Settings) -> Quantizing:
     return Quantizing(
         needs_plain_inputs=request.camera is not None or request.weights_file,
         lists_layers=request.plan is not None,
         min_snr_db=request.min_snr,
+        precision=Precision(request.precision or Precision.INT8),
+        pins=tuple(map(Pin.parse, request.pin)),
+        limits=None if request.split or request.stream else settings,  # those limit other graphs than the quantized one
     )
 
 
@@ -239,6 +246,9 @@ def _settings(request: ModelRequest) -> Settings:
         raise GossamerError("measures the accuracy of a whole model on whole windows", "--data", fix)
     if request.min_snr is not None and request.quantize is None:
         raise GossamerError("limits what quantization may lose", "--min-snr", "add --quantize")
+    if (request.precision or request.pin) and request.quantize is None:
+        option = "--precision" if request.precision else "--pin"
+        raise GossamerError("chooses the types that a float32 model is quantized to", option, "add --quantize")
     if request.split and not request.cut:
         raise GossamerError("needs a place to split at", "--split", "add --cut")
     if request.boxes is not None and request.camera is None:

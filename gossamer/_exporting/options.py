@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer._exporting.common import Listener, Written
-from gossamer.codegen import Fixed
+from gossamer.codegen import Fixed, Precision
 from gossamer.codegen.forests.files import holds_trees
 from gossamer.codegen.forests.program import Layout
 from gossamer.codegen.forests.splits import Input
@@ -30,7 +30,7 @@ _SHARED: Final = ("name", "target", "check", "data", "flash_limit", "plan", "sam
 _FILES: Final = ("with_core", "weights_file", "camera", "boxes")
 _CHIP: Final = ("fast_bytes", "cores", "sdkconfig")
 _REWRITING: Final = ("constant", "shape", "cut", "integer_ends", "split", "stream", "stream_rows")
-_QUANTIZING: Final = ("quantize", "min_snr")
+_QUANTIZING: Final = ("quantize", "precision", "pin", "min_snr")
 _TAKES: Final = {
     Kind.NETWORK: (*_SHARED, "weights", *_QUANTIZING, "ram_limit", "psram", "layers", *_FILES, *_REWRITING, *_CHIP),
     Kind.TREES: (*_SHARED, "input", "layout", "votes"),
@@ -42,6 +42,7 @@ _CHOICES: Final[dict[str, tuple[object, ...]]] = {
     "weights": (8, 4, 2, 1),
     "cores": (1, 2),
     "target": tuple(Target),
+    "precision": tuple(Precision),
     "input": tuple(Input),
     "layout": tuple(Layout),
 }
@@ -87,6 +88,8 @@ def _fix_for(key: str, value: Any) -> str:
         return 'give a string, as in camera="0..1", boxes="fomo"'
     if key in ("constant", "shape") and not isinstance(value, Mapping | list | tuple | str):
         return 'give a dictionary, as in constant={"sr": 16000}, shape={"input": (1, 576)}'
+    if key == "pin" and not isinstance(value, Mapping | list | tuple | str):
+        return 'give a dictionary, as in pin={"stem": "int16"}'
     if key == "min_snr" and (value is True or not (isinstance(value, Real) and 0 <= float(value) <= 100)):
         return "give a number of dB from 0 to 100, such as 20"
     if key == "stream_rows" and not isinstance(value, Integral):
@@ -114,5 +117,6 @@ def export_source(kind: Kind, source: Any, out: Path, given: Mapping[str, Any], 
     from gossamer._exporting.networks import ModelRequest, export_model
 
     bits, cut = int(options.pop("weights", 8)), tuple(options.pop("cut", ()))
+    options["pin"] = tuple(options.get("pin", ()))
     options["fixed"] = Fixed.parse(options.pop("constant", ()), options.pop("shape", ()))
     return export_model(ModelRequest(source, out, weight_bits=bits, cut=cut, **options), listener)

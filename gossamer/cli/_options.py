@@ -88,6 +88,14 @@ class Target(StrEnum):
     ESP32S3 = "esp32s3"
 
 
+class Precision(StrEnum):
+    """Types that a model's activations are quantized to."""
+
+    INT8 = "int8"
+    INT16 = "int16"
+    AUTO = "auto"
+
+
 class Feature(StrEnum):
     """Types of what a function of trees takes."""
 

@@ -30,6 +30,8 @@ Samples = str | Path | Mapping[str, ArrayLike] | ArrayLike  # an .npz file, its 
 class _Options(TypedDict, total=False):
     weights: Literal[8, 4, 2, 1]
     quantize: Samples | None
+    precision: Literal["int8", "int16", "auto"] | None
+    pin: Mapping[str, str] | Mapping[int, str] | None
     min_snr: float | None
     cut: int | str | Sequence[int | str] | None
     constant: Mapping[str, ArrayLike] | None
@@ -100,7 +102,8 @@ def export(
     or exported program, a fitted estimator of scikit-learn, XGBoost or LightGBM, a run or its folder, or an experiment.
     A PyTorch module needs an `example` of its input, which fixes the shape: a tensor, or a tuple of them. `options` are
     the command's other options, with underscores: `ram_limit="64k"`. `quantize` and `data` take an .npz file, a mapping
-    of its arrays, or the array x alone. `constant` and `shape` map the names of inputs to values and to shapes.
+    of its arrays, or the array x alone. `constant` and `shape` map the names of inputs to values and to shapes,
+    and `pin` maps layers to types.
 
     Raises: GossamerError, also if `check` finds a difference or `min_snr` is missed; TypeError for an unknown option.
     """
@@ -187,7 +190,9 @@ def _as_option(key: str, value: Any, scratch: Path) -> Any:
         return str(value)
     if key in ("constant", "shape") and isinstance(value, Mapping):
         return [f"{name}={','.join(map(str, np.ravel(as_array(one)).tolist()))}" for name, one in value.items()]
-    if key in ("cut", "constant", "shape"):
+    if key == "pin" and isinstance(value, Mapping):
+        return [f"{place}={dtype}" for place, dtype in value.items()]
+    if key in ("cut", "constant", "shape", "pin"):
         return tuple(map(str, value if isinstance(value, list | tuple) else [value]))
     if key in ("plan", "sdkconfig") or (key in ("quantize", "data") and isinstance(value, str | os.PathLike)):
         return Path(value)

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Feature, ForestLayout, Json, ModelTarget, Overrides, Target
+from gossamer.cli._options import PARTED_EXIT, Feature, ForestLayout, Json, ModelTarget, Overrides, Precision, Target
 
 Node = Annotated[
     int | None,
@@ -199,6 +199,22 @@ def codegen(
         typer.Option(
             metavar="INPUT=SHAPE",
             help="ONNX only: the shape of an input that the file leaves open, such as input=1x576. Can be repeated.",
+            show_default=False,
+        ),
+    ] = None,
+    precision: Annotated[
+        Precision,
+        typer.Option(
+            help="With --quantize: the type of the activations. auto finds the fastest mix of int8, int16 and float32"
+            " that keeps the accuracy, and may change the types of inputs and outputs."
+        ),
+    ] = Precision.INT8,
+    pin: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="LAYER=TYPE",
+            help="With --quantize: keep a layer in int8, int16 or float32. LAYER is a name, in which * matches"
+            " anything, an operator's number, or a range such as 0-8. Can be repeated.",
             show_default=False,
         ),
     ] = None,

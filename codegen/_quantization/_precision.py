@@ -1,0 +1,204 @@
+"""Quantize a calibrated model with the types that `--precision` and `--pin` ask for, and say which they are."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import groupby
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from gossamer.codegen._quantization._calibration import Calibrated, Precision, Wanted
+from gossamer.codegen._quantization._cycles import TYPES, weight_bytes
+from gossamer.codegen._quantization._fidelity import EXACT_DB
+from gossamer.codegen._quantization._input_scales import with_normalizations
+from gossamer.codegen._quantization._pins import neighbours, pinned
+from gossamer.codegen._quantization._quantizer import Mix, type_of
+from gossamer.codegen._quantization._search import REAL, Found, Levels, Search
+from gossamer.codegen.ir import DType, Graph, ModelError, Operator, OperatorError, Tensor
+from gossamer.codegen.lower._calls import lower
+from gossamer.codegen.lower._quantized import EXTREME
+from gossamer.codegen.program import Settings, compile_graph
+
+_SHRINKING: Final = 0.75  # of the largest tensors or weights that may be fine, after a mix has exceeded a limit
+_RETRY_DB: Final = 6.0
+_RETRIES: Final = 2
+_RUNS_MOST: Final = 8  # in one line
+
+
+class Candidate(NamedTuple):
+    """Hold a quantized graph, and lines that name what is not int8."""
+
+    graph: Graph
+    lines: tuple[str, ...] = ()
+
+
+def candidates(calibrated: Calibrated, wanted: Wanted, file: str) -> Iterator[Candidate]:
+    """Yield the quantized graph. For `auto`, finer ones follow, in case its C does worse than its simulation.
+
+    Raises ModelError.
+    """
+    if wanted.precision is Precision.INT8 and not wanted.pins:
+        yield Candidate(calibrated.to_int8())
+        return
+    mixes = _Mixes(calibrated, wanted)
+    if wanted.precision is not Precision.AUTO:
+        yield mixes.candidate(np.clip(TYPES.index(DType(wanted.precision)), mixes.least, mixes.most))
+        return
+    search, goal_db = Search(calibrated.graph, lambda levels: calibrated.probe(mixes.graph(levels))), wanted.goal_db
+    for _ in range(1 + _RETRIES):
+        found, notes = _within_limits(mixes, search, goal_db, wanted, file)
+        yield mixes.candidate(found.levels, notes)
+        if not goal_db <= found.fidelity.snr_db < EXACT_DB:
+            return
+        goal_db = found.fidelity.snr_db + _RETRY_DB
+
+
+class _Mixes:
+    """Make the graphs of a model's mixes; `least` and `most` are the levels that the pins leave to each operator."""
+
+    def __init__(self, calibrated: Calibrated, wanted: Wanted) -> None:
+        self.calibrated, self.operators = calibrated, calibrated.graph.operators
+        self._pinned = pinned(calibrated.graph, wanted.pins)
+        self._keeps_int8 = wanted.precision is Precision.INT8
+        near = neighbours(calibrated.graph, [one for one, dtype in self._pinned.items() if dtype is not DType.INT8])
+        bounds = []
+        for operator in self.operators:
+            dtype = self._pinned.get(operator.output)
+            bounds.append((TYPES.index(dtype),) * 2 if dtype else (int(operator.output in near), REAL))
+        self.least, self.most = np.array(bounds).T
+
+    def graph(self, levels: Levels) -> Graph:
+        """Return a mix."""
+        return self._made(levels)[0]
+
+    def candidate(self, levels: Levels, notes: Sequence[str] = ()) -> Candidate:
+        """Return a mix with its description."""
+        graph, types = self._made(levels)
+        return Candidate(graph, (*_described(self.calibrated.graph, types, graph), *notes))
+
+    def _made(self, levels: Levels) -> tuple[Graph, dict[Tensor, DType]]:
+        """Return a mix, and the type that each operator computes in, by its output."""
+        types = {one.output: type_of(one, TYPES[level]) for one, level in zip(self.operators, levels, strict=True)}
+        while True:
+            graph = self.calibrated.to_int8(Mix(types, self._ends(types, levels)))
+            refused = {one.index for one in graph.operators if _exceeds_int16(one)}
+            wide = [one.output for one in self.operators if one.index in refused and types[one.output] is DType.INT16]
+            if not wide:
+                return graph, types
+            types |= dict.fromkeys(wide, DType.FLOAT32)
+
+    def _ends(self, types: dict[Tensor, DType], levels: Levels) -> dict[Tensor, DType]:
+        """Give each input the finest type that it is read in, and each output that of its operator."""
+        source = self.calibrated.graph
+        ends = {tensor: types[tensor] for tensor in source.outputs if tensor in types}
+        for operator, level in zip(self.operators, levels, strict=True):
+            dtype = DType.INT8 if self._keeps_int8 and not level else types[operator.output]
+            for tensor in source.inputs:
+                if tensor in operator.inputs:
+                    ends[tensor] = self._pinned.get(tensor) or max(dtype, ends.get(tensor, dtype), key=TYPES.index)
+        return ends
+
+
+def _exceeds_int16(operator: Operator) -> bool:
+    """Tell whether an operator of int16 has scales that are too far apart for tflite-micro's multipliers."""
+    if operator.output.dtype is not DType.INT16:
+        return False
+    try:
+        lower(operator)
+    except OperatorError as refused:
+        return refused.mend == EXTREME
+    return False
+
+
+def _within_limits(mixes: _Mixes, search: Search, goal_db: float, wanted: Wanted, file: str) -> tuple[Found, list[str]]:
+    """Return the fastest mix that keeps the goal, or else the most accurate one that fits the limits, with notes."""
+
+    def excess_of(levels: Levels) -> _Excess | None:
+        graph = with_normalizations(mixes.graph(levels), mixes.calibrated.normalizations)
+        return _excess(graph, wanted.limits, file)
+
+    most = mixes.most
+    found = free = search.best(goal_db, mixes.least, most)
+    first = excess = excess_of(found.levels)
+    if first and (smallest := excess_of(mixes.least)):
+        what = f"no mix of types fits {smallest.option}: the nearest needs {smallest.needed_bytes:,} bytes"
+        reached = f"and has a signal-to-noise ratio of {search.measure(mixes.least).fidelity.snr_db:.1f} dB"
+        raise ModelError(f"{what} {reached}", file, first.remedy(free))
+    while excess:
+        levels = found.levels
+        while excess:  # compiling costs less than searching
+            without_reals = np.clip(levels, None, np.maximum(mixes.least, REAL - 1))
+            level = REAL - 1 if excess_of(without_reals) else REAL
+            most = _without_largest(mixes, levels, most, level, excess.option)
+            levels = np.minimum(levels, most)
+            excess = excess_of(levels)
+        found = search.best(goal_db, mixes.least, most)
+        excess = excess_of(found.levels)
+    if found.fidelity.snr_db >= goal_db:
+        return found, []
+    if first is None:
+        return found, [f"  no mix reaches {goal_db:.0f} dB{' with these pins' * bool(wanted.pins)}"]
+    nearest = f"the nearest that fits has a signal-to-noise ratio of {found.fidelity.snr_db:.1f} dB"
+    if found.fidelity.snr_db < wanted.least_db:
+        what = f"no mix of types keeps the accuracy within {first.option}: {nearest}, below {wanted.least_db:g} dB"
+        raise ModelError(what, file, first.remedy(free))
+    return found, [f"  a finer mix exceeds {first.option}: {nearest}; {first.remedy(free)}"]
+
+
+class _Excess(NamedTuple):
+    """Name the option whose limit a mix exceeds, and the least value that would hold."""
+
+    option: str
+    needed_bytes: int
+
+    def remedy(self, mix: Found) -> str:
+        other = ", and so would --psram" * (self.option == "--ram-limit")
+        return f"{self.option} {self.needed_bytes} would allow {mix.fidelity.snr_db:.1f} dB{other}"
+
+
+def _excess(graph: Graph, limits: Settings | None, file: str) -> _Excess | None:
+    """Compile a graph to see whether it exceeds a limit. Raises ModelError."""
+    if limits is None or (limits.flash_limit_bytes is None and (limits.ram_limit_bytes is None or limits.psram)):
+        return None
+    try:
+        program = compile_graph(graph, replace(limits, flash_limit_bytes=None), file)
+    except ModelError:  # which comes again if the RAM was not its cause
+        program = compile_graph(graph, replace(limits, flash_limit_bytes=None, ram_limit_bytes=None), file)
+        assert program.planner is not None
+        copies = program.placement.fast_bytes if limits.fast_bytes else 0
+        return _Excess("--ram-limit", program.planner.smallest.arena_bytes + copies)
+    is_over = limits.flash_limit_bytes is not None and program.flash_bytes > limits.flash_limit_bytes
+    return _Excess("--flash-limit", program.flash_bytes) if is_over else None
+
+
+def _without_largest(mixes: _Mixes, levels: Levels, most: Levels, level: int, option: str) -> Levels:
+    """Take a level from all operators that would need nearly as much memory with it as the largest that has it."""
+    sizes = np.array([_footprint(one, TYPES[level], in_flash=option == "--flash-limit") for one in mixes.operators])
+    largest = sizes[np.minimum(levels, most) >= np.maximum(level, mixes.least + 1)].max(initial=0)
+    return np.where(sizes >= largest * _SHRINKING, np.clip(level - 1, mixes.least, most), most)
+
+
+def _footprint(operator: Operator, wanted: DType, *, in_flash: bool) -> int:
+    """Count the bytes of an operator's activations, or those that its constants take beyond int8's."""
+    dtype = type_of(operator, wanted)
+    if in_flash:
+        return weight_bytes(operator, dtype) - weight_bytes(operator, type_of(operator, DType.INT8))
+    tensors = {tensor for tensor in (*operator.inputs, *operator.outputs) if tensor and tensor.data is None}
+    return sum(tensor.size for tensor in tensors) * dtype.numpy.itemsize
+
+
+def _described(source: Graph, types: dict[Tensor, DType], quantized: Graph) -> Iterator[str]:
+    counts = Counter(types.values())
+    yield "operators: " + ", ".join(f"{counts[dtype]:,} in {dtype.value}" for dtype in TYPES if counts[dtype])
+    runs = [(dtype, [one.index for one in run]) for dtype, run in groupby(source.operators, lambda o: types[o.output])]
+    for dtype in TYPES[1:] if len(counts) > 1 else ():
+        spans = [f"{run[0]}" + f"-{run[-1]}" * (run[-1] != run[0]) for each, run in runs if each is dtype]
+        if spans:
+            yield f"  {dtype.value}: {', '.join(spans[:_RUNS_MOST])}{', ...' * (len(spans) > _RUNS_MOST)}"
+    for what, tensors in (("input", quantized.inputs), ("output", quantized.outputs)):
+        for number, tensor in enumerate(tensors):
+            if tensor.dtype in TYPES[1:]:
+                yield f"  {what} {number} is {tensor.dtype.value}"
