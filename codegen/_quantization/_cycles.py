@@ -10,7 +10,7 @@ import math
 from typing import Final
 
 from gossamer.codegen._quantization._quantizer import LAYERS
-from gossamer.codegen.ir import DType, Operator, PoolOptions
+from gossamer.codegen.ir import DType, Operator, PoolOptions, ScanOptions
 
 TYPES: Final = (DType.INT8, DType.INT16, DType.FLOAT32)  # from coarse to fine; tuples below are in this order
 CONVERSIONS: Final = ((0, 3.5, 15), (3.5, 0, 15), (10, 90, 0))  # for each element, from the row's type to the column's
@@ -42,7 +42,16 @@ _OTHER: Final = (10, 30, 40)
 
 def cycles(operator: Operator, dtype: DType) -> float:
     """Estimate an operator that computes in this type, with its weights in flash."""
+    read_bytes = (
+        operator.output.size * dtype.numpy.itemsize if operator.kind == "GATHER" else weight_bytes(operator, dtype)
+    )
+    return _computing(operator, dtype) + read_bytes * _FLASH
+
+
+def _computing(operator: Operator, dtype: DType) -> float:
     level = TYPES.index(dtype)
+    if isinstance(operator.options, ScanOptions):
+        return operator.input(0).shape[0] * sum(_computing(one, dtype) for one in operator.options.body.operators)
     if operator.kind not in _PRODUCT:
         sizes = (tensor.size for tensor in (*operator.inputs, *operator.outputs) if tensor and tensor.data is None)
         size = operator.output.size if "SLICE" in operator.kind else max(sizes)
@@ -50,16 +59,13 @@ def cycles(operator: Operator, dtype: DType) -> float:
             size = operator.output.size * math.prod(operator.options.window)
         each = _ELEMENT.get(operator.kind, _OTHER)[level]
         return each and _CALL + each * size
-    computing = products(operator) * _PRODUCT[operator.kind][level] + operator.output.size * _RESULT[level]
-    return _CALL + computing + weight_bytes(operator, dtype) * _FLASH
+    return _CALL + _products(operator) * _PRODUCT[operator.kind][level] + operator.output.size * _RESULT[level]
 
 
-def products(operator: Operator) -> int:
-    """Count the multiplications of a layer or of a matrix product; 0 for other operators."""
+def _products(operator: Operator) -> int:
+    """Count the multiplications of a layer or of a matrix product."""
     if operator.kind == "BATCH_MATMUL":
-        return operator.input(0).size // operator.output.shape[-2] * operator.output.size // _matrices(operator)
-    if operator.kind not in LAYERS:
-        return 0
+        return operator.output.size * math.prod(operator.input(0).shape[-2:]) // operator.output.shape[-2]
     source, weights = operator.input(LAYERS[operator.kind][0]), operator.input(1)
     image = source if operator.kind == "TRANSPOSE_CONV" else operator.output
     return image.size // image.shape[-1] * weights.size
@@ -67,10 +73,7 @@ def products(operator: Operator) -> int:
 
 def weight_bytes(operator: Operator, dtype: DType) -> int:
     """Count the bytes of an operator's real constants; a layer has weights of int8 under int16, too."""
+    if isinstance(operator.options, ScanOptions):
+        return sum(weight_bytes(one, dtype) for one in operator.options.body.operators)
     count = sum(t.size for t in operator.inputs if t and t.data is not None and t.dtype is DType.FLOAT32)
     return count if operator.kind in LAYERS and dtype is DType.INT16 else count * dtype.numpy.itemsize
-
-
-def _matrices(operator: Operator) -> int:
-    rows, columns = operator.input(0).shape[-2:]
-    return operator.input(0).size // (rows * columns)
