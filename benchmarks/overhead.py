@@ -1,8 +1,8 @@
 """Measure what the simulator costs beyond its arithmetic, in CPU time and memory, beside another version of it.
 
-All workloads are W1 of simulation.py on one thread: in lockstep, with free-running nodes, and as a whole
-`gossamer run` of 10,000 nodes and 10 rounds, with its record and saved state. Every measurement has a process of its
-own, the versions take turns, and the turn with the least CPU time counts.
+All workloads are W1 of simulation.py on one thread: the engine alone and a whole run with its record and report, each
+in lockstep and with free-running nodes. The versions take turns, each in a process of its own, and the least CPU time
+counts. Then each runs `gossamer run` once with 10,000 nodes for 10 rounds.
 
 Run: python benchmarks/overhead.py [--beside OTHER_CHECKOUT] [--turns 3] [--nodes 10000]
 """
@@ -21,16 +21,19 @@ from pathlib import Path
 import numpy as np
 import simulation
 
+import gossamer as gs
 from gossamer import twin_sim
 
 HERE = Path(__file__).parents[1]
 COMMAND = "import sys; from gossamer.cli import main; sys.exit(main(sys.argv[1:]))"
 SAMPLES = 20  # of a node in the large run; there are not enough digits
+FREE = ("experiment.pace=free",)
 WORKS = {  # with the rounds that are timed, from the first on
     "lockstep": (150, ()),
-    "free-running": (60, ("experiment.pace=free",)),
-    "free-running, unequal speeds, 10 % loss": (15, ("experiment.pace=free", "time.spread=2.0", "link.loss=0.1")),
+    "free-running": (40, FREE),
+    "free-running, unequal speeds, 10 % loss": (10, (*FREE, "time.spread=2.0", "link.loss=0.1")),
 }
+WHOLE_ROUNDS = 100
 
 
 def node_round_us(work: str) -> float:
@@ -43,6 +46,26 @@ def node_round_us(work: str) -> float:
         for number in range(rounds):
             place.round(number)
         return 1e6 * (time.process_time() - begun_s) / rounds / len(job.shards)
+
+
+def whole_run_us(pace: str, rounds: int = WHOLE_ROUNDS) -> float:
+    """Return the CPU time of a whole run, per node-round."""
+    changes = {"experiment.pace": pace, "experiment.rounds": rounds, "experiment.eval_every": rounds}
+    with tempfile.TemporaryDirectory() as folder:
+        begun_s = time.process_time()
+        run = gs.run(simulation.EXPERIMENT, set=changes, out=Path(folder) / "run", threads=1, show=False)
+        return 1e6 * (time.process_time() - begun_s) / rounds / run.nodes
+
+
+def one_turn() -> dict[str, float]:
+    """Measure all workloads with the Gossamer of this process."""
+    floor_us = 1e6 * simulation.operations(simulation.WORKS["W1"].job()) / simulation.arithmetic_rate()
+    whole_run_us("lockstep", rounds=1)  # imports what a run needs
+    return {
+        "arithmetic floor": floor_us,
+        **{work: node_round_us(work) for work in WORKS},
+        **{f"whole run, {pace}": whole_run_us(pace) for pace in ("lockstep", "free")},
+    }
 
 
 def in_checkout(checkout: Path, *arguments: str) -> tuple[bytes, float, float]:
@@ -78,8 +101,7 @@ def main() -> None:
     parser.add_argument("--child", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if arguments.child:
-        floor_us = 1e6 * simulation.operations(simulation.WORKS["W1"].job()) / simulation.arithmetic_rate()
-        print(json.dumps({"arithmetic floor": floor_us} | {work: node_round_us(work) for work in WORKS}))
+        print(json.dumps(one_turn()))
         return
     turns: dict[Path, list[dict[str, float]]] = {path: [] for path in (HERE, arguments.beside) if path is not None}
     for _ in range(arguments.turns):

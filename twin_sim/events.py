@@ -6,6 +6,7 @@ gives the same bits, however fast this machine is.
 
 from __future__ import annotations
 
+import itertools
 import math
 import secrets
 from collections import defaultdict
@@ -101,7 +102,8 @@ class VirtualTime(InProcess):
         self._nodes = nodes
         self._speeds = speeds
         self._timetable = timetable
-        self._events: Agenda[tuple[int, bytes | None]] = Agenda()  # a node, and what it says; None: it leaves for good
+        # A node, and what it says; None: it leaves for good.
+        self._events: Agenda[tuple[int, Sequence[bytes] | None]] = Agenda()
         self._left: list[int] = []  # nodes that did, and that nobody was told of
         self._fresh = True
 
@@ -113,8 +115,8 @@ class VirtualTime(InProcess):
         """Let a node take frames now; what it answers is heard when it has done the work."""
         for frame in frames:
             if frame[1] >= DATA_TYPE_MIN:  # data take no time
-                for said in self._nodes.take(node, frame):
-                    self._events.put(self.now_s, (node, said))
+                if answers := self._nodes.take(node, frame):
+                    self._events.put(self.now_s, (node, answers))
                 continue
             head = Header.of(frame)
             work_s = self._speeds.work_s(node, head.type, head.round)
@@ -125,8 +127,8 @@ class VirtualTime(InProcess):
             if self.extra_s is not None and head.type == _ROUND:
                 work_s += self.extra_s(node, head.round, self._nodes.local_steps(node))
             when_s, done = self._timetable.works_until(node, self.now_s, work_s) if work_s else (self.now_s, True)
-            for said in answers:
-                self._events.put(when_s, (node, said if done else None))
+            if answers:
+                self._events.put(when_s, (node, answers if done else None))
             if self.on_commit is not None and head.type == _COMMIT:
                 self.on_commit(node, head.round)
 
@@ -134,8 +136,8 @@ class VirtualTime(InProcess):
         """Go to the time when a node says something, or that far; return what is said then."""
         if self._fresh:
             self._fresh = False
-            for item in self._nodes.receive(0.0):
-                self._events.put(self.now_s, item)
+            for node, frame in self._nodes.receive(0.0):
+                self._events.put(self.now_s, (node, [frame]))
         if self._left:
             left, self._left = sorted(set(self._left)), []
             raise NodeLostError(left, _LEFT)
@@ -144,12 +146,12 @@ class VirtualTime(InProcess):
                 self.now_s = max(self.now_s + timeout_s, math.nextafter(self.now_s, math.inf))
             return ()
         self.now_s = max(self.now_s, self._events.next_s)
-        came = []
-        for node, frame in self._events.due(self.now_s):
-            if frame is None:
+        came: list[tuple[int, bytes]] = []
+        for node, frames in self._events.due(self.now_s):
+            if frames is None:
                 self._left.append(node)
             else:
-                came.append((node, frame))
+                came += zip(itertools.repeat(node), frames)
         return came if came or not self._left else self.receive(0.0)
 
 
