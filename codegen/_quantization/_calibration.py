@@ -15,6 +15,7 @@ import numpy as np
 from gossamer.codegen._quantization._diagnosis import measure_layers
 from gossamer.codegen._quantization._equalization import corrected_biases, equalize, with_biases
 from gossamer.codegen._quantization._fidelity import SOUND_DB, Fidelity, Reference, decibels
+from gossamer.codegen._quantization._gates import split_swishes
 from gossamer.codegen._quantization._input_scales import Normalization, normalize_inputs
 from gossamer.codegen._quantization._masks import limit_masks
 from gossamer.codegen._quantization._pins import Pin
@@ -29,6 +30,7 @@ from gossamer.codegen.program import Settings
 _GAIN_DB: Final = 0.1  # that a remedy must give
 _LOST_DB: Final = 3.0
 _NORMALIZING_GAIN_DB: Final = 6.0
+_SPLITTING_GAIN_DB: Final = 3.0
 _GOAL_DB: Final = 15.0
 _MARGIN_DB: Final = 2.0  # because the samples that judge a mix are not those that chose it
 
@@ -103,6 +105,11 @@ def calibrate(graph: Graph, samples: Samples, wanted: Wanted) -> Calibrated:
     samples = replace(samples, inputs=inputs)
     reference = Reference(graph, Simulator(graph).run(samples.take(samples.probing)), are_features=wanted.is_cut)
     plain, plain_db = _improved(graph, samples, reference)
+    if plain_db < wanted.least_db and (split := split_swishes(graph)):  # which takes some time on the chip
+        trial, trial_db = _improved(split, samples, reference)
+        wide_gain = 0 if wanted.precision is Precision.INT8 else _int16_db(trial) - _int16_db(plain)
+        if max(trial_db - plain_db, wide_gain) >= _SPLITTING_GAIN_DB:
+            graph, plain, plain_db = split, replace(trial, remedies=("split HARD_SWISH", *trial.remedies)), trial_db
     # A scale for each channel of an input changes the caller's code, so it is only for models that fail without it.
     if plain_db >= wanted.least_db or wanted.needs_plain_inputs:
         return plain
@@ -151,6 +158,11 @@ def _score_db(trial: Calibrated) -> float:
 def _weights_db(trial: Calibrated) -> float:
     """Measure what rounding the weights costs, which is the same for activations of any precision."""
     return decibels(1, trial.probe(Simulator(_with_real_tail(trial), only=[])).noise)
+
+
+def _int16_db(trial: Calibrated) -> float:
+    wide = dict.fromkeys(trial.graph.tensors(), DType.INT16)
+    return decibels(1, trial.probe(trial.to_int8(Mix(wide, wide))).noise)
 
 
 def _layers_db(trial: Calibrated) -> float:

@@ -80,7 +80,9 @@ def _named(graph: Graph, place: str) -> list[Tensor]:
         for tensor, name in names.items()
         if place in (unmarked(tensor.name), name, name.removesuffix("_output_0"))
     ]
-    return exact or [tensor for tensor, name in names.items() if fnmatchcase(name, place)]
+    found = exact or [tensor for tensor, name in names.items() if fnmatchcase(name, place)]
+    parts = {operator.index for operator in graph.operators if operator.output in found}  # an operator may be split
+    return list(dict.fromkeys([*found, *(one.output for one in graph.operators if one.index in parts - {-1})]))
 
 
 def _names(graph: Graph) -> dict[Tensor, str]:

@@ -15,6 +15,7 @@ import pytest
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.codegen import oracle, quantize_input, read_model, source
+from gossamer.codegen._formats.channels import arranged_samples
 from gossamer.codegen.ir import Array, Graph
 from gossamer.errors import GossamerError
 from tests.messages import mentions
@@ -54,7 +55,7 @@ def outputs_of(file: Path, x: Array) -> list[Array]:
 def outputs_on_tflite_micro(file: Path, x: Array) -> list[Array]:
     graph: Graph = read_model(file)
     (given,), (made,) = graph.inputs, graph.outputs
-    answer = oracle.run(file.read_bytes(), [[quantize_input(one.reshape(given.shape), given)] for one in x])
+    answer = oracle.run(file.read_bytes(), [[quantize_input(one, given)] for one in arranged_samples(x, given)])
     return [source.real(values, made) for (values,) in answer.outputs]
 
 
@@ -132,6 +133,17 @@ def test_int16_everywhere(tmp_path: Path) -> None:
     case = offset(tmp_path)
     case.export(precision="int16", check=True)
     assert set(case.types().values()) == {"int16"} and case.snr_db() > 25
+
+
+@pytest.mark.long
+def test_uneven_channels_are_equalized_through_a_hard_swish(tmp_path: Path) -> None:
+    net, widths = Net([1, 4, 6, 6]), np.array([3000, *[0.1] * 7], np.float32).reshape(-1, 1, 1, 1)
+    net.then("Conv", net.weights(8, 4, 1, 1) * widths).then("HardSwish")
+    net.then("Conv", net.weights(8, 1, 3, 3) / widths, group=8).then("Flatten")
+    case = saved(dense(net, 4, 128), tmp_path, np.random.default_rng(0).normal(size=(140, 4, 6, 6)))
+    assert not case.export(precision="int16", check=True).warnings and case.snr_db() > 30
+    case.export(precision="int16", pin={"hardswish1": "float32"})
+    assert [dtype for name, dtype in case.types().items() if "hardswish1" in name][:2] == ["float32"] * 2
 
 
 @pytest.mark.long
