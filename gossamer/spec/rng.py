@@ -17,6 +17,7 @@ _LOW, _32 = np.uint64(0xFFFFFFFF), np.uint64(32)
 _MULTIPLIERS = np.uint64(0xD2511F53), np.uint64(0xCD9E8D57)
 _KEY_STEPS = 0x9E3779B9, 0xBB67AE85
 _ROUNDS = 10
+_FEW = 12  # so many draws take less time one by one than as arrays
 
 
 def philox(counter: tuple[NDArray[np.uint64], ...], seed: int) -> tuple[NDArray[np.uint64], ...]:
@@ -30,12 +31,29 @@ def philox(counter: tuple[NDArray[np.uint64], ...], seed: int) -> tuple[NDArray[
     return x0, x1, x2, x3
 
 
+def _draw(seed: int, stream: int, round_: int, node: int, index: int) -> int:
+    """Return one draw, computed with Python's integers."""
+    x0, x1, x2, x3 = index >> 2, stream, round_, node
+    key0, key1 = seed & 0xFFFFFFFF, seed >> 32
+    (factor0, factor1), (step0, step1) = map(int, _MULTIPLIERS), _KEY_STEPS
+    for _ in range(_ROUNDS):
+        a, b = x0 * factor0, x2 * factor1
+        x0, x1, x2, x3 = b >> 32 ^ x1 ^ key0, b & 0xFFFFFFFF, a >> 32 ^ x3 ^ key1, a & 0xFFFFFFFF
+        key0, key1 = (key0 + step0) & 0xFFFFFFFF, (key1 + step1) & 0xFFFFFFFF
+    return (x0, x1, x2, x3)[index & 3]
+
+
 def draws(seed: int, stream: int, round_: ArrayLike, node: ArrayLike, index: ArrayLike) -> Any:
     """Return draw `index` of a stream; the arguments broadcast against each other.
 
     Returns: uint32 array (a numpy scalar where all arguments are scalars).
     """
     words = [np.asarray(part).astype(np.uint64) for part in (round_, node, index)]
+    if (each := np.broadcast(*words)).size <= _FEW:
+        counters = [tuple(map(int, own)) for own in each]
+        if all(max(own) <= 0xFFFFFFFF for own in counters):  # else the products would have to wrap around
+            found = [_draw(int(seed), int(stream), *own) for own in counters]
+            return np.array(found, np.uint32).reshape(each.shape)[()]
     if words[0].ndim == words[1].ndim == 0 and 2 * (count := int(words[2].max(initial=0)) // 4 + 1) <= words[2].size:
         # Neighbouring draws share a block, so encrypt each block once.
         others = (np.full(count, word, np.uint64) for word in (stream, *words[:2]))

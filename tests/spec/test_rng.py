@@ -55,6 +55,7 @@ def test_known_answers(counter: tuple[int, ...], key: tuple[int, int], output: t
 def test_every_word_has_its_place(seed: int, stream: int, round_: int, node: int, index: int) -> None:
     expected = slow_philox([index // 4, stream, round_, node], seed)[index % 4]
     assert rng.draws(seed, stream, round_, node, index) == expected
+    assert rng.draws(seed, stream, round_, [node] * 50, index).tolist() == [expected] * 50  # many are drawn as arrays
 
 
 def test_a_run_of_draws_equals_single_draws() -> None:
