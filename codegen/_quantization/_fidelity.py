@@ -70,6 +70,8 @@ class Reference:
         self.outputs = outputs
         every = [np.concatenate(both) for both in zip(outputs, typical, strict=True)] if typical else outputs
         labels = [np.ones(t.shape, np.int64) for t in graph.outputs] if are_features else _channels(graph)
+        for _, after in graph.states:  # only the model reads them, and some of their units saturate
+            labels[after] = np.ones_like(labels[after])
         self._outputs = list(map(_Output, graph.outputs, labels, every))
 
     def compare(self, outputs: Batch) -> Fidelity:

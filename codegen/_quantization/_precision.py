@@ -17,7 +17,7 @@ from gossamer.codegen._quantization._input_scales import with_normalizations
 from gossamer.codegen._quantization._pins import neighbours, pinned
 from gossamer.codegen._quantization._quantizer import Mix, type_of
 from gossamer.codegen._quantization._search import REAL, Found, Levels, Search
-from gossamer.codegen.ir import DType, Graph, ModelError, Operator, OperatorError, Tensor
+from gossamer.codegen.ir import DType, Graph, ModelError, Operator, OperatorError, ScanOptions, Tensor
 from gossamer.codegen.lower._calls import lower
 from gossamer.codegen.lower._quantized import EXTREME
 from gossamer.codegen.program import Settings, compile_graph
@@ -104,6 +104,8 @@ class _Mixes:
 
 def _exceeds_int16(operator: Operator) -> bool:
     """Tell whether an operator of int16 has scales that are too far apart for tflite-micro's multipliers."""
+    if isinstance(operator.options, ScanOptions):
+        return any(map(_exceeds_int16, operator.options.body.operators))
     if operator.output.dtype is not DType.INT16:
         return False
     try:

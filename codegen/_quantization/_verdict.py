@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -77,6 +77,7 @@ def judge(
     `origin` has the calibration and the graph that was made of it. A model without one has its own ranges, so that
     all samples can judge it.
     """
+    exact = replace(exact, states=samples.states)
     rows = samples.held_out if origin else np.arange(len(samples.inputs[0]))
     is_held_out = len(rows) > 0
     rows = rows if is_held_out else np.arange(len(samples.inputs[0]))

@@ -108,6 +108,16 @@ def test_errors_that_add_up_in_a_state_get_a_warning(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+def test_a_saturated_unit_of_a_state_gets_no_warning(tmp_path: Path) -> None:
+    net = Net([1, 4])
+    net.node("Add", net.node("Mul", net.input("state", [1, 4]), 0.3), "x")
+    state = net.then("Add", np.float32([0, 0, 0, 5])).then("Tanh").last
+    model = net.model(net.node("MatMul", state, net.weights(4, 2)), state)
+    np.savez(tmp_path / "x.npz", x=noise(100, 4) / 2)
+    assert not quantize_on(converted(model), tmp_path / "x.npz", "net.onnx", Quantizing())[1].warnings
+
+
+@pytest.mark.long
 def test_a_state_that_overflows_is_refused(tmp_path: Path) -> None:
     with pytest.raises(ModelError) as refused:
         quantized(leaky_sum("state", ["Exp"]), tmp_path, x=1 + abs(noise(20, 4)))
