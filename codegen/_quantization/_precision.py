@@ -29,9 +29,10 @@ _RUNS_MOST: Final = 8  # in one line
 
 
 class Candidate(NamedTuple):
-    """Hold a quantized graph, and lines that name what is not int8."""
+    """Hold a quantized graph, its type in words, and lines that name what is not int8."""
 
     graph: Graph
+    kind: str = "int8"
     lines: tuple[str, ...] = ()
 
 
@@ -77,7 +78,9 @@ class _Mixes:
     def candidate(self, levels: Levels, notes: Sequence[str] = ()) -> Candidate:
         """Return a mix with its description."""
         graph, types = self._made(levels)
-        return Candidate(graph, (*_described(self.calibrated.graph, types, graph), *notes))
+        reals = {one: types[one.output] for one in self.operators if one.output.dtype is DType.FLOAT32}
+        first, *others = set(reals.values()) or {DType.INT8}
+        return Candidate(graph, "mixed types" if others else first.value, (*_described(reals, graph), *notes))
 
     def _made(self, levels: Levels) -> tuple[Graph, dict[Tensor, DType]]:
         """Return a mix, and the type that each operator computes in, by its output."""
@@ -192,10 +195,10 @@ def _footprint(operator: Operator, wanted: DType, *, in_flash: bool) -> int:
     return sum(tensor.size for tensor in tensors) * dtype.numpy.itemsize
 
 
-def _described(source: Graph, types: dict[Tensor, DType], quantized: Graph) -> Iterator[str]:
+def _described(types: dict[Operator, DType], quantized: Graph) -> Iterator[str]:
     counts = Counter(types.values())
     yield "operators: " + ", ".join(f"{counts[dtype]:,} in {dtype.value}" for dtype in TYPES if counts[dtype])
-    runs = [(dtype, [one.index for one in run]) for dtype, run in groupby(source.operators, lambda o: types[o.output])]
+    runs = [(dtype, [one.index for one in run]) for dtype, run in groupby(types, types.__getitem__)]
     for dtype in TYPES[1:] if len(counts) > 1 else ():
         spans = [f"{run[0]}" + f"-{run[-1]}" * (run[-1] != run[0]) for each, run in runs if each is dtype]
         if spans:

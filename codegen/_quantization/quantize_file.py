@@ -59,11 +59,10 @@ def quantize_on(graph: Graph, data: Path, file: str, wanted: Wanted) -> tuple[Gr
     whole = compile_graph(with_real_weights(graph), Settings(name="whole"), file)
     samples = read_calibration(data, whole.graph)
     calibrated, tried = calibrate(whole.graph, samples, wanted), []
-    for inner, types in candidates(calibrated, wanted, file):
+    for inner, kind, types in candidates(calibrated, wanted, file):
         quantized = with_normalizations(inner, calibrated.normalizations)
         small = _as_written(quantized, file)
         verdict = judge(whole.graph, small, samples, data, wanted, (calibrated, inner))
-        kind = "int8" if not types else "int16" if wanted.precision is Precision.INT16 else "mixed types"
         sizes = f"float32 -> {kind}: {whole.flash_bytes:,} -> {small.flash_bytes:,} bytes of constants;"
         verdict = replace(verdict, lines=(f"{sizes} {verdict.lines[0]}", *verdict.lines[1:], *types))
         if verdict.snr_db is None or verdict.snr_db >= wanted.least_db:

@@ -122,7 +122,7 @@ def test_auto_leaves_a_sound_model_as_it_is_unless_more_is_asked_for(tmp_path: P
     case = offset(tmp_path, 5)
     case.export()
     plain = case.made.read_bytes()
-    case.export(precision="auto")
+    assert "mixed" not in case.export(precision="auto").report
     assert case.made.read_bytes() == plain and case.snr_db() < 45
     case.export(precision="auto", min_snr=45)
     assert case.snr_db() > 45
