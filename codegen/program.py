@@ -20,7 +20,7 @@ from gossamer.codegen._rows.planner import Planner
 from gossamer.codegen.ir import Graph, ModelError, OperatorError
 from gossamer.codegen.lower import Call, Lowered, Table, lower_graph
 from gossamer.codegen.lower._padding import fold_padding
-from gossamer.codegen.vector.target import Choice, vectorize
+from gossamer.codegen.vector.target import Choice, Vectorized, vectorize
 
 
 class Target(StrEnum):
@@ -115,9 +115,25 @@ def compile_graph(graph: Graph, settings: Settings | None = None, file: str | No
             lowered = lowered if graph is whole else lower_graph(fold_padding(graph))
     except OperatorError as refused:
         raise ModelError.of(refused, file) from refused
-    has_vectors = settings.target is Target.ESP32S3
+    if settings.target is not Target.ESP32S3:
+        return _arranged(graph, settings, file, lowered, None)
+    vectors = vectorize(graph, lowered)
+    try:
+        return _arranged(graph, settings, file, lowered, vectors)
+    except ModelError:  # the portable kernels of int16 need less scratch and fewer constants
+        smaller = vectors.without_int16("the vector code of int16 would exceed a limit of RAM or flash")
+        if not smaller.withheld:
+            raise
+    return _arranged(graph, settings, file, lowered, smaller)
+
+
+def _arranged(
+    graph: Graph, settings: Settings, file: str, lowered: Sequence[Lowered], vectors: Vectorized | None
+) -> Program:
+    """Arrange the calls within the limits, and plan their memory. Raises ModelError."""
+    has_vectors = vectors is not None
     splitter = Splitter(graph, lowered, has_vectors=has_vectors) if settings.cores == 2 else None
-    planner = Planner(graph, lowered, vectorize(graph, lowered) if has_vectors else None, splitter)
+    planner = Planner(graph, lowered, vectors, splitter)
     chosen = planner.whole(keep_all=settings.keep_all)
     if settings.ram_limit_bytes is not None and not settings.psram and not settings.keep_all:
         takes_fast = has_vectors and not settings.weights_file

@@ -101,7 +101,7 @@ class Planner:
         layout = self._fastest.layout
         unaligned = _callers(self._graph, self._lowered) if self._vectors else None
         return {
-            number: StripMaker(call, stage, unaligned)
+            number: StripMaker(call, stage, None if call.operator in self._steps.withheld else unaligned)
             for number, call in enumerate(self._portable)
             # A variable's new value may be written over its old one, which an earlier layer of the loop still reads.
             if (stage := stage_of(call)) and not any(layout.of(source).persistent for source in _computed(call))
@@ -162,7 +162,7 @@ class Planner:
     def _choices(self, groups: Sequence[Group]) -> list[Choice]:
         makers = {self._lean[number].operator: self._makers[number] for group in groups for number in group.calls}
         whole = {choice.operator: [choice] for choice in self._steps.choices}
-        found = {**whole, **{operator: maker.choices for operator, maker in makers.items()}}
+        found = {**whole, **{operator: maker.choices for operator, maker in makers.items() if maker.choices}}
         return [choice for call in self._lean for choice in found.get(call.operator, [])]
 
 

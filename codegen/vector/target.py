@@ -31,6 +31,7 @@ from gossamer.codegen.vector.places import Ends, Sized
 Lowering = Callable[[Call, Ends], Sized]
 
 _KINDS = ("CONV_2D", "DEPTHWISE_CONV_2D", "FULLY_CONNECTED", "TRANSPOSE_CONV")
+_INT16_KERNELS = ("gs_q8_vector16", "gs_q8_vector_pairs16", "gs_q8_vector_map16")
 _SIGNAL_KINDS: Mapping[str, Lowering] = {
     "SignalWindow": spectra.lower_window,
     "SignalFftAutoScale": spectra.lower_auto_scale,
@@ -86,6 +87,15 @@ class Vectorized:
     steps: Sequence[Lowered]
     sized: Mapping[int, Sized]  # by the operator's identity
     choices: Sequence[Choice]
+    withheld: frozenset[Operator] = frozenset()  # could run on the vector unit, but must not
+
+    def without_int16(self, reason: str) -> Vectorized:
+        """Leave the layers of int16 to the portable kernels."""
+        calls = (make(0) for make in self.sized.values())
+        left = frozenset(call.operator for call in calls if call.kernel in _INT16_KERNELS)
+        sized = {key: self.sized[key] for key in self.sized.keys() - map(id, left)}
+        choices = [Choice(each.operator, reason) if each.operator in left else each for each in self.choices]
+        return Vectorized(self.steps, sized, choices, left)
 
     def within(self, limits: Sequence[int]) -> list[Lowered]:
         """Return the steps, whose calls, in order, get so much scratch each, or what they need at least."""

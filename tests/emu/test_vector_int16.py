@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
 
 import numpy as np
 import pytest
 
-from gossamer.codegen.emit import emit
+from gossamer.codegen.export import write_program
 from gossamer.codegen.ir import (
     Activation,
     Array,
@@ -23,9 +26,11 @@ from gossamer.codegen.ir import (
     ReduceOptions,
     Tensor,
 )
-from gossamer.codegen.kernels import header_of
 from gossamer.codegen.program import Settings, Target, compile_graph
+from gossamer.spec.nn import Shape
+from gossamer.twin_emu._cycles.chip import link
 from tests.emu.on_chip import agree
+from tests.emu.test_vector_normalization import normalizing
 from tests.tflite.layers import Drawn
 from tests.tflite.single import int8, int32, one_operator, quantized, random_inputs
 from tests.tflite.test_int16 import int16, mean, rectifier, scale
@@ -118,13 +123,48 @@ def test_what_stays_portable_says_why(factor: float, bias_type: type, reason: st
     assert program.calls[0].kernel == ("gs_q8_conv16" if reason else "gs_q8_vector16")
 
 
-def test_a_build_that_lists_its_sources_needs_no_further_one() -> None:
+def padded_layer() -> Graph:
     draw = Drawn(43)
-    program = compile_graph(
-        widened(draw, draw.conv(padding=Padding.SAME, taps=(3, 3))), Settings(target=Target.ESP32S3)
+    return widened(draw, draw.conv(padding=Padding.SAME, taps=(3, 3), channels=32))
+
+
+@pytest.mark.parametrize("limit", ["ram_limit_bytes", "flash_limit_bytes"])
+def test_limits_that_the_portable_kernel_meets_are_met(limit: str) -> None:
+    portable = compile_graph(padded_layer())
+    most: Any = {limit: portable.flash_bytes if limit == "flash_limit_bytes" else portable.arena.peak_bytes}
+    program = compile_graph(padded_layer(), Settings(target=Target.ESP32S3, **most))
+    assert program.calls[0].kernel == "gs_q8_conv16" and "limit" in program.choices[0].reason
+
+
+VALUES: Final = "gs_q8_elementwise gs_q8_pool gs_q8_reduce gs_q8_values16"
+LISTED: Final[dict[str, tuple[Callable[[], Graph], str]]] = {
+    "normalization": (
+        lambda: normalizing(Shape(4, 4, 8), 2, in_arena=False),
+        "gs_f32_elementwise gs_f32_map gs_f32_math gs_f32_reduce gs_q8_convert",
+    ),
+    "convolution": (padded_layer, "gs_q8_conv16"),
+    "sum": (lambda: paired(Drawn(44), "ADD", (16,), (16,), 1), VALUES),
+    "mean": (lambda: mean(Drawn(42), "MEAN"), VALUES),
+    "rectifier": (lambda: rectifier(Drawn(44), "RELU"), VALUES),
+    "conversion": (
+        lambda: one_operator("QUANTIZE", [int16("x", (16,), 2**-12)], int8("y", (16,), 2**-4), Options()),
+        "gs_q8_convert gs_q8_wide",
+    ),
+}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", LISTED)
+def test_a_build_that_lists_the_copies_of_version_0_4_links(name: str, tmp_path: Path) -> None:
+    make, listed = LISTED[name]
+    program = compile_graph(make(), Settings(target=Target.ESP32S3))
+    assert not any(choice.reason for choice in program.choices)
+    write_program(program, tmp_path, with_core=True)
+    (tmp_path / "main.c").write_text(
+        '#include "model.h"\nvoid gs_board_on_fault(void) {}\nint main(void) { return (int)&model_invoke; }\n'
     )
-    assert sorted(emit(program)) == ["model.c", "model.h"]
-    assert not header_of(program.calls[0].kernel).with_suffix(".c").exists()
+    image = link([tmp_path / f"{stem}.c" for stem in ("main", "model", *listed.split())], tmp_path / "model.elf")
+    assert "model_invoke" in image.symbols
 
 
 def paired(draw: Drawn, kind: str, first: tuple[int, ...], second: tuple[int, ...], ratio: float) -> Graph:
