@@ -9,7 +9,8 @@ from enum import StrEnum
 from gossamer.codegen._arena import memory
 from gossamer.codegen._arena.ends import Ends
 from gossamer.codegen._arena.limits import check_flash, check_ram
-from gossamer.codegen._arena.packing import pack_region
+from gossamer.codegen._arena.packing import arena_bytes, pack_region
+from gossamer.codegen._arena.spilling import spill
 from gossamer.codegen._arena.storage import Layout, Region, buffers
 from gossamer.codegen._esp32s3 import placement
 from gossamer.codegen._esp32s3.channels import drop_constant_channels
@@ -135,10 +136,11 @@ def _arranged(
     splitter = Splitter(graph, lowered, has_vectors=has_vectors) if settings.cores == 2 else None
     planner = Planner(graph, lowered, vectors, splitter)
     chosen = planner.whole(keep_all=settings.keep_all)
-    if settings.ram_limit_bytes is not None and not settings.psram and not settings.keep_all:
+    if settings.ram_limit_bytes is not None and not settings.keep_all:
         takes_fast = has_vectors and not settings.weights_file
         asked = placement.place(chosen.layout.calls, settings.fast_bytes, 0).fast_bytes if takes_fast else 0
-        chosen = planner.within(settings.ram_limit_bytes - asked)
+        limit = settings.ram_limit_bytes - asked
+        chosen = planner.with_psram(max(0, limit)) if settings.psram else planner.within(limit)
     if has_vectors:
         program = _placed(graph, settings, file, chosen.layout, chosen.arena_bytes)
     else:
@@ -161,24 +163,12 @@ def _placed(graph: Graph, settings: Settings, file: str, layout: Layout, whole_a
 
 def _plan(graph: Graph, settings: Settings, file: str, layout: Layout) -> Program:
     places = layout.in_arena
-    if settings.psram and settings.ram_limit_bytes is not None:
-        split = memory.split(buffers(places), _accesses(layout), settings.ram_limit_bytes)
-        for place, is_inner in zip(places, split.inner, strict=True):
-            place.region = Region.ARENA if is_inner else Region.PSRAM
+    # The planner has moved storages already, but the constants of its strips may take more RAM than it expected.
+    if settings.psram and (limit := settings.ram_limit_bytes) is not None and arena_bytes(graph, layout) > limit:
+        spill(graph, layout, limit)
     arena, ends = pack_region(graph, layout, Region.ARENA, with_ends=not settings.keep_all)
     psram, _ = pack_region(graph, layout, Region.PSRAM, with_ends=False)
     mine = [place for place in places if place.region is Region.ARENA]
     operators = [call.operator for call in layout.calls]
     check_ram(buffers(mine), arena, operators, settings.ram_limit_bytes, file, by_rows=bool(layout.loops))
     return Program(graph, settings, file, layout, arena, psram, ends)
-
-
-def _accesses(layout: Layout) -> list[int]:
-    """Count how often each storage of the arena is read or written."""
-    counts = {id(place): 0 for place in layout.in_arena}
-    for call, scratch in zip(layout.calls, layout.scratch, strict=True):
-        touched = [layout.of(tensor) for tensor in (*call.inputs, *call.outputs, *call.state)]
-        for place in [*touched, *([scratch] if scratch else [])]:
-            if id(place) in counts:
-                counts[id(place)] += 1
-    return [counts[id(place)] for place in layout.in_arena]

@@ -30,6 +30,9 @@ class Region(Enum):
     PSRAM = "psram"  # the second, slower arena
 
 
+_ARENAS = (Region.ARENA, Region.PSRAM)
+
+
 @dataclass(eq=False)
 class Storage:
     """Hold one group of tensors, one after the other."""
@@ -62,6 +65,8 @@ class Loop:
     """Repeat some calls. What they read and write is alive throughout, but for what is `passing` within one turn."""
 
     calls: range
+    turns: int
+    own: frozenset[Tensor]  # the buffers that only these calls use
     passing: frozenset[Tensor]
 
 
@@ -106,11 +111,11 @@ class Layout:
         spans = (loop.calls for loop in (*self.loops, *self.scans))
         return next((calls for calls in spans if number in calls), range(number, number + 1))
 
-    def loads(self, *, with_scratch: bool = True) -> list[int]:
+    def loads(self, *, with_scratch: bool = True, regions: Collection[Region] = _ARENAS) -> list[int]:
         """Count the bytes that are alive in the arenas at each call."""
         changes = [0] * (len(self.calls) + 2)
         for place in (*self.storages, *(self.scratch if with_scratch else ())):
-            if place and place.region in (Region.ARENA, Region.PSRAM):
+            if place and place.region in regions:
                 changes[place.first] += round_up(place.size_bytes, _ALIGN)
                 changes[place.last + 1] -= round_up(place.size_bytes, _ALIGN)
         return list(accumulate(changes))[: len(self.calls)]
@@ -119,7 +124,7 @@ class Layout:
     def in_arena(self) -> list[Storage]:
         """List what needs room in an arena, scratch included, in the order of calls."""
         mine = [*self.storages, *(place for place in self.scratch if place)]
-        mine = [place for place in mine if place.region in (Region.ARENA, Region.PSRAM)]
+        mine = [place for place in mine if place.region in _ARENAS]
         return sorted(mine, key=lambda place: (place.first, place.last, place.name))
 
     @property

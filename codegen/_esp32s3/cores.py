@@ -51,6 +51,10 @@ class Splitter:
         numbers = iter(limits)
         return [self.split(step, next(numbers)) if isinstance(step, Call) else step for step in steps]
 
+    def saved_cycles(self, operator: Operator) -> int:
+        """Estimate what a layer gains from the second core."""
+        return _cycles(operator) // 2 if self._halves.get(id(operator)) else 0
+
     def _halved(self, operator: Operator) -> tuple[_Half, ...]:
         _, rows, columns, channels = operator.output.shape
         cuts = [
@@ -116,8 +120,13 @@ def _is_large(step: Lowered) -> bool:
     output = operator.output
     if {operator.input(0).dtype, output.dtype} != {DType.INT8} or output.shape[0] != 1:
         return False
+    return _cycles(operator) >= _WORTH_CYCLES
+
+
+def _cycles(operator: Operator) -> int:
+    output = operator.output
     products = output.size * operator.input(1).size // output.shape[-1]
-    return products // _PRODUCTS_PER_CYCLE + output.size * _CYCLES_PER_OUTPUT >= _WORTH_CYCLES
+    return products // _PRODUCTS_PER_CYCLE + output.size * _CYCLES_PER_OUTPUT
 
 
 def _constant_bytes(struct: Struct) -> int:

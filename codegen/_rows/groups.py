@@ -30,6 +30,9 @@ _CACHED_BYTES, _FLASH_CYCLES_PER_BYTE = 26 << 10, 8
 StripCall = Callable[[int, int], Call]
 """Return the call of some number with the scratch to compute so many rows at a time."""
 
+Surcharge = Callable[[range, int], int | None]
+"""Return the further cycles of a call or a group that needs so many bytes of RAM, or None if it cannot have them."""
+
 
 @dataclass(frozen=True, eq=False)
 class Group:
@@ -45,7 +48,7 @@ class Candidates:
     """Hold every group of a model. `layout` is that of its whole layers; `stages` are by the number of the call."""
 
     def __init__(self, layout: Layout, stages: Mapping[int, Stage], strip_call: StripCall) -> None:
-        self._layout, self._stages, self._strip_call = layout, stages, strip_call
+        self.layout, self._stages, self._strip_call = layout, stages, strip_call
         self._loads = layout.loads()
         self._made = {tensor: number for number, call in enumerate(layout.calls) for tensor in call.outputs}
         self._constants = [sum(table.values.nbytes for table in call.parameters.tables()) for call in layout.calls]
@@ -65,12 +68,19 @@ class Candidates:
 
     def fastest(self, limit_bytes: int) -> list[Group] | None:
         """Choose groups with the fewest cycles, such that they and all other calls keep to the limit."""
+        return self.cheapest(lambda _, ram_bytes: 0 if ram_bytes <= limit_bytes else None)
+
+    def cheapest(self, surcharge: Surcharge) -> list[Group] | None:
+        """Choose groups with the fewest cycles, counting a surcharge on them and on all other calls."""
         best: dict[int, tuple[int, list[Group]]] = {0: (0, [])}  # for the calls before each
         for number, (load, groups) in enumerate(zip(self._loads, self._ending, strict=True)):
-            ways = [best[number]] if load <= limit_bytes and number in best else []
+            ways = []
+            if number in best and (more := surcharge(range(number, number + 1), load)) is not None:
+                ways.append((best[number][0] + more, best[number][1]))
             for group in groups:
-                if group.ram_bytes <= limit_bytes and (before := best.get(group.calls.start)):
-                    ways.append((before[0] + group.cycles, [*before[1], group]))
+                before = best.get(group.calls.start)
+                if before and (more := surcharge(group.calls, group.ram_bytes)) is not None:
+                    ways.append((before[0] + group.cycles + more, [*before[1], group]))
             if ways:
                 best[number + 1] = min(ways, key=lambda way: way[0])
         return best[len(self._loads)][1] if len(self._loads) in best else None
@@ -80,8 +90,22 @@ class Candidates:
         grouped = {number: group.ram_bytes for group in groups for number in group.calls}
         return max((grouped.get(number, load) for number, load in enumerate(self._loads)), default=0)
 
+    def held(self, calls: range) -> dict[Tensor, int]:
+        """Return the bytes of the state, and of the whole tensors that a group reads, writes or passes by."""
+        layout = self.layout
+        state = {place.tensors[0]: place.size_bytes for place in layout.storages if place.persistent}
+        tensors = {
+            tensor: tensor.bytes
+            for tensor, made in self._made.items()
+            if made < calls.stop
+            and layout.last_use(tensor) >= (calls.stop if made in calls else calls.start)
+            and layout.of(tensor).region is Region.ARENA
+            and not layout.of(tensor).persistent
+        }
+        return {tensor: round_up(size, _ALIGN) for tensor, size in (state | tensors).items()}
+
     def _groups(self, calls: range) -> Iterator[Group]:
-        layout, stages = self._layout, [self._stages[number] for number in calls]
+        layout, stages = self.layout, [self._stages[number] for number in calls]
         for number, stage in zip(calls, stages, strict=True):
             own = [tensor for tensor in layout.calls[number].inputs if self._made.get(layout.root(tensor), -1) in calls]
             if any(tensor not in stage.sources or tensor not in self._made for tensor in own):
@@ -90,27 +114,13 @@ class Candidates:
         found = schedule(stages, stored)
         if found is None:
             return
-        around, whole = self._bytes_around(calls), max(self._loads[calls.start : calls.stop])
+        around, whole = sum(self.held(calls).values()), max(self._loads[calls.start : calls.stop])
         for factor in _FACTORS:
             faster = found.times(factor)
             lean, roomy = (self._group(calls, faster, around, is_roomy) for is_roomy in (False, True))
             if lean.ram_bytes >= whole:
                 return
             yield from (lean, roomy)
-
-    def _bytes_around(self, calls: range) -> int:
-        """Count the state, and the whole tensors that a group reads, writes or passes by."""
-        layout = self._layout
-        state = [place.size_bytes for place in layout.storages if place.persistent]
-        tensors = [
-            tensor.bytes
-            for tensor, made in self._made.items()
-            if made < calls.stop
-            and layout.last_use(tensor) >= (calls.stop if made in calls else calls.start)
-            and layout.of(tensor).region is Region.ARENA
-            and not layout.of(tensor).persistent
-        ]
-        return sum(round_up(size, _ALIGN) for size in (*state, *tensors))
 
     def _group(self, calls: range, found: Schedule, around_bytes: int, is_roomy: bool) -> Group:
         """Estimate a group whose kernels have scratch for a whole strip if it `is_roomy`, and else for one row."""
@@ -125,7 +135,7 @@ class Candidates:
             elif pace.kept == 0:
                 passing[stage.output] = round_up(pace.per_step * size, _ALIGN)
             call = self._strip_call(number, pace.per_step if is_roomy else 1)
-            alive = sum(size for tensor, size in passing.items() if self._layout.last_use(tensor) >= number)
+            alive = sum(size for tensor, size in passing.items() if self.layout.last_use(tensor) >= number)
             most = max(most, alive + round_up(call.scratch_bytes, _ALIGN))
             cycles += _cycles(call, stage, pace.per_step, is_roomy)
         constants = sum(self._constants[calls.start : calls.stop])

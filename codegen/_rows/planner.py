@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
-from functools import cache, cached_property
+from functools import cache, cached_property, partial
 from typing import Final
 
 from gossamer.codegen._arena.overlap import overlapping, shrinking
 from gossamer.codegen._arena.packing import arena_bytes
-from gossamer.codegen._arena.storage import Layout, Loop, lay_out
+from gossamer.codegen._arena.spilling import spill
+from gossamer.codegen._arena.storage import Layout, Loop, Region, Storage, lay_out
 from gossamer.codegen._esp32s3.cores import Splitter
 from gossamer.codegen._rows.groups import Candidates, Group
+from gossamer.codegen._rows.psram import Traffic
 from gossamer.codegen._rows.strips import Strip, StripMaker, line_buffers, stage_of
 from gossamer.codegen.ir import Graph, Operator, Tensor
 from gossamer.codegen.lower import Alias, Call, Lowered
@@ -29,7 +31,7 @@ class Arrangement:
 
     layout: Layout
     arena_bytes: int
-    cycles: int  # that its groups are estimated to add on the ESP32-S3
+    cycles: int  # that its groups and its traffic in PSRAM are estimated to add on the ESP32-S3
     choices: Sequence[Choice]
 
 
@@ -63,6 +65,26 @@ class Planner:
                 return found
             sum_bytes = self._candidates.ram_bytes(groups) - 1
         return self.smallest
+
+    def with_psram(self, limit_bytes: int) -> Arrangement:
+        """Return the fastest arrangement that is found within a limit if storages may move to PSRAM, and move them."""
+        best = self._fastest
+        if best.arena_bytes <= limit_bytes:
+            return best
+        # A strip with another kernel than its layer's would be slower, and builds would need other files for it.
+        alike = [number for number, maker in self._makers.items() if maker.kernel == self._lean[number].kernel]
+        candidates, cycles = self._candidates_of(alike), spill(self._graph, best.layout, limit_bytes)
+        best = replace(best, arena_bytes=arena_bytes(self._graph, best.layout), cycles=cycles)
+        moved: set[Tensor] = set()
+        earlier: list[Group] = []
+        for _ in range(2):
+            groups = candidates.cheapest(partial(self._surcharge, Traffic(candidates, limit_bytes, moved)))
+            if not groups or groups == earlier:
+                break
+            found, earlier = self._spilled(groups, limit_bytes), groups
+            moved = {tensor for place in _outside(found.layout) for tensor in place.tensors}
+            best = min(best, found, key=lambda each: each.cycles)
+        return best
 
     @cached_property
     def smallest(self) -> Arrangement:
@@ -109,26 +131,60 @@ class Planner:
 
     @cached_property
     def _candidates(self) -> Candidates:
+        return self._candidates_of(self._makers)
+
+    def _candidates_of(self, numbers: Iterable[int]) -> Candidates:
         steps: list[Lowered] = [*self._lean, *self._aliases]
         layout = lay_out(self._graph, steps, overlapped=overlapping(self._graph, steps, 0))
-        stages = {number: maker.stage for number, maker in self._makers.items()}
+        stages = {number: self._makers[number].stage for number in numbers}
         return Candidates(layout, stages, cache(self._strip_call))
 
     def _grouped(self, groups: Sequence[Group], limit_bytes: int) -> Arrangement:
         """Lay groups out, and give the kernels as much scratch as the limit leaves."""
-        calls, loops = self._calls(groups, [0] * len(self._lean))
-        # A layer that runs in place cannot be split between the cores, so it does that only where it must.
-        overlapped = overlapping(self._graph, [*calls, *self._aliases], limit_bytes if self._splitter else 0, loops)
-        lean = lay_out(self._graph, [*calls, *self._aliases], overlapped=overlapped, loops=loops)
+        lean, overlapped = self._lean_layout(groups, limit_bytes)
         free = [limit_bytes - load for load in lean.loads(with_scratch=False)]
         for eighths in _SCRATCH_EIGHTHS if limit_bytes else (0,):
-            limits = [max(0, size) * eighths // 8 for size in free]
-            calls, loops = self._calls(groups, limits)
-            calls = self._split(calls, limits, overlapped)
-            layout = lay_out(self._graph, [*calls, *self._aliases], overlapped=overlapped, loops=loops)
+            layout = self._layout(groups, [max(0, size) * eighths // 8 for size in free], overlapped)
             if (size := arena_bytes(self._graph, layout)) <= limit_bytes:
                 break
         return Arrangement(layout, size, sum(group.cycles for group in groups), self._choices(groups))
+
+    def _spilled(self, groups: Sequence[Group], limit_bytes: int) -> Arrangement:
+        """Lay groups out, move to PSRAM what the limit requires, and give the kernels the room that is left."""
+        lean, overlapped = self._lean_layout(groups, limit_bytes)
+        cycles = spill(self._graph, lean, limit_bytes)
+        cycles += sum(group.cycles + self._lost_cycles(group.calls) for group in groups)
+        free = [limit_bytes - load for load in lean.loads(with_scratch=False, regions=[Region.ARENA])]
+        for eighths in _SCRATCH_EIGHTHS:
+            layout = self._layout(groups, [size * eighths // 8 for size in free], overlapped)
+            for place, same in zip((*layout.storages, *layout.scratch), (*lean.storages, *lean.scratch), strict=True):
+                if place and same:
+                    place.region = same.region
+            if (size := arena_bytes(self._graph, layout)) <= limit_bytes:
+                return Arrangement(layout, size, cycles, self._choices(groups))
+        return Arrangement(lean, arena_bytes(self._graph, lean), cycles, self._choices(groups))
+
+    def _surcharge(self, traffic: Traffic, calls: range, ram_bytes: int) -> int | None:
+        cycles = traffic.cycles(calls, ram_bytes)
+        return cycles if cycles is None or len(calls) == 1 else cycles + self._lost_cycles(calls)
+
+    def _lost_cycles(self, calls: range) -> int:
+        """Estimate what a group loses because it runs on one core."""
+        splitter = self._splitter
+        return sum(splitter.saved_cycles(self._lean[number].operator) for number in calls) if splitter else 0
+
+    def _lean_layout(self, groups: Sequence[Group], limit_bytes: int) -> tuple[Layout, frozenset[Operator]]:
+        """Lay groups out with the least scratch; also return the layers that run in place."""
+        calls, loops = self._calls(groups, [0] * len(self._lean))
+        # A layer that runs in place cannot be split between the cores, so it does that only where it must.
+        overlapped = overlapping(self._graph, [*calls, *self._aliases], limit_bytes if self._splitter else 0, loops)
+        return lay_out(self._graph, [*calls, *self._aliases], overlapped=overlapped, loops=loops), overlapped
+
+    def _layout(self, groups: Sequence[Group], limits: Sequence[int], overlapped: frozenset[Operator]) -> Layout:
+        """Lay groups out with at most so much scratch for each call."""
+        calls, loops = self._calls(groups, limits)
+        calls = self._split(calls, limits, overlapped)
+        return lay_out(self._graph, [*calls, *self._aliases], overlapped=overlapped, loops=loops)
 
     def _calls(self, groups: Sequence[Group], limits: Sequence[int]) -> tuple[list[Call], list[Loop]]:
         calls, loops = self._whole_calls(limits), []
@@ -138,7 +194,7 @@ class Planner:
             for number in group.calls:
                 calls[number] = self._makers[number].strip(group.schedule, buffers, limits[number], has_copy)
             passing = frozenset(buffer for image, buffer in buffers.items() if not group.schedule.paces[image].kept)
-            loops.append(Loop(group.calls, passing))
+            loops.append(Loop(group.calls, len(group.schedule.steps), frozenset(buffers.values()), passing))
         return calls, loops
 
     def _whole_calls(self, limits: Sequence[int]) -> list[Call]:
@@ -164,6 +220,10 @@ class Planner:
         whole = {choice.operator: [choice] for choice in self._steps.choices}
         found = {**whole, **{operator: maker.choices for operator, maker in makers.items() if maker.choices}}
         return [choice for call in self._lean for choice in found.get(call.operator, [])]
+
+
+def _outside(layout: Layout) -> list[Storage]:
+    return [place for place in layout.storages if place.region is Region.PSRAM]
 
 
 def _computed(call: Call) -> list[Tensor]:

@@ -102,6 +102,13 @@ class StripMaker:
         return [replace(choice, operator=self.whole.operator) for choice in self._lowered.choices]
 
     @property
+    def kernel(self) -> str:
+        """Return the kernel that computes the strips."""
+        (call,) = self._lowered.within([0])
+        assert isinstance(call, Call)
+        return call.kernel
+
+    @property
     def is_vector_layer(self) -> bool:
         """Tell whether its kernel is gs_q8_vector."""
         return any(isinstance(sized, Layer) for sized in self._lowered.sized.values())

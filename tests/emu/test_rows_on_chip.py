@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -58,3 +59,16 @@ def test_half_the_ram_costs_little_and_combines_with_two_cores() -> None:
     assert timings[1].counts.cycles < 1.15 * timings[0].counts.cycles
     for mine, theirs in zip(timings[1].layers, timings[0].layers, strict=True):  # each layer's cycles are its own
         assert 0.8 < mine.counts.cycles / theirs.counts.cycles < 2
+
+
+def test_rows_save_most_of_the_time_that_psram_costs() -> None:
+    graph = inverted_residuals(side=64)
+    inputs = random_inputs(graph, 1)
+    whole = compile_graph(graph, Settings(target=Target.ESP32S3))
+    assert whole.planner is not None
+    limit = whole.planner.smallest.arena_bytes * 9 // 10
+    both, moved = (compile_graph(graph, replace(whole.settings, ram_limit_bytes=n, psram=True)) for n in (limit, 0))
+    assert both.layout.loops and both.psram.peak_bytes and not moved.layout.loops
+    fastest, mixed, slowest = (time_model(program, DEFAULT, inputs) for program in (whole, both, moved))
+    assert np.array_equal(mixed.outputs, oracle.run(write(graph), inputs).outputs)
+    assert mixed.counts.cycles < (fastest.counts.cycles + slowest.counts.cycles) / 2

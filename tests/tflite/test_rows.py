@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
+from gossamer.codegen._arena.storage import Region
 from gossamer.codegen._formats.write import write
 from gossamer.codegen._inspection import host, oracle
 from gossamer.codegen._passes import fold, shapes
@@ -59,8 +60,39 @@ def test_rows_only_where_the_limit_requires_them() -> None:
     whole = compile_graph(inverted_residuals())
     assert not whole.layout.loops
     assert not compile_graph(inverted_residuals(), Settings(ram_limit_bytes=whole.arena.peak_bytes)).layout.loops
-    moved = compile_graph(inverted_residuals(), Settings(ram_limit_bytes=whole.arena.peak_bytes // 2, psram=True))
-    assert moved.psram.peak_bytes and not moved.layout.loops
+    roomy = compile_graph(inverted_residuals(), Settings(ram_limit_bytes=whole.arena.peak_bytes, psram=True))
+    assert not roomy.layout.loops and not roomy.psram.peak_bytes
+
+
+def with_a_skip() -> Graph:
+    """Make a model with two tensors of 32,768 bytes, and two of 8,192 that a global mean keeps whole."""
+    net = Net((1, 32, 32, 3))
+    skip = net.conv(net.source, 8)
+    x = net.conv(net.conv(net.conv(skip, 32), None, (3, 3)), 8)
+    mean = net.pool(x, "AVERAGE_POOL_2D", (32, 32), (1, 1), Padding.VALID)
+    return net.graph(net.conv(net.add("MUL", [skip, mean], FusedOptions()), 1))
+
+
+def test_psram_takes_only_what_rows_cannot_shrink() -> None:
+    with pytest.raises(ModelError, match="even row by row"):
+        compile_graph(with_a_skip(), Settings(ram_limit_bytes=7_000))
+    program = compile_graph(with_a_skip(), Settings(ram_limit_bytes=7_000, psram=True))
+    moved = [place for place in program.layout.in_arena if place.region is Region.PSRAM]
+    assert program.layout.loops and program.arena.peak_bytes <= 7_000
+    assert {place.size_bytes for place in moved} == {8_192}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("target", Target)
+def test_with_psram_every_limit_is_met_with_the_same_files(target: Target) -> None:
+    """Version 0.4.0 ran whole layers with --psram, and builds list the files of their kernels."""
+    for seed in range(3):
+        graph = camera_net(seed)
+        whole = compile_graph(graph, Settings(target=target))
+        for limit in (0, whole.arena.peak_bytes // 5, whole.arena.peak_bytes // 2, whole.arena.peak_bytes - 16):
+            program = compile_graph(graph, Settings(target=target, ram_limit_bytes=limit, psram=True))
+            assert program.arena.peak_bytes <= limit
+            assert {call.kernel for call in program.calls} == {call.kernel for call in whole.calls}
 
 
 @pytest.mark.long
@@ -144,6 +176,11 @@ def check_under_sanitizers(seeds: Sequence[int] = range(20)) -> None:
     programs = [
         limited(*pair, Settings(f"net{number}")) for number, pair in enumerate(zip(graphs, shares, strict=True))
     ]
+    for number, graph in enumerate([streamed(), with_a_skip(), *graphs[3:7]]):
+        limit = compile_graph(graph).arena.peak_bytes // 4
+        programs.append(compile_graph(graph, Settings(f"moved{number}", ram_limit_bytes=limit, psram=True)))
+        graphs.append(graph)
+    assert any(program.layout.loops and program.psram.peak_bytes for program in programs)
     assert programs[0].layout.loops and programs[0].layout.state_bytes
     assert all(isinstance(call, Strip) for program in programs[1:3] for call in program.calls)
     assert any(each.layout.begin(call.inputs[0]) for each in programs for call in each.calls)  # in place
