@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import runpy
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,7 @@ from gossamer.codegen.program import Settings, Target
 from gossamer.toolchain import ToolchainError, find, find_emulator
 from gossamer.twin_emu._cycles import IN_RAM, run
 from gossamer.twin_emu._cycles.bench import Bench
+from gossamer.twin_emu._cycles.probes import PROBES
 from tests.hil.rom import Rom
 from tests.messages import mentions
 from tests.tflite.chains import Chain
@@ -51,6 +53,15 @@ def test_the_emulator_counts_fewer_cycles_than_a_board_would(capsys: pytest.Capt
     assert 8 * 8 * 16 * 9 < convolution["measured"] <= convolution["predicted"] < 1.5 * convolution["measured"]
     use = next(probe for probe in found["probes"] if probe["name"] == "load, use")
     assert (round(use["predicted"]), round(use["measured"])) == (3, 2)
+    step = next(probe for probe in found["probes"] if probe["name"] == "convolution step, int8")
+    assert round(step["predicted"]) == round(step["measured"]) == 1
+
+
+def test_the_frequent_instructions_of_a_reference_model_have_probes() -> None:
+    benchmark = runpy.run_path(str(Path(__file__).parents[2] / "benchmarks/instruction_forms.py"))
+    frequent = {form for form, share in benchmark["shares"](benchmark["KEYWORDS"]).items() if share > 0.05}
+    assert "ee.vsmulas.s8.qacc.ld.incp" in frequent
+    assert frequent <= set(" ".join(PROBES.values()).split())
 
 
 @pytest.mark.parametrize(("spoiled", "code"), [(b"", 0), (b"outputs ", 1), (b"marks ", 2)])

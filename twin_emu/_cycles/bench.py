@@ -115,6 +115,7 @@ class Bench:
 
     def _configure(self, *, is_board: bool) -> None:
         numbers = {"MARKS": len(self.program.calls) + 1, "PROBES": len(probes.PROBES), "ON_BOARD": int(is_board)}
+        numbers["MEMORY_BYTES"] = probes.MEMORY_BYTES
         text = "".join(f"#define BENCH_{name} {number}\n" for name, number in numbers.items())
         (self._folder / "bench.h").write_text(text, "utf-8")
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-REPEATS: Final = 128
+REPEATS: Final = 64
+MEMORY_BYTES: Final = 16 * (REPEATS + 1)  # a sequence may advance by one vector
 # a2 points to memory, a4 and a5 hold 1, and a6 is free.
 PROBES: Final = {
     "add": "add a6, a6, a4",
@@ -24,6 +25,15 @@ PROBES: Final = {
     "multiply-add, read ACCX": "ee.vmulas.s8.accx q0, q1; rur.accx_0 a6",
     "load QACC, multiply-add": "ee.ld.qacc_l.l.128.ip a2, 0; ee.vmulas.s8.qacc q0, q1",
     "multiply-add, shift QACC": "ee.vmulas.s8.qacc q0, q1; ee.srcmb.s8.qacc q2, a4, 0",
+    # With these, what takes over 5 % of a reference model's time has a probe (benchmarks/instruction_forms.py).
+    "vector load": "ee.vld.128.ip q0, a2, 16",
+    "vector store": "ee.vst.128.ip q2, a2, 0",
+    "convolution step, int8": "ee.vsmulas.s8.qacc.ld.incp q2, a2, q0, q1, 0",
+    "convolution step, int16": "ee.vsmulas.s16.qacc.ld.incp q2, a2, q0, q1, 0",
+    "depthwise step, int8": "ee.vmulas.s8.qacc.ld.ip q2, a2, 16, q0, q1",
+    "multiply-add, shift QACC, int16": "ee.vmulas.s16.qacc q0, q1; ee.srcmb.s16.qacc q2, a4, 0",
+    "byte load, subtract, store": "l8ui a6, a2, 0; sub a6, a6, a4; s8i a6, a2, 1",
+    "convert to float, use": "float.s f1, a4, 0; add.s f2, f1, f1",
 }
 
 

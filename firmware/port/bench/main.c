@@ -1,8 +1,8 @@
 /* The program of `gossamer board bench`: times short sequences of instructions and the layers of a model, and writes
    the numbers as lines of hexadecimal words. It runs on a board, on QEMU and, for the prediction, on the cycle model.
 
-   "job.h" is as for firmware/port/xtensa_infer/main.c. "bench.h" defines BENCH_MARKS, BENCH_PROBES, and BENCH_ON_BOARD
-   as 0 or 1. */
+   "job.h" is as for firmware/port/xtensa_infer/main.c. "bench.h" defines BENCH_MARKS, BENCH_PROBES,
+   BENCH_MEMORY_BYTES, and BENCH_ON_BOARD as 0 or 1. */
 #include "bench.h"
 #include "gs_board.h"
 #include "gs_crc.h"
@@ -12,7 +12,7 @@
 /* The model stores the cycle counter here before each layer and after the last. */
 uint32_t gs_bench_marks[BENCH_MARKS];
 
-/* Each returns the cycles that it took; `memory` has 64 aligned bytes. */
+/* Each returns the cycles that it took; `memory` has BENCH_MEMORY_BYTES and is aligned. */
 extern uint32_t (*const gs_bench_probes[BENCH_PROBES])(void *memory);
 
 static _Alignas(16) int8_t in[JOB_IN_BYTES];
@@ -54,7 +54,7 @@ _Noreturn void gs_board_on_fault(const gs_trap_t *trap)
 
 static void run_probes(void)
 {
-    static _Alignas(16) uint8_t memory[64];
+    static _Alignas(16) uint8_t memory[BENCH_MEMORY_BYTES];
     uint32_t cycles[BENCH_PROBES];
     const uint32_t before = gs_close_interrupts();
     for (uint32_t i = 0; i < BENCH_PROBES; ++i) {
