@@ -14,13 +14,14 @@ import gossamer as gs
 from gossamer.cli import main
 from gossamer.codegen._formats.write import write
 from gossamer.codegen._inspection import oracle
-from gossamer.codegen.ir import FusedOptions, ModelError, Operator, SoftmaxOptions
+from gossamer.codegen.ir import FusedOptions, ModelError, Operator, Padding, PoolOptions, SoftmaxOptions
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
 from gossamer.errors import GossamerError
 from gossamer.native import FIRMWARE
 from gossamer.twin_emu._checks.inference import run_model
-from gossamer.twin_emu._cycles import Board, job
+from gossamer.twin_emu._cycles import DEFAULT, Board, job
 from gossamer.twin_emu._cycles.models import time_job
+from gossamer.twin_emu._cycles.report import report
 from gossamer.twin_emu._cycles.sdkconfig import read_board
 from tests.messages import mentions
 from tests.tflite.chains import Chain, streaming_weights
@@ -45,8 +46,9 @@ def test_a_small_model_takes_ram_only_within_the_limit() -> None:
     assert small(fast_bytes=None, ram_limit_bytes=both - 1).placement.fast_bytes == small().placement.fast_bytes == 0
     with pytest.raises(ModelError, match="exceed the --ram-limit"):
         small(fast_bytes=30_000, ram_limit_bytes=whole.placement.fast_bytes + 16)
-    moved = small(fast_bytes=30_000, ram_limit_bytes=both - 256, psram=True)
-    assert moved.psram.peak_bytes and moved.arena.peak_bytes + moved.placement.fast_bytes <= both - 256
+    for limit in (both - 256, whole.placement.fast_bytes + 16):
+        moved = small(fast_bytes=30_000, ram_limit_bytes=limit, psram=True)
+        assert moved.placement.fast_bytes and moved.arena.peak_bytes + moved.placement.fast_bytes <= limit
 
 
 @pytest.mark.long(after=3)
@@ -111,9 +113,14 @@ def test_placing_saves_cycles_and_takes_the_ram_that_is_reported(
     assert flash.placement.fast_bytes == 0 and 20_000 < fast.placement.fast_bytes <= 30_000
     (preloaded, data_bytes), (in_ram, more_bytes) = measured(flash), measured(fast)
     assert more_bytes - data_bytes == pytest.approx(fast.placement.fast_bytes, abs=16)
+    said = report(job.build_job(flash, inputs, tmp_path), DEFAULT, 2)
     emit = job.emit
     monkeypatch.setattr(job, "emit", lambda *given: {k: f"#define GS_PRELOAD 0\n{v}" for k, v in emit(*given).items()})
-    assert in_ram < preloaded < 0.9 * measured(flash)[0]
+    plain, _ = measured(flash)
+    assert in_ram < preloaded < 0.9 * plain
+    assert said.values()["cycles_without_preload"] == pytest.approx(plain, rel=0.01)
+    shown = re.search(r"([\d.]+) ms without the preload", "\n".join(said.lines()))
+    assert shown and float(shown[1]) == pytest.approx(plain / 240_000, rel=0.02)
     # Without ESP-IDF nothing is preloaded: QEMU has neither the ROM's functions nor the registers.
     np.testing.assert_equal(run_model(flash, inputs[0][0]).outputs, right[0][0])
 
@@ -146,6 +153,25 @@ def test_the_check_times_a_model_of_several_ends(tmp_path: Path, capsys: pytest.
     assert 0 <= own["cycles"] - sum(row["cycles"] for row in timing["operators"]) < 200
     done = gs.export(model, out=tmp_path, target="esp32s3", check=True, samples=1, weights=2, fast_bytes=0)
     assert done.cycles and done.fast_bytes == 0 and re.search(r"CONV_2D +1x6x6x5 +portable C", done.report)
+
+
+@pytest.mark.long
+@on_the_model
+def test_the_check_says_where_the_input_lies_and_times_it_in_psram(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """An input of twice the cache is read once: 2,048 lines of 122 cycles, and up to 1,024 that are written back."""
+    x, y = int8("x", (1, 64, 64, 16)), int8("y", (1, 8, 8, 16))
+    pool = Operator("MAX_POOL_2D", [x], [y], PoolOptions(Padding.VALID, (8, 8), (8, 8)))
+    (tmp_path / "m.tflite").write_bytes(write(of_operators([pool], [y])))
+    words = ["--target", "esp32s3", "--check", "--samples", "1", "--json", "--psram", "--ram-limit", "16k"]
+    assert main(["codegen", str(tmp_path / "m.tflite"), "-o", str(tmp_path), *words]) == 0
+    said = capsys.readouterr()
+    found = json.loads(said.out)
+    (timing,) = found["timings"]
+    assert timing["input_bytes"] == 65_536 and timing["cycles_without_preload"] is None
+    assert 2048 * 100 < timing["cycles_with_input_in_psram"] - found["cycles"] < 3072 * 122
+    assert mentions(said.err, "input in octal PSRAM", "input of 65,536 bytes", "internal RAM")
 
 
 @pytest.mark.long

@@ -125,16 +125,21 @@ def run(
     invocations: int = 0,
     second_core: bool = False,
     loop_jumps: bool = False,
+    preloads: bool = True,
+    in_psram: str | None = None,
     sanitize: bool = False,
 ) -> Run:
     """Run a program and count every call of the function `root`, until it powers off or after so many `invocations`.
 
     `cold` empties the caches before each of these calls. The model's idf/freertos/FreeRTOS.h explains
-    `second_core`, and its main.c `loop_jumps`.
+    `second_core`, and its main.c `loop_jumps`. Without `preloads` the cache ignores requests to preload. `in_psram`
+    names a variable that is timed as if it lay in PSRAM.
     Raises BuildError; ToolchainError for an instruction that the model does not know, or an access that would fault.
     """
     options = board.options() | {"root": image.symbols[root][0], "cold": int(cold), "profile": int(profile)}
     options |= {"invocations": invocations, "second_core": int(second_core), "loop_jumps": int(loop_jumps)}
+    moved_begin, moved_bytes = image.symbols[in_psram] if in_psram else (0, 0)
+    options |= {"ignores_preloads": int(not preloads), "moved_begin": moved_begin, "moved_bytes": moved_bytes}
     options |= {name: image.symbols.get(symbol, (value, 0))[0] for name, (symbol, value) in _REGIONS.items()}
     command = [str(simulator(sanitize=sanitize)), str(image.elf), *(f"{k}={v}" for k, v in options.items())]
     try:

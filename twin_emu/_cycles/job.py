@@ -21,6 +21,7 @@ from gossamer.twin_emu._cycles.chip import MODEL, link
 
 Samples = Sequence[Sequence[NDArray[Any]]]  # for each invocation, one array per input or output of the model
 _MAIN: Final = FIRMWARE / "port" / "xtensa_infer" / "main.c"
+INPUTS: Final = "in"  # the main program's variable from which the model reads
 _MARK: Final = "gs_job_call"  # labels, which take no time, tell where each call of a kernel begins
 _COUNTER_BYTES: Final = 4  # that the main program writes ahead of each invocation's outputs
 
@@ -73,7 +74,7 @@ def build_job(
 def _mark(number: int) -> str:
     """Define a label once, even if the compiler unrolls a loop around it."""
     label = f"{_MARK}{number}"
-    return f'__asm__ volatile(".ifndef {label}; {label}: .endif" ::: "memory");'
+    return f'__asm__ volatile(".ifndef {label}; {label}:; .endif" ::: "memory");'
 
 
 def write_job(program: Program, files: Mapping[str, str], inputs: Samples, folder: Path) -> list[Path]:

@@ -13,7 +13,7 @@ from gossamer.codegen.lower import Call
 from gossamer.codegen.program import Program
 from gossamer.twin_emu._cycles.board import DEFAULT, Board
 from gossamer.twin_emu._cycles.chip import Counts, Invocation, run
-from gossamer.twin_emu._cycles.job import Job, Samples, build_job
+from gossamer.twin_emu._cycles.job import INPUTS, Job, Samples, build_job
 
 
 @dataclass(frozen=True, eq=False)
@@ -48,7 +48,14 @@ def time_model(
 
 
 def time_job(
-    job: Job, board: Board = DEFAULT, *, profile: bool = False, invocations: int = 0, second_core: bool = False
+    job: Job,
+    board: Board = DEFAULT,
+    *,
+    profile: bool = False,
+    invocations: int = 0,
+    second_core: bool = False,
+    preloads: bool = True,
+    inputs_in_psram: bool = False,
 ) -> Timing:
     """Time a model that is already linked, which saves the build when several boards are compared.
 
@@ -62,6 +69,8 @@ def time_job(
         profile=profile,
         invocations=invocations,
         second_core=second_core,
+        preloads=preloads,
+        in_psram=INPUTS if inputs_in_psram else None,
     )
     outputs = job.outputs(found.written, invocations or job.count)
     first, last = found.invocations[0], found.invocations[-1]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, replace
+from functools import partial
 from typing import Any, Final
 
 from gossamer.codegen import DATA_RAM_BYTES, Split
@@ -47,6 +48,13 @@ class Report:
     program: Program
     board: Board
     timings: Mapping[Board, Timing]
+    cycles_without_preload: int | None = None  # on that board, if constants are preloaded
+    cycles_with_input_in_psram: int | None = None  # on that board, if internal RAM is scarce
+
+    @property
+    def input_bytes(self) -> int:
+        """Count the bytes of all inputs."""
+        return sum(tensor.bytes for tensor in self.program.graph.inputs)
 
     @property
     def cycles(self) -> int:
@@ -79,6 +87,10 @@ class Report:
         how = "estimated for two cores" if self.program.settings.cores == 2 else "modelled"
         yield f"{'time':<10}{_ms(board, own.counts.cycles)} at {board.clock_mhz} MHz, {how}: {self._named(board)}"
         yield f"{'':<10}{_ms(board, own.cold.cycles)} with empty caches"
+        if self.cycles_without_preload is not None:
+            yield f"{'':<10}{_ms(board, self.cycles_without_preload)} without the preload of constants"
+        if self.cycles_with_input_in_psram is not None:
+            yield f"{'':<10}{_ms(board, self.cycles_with_input_in_psram)} with the input in {board.psram} PSRAM"
         for other, timing in self.timings.items():
             if other != board:
                 clock = f" at {other.clock_mhz} MHz" * (other.clock_mhz != board.clock_mhz)
@@ -95,9 +107,18 @@ class Report:
         portable = sum(row.cycles for row in rows if row.code == _PORTABLE)
         for name, cycles in (("between operators", between), ("total", total), ("of which portable C", portable)):
             yield f"{'':<5}{name:<{width + 30}}{cycles:>12,}{cycles / total:>8.1%}"
+        yield from self._caveats()
+
+    def _caveats(self) -> Iterator[str]:
+        yield (
+            f"The input of {self.input_bytes:,} bytes is assumed to lie in internal RAM, "
+            f"of which the model then needs {_ram_bytes(self.program):,} bytes."
+        )
         if self.program.arena.peak_bytes > DATA_RAM_BYTES:
             yield "The arena does not fit into internal RAM, so these times are too short: add --psram and --ram-limit."
         yield "No board has confirmed these times; expect an error of about 10 %. `gossamer board bench` measures them."
+        if self.cycles_without_preload is not None:
+            yield "The gain from the preload rests on untested assumptions: plan with the time without it."
 
     def _named(self, board: Board) -> str:
         return f"{board}, tensors in {board.psram} PSRAM" if self.program.psram.peak_bytes else str(board)
@@ -108,6 +129,9 @@ class Report:
             "model": self.program.file,
             "modelled": True,
             "cores": self.program.settings.cores,
+            "input_bytes": self.input_bytes,
+            "cycles_without_preload": self.cycles_without_preload,
+            "cycles_with_input_in_psram": self.cycles_with_input_in_psram,
             "boards": [
                 {
                     **asdict(board),
@@ -124,12 +148,21 @@ class Report:
 def report(job: Job, board: Board, invocations: int) -> Report:
     """Time the first invocations of a job. Raises ToolchainError."""
     boards = list(dict.fromkeys([board, *_COMPARED, _in_ram(board)]))
-
-    def timed(one: Board) -> Timing:
-        return time_job(job, one, invocations=invocations, second_core=job.program.settings.cores == 2)
-
+    program = job.program
+    timed = partial(time_job, job, invocations=invocations, second_core=program.settings.cores == 2)
+    is_scarce = program.settings.psram or _ram_bytes(program) > DATA_RAM_BYTES
     with ThreadPoolExecutor(processors()) as pool:
-        return Report(job.program, board, dict(zip(boards, pool.map(timed, boards), strict=True)))
+        plain = pool.submit(timed, board, preloads=False) if program.placement.preloads else None
+        moved = pool.submit(timed, board, inputs_in_psram=True) if is_scarce else None
+        timings = dict(zip(boards, pool.map(timed, boards), strict=True))
+        return Report(
+            program, board, timings, *(each.result().counts.cycles if each else None for each in (plain, moved))
+        )
+
+
+def _ram_bytes(program: Program) -> int:
+    """Count the arena with inputs and outputs in it, and the constants in internal RAM."""
+    return (program.ends.size_bytes if program.ends else program.arena.peak_bytes) + program.placement.fast_bytes
 
 
 def _code(call: Call) -> str:

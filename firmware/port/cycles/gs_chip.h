@@ -61,7 +61,9 @@ typedef struct {
     uint32_t preload_address, preload_bytes; /* the registers */
     uint32_t preload_next, preload_end;      /* the preload under way */
     int64_t preload_began;
-    uint32_t second_core; /* only a setting that the program reads */
+    uint32_t ignores_preloads;
+    uint32_t moved_begin, moved_bytes; /* a part of the RAM that is timed as PSRAM */
+    uint32_t second_core;              /* only a setting that the program reads */
 } gs_memory_t;
 
 #define GS_REGISTER_FILE 16384u /* the windows of all frames, as if none were ever spilled */

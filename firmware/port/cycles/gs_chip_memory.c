@@ -64,6 +64,9 @@ void gs_chip_empty_caches(gs_chip_t *c)
 /* Return how fast data at an address arrives; NULL where no cache is in between. */
 static const gs_speed_t *speed_at(const gs_memory_t *m, uint32_t address)
 {
+    if (address - m->moved_begin < m->moved_bytes) {
+        return &m->psram;
+    }
     const gs_speed_t *speed = address >= m->psram_begin ? &m->psram : &m->flash;
     return address >= m->flash_begin && speed->line != 0 ? speed : NULL;
 }
@@ -108,7 +111,7 @@ static void start_preload(gs_chip_t *c)
     if (m->preload_address < m->flash_begin || (uint64_t)m->preload_address + m->preload_bytes > m->psram_begin) {
         gs_chip_fail(c, "preload outside the flash, from", m->preload_address);
     }
-    if (speed_at(m, m->preload_address) != NULL) {
+    if (!m->ignores_preloads && speed_at(m, m->preload_address) != NULL) {
         preload_until_now(c);
         m->preload_next = m->preload_address & ~(m->data_cache.line_bytes - 1);
         m->preload_end = m->preload_address + m->preload_bytes;
