@@ -59,12 +59,12 @@ class Case:
     stride: tuple[int, int] = (1, 1)
     padding: Padding = Padding.VALID
     activation: Activation = Activation.NONE
-    estimated: int = 0  # cycles of a newer version that publishes only ratios
+    estimated: int = 0  # cycles of a newer version for which only ratios are published
     pad: int = 0  # pixels on each side that a PAD adds first, where SAME does not give the peer's output shape
 
 
-# Source: espressif/esp-nn 1.2.3, README.md (cycles) and tests/src/convolution_test.c (shapes); its later dense figure
-# is slower. The estimates divide that version's plain C cycles by the speed-ups reported for the development branch.
+# Source: espressif/esp-nn at commit 01fbae5f, docs/performance.md; release 1.5.0 quotes the same speed-ups. The
+# estimates divide that page's plain C cycles by the speed-ups that are reported for the development branch.
 ESP_NN = (
     Case("1 x 1, 64 to 64, 10 x 10", CONV, (10, 10, 64), (64, 1, 1, 64), 331_008, estimated=123_000),
     Case("1 x 1, 16 to 16, 8 x 8", CONV, (8, 8, 16), (16, 1, 1, 16), 39_022, estimated=17_500),
@@ -78,16 +78,22 @@ ESP_NN = (
         padding=Padding.SAME,
         estimated=340_000,
     ),
-    Case("dense, 271 to 3", DENSE, (271,), (3, 271), 1_078, estimated=770),
+    Case("dense, 271 to 3", DENSE, (271,), (3, 271), 1_589, estimated=770),
     Case("3 x 3, 16 to 16, stride 2, 8 x 8", CONV, (8, 8, 16), (16, 3, 3, 16), 46_838, (2, 2), Padding.SAME),
     Case("dense, 384 to 512", DENSE, (384,), (512, 384), 171_671),
     Case("dense, 64 to 64, 16 rows", DENSE, (16, 64), (64, 64), 47_009),
     Case("dense, 160 to 32, 48 rows", DENSE, (48, 160), (32, 160), 105_845),
 )
 # Source: espressif/esp-dl at commit ebda7ce2, operator_performance.md, in microseconds at 240 MHz.
+# The estimates take off the most that its pull request 331 gained on a layer of the same kind.
+_GAINS = {CONV: 0.13654, DEPTHWISE: 0.12465}
 _SAME, _RELU = Padding.SAME, Activation.RELU
 ESP_DL = tuple(
-    replace(case, published=case.published * CLOCK_MHZ)
+    replace(
+        case,
+        published=case.published * CLOCK_MHZ,
+        estimated=round(case.published * CLOCK_MHZ * (1 - _GAINS[case.kind])),
+    )
     for case in (
         Case("1 x 1, 16 to 32, 20 x 20", CONV, (20, 20, 16), (32, 1, 1, 16), 422),
         Case("3 x 3, 32 to 16, stride 2, 19 x 23", CONV, (19, 23, 32), (16, 3, 3, 32), 482, (2, 2), _SAME),
@@ -185,7 +191,7 @@ def print_layers() -> None:
     """Print a row per published layer. Our leads are over the estimate where there is one."""
     leads = []
     headings = "".join(f"{word:>11}" for word in ("floor", "published", "estimated", "in RAM", "in PSRAM"))
-    for peer, cases in (("ESP-NN 1.2.3", ESP_NN), ("ESP-DL, commit ebda7ce2", ESP_DL)):
+    for peer, cases in (("ESP-NN, commit 01fbae5f", ESP_NN), ("ESP-DL, commit ebda7ce2", ESP_DL)):
         print(f"{peer:<36}{headings}{'leads':>14}")
         for case in cases:
             graph = graph_of(case)
