@@ -111,8 +111,8 @@ class Report:
 
     def _caveats(self) -> Iterator[str]:
         yield (
-            f"The input of {self.input_bytes:,} bytes is assumed to lie in internal RAM, "
-            f"of which the model then needs {_ram_bytes(self.program):,} bytes."
+            f"The input of {self.input_bytes:,} bytes is assumed to lie in internal RAM; "
+            f"the model then needs {_ram_bytes(self.program):,} bytes there."
         )
         if self.program.arena.peak_bytes > DATA_RAM_BYTES:
             yield "The arena does not fit into internal RAM, so these times are too short: add --psram and --ram-limit."
