@@ -103,7 +103,9 @@ def tune_settings(folder: Path, seed: int, workers: Workers, watcher: Watcher) -
 
 def _steps(fleet: Fleet) -> Iterator[list[Settings]]:
     """Yield the changes to try, option by option. The first is no change, so that it wins a tie."""
-    train, policy, steps = fleet.rules.train, fleet.rules.policy, fleet.train.local_steps
+    train, policy = fleet.rules.train, fleet.rules.policy
+    steps = train.local_steps
+    assert steps is not None  # a fleet file has no local_epochs
     yield [{}, *({"train.lr": float(f"{train.lr * factor:.3g}")} for factor in _RATE_FACTORS)]
     for key, now, values in (
         ("train.weight_decay", train.weight_decay, (0.0, 0.001, 0.01)),
