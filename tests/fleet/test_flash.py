@@ -48,6 +48,7 @@ def _project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("IDF_PYTHON_ENV_PATH", raising=False)
     monkeypatch.setattr(usb, "_list_ports", list)  # never the boards on this machine
     monkeypatch.setattr(console, "_AFTER_S", 0.05)
+    monkeypatch.setattr(console, "_JOIN_S", 0.05)
     write_fleet(Path("home"), 20, ()).rename("home/fleet.toml")
     Path("home/CMakeLists.txt").write_text("include(gossamer.cmake)\n")
     Path("home/sdkconfig.defaults").write_text("CONFIG_GOSSAMER_RADIO=y\n")
@@ -178,7 +179,8 @@ def test_passwords_reach_the_board_but_neither_git_nor_a_report(
         assert "GOSSAMER_MQTT_PASSWORD" in flash(capfd, *ports, *settings, code=2)
         monkeypatch.setenv("GOSSAMER_MQTT_PASSWORD", "mqtt-secret")
         monkeypatch.setenv("GOSSAMER_WIFI_PASSWORD", "wifi-secret")
-        assert "-secret" not in flash(capfd, *ports, *settings)
+        said = flash(capfd, *ports, *settings)
+        assert "-secret" not in said and "has not said that it reached the broker" in said
         for value in "Café 5", "wifi-secret", "mqtt://broker.example:1883", "kitchen", "mqtt-secret", "shaker":
             assert f"{value}\0".encode() in board.flash[NVS : NVS + 0x1000]
         assert Path("home/sdkconfig.defaults").read_text() == "CONFIG_GOSSAMER_RADIO=n\n"

@@ -9,7 +9,7 @@ import struct
 import sys
 import threading
 import zlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from pathlib import Path
@@ -21,7 +21,7 @@ import pytest
 from gossamer.cli._fleet_flash import Terminal
 from gossamer.errors import RunError
 from gossamer.experiment import Profile, load_fleet
-from gossamer.fleet._flashing import idf
+from gossamer.fleet._flashing import console, idf
 from gossamer.fleet._flashing.contents import Board
 from gossamer.fleet._flashing.monitor import Keyboard
 from gossamer.fleet._flashing.network import Network, changed_network
@@ -31,6 +31,7 @@ from gossamer.fleet._flashing.register import Register
 from gossamer.fleet._flashing.writing import check_layout
 from gossamer.fleet._tables import TABLES
 from gossamer.hil import Port
+from gossamer.hil.usb import UsbBench
 from gossamer.link.lines import Stream
 from tests.fleet.flashing import PROGRAM, install_idf
 from tests.fleet.sensors import DOOR, write_files
@@ -305,6 +306,32 @@ def test_a_build_from_another_place_starts_over_and_keeps_its_configuration(said
     (build / ".git").unlink()
     assert variant.build(found, print).flash_bytes == len(PROGRAM)
     assert (build / "sdkconfig").read_text() == "CONFIG_MINE=y\n" and not (build / "old.o").exists()
+
+
+@pytest.mark.parametrize(
+    ("later", "advice"),
+    [
+        (["W (9) gossamer: Wi-Fi: not joined, reason 15; trying again"], "password"),
+        (["W (9) gossamer: Wi-Fi: not joined, reason 201; trying again"], "2.4 GHz"),
+        (["E (9) gossamer: broker: connection refused, reason 5", "W (9) gossamer: broker: disconnected"], "user"),
+        (["E (9) gossamer: broker: cannot be reached: ESP_FAIL"], "listens"),
+        (["W (8) gossamer: Wi-Fi: not joined, reason 2; trying again", "I (9) gossamer: broker: connected"], None),
+    ],
+)
+def test_a_board_that_does_not_reach_its_broker_gets_advice(
+    later: list[str], advice: str | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def lines(bench: UsbBench, port: Port, is_over: Callable[[], bool]) -> Iterator[str]:
+        for line in "I (1) gossamer: board 2 runs", *later:
+            assert not is_over()
+            yield line
+        assert is_over() == (advice is None)
+
+    monkeypatch.setattr(console, "lines_after_restart", lines)
+    monkeypatch.setattr(console, "_AFTER_S", -1)
+    shown: list[str] = []
+    console.await_start(cast(UsbBench, None), cast(Port, None), 2, shown.append, joins=True)
+    assert mentions(shown[-1], "warning", "learns alone", advice) if advice else shown[-1] == "broker: connected"
 
 
 class Line(list[bytes]):

@@ -110,7 +110,9 @@ def flash_fleet(request: FlashRequest, dialog: Dialog) -> FlashResult:
         numbers = {placement.board.port: placement.number for placement in result.placements}
 
         def start(port: Port) -> None:
-            await_start(bench, port, numbers[port], lambda line: dialog.say(f"board {numbers[port]}  {line}"))
+            number = numbers[port]
+            joins = network is not None and _variant(request, number).settings().get(RADIO) != "y"
+            await_start(bench, port, number, lambda line: dialog.say(f"board {number}  {line}"), joins=joins)
 
         result.attempt(start, list(numbers))
     return result

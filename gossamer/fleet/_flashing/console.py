@@ -1,4 +1,4 @@
-"""Read the log of a fleet's board; gs_os_idf.c writes the lines that are recognized here."""
+"""Read the log of a fleet's board; the ESP-IDF port writes the lines that are recognized here."""
 
 from __future__ import annotations
 
@@ -16,6 +16,16 @@ from gossamer.hil.usb import UsbBench
 START_S: float = 30.0  # for a board to say that it runs; the trial of a release comes first
 RUNS: Final = re.compile(r"gossamer: board (\d+) runs")
 _AFTER_S: Final = 0.5  # in which a sensor that does not answer is reported
+_JOIN_S: Final = 20.0  # for a board that runs to join the Wi-Fi network and reach its broker
+_JOINED: Final = "gossamer: broker: connected"
+# The numbers are ESP-IDF's wifi_err_reason_t.
+_NOT_JOINED: Final = {
+    r"Wi-Fi: not joined, reason (15|202|204|210|211);": "check the Wi-Fi password, and give --wifi again",
+    r"Wi-Fi: not joined, reason 201;": "check that --wifi names a 2.4 GHz network within its range",
+    r"Wi-Fi: not joined": "check that the access point is near and admits new devices",
+    r"broker: connection refused": "check the broker's user and password, and give --broker again",
+    r"broker: cannot be reached": "check that the broker runs and listens on the network, and its address in --broker",
+}
 _REFUSAL: Final = re.compile(r"^E \(\d+\) gossamer: (?!broker)(.*)")
 _COMPLAINT: Final = re.compile(r"^(?:[EW] \(\d+\) |(?=Guru Meditation|abort\(\)|Brownout))(.*)")
 _LOGGED: Final = re.compile(r"([IWE]) \(\d+\) (?:(?:gossamer|controls): )?")
@@ -65,12 +75,16 @@ def lines_after_restart(bench: UsbBench, port: Port, is_over: Callable[[], bool]
         time.sleep(_POLL_S)
 
 
-def await_start(bench: UsbBench, port: Port, number: int, show: Callable[[str], None]) -> None:
-    """Restart a board, and show what the fleet logs and all warnings until it runs. Raises RunError if it does not."""
+def await_start(bench: UsbBench, port: Port, number: int, show: Callable[[str], None], *, joins: bool = False) -> None:
+    """Restart a board, and show what the fleet logs and all warnings until it runs. Raises RunError if it does not.
+
+    If it `joins` a broker, wait for that too. A failure is only a warning, since the board may be meant for elsewhere.
+    """
     end_s, runs, shown, last = time.monotonic() + START_S, False, set(), ""
+    advice = "watch it with `gossamer board monitor`"
 
     def is_over() -> bool:
-        return time.monotonic() > end_s
+        return time.monotonic() > end_s + (_JOIN_S if runs and joins else 0)
 
     for line in lines_after_restart(bench, port, is_over):
         if (_LOGGED.match(line) or _COMPLAINT.match(line)) and not _OF_SYSTEM.match(line):
@@ -81,8 +95,12 @@ def await_start(bench: UsbBench, port: Port, number: int, show: Callable[[str], 
             raise RunError(f"does not start: {refusal[1]}", f"board {number}")
         if complaint := _COMPLAINT.match(line):
             last = complaint[1]
+        joins = joins and _JOINED not in line
+        advice = next((mend for pattern, mend in _NOT_JOINED.items() if re.search(pattern, line)), advice)
         if (found := RUNS.search(line)) and int(found[1]) == number and not runs:
             end_s, runs = time.monotonic() + _AFTER_S, True
     if not runs:
         what = "is flashed, but has not said that it runs" + (f"; its last warning was: {last}" if last else "")
         raise RunError(what, f"board {number}", "press its RESET button, and watch it with `gossamer board monitor`")
+    if joins:
+        show(f"warning: has not said that it reached the broker, and learns alone until it does; {advice}")
