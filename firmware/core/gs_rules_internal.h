@@ -106,6 +106,7 @@ static inline gs_rules_node_t seen(const gs_node_t *node, uint32_t number)
                             .first_rate = config->lr,
                             .weight_decay = config->optimizer.weight_decay,
                             .local_steps = node->local_steps,
+                            .charge = node->charge,
                             .id = node->id,
                             .lies = node->lies,
                             .layers = trained_layers(&config->model),

@@ -632,6 +632,16 @@ def test_initial_weights_are_the_specification_s() -> None:
             assert node.weights.tobytes() == MODEL.initial(SEED, init).tobytes()
 
 
+@pytest.mark.parametrize("payload", [*(struct.pack("<f", charge) for charge in (-0.5, 1.5, np.nan)), bytes(3)])
+def test_a_round_with_an_impossible_charge_does_not_begin(payload: bytes) -> None:
+    with Node(words(policy=PolicyKind.DPSGD), id=0) as node:
+        assert node.start() == OK
+        assert node.ready([1]).control(MessageType.ROUND, payload) != OK
+        node.work()
+        assert MessageType.DONE not in [kind for kind, _ in node.answers()]
+        assert node.control(MessageType.ROUND, struct.pack("<f", 0.5)) == OK
+
+
 def test_a_part_is_sent_in_fragments_that_join() -> None:
     """At the least MTU every message comes in pieces; the receiver sees the same values."""
     with (
