@@ -1,61 +1,64 @@
 """Model the cycles of a node's local steps and test on the ESP32-S3, with and without GS_TUNED (docs/results/speed.md).
 
-Run: python benchmarks/training_cycles.py [EXPERIMENT.toml ...] [--functions] [--calibration-set]
+Run: python benchmarks/training_cycles.py [EXPERIMENT.toml ...] [--functions] [--calibration-set] [--fit]
 """
 
 from __future__ import annotations
 
 import argparse
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 from gossamer import toolchain
 from gossamer.cli._check import prepare
 from gossamer.job import Job
-from gossamer.native import core_sources
 from gossamer.spec.constants import PHASES
-from gossamer.timing import Costs, predict
+from gossamer.timing import Costs, Sample, Work, predict
+from gossamer.timing._tuned import OTHER_CYCLES, TUNED, board_table, fit_tuned
 from gossamer.timing.calibration import BASE, CASES, HELD_OUT
-from gossamer.twin_emu._cycles import IN_RAM, link, run
+from gossamer.twin_emu._cycles.training import TrainingCycles, time_training
 
-HERE = Path(__file__).parent
-EXAMPLES = [HERE.parent / "examples" / f"{name}.toml" for name in ("digits_gist", "digits_cnn")]
+EXAMPLES = [Path(__file__).parents[1] / "examples" / f"{name}.toml" for name in ("digits_gist", "digits_cnn")]
 UNTUNED = (*toolchain.WIDE_LOADS, "-DGS_TUNED=0")
-OTHER_CYCLES = 1.25  # per instruction of the phases that are not modelled, as in the untuned local steps
+UNMEASURED = ("check", "batch.draw")  # parts of a round's training that the cycle model's program leaves out
 FUNCTIONS_SHOWN = 10
 
 
-def measure(job: Job, flags: tuple[str, ...], functions: bool) -> tuple[dict[str, int], bytes]:
-    """Return the cycles of the third round's local steps and of the test, and the bytes of the weights and the loss."""
-    with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
-        array = f"static _Alignas(16) const uint8_t image[] = {{{', '.join(map(str, job.image))}}};"
-        parameters = Costs.of(job).settings.model.parameters
-        (folder / "training_job.h").write_text(f"#define PARAMETERS {parameters}u\n{array}\n")
-        image = link([HERE / "training_cycles.c", *core_sources()], folder / "train.elf", include=[folder], flags=flags)
-        runs = {root: run(image, root, IN_RAM, profile=functions) for root in ("train", "test")}
-        if not runs["train"].invocations:
-            raise SystemExit("the model is too large for training_cycles.c, or its test has no more than one batch")
-        by_symbol = runs["train"].invocations[-1].by_symbol(image) if functions else {}
-    for symbol, counts in [*by_symbol.items()][:FUNCTIONS_SHOWN]:
-        print(f"    {symbol:<28}{counts.cycles:>12,}")
-    return {root: found.invocations[-1].counts.cycles for root, found in runs.items()}, runs["train"].written
-
-
-def cycles_per_instruction(job: Job, cycles: dict[str, int]) -> float:
+def cycles_per_instruction(job: Job, cycles: TrainingCycles) -> float:
     """Return a round's cycles per instruction of the cost table; validation is taken to gain as much as the test."""
     phases = dict(zip(PHASES, predict(job).mean(axis=0), strict=True))
-    computing = cycles["train"] + cycles["test"] * (1 + phases["validate"] / phases["evaluate"])
+    computing = cycles.train + cycles.test * (1 + phases["validate"] / phases["evaluate"])
     others = sum(count for phase, count in phases.items() if phase not in ("train", "validate", "evaluate"))
     return float((computing + OTHER_CYCLES * others) / sum(phases.values()))
 
 
 def calibration_set() -> Iterator[tuple[str, Job]]:
     """Yield the experiments of the cost table that differ in their training."""
-    for name, options in {**CASES, **HELD_OUT}.items():
-        if name in HELD_OUT or not any(option.startswith(("policy.", "experiment.")) for option in options):
+    for name, options in CASES.items():
+        if not any(option.startswith(("policy.", "experiment.")) for option in options):
             yield name, prepare(BASE, options, quiet=True)
+
+
+def held_out() -> Iterator[tuple[str, Job]]:
+    """Yield the experiments that no table is fitted on."""
+    return ((name, prepare(BASE, options, quiet=True)) for name, options in HELD_OUT.items())
+
+
+def samples_of(job: Job) -> tuple[Sample, Sample]:
+    """Return the work and the cycles of the tuned local steps and of the test."""
+    costs, cycles = Costs.of(job), time_training(job)
+    train = Work({term: count for term, count in costs.train.items() if term not in UNMEASURED})
+    return Sample(train, cycles.train), Sample(costs.evaluation(len(job.test_y)), cycles.test)
+
+
+def fit(examples: Iterator[tuple[str, Job]]) -> None:
+    """Write the table of tuned cycles, and print its errors on other experiments."""
+    samples = [sample for _, job in calibration_set() for sample in samples_of(job)]
+    TUNED.write_text(fit_tuned(samples, {"unit": "cycles of the cycle model"}).dumps(), "utf-8")
+    print("| table / cycle model | local steps | test |\n|---|---|---|")
+    for name, job in (*held_out(), *examples):
+        ratios = (board_table().of(sample.work) / sample.instructions for sample in samples_of(job))
+        print(f"| `{name}` | {' | '.join(f'{ratio:.2f}' for ratio in ratios)} |", flush=True)
 
 
 def main() -> None:
@@ -64,16 +67,21 @@ def main() -> None:
     parser.add_argument("experiments", nargs="*", type=Path, default=EXAMPLES)
     parser.add_argument("--functions", action="store_true", help="also list where the tuned local steps spend cycles")
     parser.add_argument("--calibration-set", action="store_true", help="measure many small models instead")
+    parser.add_argument("--fit", action="store_true", help="fit gossamer/timing/tuned.json instead")
     arguments = parser.parse_args()
     jobs = ((path.stem, prepare(path, [], quiet=True)) for path in arguments.experiments)
+    if arguments.fit:
+        fit(jobs)
+        return
     print("| experiment | local steps, untuned | tuned | test, untuned | tuned | `cycles_per_instruction` |")
     print("|---" * 6 + "|")
-    for name, job in calibration_set() if arguments.calibration_set else jobs:
-        before, expected = measure(job, UNTUNED, False)
-        after, found = measure(job, toolchain.WIDE_LOADS, arguments.functions)
-        if found != expected:
+    for name, job in (*calibration_set(), *held_out()) if arguments.calibration_set else jobs:
+        before, after = time_training(job, UNTUNED), time_training(job, profile=arguments.functions)
+        for symbol, counts in [*after.by_function.items()][:FUNCTIONS_SHOWN]:
+            print(f"    {symbol:<28}{counts.cycles:>12,}")
+        if after.result != before.result:
             raise SystemExit(f"{name}: the tuned build ends with other weights or another loss")
-        figures = [cycles[root] / 1e6 for root in ("train", "test") for cycles in (before, after)]
+        figures = [cycles / 1e6 for cycles in (before.train, after.train, before.test, after.test)]
         figures.append(cycles_per_instruction(job, after))
         print(f"| `{name}` | {' | '.join(f'{figure:.2f}' for figure in figures)} |", flush=True)
 

@@ -25,6 +25,7 @@ from gossamer.formats import check_format
 from gossamer.outcome import TESTED, last_tested, scores_of
 from gossamer.spec import ACCURACY, Metric
 from gossamer.table import Table
+from gossamer.timing import Cost, Counts, Workload
 
 FORMAT: Final = 1
 GIVEN: Final = "given"
@@ -32,6 +33,7 @@ FLEET: Final = "fleet"  # as a run's place
 
 EXPERIMENT, RUN, METRICS, EVENTS = "experiment.toml", "run.json", "metrics.jsonl", "events.jsonl"
 LOCK, STATE, WEIGHTS = "lock", "state", "weights.npy"
+WORKLOAD: Final = "workload.json"
 _PLACES: Final = (("data", "file"), ("data", "test_file"), ("data", "labels_file"))
 _GIVE: Final = "give the folder that `gossamer run` wrote"
 _NEEDED: Final[dict[str, type | tuple[type, ...]]] = {  # of run.json
@@ -164,6 +166,34 @@ class Recorded:
         columns = {"round": rounds, "node": nodes, self.metric.name: self.score, **self.columns, **self.extra}
         return Table({name: column.ravel() for name, column in columns.items()})
 
+    @cached_property
+    def cost(self) -> Cost | None:
+        """The modelled seconds, joules, airtime, flash wear and battery life of the recorded rounds.
+
+        None for a fleet, for free-running nodes in real time, and for a run of a version before 0.5 until it is
+        resumed.
+        """
+        try:
+            workload = Workload.from_stored(json.loads((self.folder / WORKLOAD).read_bytes()), self.nodes)
+        except (OSError, ValueError):
+            return None
+        if workload is None or not self.rounds or self.in_real_time:
+            return None
+        at_s = self.at_s if self.experiment.experiment.pace == "free" else None
+        return Cost.of(self.experiment, workload, Counts.of(self.columns, self.extra, workload, at_s))
+
+    def rounds_to(self, target: float) -> int | None:
+        """Return the number of rounds after which the nodes' mean score first reached a target; None if it never did.
+
+        `run.cost.after(run.rounds_to(0.9))` gives the modelled seconds and joules until then.
+        """
+        latest = np.full(self.nodes, np.nan)
+        for number in np.flatnonzero(self.columns["test_count"].any(axis=1)).tolist():
+            np.copyto(latest, self.score[number], where=~np.isnan(self.score[number]))
+            if self.metric.merit(np.nanmean(latest)) >= self.metric.merit(target):
+                return int(number) + 1
+        return None
+
     @property
     def warnings(self) -> list[str]:
         """Reasons why the run may not have done what was intended, such as messages that were never merged."""
@@ -178,6 +208,7 @@ class Recorded:
         if not self.of_fleet:
             found += divergence_warnings(sums["diverged"], sums["present"]) if "diverged" in sums else ()
             found += [*self._record_warnings(), *experiment_warnings(self.experiment, sums, self.rounds)]
+            found += self.cost.warnings if self.info.get("finished") and self.cost is not None else ()
         settled = self.rounds >= _EARLY_ROUNDS or (self.info.get("finished") and not self.of_fleet)
         return found + (traffic_warnings(self.experiment, sums, self.of_fleet) if settled else [])
 

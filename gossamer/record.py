@@ -5,6 +5,7 @@ run.json          place, engine, versions, times, facts, warnings
 metrics.jsonl     one row a node a round (`gossamer.place.Row` and the round); NaN is null
 events.jsonl      what happened when
 weights.npy       the last round's weights, [P, N] float32; if the run finished or its rules failed, and they are known
+workload.json     what each node's units of work cost on a board, from which seconds and joules are modelled
 state/            belongs to the place
 lock              held by the process that writes here
 report.html       written by `gossamer report`
@@ -45,6 +46,7 @@ from gossamer._recorded import (
     RUN,
     STATE,
     WEIGHTS,
+    WORKLOAD,
     different_keys,
     is_run,
     read_events,
@@ -60,6 +62,7 @@ from gossamer.experiment import READING, Experiment
 from gossamer.files import write_whole
 from gossamer.place import Row
 from gossamer.spec.constants import WIRE_VERSION
+from gossamer.timing import Workload
 
 __all__ = [
     "FLEET",
@@ -233,6 +236,12 @@ class Recorder:
             self._info["warnings"] = list(dict.fromkeys(warnings))
             self._save_info()
 
+    def note_workload(self, workload: Workload | None) -> None:
+        """Keep what `Run.cost` is computed from."""
+        if workload is not None:
+            with _writing(self.folder / WORKLOAD):
+                write_whole(self.folder / WORKLOAD, json.dumps(workload.stored()) + "\n")
+
     def keep(self, weights: NDArray[np.float32]) -> None:
         """Keep the weights [P, N] of the last committed round."""
         with _writing(self.folder / WEIGHTS):
@@ -274,7 +283,7 @@ def check_free(folder: Path) -> None:
 def _is_free(folder: Path) -> bool:
     if not folder.exists():
         return True
-    own = {EXPERIMENT, RUN, METRICS, EVENTS, LOCK, STATE, WEIGHTS, "nodes", GIVEN}
+    own = {EXPERIMENT, RUN, METRICS, EVENTS, LOCK, STATE, WEIGHTS, WORKLOAD, "nodes", GIVEN}
     own |= _rule_copies(folder)
     metrics = folder / METRICS
     return (

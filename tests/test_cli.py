@@ -26,6 +26,7 @@ from gossamer.record import read_run
 from gossamer.runs.progress import LineProgress, building, rate_text, waiting
 from gossamer.runs.running import build_core, default_folder
 from gossamer.runs.watching import Watcher
+from gossamer.timing import Workload
 from tests.fakes import FakePlace, record_run
 from tests.messages import mentions
 
@@ -60,6 +61,7 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
     for name, fake in (("models", models), ("twin_sim", twin_sim)):
         monkeypatch.setitem(sys.modules, f"gossamer.{name}", fake)
         monkeypatch.setattr(gossamer, name, fake, raising=False)
+    monkeypatch.setattr(Workload, "of", lambda job: None)  # such a job has no work to price
     monkeypatch.chdir(tmp_path)
     return result
 

@@ -305,7 +305,7 @@ def test_real_time_stops_no_nodes(tmp_path: Path, capsys: pytest.CaptureFixture[
             ["link.jitter_ms=2.0", "link.between=[{nodes=[0, 3], delay_ms=1.0}]"],
             "delay_ms: is 1, below link.jitter_ms 2",
         ),
-        (["experiment.pace=lockstep"], "radio.range_m: has no effect in lockstep"),
+        (["experiment.pace=lockstep"], "field.speed_mps: has no effect in lockstep"),
         (["experiment.pace=lockstep"], "churn.up_s: has no effect in lockstep"),
         (
             ["churn.away=0.1"],

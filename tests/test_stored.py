@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import json
 import shutil
 import subprocess
@@ -128,8 +129,9 @@ def test_a_finished_study_is_found_finished(capfd: pytest.CaptureFixture[str]) -
     before = set(Path("trials").iterdir())
     assert main(["study", "study.toml", "--cache", "trials", "--out", "out"]) == 0
     assert "6 runs, 5 of them cached" in capfd.readouterr().err
-    now, then = (Path(table).read_text().splitlines() for table in ("out/table.csv", "table.csv"))
-    assert [line for line in now if "free" not in line] == [line for line in then if "free" not in line]
+    now, then = (list(csv.DictReader(Path(table).read_text().splitlines())) for table in ("out/table.csv", "table.csv"))
+    for row, old in zip(now, then, strict=True):
+        assert "free" in old["case"] or old.items() <= row.items()
     assert len(now) == len(then) and set(Path("trials").iterdir()) > before
 
 

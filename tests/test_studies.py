@@ -38,9 +38,9 @@ def test_the_least_run_of_a_study_comes_out_as_it_was_committed(name: str) -> No
     if isinstance(outcome, str) and "pip install" in outcome:
         pytest.skip(outcome)
     assert isinstance(outcome, Outcome), outcome
-    (found,) = read(table([(trial, outcome)], study.target))
+    (found,) = read(table([(trial, outcome.priced(trial.experiment))], study.target))
     rows[number].pop("digest"), found.pop("digest")  # of a version, which may have changed nothing here
-    assert found == rows[number]
+    assert {name: found[name] for name in rows[number]} == rows[number]  # older tables have no seconds and joules
 
 
 @pytest.mark.long

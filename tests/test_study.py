@@ -258,7 +258,7 @@ def test_the_summary_says_what_the_table_says(finished: Path) -> None:
     # Of two values, the interval is 12.706 times half their distance.
     half = 12.7062047 * abs(fast[0] - fast[1]) / 2
     assert best.startswith(f"| **train.lr=0.5** | {50 * sum(fast):.2f} ± {100 * half:.2f} | - | ")
-    assert best.endswith(" of 2 |") and other.endswith(" | - | - | 0 of 2 |")
+    assert " | 2 of 2 | " in best and other.endswith(" | - | - | 0 of 2 | - | - |")
     picture = ElementTree.fromstring((finished / "out" / "summary.svg").read_text("utf-8"))
     names = [element.text for element in picture.iter("{http://www.w3.org/2000/svg}text")]
     assert names[0] == "small" and {"train.lr=0.5", "train.lr=0.001"} < set(names)

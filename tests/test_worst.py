@@ -140,7 +140,7 @@ def test_free_nodes_lose_most_seconds_when_they_are_slowed(tmp_path, capsys):
 @pytest.mark.parametrize(
     ("options", "what"),
     [
-        (["--hurt", "seconds"], "error: --hurt: is 'seconds', but nodes in lockstep have no clock; use --hurt time"),
+        (["--hurt", "seconds"], "free-running nodes; use --hurt time"),
         (["--reach", "25"], "error: --reach: is 25; use a share above 0, at most 1"),
         (["--only", "loss"], "error: --only: is 'loss'; this experiment supports kill, pause, partition, corrupt_link"),
         (["--budget", "12"], "error: --budget: is 12; use at least 40"),

@@ -39,6 +39,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.twin_emu._cycles.chip import simulator
     from gossamer.twin_emu._cycles.report import Report
     from gossamer.twin_emu._cycles.sdkconfig import read_board
+    from gossamer.twin_emu._cycles.training import time_training
     from gossamer.twin_emu._machines.esp_emu import EspEmuPlace
     from gossamer.twin_emu._machines.espressif import EspressifPlace
     from gossamer.twin_emu._machines.virtual import VirtualBench

@@ -3,10 +3,17 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import TYPE_CHECKING
 
+from gossamer._lazy import share_lazily
 from gossamer.errors import GossamerError
 from gossamer.job import Job
 from gossamer.place import Place, Tell, tell_nobody
+
+if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.twin_sim._batteries import with_batteries as with_batteries
+
+share_lazily(globals())
 
 __all__ = ["build_core", "open_place"]
 
@@ -34,6 +41,12 @@ def open_place(
     `where` is `sim` (engine `numpy` or `native`) or `host`; `threads` defaults to the cores; `tell` hears of
     faults.
     """
+    from gossamer.twin_sim._batteries import with_batteries
+
+    return with_batteries(_open(job, where, engine, run_dir, threads, tell), job, run_dir)
+
+
+def _open(job: Job, where: str, engine: str, run_dir: Path, threads: int | None, tell: Tell) -> Place:
     # Imported here: the native engine and the host need a C compiler, the numpy engine must not.
     if where == "host":
         from gossamer.twin_sim.host import HostPlace

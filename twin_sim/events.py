@@ -26,8 +26,7 @@ from gossamer.link.free import FreeCoordinator, medium_of
 from gossamer.place import Row, Tell, tell_nobody
 from gossamer.spec.constants import DATA_TYPE_MIN, KEY_BYTES, PHASES, MessageType
 from gossamer.spec.wire import Header
-from gossamer.streams import EnvironmentStream, between, fractions
-from gossamer.timing import memory_wait_s, predict
+from gossamer.timing import memory_wait_s, predict, slowness
 from gossamer.twin_sim.native_nodes import NativeNodes, node_parts
 from gossamer.twin_sim.timetable import Timetable
 
@@ -60,9 +59,7 @@ class Speeds:
     """Tell how long a node takes, from the instructions that the time model predicts and the options of [time]."""
 
     def __init__(self, job: Job) -> None:
-        nodes, options = job.experiment.experiment.nodes, job.experiment.time
-        drawn = fractions(job.experiment.experiment.seed, EnvironmentStream.SPEED, np.arange(nodes), 0)
-        slower = np.linspace(1.0, options.slowest, nodes) * between(1.0, options.spread, drawn)
+        options, slower = job.experiment.time, slowness(job.experiment)
         self._job = job
         self._instruction_s = slower * options.cycles_per_instruction / (options.clock_mhz * 1e6)
         self._predictions: dict[bool, _Times] = {}

@@ -49,6 +49,8 @@ class NativeCoordinator(Coordinator):
         peers = self._news(number, present.tolist())
         if peers:
             self._dialogue.next_seqs()  # of what tells them
+        if (charges := self._job.plan.batteries.charge) is not None:
+            self._nodes.set_charges(charges)
         self._check(self._nodes.ask(MessageType.ROUND, number, present, self._dialogue.next_seqs(), peers))
         if self._settings.pulls_parts:
             self._carry_and_ask(MessageType.SYNC, number, here, lost)

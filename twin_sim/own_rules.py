@@ -50,6 +50,7 @@ class OwnRules(Policy):
                 self._programs.append(program)
                 self._options.append(job.experiment.own_values(name))
         self._planned_steps = self.local_steps = job.local_steps
+        self._batteries = job.plan.batteries
         self._lies = liars(settings)
         self._peers: I64 = np.zeros((0, settings.nodes), np.int64)
         self.merges = "merge" in self._programs[-1].entries
@@ -126,6 +127,7 @@ class OwnRules(Policy):
                     samples=n_train[number],
                     success=0,
                     validation_loss=0,
+                    charge=1 if self._batteries.charge is None else self._batteries.charge[number],
                     w=w[:, number],
                     start=w[:, number],
                 )

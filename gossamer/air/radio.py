@@ -10,6 +10,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.air._channel import Channel
 from gossamer.air.medium import Presence
 from gossamer.air.mobility import RandomWaypoints
 from gossamer.air.shaping import LinkModel
@@ -41,7 +42,8 @@ class Radio:
     """
 
     def __init__(self, experiment: Experiment, shaper: LinkModel, presence: Presence) -> None:
-        head, self._options = experiment.experiment, experiment.radio
+        self._channel = Channel.of(experiment.radio)
+        head, self._options = experiment.experiment, self._channel.options
         nodes = head.nodes
         self.lost: list[bytes] = []
         self.idle: list[int] = []
@@ -146,8 +148,8 @@ class Radio:
             return
         frame = self._queues[node][0]
         distances2, to = self._distances2(node, now_s), Header.of(frame).dst
-        airtime_ns = 1000 * self._options.preamble_us + 8_000_000 * len(frame) // self._options.rate_kbps
-        sending = _Sending(node, to, now_ns + airtime_ns, distances2 <= self._sense2, None)
+        airtime_ns, busy_ns = self._channel.frame_ns(len(frame))
+        sending = _Sending(node, to, now_ns + busy_ns, distances2 <= self._sense2, None)
         if distances2[to] > self._range2:
             sending.trouble = "out_of_range"
         elif not self._presence.awake(to, now_s):
@@ -228,6 +230,7 @@ class _Backoffs:
 
 def _squares(options: RadioSection) -> tuple[float, float]:
     """Return the squares of the ranges of reading and of sensing."""
-    assert options.range_m is not None
+    if options.range_m is None:
+        return float("inf"), float("inf")
     sense_m = options.range_m if options.sense_m is None else options.sense_m
     return options.range_m**2, sense_m**2

@@ -20,7 +20,8 @@ from gossamer.experiment import load_experiment
 from gossamer.record import Run
 from gossamer.runs.running import missing_nodes
 from gossamer.spec import ACCURACY
-from gossamer.words import counted
+from gossamer.timing import Cost
+from gossamer.words import counted, duration, joules
 
 _FORMAT: Final = 1  # of the objects; later ones may have more keys
 
@@ -33,6 +34,13 @@ class Wanted:
     max_bytes: int | None = None
     equal_to: Run | None = None
     target: float | None = None  # of the task's metric
+    max_seconds: float | None = None  # modelled, until the target if there is one
+    max_joules: float | None = None
+
+    @property
+    def score(self) -> float | None:
+        """The score until which time and energy count."""
+        return self.min_accuracy if self.target is None else self.target
 
     def check(self, experiment: Path, overrides: Sequence[str]) -> None:
         """Refuse a threshold that does not suit the experiment's metric, before the run. Raises GossamerError."""
@@ -58,7 +66,15 @@ def judge(ending: Ending, wanted: Wanted) -> tuple[int, dict[str, Any]]:
     for text in unmet:
         _warn(text)
     code = INTERRUPTED_EXIT if not ending.finished else LOST_EXIT if missing else UNMET_EXIT if unmet else 0
-    return code, {**describe_run(run), "missing_nodes": missing, "unmet": unmet, "exit_code": code}
+    found = describe_run(run)
+    if wanted.score is not None:
+        rounds = run.rounds_to(wanted.score)
+        seconds, spent_j = (None, None) if run.cost is None else run.cost.after(rounds)
+        found |= {"rounds_to_target": rounds, "modelled_seconds_to_target": seconds, "joules_to_target": spent_j}
+        if ending.finished and rounds is not None and seconds is not None and spent_j is not None:
+            cost = f"{duration(seconds)} and {joules(spent_j / run.nodes)} per node (modelled)"
+            print(f"{run.metric.label} {wanted.score:g} was reached after {counted(rounds, 'round')}: {cost}")
+    return code, {**found, "missing_nodes": missing, "unmet": unmet, "exit_code": code}
 
 
 def _unmet(run: Run, wanted: Wanted) -> Iterator[str]:
@@ -69,8 +85,24 @@ def _unmet(run: Run, wanted: Wanted) -> Iterator[str]:
             yield f"{metric.label} {found}, {'below' if metric.higher_is_better else 'above'} {option} {limit:g}"
     if wanted.max_bytes is not None and run.bytes_sent > wanted.max_bytes:
         yield f"{run.bytes_sent:,} bytes were sent, more than --max-bytes {wanted.max_bytes}"
+    yield from _too_costly(run, wanted)
     if wanted.equal_to is not None:
         yield from _hold_against(wanted.equal_to, run)
+
+
+def _too_costly(run: Run, wanted: Wanted) -> Iterator[str]:
+    limits = (("--max-seconds", wanted.max_seconds, "s"), ("--max-joules", wanted.max_joules, "J"))
+    for at, (option, limit, unit) in enumerate(limits):
+        if limit is None:
+            continue
+        rounds = run.rounds if wanted.score is None else run.rounds_to(wanted.score)
+        if run.cost is None:
+            yield f"{option} cannot be checked, because this run has no modelled cost; use --on sim"
+        elif rounds is None:
+            yield f"{option} is not met, because the {run.metric.label} never reached {wanted.score:g}"
+        elif not (found := run.cost.after(rounds)[at]) <= limit:
+            what = "the run" if wanted.score is None else f"reaching {wanted.score:g}"
+            yield f"{what} takes {found:,.6g} {unit} (modelled), more than {option} {limit:g}"
 
 
 def _hold_against(other: Run, run: Run) -> list[str]:
@@ -99,8 +131,25 @@ def describe_run(run: Recorded) -> dict[str, Any]:
         **{key: None if math.isnan(value) else value for key, value in figures.items()},
         "bytes_sent": run.bytes_sent,
         "seconds": run.info["seconds"],
+        **_describe_cost(run.cost),
         "warnings": run.warnings,
     }
+
+
+def _describe_cost(cost: Cost | None) -> dict[str, Any]:
+    if cost is None:
+        return dict.fromkeys(("modelled_seconds", "joules", "modelled"))
+    details = {
+        "network": cost.network,
+        "joules_by_cause": {cause: float(own.sum()) for cause, own in cost.joules_by_cause.items()},
+        "joules_by_node": cost.spent_j[-1].tolist(),
+        **{
+            name: getattr(cost, name).tolist()
+            for name in ("airtime_s", "mean_ma", "battery_mah", "battery_life_h", "flash_erases", "flash_life_h")
+        },
+        "empty_after": cost.empty_after,
+    }
+    return {"modelled_seconds": cost.seconds, "joules": cost.joules, "modelled": details}
 
 
 def describe_comparisons(comparisons: Sequence[Comparison]) -> dict[str, Any]:

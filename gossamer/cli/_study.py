@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -13,7 +14,8 @@ from gossamer.cli._run import Printer
 from gossamer.errors import ExperimentError, Problem
 from gossamer.runs import studying
 from gossamer.runs.studying import Found, StudyEnding, StudyRequest
-from gossamer.trials import grouped, in_line, ranking, warnings_of, write_p, write_score
+from gossamer.trials import Study, grouped, in_line, modelled_costs, ranking, warnings_of, write_p, write_score
+from gossamer.words import significant
 
 __all__ = ["StudyRequest", "run_studies", "run_study"]
 
@@ -56,9 +58,7 @@ def run_study(request: StudyRequest) -> tuple[bool, dict[str, Any]]:
         "trials": len(ending.study.trials),
         "failed": list(ending.failed),
         "warnings": warnings_of(ending.found),
-        "situations": [
-            _describe(where, cases, ending.study.metric.name) for where, cases in grouped(ending.found).items()
-        ],
+        "situations": [_describe(where, cases, ending.study) for where, cases in grouped(ending.found).items()],
         "folder": str(ending.folder),
     }
 
@@ -67,22 +67,32 @@ class _StudyPrinter(Printer):
     """Print the ranking, too."""
 
     def sum_up(self, ending: StudyEnding) -> None:
-        metric = ending.study.metric
+        metric, target = ending.study.metric, ending.study.target
         for where, cases in grouped(ending.found).items():
             rows = [[in_line(where) or "case", metric.heading, "gap to the best", "p", "MB sent per node"]]
+            rows[0] += ["modelled s", "modelled J per node"]
             for place in ranking(cases):
                 behind = write_score(place.behind, metric) if place.p == place.p else "-"
                 value = write_score(place.value, metric)
-                sent = _node_bytes(cases[place.name]) / 1e6
+                found = cases[place.name]
+                sent = _node_bytes(found) / 1e6
                 rows.append([in_line(place.name), value, behind, write_p(place.p), f"{sent:.3f}"])
+                spent = list(modelled_costs(found, target).values())[-2:]
+                rows[-1] += [significant(cost.mean) for cost in spent]
+                met = sum(not math.isnan(own.figures(target).get("rounds_to_target", 0)) for _, own in found)
+                if 0 < met < len(found):
+                    rows[-1][-1] += f" ({met} of {len(found)} seeds)"
             print()
-            print_table(rows, left=range(5), least=[0, 15, 16, 8])
+            print_table(rows, left=range(7), least=[0, 15, 16, 8])
+        if target is not None:
+            print(f"\nseconds and joules count until the {metric.label} reaches {target:g}, in the seeds where it does")
         out = ending.folder
         print(f"\ntable: {out / 'table.csv'}\ncurves: {out / 'curves.csv'}\nreport: {out / 'report.html'}")
 
 
-def _describe(where: str, cases: dict[str, Found], metric: str) -> dict[str, Any]:
+def _describe(where: str, cases: dict[str, Found], study: Study) -> dict[str, Any]:
     """Return the ranking of a situation's cases, the best first, for programs."""
+    metric = study.metric.name
     ranked = [
         {
             "case": place.name,
@@ -91,10 +101,18 @@ def _describe(where: str, cases: dict[str, Found], metric: str) -> dict[str, Any
             "p": place.p,
             "level_with_best": place.level,
             "bytes_node": _node_bytes(cases[place.name]),
+            **_costs(cases[place.name], study.target),
         }
         for place in ranking(cases)
     ]
     return {"situation": where, "cases": ranked}
+
+
+def _costs(own: Found, target: float | None) -> dict[str, float]:
+    """Return the modelled means over runs, with the joules of all nodes beside those of one."""
+    nodes = own[0][0].experiment.experiment.nodes
+    means = {name: value.mean for name, value in modelled_costs(own, target).items()}
+    return means | {name.replace("_node", ""): nodes * mean for name, mean in means.items() if "_node" in name}
 
 
 def _node_bytes(own: Found) -> float:

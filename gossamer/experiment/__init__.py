@@ -18,6 +18,7 @@ from gossamer.experiment._data import (
     has_digest,
 )
 from gossamer.experiment._dump import as_toml, as_toml_line, dump
+from gossamer.experiment._energy import milliamperes
 from gossamer.experiment._explain import explain, explain_unknown
 from gossamer.experiment._faults import Fault
 from gossamer.experiment._fleet import Fleet, FleetLoader, FleetSection, load_fleet, load_stored_fleet
@@ -45,7 +46,7 @@ from gossamer.experiment._room import (
     FREE_RAM_BYTES,
     FREE_RAM_BYTES_WITH_WIFI,
 )
-from gossamer.experiment._rules_needs import chooses_steps, metrics_of
+from gossamer.experiment._rules_needs import chooses_steps, metrics_of, reads_charge
 from gossamer.experiment._rules_plan import rules_warnings
 from gossamer.experiment._section import NonNegative, Section
 from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSection, RouteSection, TrainSection

@@ -125,7 +125,7 @@ def _no_loss(e: Setup) -> Breach:
         "link.between": any(own.loss for own in e.link.between),
         "[churn]": e.churn.away or e.churn.leave or e.churn.absent or e.churn.up_s,
         "faults.event": any(event.do != "slow" for event in e.faults.event),
-        "[radio]": e.radio.on,
+        "[radio]": e.radio.on and e.experiment.pace == "free",
         "[duty]": e.duty.awake_s,
     }
     named = [key for key, is_set in causes.items() if is_set]

@@ -9,6 +9,7 @@ from typing import Any, Final
 from gossamer.experiment._annotations import BOX_FORMATS
 from gossamer.experiment._boards import check_boards
 from gossamer.experiment._data import DataSection, check_data
+from gossamer.experiment._energy import check_energy
 from gossamer.experiment._explain import Key
 from gossamer.experiment._faults import effects
 from gossamer.experiment._free_checks import FREE_RULES, Rule
@@ -342,8 +343,6 @@ def _faults(faults: FaultsSection, experiment: ExperimentSection, link: LinkSect
             yield (*at, "nodes"), "is missing", f"name the nodes to {event.do}, by number or group"
         if event.do == "corrupt_link" and not link.auth:
             yield (*at, "do"), "would go unnoticed, because frames are not authenticated", "set link.auth = true"
-        if event.do == "slow" and experiment.pace == "lockstep":
-            yield (*at, "do"), "is 'slow', but in lockstep all nodes wait", 'choose experiment.pace = "free"'
         for option, owner in (("rate", "corrupt_link"), ("factor", "slow")):
             if event.do != owner and getattr(event, option) is not None:
                 yield (*at, option), f"{event.do} has no such option", "remove it"
@@ -371,5 +370,6 @@ _RULES: Final[dict[Rule, tuple[str, ...]]] = {
     _hil: ("hil",),
     _liars: ("faults", "experiment"),
     **FREE_RULES,
+    check_energy: ("energy", "experiment"),
     _faults: ("faults", "experiment", "link"),
 }

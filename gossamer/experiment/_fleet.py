@@ -14,6 +14,7 @@ from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._assumptions import unfit_for_fleets
 from gossamer.experiment._boards import BoardGroup, BoardsSection
 from gossamer.experiment._dump import as_toml_line
+from gossamer.experiment._energy import FleetEnergy, PowerTable
 from gossamer.experiment._explain import Key, explain_unknown
 from gossamer.experiment._fleet_ask import AskSection
 from gossamer.experiment._fleet_config import (
@@ -110,9 +111,11 @@ class FleetLoader(OtherLoader):
         "schedule": FleetSchedule,
         "link": FleetLink,
         "boards": BoardsSection,
+        "energy": FleetEnergy,
     }
     inner = {
         ("boards", "groups"): list(BoardGroup.model_fields),
+        ("energy", "power"): list(PowerTable.model_fields),
         ("fleet", "front"): list(FrontSection.model_fields),
         ("fleet", "ask"): list(AskSection.model_fields),
         ("fleet", "traces"): list(TracesSection.model_fields),
@@ -263,7 +266,7 @@ class FleetLoader(OtherLoader):
 
 def _add_defaults(tables: Tables) -> None:
     """Add the optional tables before overrides apply, so that setting one option leaves the other defaults alone."""
-    for section in ("train", "schedule", "link", "policy", "boards"):
+    for section in ("train", "schedule", "link", "policy", "boards", "energy"):
         tables.setdefault(section, {})
     if isinstance(tables["policy"], dict):
         tables["policy"] = {**POLICY_DEFAULTS, **tables["policy"]}

@@ -13,6 +13,7 @@ from pydantic import Field, WithJsonSchema
 
 from gossamer.experiment._boards import BoardsSection
 from gossamer.experiment._data import DataSection
+from gossamer.experiment._energy import EnergySection, FleetEnergy
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._fleet_ask import AskSection
 from gossamer.experiment._fleet_front import FrontSection, check_front
@@ -224,6 +225,7 @@ class FleetConfig(Section):
     link: FleetLink
     fleet: FleetSection
     boards: BoardsSection = BoardsSection()
+    energy: FleetEnergy = FleetEnergy()
 
     def node_sections(self) -> dict[str, Section]:
         """Return what a board's node runs, as the sections of an `Experiment`.
@@ -244,6 +246,7 @@ class FleetConfig(Section):
             "topology": FullTopology(kind="full"),
             "link": LinkSection(**dict(self.link)),
             "boards": self.boards,
+            "energy": EnergySection(**_given(self.energy)),
         }
 
 

@@ -68,7 +68,7 @@ def misfits(experiment: Setup) -> Iterator[Finding]:
         why = "asks peers for parts, and needs their answers"
     if why:
         yield ("policy", "name"), f"{why}, but the graph is directed", _CHOOSE
-    if experiment.radio.on and experiment.radio.neighbours != "topology":
+    if experiment.has_ranged_radio and experiment.radio.neighbours != "topology":
         yield ("radio", "neighbours"), "chooses peers by distance, but the graph is directed", 'set it to "topology"'
     for number in range(plan.graphs) if plan.policy is PolicyKind.DPSGD else ():
         sent, heard = (np.bincount(ends, minlength=plan.nodes) for ends in plan.arcs(number * graph.every).T)

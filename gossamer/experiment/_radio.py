@@ -6,7 +6,7 @@ boards use where they broadcast.
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated, Final, Literal
 
 import numpy as np
 from numpy.typing import NDArray
@@ -22,10 +22,17 @@ Seconds = Annotated[float, Field(ge=0, le=1e8)]
 Period = Annotated[float, Field(ge=1e-3, le=1e8)]
 Microseconds = Annotated[int, Field(ge=0, le=1_000_000)]
 
+SET_BY_KIND: Final = ("rate_kbps", "preamble_us", "gap_us", "slot_us", "window", "window_max", "retries")
+
 
 class RadioSection(Section):
-    """One shared radio channel with carrier sense, instead of separate links. Needs `pace = "free"`."""
+    """One shared radio channel with carrier sense, instead of separate links. In lockstep, it only takes time."""
 
+    kind: Literal["esp_now", "wifi"] | None = None
+    """Turns the radio model on, with the frames and the timing of ESP-NOW, or of Wi-Fi through an access point."""
+    throughput_kbps: Annotated[float, Field(ge=1, le=1e7)] | None = None
+    """With `kind`: the throughput of a single sender in kbit/s. The defaults are Espressif's measurements in the open
+    air: 214 for ESP-NOW and 20,000 for Wi-Fi."""
     range_m: Metres | None = None
     """Distance in metres within which a frame can be received. Setting it turns the radio model on."""
     sense_m: Metres | None = None
@@ -49,14 +56,16 @@ class RadioSection(Section):
 
     def unused(self) -> tuple[str, ...]:
         """Name the options that have no meaning beside the others given."""
-        if self.range_m is None:
-            return tuple(name for name in type(self).model_fields if name != "range_m")
+        if not self.on:
+            return tuple(name for name in type(self).model_fields if name not in ("range_m", "kind"))
+        if self.kind is not None:
+            return SET_BY_KIND
         return () if self.retries else ("window_max",)
 
     @property
     def on(self) -> bool:
         """Whether there is a radio."""
-        return self.range_m is not None
+        return self.range_m is not None or self.kind is not None
 
 
 class FieldSection(Section):

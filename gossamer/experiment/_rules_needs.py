@@ -84,6 +84,12 @@ def metrics_of(experiment: Setup) -> dict[str, str]:
     return kept | {"local_steps": "u32"} if chooses_steps(experiment) else kept
 
 
+def reads_charge(experiment: Setup) -> bool:
+    """Tell whether rules read the `charge` of their node's battery."""
+    programs = [getattr(experiment, name).program for name, _ in _KEYS]
+    return any(program and "charge" in program.uses for program in programs)
+
+
 def chooses_steps(experiment: Setup) -> bool:
     """Tell whether rules set `local_steps`; the rows of present nodes then have it as an extra column."""
     programs = [getattr(experiment, name).program for name, _ in _KEYS]

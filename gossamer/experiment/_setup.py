@@ -9,6 +9,7 @@ from typing import Any
 
 from gossamer.experiment._boards import BoardsSection
 from gossamer.experiment._data import DataSection
+from gossamer.experiment._energy import EnergySection
 from gossamer.experiment._faults import effects
 from gossamer.experiment._metrics import MetricsSection
 from gossamer.experiment._network import network
@@ -63,6 +64,17 @@ class Setup(Section):
     field: FieldSection = FieldSection()
     duty: DutySection = DutySection()
     boards: BoardsSection = BoardsSection()
+    energy: EnergySection = EnergySection()
+
+    @property
+    def has_ranged_radio(self) -> bool:
+        """Whether distances decide which frames arrive. In lockstep, a radio only takes time."""
+        return self.radio.range_m is not None and self.experiment.pace == "free"
+
+    @property
+    def drains(self) -> bool:
+        """Whether nodes leave when their batteries are empty."""
+        return self.energy.battery_mah is not None and self.experiment.pace == "lockstep"
 
     @property
     def network(self) -> Model:

@@ -316,8 +316,11 @@ class Coordinator:
 
     def _put(self, question: MessageType, nodes: Sequence[int], phase: int) -> None:
         """Let nodes do a part of the round. One whose frames did not all come is lost: its line loses them."""
+        payloads = dict.fromkeys(nodes, b"")
+        if question is MessageType.ROUND and (charge := self._job.plan.batteries.charge) is not None:
+            payloads = {node: struct.pack("<f", charge[node]) for node in nodes}
         answers = self._dialogue.ask(
-            question, dict.fromkeys(nodes, b""), MessageType.DONE, Done.parse, lambda node, done: done.phase == phase
+            question, payloads, MessageType.DONE, Done.parse, lambda node, done: done.phase == phase
         )
         for node, done in answers.items():
             missing = done.frames_sent - self._dialogue.heard[node]

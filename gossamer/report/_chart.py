@@ -185,7 +185,7 @@ def ticks(least: float, greatest: float, about: int = 5) -> tuple[float, ...]:
 
 @lru_cache(8, typed=True)
 def _x_axis(first: float, last: float, *, whole: bool) -> Axis:
-    last = max(last, first + 1)
+    last = max(last, first + 1) if whole or last <= first else last
     marks = tuple(t for t in ticks(first, last, 6) if first <= t <= last and (not whole or t == int(t)))
     return Axis(first, last, _LEFT, _WIDTH - _RIGHT, marks)
 

@@ -12,6 +12,7 @@ from gossamer.report._boards import boards_section, mend_ended, read_boards
 from gossamer.report._chart import Series, measured_chart, score_chart
 from gossamer.report._clips import clips_section
 from gossamer.report._comparing import agreement, differing_options, run_mark, verdicts
+from gossamer.report._costs import cost_section
 from gossamer.report._extra import extra_charts
 from gossamer.report._guesses import confusion_card, read_guesses, timeline_card
 from gossamer.report._markup import grid, heading, legend, tiles
@@ -99,7 +100,7 @@ def _single(tallies: Sequence[Tally], options: str, has_buttons: bool = False) -
             parts += [top, boards, "<h2>Training</h2>", _legend(tallies), grid([first, *others])]
         else:
             parts += [_legend(tallies), grid([nodes.graph(), first, nodes.attention(), *others])]
-        parts.append(_figures(tallies, ()))
+        parts += [_figures(tallies, ()), cost_section(tallies, _POINTS_LEAST)]
         options = nodes.details() + options
     return "".join([*parts, log_section(run, events), "<h2>Details</h2>", options, _footer(run)])
 
@@ -119,7 +120,7 @@ def _compared(tallies: Sequence[Tally], comparisons: Sequence[Comparison]) -> st
     ]
     if any(tally.run.rounds for tally in tallies):
         parts += [_figures(tallies, comparisons), _legend(tallies), grid(_charts(tallies))]
-        parts.append(agreement(names, comparisons))
+        parts += [cost_section(tallies, _POINTS_LEAST), agreement(names, comparisons)]
     return "".join(parts)
 
 

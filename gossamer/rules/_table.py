@@ -67,6 +67,7 @@ FACTS: Final[dict[str, str]] = {
     "batch": "u32",
     "messages": "u32",
     "local_steps": "u32",
+    "charge": "f32",
 }
 SETTABLE: Final = ("rate", "local_steps")
 
@@ -104,7 +105,7 @@ _ANYWHERE: Final = frozenset({"peer", "layer_start", "bias_start", "layer_end"})
 # Names that the first release did not have. A class may have a field, constant or method of such a name, which wins.
 YIELDING: Final = _ANYWHERE | {
     *("node", "lies", "layers", "batch", "messages", "weight_decay", "gradient", *BY_SAMPLE),
-    "local_steps",
+    *("local_steps", "charge"),
     *("normal", "read", "sender", "compute", "validate", "see_gradient", "merge"),
 }
 

@@ -132,6 +132,8 @@ class Rules:
     """The lower bound of the learning rate, `schedule.floor`."""
     weight_decay: np.float32
     """`train.weight_decay`. After `see_gradient`, the optimizer adds `weight_decay * w` to the gradient."""
+    charge: np.float32
+    """The share of `energy.battery_mah` that was left when the round began, from 0 to 1; 1 without a battery."""
     node: np.uint32
     """The node's id."""
     lies: bool

@@ -220,6 +220,7 @@ class Program:
             state.local_steps_max = most_steps(model, batch)
         facts = {"nodes": nodes, "peers_max": peers, "parameters": parameters, "rounds": rounds}
         facts |= {"node": id, "lies": False, "layers": len(state.layers), "batch": batch, "local_steps": 1}
+        facts["charge"] = 1
         node = Node(python_form(self.read), self.read, values, facts, state, self._blamed)
         if "batch_outputs" in self.uses:
             node.begin(**{name: np.zeros(batch * (model.classes if model else 1), np.float32) for name in BY_SAMPLE})

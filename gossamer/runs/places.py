@@ -26,37 +26,43 @@ def open_place(
     told: Callable[[Port, str], None] = lambda port, text: None,
 ) -> Place:
     """Open the place; imported late, so that a broken one does not stop the others."""
+    from gossamer import twin_sim
+
+    if where not in ("hil", "emu"):
+        return twin_sim.open_place(job, where, engine, folder, threads, tell)
+    return twin_sim.with_batteries(_open_boards(job, where, folder, tell, bench, told), job, folder)
+
+
+def _open_boards(
+    job: Job, where: str, folder: Path, tell: Tell, bench: BenchRequest | None, told: Callable[[Port, str], None]
+) -> Place:
+    """Open real or emulated boards."""
     if where == "hil":
         from gossamer.runs.bench import open_hil
 
         assert bench is not None
         return open_hil(job, bench, folder, tell, told)
-    if where == "emu" and job.experiment.emu.backend == "remote":
+    if job.experiment.emu.backend == "remote":
         from gossamer.keys import given_key
         from gossamer.link.remote_place import RemotePlace
 
         return RemotePlace(job, folder, job.experiment.emu, given_key(), tell=tell)
-    if where == "emu" and job.experiment.emu.machine == "esp32s3":
+    if job.experiment.emu.machine == "esp32s3":
         from gossamer.toolchain import find_esp_emu
         from gossamer.twin_emu import EspEmuPlace, EspressifPlace
 
         return (EspressifPlace if find_esp_emu() is None else EspEmuPlace)(job, folder, tell=tell)
-    if where == "emu" and job.experiment.emu.renode is not None:
+    if job.experiment.emu.renode is not None:
         from gossamer.twin_emu.renode.opened import OpenedRenodePlace
 
         return OpenedRenodePlace(job, folder, tell=tell)
-    if where == "emu" and job.experiment.emu.machine == "renode":
+    if job.experiment.emu.machine == "renode":
         from gossamer.twin_emu.renode.place import RenodePlace
 
         return RenodePlace(job, folder, tell=tell)
-    if where == "emu":
-        from gossamer.twin_emu import EmuPlace
+    from gossamer.twin_emu import EmuPlace
 
-        return EmuPlace(job, folder, tell=tell)
-    from gossamer import twin_sim
-
-    place: Place = twin_sim.open_place(job, where, engine, folder, threads, tell)
-    return place
+    return EmuPlace(job, folder, tell=tell)
 
 
 def check_place(where: str, experiment: Experiment) -> None:

@@ -15,13 +15,14 @@ from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import READING, Experiment
 from gossamer.place import Tell
 from gossamer.record import Recorder, Run, is_run, read_events, read_run, recorded_engine, recorded_reading
-from gossamer.report import accuracy_text, write_report
+from gossamer.report import accuracy_text, cost_lines, write_report
 from gossamer.runs._last_good import keeping_last_good
 from gossamer.runs._profiles import check_profiles
 from gossamer.runs.driving import Stop, drive
 from gossamer.runs.jobs import load, prepare
 from gossamer.runs.places import check_boards, check_place, open_place
 from gossamer.runs.watching import Watcher, in_words
+from gossamer.timing import Workload
 from gossamer.track import reach
 from gossamer.words import counted
 
@@ -89,6 +90,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     with Stop(watcher.say) as stop:
         with ExitStack() as showing, start(folder, experiment, request.on, engine) as recorder:
             recorder.note_warnings([*request.warnings, *experiment.warnings(), *job.warnings])
+            recorder.note_workload(Workload.of(job))
             reader = recorder.reader()  # for the live page and the report
             if request.live:
                 from gossamer.live import LiveRun, LiveServer
@@ -243,6 +245,8 @@ def _conclude(run: Run, watcher: Watcher) -> None:
     watcher.conclude(f"{run.metric.label} {accuracy_text(run)}, {run.bytes_sent:,} bytes sent")
     if run.extra:
         watcher.conclude(", ".join(f"{name} {node_means(own[-1:])[0]:.4g}" for name, own in run.extra.items()))
+    for line in cost_lines(run.cost) if run.cost is not None else ():
+        watcher.conclude(line)
     for text in run.warnings:
         if text not in run.info.get("warnings", ()):  # those were told before the run
             watcher.warn(text)

@@ -28,6 +28,8 @@ from gossamer.trials import (
     Outcome,
     Study,
     TimedOutcome,
+    Trial,
+    Usage,
     curves,
     figure,
     load_study,
@@ -98,7 +100,20 @@ def _known(study: Study, cache: Cache, watcher: Watcher) -> list[Outcome | None]
             outcomes[number] = None
     if any(is_affected.values()):
         watcher.say("note: runs that saw the hidden colours of transparent pictures are repeated")
-    return outcomes
+    return [outcome and _with_cost(trial, outcome) for trial, outcome in zip(study.trials, outcomes, strict=True)]
+
+
+def _with_cost(trial: Trial, outcome: Outcome) -> Outcome:
+    """Price a lockstep trial of an earlier version. That takes its data, but does not run it."""
+    from gossamer import models
+
+    if outcome.usage is not None or outcome.traffic is None or trial.experiment.experiment.pace == "free":
+        return outcome
+    try:
+        job = models.prepare(trial.experiment, reading=outcome.reading)
+    except GossamerError:  # the other results can be summed up without the data
+        return outcome
+    return replace(outcome, usage=Usage.of_totals(job, outcome.bytes_sent, outcome.traffic)).priced(trial.experiment)
 
 
 def _has_transparency(experiment: Experiment) -> bool:
@@ -176,10 +191,13 @@ def _results(study: Study, missing: Sequence[int], workers: Workers) -> Iterator
     simulated = [number for number in missing if study.trials[number].place == "sim"]
     others = [number for number in missing if study.trials[number].place != "sim"]
     for numbers, by in ((simulated, contextlib.nullcontext(workers)), (others, on_cores(1))):
-        if numbers:
-            calls = [(study.trials[number].experiment, study.trials[number].place) for number in numbers]
+        alike: dict[str, list[int]] = {}  # trials that differ only in their modelled cost share one run
+        for number in numbers:
+            alike.setdefault(study.trials[number].digest, []).append(number)
+        if groups := list(alike.values()):
+            calls = [(study.trials[first].experiment, study.trials[first].place) for first, *_ in groups]
             with by as able:
-                yield from ((numbers[call], result) for call, result in able.map(run_trial, calls))
+                yield from ((number, result) for call, result in able.map(run_trial, calls) for number in groups[call])
 
 
 def run_trial(experiment: Experiment, where: str) -> TimedOutcome | str:
@@ -196,9 +214,10 @@ def run_trial(experiment: Experiment, where: str) -> TimedOutcome | str:
             opened = open_place(job, where, engine, Path(folder), tell_nobody, threads=1)
             with measured(opened, job, callbacks, where, Path(folder), tell_nobody) as place:
                 place.start(0)
-                rounds = (place.round(number) for number in range(experiment.experiment.rounds))
+                rounds = [place.round(number) for number in range(experiment.experiment.rounds)]
                 outcome = TimedOutcome.of(rounds, liars(Settings.from_words(job.config)), job.task.metric)
-                return replace(outcome, noted=job.warnings)
+                in_real_time = experiment.experiment.pace == "free" and where != "sim"
+                return replace(outcome, noted=job.warnings, usage=None if in_real_time else Usage.of(job, rounds))
     except GossamerError as error:
         return str(error)
 

@@ -77,7 +77,7 @@ def find_worst(request: WorstRequest, watcher: Watcher) -> Worst:
         raise GossamerError(f"is {request.budget}", "--budget", f"use at least {LEAST_BUDGET}")
     if request.hurt == "seconds" and head.pace != "free":
         mend = 'use --hurt time, which counts rounds, or experiment.pace = "free"'
-        raise GossamerError("is 'seconds', but nodes in lockstep have no clock", "--hurt", mend)
+        raise GossamerError("is 'seconds', which counts the virtual time of free-running nodes", "--hurt", mend)
     limits = _limits(experiment, request)
     file = request.out or Path("runs") / f"{head.name}-worst.toml"
     if file.exists():

@@ -1,8 +1,8 @@
-"""Say who is present, linked, matched and heard in every round (SPEC.md 7): a pure function of the experiment."""
+"""Say who is present, linked, matched and heard in every round (SPEC.md 7), from the experiment and the batteries."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from typing import Any, overload
@@ -92,6 +92,14 @@ class OwnLink:
     delay_us: int | None = None
 
 
+@dataclass
+class Batteries:
+    """Hold the state of the nodes' batteries, which whoever drives the rounds updates between them (SPEC.md 7.3)."""
+
+    empty_from: Mapping[int, int] = field(default_factory=dict)  # by node: the first round that it misses
+    charge: NDArray[np.float32] | None = None  # the share that is left, [N]; None unless rules read it
+
+
 class AllOthers(Sequence[NDArray[np.uint16]]):
     """Be the peer lists of nodes that all know each other, without storing N * N ids."""
 
@@ -140,6 +148,7 @@ class Plan:
     partitions: tuple[Partition, ...] = ()
     noises: tuple[Noise, ...] = ()
     own_links: tuple[OwnLink, ...] = ()
+    batteries: Batteries = field(default_factory=Batteries, init=False, repr=False)
     _matchings: list[Links] = field(default_factory=list, init=False, repr=False)
 
     def present(self, round_: int) -> NDArray[np.bool_]:
@@ -152,6 +161,8 @@ class Plan:
         for absence in self.absences:
             if absence.first <= round_ < absence.end:
                 here[absence.node] = False
+        if self.batteries.empty_from:
+            here[[node for node, first in self.batteries.empty_from.items() if first <= round_]] = False
         return here
 
     def peers(self, round_: int) -> Peers:

@@ -23,10 +23,14 @@ _CACHE_BYTES, _LINE_BYTES = 32 << 10, 64  # as in firmware/port/esp_idf/sdkconfi
 LINE_S: Final = {"octal": 170 / 240e6, "quad": 473 / 240e6, "flash": 473 / 240e6}
 
 
-def memory_wait_s(job: Job, round_: int = 1) -> NDArray[np.float64]:
-    """Return the seconds that each node waits in each phase of a round, [N, PHASES]; 0 without `[[boards]]`."""
+def memory_wait_s(job: Job, round_: int = 1, *, tested: bool | None = None) -> NDArray[np.float64]:
+    """Return the seconds that each node waits in each phase of a round, [N, PHASES]; 0 without `[[boards]]`.
+
+    `tested` says whether the round ends with a test, in place of its number.
+    """
     settings, boards = Settings.from_words(job.config), job.experiment.boards
     is_tested = (round_ + 1) % settings.eval_every == 0 or round_ + 1 == settings.rounds
+    is_tested = is_tested if tested is None else tested
     found = np.zeros((len(job.shards), len(PHASES)))
     for node, (features, _) in enumerate(job.shards if job.placements else ()):
         if (at := boards.group_of(node)) is None:

@@ -189,26 +189,47 @@ class Costs:
 
     def evaluate(self, tested: bool) -> Work:
         """Count the test, the checkpoint and the CRCs of the report."""
-        settings, parameters = self.settings, self._parameters
         work = self.evaluation(len(self.job.test_y) if tested else 0)
-        kept = 1 + (2 if settings.optimizer is Optimizer.ADAM else bool(settings.momentum))
-        kept += settings.error_feedback + settings.keeps_reference + int(settings.merge_momentum > 0)
-        kept += settings.policy is PolicyKind.CHOCO
-        fifo = settings.fifo * (4 + (0 if settings.policy is PolicyKind.LOCAL else self._message_bytes_max))
-        fifo = 0 if self.method.frugal else fifo
-        peers = int(self.job.config["peers_max"]) * _PEER_BYTES
-        work["checkpoint.byte"] += _STATE_BYTES + 4 * parameters * kept + fifo + peers
-        if self.rules is not None and self.rules.learns:
-            work["checkpoint.byte"] += self.job.config["rules_policy_kept"]
-        work["crc.byte"] += 8 * parameters
+        # This estimate is smaller than `checkpoint_bytes`, and stays so because it decides the results of free runs.
+        own = self.job.config["rules_policy_kept"] if self.rules is not None and self.rules.learns else 0
+        work["checkpoint.byte"] += self._state_bytes(math.ceil(self.values), self._is_indexed) + own
+        work["crc.byte"] += 8 * self._parameters
         work["report"] += 1
         work.add(self._control(1))
         return work
 
     @property
-    def _message_bytes_max(self) -> float:
-        index = (self._units + 7) // 8 if self._is_indexed else 0
-        return SEGMENT_HEADER_BYTES + index + math.ceil(self.values) * self.settings.bits / 8
+    def checkpoint_bytes(self) -> float:
+        """The size of a checkpoint, apart from its padding (gs_memory.c)."""
+        own = sum(self.job.config.get(f"rules_{name}_kept", 0) for name in ("policy", "schedule"))
+        sends_all = self.settings.policy in _RANKED and self.settings.top == self._parameters
+        return self._state_bytes(self._values_max, self._is_indexed and not sends_all) + own
+
+    @property
+    def _values_max(self) -> int:
+        """The values of the longest message that there can be (gs_policy.c)."""
+        settings, parameters = self.settings, self._parameters
+        if settings.policy is PolicyKind.RULES:
+            return int(self.job.config["rules_values"])
+        if settings.policy is not PolicyKind.GIST:
+            return parameters if settings.policy is PolicyKind.GOSSIPFL else math.ceil(self.values)
+        largest = int(max(Units(settings.model, settings.unit).sizes))
+        segment = math.ceil(parameters / (settings.segments - bool(settings.head))) + largest - 1
+        head = (int(settings.head * self._units) + 1) * largest if settings.head else 0
+        return min(max(segment, head), parameters)
+
+    def _state_bytes(self, values: int, is_indexed: bool) -> float:
+        """Return what a checkpoint holds besides the fields of rules, if a message has room for so many values."""
+        settings, parameters = self.settings, self._parameters
+        kept = 1 + (2 if settings.optimizer is Optimizer.ADAM else bool(settings.momentum))
+        kept += settings.error_feedback + settings.keeps_reference + int(settings.merge_momentum > 0)
+        kept += settings.policy is PolicyKind.CHOCO
+        index = (self._units + 7) // 8 if is_indexed else 0
+        message = SEGMENT_HEADER_BYTES + index + values * settings.bits / 8
+        fifo = settings.fifo * (4 + (0 if settings.policy is PolicyKind.LOCAL else message))
+        fifo = 0 if self.method.frugal else fifo
+        peers = int(self.job.config["peers_max"]) * _PEER_BYTES
+        return _STATE_BYTES + 4 * parameters * kept + fifo + peers
 
     # --- messages ---
 
@@ -224,6 +245,10 @@ class Costs:
     def _send(self, payload_bytes: float) -> Work:
         frames, sent_bytes, blocks = self._frames(payload_bytes)
         return Work({"frame.sent": frames, "byte.sent": sent_bytes, "hash.block": blocks})
+
+    def send_message(self) -> Work:
+        """Count sending one SEGMENT, whose `byte.sent` includes the frames' headers and tags."""
+        return self._send(self.message_bytes)
 
     def _receive(self, payload_bytes: float) -> Work:
         frames, _, blocks = self._frames(payload_bytes)
@@ -418,7 +443,7 @@ def traffic_of(job: Job, round_: int) -> list[Traffic]:
         encoded = min(sent, 1.0)
         if settings.policy is PolicyKind.GIST and degree:
             head = int(settings.head > 0)
-            encoded = head + _distinct_segments(settings.segments - head, settings.sends)
+            encoded = head + distinct_segments(settings.segments - head, settings.sends)
         received = heard * float(arriving.sum())
         found.append(_with_merge(settings, Traffic(encoded=encoded, sent=sent, received=received)))
     if rules is None:
@@ -469,7 +494,7 @@ def _to_each_peer(settings: Settings, degree: int) -> float:
             return 1.0
 
 
-def _distinct_segments(segments: int, sends: int) -> float:
+def distinct_segments(segments: int, sends: int) -> float:
     """Return how many different segments gist draws (SPEC.md 6.4), importances being spread exponentially.
 
     Then segment k, of those below the share q of all, has the mean importance 1 - [q log q] / [q].

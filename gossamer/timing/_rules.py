@@ -69,6 +69,8 @@ class _IdleEngine:
 class Rehearsal:
     """Call the rules of [policy] and [schedule] as a node with some peers would."""
 
+    _rounds = _ROUNDS
+
     def __init__(self, job: Job) -> None:
         self._job = job
         self._settings = Settings.from_words(job.config)
@@ -94,7 +96,7 @@ class Rehearsal:
         facts |= {"weight_decay": settings.weight_decay, "local_steps": settings.local_steps}
         facts |= {"peers": degree, "success": 0.5, "validation_loss": 1.0}
         waiting = [Message(m % degree, np.float32(1), start, np.ones(count, np.bool_)) for m in range(messages)]
-        rounds = 1 if count >= _LARGE else _ROUNDS
+        rounds = 1 if count >= _LARGE else self._rounds
         packed, sent, asked, values = 0, 0, 0, 0
         efforts: dict[str, Counter[str]] = {"training": Counter(), "sharing": Counter(), "merging": Counter()}
         for name, program in self._programs.items():
@@ -141,6 +143,18 @@ class Rehearsal:
         assert self._settings.rules is not None
         whole = -(-self._settings.model.parameters // self._settings.rules.parts)
         return whole if message.units is None else len(message.units)
+
+
+class BriefRehearsal(Rehearsal):
+    """Rehearse once, as the node with the most peers. That is precise enough for a time that decides no result."""
+
+    _rounds = 2  # the first is often unlike the others
+
+    def __init__(self, job: Job) -> None:
+        super().__init__(job)
+        peers = int(job.config["peers_max"])
+        habits = self._rehearse(peers, min(peers, self._settings.fifo) if self.merges else 0)
+        self.habits = lru_cache(None)(lambda degree, messages=0: habits)
 
 
 def _calls(program: Program, degree: int, waiting: list[Message]) -> list[tuple[str, tuple[Any, ...], str]]:

@@ -1,8 +1,19 @@
 """Ask which of several experiments does best: read a study, keep what its runs find, and sum it up."""
 
 from gossamer.statistics import Interval, Rank, holm, interval, one_interval, paired_p, rank
+from gossamer.trials._costs import Usage
 from gossamer.trials._file import Study, StudyFile, Trial, load_study
-from gossamer.trials._report import body, grouped, page, ranking, warnings_of, write_interval, write_p, write_score
+from gossamer.trials._report import (
+    body,
+    grouped,
+    modelled_costs,
+    page,
+    ranking,
+    warnings_of,
+    write_interval,
+    write_p,
+    write_score,
+)
 from gossamer.trials._results import Cache, Outcome, TimedOutcome, curves, table, table_rows
 from gossamer.trials._summary import figure, summary
 from gossamer.trials._text import in_line

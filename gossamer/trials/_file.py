@@ -29,7 +29,7 @@ from gossamer.experiment import (
     locate,
 )
 from gossamer.spec import ACCURACY, Metric
-from gossamer.timing import STANDARD
+from gossamer.timing import STANDARD, TUNED
 from gossamer.trials._text import in_line
 
 Options = Mapping[str, Any]  # dotted key -> value, as `--set` takes them
@@ -134,6 +134,8 @@ class Trial:
         if self.experiment.experiment.pace == "free":  # whose time is that of the cost table
             text.update(STANDARD.read_bytes())
             text.update(f"reading {FREE_CORRECTED}".encode())  # earlier results are wrong, and must not be reused
+        if self.experiment.drains:  # the modelled energy decides when nodes leave
+            text.update(STANDARD.read_bytes() + TUNED.read_bytes())
         if self.place != "sim":  # what other places find must be their own, where it should be the same, too
             text.update(self.place.encode())
         return text.hexdigest()[:24]

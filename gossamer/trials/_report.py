@@ -12,8 +12,10 @@ from numpy.typing import NDArray
 
 from gossamer.report import (
     COLORS,
+    MODELLED,
     SCRIPT,
     Series,
+    cost_charts,
     document,
     extra_charts,
     grid,
@@ -130,6 +132,23 @@ def write_score(value: Interval, metric: Metric, digits: int = 2) -> str:
     return write_interval(value, metric.factor, metric.decimals(value.mean, digits))
 
 
+def modelled_costs(own: Found, target: float | None) -> dict[str, Interval]:
+    """Return a case's modelled seconds and joules per node, and those until the target over the seeds that met it."""
+    figures, nodes = [outcome.figures(target) for _, outcome in own], own[0][0].experiment.experiment.nodes
+    found = {}
+    for until in ("", "_to_target") if target is not None else ("",):
+        for name, column, count in (("modelled_seconds", "modelled_seconds", 1), ("joules_node", "joules", nodes)):
+            values = (row[column + until] / count for row in figures)
+            found[name + until] = one_interval([value for value in values if not math.isnan(value)])
+    return found
+
+
+def write_cost(value: Interval) -> str:
+    """Write a mean of seconds or joules with three digits, and its interval."""
+    digits = max(0, 2 - math.floor(math.log10(value.mean))) if value.mean > 0 else 0
+    return write_interval(value, 1, digits)
+
+
 def worst_heading(metric: Metric) -> str:
     """Head the column of the worst node's score."""
     return metric.heading.replace(metric.label, "worst node")
@@ -156,7 +175,14 @@ def _charts(cases: dict[str, list[tuple[Trial, Outcome]]], metric: Metric) -> st
     sent = measured_chart(
         title, note, by_bytes, score_writer(metric), share=metric.is_fraction, log=True, axis="sent", show_x=size
     )
-    return grid([score_chart(metric, by_round), sent])
+    by_seconds, by_joules = [], []
+    for number, (name, own) in enumerate(cases.items()):
+        if all(costs := [outcome.cost for _, outcome in own]):
+            seconds = np.mean([cost.elapsed_s for cost in costs if cost], axis=0)
+            joules = np.mean([cost.spent_j.mean(axis=1) for cost in costs if cost], axis=0)
+            by_seconds.append(_series(number, name, own, seconds, top))
+            by_joules.append(_series(number, name, own, joules, top))
+    return grid([score_chart(metric, by_round), sent, *cost_charts(metric, by_seconds, by_joules)])
 
 
 def _greatest_mean(own: list[tuple[Trial, Outcome]]) -> float:
@@ -191,7 +217,7 @@ def _ranking(cases: dict[str, list[tuple[Trial, Outcome]]], target: float | None
     if target is not None:
         cost += [f"rounds to {score_writer(metric)(target)}", "MB per node until then", "seeds that reached it"]
     order = list(cases)
-    good_rows, cost_rows = [], []
+    good_rows, cost_rows, modelled_rows = [], [], []
     for place in ranking(cases):
         own = [outcome.figures(target) for _, outcome in cases[place.name]]
 
@@ -215,8 +241,14 @@ def _ranking(cases: dict[str, list[tuple[Trial, Outcome]]], target: float | None
         mark = f'<span class="c{order.index(place.name) % COLORS}">■</span> {escape(place.name)}'
         good_rows.append(_row(mark, cells, place.level))
         cost_rows.append(_row(mark, costs, place.level))
+        spent = modelled_costs(cases[place.name], target)
+        modelled_rows.append(_row(mark, [write_cost(value) for value in spent.values()], place.level))
     note = "Ranking. Cases in bold are the best one and those not significantly worse at the 5 % level."
-    return _table(note, good, good_rows) + _table("Cost, in the same order.", cost, cost_rows)
+    modelled = ["case", "seconds", "J per node"]
+    if target is not None:
+        modelled += [f"seconds to {score_writer(metric)(target)}", "J per node until then"]
+    tables = _table(note, good, good_rows) + _table("Cost, in the same order.", cost, cost_rows)
+    return tables + _table(f"Time and energy. {MODELLED}", modelled, modelled_rows)
 
 
 def _extra(cases: dict[str, list[tuple[Trial, Outcome]]]) -> str:

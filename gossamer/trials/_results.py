@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from operator import itemgetter
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, Self
 from zipfile import BadZipFile
 
 import numpy as np
@@ -27,6 +27,8 @@ from gossamer.formats import check_format
 from gossamer.outcome import row_scores, scores_of
 from gossamer.place import Row
 from gossamer.spec import ACCURACY, Metric
+from gossamer.timing import Cost
+from gossamer.trials._costs import Usage
 from gossamer.trials._file import Trial
 from gossamer.trials._text import in_csv
 
@@ -57,6 +59,8 @@ class Outcome:
     local: Values | None = field(default=None, kw_only=True)  # scores that count in place of the common test's
     noted: tuple[str, ...] = field(default=(), kw_only=True)  # the warnings about the trial's data and boards
     reading: int = field(default=READING, kw_only=True)  # how its data was read; 1 if its file does not say
+    usage: Usage | None = field(default=None, kw_only=True)  # what its cost is computed from
+    cost: Cost | None = field(default=None, kw_only=True)  # by the options of the trial that it is scored for
 
     @classmethod
     def of(
@@ -77,13 +81,20 @@ class Outcome:
         return cls(*arrays, traffic=np.asarray(traffic), extra=extra, scores=scores, metric=metric, diverged=diverged)
 
     def scored_for(self, trial: Trial) -> Outcome:
-        """Use the local scores if the trial asks for them; the common ones then become an extra column."""
+        """Add the trial's cost, and use the local scores if it asks for them; the common ones become a column."""
+        priced = self.priced(trial.experiment)
         if not trial.is_local:
-            return self
+            return priced
         extra, overflowed = dict(self.extra), np.isinf(self.score)
         local = np.where(overflowed, np.inf, extra.pop(trial.metric.name, np.nan))  # extra columns have no infinity
         extra = {self.metric.name: np.where(overflowed, np.nan, self.score), **extra}
-        return replace(self, metric=trial.metric, extra=extra, local=local)
+        return replace(priced, metric=trial.metric, extra=extra, local=local)
+
+    def priced(self, experiment: Experiment) -> Self:
+        """Add the modelled cost under an experiment's options, if the outcome has what that takes."""
+        if self.usage is None:
+            return self
+        return replace(self, cost=Cost.of(experiment, self.usage.workload, self.usage.counts))
 
     def extra_means(self, name: str) -> Values:
         """Return an extra column's mean over the nodes, [R]; NaN if the trial has no such column."""
@@ -91,7 +102,7 @@ class Outcome:
 
     def warnings(self, experiment: Experiment) -> list[str]:
         """Say what went wrong with the trial's data, training and messages."""
-        found = list(self.noted)
+        found = [*self.noted, *(self.cost.warnings if self.cost else ())]
         if self.traffic is None or self.traffic.shape not in {(n, experiment.experiment.nodes) for n in _COUNTS}:
             return found
         sums = dict(zip(COUNTED, self.traffic, strict=False))
@@ -161,11 +172,22 @@ class Outcome:
             "bytes_all": int(self.bytes_sent.sum()),
             "frames_lost": int(self.frames_lost.sum()),
         }
+        rounds = {"": len(self.tested)}
         if target is not None:
             met = np.nonzero(self.reaches(self.mean_score, target))[0]
+            rounds |= {"_to_target": int(met[0]) + 1} if len(met) else {}
             found["rounds_to_target"] = int(met[0]) + 1 if len(met) else float("nan")
             found["bytes_to_target"] = float(self.node_bytes[met[0]]) if len(met) else float("nan")
+        for until in ("", "_to_target") if target is not None else ("",):
+            seconds, joules = self.cost.after(rounds.get(until)) if self.cost else (math.nan, math.nan)
+            found |= {f"modelled_seconds{until}": seconds, f"joules{until}": joules}
         return found
+
+    def cost_curves(self) -> dict[str, Values]:
+        """Return the modelled seconds and all nodes' joules since the start, each [R]; NaN if they are not known."""
+        if self.cost is None:
+            return dict.fromkeys(("modelled_seconds", "joules"), np.full(len(self.tested), np.nan))
+        return {"modelled_seconds": self.cost.elapsed_s, "joules": self.cost.spent_j.sum(axis=1)}
 
 
 @dataclass(frozen=True)
@@ -229,6 +251,7 @@ class Cache:
                 extra = {name.removeprefix(_EXTRA): arrays[name] for name in arrays if name.startswith(_EXTRA)}
                 later = {name: arrays.get(name) for name in _OPTIONAL}
                 later |= {"noted": tuple(map(str, arrays.get("noted", ()))), "reading": int(arrays.get("reading", 1))}
+                later["usage"] = Usage.read(arrays, arrays["tested"].shape)
                 metric = trial.experiment.network.objective.metric
                 outcome = Outcome(*(arrays[name] for name in _ARRAYS), **later, extra=extra, metric=metric)
         except (OSError, ValueError, TypeError, KeyError, EOFError, BadZipFile, zlib.error):
@@ -244,6 +267,7 @@ class Cache:
                 arrays |= {_EXTRA + name: values for name, values in outcome.extra.items()}
                 arrays |= {name: array for name in _OPTIONAL if (array := getattr(outcome, name)) is not None}
                 arrays |= {"noted": np.array(outcome.noted)} if outcome.noted else {}
+                arrays |= outcome.usage.arrays() if outcome.usage else {}
                 np.savez_compressed(file, format=np.array(_FORMAT), reading=np.array(outcome.reading), **arrays)
         except OSError as error:
             mend = "free some disk space and repeat the command; finished runs are kept"
@@ -286,6 +310,7 @@ def curves(found: Sequence[tuple[Trial, Outcome]]) -> str:
             f"{outcome.metric.name}_worst": worst,
             "train_loss": loss,
             "bytes_node": outcome.node_bytes,
+            **outcome.cost_curves(),
             **{name: outcome.extra_means(name) for name in names},
         }
         for number in range(len(loss)):

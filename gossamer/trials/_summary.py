@@ -12,7 +12,17 @@ from gossamer.spec import ACCURACY, Metric
 from gossamer.statistics import Interval, Rank, one_interval
 from gossamer.trials._extra import extra_cell, extra_heading
 from gossamer.trials._file import Study, Trial
-from gossamer.trials._report import Found, grouped, ranking, warnings_of, worst_heading, write_p, write_score
+from gossamer.trials._report import (
+    Found,
+    grouped,
+    modelled_costs,
+    ranking,
+    warnings_of,
+    worst_heading,
+    write_cost,
+    write_p,
+    write_score,
+)
 from gossamer.trials._results import Outcome, extra_names
 from gossamer.trials._text import in_line, in_markdown
 
@@ -33,6 +43,8 @@ def summary(study: Study, found: Found) -> str:
     names = ["case", study.metric.heading, "p", worst_heading(study.metric), "kB per node and round"]
     if study.target is not None:
         names += [f"rounds to {score_writer(study.metric)(study.target)}", "kB per node until then", "met by"]
+    until = "" if study.target is None else " until then"
+    names += [f"modelled seconds{until}", f"modelled J per node{until}"]
     extra = extra_names(found)
     names += map(extra_heading, extra)
     across = len({trial.place for trial, _ in found}) > 1
@@ -73,6 +85,7 @@ def _cells(rank: Rank, own: Sequence[tuple[Trial, Outcome]], target: float | Non
         yield f"{over('rounds_to_target').mean:.1f}" if met else "-"
         yield f"{over('bytes_to_target').mean / 1000:.0f}" if met else "-"
         yield f"{met} of {len(figures)}"
+    yield from map(write_cost, list(modelled_costs(own, target).values())[-2:])
 
 
 def figure(study: Study, found: Found) -> str:

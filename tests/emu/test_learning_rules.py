@@ -6,11 +6,16 @@ from pathlib import Path
 
 import pytest
 
+from gossamer import models
 from gossamer.errors import CoreError
+from gossamer.experiment import load_experiment
+from gossamer.place import tell_nobody
+from gossamer.runs.places import open_place
 from gossamer.twin_emu import EmuPlace
 from tests.conformance.test_equal import first_difference, prepare, run
 from tests.conformance.test_learning_rules import tables
 from tests.rules.test_local_steps import choosing_job
+from tests.test_cost import on_batteries
 
 pytestmark = [pytest.mark.usefixtures("chain"), pytest.mark.long]
 
@@ -30,6 +35,15 @@ def test_epochs_and_chosen_steps_give_the_bits_of_the_simulation(tmp_path: Path)
     with EmuPlace(job, tmp_path / "emu") as place:
         place.start(0)
         rows = [place.round(number) for number in range(2)]
+    assert first_difference(run(job, "numpy", tmp_path), rows) is None
+
+
+def test_a_board_reads_its_charge_and_leaves_as_in_the_simulation(tmp_path: Path) -> None:
+    job = models.prepare(load_experiment(on_batteries(tmp_path, rounds=4)))
+    with open_place(job, "emu", "", tmp_path / "emu", tell_nobody) as place:
+        place.start(0)
+        rows = [place.round(number) for number in range(4)]
+    assert [own[0]["present"] for own in rows] == [True, True, True, False]
     assert first_difference(run(job, "numpy", tmp_path), rows) is None
 
 

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from gossamer import toolchain
+from gossamer.cli import main
 from gossamer.twin_emu.firmware import PORT, RUN_TIME
 from tests.core.tuned import SOURCES, TUNED, Cases
 
@@ -23,3 +26,11 @@ def test_the_hardware_loops_keep_every_bit(cases: Cases, flags: tuple[str, ...],
         chain, sources, PORT / "link.ld", folder / "a.elf", include=[toolchain.BARE, folder], flags=flags
     )
     assert not cases.differing(toolchain.run_image(image, timeout_s=300))
+
+
+@pytest.mark.usefixtures("chain")
+def test_the_clock_prices_training_as_the_cycle_model_counts_it(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["board", "calibrate", str(Path(__file__).parents[2] / "examples/digits_gist.toml"), "--cycles"]) == 0
+    for line in capsys.readouterr().out.splitlines()[1:3]:
+        table, counted = (int(word.replace(",", "")) for word in line.split()[-4:-2])
+        assert counted > 1_000_000 and table == pytest.approx(counted, rel=0.15)

@@ -112,6 +112,19 @@ def run(
             show_default=False,
         ),
     ] = None,
+    max_seconds: Annotated[
+        float | None,
+        typer.Option(
+            min=0,
+            help="Exit with code 4 if boards would need more modelled seconds than this to reach --target or"
+            " --min-accuracy, or without these, for the whole run.",
+            show_default=False,
+        ),
+    ] = None,
+    max_joules: Annotated[
+        float | None,
+        typer.Option(min=0, help="The same for the modelled energy of all nodes together.", show_default=False),
+    ] = None,
 ) -> None:
     """Run an experiment and record the results."""
     from gossamer.cli._judge import Wanted, aside, judge, print_object
@@ -124,7 +137,8 @@ def run(
     bench = _bench_request(on, virtual, port, boards, no_flash)
     sets = tuple(set_ or ())
     request = RunRequest(experiment, sets, on.value, engine.value, out, resume, threads, bench, track, live)
-    wanted = Wanted(min_accuracy, max_bytes, read_run(equal_to) if equal_to is not None else None, target)
+    other = read_run(equal_to) if equal_to is not None else None
+    wanted = Wanted(min_accuracy, max_bytes, other, target, max_seconds, max_joules)
     wanted.check(experiment, sets)
     with aside(json_):
         code, found = judge(run_experiment(request), wanted)
@@ -271,6 +285,12 @@ def calibrate(
     cycles_per_instruction: Annotated[
         float, typer.Option(min=0.01, help="Assumed cycles per instruction. It has not been measured on a board.")
     ] = 1.0,
+    cycles: Annotated[
+        bool,
+        typer.Option(
+            "--cycles", help="Run the tuned training code on the cycle model, and compare the clock's table with it."
+        ),
+    ] = False,
 ) -> None:
     """Predict and measure the cost of each phase of a round.
 
@@ -283,6 +303,8 @@ def calibrate(
         raise typer.BadParameter(f"nodes of {on.value} have no clock: --on emu or --on hil")
     if bench is not None and (predict or fit):
         raise typer.BadParameter("--predict and --fit need no boards: leave out --on hil")
+    if cycles and (bench is not None or predict or fit or table is not None):
+        raise typer.BadParameter("--cycles cannot be combined with --predict, --fit, --table or --on hil")
     if out is not None and not fit:
         raise typer.BadParameter("--out is where --fit writes: add --fit, or leave it out")
     if fit == (experiment is not None):
@@ -291,4 +313,7 @@ def calibrate(
         _calibrate.fit_table(out or Path("cost-table.json"))
         return
     request = _calibrate.Request(experiment, tuple(set_ or ()), table, rounds, clock_mhz, cycles_per_instruction, bench)
+    if cycles:
+        _calibrate.show_cycles(request)
+        return
     _calibrate.show(request, measure=not predict)

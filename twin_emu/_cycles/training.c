@@ -1,5 +1,5 @@
-/* Three rounds of a node's local steps, then its test, for benchmarks/training_cycles.py. It trains on the test samples,
-   which the experiment's image contains, and writes the weights and the test's loss. */
+/* Three rounds of a node's local steps, then its test, for training.py. It trains on the test samples, which the
+   experiment's image contains, and writes the weights and the test's loss. */
 #include "gs_board.h"
 #include "gs_config.h"
 #include "gs_nn.h"

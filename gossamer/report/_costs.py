@@ -1,0 +1,137 @@
+"""Show what a run would cost on boards."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from html import escape
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.report._assets import COLORS
+from gossamer.report._chart import Series, measured_chart, scale_note
+from gossamer.report._comparing import run_mark
+from gossamer.report._markup import grid
+from gossamer.report._numbers import score_writer
+from gossamer.report._tally import Tally
+from gossamer.spec import Metric
+from gossamer.timing import Cost
+from gossamer.words import duration, joules, significant
+
+MODELLED: Final = "Modelled for the ESP32-S3, not measured."
+_SEVERAL_RADIOS: Final = (
+    'one radio cannot send on so many links at once; radio.kind = "esp_now" or "wifi" models one shared channel'
+)
+_NODES_LISTED: Final = 16
+
+
+def cost_charts(metric: Metric, by_seconds: Sequence[Series], by_joules: Sequence[Series]) -> list[str]:
+    """Return the charts of the score against the modelled time, and against the modelled energy of a node."""
+    note, show = f"{MODELLED} {scale_note(metric)}", score_writer(metric)
+    axes = (("time", by_seconds, "time", duration), ("energy", by_joules, "energy per node", joules))
+    return [
+        measured_chart(
+            f"{metric.title} against modelled {what}",
+            note,
+            series,
+            show,
+            share=metric.is_fraction,
+            log=True,
+            axis=axis,
+            show_x=show_x,
+        )
+        for what, series, axis, show_x in axes
+    ]
+
+
+def cost_section(tallies: Sequence[Tally], points: int) -> str:
+    """Return charts and tables of the finished runs; pricing a growing one would slow its live page down."""
+    priced = [
+        (number, tally, cost)
+        for number, tally in enumerate(tallies)
+        if tally.run.info.get("finished") and (cost := tally.run.cost) is not None
+    ]
+    if not priced:
+        return ""
+    metric = priced[0][1].run.metric
+    by_seconds, by_joules = [], []
+    for number, tally, cost in priced:
+        if tally.run.metric == metric:
+            series = Series.of_spread(tally.name, number % COLORS, tally.spreads["score"], points)
+            rounds = series.x.astype(np.int64)
+            by_seconds.append(replace(series, x=_rounded(cost.elapsed_s[rounds])))
+            by_joules.append(replace(series, x=_rounded(cost.spent_j[rounds].mean(axis=1))))
+    runs = {run_mark(tally.name, number): _of_run(cost) for number, tally, cost in priced}
+    note = f"{MODELLED} Means over the nodes; lives are those of the worst node."
+    if any(cost.needs_several_radios for _, _, cost in priced):
+        note += f" Note that {escape(_SEVERAL_RADIOS)}."
+    tables = _table(note, "run", runs)
+    if len(tallies) == 1:
+        cost = priced[0][2]
+        listed = np.sort(np.argsort(-cost.spent_j[-1], kind="stable")[:_NODES_LISTED]).tolist()
+        note = "By node." if len(listed) == len(cost.mean_ma) else f"The {len(listed)} nodes that spend the most."
+        tables += _table(note, "node", {str(node): _figures(cost, [node]) for node in listed})
+    return f"<h2>Time and energy (modelled)</h2>{grid(cost_charts(metric, by_seconds, by_joules))}{tables}"
+
+
+def cost_lines(cost: Cost) -> list[str]:
+    """Say in a few lines what a run would cost."""
+    nodes, total_j = len(cost.mean_ma), cost.joules
+    shares = sorted(((own.sum() / total_j, cause) for cause, own in cost.joules_by_cause.items() if own.any()))[::-1]
+    causes = ", ".join(f"{cause} {share:.0%}" for share, cause in shares if share >= 0.005)
+    figures = _figures(cost, range(nodes))
+    worst = int(np.nanargmin(cost.battery_life_h)) if total_j else 0
+    battery = f"{cost.battery_mah[worst]:,g} mAh last {figures['battery life']}"
+    flash = f", and the flash {figures['flash life']}" if cost.flash_erases.any() else ""
+    return [
+        f"modelled, not measured: {duration(cost.seconds)} and {figures['energy']} per node over {cost.network}"
+        + (f" ({causes})" if causes else ""),
+        f"  at {figures['mean current']}, {battery}{flash}",
+        *([f"  {_SEVERAL_RADIOS}"] if cost.needs_several_radios else []),
+    ]
+
+
+def _rounded(values: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Keep five digits, so that the page stays small."""
+    return np.array([float(f"{value:.5g}") for value in values.tolist()])
+
+
+def _of_run(cost: Cost) -> dict[str, str]:
+    return {"over": cost.network, "time": duration(cost.seconds), **_figures(cost, range(len(cost.mean_ma)))}
+
+
+def _figures(cost: Cost, nodes: Sequence[int]) -> dict[str, str]:
+    def mean(values: NDArray[np.float64] | NDArray[np.int64]) -> float:
+        return float(values[nodes].mean())
+
+    def life(hours: NDArray[np.float64]) -> str:
+        least_h = float(np.fmin.reduce(hours[nodes]))
+        return duration(3600 * least_h) if math.isfinite(least_h) else "-"
+
+    capacity_mah = mean(cost.battery_mah)
+    return {
+        "energy": joules(mean(cost.spent_j[-1])),
+        **{cause: joules(mean(own)) for cause, own in cost.joules_by_cause.items()},
+        "airtime": duration(mean(cost.airtime_s)),
+        "mean current": f"{significant(mean(cost.mean_ma))} mA",
+        "battery": f"{capacity_mah:,g} mAh",
+        "battery life": life(cost.battery_life_h),
+        "sector erases": f"{mean(cost.flash_erases):,.0f}",
+        "flash life": life(cost.flash_life_h),
+    }
+
+
+def _table(note: str, first: str, rows: Mapping[str, Mapping[str, str]]) -> str:
+    """Return a table whose rows are named by markup."""
+    head = "".join(f"<th class=n>{name.replace(' ', '<br>')}</th>" for name in next(iter(rows.values())))
+    body = "".join(
+        f"<tr><td>{name}</td>{''.join(f'<td class=n>{escape(cell)}</td>' for cell in cells.values())}</tr>"
+        for name, cells in rows.items()
+    )
+    return (
+        f'<div class="card scroll"><p class="note">{note}</p>'
+        f"<table><thead><tr><th>{first}</th>{head}</tr></thead><tbody>{body}</tbody></table></div>"
+    )

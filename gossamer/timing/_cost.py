@@ -1,0 +1,128 @@
+"""Sum up what a run would cost on boards: seconds, joules, airtime, flash wear and battery life."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final, Self
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.experiment import Experiment, ranges
+from gossamer.timing._clock import Clock
+from gossamer.timing._network import Counts
+from gossamer.timing._power import ENDURANCE, SECTOR_BYTES
+from gossamer.timing._workload import Workload
+
+F64 = NDArray[np.float64]
+
+NOMINAL_MAH: Final = 1000.0  # for which a battery's life is given if there is none
+_PARTITION_BYTES: Final = 0x80000  # of the checkpoints, as in firmware/port/esp_idf/partitions.csv
+_PLACES_MIN: Final = 3  # that checkpoints take in turn (gs_flash.c)
+
+
+def capacities_j(experiment: Experiment) -> F64:
+    """Return the energy in each node's full battery, [N]; infinite without batteries."""
+    energy = experiment.energy
+    return np.broadcast_to(energy.battery_mah or math.inf, experiment.experiment.nodes) * 3.6 * energy.volts
+
+
+@dataclass(frozen=True)
+class Cost:
+    """What a run of R rounds would cost on N boards. Every figure is modelled, and no board has confirmed it."""
+
+    network: str
+    """What carries the frames, in words."""
+    elapsed_s: NDArray[np.float64]
+    """The time at which all nodes have ended each round, [R]."""
+    spent_j: NDArray[np.float64]
+    """The energy that each node has spent by the end of each round, [R, N]."""
+    joules_by_cause: Mapping[str, NDArray[np.float64]]
+    """Each node's energy for `computing`, `flash`, `sending`, `listening` and `waiting`, each [N]."""
+    airtime_s: NDArray[np.float64]
+    """The time for which each node transmits, [N]."""
+    flash_erases: NDArray[np.int64]
+    """The sectors that each node erases, [N]."""
+    flash_life_h: NDArray[np.float64]
+    """The hours until each node's flash is worn out at this pace, [N]; infinite without checkpoints."""
+    mean_ma: NDArray[np.float64]
+    """Each node's mean current while it has power, [N]."""
+    battery_mah: NDArray[np.float64]
+    """Each node's `energy.battery_mah`, or 1,000 without it, [N]."""
+    empty_after: Mapping[int, int]
+    """The nodes whose batteries ran out, each with the number of rounds that it lasted."""
+    warnings: tuple[str, ...]
+    """Reasons why the figures may mislead."""
+
+    @classmethod
+    def of(cls, experiment: Experiment, workload: Workload, counts: Counts) -> Self:
+        """Price the rounds of a run, of which there is at least one."""
+        clock, capacity_j = Clock(experiment, workload), capacities_j(experiment)
+        rounds = clock.price(counts)
+        each_j = rounds.all_joules
+        is_empty = each_j.cumsum(axis=0) >= capacity_j
+        powered = np.ones_like(is_empty)
+        if experiment.drains:
+            powered[1:] = ~is_empty[:-1]
+        spent_j, powered_s = (powered * each_j).cumsum(axis=0), (powered * rounds.duration_s).sum(axis=0)
+        saved = rounds.checkpoints.sum(axis=0)
+        places = np.maximum(_PARTITION_BYTES // SECTOR_BYTES // clock.sectors, _PLACES_MIN)
+        empty = {node: int(is_empty[:, node].argmax()) + 1 for node in np.flatnonzero(is_empty[-1]).tolist()}
+        with np.errstate(divide="ignore", invalid="ignore"):
+            flash_life_h = np.where(saved > 0, ENDURANCE * places * powered_s / saved / 3600, np.inf)
+            mean_ma = 1000 * spent_j[-1] / experiment.energy.volts / powered_s
+        return cls(
+            network=clock.network.name,
+            elapsed_s=rounds.duration_s.cumsum(axis=0).max(axis=1),
+            spent_j=spent_j,
+            joules_by_cause={cause: (powered * own).sum(axis=0) for cause, own in rounds.joules.items()},
+            airtime_s=rounds.airtime_s.sum(axis=0),
+            flash_erases=(saved * clock.sectors).astype(np.int64),
+            flash_life_h=flash_life_h,
+            mean_ma=mean_ma,
+            battery_mah=np.broadcast_to(experiment.energy.battery_mah or NOMINAL_MAH, len(saved)).astype(np.float64),
+            empty_after=empty,
+            warnings=(*clock.network.warnings(), *_battery_warnings(experiment, empty)),
+        )
+
+    @property
+    def seconds(self) -> float:
+        """The duration of the run."""
+        return float(self.elapsed_s[-1])
+
+    @property
+    def joules(self) -> float:
+        """The energy of all nodes together."""
+        return float(self.spent_j[-1].sum())
+
+    @property
+    def needs_several_radios(self) -> bool:
+        """Whether separate links let a node transmit for longer than the run lasts, which one radio cannot do."""
+        return bool(self.airtime_s.max() > self.seconds * (1 + 1e-9))
+
+    @property
+    def battery_life_h(self) -> NDArray[np.float64]:
+        """The hours that each node's `battery_mah` lasts at its mean current, [N]."""
+        with np.errstate(divide="ignore"):
+            return self.battery_mah / self.mean_ma
+
+    def after(self, rounds: int | None) -> tuple[float, float]:
+        """Return `seconds` and `joules` after so many rounds; NaN for None."""
+        if rounds is None:
+            return math.nan, math.nan
+        if not rounds:
+            return 0.0, 0.0
+        return float(self.elapsed_s[rounds - 1]), float(self.spent_j[rounds - 1].sum())
+
+
+def _battery_warnings(experiment: Experiment, empty: Mapping[int, int]) -> list[str]:
+    early = [node for node, rounds in empty.items() if rounds < experiment.experiment.rounds]
+    if not early:
+        return []
+    whose = f"the batteries of nodes {ranges(early)}" if len(early) > 1 else f"the battery of node {early[0]}"
+    when = f"{'from round' if len(early) > 1 else 'in round'} {min(empty.values()) - 1}{' on' * (len(early) > 1)}"
+    if not experiment.drains:
+        return [f'{whose} would run out {when}, but free-running nodes go on; choose experiment.pace = "lockstep"']
+    return [f"{whose} ran out {when} (modelled); a node with an empty battery leaves, and keeps its last score"]

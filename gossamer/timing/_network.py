@@ -1,0 +1,121 @@
+"""Say how long the exchange of a lockstep round takes on a shared channel."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from operator import itemgetter
+from typing import Any, ClassVar, Final, Self
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.air import Channel
+from gossamer.experiment import Experiment
+from gossamer.place import Row
+from gossamer.spec.constants import PolicyKind
+from gossamer.timing._workload import Workload
+
+F64 = NDArray[np.float64]
+
+_DROPPED: Final = 0.05  # of frames, from which on a channel counts as overloaded
+
+
+@dataclass(frozen=True)
+class Counts:
+    """Hold what the nodes did in some rounds, each [R, N], under the names of a run's columns."""
+
+    present: NDArray[np.bool_]
+    bytes_sent: F64
+    frames_sent: F64
+    bytes_received: F64
+    frames_received: F64
+    messages_merged: F64
+    local_steps: F64 | None = None  # if rules chose them
+    at_s: F64 | None = None  # of free-running nodes
+
+    COLUMNS: ClassVar = ("present", "bytes_sent", "frames_sent", "bytes_received", "frames_received", "messages_merged")
+
+    @classmethod
+    def of(
+        cls, columns: Mapping[str, NDArray[Any]], extra: Mapping[str, F64], workload: Workload, at_s: F64 | None = None
+    ) -> Self:
+        """Take a run's columns and its extra columns."""
+        present, *counts = (np.ascontiguousarray(columns[name], np.float64) for name in cls.COLUMNS)
+        chosen = extra.get("local_steps") if workload.chooses_steps.any() else None
+        steps = None if chosen is None else np.nan_to_num(chosen)
+        return cls(present > 0, **dict(zip(cls.COLUMNS[1:], counts, strict=True)), local_steps=steps, at_s=at_s)
+
+    @classmethod
+    def of_rows(cls, rounds: Sequence[Sequence[Row]], workload: Workload) -> Self:
+        """Take the rows that a place returned for some rounds."""
+        names = (*cls.COLUMNS, "at_s") if "at_s" in rounds[0][0] else cls.COLUMNS
+        table = np.array([list(map(itemgetter(*names), rows)) for rows in rounds], np.float64)
+        columns, extra = dict(zip(names, table.transpose(2, 0, 1), strict=True)), {}
+        if workload.chooses_steps.any():
+            steps = [[row.get("extra", {}).get("local_steps", 0) for row in rows] for rows in rounds]
+            extra["local_steps"] = np.array(steps, np.float64)
+        return cls.of(columns, extra, workload, columns.get("at_s"))
+
+
+@dataclass(frozen=True)
+class Exchange:
+    """Hold when the last frame of each round has arrived, [R, 1], and what the nodes' radios did, [R, N]."""
+
+    end_s: F64
+    airtime_s: F64  # summed over a node's links
+    sending_s: F64  # during which any of them transmits
+
+
+class SharedChannel:
+    """Let all nodes take turns on one channel, as [radio] describes."""
+
+    def __init__(self, experiment: Experiment) -> None:
+        self._experiment, self._mtu_bytes = experiment, experiment.link.mtu_bytes
+        self._has_server = experiment.policy.kind is PolicyKind.FEDAVG
+        channel = Channel.of(experiment.radio)
+        self._channel = channel.direct() if self._has_server else channel
+        self.name = {"esp_now": "ESP-NOW", "wifi": "Wi-Fi", None: "a shared radio channel"}[experiment.radio.kind]
+
+    def exchange(self, counts: Counts, ready_s: F64, first: int) -> Exchange:
+        """Carry the frames of some rounds, which nodes begin to send at `ready_s`."""
+        senders = np.ceil((counts.frames_sent > 0).sum(axis=1) * self._sensed).astype(np.int64)
+        airtime_s, taken_s = self._channel.carry_s(counts.frames_sent, counts.bytes_sent, self._mtu_bytes, senders)
+        # The channel is a queue: after any node is ready, it must still carry that node's frames and all later ones.
+        order = np.argsort(-ready_s, axis=1, kind="stable")
+        behind_s = np.take_along_axis(taken_s, order, axis=1).cumsum(axis=1)
+        end_s = (np.take_along_axis(ready_s, order, axis=1) + behind_s).max(axis=1, keepdims=True)
+        if self._has_server:
+            served = counts.frames_received, counts.bytes_received, self._mtu_bytes, np.ones_like(senders)
+            end_s += self._channel.carry_s(*served)[1].sum(axis=1, keepdims=True)
+        return Exchange(end_s, airtime_s, airtime_s)
+
+    @cached_property
+    def _sensed(self) -> float:
+        """The share of the nodes with which one contends."""
+        radio, (width_m, height_m) = self._experiment.radio, self._experiment.field.size_m
+        if not self._experiment.has_ranged_radio or radio.range_m is None:
+            return 1.0
+        return min(1.0, math.pi * (radio.sense_m or radio.range_m) ** 2 / (width_m * height_m))
+
+    def warnings(self) -> list[str]:
+        """Say where lockstep, which delivers every frame, is faster than such a radio would be."""
+        experiment, found = self._experiment, []
+        head, radio = experiment.experiment, experiment.radio
+        if head.pace == "free" or experiment.policy.kind is PolicyKind.LOCAL:
+            return []
+        if (dropped := self._channel.contention(head.nodes).dropped) > _DROPPED:
+            mend = "use fewer nodes, or separate links" if radio.kind or radio.retries >= 7 else "raise radio.retries"
+            found.append(
+                f"radio: {head.nodes} nodes on one channel would lose {dropped:.0%} of their frames to collisions, "
+                f"but lockstep delivers them, so the modelled seconds and joules are too low; {mend}"
+            )
+        places_m = experiment.field.first_places(head.seed, head.nodes)
+        if radio.range_m is not None and (span_m := math.hypot(*np.ptp(places_m, axis=0))) > radio.range_m:
+            found.append(
+                f"radio: lockstep models nodes that all hear each other, but they stand up to {span_m:.0f} m apart; "
+                'raise radio.range_m, or choose experiment.pace = "free"'
+            )
+        return found

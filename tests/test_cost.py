@@ -1,0 +1,377 @@
+"""Modelled seconds and joules, against calculations by hand and against the event simulation."""
+
+from __future__ import annotations
+
+import csv
+import json
+import math
+import signal
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+
+import gossamer as gs
+from gossamer import models
+from gossamer.air import Channel
+from gossamer.cli import main
+from gossamer.errors import ExperimentError
+from gossamer.experiment import Placement, RadioSection, load_experiment
+from gossamer.native import memory_plan
+from gossamer.report import cost_lines
+from gossamer.runs.studying import run_trial
+from gossamer.timing import Cost, Workload
+from gossamer.trials import TimedOutcome
+from tests.conformance.test_equal import first_difference, run
+from tests.link_fakes import small_job
+from tests.messages import mentions
+from tests.rules.test_learning import HEAD, METROPOLIS
+
+EXAMPLE = Path(__file__).parents[1] / "examples" / "digits_gist.toml"
+POWER = {"send": "0.3 A", "listen": "100 mA", "compute": "50 mA", "idle": "30 mA", "sleep": "1000 uA", "flash": "20 mA"}
+INSTANT = {"clock_mhz": 1e9}  # computing takes no time
+# 650 weights of 32 bits are three frames with 2,730 bytes: 2,600, a head of 16, and 38 for each frame.
+MESSAGE_S = 2730 * 8 / 100_000
+# The weights and a queue of one message take 5.4 kB: two sectors, 22 pages, and one more for the head.
+FLASH_S = 2 * 0.070 + 23 * 0.0008
+SAVER = """
+    seen = kept(f32, metric=True)
+    def begin_round(self):
+        self.seen = self.charge
+        if self.charge < 0.5:
+            self.local_steps = 0
+"""
+
+
+def pair(folder: Path, **sections: dict[str, Any]) -> Path:
+    """Write an experiment of two nodes and three rounds, on a link of 100 kbit/s."""
+    tables: dict[str, dict[str, Any]] = {
+        "data": {"test_fraction": 0.02},
+        "policy": {"bits": 32},
+        "link": {} if "radio" in sections else {"bandwidth_kbps": [100, 100]},
+        "time": INSTANT,
+        "energy": {"power": POWER, "volts": 3.0},
+    }
+    small_job(folder, nodes=2, **tables | {name: tables.get(name, {}) | own for name, own in sections.items()})
+    return folder / "small.toml"
+
+
+def outcome_of(file: Path, *overrides: str) -> TimedOutcome:
+    experiment = load_experiment(file, overrides)
+    outcome = run_trial(experiment, "sim")
+    assert isinstance(outcome, TimedOutcome), outcome
+    return outcome.priced(experiment)
+
+
+def cost_of(file: Path, *overrides: str) -> Cost:
+    cost = outcome_of(file, *overrides).cost
+    assert cost is not None
+    return cost
+
+
+def per_round(cost: Cost, node: int = 0) -> dict[str, float]:
+    return {cause: float(own[node]) / 3 for cause, own in cost.joules_by_cause.items()}
+
+
+def run_json(capsys: pytest.CaptureFixture[str], file: Path, *words: str) -> dict[str, Any]:
+    code = main(["run", str(file), "--out", str(file.parent / "run"), "--json", *words])
+    found: dict[str, Any] = json.loads(capsys.readouterr().out)
+    assert found["exit_code"] == code
+    return found
+
+
+# --- by hand ----------------------------------------------------------------------------------------------------------
+
+
+def test_a_listening_node_costs_what_a_calculation_by_hand_gives(tmp_path: Path) -> None:
+    cost, round_s = cost_of(pair(tmp_path)), MESSAGE_S + FLASH_S
+    expected = {"sending": 0.3 * MESSAGE_S, "listening": 0.1 * FLASH_S, "flash": 0.02 * FLASH_S}
+    expected = {cause: 3.0 * coulombs for cause, coulombs in expected.items()}
+    assert cost.elapsed_s == pytest.approx([round_s, 2 * round_s, 3 * round_s])
+    assert per_round(cost) == pytest.approx(expected | {"computing": 0, "waiting": 0}, abs=1e-8)
+    assert cost.joules == pytest.approx(2 * 3 * sum(expected.values()))
+    mean_ma = 1000 * sum(expected.values()) / 3.0 / round_s
+    assert cost.mean_ma == pytest.approx([mean_ma] * 2) and cost.battery_life_h[0] == pytest.approx(1000 / mean_ma)
+    assert cost.airtime_s[0] == pytest.approx(3 * MESSAGE_S) and cost.flash_erases.tolist() == [6, 6]
+    assert cost.flash_life_h[0] == pytest.approx(100_000 * 64 * round_s / 3600), "512 KiB have 64 places"
+
+
+def test_a_sleeping_node_pays_for_its_radio_only_during_the_exchange(tmp_path: Path) -> None:
+    cost = cost_of(pair(tmp_path, time={"round_every_s": 60.0}, energy={"wait": "sleep"}, link={"delay_ms": 50.0}))
+    asleep_s = 60 - MESSAGE_S - 0.05 - FLASH_S
+    coulombs = {"sending": 0.3 * MESSAGE_S, "listening": 0.005, "flash": 0.05 * FLASH_S, "waiting": 0.001 * asleep_s}
+    assert cost.seconds == pytest.approx(180)
+    assert per_round(cost) == pytest.approx({"computing": 0} | {k: 3.0 * v for k, v in coulombs.items()}, abs=1e-8)
+
+
+@pytest.mark.long
+def test_the_datasheet_is_the_default_and_a_node_that_shares_nothing_has_no_radio(tmp_path: Path) -> None:
+    small_job(tmp_path, nodes=1, policy={"name": "local"}, time={"checkpoint_every": 0})
+    assert cost_of(tmp_path / "small.toml").mean_ma[0] == pytest.approx(51.2)
+    slower = cost_of(tmp_path / "small.toml", "time.clock_mhz=160")
+    assert slower.mean_ma[0] == pytest.approx(39.9) and slower.flash_life_h[0] == math.inf
+    small_job(tmp_path, nodes=2, time={"round_every_s": 1e6})
+    assert cost_of(tmp_path / "small.toml").mean_ma[0] == pytest.approx(88, rel=1e-5)
+    assert cost_of(tmp_path / "small.toml", "energy.wait=sleep").mean_ma[0] == pytest.approx(0.24, rel=1e-3)
+
+
+@pytest.mark.long
+def test_a_round_waits_for_its_slowest_node_and_not_for_the_test(tmp_path: Path) -> None:
+    small_job(tmp_path, nodes=3, policy={"name": "local"}, time={"checkpoint_every": 0})
+    file, slow = tmp_path / "small.toml", 'faults.event=[{at="round 2", do="slow", nodes=[0], factor=5.0}]'
+    plain = outcome_of(file)
+    assert plain.cost is not None
+    slowest = outcome_of(file, "time.slowest=4")
+    assert slowest.cost and slowest.cost.seconds == pytest.approx(4 * plain.cost.seconds, rel=0.01)
+    assert (slowest.weights_crc == plain.weights_crc).all()
+    assert np.diff(cost_of(file, slow).elapsed_s) / plain.cost.elapsed_s[0] == pytest.approx([1, 5], rel=0.01)
+    assert cost_of(file, "experiment.eval_every=3").seconds == plain.cost.seconds
+
+
+@pytest.mark.long
+def test_steps_are_charged_as_they_ran(tmp_path: Path) -> None:
+    (tmp_path / "mine.py").write_text(HEAD + "    def begin_round(self): self.local_steps = 100 * self.round\n")
+    small_job(tmp_path, nodes=1, policy={"name": "local"}, time={"checkpoint_every": 0})
+    file = tmp_path / "small.toml"
+    fixed_s = [cost_of(file, f"train.local_steps={steps}").elapsed_s[0] for steps in (100, 200)]
+    chosen = cost_of(file, "schedule.policy=mine.py:Mine", "train.local_steps=100")
+    assert np.diff(chosen.elapsed_s, prepend=0) == pytest.approx([2 * fixed_s[0] - fixed_s[1], *fixed_s], rel=0.02)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "policy",
+    [
+        *({"name": name} for name in ("gist", "topk", "gossipfl", "choco", "fedavg", "push_sum", "jwins")),
+        {"name": "gist", "head": 0.5, "score": "pending", "merge_momentum": 0.4},
+        {"name": "gist", "unit": "layer"},
+    ],
+)
+def test_a_checkpoint_is_as_large_as_the_firmware_makes_it(policy: dict[str, Any], tmp_path: Path) -> None:
+    job = small_job(tmp_path, policy=policy)
+    workload, real = Workload.of(job), Placement(None, memory_plan(job.image), 0).checkpoint_bytes  # type: ignore[arg-type]
+    assert workload is not None and workload.checkpoint_bytes[0] == pytest.approx(real, abs=128)
+
+
+# --- the network ------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("given", "kbps"), [(None, 214), (555.0, 555)])
+def test_one_sender_reaches_the_throughput_that_espressif_measured(given: float | None, kbps: float) -> None:
+    channel = Channel.of(RadioSection(kind="esp_now", throughput_kbps=given))
+    airtime_s, taken_s = channel.carry_s(np.array([[100.0]]), np.array([[24_200.0]]), 242, np.array([1]))
+    assert 100 * 250 * 8 / taken_s.item() == pytest.approx(1000 * kbps)
+    assert airtime_s.item() == pytest.approx(100 * (192 + 8 * (250 + 43)) / 1e6)
+
+
+@pytest.mark.long
+def test_wifi_carries_a_frame_twice_unless_it_is_for_the_server(tmp_path: Path) -> None:
+    file = pair(tmp_path, radio={"kind": "wifi"}, time={"checkpoint_every": 0})
+    between_peers_s, with_server_s = (cost_of(file, f"policy.name={name}").seconds for name in ("dpsgd", "fedavg"))
+    assert between_peers_s == pytest.approx(with_server_s, rel=0.15), "four trips through the air in both"
+    assert 1 < with_server_s / (3 * 4 * 2730 * 8 / 20e6) < 1.5, "short frames are less efficient than full ones"
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize(
+    "network",
+    [
+        ["link.bandwidth_kbps=[100, 1000]", "policy.name=dpsgd"],
+        [],
+        ["link.bandwidth_kbps=[100, 1000]"],
+        ["link.bandwidth_kbps=[100, 1000]", "policy.name=epidemic", "policy.fanout=1"],
+        ["time.slowest=4"],
+        ["radio.kind=esp_now"],
+        ["radio.kind=wifi"],
+        ["radio.range_m=150", "radio.retries=7"],
+    ],
+)
+def test_the_clock_agrees_with_free_running_nodes_that_start_together(network: list[str]) -> None:
+    common = ["experiment.nodes=8", "experiment.rounds=1", "data.test_fraction=0.01", "time.checkpoint_every=0"]
+    common += network
+    free = outcome_of(EXAMPLE, *common, "experiment.pace=free", "time.cycles_per_instruction=0.81")
+    lockstep = cost_of(EXAMPLE, *common)
+    assert lockstep.seconds == pytest.approx(free.at_s.max(), rel=0.1)
+    assert free.cost is not None and free.cost.seconds == pytest.approx(lockstep.seconds, rel=0.1)
+    assert free.cost.airtime_s.sum() == pytest.approx(lockstep.airtime_s.sum(), rel=0.01)
+
+
+def test_links_that_one_radio_could_not_serve_are_named(tmp_path: Path) -> None:
+    assert not cost_of(pair(tmp_path, time={"checkpoint_every": 0})).needs_several_radios
+    cost = cost_of(tmp_path / "small.toml", "experiment.nodes=3", "topology.kind=full")
+    assert cost.seconds == pytest.approx(3 * MESSAGE_S) and cost.airtime_s[0] == pytest.approx(6 * MESSAGE_S)
+    assert mentions(cost_lines(cost), "one radio", "radio.kind")
+
+
+@pytest.mark.long
+def test_a_radio_that_lockstep_flatters_is_named(tmp_path: Path) -> None:
+    small_job(tmp_path, nodes=8, rounds=1, radio={"range_m": 20.0})
+    warnings = cost_of(tmp_path / "small.toml").warnings
+    assert mentions(warnings, "8 nodes", "collisions", "radio.retries") and mentions(warnings, "apart", "range_m")
+    assert not cost_of(tmp_path / "small.toml", "radio.range_m=150", "radio.retries=7").warnings
+
+
+# --- batteries --------------------------------------------------------------------------------------------------------
+
+ROUND_MAH = (300 * MESSAGE_S + 120 * FLASH_S) / 3600
+
+
+def on_batteries(folder: Path, rounds: int = 5) -> Path:
+    """Write an experiment whose node 0 has the charge for two and a half rounds, and whose rules read it."""
+    (folder / "mine.py").write_text(HEAD + METROPOLIS + SAVER)
+    energy = {"battery_mah": [2.5 * ROUND_MAH, 10 * ROUND_MAH]}
+    return pair(folder, experiment={"rounds": rounds}, energy=energy, policy={"name": "mine.py:Mine", "fifo": 1})
+
+
+def test_a_node_reads_its_charge_and_leaves_when_it_is_spent(tmp_path: Path) -> None:
+    result = gs.run(on_batteries(tmp_path), engine="numpy", out=tmp_path / "run", show=False)
+    assert result.columns["present"].T.tolist() == [[True] * 3 + [False] * 2, [True] * 5]
+    assert result.extra["seen"][:3].T == pytest.approx(np.array([[1, 0.6, 0.2], [1, 0.9, 0.8]]), rel=1e-5)
+    assert result.extra["local_steps"][:3, 0].tolist() == [1, 1, 0]
+    assert result.cost is not None and result.cost.empty_after == {0: 3}
+    assert result.cost.spent_j[2, 0] == result.cost.spent_j[4, 0]
+    assert mentions(result.warnings, "node 0", "round 2")
+
+
+@pytest.mark.long
+def test_batteries_give_the_same_bits_everywhere_and_when_resumed(tmp_path: Path) -> None:
+    file = on_batteries(tmp_path)
+    job = models.prepare(load_experiment(file))
+    expected = run(job, "numpy", tmp_path)
+    for place in ("native", "host"):
+        assert first_difference(expected, run(job, place, tmp_path)) is None
+
+    def interrupt(view: gs.Evaluation) -> None:
+        if view.round in (1, 3):
+            signal.raise_signal(signal.SIGINT)
+
+    for resume in (False, True):
+        with pytest.raises(KeyboardInterrupt):
+            gs.run(file, out=tmp_path / "cut", resume=resume, callback=interrupt, show=False)
+    resumed = gs.run(file, out=tmp_path / "cut", resume=True, show=False)
+    assert resumed.columns["weights_crc"].tolist() == [[row["weights_crc"] for row in rows] for rows in expected]
+    assert resumed.extra["seen"][:, 1].tolist() == [rows[1]["extra"]["seen"] for rows in expected]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("policy", ["gossipfl", "segmented_gossip", "fedavg"])
+def test_an_empty_battery_is_an_absence(policy: str, tmp_path: Path) -> None:
+    small_job(tmp_path, nodes=4, policy={"name": policy})
+    drained = outcome_of(tmp_path / "small.toml", "energy.battery_mah=[1, 1e-9, 1, 1]")
+    absent = outcome_of(tmp_path / "small.toml", "churn.leave=[{node=1, from=1, to=3}]")
+    assert (drained.weights_crc == absent.weights_crc).all() and not drained.bytes_sent[1:, 1].any()
+
+
+@pytest.mark.long
+def test_a_run_outlives_all_its_batteries(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    found = run_json(capsys, pair(tmp_path, energy={"battery_mah": ROUND_MAH / 2}))
+    assert found["exit_code"] == 0 and found["modelled"]["empty_after"] == {"0": 1, "1": 1}
+    assert found["modelled_seconds"] == pytest.approx(MESSAGE_S + FLASH_S)
+
+
+def test_a_charge_that_never_changes_is_named(tmp_path: Path) -> None:
+    file = on_batteries(tmp_path)
+    assert not load_experiment(file).warnings()
+    assert mentions(load_experiment(file, ["experiment.pace=free"]).warnings(), "charge", "battery_mah")
+
+
+# --- what users see ---------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("words", "code", "to_target_s"),
+    [
+        (["--max-seconds", "1.2", "--max-joules", "1.6"], 0, None),
+        (["--max-seconds", "1.1"], 4, None),
+        (["--max-joules", "1.5"], 4, None),
+        (["--target", "0", "--max-seconds", "0.4"], 0, MESSAGE_S + FLASH_S),
+        (["--target", "1", "--max-seconds", "1000"], 4, None),
+    ],
+)
+def test_thresholds_and_json(
+    words: list[str], code: int, to_target_s: float | None, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    found = run_json(capsys, pair(tmp_path), *words)
+    assert found["exit_code"] == code and found.get("modelled_seconds_to_target") == pytest.approx(to_target_s)
+    assert (found["modelled_seconds"], found["joules"]) == pytest.approx((1.1304, 1.521504))
+    assert sum(found["modelled"]["joules_by_node"]) == pytest.approx(found["joules"])
+    page = (tmp_path / "run" / "report.html").read_text()
+    assert mentions(page, "against modelled time", "against modelled energy", "1.13 s", "0.761 J")
+
+
+@pytest.mark.long
+def test_an_earlier_run_has_no_cost_until_it_is_resumed(tmp_path: Path) -> None:
+    file, folder = pair(tmp_path), tmp_path / "run"
+    rows = (gs.run(file, out=folder, show=False).folder / "metrics.jsonl").read_bytes()
+    (folder / "workload.json").write_text('{"steps": "many"}')
+    assert gs.load(folder).cost is None
+    (folder / "workload.json").unlink()
+    assert gs.load(folder).cost is None and "modelled" not in gs.load(folder).report().read_text()
+    cost = gs.run(file, out=folder, resume=True, show=False).cost
+    assert cost and cost.seconds == pytest.approx(1.1304) and (folder / "metrics.jsonl").read_bytes() == rows
+
+
+@pytest.mark.long
+def test_a_study_prices_its_trials_without_running_them_again(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    def rows(target: float, grid: str) -> list[dict[str, str]]:
+        head = f'[study]\nname = "s"\nexperiment = "small.toml"\nseeds = 1\ntarget = {target}\n'
+        (tmp_path / "study.toml").write_text(f"{head}[grid]\n{grid}\n")
+        assert main(["study", str(tmp_path / "study.toml"), "--out", str(tmp_path / "out"), "--jobs", "1"]) == 0
+        return list(csv.DictReader((tmp_path / "out" / "table.csv").read_text().splitlines()))
+
+    pair(tmp_path)
+    with_flash, without = rows(0.0, '"time.checkpoint_every" = [1, 0]')
+    assert float(with_flash["modelled_seconds_to_target"]) == pytest.approx(MESSAGE_S + FLASH_S)
+    assert float(without["joules_to_target"]) == pytest.approx(2 * 0.3 * 3.0 * MESSAGE_S)
+    (trial,) = (tmp_path / "out" / "trials").iterdir()
+    with np.load(trial) as stored:  # as version 0.4 wrote it
+        arrays = {name: own for name, own in stored.items() if not name.startswith(("count.", "workload"))}
+    np.savez(trial, **arrays)
+    capfd.readouterr()
+    (doubled,) = rows(1.0, '"energy.volts" = [6.0]')
+    assert mentions(capfd.readouterr().err, "1 runs, 1 of them cached")
+    assert float(doubled["joules"]) == pytest.approx(2 * float(with_flash["joules"]))
+    assert doubled["modelled_seconds_to_target"] == doubled["joules_to_target"] == ""
+
+
+def test_only_a_battery_makes_the_cost_part_of_an_experiments_identity() -> None:
+    plain = load_experiment(EXAMPLE).identity()
+    options = ["radio.kind=wifi", "time.slowest=2", "energy.wait=sleep"]
+    assert load_experiment(EXAMPLE, options).identity() == plain
+    drained = load_experiment(EXAMPLE, ["energy.battery_mah=1"]).identity()
+    assert plain != drained != load_experiment(EXAMPLE, ["energy.battery_mah=1", *options]).identity()
+
+
+def power(**changes: Any) -> list[str]:
+    return [f"energy.power.{state}={json.dumps(given)}" for state, given in (POWER | changes).items() if given]
+
+
+@pytest.mark.parametrize(
+    ("sets", "parts"),
+    [
+        (power(sleep=None), ("energy.power.sleep", "missing")),
+        (power(listen="290 mW"), ("energy.power.listen", "290 mW", "mA")),
+        (power(listen=88), ("energy.power.listen", "88", "unit")),
+        (power(listen="88 A"), ("energy.power.listen", "unit")),
+        (power(sleep="240 mA"), ("energy.power.idle", "240 mA", "units")),
+        (power(send="-340 mA"), ("energy.power.send", "negative")),
+        (power(slep="1 mA"), ("energy.power.slep", "did you mean 'sleep'")),
+        (["energy.battery_mah=-5"], ("energy.battery_mah", "-5", "positive")),
+        (["energy.battery_mah=2 Ah"], ("energy.battery_mah", "2 Ah", "mAh")),
+        (["energy.battery_mah=[1, 2]"], ("energy.battery_mah", "2", "16 nodes")),
+        (["energy.wait=sleep", "experiment.pace=free"], ("energy.wait", "[duty]")),
+        (["time.round_every_s=5", "experiment.pace=free"], ("time.round_every_s", "lockstep")),
+        (["time.cycles_per_instruction=2"], ("time.cycles_per_instruction", "lockstep")),
+        (["radio.kind=wifi", "radio.rate_kbps=5"], ("radio.rate_kbps", "radio.kind")),
+        (["radio.kind=wifi", "link.delay_ms=5"], ("link.delay_ms", "radio.kind")),
+        (["radio.throughput_kbps=555"], ("radio.throughput_kbps", "radio.kind")),
+    ],
+)
+def test_what_is_refused(sets: list[str], parts: tuple[str, ...]) -> None:
+    with pytest.raises(ExperimentError) as caught:
+        load_experiment(EXAMPLE, sets)
+    assert len(caught.value.problems) == 1 and mentions(str(caught.value), *parts), str(caught.value)
