@@ -14,6 +14,7 @@ from gossamer.fleet import (
     OPEN_FRAMES,
     RADIO,
     REASSEMBLY,
+    Draw,
     RadioReport,
     count_text,
     has_events,
@@ -31,7 +32,7 @@ from gossamer.runs import Asked
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec import ANOMALY
 from gossamer.twin_emu import Costs
-from gossamer.words import counted
+from gossamer.words import counted, duration, significant
 
 _INSTRUCTIONS_A_MS: Final = 240_000
 _CAUSES: Final = {
@@ -52,6 +53,9 @@ def print_tried(request: TryRequest) -> dict[str, Any]:
     for number, took in enumerate(tried.costs):
         _print_costs(number, tried.scores[number].rounds, took)
         rows[number]["emulated"] = {"rounds": tried.scores[number].rounds, **vars(took)}
+    for row, draw in zip(rows, tried.draws, strict=True):
+        row["energy"] = {"modelled": True, **vars(draw)}
+    _print_draws(tried.draws)
     return {"boards": rows, "esp_now": tried.radio and _report_radio(tried.radio), "unknown_below": limits}
 
 
@@ -85,6 +89,18 @@ def _report_radio(radio: RadioReport) -> dict[str, Any]:
         "air_s": radio.air_s,
         "fix": radio.fix,
     }
+
+
+def _print_draws(draws: Sequence[Draw]) -> None:
+    """Print the mean current and the battery life of the board that draws the most."""
+    draw = max(draws, key=lambda own: own.mean_ma)
+    life = duration(3600 * draw.battery_life_h)
+    print(
+        f"energy (modelled, not measured): a board draws {significant(draw.mean_ma)} mA on average, "
+        f"so {draw.battery_mah:,g} mAh last {life}"
+    )
+    computing = f"computing adds up to {significant(draw.computing_ma)} mA, and " if draw.computing_ma else ""
+    print(f"  its radio always listens; {computing}the sensor and the rest of the board are not included")
 
 
 def _print_costs(board: int, rounds: int, costs: Costs) -> None:

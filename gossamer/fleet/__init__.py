@@ -8,6 +8,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._answering import AnsweringBroker
     from gossamer.fleet._backbone import export_backbone, runnable
     from gossamer.fleet._cautions import cautions, settle_bits
+    from gossamer.fleet._energy import Draw, Meter
     from gossamer.fleet._espnow import REASSEMBLY, RadioModel, RadioReport, fits_radio
     from gossamer.fleet._events import LIMITS
     from gossamer.fleet._fit import board_sizes, check_backbone, check_fit

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, Final, Self
 
 from gossamer.errors import RunError, describe_ending
+from gossamer.fleet._energy import Meter
 from gossamer.fleet._espnow import RadioModel, Work
 from gossamer.fleet._sealing import serve
 from gossamer.fleet.folder import JOURNAL
@@ -147,6 +148,7 @@ class Air:
         self.fate: Callable[[bytes], list[bytes]] = lambda frame: [frame]
         self.lost: Callable[[int], None] = lambda board: None
         self.radio: RadioModel | None = None
+        self.meters: Sequence[Meter] = ()  # by board, if its energy is modelled
         self.replies: Callable[[int], Iterable[tuple[int, bytes]]] = lambda ms: ()
         self.step_ms = STEP_MS
         self.idle_step_ms = 0  # a longer step, while the boards have nothing to say to each other
@@ -223,6 +225,9 @@ class Air:
         if self.radio is not None and not are_doubles:
             dropped = self.radio.step({number: list(_work_of(told, fates)) for number, told in said.items()})
             self._dropped = dropped if self.radio.options.is_on else set()
+        for number, told in said.items() if self.meters and not are_doubles else ():
+            for work in _work_of(told, fates):
+                self.meters[number].count(len(work.frame), work.flash_us)
         events = []
         for board in running:
             pieces = []

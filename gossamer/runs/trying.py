@@ -15,7 +15,9 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet import (
     Answerer,
+    Draw,
     Follower,
+    Meter,
     RadioModel,
     RadioReport,
     cautions,
@@ -87,6 +89,7 @@ class Tried:
     costs: list[Costs]
     radio: RadioReport | None = None
     asked: Sequence[Asked] = ()
+    draws: Sequence[Draw] = ()
 
 
 def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[Event, Fleet], None]) -> Tried:
@@ -130,6 +133,7 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
             watcher.recorder.facts({"counts_lost": True})
             follower = Follower(fleet, air, watcher)
             air.owner, air.lost, air.radio = follower.hear, watcher.rows.count_lost, radio
+            air.meters = [Meter(over_esp_now=radio is not None and radio.options.is_on) for _ in traces]
             air.idle_step_ms = _SLOW_STEP_MS if fleet.own.front.definition.is_slow and not request.speed else 0
             air.fate = LinkModel(watcher.recorder.experiment.plan()).fate
             questions = Questions(fleet, air, Answerer(image, data_key(image, key), teacher))
@@ -155,7 +159,10 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
         write_guesses(kept, fleet, boards, end_ms, request.sure)
         watcher.finish()
     asked = questions.judge(traces, events, end_ms, request.sure, watcher.asking)
-    return Tried(fleet, [trace.name for trace in traces], scores, costs, radio.report() if radio else None, asked)
+    loads = [cost.listening for cost in costs] or [None] * len(traces)
+    draws = [Draw.of(meter, fleet.rules, end_ms / 1000, load) for meter, load in zip(air.meters, loads, strict=True)]
+    names = [trace.name for trace in traces]
+    return Tried(fleet, names, scores, costs, radio.report() if radio else None, asked, draws)
 
 
 def _model_radio(fleet: Fleet, app: Path, boards: int) -> RadioModel | None:

@@ -17,6 +17,7 @@ from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, MessageType, Note
 from gossamer.spec.wire import Header, fragment_message, pack_frame
 from tests.fleet.sensors import KEY, notes_of, write_fleet
 from tests.fleet.test_commands import needs_emulator
+from tests.messages import mentions
 
 MTU = 1024  # five fragments: four of 250 bytes, and one of 64
 STALL = Work(0, flash_us=10_000_000)
@@ -100,12 +101,17 @@ def test_try_shows_a_loss_and_its_fix_works(on: str, tmp_path: Path, capfd: pyte
     """Two boards send more than 12 frames to each other at the same time; with a small MTU, a small model is enough."""
     file = write_fleet(tmp_path / "fleet", 60, labelled=(0, 1))
     sets = ["--set=link.mtu_bytes=64", "--set=model.layers=[17,16,2]", "--set=fleet.round_new=99"]
+    sets.append("--set=energy.battery_mah=2000")
 
     def tried(name: str, sdkconfig: str, *words: str) -> tuple[dict[str, Any], str, list[Any]]:
         (file.parent / "sdkconfig.defaults").write_text(sdkconfig)
         command = ["fleet", "try", str(file), "--app", str(file.parent / "main.c"), "-o", str(tmp_path / name)]
         assert main([*command, *sets, "--set=fleet.round_every_s=9", "--json", *words]) == 0
         out, err = capfd.readouterr()
+        for board in json.loads(out)["boards"]:  # it listens at 88 mA, and sends for a small part of the time
+            assert 88 < board["energy"]["mean_ma"] < 100
+            assert board["energy"]["battery_life_h"] == pytest.approx(2000 / board["energy"]["mean_ma"])
+        assert mentions(err, "modelled", "mA", "2,000 mAh")
         return json.loads(out)["esp_now"], err, read_run(tmp_path / name).tensor_crcs.tolist()
 
     radio = "CONFIG_GOSSAMER_RADIO=y\n"
