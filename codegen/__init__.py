@@ -20,7 +20,6 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._formats.write import write as write_tflite
     from gossamer.codegen._formats.write import write_marked
     from gossamer.codegen._inspection import host, onnx_runtime, oracle, source
-    from gossamer.codegen._inspection._fidelity_chart import fidelity_section
     from gossamer.codegen._inspection._judge_limits import clear_unwritten, undefined_results
     from gossamer.codegen._inspection.accuracy import compare_bits, read_samples
     from gossamer.codegen._inspection.accuracy import quantize as quantize_input
@@ -37,6 +36,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._passes.streaming import stream
     from gossamer.codegen._quantization._calibration import Precision
     from gossamer.codegen._quantization._calibration import Wanted as Quantizing
+    from gossamer.codegen._quantization._chart import fidelity_section
     from gossamer.codegen._quantization._pins import Pin
     from gossamer.codegen._quantization._quantizer import fitted, to_int8
     from gossamer.codegen._quantization._unsigned import is_unsigned, to_signed

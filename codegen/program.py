@@ -18,7 +18,7 @@ from gossamer.codegen._esp32s3.cores import Splitter
 from gossamer.codegen._esp32s3.placement import Placement
 from gossamer.codegen._passes import fold, shapes
 from gossamer.codegen._rows.planner import Planner
-from gossamer.codegen.ir import Graph, ModelError, OperatorError
+from gossamer.codegen.ir import Graph, ModelError, OperatorError, check_one_scale
 from gossamer.codegen.lower import Call, Lowered, Table, lower_graph
 from gossamer.codegen.lower._padding import fold_padding
 from gossamer.codegen.vector.target import Choice, Vectorized, vectorize
@@ -104,6 +104,8 @@ def compile_graph(graph: Graph, settings: Settings | None = None, file: str | No
     settings = settings or Settings()
     file = graph.name if file is None else file
     placement.check_fast_bytes(settings.fast_bytes)
+    if settings.weights_file:
+        check_one_scale(graph, "--weights-file", file)
     try:
         graph = fold.fold(shapes.infer(graph))
         if settings.weight_bits != 8:

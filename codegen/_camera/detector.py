@@ -60,7 +60,8 @@ def detector_of(graph: Graph, picture: Picture, kind: str, file: str) -> Detecto
         raise ModelError(f"{what}, as in a pose, segmentation or oriented-box model", file, fix)
     if tensor.dtype is not DType.FLOAT32 and (step := scale_of(tensor)[0]) > _SCORE_STEP_MOST:
         what = f"the output has steps of {step:.3g}, too coarse for scores of 0..1"
-        raise ModelError(what, file, "divide the boxes by the input's size before quantizing, as TFLite exports do")
+        fix = "quantize with --precision auto, or first divide the boxes by the input's size, as TFLite exports do"
+        raise ModelError(what, file, fix)
     return found
 
 

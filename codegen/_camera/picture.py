@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor, shape_text
+from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor, check_one_scale, shape_text
 
 ELEMENTS: Final = (DType.INT8, DType.UINT8, DType.INT16, DType.FLOAT32)
 _SIDES: Final = range(4, 16_385)  # up to GS_PICTURE_SIDE_MAX
@@ -78,6 +78,7 @@ def picture_of(graph: Graph, values: str, file: str) -> Picture:
         found = " and ".join(f"{one.dtype.value} {shape_text(one.shape)}" for one in graph.inputs)
         fix = "--camera needs one picture of 1 x height x width x 1 or 3 channels, or with the channels first"
         raise ModelError(f"the model takes {found}", file, fix)
+    check_one_scale(graph, "--camera", file)
     is_bgr = values.startswith("bgr:")
     reals = _reals(values.removeprefix("bgr:"))[:: -1 if is_bgr else 1]
     if len(reals) > channels:

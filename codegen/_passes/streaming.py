@@ -40,6 +40,7 @@ from gossamer.codegen.ir import (
     SliceOptions,
     Tensor,
     Variable,
+    check_one_scale,
     shape_text,
 )
 
@@ -65,6 +66,7 @@ def stream(graph: Graph, rows: int | None, file: str) -> Streamed:
     `file` is for messages. Raises ModelError or OperatorError with the reason why equal outputs are impossible.
     """
     _check_stateless(graph, file)
+    check_one_scale(graph, "--stream", file)
     (source,) = graph.inputs
     timeline = follow(graph)
     whole = (one for one in graph.operators if one not in timeline.steps and timeline.flows.keys() & set(one.inputs))

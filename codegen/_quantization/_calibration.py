@@ -13,22 +13,23 @@ from typing import Final
 import numpy as np
 
 from gossamer.codegen._quantization._diagnosis import measure_layers
-from gossamer.codegen._quantization._equalization import corrected_biases, equalize, with_biases
+from gossamer.codegen._quantization._equalization import corrected_layers, equalize, has_windows
 from gossamer.codegen._quantization._fidelity import SOUND_DB, Fidelity, Reference, decibels
 from gossamer.codegen._quantization._gates import split_swishes
 from gossamer.codegen._quantization._input_scales import Normalization, normalize_inputs
 from gossamer.codegen._quantization._masks import limit_masks
 from gossamer.codegen._quantization._pins import Pin
 from gossamer.codegen._quantization._quantizer import LAYERS, Mix, fitted, to_mixed
-from gossamer.codegen._quantization._ranges import choose_ranges, extremes_of, observe, read_by_layers
+from gossamer.codegen._quantization._ranges import Seen, choose_ranges, extremes_of, observe, read_by_layers
 from gossamer.codegen._quantization._samples import Samples
 from gossamer.codegen._quantization._simulator import Simulator
 from gossamer.codegen._quantization.quantize_model import Ranges
-from gossamer.codegen.ir import Array, DType, Graph, Quantization, Tensor
+from gossamer.codegen.ir import DType, Graph, Operator, Quantization, Tensor
 from gossamer.codegen.program import Settings
 
 _GAIN_DB: Final = 0.1  # that a remedy must give
-_LOST_DB: Final = 3.0
+_LOST_DB: Final = 3.0  # below it, the outputs no longer show whether a remedy helps
+_BALANCING: Final = "balanced rounding"
 _NORMALIZING_GAIN_DB: Final = 6.0
 _SPLITTING_GAIN_DB: Final = 3.0
 _GOAL_DB: Final = 15.0
@@ -51,6 +52,7 @@ class Wanted:
     needs_plain_inputs: bool = False  # other code takes one scale and an int8 zero point for each input
     lists_layers: bool = False  # measure each layer, too
     min_snr_db: float | None = None  # below it, the export fails
+    weight_bits: int = 8  # to which the weights will be packed
     precision: Precision = Precision.INT8
     pins: tuple[Pin, ...] = ()
     limits: Settings | None = None  # whose limits of memory `auto` keeps
@@ -78,7 +80,7 @@ class Calibrated:
     extremes: Ranges  # the least and the greatest value that were seen
     samples: Samples
     reference: Reference  # the original model's outputs for `samples.probing`
-    biases: Mapping[Tensor, Array] = field(default_factory=dict)  # for layers with int8 weights, by their output
+    corrected: Mapping[Tensor, Operator] = field(default_factory=dict)  # layers for int8 weights, by their output
     normalizations: Mapping[int, Normalization] = field(default_factory=dict)  # by the position of the input
     remedies: tuple[str, ...] = ()
 
@@ -90,8 +92,9 @@ class Calibrated:
     def to_int8(self, mix: Mix | None = None) -> Graph:
         """Return the int8 graph, or the one with the types of a mix."""
         mix = mix or Mix()
-        biases = {output: bias for output, bias in self.biases.items() if mix.types.get(output) is not DType.FLOAT32}
-        return to_mixed(with_biases(self.graph, biases), self.scales, replace(mix, extremes=self.extremes))
+        layers = {output: one for output, one in self.corrected.items() if mix.types.get(output) is not DType.FLOAT32}
+        graph = replace(self.graph, operators=[layers.get(one.output, one) for one in self.graph.operators])
+        return to_mixed(graph, self.scales, replace(mix, extremes=self.extremes))
 
     def probe(self, variant: Graph | Simulator) -> Fidelity:
         """Simulate a variant of the model on a few calibration samples, and compare it with the original."""
@@ -127,20 +130,29 @@ def _improved(graph: Graph, samples: Samples, reference: Reference) -> tuple[Cal
     """Return a graph with the remedies that help it, and its score."""
     inputs = samples.take(samples.calibrating)
     seen = observe(graph, inputs)
-    best = Calibrated(graph, extremes_of(seen), extremes_of(seen), samples, reference)
-    trial = replace(best, biases=corrected_biases(graph, seen), remedies=("bias correction",))
-    if trial.biases and _weights_db(trial) >= _weights_db(best) + _GAIN_DB:
-        best = trial
+    best = _with_best_weights(Calibrated(graph, extremes_of(seen), extremes_of(seen), samples, reference), seen)
     if equalized := equalize(graph, seen):
         graph, seen = equalized
-        biases, extremes = corrected_biases(graph, seen) if best.biases else {}, extremes_of(seen)
-        trial = replace(best, graph=graph, ranges=extremes, extremes=extremes, biases=biases)
+        corrected = corrected_layers(graph, seen, balances=_BALANCING in best.remedies) if best.corrected else {}
+        trial = replace(best, graph=graph, ranges=extremes_of(seen), extremes=extremes_of(seen), corrected=corrected)
         best, _ = _better(best, trial, "equalization")
     roomy, tight = choose_ranges(best.graph, inputs, best.extremes)
     best = replace(best, ranges=roomy)
     if tight == roomy:
         return best, _score_db(best)
     return _better(best, replace(best, ranges=tight), "ranges of least error")
+
+
+def _with_best_weights(plain: Calibrated, seen: Seen) -> Calibrated:
+    """Try the remedies for the rounding of weights."""
+    corrected = corrected_layers(plain.graph, seen, balances=False)
+    if not corrected:
+        return plain
+    trials = [plain, replace(plain, corrected=corrected, remedies=("bias correction",))]
+    if any(map(has_windows, corrected.values())):
+        balanced = corrected_layers(plain.graph, seen, balances=True)
+        trials.append(replace(plain, corrected=balanced, remedies=("bias correction", _BALANCING)))
+    return max(trials, key=lambda trial: _weights_db(trial) - _GAIN_DB * len(trial.remedies))
 
 
 def _better(best: Calibrated, trial: Calibrated, remedy: str) -> tuple[Calibrated, float]:

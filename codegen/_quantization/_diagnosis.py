@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from typing import Final
 
 import numpy as np
 
@@ -11,6 +12,8 @@ from gossamer.codegen._quantization._fidelity import Reference, decibels, differ
 from gossamer.codegen._quantization._ranges import readers_of
 from gossamer.codegen._quantization._simulator import Batch, Simulator
 from gossamer.codegen.ir import Array, DType, Graph, Tensor
+
+_CLIPPING: Final = 4.0  # factor by which the ends of a range must raise the noise to get the blame
 
 
 @dataclass(frozen=True)
@@ -28,7 +31,7 @@ class Culprit:
     """Name the tensor of the float32 graph at which most of the signal is lost."""
 
     name: str
-    is_input: bool = False
+    role: str = "tensor"  # or input, or output
     is_clipped: bool = False  # the samples leave its range
 
 
@@ -72,21 +75,20 @@ def find_culprit(exact: Graph, quantized: Graph, inputs: Batch, reference: Refer
         # Of two that both lose the whole signal, the later one may only inherit its scale.
         suspects = first if min(harm(first), 1) >= min(harm(second), 1) / 2 else second
     (tensor,), twins, readers = suspects, _twins(exact, quantized), readers_of(quantized)
-    is_clipped = _is_clipped(quantized, tensor, inputs)
+    unbounded = Simulator(quantized, {tensor: replace(tensor, dtype=DType.INT32)}, only=[])  # with the same steps
+    is_clipped = harm([tensor]) > _CLIPPING * reference.compare(unbounded.run(inputs)).noise
     while tensor not in twins and readers[tensor]:  # a conversion for the operator that reads it
         tensor = readers[tensor][0].output
-    return Culprit(tensor.name, tensor in quantized.inputs, is_clipped)
+    role = "input" if tensor in quantized.inputs else "output" if tensor in quantized.outputs else "tensor"
+    return Culprit(tensor.name, role, is_clipped)
 
 
 def _channel_sums(exact: Array, found: Array) -> Array:
     """Return for each channel the number of values, their sum, their squares and the squared errors."""
     channels = exact.shape[-1] if exact.ndim > 1 else 1
-    rows, others = (values.reshape(-1, channels).astype(np.float64) for values in (exact, found))
-    if not (is_finite := np.isfinite(rows) & np.isfinite(others)).all():
-        rows, others = np.where(is_finite, rows, 0), np.where(is_finite, others, 0)
-    return np.stack(
-        [np.full(channels, len(rows)), rows.sum(0), np.square(rows).sum(0), np.square(others - rows).sum(0)]
-    )
+    rows = np.nan_to_num(exact.reshape(-1, channels).astype(np.float64), posinf=0, neginf=0)
+    noise = np.square(differences(exact, found).reshape(rows.shape)).sum(0)
+    return np.stack([np.full(channels, len(rows)), rows.sum(0), np.square(rows).sum(0), noise])
 
 
 def _twins(exact: Graph, quantized: Graph) -> dict[Tensor, Tensor]:
@@ -97,10 +99,3 @@ def _twins(exact: Graph, quantized: Graph) -> dict[Tensor, Tensor]:
         if twin := made.get((one.index, one.output.name, one.output.shape)):
             twins[one.output] = twin
     return {tensor: twin for tensor, twin in twins.items() if twin.dtype is DType.FLOAT32}
-
-
-def _is_clipped(quantized: Graph, tensor: Tensor, inputs: Batch) -> bool:
-    """Tell whether values beyond a tensor's range cause far more of its error than rounding does."""
-    rounding = Simulator(quantized)
-    values = np.concatenate([found for one, found in Simulator(quantized, only=[]).trace(inputs) if one is tensor])
-    return bool(np.square(differences(values, rounding.rounded(tensor, values))).mean() > float(tensor.scale) ** 2)

@@ -1,7 +1,8 @@
 """Change the constants of a float32 graph so that int8 loses less of it.
 
 Source: Nagel and others, Data-free quantization through weight equalization and bias correction, 2019; the share of
-the factor that dense readers allow is that of Xiao and others, SmoothQuant, 2023.
+the factor that dense readers allow is that of Xiao and others, SmoothQuant, 2023; balanced rounding is the
+kernel-wise step of Guo and others, SQuant, 2022.
 """
 
 from __future__ import annotations
@@ -17,8 +18,8 @@ from gossamer.codegen._quantization._ranges import Seen, readers_of
 from gossamer.codegen.ir import Activation, Array, DType, Graph, Operator, Tensor
 
 _FACTOR_MOST: Final = 4096.0
-_HEADROOM: Final = 1.5  # a stretched channel stays this far below the widest, for what the samples did not show
-_FEW_VALUES: Final = 400  # the headroom doubles for a channel that was seen to be active so few times
+# A stretched channel stays below the widest, for what the samples did not show: by half if it was active so few times.
+_FEW_VALUES: Final = 400
 # A positive factor on a channel of the first input comes out as a factor on that channel. A stretched channel stays
 # below the widest one, so RELU6 does not clip it.
 _PASSING: Final = frozenset(
@@ -61,24 +62,35 @@ def equalize(graph: Graph, seen: Seen) -> tuple[Graph, Seen] | None:
     return (replace(graph, operators=operators), seen) if is_changed else None
 
 
-def corrected_biases(graph: Graph, seen: Seen) -> dict[Tensor, Array]:
-    """Return, by the output of each layer, a bias that cancels the mean error of its weights in int8."""
-    biases = {}
+def corrected_layers(graph: Graph, seen: Seen, *, balances: bool) -> dict[Tensor, Operator]:
+    """Return, by their outputs, layers whose weights are rounded to int8 and whose bias cancels the mean error of that.
+
+    Rounding that `balances` keeps the sum of each window's weights, which suits inputs that change slowly.
+    """
+    layers = {}
     for layer in filter(is_layer, graph.operators):
         if layer.kind != "TRANSPOSE_CONV" and is_channelwise(layer) and (channels := seen.get(layer.input(0))):
             weights, axis = layer.constant(1).astype(np.float64), LAYERS[layer.kind][3]
             steps = np.abs(weights).max(_others(weights, axis), keepdims=True) / 127
-            errors = np.rint(weights / np.where(steps > 0, steps, 1)) * steps - weights
-            biases[layer.output] = bias_of(layer) - response(layer, errors, channels.total / channels.count)
-    return biases
+            exact = weights / np.where(steps > 0, steps, 1)
+            rounded = (_balanced(exact) if balances and has_windows(layer) else np.rint(exact)) * steps
+            bias = bias_of(layer) - response(layer, rounded - weights, channels.total / channels.count)
+            layers[layer.output] = with_constants(layer, rounded, bias)
+    return layers
 
 
-def with_biases(graph: Graph, biases: Mapping[Tensor, Array]) -> Graph:
-    """Return the graph in which the layers with these outputs have these biases."""
-    operators = [
-        with_constants(one, bias=biases[one.output]) if one.output in biases else one for one in graph.operators
-    ]
-    return replace(graph, operators=operators)
+def has_windows(layer: Operator) -> bool:
+    """Tell whether a layer sums over several positions of its input."""
+    return layer.kind != "FULLY_CONNECTED" and layer.input(1).shape[1:3] != (1, 1)
+
+
+def _balanced(weights: Array) -> Array:
+    """Round weights [n, rows, columns, m] so that the errors of each window add up to at most half a step."""
+    rounded = np.rint(weights)
+    errors = (weights - rounded).reshape(len(weights), -1, weights.shape[-1])
+    missing = np.rint(errors.sum(1, keepdims=True))
+    ranks = np.argsort(np.argsort(-errors * np.sign(missing), 1, kind="stable"), 1)  # nearest to the other side first
+    return np.asarray(rounded + (np.sign(missing) * (ranks < np.abs(missing))).reshape(weights.shape))
 
 
 def is_layer(operator: Operator) -> bool:
@@ -208,7 +220,7 @@ def _factors(group: _Group, readers: Sequence[Operator], seen: Seen) -> Array:
         reach = np.maximum(channels.most, -channels.least).reshape(-1, count).max(0).astype(np.float64)
         active = channels.active.reshape(-1, count).sum(0)
         width = reach / (reach.max() or 1)
-        headroom = _HEADROOM * (1 + np.sqrt(_FEW_VALUES / np.maximum(active, 1)))
+        headroom = 1 + np.sqrt(_FEW_VALUES / np.maximum(active, 1))
         widths = np.maximum(widths, width)
         room = np.minimum(room, np.where(width > 0, 1 / np.maximum(width * headroom, 1e-30), _FACTOR_MOST))
     # A depthwise layer has a scale for each channel. Other readers round the shrunken weights more coarsely, so the

@@ -3,27 +3,31 @@
 The signal is what varies from sample to sample, and the noise is the difference between both models. One ratio for a
 whole output would let coordinates in pixels hide the scores beside them. One for each channel alone would be decided
 by chance, or by a class that never occurs. So each channel is measured together with the channels of similar spread,
-and all probabilities of an output are measured together.
+and all probabilities of an output are measured together. The many channels of one wide tensor, such as pixels or
+features, have one unit, so those that hardly vary are measured against the signal of the livelier ones.
 """
 
 from __future__ import annotations
 
+from copy import copy
 from dataclasses import dataclass, replace
 from typing import Final
 
 import numpy as np
 
 from gossamer.codegen._quantization._arithmetic import MOVES, aligned, rule_for
-from gossamer.codegen._quantization._quantizer import LAYERS
 from gossamer.codegen._quantization._simulator import Batch
-from gossamer.codegen.ir import Activation, Array, Graph, Operator, Tensor
+from gossamer.codegen.ir import Array, Graph, Operator, Tensor
 
 SOUND_DB: Final = 12.0  # below it, a model gets a warning
 EXACT_DB: Final = 100.0  # stands for no difference at all
 _SIMILAR: Final = 4.0**2  # ratio of the variances of channels that are measured together
 _NOISIER: Final = 8.0  # a channel with more than this many times their noise is measured by its own
-_FEATURES_LEAST: Final = 33  # so many channels behind an activation function share one unit, and some are idle
-_PROBABILITY_STEP: Final = 1 / 256  # smaller errors do not count
+_WIDE: Final = 33  # channels
+_LIVELY: Final = 0.75  # quantile of their variances
+_CHANNEL_BITS: Final = 32  # of a label; the upper bits number the tensor
+_PROBABILITY_STEP: Final = 1 / 256  # smaller errors only count down to a ratio of _PROBABILITY_RATIO
+_PROBABILITY_RATIO: Final = 1000.0
 _PROBABILITY_SIGNAL: Final = 0.1**2  # at least, in each sample; for samples that all have the same class
 
 
@@ -74,6 +78,12 @@ class Reference:
             labels[after] = np.ones_like(labels[after])
         self._outputs = list(map(_Output, graph.outputs, labels, every))
 
+    def of(self, rows: Array) -> Reference:
+        """Return the reference for some of the samples, with the signal of all."""
+        part = copy(self)
+        part.outputs = [values[rows] for values in self.outputs]
+        return part
+
     def compare(self, outputs: Batch) -> Fidelity:
         """Compare another model's outputs for the same samples."""
         return Fidelity(tuple(map(_Output.compare, self._outputs, self.outputs, outputs)))
@@ -99,13 +109,18 @@ class _Output:
         self.tensor = tensor
         labels = labels.reshape(-1)
         self.is_probability = labels < 0
-        _, self.channel_of = np.unique(np.where(self.is_probability, -1, labels), return_inverse=True)
+        channels, self.channel_of = np.unique(np.where(self.is_probability, -1, labels), return_inverse=True)
         self.sizes = np.bincount(self.channel_of)
         rows = np.nan_to_num(values.reshape(len(values), -1).astype(np.float64), posinf=0, neginf=0)
         self.signal = self._means(rows.var(0))
         is_idle = (self.signal == 0) | (self._means((rows == 0).mean(0)) > 0.9)
         if not self.signal.any():  # nothing varies, so the values themselves are all that can be kept
             self.signal = self._means(np.square(rows).mean(0))
+        makers, counts = np.unique(channels >> _CHANNEL_BITS, return_counts=True)
+        for maker in makers[counts >= _WIDE]:
+            is_sibling = channels >> _CHANNEL_BITS == maker
+            if len(lively := self.signal[is_sibling & (self.signal > 0)]):
+                self.signal[is_sibling] = np.maximum(self.signal[is_sibling], np.quantile(lively, _LIVELY))
         self.first = int(self.is_probability.any())  # the channel of the probabilities comes before it
         if self.first:
             self.signal[0] = max(self.signal[0], _PROBABILITY_SIGNAL / self.sizes[0])
@@ -120,7 +135,10 @@ class _Output:
 
     def compare(self, exact: Array, found: Array) -> OutputFidelity:
         errors = differences(exact, found)
-        own = self._means(np.square(np.maximum(errors - _PROBABILITY_STEP * self.is_probability, 0)).mean(0))
+        own = self._means(np.square(errors).mean(0))
+        if self.first:  # thousands of scores near 0 would add their last bits up
+            beyond = np.square(np.maximum(errors[:, self.is_probability] - _PROBABILITY_STEP, 0)).mean()
+            own[0] = min(own[0], max(beyond, self.signal[0] / _PROBABILITY_RATIO))
         signal, noise = self._pooled(self.signal), np.maximum(self._pooled(own), own / _NOISIER)
         worst = int(np.lexsort((-own, signal / np.maximum(noise, 1e-60)))[0])
         elements = self.channel_of == worst
@@ -157,11 +175,8 @@ def _channels(graph: Graph) -> list[Array]:
         if operator.output in needed and _keeps_channels(operator):
             needed |= {tensor for tensor in operator.inputs if tensor is not None}
             way.append(operator)
-    labels, count = {}, 1
-    for tensor in graph.tensors():
-        if tensor in needed:
-            labels[tensor] = _new_labels(tensor, makers.get(tensor), count)
-            count += tensor.shape[-1] if tensor.shape else 1
+    numbered = enumerate((tensor for tensor in graph.tensors() if tensor in needed), 1)
+    labels = {tensor: _new_labels(tensor, makers.get(tensor), number) for number, tensor in numbered}
     for operator in reversed(way):
         inputs = [labels[tensor] for tensor in operator.inputs if tensor is not None]
         if operator.kind in MOVES:
@@ -178,15 +193,10 @@ def _keeps_channels(operator: Operator) -> bool:
     return operator.kind in (*MOVES, "ADD", "SUB", "MUL", "DIV") and rule_for(operator) is not None
 
 
-def _new_labels(tensor: Tensor, maker: Operator | None, first: int) -> Array:
-    channels = tensor.shape[-1] if tensor.shape else 1
-    numbers = first + np.arange(channels)
+def _new_labels(tensor: Tensor, maker: Operator | None, number: int) -> Array:
+    labels = (number << _CHANNEL_BITS) + np.arange(tensor.shape[-1] if tensor.shape else 1)
     if tensor.data is not None:
-        numbers[:] = 0
-    elif maker is not None:
-        is_linear = maker.kind in LAYERS and getattr(maker.options, "activation", None) is Activation.NONE
-        if channels >= _FEATURES_LEAST and not is_linear:
-            numbers[:] = first
-        if maker.kind in ("LOGISTIC", "SOFTMAX"):
-            numbers = -numbers
-    return np.broadcast_to(numbers, (1, *tensor.shape))
+        labels[:] = 0
+    elif maker is not None and maker.kind in ("LOGISTIC", "SOFTMAX"):
+        labels = -labels
+    return np.broadcast_to(labels, (1, *tensor.shape))

@@ -19,6 +19,7 @@ _ROUNDING: Final = 1 / (12 * 255**2)  # mean squared error of rounding to int8, 
 _SHARES: Final = np.arange(40, 3, -1) / 40  # of each end of a range, to which it may shrink
 _CLIPPING_WEIGHT: Final = 2.0  # the errors of clipping have one sign and lie side by side, so layers add them up
 _CLIPPED_LEAST: Final = 20_000  # values seen; fewer do not show the tails
+_POSITIONS_LEAST: Final = 101  # in smaller feature maps, a single peak may stand for a whole object
 _WIDER_MOST: Final = 0.25  # of a range, at each end
 # Beyond these values, the output of an operator no longer changes.
 _SATURATING: Final = {
@@ -99,7 +100,8 @@ def choose_ranges(graph: Graph, inputs: Batch, extremes: Ranges) -> tuple[Ranges
     inner, readers = read_by_layers(graph) - {*graph.inputs, *graph.outputs}, readers_of(graph)
     limits = {t: (-np.inf, np.inf) if t in graph.outputs + graph.inputs else _limits(readers[t]) for t in extremes}
     peaks: dict[Tensor, list[Array]] = defaultdict(list)
-    counts = {t: np.zeros(_BINS) for t in extremes if t in inner and t.size * len(inputs[0]) >= _CLIPPED_LEAST}
+    dense = [t for t in extremes if t in inner and t.shape and t.size >= _POSITIONS_LEAST * t.shape[-1]]
+    counts = {t: np.zeros(_BINS) for t in dense if t.size * len(inputs[0]) >= _CLIPPED_LEAST}
     for tensor, values in _finite(graph, inputs):
         rows = values.reshape(len(values), -1)
         peaks[tensor].append(np.stack([-rows.min(1), rows.max(1)]))

@@ -14,13 +14,18 @@ from gossamer.codegen._formats.channels import unmarked
 from gossamer.codegen._inspection import host
 from gossamer.codegen._quantization._calibration import Calibrated, Precision, Wanted
 from gossamer.codegen._quantization._diagnosis import Culprit, LayerFidelity, find_culprit, measure_layers
-from gossamer.codegen._quantization._fidelity import Fidelity, Reference, differences
-from gossamer.codegen._quantization._samples import SAVE, Samples, doubts_about, evenly
+from gossamer.codegen._quantization._fidelity import EXACT_DB, Fidelity, Reference, differences
+from gossamer.codegen._quantization._samples import Samples, doubts_about, evenly
 from gossamer.codegen._quantization._simulator import Batch, Simulator, run_compiled
 from gossamer.codegen._quantization._states import describe_states, with_feedback
-from gossamer.codegen.ir import Array, Graph, ModelError, shape_text
-from gossamer.codegen.program import Program
+from gossamer.codegen._quantization._task_loss import TaskLoss, output_loss, stray_labels, task_loss
+from gossamer.codegen.ir import Array, Graph
+from gossamer.codegen.program import Program, compile_graph
 from gossamer.words import counted
+
+Origin = tuple[Calibrated, Graph]  # a calibration, and the quantized graph that was made of it
+
+_FINER_DB: Final = 20.0  # a tenth of the errors
 
 
 @dataclass(frozen=True)
@@ -61,64 +66,60 @@ class Verdict:
         }
 
 
-_MORE_SAMPLES: Final = "calibrate with more samples, which cover all that the model will meet"
-
-
 def judge(
-    exact: Graph,
-    program: Program,
-    samples: Samples,
-    data: Path,
-    wanted: Wanted,
-    origin: tuple[Calibrated, Graph] | None,
+    exact: Graph, program: Program, samples: Samples, data: Path, wanted: Wanted, origin: Origin | None
 ) -> Verdict:
     """Compare a quantized program with its folded float32 graph. Raises ModelError for labels that fit no output.
 
-    `origin` has the calibration and the graph that was made of it. A model without one has its own ranges, so that
-    all samples can judge it.
+    A model without an `origin` brings its own ranges, so that all samples can judge it.
     """
     exact = replace(exact, states=samples.states)
-    rows = samples.held_out if origin else np.arange(len(samples.inputs[0]))
-    is_held_out = len(rows) > 0
-    rows = rows if is_held_out else np.arange(len(samples.inputs[0]))
+    is_judged = not origin or len(samples.held_out) > 0
+    rows = samples.held_out if origin and is_judged else np.arange(len(samples.inputs[0]))
+    count = counted(len(rows), "held-out sample" if origin and is_judged else "sample")
+    if wanted.weight_bits != 8:
+        program = compile_graph(program.graph, replace(program.settings, weight_bits=wanted.weight_bits), program.file)
+        count += f" with {wanted.weight_bits}-bit weights"
     inputs, (model,) = samples.take(rows), host.build([program])
-    before, after = Simulator(exact).run(inputs), run_compiled(model, inputs)
-    after = with_feedback(model, samples.inputs, samples.fed, rows, after)
-    typical = origin[0].reference.outputs if origin else ()
-    fidelity = Reference(exact, before, typical, are_features=wanted.is_cut).compare(after)
-    count = counted(len(rows), "held-out sample" if origin and is_held_out else "sample")
-    labels = None if samples.labels is None else samples.labels[rows]
-    first, last = (outputs[0].reshape(len(rows), -1) for outputs in (before, after))
-    if wanted.is_cut or (labels is None and sum(length > 1 for length in exact.outputs[0].shape) != 1):
-        cost = _differences(first, last, count)
+    before = Simulator(exact).run(inputs)
+    after = with_feedback(model, samples.inputs, samples.fed, rows, run_compiled(model, inputs))
+    typical, remedies = (origin[0].reference.outputs, origin[0].remedies) if origin else ((), ())
+    reference = Reference(exact, before, typical, are_features=wanted.is_cut)
+    fidelity = reference.compare(after)
+    if wanted.is_cut:
+        loss = output_loss(before[0], after[0], count)
     else:
-        cost = _compared(first, last, labels, count, data) + _stray_labels(samples.labels, first.shape[1])
-    remedies = origin[0].remedies if origin else ()
-    lines = [cost]
-    if is_held_out:
-        lines.append(f"signal-to-noise ratio {_worst(fidelity)}{'; with ' * bool(remedies)}{', '.join(remedies)}")
-    lines += [*_scaled_inputs(program.graph), *describe_states(program.graph, samples.states)]
+        loss = task_loss(before[0], after[0], None if samples.labels is None else samples.labels[rows], count, data)
+        loss = replace(loss, text=loss.text + stray_labels(samples.labels, before[0][0].size))
+    ratio = f"signal-to-noise ratio {_worst(fidelity)}{'; with ' * bool(remedies)}{', '.join(remedies)}"
+    ends = [*_scaled_inputs(program.graph), *describe_states(program.graph, samples.states)]
     warnings = [*(doubts_about(samples, str(data)) if origin else ()), *_undefined(exact, [before, typical], str(data))]
-    culprit, layers = None, []
-    if origin:
-        calibrated, quantized = origin
-        few = evenly(np.arange(len(rows)), len(samples.probing))
-        given = calibrated.samples.take(rows[few])
-        layers = measure_layers(calibrated.graph, quantized, given) if wanted.lists_layers else []
-    if is_held_out and fidelity.snr_db < wanted.least_db:
-        if origin:
-            few = _worst_rows(before, after, len(samples.probing))
-            reference = Reference(exact, [one[few] for one in before], typical, are_features=wanted.is_cut)
-            culprit = find_culprit(calibrated.graph, quantized, calibrated.samples.take(rows[few]), reference)
-        warnings.append(_warning(fidelity, culprit, wanted))
-    held = (fidelity, len(rows)) if is_held_out else (None, 0)
-    return Verdict(tuple(lines), tuple(warnings), *held, culprit and culprit.name, remedies, tuple(layers))
+    layers = []
+    if origin and wanted.lists_layers:
+        layers = measure_layers(origin[0].graph, origin[1], origin[0].samples.take(evenly(rows, len(samples.probing))))
+    if not is_judged:
+        return Verdict((loss.text, *ends), tuple(warnings), None, 0, None, remedies, tuple(layers))
+    culprit = None
+    if fidelity.snr_db < wanted.least_db or loss.is_serious:
+        culprit = origin and _culprit(origin, rows, reference, after, wanted)
+        advice = _advice(culprit, fidelity, wanted)
+        warnings.append(f"quantization loses accuracy: {_symptom(fidelity, loss)}; {advice}")
+    lost_at = culprit.name if culprit else None
+    return Verdict((loss.text, ratio, *ends), tuple(warnings), fidelity, len(rows), lost_at, remedies, tuple(layers))
 
 
-def _worst_rows(before: Batch, after: Batch, count: int) -> Array:
-    """Return the samples with the largest errors."""
-    errors = [differences(exact, found).sum(1) for exact, found in zip(before, after, strict=True)]
-    return np.argsort(-sum(each / (each.sum() or 1) for each in errors), kind="stable")[:count]
+def _culprit(origin: Origin, rows: Array, reference: Reference, found: Batch, wanted: Wanted) -> Culprit | None:
+    """Examine the samples with the largest errors. Return None if most of these come from packing the weights."""
+    calibrated, quantized = origin
+    errors = [differences(exact, other).sum(1) for exact, other in zip(reference.outputs, found, strict=True)]
+    shares = sum(each / (each.sum() or 1) for each in errors)
+    few = np.argsort(-shares, kind="stable")[: len(calibrated.samples.probing)]
+    inputs, reference = calibrated.samples.take(rows[few]), reference.of(few)
+    if wanted.weight_bits != 8:
+        unpacked = reference.compare(Simulator(quantized).run(inputs))
+        if reference.compare([values[few] for values in found]).noise > 2 * unpacked.noise:
+            return None
+    return find_culprit(calibrated.graph, quantized, inputs, reference)
 
 
 def _worst(fidelity: Fidelity) -> str:
@@ -126,21 +127,28 @@ def _worst(fidelity: Fidelity) -> str:
     return f"{worst.snr_db:.1f} dB in {worst.channel}{' of ' * bool(worst.channel)}the output {unmarked(worst.name)}"
 
 
-def _warning(fidelity: Fidelity, culprit: Culprit | None, wanted: Wanted) -> str:
-    what = (
-        f"quantization loses accuracy: the signal-to-noise ratio is {_worst(fidelity)}, with errors of up to "
-        f"{fidelity.worst.largest_error:.2g}"
-    )
+def _symptom(fidelity: Fidelity, loss: TaskLoss) -> str:
+    if loss.is_serious:
+        return loss.text
+    return f"the signal-to-noise ratio is {_worst(fidelity)}, with errors of up to {fidelity.worst.largest_error:.2g}"
+
+
+def _advice(culprit: Culprit | None, fidelity: Fidelity, wanted: Wanted) -> str:
+    """Say where the signal is lost, and which option repairs that."""
+    if culprit is None and wanted.weight_bits != 8:
+        return f"--weights {wanted.weight_bits} is too coarse for this model; use more bits"
     if culprit is None:
-        return f"{what}; quantize the float32 model instead of the uint8 one"
-    place = f"the {'input' if culprit.is_input else 'tensor'} {unmarked(culprit.name)}"
-    repair = "use --precision auto"
+        return "quantize the float32 model instead of the uint8 one"
+    place, pin = f"the {culprit.role} {unmarked(culprit.name)}", shlex.quote(f"{unmarked(culprit.name)}=float32")
     if wanted.precision is Precision.AUTO:
-        repair = "raise --min-snr" if not wanted.pins else "change --pin"
-        repair += f", or add --pin {shlex.quote(unmarked(culprit.name) + '=float32')}"
+        repair = f"{'change --pin' if wanted.pins else 'raise --min-snr'}, or add --pin {pin}"
+    elif fidelity.snr_db < wanted.goal_db:
+        repair = "use --precision auto"
+    else:  # `auto` alone would be content with this model
+        repair = f"use --precision auto --min-snr {min(fidelity.snr_db + _FINER_DB, EXACT_DB):.0f}"
     if culprit.is_clipped:
-        return f"{what}; held-out samples leave the range of {place}; {_MORE_SAMPLES}, or {repair}"
-    return f"{what}; most is lost at {place}; {repair}"
+        return f"held-out samples leave the range of {place}; calibrate with more samples like them, or {repair}"
+    return f"most is lost at {place}; {repair}"
 
 
 def _scaled_inputs(graph: Graph) -> Iterator[str]:
@@ -159,45 +167,3 @@ def _undefined(graph: Graph, batches: Sequence[Batch], file: str) -> Iterator[st
                 f"{file}: the float32 model returns NaN in {unmarked(tensor.name)} for some samples, and the quantized "
                 "one returns arbitrary numbers there; prepare the samples as in training"
             )
-
-
-def _compared(before: Array, after: Array, labels: Array | None, count: str, path: Path) -> str:
-    """Say what quantization changes: accuracy, a mean error, or only how the outputs differ."""
-    if labels is None:
-        same = np.mean(before.argmax(axis=1) == after.argmax(axis=1))
-        return f"the greatest output is the same for {same:.2%} of {count} (y=labels for accuracy)"
-    if _are_classes(labels):
-        if labels.size == before.size and before.shape[1] > 1:
-            labels = labels.reshape(before.shape).argmax(axis=1)  # one-hot
-        if labels.size == len(before):
-            first, last = (np.mean(_classes(outputs) == labels.reshape(-1)) for outputs in (before, after))
-            return f"accuracy {first:.2%} -> {last:.2%} of {count}"
-    elif labels.size == before.size:
-        wanted = labels.reshape(before.shape)
-        first, last = (np.abs(outputs - wanted).mean() for outputs in (before, after))
-        return f"mean error {first:.4g} -> {last:.4g} over {count}"
-    what = f"y has {shape_text(labels.shape[1:] or (1,))} for each sample, and the output has {before.shape[1]:,}"
-    raise ModelError(what, str(path), SAVE)
-
-
-def _are_classes(labels: Array) -> bool:
-    return np.issubdtype(labels.dtype, np.integer) or labels.dtype == np.bool_
-
-
-def _stray_labels(labels: Array | None, outputs: int) -> str:
-    """Point out labels that no output stands for, as when they count from 1."""
-    if labels is None or not _are_classes(labels):
-        return ""
-    least, most, classes = int(labels.min()), int(labels.max()), max(outputs, 2)
-    if least >= 0 and most < classes:
-        return ""
-    return f", but y has labels from {least} to {most}, and the model's classes are 0 to {classes - 1}"
-
-
-def _differences(before: Array, after: Array, count: str) -> str:
-    errors = differences(before, after)
-    return f"outputs differ by {errors.mean():.3g} on average, {errors.max():.3g} at most, over {count}"
-
-
-def _classes(outputs: Array) -> Array:
-    return outputs.argmax(axis=1) if outputs.shape[1] > 1 else (outputs[:, 0] >= 0.5).astype(np.int64)

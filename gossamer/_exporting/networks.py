@@ -174,9 +174,10 @@ def _compile(request: ModelRequest, settings: Settings, listener: Listener) -> l
 
 def _quantizing(request: ModelRequest, settings: Settings) -> Quantizing:
     return Quantizing(
-        needs_plain_inputs=request.camera is not None or request.weights_file,
+        needs_plain_inputs=request.camera is not None or request.weights_file or request.stream,
         lists_layers=request.plan is not None,
         min_snr_db=request.min_snr,
+        weight_bits=request.weight_bits,
         precision=Precision(request.precision or Precision.INT8),
         pins=tuple(map(Pin.parse, request.pin)),
         limits=None if request.split or request.stream else settings,  # those limit other graphs than the quantized one

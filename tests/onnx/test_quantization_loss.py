@@ -1,0 +1,199 @@
+"""`--quantize` says when it loses accuracy: the samples that judge, the measure, the warning and the threshold."""
+
+from __future__ import annotations
+
+import json
+import re
+from pathlib import Path
+
+import numpy as np
+import onnx
+import pytest
+
+import gossamer as gs
+from gossamer.cli import main
+from gossamer.codegen._quantization._fidelity import SOUND_DB, Reference
+from gossamer.codegen._quantization._samples import Samples, doubts_about
+from gossamer.codegen._quantization._task_loss import task_loss
+from gossamer.codegen.ir import Array
+from gossamer.codegen.program import compile_graph
+from tests.messages import mentions
+from tests.onnx.nets import Net, converted
+from tests.outside import outside
+
+
+def normal(*shape: int) -> Array:
+    return np.random.default_rng(shape).normal(size=shape).astype(np.float32)
+
+
+def dense(net: Net, outputs: int, inputs: int) -> Net:
+    return net.then("Gemm", net.weights(outputs, inputs), transB=1)
+
+
+def sound() -> Net:
+    return dense(dense(Net([1, 16]), 32, 16).then("Relu"), 4, 32)
+
+
+def ruined() -> Net:
+    """Return a model whose abs2 spans orders of magnitude, all of which the logarithm behind it needs."""
+    net = Net([1, 16])
+    net.then("Gemm", net.weights(32, 16) * 4, transB=1).then("Exp").then("Abs").then("Add", 1e-9).then("Log")
+    return dense(net, 4, 32)
+
+
+def command(net: Net, folder: Path, x: Array, *options: str) -> int:
+    onnx.save(net.model(), folder / "net.onnx")
+    np.savez(folder / "data.npz", x=x)
+    given = [str(folder / "net.onnx"), "--quantize", str(folder / "data.npz"), "-o", str(folder / "out")]
+    return main(["codegen", *given, *options])
+
+
+def warnings_in(text: str) -> list[str]:
+    return [line for line in text.splitlines() if line.startswith("warning:")]
+
+
+def test_the_order_of_the_samples_does_not_matter() -> None:
+    x = normal(3000, 4) * np.linspace(0.1, 10, 3000, dtype=np.float32)[:, None]  # ever louder
+    rising, shuffled = Samples.of([x]), Samples.of([np.random.default_rng(0).permutation(x)])
+    for purpose in ("calibrating", "probing", "held_out"):
+        one, other = (samples.take(getattr(samples, purpose))[0] for samples in (rising, shuffled))
+        assert np.array_equal(one, other)
+    for rows in (rising.calibrating, rising.held_out):
+        assert len(rows) == 500 and np.histogram(rows, 5, (0, 3000))[0].min() > 75
+    assert (x[rising.calibrating].min(), x[rising.calibrating].max()) == (x.min(), x.max())
+
+
+def test_no_copy_of_a_held_out_sample_sets_a_range() -> None:
+    x = np.tile(normal(40, 3), (3, 1))
+    samples = Samples.of([x])
+    assert (len(samples.calibrating), len(samples.held_out)) == (30, 10)
+    assert not set(samples.calibrating % 40) & set(samples.held_out % 40)
+
+
+@pytest.mark.parametrize(
+    ("inputs", "words"),
+    [
+        ([normal(1, 4)], ["only one sample", "16"]),
+        ([np.ones((50, 4), np.float32)], ["all samples are equal", "16"]),
+        ([np.tile(normal(5, 4), (10, 1))], ["5 different samples", "too few", "16"]),
+        ([normal(50, 4), np.zeros((50, 2), np.float32)], ["x1 is 0 in all samples"]),
+    ],
+)
+def test_samples_that_cannot_set_ranges(inputs: list[Array], words: list[str]) -> None:
+    (doubt,) = doubts_about(Samples.of(inputs), "data.npz")
+    assert mentions(doubt, "data.npz", *words)
+
+
+@pytest.mark.parametrize("value", [np.nan, -np.inf, 1e300])
+def test_samples_that_float32_cannot_hold(value: float, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    x = normal(40, 16).astype(np.float64)
+    x[[7, 30], 3] = value
+    assert command(sound(), tmp_path, x) == 2
+    assert mentions(capsys.readouterr().err, "data.npz", "NaN or infinity", "2 samples", "x[7]")
+    assert not (tmp_path / "out").exists()
+
+
+@pytest.mark.long
+def test_equal_samples_confirm_no_threshold(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert command(sound(), tmp_path, np.zeros((20, 16)), "--min-snr", "10") == 1
+    said = capsys.readouterr().err
+    assert mentions(warnings_in(said), "all samples are equal") and mentions(said, "--min-snr", "no sample")
+
+
+def ratio(net: Net, exact: Array, errors: Array) -> tuple[float, str]:
+    worst = Reference(compile_graph(converted(net.model())).graph, [exact]).compare([exact + errors]).worst
+    return worst.snr_db, worst.channel
+
+
+def test_the_signal_is_what_varies() -> None:
+    signs = np.resize(np.float32([1, -1]), (1, 40)).T * np.ones(4)
+    assert ratio(sound(), 1000 + signs, 0.1 * signs)[0] == pytest.approx(20, abs=0.01)
+
+
+def test_a_channel_of_a_small_unit_is_not_hidden() -> None:
+    snr_db, channel = ratio(sound(), normal(400, 4) * [300, 300, 0.1, 300], np.full((400, 4), 0.1))
+    assert abs(snr_db) < 1 and channel == "channel 2"
+
+
+@pytest.mark.parametrize(("quiet", "is_sound"), [(24, True), (63, False)])
+def test_a_wide_output_may_have_quiet_channels_but_not_only_those(quiet: int, is_sound: bool) -> None:
+    exact = normal(100, 64) * np.where(np.arange(64) < quiet, 0.01, 1)  # as the border of a reconstructed picture
+    snr_db, _ = ratio(dense(Net([1, 8]), 64, 8), exact, np.full(exact.shape, 0.01))
+    assert (snr_db > 30) if is_sound else (snr_db < 3)
+
+
+def test_probabilities_near_0_may_lose_their_last_bits_but_not_a_detection() -> None:
+    net, exact = dense(Net([1, 8]), 4000, 8).then("Sigmoid"), np.full((20, 4000), 0.001)
+    assert ratio(net, exact, -exact)[0] > 25
+    exact[3, 17] = 0.9
+    assert ratio(net, exact, -exact)[0] < SOUND_DB
+
+
+@pytest.mark.parametrize(
+    ("count", "lost", "gained", "is_serious"),
+    [(200, 14, 1, True), (200, 14, 8, False), (12, 2, 0, False), (2000, 20, 0, False)],
+)
+def test_labels_show_a_loss_only_if_it_is_large_and_sure(count: int, lost: int, gained: int, is_serious: bool) -> None:
+    before, after = np.tile([1.0, 0], (2, count, 1))
+    after[:lost], before[count - gained :] = [0, 1], [0, 1]
+    assert task_loss(before, after, np.zeros(count, int), "samples", Path()).is_serious is is_serious
+
+
+@pytest.mark.long
+def test_a_ruined_model_is_written_with_a_warning(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert command(ruined(), tmp_path, normal(80, 16), "--json", "--plan", str(tmp_path / "plan.html")) == 0
+    printed = capsys.readouterr()
+    (warning,), result = warnings_in(printed.err), json.loads(printed.out)
+    assert mentions(warning, "abs2", "--precision auto") and result["warnings"] == [warning.removeprefix("warning: ")]
+    found = result["quantization"]
+    assert (found["lost_at"], found["held_out_samples"]) == ("abs2", 20) and found["snr_db"] < 3
+    bars = dict(re.findall(r'class="box (?:lost|kept)"><title>(\w+): (\S+) dB', (tmp_path / "plan.html").read_text()))
+    assert float(bars["x"]) > 35 and float(bars["gemm0"]) > 30 and float(bars["log4"]) < 3
+
+
+@pytest.mark.long
+def test_the_threshold(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert command(sound(), tmp_path, normal(80, 16), "--min-snr", "25") == 0
+    assert capsys.readouterr().err == ""
+    assert command(sound(), tmp_path, normal(80, 16), "--min-snr", "60") == 1
+    assert mentions(capsys.readouterr().err, "warning:", "error: --min-snr", "60 dB")
+    with pytest.raises(gs.GossamerError, match=r"min_snr.*60 dB"):
+        gs.export(tmp_path / "net.onnx", out=tmp_path / "out", quantize=tmp_path / "data.npz", min_snr=60)
+
+
+@pytest.mark.parametrize(("value", "words"), [(20, "--quantize"), (-1, "0 to 100"), (np.nan, "0 to 100")])
+def test_a_wrong_threshold(value: float, words: str, tmp_path: Path) -> None:
+    onnx.save(sound().model(), tmp_path / "net.onnx")
+    with pytest.raises(gs.GossamerError, match=words):
+        gs.export(tmp_path / "net.onnx", out=tmp_path, min_snr=value)
+
+
+@pytest.mark.long
+def test_packed_weights_are_judged_too(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert command(sound(), tmp_path, normal(80, 16), "--weights", "1", "--min-snr", "20") == 1
+    (warning,) = warnings_in(capsys.readouterr().err)
+    assert "--weights" in warning and "--precision" not in warning
+
+
+@pytest.mark.long
+def test_labels_give_a_warning_where_the_ratio_does_not(tmp_path: Path) -> None:
+    """The two classes differ by little, and share a large signal."""
+    onnx.save(Net([1, 2]).then("Gemm", np.float32([[1, 0.002], [1, -0.002]]), transB=1).model(), tmp_path / "net.onnx")
+    x = normal(400, 2)
+    done = gs.export(tmp_path / "net.onnx", out=tmp_path, quantize={"x": x, "y": (x[:, 1] < 0).astype(int)})
+    assert done.snr_db is not None and done.snr_db > 30
+    assert mentions(done.warnings, "accuracy 100.00% -> ", "--precision")
+
+
+@pytest.mark.long
+def test_samples_for_which_the_float_model_fails(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert command(dense(Net([1, 16]), 4, 16).then("Sqrt"), tmp_path, normal(40, 16)) == 0
+    assert mentions(warnings_in(capsys.readouterr().err), "data.npz", "NaN", "sqrt1")
+
+
+@pytest.mark.long
+def test_scores_beside_coordinates_get_a_warning(tmp_path: Path) -> None:
+    model, data = (outside(f"quantizer/inputs/boxes_and_scores.{suffix}") for suffix in ("onnx", "npz"))
+    done = gs.export(model, out=tmp_path, quantize=data)
+    assert mentions(done.warnings, "channels 4 to 5", "--precision auto") and "greatest output" not in done.report
+    assert done.snr_db is not None and done.snr_db < 0
