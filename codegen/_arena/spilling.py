@@ -30,10 +30,11 @@ def spill(graph: Graph, layout: Layout, limit_bytes: int) -> int:
 def _accesses(layout: Layout) -> Counter[Storage]:
     """Count how often each storage is read or written whole; a loop does that to its own storages at every turn."""
     counts: Counter[Storage] = Counter()
-    turns = {tensor: loop.turns for loop in layout.loops for tensor in loop.own}
+    loops = (*layout.loops, *layout.scans)
+    turns = {tensor: loop.turns for loop in loops for tensor in loop.own}
     for number, (call, scratch) in enumerate(zip(layout.calls, layout.scratch, strict=True)):
         for tensor in (*call.inputs, *call.outputs, *call.state):
             counts[layout.of(tensor)] += turns.get(tensor, 1)
         if scratch:
-            counts[scratch] += next((loop.turns for loop in layout.loops if number in loop.calls), 1)
+            counts[scratch] += next((loop.turns for loop in loops if number in loop.calls), 1)
     return counts

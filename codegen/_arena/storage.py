@@ -211,15 +211,15 @@ class _Layouter:
 
     def _scans(self) -> Iterator[Loop]:
         """Find the loops of recurrent layers. Only the sequence, the states and the output outlast a step."""
-        first = 0
+        first = turns = 0
         for number, call in enumerate(self.calls):
             if isinstance(call, Step) and call.opens:
-                first = number
+                first, turns = number, call.opens
             elif isinstance(call, Step) and call.closes:
                 inner = [one for one in self.calls[first:number] if not isinstance(one, Step)]
                 made = {tensor for one in (self.calls[first], *inner) for tensor in one.outputs}
-                renamed = (tensor for tensor in self.aliases if self._root(tensor) in made)
-                yield Loop(range(first, number + 1), frozenset({*made, *renamed}))
+                own = frozenset({*made, *(tensor for tensor in self.aliases if self._root(tensor) in made)})
+                yield Loop(range(first, number + 1), turns, own, passing=own)
 
     def _keep_throughout(self, loop: Loop) -> None:
         for call in self.calls[loop.calls.start : loop.calls.stop]:

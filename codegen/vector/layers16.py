@@ -98,7 +98,8 @@ def _view(call: Call, ends: Ends) -> View:
     def pair(name: str) -> tuple[int, int]:
         return number(f"{name}_rows"), number(f"{name}_columns")
 
-    places = np.indices((*pair("tap"), number("channels"))).reshape(3, -1).T * [*pair("dilation"), _BYTES]
+    terms = np.indices((*pair("tap"), number("channels"))).reshape(3, -1).T
+    places: NDArray[np.int64] = terms * np.array([*pair("dilation"), _BYTES], np.int64)
     pixel = _BYTES * number("groups") * number("channels")
     view = View(call.operator, call.inputs[0], places, number("images"), pair("in"), pixel, pair("out"), pair("stride"))
     if pair("tap") != (1, 1) or view.stride != (1, 1) or view.size != view.out or ends.in_strips:
