@@ -215,7 +215,7 @@ def _header(program: Program) -> Iterator[str]:
             elif _has_scale(tensor):
                 yield f"#define {macro}_SCALE {decimal(tensor.scale)}"
                 yield f"#define {macro}_ZERO_POINT ({tensor.zero_point})"
-            elif tensor.quantization is not None and not tensor.quantization.is_per_tensor:
+            elif stem == "in" and tensor.quantization is not None and not tensor.quantization.is_per_tensor:
                 yield from _channel_macros(macro, tensor.quantization)
     yield ""
     yield "#ifdef __cplusplus"

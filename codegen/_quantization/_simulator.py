@@ -101,7 +101,8 @@ class Simulator:
         if operator.kind == SCAN:
             return self._scan(operator, alive)
         inputs = [
-            tensor and (alive[tensor] if tensor in alive else self.constant(tensor)) for tensor in operator.inputs
+            None if tensor is None else alive[tensor] if tensor in alive else self.constant(tensor)
+            for tensor in operator.inputs
         ]
         mine = replace(
             operator,

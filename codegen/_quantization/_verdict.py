@@ -43,7 +43,7 @@ class Verdict:
     @property
     def snr_db(self) -> float | None:
         """Return the signal-to-noise ratio of the worst output channel."""
-        return self.fidelity and self.fidelity.snr_db
+        return self.fidelity.snr_db if self.fidelity else None
 
     def shortfall(self, least_db: float | None) -> str | None:
         """Say how the model misses a signal-to-noise ratio, if it does."""
@@ -101,7 +101,7 @@ def judge(
         return Verdict((loss.text, *ends), tuple(warnings), None, 0, None, remedies, tuple(layers))
     culprit = None
     if fidelity.snr_db < wanted.least_db or loss.is_serious:
-        culprit = origin and _culprit(origin, rows, reference, after, wanted)
+        culprit = _culprit(origin, rows, reference, after, wanted) if origin else None
         advice = _advice(culprit, fidelity, wanted)
         warnings.append(f"quantization loses accuracy: {_symptom(fidelity, loss)}; {advice}")
     lost_at = culprit.name if culprit else None

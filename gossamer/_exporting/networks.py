@@ -116,7 +116,7 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
             if not (request.cut or request.stream):  # or it is not the file's model
                 for line in _compare_with_origin(request, part.program):
                     listener.say(line)
-    verdict = parts[0].rewritten and parts[0].rewritten.verdict
+    verdict = parts[0].rewritten.verdict if parts[0].rewritten else None
     for warning in verdict.warnings if verdict else ():  # last, where they are seen
         listener.warn(warning)
     return Written(
@@ -128,8 +128,8 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
         sum(report.cycles for report in reports) if equal and reports else None,
         tuple(report.values() for report in reports),
         (*([camera.warning] if camera and camera.warning else ()), *(verdict.warnings if verdict else ())),
-        verdict and verdict.values(),
-        verdict and verdict.shortfall(request.min_snr),
+        verdict.values() if verdict else None,
+        verdict.shortfall(request.min_snr) if verdict else None,
     )
 
 
