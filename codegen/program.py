@@ -8,7 +8,7 @@ from enum import StrEnum
 
 from gossamer.codegen._arena import memory
 from gossamer.codegen._arena.ends import Ends
-from gossamer.codegen._arena.limits import check_flash, check_ram
+from gossamer.codegen._arena.limits import INT16_OVER_LIMIT, check_flash, check_ram
 from gossamer.codegen._arena.packing import arena_bytes, pack_region
 from gossamer.codegen._arena.spilling import spill
 from gossamer.codegen._arena.storage import Layout, Region, buffers
@@ -124,7 +124,7 @@ def compile_graph(graph: Graph, settings: Settings | None = None, file: str | No
     try:
         return _arranged(graph, settings, file, lowered, vectors)
     except ModelError:  # the portable kernels of int16 need less scratch and fewer constants
-        smaller = vectors.without_int16("the vector code of int16 would exceed a limit of RAM or flash")
+        smaller = vectors.without_int16(INT16_OVER_LIMIT)
         if not smaller.withheld:
             raise
     return _arranged(graph, settings, file, lowered, smaller)

@@ -9,6 +9,7 @@ from gossamer.codegen._arena._names import short_names
 from gossamer.codegen._arena.memory import Buffer, Plan, live_bytes
 from gossamer.codegen.ir import ModelError, Operator
 
+INT16_OVER_LIMIT: Final = "the vector code of int16 would exceed a limit of RAM or flash"  # why it stays portable
 _NAMED: Final = 4
 
 

@@ -37,7 +37,8 @@ def pinned(graph: Graph, pins: Sequence[Pin]) -> dict[Tensor, DType]:
 
     Raises ModelError.
     """
-    makers, found = {operator.output: operator for operator in graph.operators}, {}
+    makers = {operator.output: operator for operator in graph.operators}
+    found: dict[Tensor, DType] = {}
     for pin in pins:
         tensors = _named(graph, pin.place)
         if not tensors:

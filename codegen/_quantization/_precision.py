@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
+from gossamer.codegen._arena.limits import INT16_OVER_LIMIT
 from gossamer.codegen._quantization._calibration import Calibrated, Precision, Wanted
 from gossamer.codegen._quantization._cycles import TYPES, weight_bytes
 from gossamer.codegen._quantization._fidelity import EXACT_DB
@@ -129,6 +130,8 @@ def _within_limits(mixes: _Mixes, search: Search, goal_db: float, wanted: Wanted
     found = free = search.best(goal_db, mixes.least, most)
     first = excess = excess_of(found.levels)
     if first and (smallest := excess_of(mixes.least)):
+        if first.fits_slowly:
+            return free, []
         what = f"no mix of types fits {smallest.option}: the nearest needs {smallest.needed_bytes:,} bytes"
         reached = f"and has a signal-to-noise ratio of {search.measure(mixes.least).fidelity.snr_db:.1f} dB"
         raise ModelError(f"{what} {reached}", file, first.remedy(free))
@@ -148,6 +151,8 @@ def _within_limits(mixes: _Mixes, search: Search, goal_db: float, wanted: Wanted
         return found, [f"  no mix reaches {goal_db:.0f} dB{' with these pins' * bool(wanted.pins)}"]
     nearest = f"the nearest that fits has a signal-to-noise ratio of {found.fidelity.snr_db:.1f} dB"
     if found.fidelity.snr_db < wanted.least_db:
+        if first.fits_slowly:
+            return free, []
         what = f"no mix of types keeps the accuracy within {first.option}: {nearest}, below {wanted.least_db:g} dB"
         raise ModelError(what, file, first.remedy(free))
     return found, [f"  a finer mix exceeds {first.option}: {nearest}; {first.remedy(free)}"]
@@ -158,6 +163,7 @@ class _Excess(NamedTuple):
 
     option: str
     needed_bytes: int
+    fits_slowly: bool = False  # if its int16 layers do without the vector unit, which is the last resort
 
     def remedy(self, mix: Found) -> str:
         other = ", and so would --psram" * (self.option == "--ram-limit")
@@ -170,11 +176,14 @@ def _excess(graph: Graph, limits: Settings | None, file: str) -> _Excess | None:
         return None
     try:
         program = compile_graph(graph, replace(limits, flash_limit_bytes=None), file)
+        fits, is_slow = True, any(choice.reason == INT16_OVER_LIMIT for choice in program.choices)
     except ModelError:  # which comes again if the RAM was not its cause
+        fits = is_slow = False
+    if is_slow or not fits:
         program = compile_graph(graph, replace(limits, flash_limit_bytes=None, ram_limit_bytes=None), file)
         assert program.planner is not None
         copies = program.placement.fast_bytes if limits.fast_bytes else 0
-        return _Excess("--ram-limit", program.planner.smallest.arena_bytes + copies)
+        return _Excess("--ram-limit", program.planner.smallest.arena_bytes + copies, is_slow)
     is_over = limits.flash_limit_bytes is not None and program.flash_bytes > limits.flash_limit_bytes
     return _Excess("--flash-limit", program.flash_bytes) if is_over else None
 

@@ -32,7 +32,8 @@ _QUIET: Final = 0.05  # of the budget; the parts of a segment with less noise sh
 _CORRECTIONS: Final = 4
 _SLACK: Final = 1.04  # times the cycles of the fastest mix may be spent on one of these gains
 _GAINS_DB: Final = (12, 6, 3, 1.5)
-_CLOSE: Final = 10 ** (1 / 10)  # 1 dB. Where the goal is out of reach, no time is spent on less than that.
+_CLOSE_DB: Final = 1.0  # no time is spent on a smaller gain
+_CLOSE: Final[float] = 10 ** (_CLOSE_DB / 10)
 
 
 @dataclass(frozen=True, eq=False)
@@ -77,7 +78,7 @@ class Search:
         if plain.fidelity.snr_db >= goal_db:
             return plain
         finest = self.measure(self._allowed[REAL])
-        goal_db = min(goal_db, finest.fidelity.snr_db - 10 * np.log10(_CLOSE))
+        goal_db = min(goal_db, finest.fidelity.snr_db - _CLOSE_DB)
         budget, tried = 10 ** (-goal_db / 10), [plain, finest]
         segments = self._refined([self._segment(range(len(self._all)), None, budget)], budget)
         for _ in range(_CORRECTIONS):
@@ -96,10 +97,8 @@ class Search:
         """Return a more accurate mix instead, if one takes hardly more time."""
         for gain_db in _GAINS_DB:
             levels = self._spread(segments, self._chosen(segments, found.fidelity.noise / 10 ** (gain_db / 10)))
-            if (
-                self._time(levels) <= found.cycles * _SLACK
-                and self.measure(levels).fidelity.noise < found.fidelity.noise
-            ):
+            is_cheap = self._time(levels) <= found.cycles * _SLACK
+            if is_cheap and self.measure(levels).fidelity.noise < found.fidelity.noise:
                 return self.measure(levels)
         return found
 
@@ -117,7 +116,7 @@ class Search:
 
     def _spread(self, segments: Sequence[_Segment], levels: Levels) -> Levels:
         """Turn the levels [..., segments] into those of the operators."""
-        return self._allowed[np.repeat(levels, [len(one.operators) for one in segments], -1), self._all]
+        return np.asarray(self._allowed[np.repeat(levels, [len(one.operators) for one in segments], -1), self._all])
 
     def _segment(self, operators: range, whole: _Segment | None, budget: float) -> _Segment:
         """Measure a part of a segment."""

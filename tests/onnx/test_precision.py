@@ -14,9 +14,13 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.codegen import oracle, quantize_input, read_model, source
+from gossamer.codegen import Pin, Quantizing, oracle, quantize_input, read_model, source
 from gossamer.codegen._formats.channels import arranged_samples
+from gossamer.codegen._quantization._calibration import calibrate
+from gossamer.codegen._quantization._precision import candidates
+from gossamer.codegen._quantization._samples import Samples
 from gossamer.codegen.ir import Array, Graph
+from gossamer.codegen.program import compile_graph
 from gossamer.errors import GossamerError
 from tests.messages import mentions
 from tests.onnx.nets import Net
@@ -37,14 +41,17 @@ class Case:
         return self.file.parent / "out" / "model.tflite"
 
     def types(self) -> dict[str, str]:
-        """Return the types of the exported model's inputs and computed tensors."""
-        graph = read_model(self.made)
-        return {one.name: one.dtype.value for one in (*graph.inputs, *(each.output for each in graph.operators))}
+        return types_of(read_model(self.made))
 
     def snr_db(self) -> float:
         exact = np.stack(outputs_of(self.file, self.x[100:]))
         found = np.stack(outputs_on_tflite_micro(self.made, self.x[100:])).reshape(exact.shape)
         return float(10 * np.log10(exact.var(0).mean() / np.square(found - exact).mean()))
+
+
+def types_of(graph: Graph) -> dict[str, str]:
+    """Return the types of the inputs and the computed tensors."""
+    return {one.name: one.dtype.value for one in (*graph.inputs, *(each.output for each in graph.operators))}
 
 
 def outputs_of(file: Path, x: Array) -> list[Array]:
@@ -53,7 +60,7 @@ def outputs_of(file: Path, x: Array) -> list[Array]:
 
 
 def outputs_on_tflite_micro(file: Path, x: Array) -> list[Array]:
-    graph: Graph = read_model(file)
+    graph = read_model(file)
     (given,), (made,) = graph.inputs, graph.outputs
     answer = oracle.run(file.read_bytes(), [[quantize_input(one, given)] for one in arranged_samples(x, given)])
     return [source.real(values, made) for (values,) in answer.outputs]
@@ -82,11 +89,12 @@ def logarithm(folder: Path) -> Case:
 
 def test_a_pin_changes_its_layer_and_what_reads_it(tmp_path: Path) -> None:
     case = offset(tmp_path)
-    case.export(pin={"gemm2": "int16", "abs*": "float32"})
-    types = case.types()
-    assert [types[name] for name in ("x", "relu1", "gemm2", "abs3", "sub4", "relu6", "gemm7")] == [
-        *("int8", "int8", "int16", "float32", "int16", "int8", "int8")
-    ]
+    graph = compile_graph(read_model(case.file)).graph
+    wanted = Quantizing(pins=(Pin.parse("gemm2=int16"), Pin.parse("abs*=float32")))
+    (made,) = candidates(calibrate(graph, Samples.of([case.x[:20, None]]), wanted), wanted, "net")
+    types = types_of(made.graph)
+    assert [types[name] for name in ("gemm2", "abs3", "sub4")] == ["int16", "float32", "int16"]
+    assert {types[name] for name in ("x", "relu1", "relu6", "gemm7")} == {"int8"}
 
 
 @pytest.mark.long
@@ -181,6 +189,19 @@ def test_auto_gives_up_accuracy_that_does_not_fit(tmp_path: Path) -> None:
     free, done = (case.export(precision="auto", min_snr=14, ram_limit=limit) for limit in (None, 2048))
     assert done.arena_bytes <= 2048 < free.arena_bytes
     assert mentions(done.report, "--ram-limit") and case.snr_db() > 12
+
+
+@pytest.mark.long
+def test_auto_does_without_the_vector_unit_only_if_nothing_else_fits(tmp_path: Path) -> None:
+    net = Net([1, 3, 6, 6])
+    net.then("Conv", net.weights(8, 3, 3, 3), np.full(8, 1000, np.float32)).then("Abs").then("Sub", 1000.0)
+    case = saved(
+        net.then("Conv", net.weights(4, 8, 3, 3)), tmp_path, np.random.default_rng(0).normal(size=(140, 3, 6, 6))
+    )
+    for limit in (2000, 800):
+        done = case.export(precision="auto", target="esp32s3", ram_limit=limit)
+        assert done.arena_bytes <= limit and not done.warnings
+        assert mentions(done.report, "exceed a limit") == (limit == 800)
 
 
 @pytest.mark.parametrize(
