@@ -210,6 +210,8 @@ gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms
     if (fleet->darkness ==
         GS_FLEET_DAWN_PICTURES) { /* the last picture was dark; earlier ones may show another class */
         err = gs_lesson_refuse(fleet, label, GS_LESSON_DARK);
+    } else if (fleet->trouble & GS_TROUBLE_RATE) {
+        err = gs_lesson_refuse(fleet, label, GS_LESSON_RATE);
     } else if (liveliest && fleet->fleet.meaning == GS_MEANING_STATE) {
         ++fleet->lesson;
         err = label_state(fleet, liveliest, label, now_ms, last_ms);

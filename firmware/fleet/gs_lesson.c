@@ -59,6 +59,8 @@ void gs_lesson_tell(gs_fleet_t *fleet)
                             "words that differ more",
         [GS_LESSON_UNDONE] = "the last lesson, of the @ class, is undone",
         [GS_LESSON_NO_UNDO] = "this board has no lesson to undo; only the last one can be undone",
+        [GS_LESSON_RATE] = "the lesson of the @ class is refused, as the audio has a wrong sample rate; check the "
+                           "microphone's clock",
     };
     const gs_lesson_t *lesson = &fleet->shown.lesson;
     if (texts[lesson->outcome]) {

@@ -12,6 +12,7 @@ from gossamer.spec.constants import Lesson
 _WITHDRAWN: Final[dict[int, str]] = {
     Lesson.SILENT: "refused: silent",
     Lesson.DARK: "refused: too dark",
+    Lesson.RATE: "refused: wrong sample rate",
     Lesson.UNDONE: "undone",
 }
 _DOUBTED: Final[dict[int, str]] = {Lesson.CLIPPED: "clipped", Lesson.CLOSE: "close to another class"}
@@ -47,7 +48,7 @@ class LessonBook:
         """Take a note LESSON. A board can refuse a label after accepting it, when it has heard the rest of the word."""
         if not (remark := (_WITHDRAWN | _DOUBTED).get(outcome)):
             return
-        is_refusal = outcome in (Lesson.SILENT, Lesson.DARK)
+        is_refusal = outcome in _WITHDRAWN and outcome != Lesson.UNDONE
         for own in reversed(self.labels):
             if own.label == label and (own.is_used or is_refusal):
                 if own.is_used and outcome in _WITHDRAWN:

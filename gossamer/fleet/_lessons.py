@@ -14,6 +14,7 @@ OUTCOMES: Final[dict[int, str]] = {
     Lesson.SILENT: "a lesson of '{name}' was refused, as nothing stood out from the noise; say it again, closer "
     '(steady sounds need labels = "state")',
     Lesson.DARK: "a lesson of '{name}' was refused, as it is too dark; uncover the lens or add light",
+    Lesson.RATE: "a lesson of '{name}' was refused, as the audio has a wrong sample rate; check the microphone's clock",
     Lesson.CLIPPED: "a lesson of '{name}' is clipped; undo it, and teach it from farther away or with less gain",
     Lesson.CLOSE: "a lesson of '{name}' sounds like '{other}'; undo it if it was a mistake, or choose words that "
     "differ more",

@@ -21,12 +21,13 @@ from gossamer.fleet.image import build_fleet_image, fleet_words, scaling_of
 from gossamer.fleet.trace import read_fleet_trace
 from gossamer.models import zoo
 from gossamer.spec import UNKNOWN, SpeechEntry, log_mel
-from gossamer.spec.constants import Block, Trouble
+from gossamer.spec.constants import Block, Lesson, Trouble
 from gossamer.spec.image import build_image, pack_block, parse_image
 from tests.fleet.sensing import STEP, WINDOW, Probe, ear, fleet_of, hiss, with_oracle, write_file
 from tests.fleet.sensors import APP, KEY
 from tests.fleet.test_commands import needs_emulator
 from tests.fleet.test_front_models import MEL, WORDS, image_of, tried, write_sounds
+from tests.fleet.test_lessons import REFUSED
 from tests.fleet.test_sensing import SOUND, assert_streams_agree
 from tests.messages import mentions
 
@@ -189,6 +190,8 @@ def test_audio_at_another_sample_rate_is_a_trouble(rate_hz: int, trouble: int, t
     assert probe.board.probe_trouble() == 0, "one period may be a backlog"
     probe.feed(hiss(7), 4096)
     assert probe.board.probe_trouble() == trouble
+    is_refused = (probe.board.probe_label(0, 3000), probe.board.probe_lesson()) == (REFUSED, Lesson.RATE)
+    assert is_refused == bool(trouble)
 
 
 @pytest.mark.long

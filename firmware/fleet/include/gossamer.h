@@ -56,7 +56,7 @@ typedef enum {
     GOSSAMER_BAD_LABEL, /* the fleet file has no such class */
     GOSSAMER_BAD_INPUT, /* the readings or the picture do not match the front end */
     GOSSAMER_NO_USE,    /* the learner does not support the call, or data is fed although `read` is set */
-    GOSSAMER_REFUSED,   /* the lesson is silent or too dark, and was not stored; the board's log says which */
+    GOSSAMER_REFUSED,   /* the lesson is silent, dark or at a wrong sample rate, and was not stored; see the log */
 } gossamer_err_t;
 
 /* Start the background tasks that sense, learn and share, without waiting for them to get ready. `app` must stay

@@ -36,7 +36,7 @@ static constexpr struct {
     {GS_TROUBLE_STRANGER,
      "A board with another key, classes, input or backbone (speech model) is ignored, and both keep "
      "their examples; if it belongs to this fleet, give both the same `gossamer:` block"},
-    {GS_TROUBLE_RATE, "The microphone does not deliver its sample_rate, so guesses and lessons are wrong; check it"},
+    {GS_TROUBLE_RATE, "The microphone does not deliver its sample_rate, so guesses are wrong; check it"},
     {GS_TROUBLE_CLIPPED, "The sound is clipped, which makes guesses worse; lower the microphone's gain_factor"},
     {GS_TROUBLE_DARK, "The picture is too dark, so the guess is unknown; uncover the lens, or add light"},
     {GS_TROUBLE_FULL, "New examples now replace old ones; raise `keep` to hold more"},
@@ -339,6 +339,8 @@ static std::string describe_lesson(uint32_t outcome, const std::string &name, co
                "`unknown_below: 0%`)";
     case GS_LESSON_DARK:
         return "Refused '" + name + "', as it is too dark; uncover the lens or add light";
+    case GS_LESSON_RATE:
+        return "Refused '" + name + "', as the microphone does not deliver its sample_rate; check it";
     case GS_LESSON_CLIPPED:
         return "Taught '" + name + "', but it is clipped; undo it, and teach it from farther away or lower gain_factor";
     case GS_LESSON_CLOSE:
