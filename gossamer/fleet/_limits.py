@@ -103,5 +103,6 @@ def _advice(best: int | None, own: float, outcomes: Sequence[Outcome], hours: fl
     advice = f"suggested: unknown_below = {LIMITS[best]:.2f} under [fleet]; {bound}"
     if longest_h >= _ENOUGH_H:
         return advice
-    wait = f", so do not go below {own:g} yet" if LIMITS[best] < own else ""
-    return f"{advice}\nthe traces are too short to support a rate{wait}; {more}"
+    if LIMITS[best] < own:
+        advice = f"keep unknown_below = {own:g} for now, and do not go below it; {bound} with a lower limit"
+    return f"{advice}\nthe traces are too short to support a rate; {more}"

@@ -124,7 +124,9 @@ def test_the_summary_does_not_flatter_or_advise_a_lower_limit_on_short_traces(
     print_limits(fleet, scores)
     said = capsys.readouterr().out
     assert f"the right class (100.0%), 2 found with unknown_below = {own} (20.0%)" in said
-    assert "suggested: unknown_below = 0.30" in said and ("do not go below" in said) == warns
+    assert re.findall(r"(suggested|keep):? unknown_below = ([\d.]+)", said) == [
+        ("keep", "0.8") if warns else ("suggested", "0.30")
+    ]
 
 
 @pytest.mark.long

@@ -149,7 +149,7 @@ class Cutter:
         if whole.end > (2 if is_alone else _CLIP_WINDOWS) * target.window:
             memo = split_memo(whole.values, target.rate_hz, 2 * target.window)
             if len(memo.spans) >= (2 if has_several else 3):  # one loud tap hides the words from `has_several`
-                self.changes.append((where, memo.describe(target.rate_hz)))
+                self.changes.append((where, f"{memo.describe(target.rate_hz)}; they count as '{name}'"))
                 if memo.is_doubtful:
                     fix = "if the count is wrong, record it in a quieter place, or label each example in Audacity"
                     self.notes.append((where, f"has sounds of very different lengths; {fix}"))
