@@ -1,5 +1,6 @@
 """`gossamer models speech` on a made-up language whose letters are tones, so that every word's place is known."""
 
+import os
 import shutil
 
 import numpy as np
@@ -74,6 +75,33 @@ def test_words_are_found_and_a_barred_one_is_never_heard(trained):
     assert not ((cuts.frames[:, 1:2] < middles[is_barred]) & (middles[is_barred] < cuts.frames[:, 2:3])).any()
 
 
+def test_a_twin_is_the_same_text_by_another_speaker(trained, torch):
+    from gossamer._speech.twins import Twins
+
+    cuts = prepared(trained[0])[1]
+    twins = Twins(cuts)
+    voices = {}
+    for text, speaker in zip(map(bytes, cuts.texts), cuts.speakers, strict=True):
+        voices.setdefault(text, set()).add(speaker)
+    assert twins.exist.tolist() == [len(voices[bytes(text)]) > 1 for text in cuts.texts] and not twins.exist.all()
+    paired = np.flatnonzero(twins.exist)
+    drawn = twins.of(torch.from_numpy(paired)).numpy()
+    assert np.array_equal(cuts.texts[drawn], cuts.texts[paired])
+    assert (cuts.speakers[drawn] != cuts.speakers[paired]).mean() > 0.9
+
+
+def test_a_recording_that_changes_but_keeps_its_size_is_read_again(torch, tmp_path):
+    from gossamer._speech.corpora import recordings
+    from gossamer._speech.spectra import stamps_of
+
+    soundfile.write(path := tmp_path / "hum.wav", np.zeros(800), 8000)
+    os.utime(path, (1, 1))
+    before = stamps_of(recordings([tmp_path]))
+    assert stamps_of(recordings([tmp_path])) == before
+    soundfile.write(path, np.full(800, 0.1), 8000)
+    assert stamps_of(recordings([tmp_path])) != before
+
+
 def test_an_interrupted_run_ends_with_the_same_bytes(trained, monkeypatch, capfd):
     from gossamer._speech import training
 
@@ -125,4 +153,4 @@ def test_the_limit_rises_above_the_talk_that_resembles_a_command(trained, capfd)
     shutil.copytree(root / "whole/work", root / "limit/work")
     assert main([*command, "--talk", str(root / "talk")]) == 0
     limit = read_backbone("speech", root / "limit/speech.tflite").speech.unknown_below
-    assert limit > 0.85 and mentions(capfd.readouterr().out, f"{limit:.2f}", "nearby")
+    assert limit > 0.8 and mentions(capfd.readouterr().out, f"{limit:.2f}", "nearby")

@@ -72,8 +72,13 @@ def _barred(said: Sequence[tuple[str, tuple[int, ...]]], frames: I64, without: C
     return np.asarray(is_named | (np.array([units in sounds for _, units in said], bool) & (frames > _UNSTRESSED)))
 
 
+def groups_of(rows: NDArray[np.integer]) -> I64:
+    """Number the rows so that equal ones get the same number."""
+    keys = np.ascontiguousarray(rows).view(f"V{rows.itemsize * rows.shape[1]}").ravel()
+    return np.asarray(np.unique(keys, return_inverse=True)[1], np.int64)
+
+
 def _times(rows: NDArray[np.integer]) -> I64:
     """Count for each row how often it occurs."""
-    keys = np.ascontiguousarray(rows).view(f"V{rows.itemsize * rows.shape[1]}").ravel()
-    _, which, counts = np.unique(keys, return_inverse=True, return_counts=True)
-    return np.asarray(counts[which], np.int64)
+    groups = groups_of(rows)
+    return np.bincount(groups)[groups]

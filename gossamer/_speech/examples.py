@@ -14,9 +14,14 @@ from gossamer._speech.cuts import UNITS_MAX, Cuts
 from gossamer._speech.network import UNIT_FRAMES, WINDOW
 from gossamer._speech.rooms import Rooms, chance, uniform
 from gossamer._speech.spectra import LINES, Spectra, band_weights
+from gossamer._speech.twins import Twins
 
-COMMANDS, TALK, NOISES = 144, 36, 12  # windows of a batch
-_JOINED: Final = 40  # commands that are made of two cuts
+_SINGLE_PAIRS, _JOINED_PAIRS, _UNPAIRED = 28, 28, 40
+PAIRS: Final = _SINGLE_PAIRS + _JOINED_PAIRS  # commands of a batch that a second speaker says too
+COMMANDS, TALK, NOISES = 2 * PAIRS + _UNPAIRED, 32, 8  # windows of a batch
+_IN_TALK: Final = 16  # windows of talk that contain one of the batch's commands
+_SHORT_FRAMES: Final = 55  # of a cut that is joined to another
+_IN_TALK_FRAMES: Final = 70  # of a cut that leaves room for the words around it
 _OTHER_TEXTS: Final = 384
 _VOICES: Final = 512
 _TIME: Final = torch.arange(WINDOW)
@@ -24,7 +29,7 @@ _TIME: Final = torch.arange(WINDOW)
 
 @dataclass(frozen=True)
 class Batch:
-    """Hold windows of commands, talk and noise, in that order."""
+    """Hold windows of commands, talk and noise, in that order. The first PAIRS commands recur as the last ones."""
 
     levels: Tensor  # [windows, WINDOW, BANDS]
     units: Tensor  # [COMMANDS + TALK, guesses]; -1 where unknown
@@ -37,36 +42,55 @@ class Examples:
     def __init__(self, spectra: Spectra, cuts: Cuts, noise: Spectra) -> None:
         self._spectra, self._noise, self._rooms = spectra, noise, Rooms()
         self._frames, self._texts = torch.from_numpy(cuts.frames), torch.from_numpy(cuts.texts)
-        self._speakers, self._units = torch.from_numpy(cuts.speakers), torch.from_numpy(cuts.units)
-        short = (cuts.frames[:, 2] - cuts.frames[:, 1] <= 55) & (cuts.texts[:, UNITS_MAX // 2] == 0)
-        self._any, self._short = (torch.from_numpy(np.cumsum(cuts.weights * own)) for own in (1, short + 1e-9))
+        self._units = torch.from_numpy(cuts.units)
+        self._twins = Twins(cuts)
+        short = (cuts.frames[:, 2] - cuts.frames[:, 1] <= _SHORT_FRAMES) & (cuts.texts[:, UNITS_MAX // 2] == 0)
+        self._any, self._paired, self._short = (
+            torch.from_numpy(np.cumsum(cuts.weights * (own + 1e-9)))
+            for own in (1, self._twins.exist, self._twins.exist & short)
+        )
         self._bands = torch.from_numpy(band_weights())
         self._voices = torch.stack([_warped(self._bands) for _ in range(_VOICES)])
 
     def draw(self) -> Batch:
         """Return the next batch."""
-        parts = zip(self._joined(_JOINED), self._single(COMMANDS - _JOINED), strict=True)
-        commands, units, texts = (torch.cat(part) for part in parts)
-        talk, talk_units = self._talk(TALK)
+        single, first = _drawn(self._paired, _SINGLE_PAIRS), _drawn(self._short, _JOINED_PAIRS)
+        second, other = self._nearby(first), self._twins.of
+        alone = self._single(torch.cat([single, _drawn(self._any, _UNPAIRED), other(single)]))
+        joined = self._joined(torch.cat([first, other(first)]), torch.cat([second, other(second)]))
+        commands, units, texts = (
+            torch.cat([two[:_JOINED_PAIRS], one[:-_SINGLE_PAIRS], two[_JOINED_PAIRS:], one[-_SINGLE_PAIRS:]])
+            for one, two in zip(alone, joined, strict=True)
+        )
+        parts = zip(self._in_talk(other(single), _IN_TALK), self._talk(TALK - _IN_TALK), strict=True)
+        talk, talk_units = (torch.cat(part) for part in parts)
         levels = self._rooms.heard(commands, talk, self._noises(2 * NOISES), NOISES)
         others = self._texts[_drawn(self._any, _OTHER_TEXTS + COMMANDS)].long()
         texts = torch.cat([texts, _near_misses(texts, others[:COMMANDS]), others[COMMANDS:]])
         return Batch(levels, torch.cat([units, talk_units])[:, UNIT_FRAMES], texts)
 
-    def _single(self, count: int) -> tuple[Tensor, Tensor, Tensor]:
+    def talk(self, count: int) -> Tensor:
+        """Return the levels of windows of running talk, as rooms change it."""
+        talk = self._talk(count)[0]
+        return self._rooms.heard(talk[:0], talk, self._noises(2 * NOISES), NOISES)[:count]
+
+    def _single(self, cuts: Tensor) -> tuple[Tensor, Tensor, Tensor]:
         """Return cuts, mostly slowed down, as commands are. Some long ones keep the words that do not fit."""
-        cuts = _drawn(self._any, count)
+        count = len(cuts)
         frames = (self._length(cuts) * uniform(0.85, 1.6, count, 1)).minimum(uniform(95, 130, count, 1))
         overflows = (frames > 105) & chance(0.15, count, 1)
         sound, units = self._placed(cuts, _start(frames), frames, self._voice(count), overflows)
         return sound, units, self._texts[cuts].long()
 
-    def _joined(self, count: int) -> tuple[Tensor, Tensor, Tensor]:
-        """Return two cuts of one speaker, with a gap or without."""
-        first = _drawn(self._short, count)
-        nearby = (self._short[first] + torch.randn(count) * 200 * self._short[-1] / len(self._short)).clamp(min=0)
-        second = torch.searchsorted(self._short, nearby).clamp(max=len(self._short) - 1)
-        second = torch.where(self._speakers[first] == self._speakers[second], second, first)
+    def _nearby(self, cuts: Tensor) -> Tensor:
+        """Return a short cut for each of these, mostly by the same speaker."""
+        spread = 200 * self._short[-1] / len(self._short)
+        nearby = (self._short[cuts] + torch.randn(len(cuts)) * spread).clamp(min=0)
+        return torch.searchsorted(self._short, nearby).clamp(max=len(self._short) - 1)
+
+    def _joined(self, first: Tensor, second: Tensor) -> tuple[Tensor, Tensor, Tensor]:
+        """Return two cuts after one another, with a gap or without."""
+        count = len(first)
         frames = [self._length(cuts) * uniform(0.95, 1.5, count, 1) for cuts in (first, second)]
         gap = 30 * uniform(0, 1, count, 1) ** 2
         scale = (uniform(105, 128, count, 1) / (frames[0] + gap + frames[1])).clamp(max=1)
@@ -77,6 +101,14 @@ class Examples:
         texts = _spliced(head, (head > 0).sum(dim=1, keepdim=True), tail, torch.zeros(count, 1, dtype=torch.long))
         return sound + later * 10 ** uniform(-0.6, 0.4, count, 1, 1), units.maximum(later_units), texts
 
+    def _in_talk(self, cuts: Tensor, count: int) -> tuple[Tensor, Tensor]:
+        """Return some of these cuts in their sentences, where they are no commands. Those with no pause come first."""
+        lead, begin, end, trail = self._frames[cuts].T
+        stands_alone = ((begin - lead).minimum(trail - end) > 2) | (end - begin >= _IN_TALK_FRAMES)
+        cuts = cuts[stands_alone.byte().argsort(stable=True)[:count]]
+        frames = self._length(cuts) * uniform(0.9, 1.3, count, 1)
+        return self._placed(cuts, _start(frames), frames, self._voice(count), torch.ones(count, 1, dtype=torch.bool))
+
     def _talk(self, count: int) -> tuple[Tensor, Tensor]:
         """Return windows of running speech, wherever they fall."""
         middle = self._frames[torch.randint(len(self._frames), (count,)), 1:2] + uniform(-30, 90, count, 1).long()
@@ -86,7 +118,7 @@ class Examples:
         if not (frames := len(self._noise.packed)):
             return None
         at = (torch.randint(frames, (count, 1)) + (_TIME * uniform(0.7, 1.4, count, 1)).long()) % frames
-        return torch.from_numpy(self._noise.powers(at.numpy())) @ self._voice(count)
+        return _powers(self._noise, at) @ self._voice(count)
 
     def _placed(
         self, cuts: Tensor, start: Tensor, frames: Tensor, voice: Tensor, overflows: Tensor | None = None
@@ -109,13 +141,18 @@ class Examples:
         """Return the power in each band, and the units, of frames [n, WINDOW]."""
         at = at.clamp(0, len(self._units) - 1)
         units = self._units[at].long()
-        return (torch.from_numpy(self._spectra.powers(at.numpy())) @ voice) * (units >= 0)[..., None], units
+        return (_powers(self._spectra, at) @ voice) * (units >= 0)[..., None], units
 
     def _length(self, cuts: Tensor) -> Tensor:
         return self._frames[cuts, 2:3] - self._frames[cuts, 1:2]
 
     def _voice(self, count: int) -> Tensor:
         return self._voices[torch.randint(_VOICES, (count,))]
+
+
+def _powers(spectra: Spectra, frames: Tensor) -> Tensor:
+    """Return `spectra.powers(frames)`, faster than numpy does."""
+    return torch.from_numpy(spectra.packed.take(frames.numpy(), axis=0)).view(torch.bfloat16).float()
 
 
 def _drawn(cumulative: Tensor, count: int) -> Tensor:
@@ -131,7 +168,7 @@ def _start(frames: Tensor) -> Tensor:
 def _warped(bands: Tensor) -> Tensor:
     """Return the bands [LINES, BANDS] as they hear a longer or shorter vocal tract, with its formants moved apart."""
     knots = np.array([0, 400, 900, 1700, 2800, 4000]) * LINES / 4000
-    moved = knots * torch.exp(uniform(-0.17, 0.17, 1) + 0.035 * torch.randn(len(knots))).numpy()
+    moved = knots * torch.exp(uniform(-0.14, 0.14, 1) + 0.028 * torch.randn(len(knots))).numpy()
     moved[-1] = max(moved[-1], 0.97 * LINES)
     lines = np.arange(LINES)
     heard_at = np.interp(lines, knots, moved)

@@ -19,11 +19,19 @@ from gossamer.codegen import fitted, fold, measure_ranges, shapes, stream, to_in
 from gossamer.codegen.ir import Activation, ConvOptions, DType, Graph, PoolOptions, Tensor
 from gossamer.experiment import read_backbone
 from gossamer.fleet import runnable
-from gossamer.spec import BANDS, F32
+from gossamer.spec import BANDS, F32, LEVELS, SPREAD
 
 _NAME: Final = "the speech model"
-_LEVELS: Final = (0.0, 13.0)  # of a band, from silence to a full-scale tone
-_SPREAD: Final = 32  # of a feature, in steps of its byte, as the learner `examples` expects
+
+
+@torch.no_grad()
+def centre(ear: Ear, talk: Values) -> None:
+    """Move the origin of the features to their mean in these windows of running talk.
+
+    One limit serves all commands, and those that resemble ordinary talk set it. Measured from there, the commands that
+    do not resemble it get higher cosines, while the others keep theirs.
+    """
+    ear.output.bias -= ear.eval()(talk)[0].mean(dim=(0, 1))
 
 
 @torch.no_grad()
@@ -31,8 +39,8 @@ def export(ear: Ear, windows: Values) -> bytes:
     """Return a .tflite file; the ranges come from these levels [n, WINDOW, BANDS]."""
     samples = [[window[None, :, None].numpy()] for window in windows]
     graph, ranges = measure_ranges(_graph(ear), samples, _NAME)
-    step = float(ear.eval()(windows)[0].square().mean().sqrt()) / _SPREAD
-    ranges[graph.inputs[0]], ranges[graph.outputs[0]] = _LEVELS, (-128 * step, 127 * step)
+    step = float(ear.eval()(windows)[0].square().mean().sqrt()) / float(SPREAD)
+    ranges[graph.inputs[0]], ranges[graph.outputs[0]] = LEVELS, (-128 * step, 127 * step)
     whole = to_int8(graph, {tensor: fitted(np.array(ends)) for tensor, ends in ranges.items()})
     return write_marked(stream(fold.fold(shapes.infer(whole)), None, _NAME).graph, "By `gossamer models speech`.")
 

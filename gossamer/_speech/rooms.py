@@ -45,23 +45,23 @@ class Rooms:
     def heard(self, commands: Tensor, talk: Tensor, noises: Tensor | None, alone: int) -> Tensor:
         """Return the levels of the commands, the talk, and so many windows of noise alone."""
         speech = torch.cat([commands, talk])
-        speech = _normalized(self._reverberant(speech * torch.exp(0.5 * _curve(len(speech), 8))))
+        speech = _normalized(self._reverberant(speech * torch.exp(0.4 * _curve(len(speech), 8))))
         count = len(speech)
         sounds = self._bursts(2 * alone, speech)
         if noises is not None:
             sounds = torch.cat([_normalized(noises * self._colour(len(noises), 4)), sounds[:alone]])
         voices = speech[len(commands) :]  # a television, or people in the next room
-        speech = speech + _some(voices, count, 0.2, -28, -9) + _some(sounds, count, 0.35, -28, -6)
+        speech = speech + _some(voices, count, 0.13, -28, -10) + _some(sounds, count, 0.18, -30, -9)
         x = torch.cat([speech, sounds[torch.randperm(len(sounds))[:alone]]])
-        x = (x + self._steady(len(x), speech) * _decibels(-55, -9, len(x))) * self._microphone(len(x))
-        return _masked(torch.log10(x * _decibels(33, 80, len(x)) + 0.01) + 2)
+        x = (x + self._steady(len(x), speech) * _decibels(-60, -14, len(x))) * self._microphone(len(x))
+        return torch.log10(x * _decibels(33, 80, len(x)) + 0.01) + 2
 
     def _reverberant(self, dry: Tensor) -> Tensor:
         count = len(dry)
         tail = self._tails[torch.randint(len(self._tails), (count,))] @ dry
         modes = torch.exp(torch.randn(count, 1, BANDS) * torch.linspace(0.5, 0.2, BANDS))
         wet = tail * modes * self._colour(count, 2)
-        wet *= torch.where(chance(0.6, count, 1, 1), _decibels(-12, 6, count), 3e-3)
+        wet *= torch.where(chance(0.48, count, 1, 1), _decibels(-13, 4, count), 3e-3)
         # The two arrive with any phase, so their sum flickers by more than the reverberation alone.
         flicker = self._flicker(count)
         return (dry + wet * flicker + (dry * wet).sqrt() * (self._flicker(count) - flicker)).maximum(0.05 * (dry + wet))
@@ -79,7 +79,7 @@ class Rooms:
     def _microphone(self, count: int) -> Tensor:
         low = chance(0.3, count, 1, 1) * (uniform(0, 5, count, 1, 1) - _BAND).clamp(min=0)
         high = chance(0.25, count, 1, 1) * (_BAND - uniform(27, BANDS, count, 1, 1)).clamp(min=0)
-        return self._colour(count, 5) * 10 ** (-0.6 * (low + high))
+        return self._colour(count, 4) * 10 ** (-0.6 * (low + high))
 
     def _colour(self, count: int, decibels: float) -> Tensor:
         """Return smooth gains [count, 1, BANDS]."""
@@ -107,10 +107,3 @@ def _normalized(powers: Tensor) -> Tensor:
 def _some(sounds: Tensor, count: int, share: float, low: float, high: float) -> Tensor:
     """Return one of the sounds, so many decibels loud, for a share of `count` windows, and silence for the others."""
     return sounds[torch.randint(len(sounds), (count,))] * (chance(share, count, 1, 1) * _decibels(low, high, count))
-
-
-def _masked(levels: Tensor) -> Tensor:
-    """Blur a few neighbouring bands of some windows, so that the model depends on no single one."""
-    count = len(levels)
-    hidden = ((_BAND - uniform(0, BANDS, count, 1, 1)).abs() < uniform(0, 3, count, 1, 1)) & chance(0.3, count, 1, 1)
-    return torch.where(hidden, (levels.mean(dim=2, keepdim=True) + levels.mean(dim=1, keepdim=True)) / 2, levels)

@@ -17,11 +17,11 @@ from gossamer._speech.aligning import Alignment, align
 from gossamer._speech.corpora import Utterance, read_corpus, recordings, word_folders, words_of
 from gossamer._speech.cuts import Cuts, list_cuts
 from gossamer._speech.examples import Examples
-from gossamer._speech.exporting import embedder, export
+from gossamer._speech.exporting import centre, embedder, export
 from gossamer._speech.lexicon import Spelled, covers, read_dictionary, spell
 from gossamer._speech.progress import tracked
 from gossamer._speech.request import SpeechRequest
-from gossamer._speech.spectra import FRAMES_PER_HOUR, Spectra, decoded, open_spectra, sizes_of, store_spectra
+from gossamer._speech.spectra import FRAMES_PER_HOUR, Spectra, decoded, open_spectra, stamps_of, store_spectra
 from gossamer._speech.training import Trainer
 from gossamer._speech.validation import ALARMS_PER_HOUR, Validation
 from gossamer.errors import GossamerError
@@ -30,9 +30,10 @@ from gossamer.files import whole_file, write_together
 from gossamer.words import counted
 
 MODEL: Final = "speech.tflite"
-_USUAL_LIMIT: Final = 0.65  # about that of english_1
+_USUAL_LIMIT: Final = 0.73  # that of english_2
 _CUTS_MIN, _HOURS_MIN, _SPEAKERS_MIN = 20, 2, 20
-_RANGE_BATCHES: Final = 3
+_RANGE_BATCHES, _TALK_WINDOWS = 3, 1000
+_METHOD: Final = 2  # counts the changes to training, so that a run does not continue another method's checkpoint
 
 
 def train_speech(request: SpeechRequest, listener: Listener) -> Path:
@@ -47,6 +48,7 @@ def train_speech(request: SpeechRequest, listener: Listener) -> Path:
         listener.say(f"resuming at step {trainer.step:,} of {request.steps:,}")
     trainer.train(examples, request.steps, checkpoint)
     torch.manual_seed(request.seed)
+    centre(trainer.ear, examples.talk(_TALK_WINDOWS))
     content = export(trainer.ear, torch.cat([examples.draw().levels for _ in range(_RANGE_BATCHES)]))
     limit = _limit(content, validation, listener)
     write_together(request.out, {MODEL: with_speech_entry(content, pooled=1, unknown_below=limit)})
@@ -64,25 +66,28 @@ def prepare(request: SpeechRequest, listener: Listener) -> tuple[Examples, Cuts,
     utterances, spelled = [one for corpus in corpora for one in corpus], spell(corpora, dictionary)
     work, without = request.out / "work", sorted(set(words_of(request.without)))
     work.mkdir(parents=True, exist_ok=True)
-    spectra, noise = (_spectra(own, work, listener.warn) for own in (utterances, noises))
-    aligned = _key(sizes_of(utterances), spelled, request.seed)
+    speech_key, noise_key = _key(stamps_of(utterances)), _key(stamps_of(noises))
+    spectra = _spectra(work / f"spectra-{speech_key}.bin", utterances, listener.warn)
+    noise = _spectra(work / f"spectra-{noise_key}.bin", noises, listener.warn)
+    aligned = _key(speech_key, spelled, request.seed)
     alignment = _alignment(work / f"alignment-{aligned}.npz", spectra, spelled, request.seed)
     cuts = list_cuts(utterances, spelled, alignment, set(without))
     _describe(cuts, len(np.unique(alignment.words[:, 0])), len(utterances), listener)
     torch.manual_seed(request.seed)
-    return Examples(spectra, cuts, noise), cuts, _key(aligned, sizes_of(noises), without)
+    return Examples(spectra, cuts, noise), cuts, _key(_METHOD, aligned, noise_key, without)
 
 
 def _key(*parts: object) -> str:
     return hashlib.sha256(repr(parts).encode()).hexdigest()[:12]
 
 
-def _spectra(utterances: Sequence[Utterance], work: Path, warn: Callable[[str], None]) -> Spectra:
-    path = work / f"spectra-{_key(sizes_of(utterances))}.bin"
+def _spectra(path: Path, utterances: Sequence[Utterance], warn: Callable[[str], None]) -> Spectra:
     if (spectra := open_spectra(path)) is None:
         store_spectra(path, decoded(tracked(utterances, "reading"), warn))
         spectra = open_spectra(path)
-    assert spectra is not None
+        assert spectra is not None
+    else:  # those that were left out are read again, for their warnings
+        list(decoded([utterances[at] for at in np.flatnonzero(np.diff(spectra.starts) == 0)], warn))
     return spectra
 
 

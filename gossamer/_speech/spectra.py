@@ -109,9 +109,10 @@ def open_spectra(path: Path) -> Spectra | None:
         return None
 
 
-def sizes_of(utterances: Sequence[Utterance]) -> list[tuple[str, int]]:
-    """Return what tells whether stored spectra are still those of these recordings."""
-    return [(one.path.name, one.path.stat().st_size if one.path.exists() else -1) for one in utterances]
+def stamps_of(utterances: Sequence[Utterance]) -> list[tuple[str, int, int]]:
+    """Return what tells whether stored spectra are still those of these recordings: paths, sizes and times."""
+    found = [(one.path.resolve(), one.path.stat() if one.path.exists() else None) for one in utterances]
+    return [(str(path), own.st_size, own.st_mtime_ns) if own else (str(path), -1, 0) for path, own in found]
 
 
 def _places(path: Path) -> Path:

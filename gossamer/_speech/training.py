@@ -14,7 +14,8 @@ import torch
 from torch import Tensor
 from torch.nn.functional import cross_entropy, normalize, softplus
 
-from gossamer._speech.examples import COMMANDS, TALK, Batch, Examples
+from gossamer._speech.cuts import groups_of
+from gossamer._speech.examples import COMMANDS, PAIRS, Batch, Examples
 from gossamer._speech.network import Ear, TextEncoder
 from gossamer._speech.progress import tracked
 from gossamer.errors import GossamerError
@@ -23,8 +24,9 @@ from gossamer.files import whole_file
 _ADAM_RATE, _MUON_RATE, _DECAY = 4e-3, 0.015, 0.05
 _WARM_STEPS: Final = 30
 _STEADY: Final = 0.4  # of the steps have the full rates, which then fall to zero
-_SHARPNESS, _MARGIN = 18.0, 0.1  # of the cosines in the losses
-_SHARED_WEIGHT, _UNIT_WEIGHT, _LENGTH_WEIGHT = 1.0, 1.0, 0.5
+_SHARPNESS, _MARGIN = 21.0, 0.08  # of the cosines in the losses
+_UNIT_WEIGHT, _LENGTH_WEIGHT = 0.6, 0.5
+_ALIKE_WEIGHT: Final = 4  # of wrong pairs of two windows, of which a batch has fewer than of a window and a text
 _LENGTH: Final = 5  # of a feature vector; a steady length makes good use of int8
 _SAVE_S: Final = 30
 
@@ -99,23 +101,24 @@ class Trainer:
 def matching_loss(heard: Tensor, written: Tensor, texts: Tensor) -> Tensor:
     """Return the loss of directions for a batch's windows and for its texts.
 
-    The first term makes each command pick its own text. A board, however, has one limit for all words, and compares
-    sound with sound. So the second term holds each command's cosine against the wrong pairs of the whole batch,
-    including those of two windows, which share a room or a voice more easily than a window and a text do.
+    The first term makes each command pick its own text. A board, however, has one limit for all words, so the second
+    holds each command's cosine against the wrong pairs of the whole batch. The third does the same for what a board
+    compares: a command must be more like another speaker's than any command is like a different sound. Talk and noise
+    may resemble each other, since nobody teaches them.
     """
-    keys = texts.unique(dim=0, return_inverse=True)[1]
+    keys = torch.from_numpy(groups_of(texts.byte().numpy()))
     is_own = torch.zeros(len(heard), len(texts), dtype=torch.bool)
     is_own[:COMMANDS] = keys[:COMMANDS, None] == keys
-    cosines = heard @ written.T
+    cosines, commands = heard @ written.T, heard[:COMMANDS]
     right = _SHARPNESS * (cosines.diagonal()[:COMMANDS] - _MARGIN)
     wrong = (_SHARPNESS * cosines).masked_fill(is_own, -math.inf).logsumexp(dim=1)
-    # Noise may resemble noise: silence has nothing by which it could differ from itself.
-    spoken = COMMANDS + TALK
-    is_same = torch.eye(len(heard), spoken, dtype=torch.bool)
-    is_same[:, :COMMANDS] |= is_own[:, :COMMANDS]
-    alike = (_SHARPNESS * heard @ heard[:spoken].T).masked_fill(is_same, -math.inf).logsumexp(dim=1)
-    shared = torch.cat([wrong, alike + math.log(4)]).logsumexp(dim=0) - math.log(len(heard))
-    return softplus(wrong[:COMMANDS] - right).mean() + _SHARED_WEIGHT * softplus(shared - right).mean()
+    twins = _SHARPNESS * ((commands[:PAIRS] * commands[-PAIRS:]).sum(dim=1) - _MARGIN)
+    alike = (_SHARPNESS * heard @ commands.T).masked_fill(is_own[:, :COMMANDS], -math.inf).logsumexp(dim=(0, 1))
+    return (
+        softplus(wrong[:COMMANDS] - right).mean()
+        + softplus(wrong.logsumexp(dim=0) - math.log(len(heard)) - right).mean()
+        + softplus(alike + math.log(_ALIKE_WEIGHT / len(heard)) - twins).mean()
+    )
 
 
 def _orthogonal(matrix: Tensor) -> Tensor:

@@ -12,10 +12,11 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.spec._fronts._sound import Sound, log_mel
     from gossamer.spec._fronts._tables import BANDS, FRAME, HOP, POINTS, POOLED_MAX, RATE_HZ, bank, step_weights, taper
     from gossamer.spec._fronts.model import Model
-    from gossamer.spec._fronts.words import Words
+    from gossamer.spec._fronts.words import LEVELS, Words
     from gossamer.spec._frugal import FrugalNodes
     from gossamer.spec._learners import FleetLearner, learner_class, learner_named
     from gossamer.spec._learners.anomaly import ANOMALY, NEAREST, NORMAL
+    from gossamer.spec._learners.examples import SPREAD
     from gossamer.spec._metric import ACCURACY, Metric
     from gossamer.spec._roles import Method, Roles, roles_of
     from gossamer.spec._spotting import UNKNOWN, spot_events

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Final
 
 import numpy as np
 
 from gossamer._exporting.backbones.layers import PICTURE, Layers
 from gossamer.codegen import fitted, measure_ranges, shapes, to_int8, to_signed
 from gossamer.codegen.ir import Array, Graph, LeakyOptions, Quantization
+from gossamer.spec import LEVELS
 
-_LEVELS: Final = (0.0, 13.0)  # log10(power) + 2 of a band, from silence to a full-scale tone
 _HEADROOM, _OUTPUT_HEADROOM = 1.15, 1.4  # clear speech exceeds the ranges of a hundred samples, most of all at the end
 _V1_LAST, _V1_INNER, _V1_INNER_CHANNELS = 26, 18, 64  # operators of MobileNet v1 (docs/fleets/front-ends.md)
 
@@ -45,7 +44,7 @@ def quantize_speech(reals: Graph, samples: Sequence[Array], file: str) -> Graph:
     for tensor, (least, most) in ranges.items():
         headroom = _OUTPUT_HEADROOM if tensor in graph.outputs else _HEADROOM
         ranges[tensor] = least * headroom, most * headroom
-    ranges[graph.inputs[0]] = _LEVELS
+    ranges[graph.inputs[0]] = LEVELS
     activations = {tensor: fitted(np.array(ends)) for tensor, ends in ranges.items()}
     operators = []
     for operator in graph.operators:

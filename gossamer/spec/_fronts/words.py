@@ -13,6 +13,7 @@ from gossamer.spec._fronts._sound import Sound
 from gossamer.spec._fronts._tables import BANDS, HOP, POOLED_MAX, log_mel_quantization, mel_scaling, words_options
 from gossamer.spec._fronts.mel import Mel
 
+LEVELS: Final = (0.0, 13.0)  # that a speech model reads in a band, from silence to a full-scale tone
 _FRAMES: Final = 8  # that the backbone takes at a time
 _STEPS: Final = 16  # of a window, which the model and the mean of its outputs cover together
 
@@ -22,7 +23,7 @@ class Words(Sound):
     """Use the outputs of a streaming speech model, which reads log10(power) + 2 of each mel band."""
 
     file: Backbone | None = None
-    """Another speech model than the built-in `english_1`: a `.tflite` file, relative to the fleet file."""
+    """The speech model: the built-in `english_2` or `english_1` (the default), or a `.tflite` file of your own."""
     mel: bool = False
     """Append the features of the front end `mel`."""
 
