@@ -15,7 +15,18 @@ import pytest
 
 from gossamer.native import FIRMWARE, executable
 
-RELEASED = ("24c00dd", "f7ac800", "b407847", "ed1a498", "60d1fdc", "62f2f2f", "6d8980d", "13c47dc", "18049c45")
+RELEASED = (
+    "24c00dd",
+    "f7ac800",
+    "b407847",
+    "ed1a498",
+    "60d1fdc",
+    "62f2f2f",
+    "6d8980d",
+    "13c47dc",
+    "18049c45",
+    "d5b42ebf",
+)
 PACKAGES = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil")
 ROOT = Path(__file__).parent.parent
 
