@@ -29,7 +29,12 @@ from gossamer.spec.front import to_bytes
 RATE_HZ, LEVEL = 8000, 2500  # the RMS of every word, in counts
 STANDS_OUT = 1.41  # as in SPEC.md 15.19
 ROOMS = {"quiet": (48, 0.0), "fan at 20 dB, echo": (20, 0.5), "fan at 10 dB": (10, 0.0)}  # dB, and reverberation in s
-FLEET = 'name = "lessons"\n[model]\nkind = "examples"\n[fleet]\nclasses = ["a", "b"]\nfront = {{ kind = "words"{} }}\n'
+FLEET = """
+name = "lessons"
+model.kind = "examples"
+fleet.classes = ["a", "b"]
+fleet.front = {{ kind = "words", file = "{}" }}
+"""
 
 Sound = NDArray[np.float64]
 Words = dict[str, list[Sound]]
@@ -116,7 +121,7 @@ def main() -> None:
     asked = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder, "fleet.toml")
-        file.write_text(FLEET.format(f', file = "{asked.model.resolve()}"' if asked.model else ""))
+        file.write_text(FLEET.format(asked.model.resolve() if asked.model else "english_2"))
         fleet = load_fleet(file)
     tasks = {
         task: [read_words(sorted((asked.data / task).glob("*.wav.gz"))[group]) for group in asked.groups]

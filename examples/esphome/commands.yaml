@@ -26,7 +26,7 @@ gossamer:
   key: !secret fleet_key
   classes: [lights, blinds, stop]
   microphone: mic
-  backbone: english_1 # the built-in speech model
+  backbone: english_2 # the built-in speech model
   on_guess:
     - homeassistant.event:
         event: esphome.spoken_command

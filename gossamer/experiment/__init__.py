@@ -53,6 +53,7 @@ from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSe
 from gossamer.experiment._speech_entry import with_speech_entry
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.experiment._fleet_front import SPEECH_MODELS
     from gossamer.experiment._named_files import named_files, with_files
     from gossamer.experiment._placement import (
         ACTIVATIONS,

@@ -17,8 +17,9 @@ from gossamer.spec import Backbone, FrontEnd, front_class
 from gossamer.spec.constants import Front
 
 STORED_BACKBONE: Final = "backbone.tflite"  # in the folder of a fleet
-# What `words` uses without a `file`. Stored examples depend on it, so a later model gets another name.
-_ENGLISH: Final = Path(__file__).parents[1] / "models" / "speech" / "english_1.tflite"
+# The speech models that `file` can name. Stored examples depend on the model, so the first stays the default.
+SPEECH_MODELS: Final = ("english_1", "english_2")
+_BUILT_IN: Final = Path(__file__).parents[1] / "models" / "speech"
 _MEAN_OF_MAX: Final = 64
 _MAKE: Final = "`gossamer fleet backbone` makes one"
 _KINDS: Final = {kind.name.lower(): front_class(kind) for kind in Front}
@@ -125,10 +126,12 @@ def complete_front(fleet: Any, folder: Path, *, is_stored: bool) -> list[Finding
     assert isinstance(table, dict)
     key, name, kind = ("fleet", "front", "file"), table.get("file"), table["kind"]
     if "file" in front_options(Front[kind.upper()]):
-        if name is None and kind == "words":
-            name, path, fix = _ENGLISH.stem, _ENGLISH, "install Gossamer again"
+        if kind == "words" and (name is None or (name in SPEECH_MODELS and not (folder / name).is_file())):
+            name = name or SPEECH_MODELS[0]
+            path, fix = _BUILT_IN / f"{name}.tflite", "install Gossamer again"
         elif isinstance(name, str):
-            path, fix = folder / name, f"correct the path; {_MAKE}"
+            other = f'or write "{SPEECH_MODELS[-1]}", which is built in' if kind == "words" else _MAKE
+            path, fix = folder / name, f"correct the path; {other}"
         else:
             return [(key, "is missing" if name is None else f"is {name!r}", f"name an int8 .tflite file: {_MAKE}")]
         try:

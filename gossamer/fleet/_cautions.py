@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from gossamer.experiment import Fleet, load_fleet
+from gossamer.experiment import SPEECH_MODELS, Fleet, load_fleet
 from gossamer.fleet._wear import wear_warnings
 from gossamer.fleet.folder import FleetFolder
 
@@ -37,15 +37,17 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
 
 
 def _speech_hint(fleet: Fleet) -> Iterator[str]:
-    """Point a fleet that may be listening for words with an older front end to the built-in speech model."""
+    """Point a fleet that may be listening for words with an older front end to the newest speech model."""
     own, front = fleet.own, fleet.own.front
-    if not front.is_sound or own.labels != "event" or own.learn_normal_s or (front.file and front.file.speech):
+    has_limit = bool(front.file and front.file.speech)
+    is_current = front.file is not None and has_limit and front.file.name not in SPEECH_MODELS[:-1]
+    if not front.is_sound or own.labels != "event" or own.learn_normal_s or is_current:
         return
     hint = (
-        'hint: for spoken commands, write front = { kind = "words" } without unknown_below, to use the built-in '
-        "speech model and its limit; boards must then be taught again"
+        f'hint: for spoken commands, write front = {{ kind = "words", file = "{SPEECH_MODELS[-1]}" }} without '
+        "unknown_below, to use the newest speech model and its limit; boards must then be taught again"
     )
-    if not fleet.learner.trains and own.background is None and "unknown_below" not in own.model_fields_set:
+    if not (has_limit or fleet.learner.trains or own.background is not None or "unknown_below" in own.model_fields_set):
         hint += "; with the present front end, set unknown_below (0.7 is a start), or every sound gets a class"
     yield hint
 

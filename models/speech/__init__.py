@@ -1,1 +1,1 @@
-"""The speech model that Gossamer ships, `english_1.tflite` (docs/fleets/speech-model.md)."""
+"""The speech models that Gossamer ships (docs/fleets/speech-model.md)."""

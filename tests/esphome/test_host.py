@@ -165,7 +165,7 @@ def test_spoken_words_at_16_khz_through_a_backbone(folder, start, tmp_path, caps
         np.rint(np.clip(doubled, -1, 1) * 32767).astype("<i2").tofile(path)
         board.call("play_sound", path=str(path))
 
-    project = build(folder, {"classes": words, "microphone": "mic", "backbone": "english_1"})
+    project = build(folder, {"classes": words, "microphone": "mic", "backbone": "english_2"})
     boards = teacher, pupil = start(project, "a", 1), start(project, "b", 2)
     for board in boards:
         board.wait_for("Peers", 1)
@@ -175,8 +175,8 @@ def test_spoken_words_at_16_khz_through_a_backbone(folder, start, tmp_path, caps
         teacher.call("label", name=word)
         teacher.wait_for("Examples", count + 1)
     pupil.wait_for("Examples", 6)
-    for word in words:  # benchmarks/words.py measures other recordings than the lessons
-        say(pupil, 0, word, 0)
+    for word in words:
+        say(pupil, 1, word, 0)  # another person
         pupil.wait_for("Guess", word)
         pupil.wait_for("Guess", "unknown")
     assert [value for name, value in pupil.history if name == "Heard" and value] == list(words)

@@ -138,8 +138,9 @@ def test_each_interval_is_another_model():
         assert fleet_words(images[0])["model"] != fleet_words(images[1])["model"]
 
 
-def test_the_built_in_speech_model_gives_the_image_of_a_fleet_file_that_sets_nothing(tmp_path):
-    model, export = "models/speech/english_1.tflite", (COMPONENTS / "gossamer/english_1.zip").relative_to(ROOT)
+@pytest.mark.parametrize(("name", "choice"), [("english_1", ""), ("english_2", 'front.file = "english_2"')])
+def test_a_built_in_speech_model_gives_the_image_of_a_fleet_file_that_sets_nothing_else(name, choice, tmp_path):
+    model, export = f"models/speech/{name}.tflite", (COMPONENTS / f"gossamer/{name}.zip").relative_to(ROOT)
     with zipfile.ZipFile(ROOT / export) as archive:
         is_current = archive.read("model.tflite") == (ROOT / model).read_bytes()
         about = json.loads(archive.read("model.json"))
@@ -149,6 +150,6 @@ def test_the_built_in_speech_model_gives_the_image_of_a_fleet_file_that_sets_not
     bundle.scaling = about["scaling"]["mean"], about["scaling"]["gain"]
     bundle.speech = about["speech"]["pooled"], about["speech"]["unknown_below"]
     fleet = image.Fleet(["a", "b"], plan.sound_front(bundle), True, 200, bundle.speech[1])
-    own = '[fleet]\nclasses = ["a", "b"]\nfront.kind = "words"'
+    own = f'[fleet]\nclasses = ["a", "b"]\nfront.kind = "words"\n{choice}'
     (tmp_path / "x.toml").write_text(f'name = "x"\nmodel.kind = "examples"\nlink.mtu_bytes = 250\n{own}')
     assert build_fleet_image(load_fleet(tmp_path / "x.toml")) == fleet.image()

@@ -6,6 +6,7 @@ import gzip
 import io
 import json
 import wave
+import zlib
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -15,15 +16,18 @@ import soundfile
 from numpy.typing import NDArray
 
 from gossamer.cli import main
+from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
+from gossamer.fleet._cautions import cautions
 from gossamer.fleet.folder import FleetFolder
 from gossamer.starts import begin
 from tests.fleet.sensing import RATE_HZ, STEP
+from tests.fleet.test_front_models import image_of
 from tests.fleet.test_sensing import SOUND, assert_streams_agree
 from tests.messages import mentions
 from tests.outside import outside
 
-MODEL = Path(__file__).parents[2] / "models/speech/english_1.tflite"
+MODEL = Path(__file__).parents[2] / "models/speech/english_2.tflite"
 COMMANDS = {"lights": ("zero", "four"), "blinds": ("seven", "two"), "stop": ("nine", "six")}
 Said = list[tuple[NDArray[np.float64], str]]
 
@@ -39,6 +43,19 @@ def test_the_starter_has_the_model_and_its_limit_and_no_traces(file: Path) -> No
     assert own.front.file.path.read_bytes() == MODEL.read_bytes()
     assert f'"unknown_below": {own.unknown_below}'.encode() in MODEL.read_bytes() and 0.2 < own.unknown_below < 0.9
     assert not [*file.parent.glob("*traces*")]
+
+
+def test_a_file_that_names_no_model_keeps_the_first_and_an_own_file_hides_a_built_in_name(file: Path) -> None:
+    first = MODEL.with_name("english_1.tflite").read_bytes()
+    assert zlib.crc32(first) == 0xFB9BDBC0, "stored examples depend on it"
+    (file.parent / "english_2").write_bytes(first)
+    assert load_fleet(file).own.front.file.path.read_bytes() == first
+    file.write_text(file.read_text().replace(', file = "english_2"', ""))
+    assert load_fleet(file).own.front.file.name == "english_1"
+    fleet = load_fleet(file)
+    assert [mentions(line, "hint:", 'file = "english_2"') for line in cautions(fleet, image_of(fleet), 2)] == [True]
+    with pytest.raises(ExperimentError, match=r"english_3 does not exist.*english_2"):
+        load_fleet(file, ["fleet.front.file=english_3"])
 
 
 @pytest.mark.long
@@ -97,7 +114,7 @@ def write_trace(path: Path, said: Said, wait_s: float, tracks: Sequence[str]) ->
 def test_an_untaught_board_hears_all_who_taught_another(
     file: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """These three have different accents. If jackson alone teaches, only 9 of 30 commands of the others are found."""
+    """These three have different accents. If jackson alone teaches, only 11 of 30 commands of the others are found."""
     (home := tmp_path / "home").mkdir()
     jackson, nicolas, george = (commands(speaker, 8) for speaker in ("jackson", "nicolas", "george"))
     write_trace(home / "0", jackson[:9] + nicolas[:9] + george[:9], 2, [".txt", ".told.txt"])

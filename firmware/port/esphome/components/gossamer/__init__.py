@@ -301,16 +301,15 @@ def _check_labels(part: Any, taught: list[str]) -> None:
 
 
 def _read_backbone(name: str) -> Bundle:
-    return read_bundle(name, Path(__file__).with_name(f"{name}.zip") if name == _plan.ENGLISH else None)
+    return read_bundle(name, Path(__file__).with_name(f"{name}.zip") if name in _plan.SPEECH_MODELS else None)
 
 
 def _words_limit(bundle: Bundle | None) -> float:
-    """Return the default of `unknown_below` for a microphone, with a hint if it lacks a model that has its own."""
-    if bundle and bundle.speech:
-        return bundle.speech[1]
-    fix = f"write `backbone: {_plan.ENGLISH}` and remove unknown_below; the boards must then be taught again"
-    _LOGGER.info("Gossamer has a built-in speech model. To use it for spoken commands, %s", fix)
-    return _WORDS_UNKNOWN_BELOW
+    """Return the default of `unknown_below` for a microphone, with a hint if there is a better model."""
+    if not (bundle and bundle.speech) or bundle.name in _plan.SPEECH_MODELS[:-1]:
+        fix = f"write `backbone: {_plan.ENGLISH}` and remove unknown_below; the boards must then be taught again"
+        _LOGGER.info("Gossamer has a better speech model built in. To use it for spoken commands, %s", fix)
+    return bundle.speech[1] if bundle and bundle.speech else _WORDS_UNKNOWN_BELOW
 
 
 def _final_validate(config: ConfigType) -> None:
