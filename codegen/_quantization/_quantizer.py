@@ -141,11 +141,16 @@ class _Quantizer:
             self._take(operator, type_of(operator, self.mix.types.get(operator.output, DType.INT8)))
         outputs = [self._end(tensor) for tensor in self.source.outputs]
         for before, after in self.source.states:
-            state, new = inputs[before], self.source.outputs[after]
-            if state.quantization is not None and outputs[after].dtype is state.dtype:
-                outputs[after] = self._scaled(new, state.dtype, state.quantization)
-            outputs[after].name = new.name
+            outputs[after] = self._state(self.source.outputs[after], outputs[after], inputs[before])
         return replace(self.source, operators=self.operators, inputs=inputs, outputs=outputs)
+
+    def _state(self, tensor: Tensor, output: Tensor, state: Tensor) -> Tensor:
+        """Return an output with the scale of the input that it is fed to, and with its name, which tells its layout."""
+        if state.quantization is not None and output.dtype is state.dtype:
+            output = self._scaled(tensor, state.dtype, state.quantization)
+        if output.name != tensor.name and tensor not in self.source.inputs:
+            self._computed(tensor).name, output.name = f"{tensor.name}_computed", tensor.name
+        return output
 
     def _end(self, tensor: Tensor) -> Tensor:
         """Return an output in the type that the mix names; else as int8, unless the model has no int8 form of it."""

@@ -106,7 +106,7 @@ def describe_states(graph: Graph, states: States) -> Iterator[str]:
             how = "both have the same type and scale"
         if _layout(old) != _layout(new):
             how += ", but only one is channels last"
-        yield f"state: input {before} ({_bare(old)}) takes the last output {after} ({_bare(new)}); {how}"
+        yield f"state: feed output {after} ({_bare(new)}) back into input {before} ({_bare(old)}); {how}"
 
 
 def _are_alike(one: Array, other: Array) -> bool:

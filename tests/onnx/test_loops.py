@@ -99,9 +99,10 @@ def test_a_quantized_loop_follows_the_float_one(tmp_path: Path) -> None:
     [
         {"layers": True},
         {"quantize": noise(20, 7, 1, 4), "target": "esp32s3"},
+        {"quantize": noise(20, 7, 1, 4), "precision": "int16"},
         {"quantize": noise(20, 7, 1, 4), "weights": 4, "psram": True, "ram_limit": 200, "weights_file": True},
     ],
-    ids=["float32", "vector unit", "memory"],
+    ids=["float32", "vector unit", "int16", "memory"],
 )
 def test_the_c_has_the_bits_of_tflite_micro(tmp_path: Path, options: dict[str, Any]) -> None:
     onnx.save(stacked(7), tmp_path / "net.onnx")

@@ -9,8 +9,9 @@ import numpy as np
 import onnx
 import pytest
 
-from gossamer.codegen import Quantizing, onnx_runtime, oracle, quantize_on, source, write_tflite
+from gossamer.codegen import Quantizing, onnx_runtime, oracle, parse_model, quantize_on, source, write_tflite
 from gossamer.codegen._inspection.accuracy import quantize
+from gossamer.codegen._quantization._masks import limit_masks
 from gossamer.codegen._quantization._states import find_states
 from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor
 from tests.messages import mentions
@@ -89,7 +90,7 @@ def test_a_state_is_calibrated_by_running_the_samples_in_order(tmp_path: Path, g
 def test_a_given_state_has_one_scale(tmp_path: Path, last: list[str]) -> None:
     graph = quantized(leaky_sum("state", last), tmp_path, x0=noise(40, 4), x1=noise(40, 4, seed=1) / 9)
     assert grid(graph.inputs[1]) == grid(graph.outputs[1])
-    assert graph.outputs[1].name == leaky_sum("state", last).graph.output[1].name
+    assert parse_model(write_tflite(graph), "net").outputs[1].name == leaky_sum("state", last).graph.output[1].name
 
 
 @pytest.mark.long
@@ -104,7 +105,7 @@ def test_errors_that_add_up_in_a_state_get_a_warning(tmp_path: Path) -> None:
     np.savez(tmp_path / "x.npz", x=1 + noise(1000, 4) / 10)
     _, verdict = quantize_on(converted(leaky_sum("total", kept=1.0)), tmp_path / "x.npz", "net.onnx", Quantizing())
     assert verdict.snr_db < 0 and mentions(verdict.warnings[0], "--precision auto")
-    assert mentions(verdict.lines[-1], "input 1 (total)", "output 1", "same type and scale")
+    assert mentions(verdict.lines[-1], "output 1", "input 1 (total)", "same type and scale")
 
 
 @pytest.mark.long
@@ -164,6 +165,14 @@ def test_a_mask_still_masks(tmp_path: Path, form: str, masked: float) -> None:
     exact, ours = both(model, graph, new, *others)
     assert not ours[:, CAUSAL].any()
     assert np.abs(ours - exact).max() < 0.035
+
+
+@pytest.mark.parametrize(("gain", "limit"), [(1, 12), (30, 1.5 * 8 * 2**2.5), (9000, 1e4)])
+def test_a_mask_is_limited_by_the_spread_of_the_scores(gain: float, limit: float) -> None:
+    """The masked score leads by `gain`, so its probability stays below 0.001 if the limit exceeds gain + ln(999)."""
+    graph = converted(Net([1, 2]).then("Add", np.float32([0, -1e4])).then("Softmax").model())
+    limited, _ = limit_masks(graph, [np.float32([[[0, gain]]])], np.arange(1))
+    assert limited.operators[0].constant(1).min() == pytest.approx(-limit)
 
 
 def embedding() -> onnx.ModelProto:
