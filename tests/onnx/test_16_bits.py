@@ -34,6 +34,13 @@ def test_a_layer_becomes_16x8() -> None:
     assert dense.output.scale == np.float32(2e-3)
 
 
+def test_an_input_without_negative_values_is_converted_first() -> None:
+    net = Net([1, 8], opset=21).rounded(1 / 65535, np.uint16(0))
+    graph = converted(net.then("Gemm", net.integers(net.weights(6, 8)), transB=1).rounded(1e-3, np.int16(0)).model())
+    assert kinds(graph) == ["QUANTIZE", "RELU", "FULLY_CONNECTED", "DEQUANTIZE"]
+    assert graph.operators[1].output.dtype is DType.INT16
+
+
 @pytest.mark.long
 def test_ranges_that_stand_for_a_relu_or_a_clip_still_clamp() -> None:
     nets = [
@@ -41,6 +48,7 @@ def test_ranges_that_stand_for_a_relu_or_a_clip_still_clamp() -> None:
         layer(6 / 65535, np.int16(-32768)),
         layer(6 / 65535, np.uint16(65535)),  # from -6 to 0
         layer(3 / 65535, np.uint16(21845)),  # from -1 to 2
+        Net([1, 8], opset=21).rounded(3 / 65535, np.uint16(21845)),  # of an input
     ]
     assert max(errors([net.model() for net in nets], 8)) < 3e-4
 

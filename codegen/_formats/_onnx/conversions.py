@@ -80,12 +80,20 @@ def _rounded_to_int16(builder: Builder, node: Node) -> View:
     x, grid, limits = builder.real(node), quantization_of(node, node.input(2)), np.iinfo(node.input(2).dtype)
     near, far = sorted((limits.min - grid.zero_point, limits.max - grid.zero_point), key=abs)
     bound = near * float(grid.scale)
-    if abs(far) - abs(near) > 1 and abs(bound - round(bound / _BOUND_UNIT) * _BOUND_UNIT) <= grid.scale:
-        is_relu = near == 0 and far > 0
-        x = builder.map("RELU", x) if is_relu else builder.combine("MAXIMUM" if far > 0 else "MINIMUM", x, bound)
-    found = builder.map("QUANTIZE", x, dtype=DType.INT16)
+
+    def clamped(view: View) -> View:
+        if abs(far) - abs(near) <= 1 or abs(bound - round(bound / _BOUND_UNIT) * _BOUND_UNIT) > grid.scale:
+            return view
+        if near == 0 and far > 0:
+            return builder.map("RELU", view)
+        return builder.combine("MAXIMUM" if far > 0 else "MINIMUM", view, bound)
+
+    # A layer takes the clamp in. An input of the model is clamped as integers, so that it is converted first.
+    is_computed = any(x.tensor in operator.outputs for operator in builder.operators)
+    found = builder.map("QUANTIZE", clamped(x) if is_computed else x, dtype=DType.INT16)
     found.tensor.quantization = per_tensor(float(grid.scale) * abs(far) / (32767 if far > 0 else 32768), 0)
-    return builder.map("DEQUANTIZE", found, dtype=DType.FLOAT32)
+    found = builder.map("DEQUANTIZE", found, dtype=DType.FLOAT32)
+    return found if is_computed else clamped(found)
 
 
 @converts("DequantizeLinear")
