@@ -17,13 +17,16 @@ def significant(value: float) -> str:
     return "-" if math.isnan(value) else f"{value:,.0f}" if abs(value) >= 999.5 else f"{value:.3g}"
 
 
+def time_unit(seconds: float) -> tuple[str, float]:
+    """Return the unit that suits a span of time, and its length in seconds."""
+    units = (("years", 365 * 86_400, 2), ("days", 86_400, 3), ("h", 3600, 2), ("min", 60, 10), ("s", 1, 1))
+    return next(((unit, size_s) for unit, size_s, least in units if seconds >= least * size_s), ("ms", 1e-3))
+
+
 def duration(seconds: float) -> str:
     """Write a span of time in the unit that suits it: 86 ms, 12.3 s, 9.5 h, 14 days."""
-    units = (("years", 365 * 86_400, 2), ("days", 86_400, 3), ("h", 3600, 2), ("min", 60, 10), ("s", 1, 1))
-    for unit, size_s, least in units:
-        if seconds >= least * size_s:
-            return f"{significant(seconds / size_s)} {unit}"
-    return "-" if math.isnan(seconds) else f"{significant(1000 * seconds)} ms" if seconds else "0 s"
+    unit, size_s = time_unit(seconds)
+    return "-" if math.isnan(seconds) else f"{significant(seconds / size_s)} {unit}"
 
 
 def joules(value: float) -> str:

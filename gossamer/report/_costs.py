@@ -19,7 +19,7 @@ from gossamer.report._numbers import score_writer
 from gossamer.report._tally import Tally
 from gossamer.spec import Metric
 from gossamer.timing import Cost
-from gossamer.words import duration, joules, significant
+from gossamer.words import duration, joules, significant, time_unit
 
 MODELLED: Final = "Modelled for the ESP32-S3, not measured."
 _SEVERAL_RADIOS: Final = (
@@ -31,7 +31,13 @@ _NODES_LISTED: Final = 16
 def cost_charts(metric: Metric, by_seconds: Sequence[Series], by_joules: Sequence[Series]) -> list[str]:
     """Return the charts of the score against the modelled time, and against the modelled energy of a node."""
     note, show = f"{MODELLED} {scale_note(metric)}", score_writer(metric)
-    axes = (("time", by_seconds, "time", duration), ("energy", by_joules, "energy per node", joules))
+    unit, size_s = time_unit(max((own.x.max(initial=0) for own in by_seconds), default=0))
+    by_time = [replace(own, x=_rounded(own.x / size_s)) for own in by_seconds]  # for round ticks in that unit
+
+    def show_time(value: float) -> str:
+        return f"{significant(value)} {unit}"
+
+    axes = (("time", by_time, "time", show_time), ("energy", by_joules, "energy per node", joules))
     return [
         measured_chart(
             f"{metric.title} against modelled {what}",
@@ -62,10 +68,10 @@ def cost_section(tallies: Sequence[Tally], points: int) -> str:
         if tally.run.metric == metric:
             series = Series.of_spread(tally.name, number % COLORS, tally.spreads["score"], points)
             rounds = series.x.astype(np.int64)
-            by_seconds.append(replace(series, x=_rounded(cost.elapsed_s[rounds])))
+            by_seconds.append(replace(series, x=cost.elapsed_s[rounds]))
             by_joules.append(replace(series, x=_rounded(cost.spent_j[rounds].mean(axis=1))))
     runs = {run_mark(tally.name, number): _of_run(cost) for number, tally, cost in priced}
-    note = f"{MODELLED} Means over the nodes; lives are those of the worst node."
+    note = f"{MODELLED} Means over the nodes; the battery and the lives are those of the worst node."
     if any(cost.needs_several_radios for _, _, cost in priced):
         note += f" Note that {escape(_SEVERAL_RADIOS)}."
     tables = _table(note, "run", runs)
@@ -83,13 +89,13 @@ def cost_lines(cost: Cost) -> list[str]:
     shares = sorted(((own.sum() / total_j, cause) for cause, own in cost.joules_by_cause.items() if own.any()))[::-1]
     causes = ", ".join(f"{cause} {share:.0%}" for share, cause in shares if share >= 0.005)
     figures = _figures(cost, range(nodes))
-    worst = int(np.nanargmin(cost.battery_life_h)) if total_j else 0
-    battery = f"{cost.battery_mah[worst]:,g} mAh last {figures['battery life']}"
+    current = f"{significant(cost.mean_ma[_first_empty(cost, range(nodes))])} mA"
+    battery = f"{figures['battery']} last {figures['battery life']}"
     flash = f", and the flash {figures['flash life']}" if cost.flash_erases.any() else ""
     return [
         f"modelled, not measured: {duration(cost.seconds)} and {figures['energy']} per node over {cost.network}"
         + (f" ({causes})" if causes else ""),
-        f"  at {figures['mean current']}, {battery}{flash}",
+        f"  at {current}, {battery}{flash}",
         *([f"  {_SEVERAL_RADIOS}"] if cost.needs_several_radios else []),
     ]
 
@@ -103,6 +109,11 @@ def _of_run(cost: Cost) -> dict[str, str]:
     return {"over": cost.network, "time": duration(cost.seconds), **_figures(cost, range(len(cost.mean_ma)))}
 
 
+def _first_empty(cost: Cost, nodes: Sequence[int]) -> int:
+    """Return the one of some nodes whose battery has the shortest life."""
+    return nodes[int(np.nan_to_num(cost.battery_life_h[nodes], nan=np.inf).argmin())]
+
+
 def _figures(cost: Cost, nodes: Sequence[int]) -> dict[str, str]:
     def mean(values: NDArray[np.float64] | NDArray[np.int64]) -> float:
         return float(values[nodes].mean())
@@ -111,7 +122,7 @@ def _figures(cost: Cost, nodes: Sequence[int]) -> dict[str, str]:
         least_h = float(np.fmin.reduce(hours[nodes]))
         return duration(3600 * least_h) if math.isfinite(least_h) else "-"
 
-    capacity_mah = mean(cost.battery_mah)
+    capacity_mah = cost.battery_mah[_first_empty(cost, nodes)]
     return {
         "energy": joules(mean(cost.spent_j[-1])),
         **{cause: joules(mean(own)) for cause, own in cost.joules_by_cause.items()},
