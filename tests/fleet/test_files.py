@@ -45,7 +45,7 @@ def test_mistakes_in_the_file_are_told_with_their_lines(tmp_path: Path) -> None:
     assert said(file, ('name = "shaker"', "")) == ['other.toml: name: is missing; begin the file with name = "door"']
     assert said(file, ("[fleet]", "[topology]\nkind = 'ring'\n[fleet]")) == [
         "other.toml:5: topology: is not a section of a fleet file; allowed name, model, train, schedule, "
-        "policy, link, fleet, boards"
+        "policy, link, fleet, boards, energy"
     ]
 
 
