@@ -24,7 +24,7 @@ def fidelity_section(verdict: Verdict) -> str:
     note = (
         "Each bar compares the median channel of a tensor with the float32 model, in the order of execution. It "
         "includes the errors of all earlier layers, so look for the first large drop. The last bars are the worst "
-        "channel of each output."
+        f"channel of each output, which gets a warning below the dashed line at {SOUND_DB:g} dB."
     )
     outputs = verdict.fidelity.outputs if verdict.fidelity else ()
     bars = [*verdict.layers, *(LayerFidelity(one.name, "output", "", one.snr_db) for one in outputs)]
@@ -59,8 +59,7 @@ def _chart(bars: Sequence[LayerFidelity]) -> str:
             middle = _LEFT + column * (number + 0.5)
             parts.append(f'<text class="x" x="{middle:.1f}" y="{_TOP + _PLOT + 18}">{number}</text>')
     parts.append(
-        f'<g class="peak"><line x1="{_LEFT}" x2="{right}" y1="{_y(SOUND_DB):.1f}" y2="{_y(SOUND_DB):.1f}"/>'
-        f'<text x="{_LEFT + 4}" y="{_y(SOUND_DB) - 5:.1f}">outputs below {SOUND_DB:g} dB get a warning</text></g>'
+        f'<g class="peak"><line x1="{_LEFT}" x2="{right}" y1="{_y(SOUND_DB):.1f}" y2="{_y(SOUND_DB):.1f}"/></g>'
     )
     return (
         f'<svg viewBox="0 0 {_WIDTH} {_TOP + _PLOT + _BOTTOM}" style="min-width:{_WIDTH}px" role="img" '
