@@ -63,11 +63,12 @@ class Usage:
 
     @classmethod
     def read(cls, arrays: Mapping[str, NDArray[Any]], shape: tuple[int, ...]) -> Self | None:
-        """Read what `arrays` returned, for [R, N]; None if the file lacks it. Raises ValueError, TypeError."""
+        """Read what `arrays` returned, for [R, N]; None if it is missing or unfit. Raises ValueError, TypeError."""
         if _WORKLOAD not in arrays:
             return None
         workload = Workload.from_stored(json.loads(str(arrays[_WORKLOAD])), shape[-1])
         counts = {name.removeprefix(_COUNT): arrays[name] for name in arrays if name.startswith(_COUNT)}
-        if workload is None or any(own.shape != shape for own in counts.values()):
+        kinds = {name: "b" if name == "present" else "f" for name in counts}
+        if workload is None or any(own.shape != shape or own.dtype.kind != kinds[name] for name, own in counts.items()):
             return None
         return cls(workload, Counts(**counts))
