@@ -11,6 +11,8 @@ from typing import Any, Final
 import numpy as np
 import pytest
 
+from gossamer.codegen._formats.write import write
+from gossamer.codegen._inspection import oracle
 from gossamer.codegen.export import write_program
 from gossamer.codegen.ir import (
     Activation,
@@ -28,11 +30,12 @@ from gossamer.codegen.ir import (
 )
 from gossamer.codegen.program import Settings, Target, compile_graph
 from gossamer.spec.nn import Shape
-from gossamer.twin_emu._cycles.chip import link
+from gossamer.twin_emu._cycles import link, time_model
 from tests.emu.on_chip import agree
 from tests.emu.test_vector_normalization import normalizing
+from tests.tflite.cameras import inverted_residuals, limited
 from tests.tflite.layers import Drawn
-from tests.tflite.single import int8, int32, one_operator, quantized, random_inputs
+from tests.tflite.single import int8, int32, of_operators, one_operator, quantized, random_inputs
 from tests.tflite.test_int16 import int16, mean, rectifier, scale
 
 pytestmark = pytest.mark.usefixtures("chain")
@@ -134,6 +137,35 @@ def test_limits_that_the_portable_kernel_meets_are_met(limit: str) -> None:
     most: Any = {limit: portable.flash_bytes if limit == "flash_limit_bytes" else portable.arena.peak_bytes}
     program = compile_graph(padded_layer(), Settings(target=Target.ESP32S3, **most))
     assert program.calls[0].kernel == "gs_q8_conv16" and "limit" in program.choices[0].reason
+
+
+def in_int16(graph: Graph) -> Graph:
+    """Replace the int8 activations of a model by int16 ones of the same ranges."""
+    wide: dict[Tensor | None, Tensor] = {
+        each: int16(each.name, each.shape, each.scale / 256) for each in graph.tensors() if each.data is None
+    }
+    for bias in (operator.input(2) for operator in graph.operators if operator.kind.endswith("CONV_2D")):
+        assert bias.data is not None
+        wide[bias] = Tensor(bias.name, bias.shape, DType.INT64, None, bias.data.astype(np.int64) << 8)
+    operators = [
+        replace(each, inputs=[wide.get(end, end) for end in each.inputs], outputs=[wide[each.output]])
+        for each in graph.operators
+    ]
+    return of_operators(operators, [wide[graph.outputs[0]]])
+
+
+@pytest.mark.long
+def test_layers_run_row_by_row_also_beside_psram() -> None:
+    graph = in_int16(inverted_residuals(side=24))
+    inputs = random_inputs(graph, 1)
+    expected = oracle.run(write(graph), inputs).outputs
+    assert len(np.unique(expected)) > 50
+    rows = limited(graph, 0, Settings(target=Target.ESP32S3))
+    both = compile_graph(graph, replace(rows.settings, ram_limit_bytes=rows.arena.peak_bytes - 512, psram=True))
+    assert both.psram.peak_bytes
+    for program in (rows, both):
+        assert {"gs_q8_vector16", "gs_q8_vector_pairs16"} <= {call.kernel for call in program.calls}
+        assert program.layout.loops and np.array_equal(time_model(program, inputs=inputs).outputs, expected)
 
 
 VALUES: Final = "gs_q8_elementwise gs_q8_pool gs_q8_reduce gs_q8_values16"
