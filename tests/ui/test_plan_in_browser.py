@@ -103,7 +103,7 @@ def test_boxes_are_where_the_plan_says(tmp_path: Path) -> None:
 @needs_browser
 def test_a_model_of_many_calls_is_read_on_a_telephone_in_the_dark(tmp_path: Path) -> None:
     file = ZOO / "patterns_mobilenet" / "patterns_mobilenet_int8.tflite"
-    program = compile_graph(read_model(file), Settings(psram=True, ram_limit_bytes=4096))
+    program = compile_graph(read_model(file), Settings(psram=True, ram_limit_bytes=2048))
     path = tmp_path / "plan.html"
     path.write_text(program_page(program))
 
