@@ -18,7 +18,7 @@ from gossamer.codegen.program import Settings, compile_graph
 
 States = tuple[tuple[int, int], ...]  # the numbers of an input, and of the output that it is fed
 
-_STATE_WORDS: Final = re.compile(r"state|hidden|cache|memory|^(h|c|hx|cx)\d*$")
+_STATE_WORDS: Final = frozenset({"state", "hidden", "cache", "h", "c", "hx", "cx"})
 _DIRECTION_WORDS: Final = re.compile(r"(in|out)(put)?s?|old|new|prev(ious)?|next|past|present|initial|final|n|0")
 _RANGES_APART: Final = 4.0  # an input and an output whose magnitudes differ more are not the same quantity
 _COMPARED_MOST: Final = 32  # samples
@@ -57,7 +57,8 @@ def with_states(graph: Graph, inputs: Sequence[Array], file: str) -> tuple[list[
         inputs, _ = run_stream(model, inputs, fed)
         for before, _ in fed:
             if not np.isfinite(inputs[before]).all():
-                what = f"the state {_bare(graph.inputs[before])} becomes NaN or infinite when the samples run in order"
+                name = unmarked(graph.inputs[before].name)
+                what = f"the state {name} becomes NaN or infinite when the samples run in order"
                 raise ModelError(what, file, f"give its values as x{before}")
     guessed = [pair for pair in states if pair not in fed and not _is_named(graph, *pair)]
     few = [values[:: -(-len(values) // _COMPARED_MOST)] for values in inputs]
@@ -106,7 +107,8 @@ def describe_states(graph: Graph, states: States) -> Iterator[str]:
             how = "both have the same type and scale"
         if _layout(old) != _layout(new):
             how += ", but only one is channels last"
-        yield f"state: feed output {after} ({_bare(new)}) back into input {before} ({_bare(old)}); {how}"
+        source, target = f"output {after} ({unmarked(new.name)})", f"input {before} ({unmarked(old.name)})"
+        yield f"state: feed {source} back into {target}; {how}"
 
 
 def _are_alike(one: Array, other: Array) -> bool:
@@ -126,17 +128,14 @@ def _is_real(tensor: Tensor) -> bool:
     return tensor.dtype in (DType.FLOAT32, DType.INT8, DType.INT16)
 
 
-def _bare(tensor: Tensor) -> str:
-    return unmarked(tensor.name)
-
-
 def _words(tensor: Tensor) -> list[str]:
-    name = _bare(tensor).removeprefix("serving_default_").removesuffix(":0")
+    name = unmarked(tensor.name).removeprefix("serving_default_").removesuffix(":0")
     return [word.lower() for word in re.findall(r"[A-Z]?[a-z]+|[A-Z]+|\d+", re.sub(r"^([hc])n$", r"\1", name))]
 
 
 def _is_named_state(tensor: Tensor) -> bool:
-    return any(map(_STATE_WORDS.search, _words(tensor)))
+    words = _words(tensor)
+    return not _STATE_WORDS.isdisjoint(words) and "states" not in words  # a transformer's signal is its hidden_states
 
 
 def _are_namesakes(one: Tensor, other: Tensor) -> bool:

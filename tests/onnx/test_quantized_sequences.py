@@ -58,6 +58,8 @@ def ends(inputs: str, outputs: str) -> Graph:
         ("serving_default_state:0/4 serving_default_x:0/3", "call:1/4 call:0/2", [(0, 0)]),
         ("x/3 hx/4", "tanh/4", [(1, 0)]),
         ("x/4 y/4", "sum/4", []),
+        ("tgt/4 memory/4", "layer_norm/4", []),
+        ("hidden_states/4 mask/2", "layer_norm/4", []),
         ("x_in/4", "x_out/4 y/1", []),
         ("state/4", "next_state/4", []),
     ],
