@@ -197,6 +197,18 @@ def test_the_page_lists_every_operator() -> None:
 
 
 @pytest.mark.long
+def test_a_depthwise_transposed_convolution_of_stride_1_is_a_depthwise_one() -> None:
+    """Spelling out the groups and the dilation of such layers would take most of GTCRN's time."""
+    models = []
+    for pads in [10, 1, 10, 1], [0, 0, 0, 0], [3, 2, 0, 0], [5, 1, 5, 1], [11, 0, 0, 0], [0, 0, 0, 3]:
+        net = Net([1, 4, 11, 5])
+        net.then("ConvTranspose", net.weights(4, 1, 3, 3), net.weights(4), group=4, dilations=[5, 1], pads=pads)
+        models.append(net.model())
+    assert ["DEPTHWISE_CONV_2D" in kinds(converted(model)) for model in models] == [True] * 4 + [False] * 2
+    assert max(errors(models)) < 1e-5
+
+
+@pytest.mark.long
 def test_random_networks() -> None:
     assert max(errors([random_net(seed).model() for seed in range(200)])) < 1e-4
 

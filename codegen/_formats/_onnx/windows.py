@@ -133,6 +133,12 @@ def _conv_transpose(builder: Builder, node: Node) -> View:
             replace(_centred(shrunk[1], mode), size=axes[1].size),
         )
     require(len(weights) == x.shape[1], f"its weights do not match {x.shape[1]} channels")
+    if node.attributes["group"] == x.shape[1] == node.shape[1] > 1 and (windows := _mirrored(axes)):
+        padded, padding = _padded(builder, x, windows)
+        filters = builder.constant(weights[:, :, ::-1, ::-1].transpose(1, 2, 3, 0), grid=node.input(1).grid)
+        options = ConvOptions(padding, dilation=(axes[0].dilation, axes[1].dilation))
+        image = builder.emit("DEPTHWISE_CONV_2D", [padded, filters, _bias(builder, node)], options)
+        return View.of(image, image_layout(x.rank))
     filters = builder.constant(_spelled_out(weights, node.attributes["group"], axes), grid=node.input(1).grid)
     is_same = all(axis.is_same for axis in axes)
     sizes = [axis.size if is_same else max(axis.reach, axis.before + axis.size) for axis in axes]
@@ -144,6 +150,16 @@ def _conv_transpose(builder: Builder, node: Node) -> View:
         begin, size = [0, *(axis.before for axis in axes), 0], [x.shape[0], *(a.size for a in axes), node.shape[1]]
         image = builder.emit("SLICE", [image, builder.integers(begin), builder.integers(size)])
     return View.of(image, layout)
+
+
+def _mirrored(axes: Sequence[_Axis]) -> list[_Axis] | None:
+    """Return the windows with which mirrored filters compute a transposed convolution; only a stride of 1 has them."""
+    windows = [
+        _Axis(axis.count, axis.size, axis.taps, 1, axis.dilation, (axis.taps - 1) * axis.dilation - axis.before)
+        for axis in axes
+    ]
+    reads_all = all(window.before >= 0 and window.reach >= window.before + window.size for window in windows)
+    return windows if reads_all and all(axis.stride == 1 for axis in axes) else None
 
 
 def _spelled_out(weights: Array, groups: int, axes: Sequence[_Axis]) -> Array:
