@@ -11,19 +11,22 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from gossamer.codegen._arena.limits import INT16_OVER_LIMIT
+from gossamer.codegen._quantization._arithmetic import MOVES
 from gossamer.codegen._quantization._calibration import Calibrated, Precision, Wanted
 from gossamer.codegen._quantization._cycles import TYPES, weight_bytes
 from gossamer.codegen._quantization._fidelity import EXACT_DB
 from gossamer.codegen._quantization._input_scales import with_normalizations
 from gossamer.codegen._quantization._pins import neighbours, pinned
-from gossamer.codegen._quantization._quantizer import Mix, type_of
+from gossamer.codegen._quantization._quantizer import LAYERS, Mix, type_of
+from gossamer.codegen._quantization._ranges import read_by_layers
 from gossamer.codegen._quantization._search import REAL, Found, Levels, Search
-from gossamer.codegen.ir import DType, Graph, ModelError, Operator, OperatorError, ScanOptions, Tensor
+from gossamer.codegen.ir import SCAN, DType, Graph, ModelError, Operator, OperatorError, ScanOptions, Tensor
 from gossamer.codegen.lower._calls import lower
 from gossamer.codegen.lower._quantized import EXTREME
 from gossamer.codegen.program import Settings, compile_graph
 
 _SHRINKING: Final = 0.75  # of the largest tensors or weights that may be fine, after a mix has exceeded a limit
+_UNLIKE: Final = 64  # ratio of two ranges at which the smaller one keeps 8 bits of int16
 _RETRY_DB: Final = 6.0
 _RETRIES: Final = 2
 _RUNS_MOST: Final = 8  # in one line
@@ -71,6 +74,7 @@ class _Mixes:
             dtype = self._pinned.get(operator.output)
             bounds.append((TYPES.index(dtype),) * 2 if dtype else (int(operator.output in near), REAL))
         self.least, self.most = np.array(bounds).T
+        self._unlike = _unlike_results(calibrated) - {*self._pinned} if wanted.precision is Precision.AUTO else set()
 
     def graph(self, levels: Levels) -> Graph:
         """Return a mix."""
@@ -86,6 +90,8 @@ class _Mixes:
     def _made(self, levels: Levels) -> tuple[Graph, dict[Tensor, DType]]:
         """Return a mix, and the type that each operator computes in, by its output."""
         types = {one.output: type_of(one, TYPES[level]) for one, level in zip(self.operators, levels, strict=True)}
+        if any(types[tensor] is not DType.INT8 for tensor in self._unlike):
+            types |= self._decoding(types)
         while True:
             graph = self.calibrated.to_int8(Mix(types, self._ends(types, levels)))
             refused = {one.index for one in graph.operators if _exceeds_int16(one)}
@@ -93,6 +99,16 @@ class _Mixes:
             if not wide:
                 return graph, types
             types |= dict.fromkeys(wide, DType.FLOAT32)
+
+    def _decoding(self, types: dict[Tensor, DType]) -> dict[Tensor, DType]:
+        """Return finer types for what follows the last layers of a model that decodes its results, such as boxes.
+
+        Errors there add little noise, but they move the edges of boxes and lose the order of small scores.
+        """
+        inner = {*read_by_layers(self.calibrated.graph), *self._pinned}
+        tail = [one for one in self.operators if one.kind not in (*LAYERS, SCAN) and one.output not in inner]
+        finer = {one.output: type_of(one, DType.INT16) for one in tail if types[one.output] is DType.INT8}
+        return finer | dict.fromkeys(self._unlike, DType.FLOAT32)
 
     def _ends(self, types: dict[Tensor, DType], levels: Levels) -> dict[Tensor, DType]:
         """Give each input the finest type that it is read in, and each output that of its operator."""
@@ -104,6 +120,22 @@ class _Mixes:
                 if tensor in operator.inputs:
                     ends[tensor] = self._pinned.get(tensor) or max(dtype, ends.get(tensor, dtype), key=TYPES.index)
         return ends
+
+
+def _unlike_results(calibrated: Calibrated) -> set[Tensor]:
+    """Return the outputs that join parts of very different ranges, with the tensors that are only moved into them."""
+    moves = [operator for operator in calibrated.graph.operators if operator.kind in MOVES]
+    last: set[Tensor | None] = {*calibrated.graph.outputs}
+    for operator in reversed(moves):
+        last.update(operator.inputs if operator.output in last else ())
+    found: set[Tensor] = set()
+    for operator in moves:
+        parts = [calibrated.extremes[one] for one in operator.inputs if one in calibrated.extremes]
+        reaches = [max(map(abs, ends)) for ends in parts if operator.kind in ("CONCATENATION", "PACK")]
+        is_unlike = bool(reaches) and max(reaches) > _UNLIKE * min(reaches)
+        if operator.output in last and (is_unlike or found.intersection(operator.inputs)):
+            found.add(operator.output)
+    return found
 
 
 def _exceeds_int16(operator: Operator) -> bool:

@@ -234,3 +234,5 @@ def test_scores_beside_coordinates(tmp_path: Path) -> None:
     case.export(precision="auto")
     errors = np.abs(np.subtract(outputs_on_tflite_micro(case.made, case.x), outputs_of(case.file, case.x)))
     assert errors[..., 4:].max() < 0.02 and case.types()["relu1"] != "float32"
+    assert case.types()[net.last] == "float32"  # int16 would leave the scores 50 steps
+    assert "int8" not in {case.types()[name] for name in ("sigmoid3", boxes, "sigmoid6")}
