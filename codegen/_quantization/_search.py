@@ -87,7 +87,7 @@ class Search:
             margin = 10 ** ((tried[-1].fidelity.snr_db - goal_db) / 10)
             if 1 <= margin < _CLOSE:
                 break
-            expected = _noise(segments, chosen)
+            expected = float(_noise(segments, chosen))
             budget = max(budget, expected * margin) if margin >= 1 else min(budget, expected) * margin / _CLOSE**0.5
         tried += [self.measure(self._allowed[1])] if all(one.fidelity.snr_db < goal_db for one in tried[2:]) else []
         fastest = min((one for one in tried if one.fidelity.snr_db >= goal_db), key=lambda one: one.cycles)
