@@ -87,7 +87,7 @@ def _spectra(path: Path, utterances: Sequence[Utterance], warn: Callable[[str], 
         spectra = open_spectra(path)
         assert spectra is not None
     else:  # those that were left out are read again, for their warnings
-        list(decoded([utterances[at] for at in np.flatnonzero(np.diff(spectra.starts) == 0)], warn))
+        list(decoded([utterances[at] for at in np.flatnonzero(np.diff(spectra.starts) == 0).tolist()], warn))
     return spectra
 
 

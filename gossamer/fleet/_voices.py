@@ -21,6 +21,7 @@ from gossamer.fleet._traces.tracks import Span, format_track
 from gossamer.spec import RATE_HZ
 
 _VOICES, _TIMES = 4, 6
+_WORDS_SEED, _DISTINCT_SEED = 5, 13  # the second is for models with their own scaling, and its words are less alike
 # The three resonances of each sound in Hz; the last two sounds are hisses.
 _SOUNDS: Final = np.array(
     [
@@ -47,8 +48,10 @@ def synthetic_traces(fleet: Fleet) -> Iterator[Path]:
     with tempfile.TemporaryDirectory(prefix="gossamer-") as name:
         voices, traces = Path(name, "voices"), Path(name, "traces")
         voices.mkdir()
+        model = fleet.own.front.file
+        seed = _DISTINCT_SEED if model and model.speech else _WORDS_SEED
         for voice in range(_VOICES):
-            _write_voice(voices / f"synthetic{voice}.wav", fleet.own.classes, voice)
+            _write_voice(voices / f"synthetic{voice}.wav", fleet.own.classes, voice, seed)
         overrides = (*fleet.overrides, 'fleet.traces.files="*"')  # the fleet's own pattern chooses among the traces
         import_recordings(ImportRequest([voices], traces, fleet.path, overrides), lambda warning: None)
         yield traces
@@ -77,10 +80,10 @@ def _noise(draw: np.random.Generator) -> _Audio:
     return np.asarray(sound / sound.std() * np.exp(-time_s * draw.uniform(2, 20)))
 
 
-def _write_voice(path: Path, classes: Sequence[str], voice: int) -> None:
+def _write_voice(path: Path, classes: Sequence[str], voice: int, seed: int) -> None:
     """Write one recording, and its labels as Audacity exports them."""
     draw = np.random.default_rng([3, voice])
-    words = [np.random.default_rng([5, place]).permutation(len(_SOUNDS))[:5] for place in range(len(classes))]
+    words = [np.random.default_rng([seed, place]).permutation(len(_SOUNDS))[:5] for place in range(len(classes))]
     parts, labels = [np.zeros(RATE_HZ)], []
     for turn in range(_TIMES * len(classes) + 12):
         is_command = turn < _TIMES * len(classes)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gzip
 import io
 import json
+import re
 import wave
 import zlib
 from collections.abc import Sequence
@@ -73,7 +74,7 @@ def test_editing_the_classes_is_enough(file: Path, tmp_path: Path, capfd: pytest
     found = json.loads(printed.out)
     assert [board["told"] for board in found["boards"]] == [6, 6, 6, 0] and found["boards"][3]["found"] > 0
     assert found["unknown_below"] is None, "made-up words must not lead to a limit"
-    assert mentions(printed.err, "synthetic", "fleet traces") and "silent" not in printed.err
+    assert mentions(printed.err, "synthetic", "fleet traces") and not re.search("silent|sounds like", printed.err)
 
 
 @pytest.mark.long
