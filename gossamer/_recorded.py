@@ -22,7 +22,7 @@ from gossamer._traffic import COUNTED, divergence_warnings, experiment_warnings,
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Experiment, as_recorded, load_experiment, told_apart
 from gossamer.formats import check_format
-from gossamer.outcome import TESTED, last_tested, scores_of
+from gossamer.outcome import TESTED, last_tested, scores_of, standing_scores
 from gossamer.spec import ACCURACY, Metric
 from gossamer.table import Table
 from gossamer.timing import Cost, Counts, Workload
@@ -187,11 +187,9 @@ class Recorded:
 
         `run.cost.after(run.rounds_to(0.9))` gives the modelled seconds and joules until then.
         """
-        latest = np.full(self.nodes, np.nan)
-        for number in np.flatnonzero(self.columns["test_count"].any(axis=1)).tolist():
-            np.copyto(latest, self.score[number], where=~np.isnan(self.score[number]))
-            if self.metric.merit(np.nanmean(latest)) >= self.metric.merit(target):
-                return int(number) + 1
+        for number, scores in enumerate(standing_scores(self.score)):
+            if not np.isnan(scores).all() and self.metric.merit(np.nanmean(scores)) >= self.metric.merit(target):
+                return number + 1
         return None
 
     @property

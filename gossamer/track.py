@@ -17,6 +17,7 @@ from numpy.typing import NDArray
 
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment
+from gossamer.outcome import standing_scores
 from gossamer.record import Run
 
 _PARAM_CHARACTERS: Final = 500
@@ -199,9 +200,10 @@ def _experiment_digest(experiment: Experiment) -> str:
 
 def _curves(run: Run) -> Curves:
     """Sum a run up over its nodes, round by round."""
-    name, (worst, best) = run.metric.name, run.metric.worst_and_best(run.score)
+    scores = run.score if run.of_fleet else standing_scores(run.score)
+    name, (worst, best) = run.metric.name, run.metric.worst_and_best(scores)
     return {
-        name: _mean(run.score),
+        name: _mean(scores),
         f"{name}_worst": worst,
         f"{name}_best": best,
         "train_loss": _mean(np.where(run.columns["present"], run.columns["train_loss"], np.nan)),

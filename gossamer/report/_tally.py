@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 from gossamer._recorded import Recorded
 from gossamer._traffic import COUNTED
 from gossamer.comparison import mean
+from gossamer.outcome import standing_scores
 from gossamer.report._chart import SPREAD, spread
 from gossamer.spec.constants import PHASES
 from gossamer.spec.plan import Plan
@@ -69,7 +70,8 @@ class Tally:
         """Count the rounds from this one on."""
         columns = {name: self.run.columns[name][first:] for name in (*_SUMMED, "train_loss", "lr")}
         scores = self.run.score_at(slice(first, None))
-        charted = {"score": np.where(np.isfinite(scores), scores, np.nan)}
+        standing = scores if self.run.of_fleet else standing_scores(scores, self.score)
+        charted = {"score": np.where(np.isfinite(standing), standing, np.nan)}
         charted["bytes_sent"] = self.sums["bytes_sent"] + columns["bytes_sent"].cumsum(axis=0, dtype=np.float64)
         for name in ("train_loss", "lr"):  # an absent node has neither
             charted[name] = np.where(columns["present"] & np.isfinite(columns[name]), columns[name], np.nan)
