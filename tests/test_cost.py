@@ -6,6 +6,7 @@ import csv
 import json
 import math
 import signal
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -16,12 +17,14 @@ import gossamer as gs
 from gossamer import models
 from gossamer.air import Channel
 from gossamer.cli import main
-from gossamer.errors import ExperimentError
+from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Placement, RadioSection, load_experiment
 from gossamer.native import memory_plan
 from gossamer.report import cost_lines
+from gossamer.report._tally import Tally
 from gossamer.runs.studying import run_trial
 from gossamer.timing import Cost, Workload
+from gossamer.track import _curves
 from gossamer.trials import TimedOutcome
 from tests.conformance.test_equal import first_difference, run
 from tests.link_fakes import small_job
@@ -270,6 +273,35 @@ def test_a_run_outlives_all_its_batteries(tmp_path: Path, capsys: pytest.Capture
     assert found["modelled_seconds"] == pytest.approx(MESSAGE_S + FLASH_S)
 
 
+def test_the_clock_stops_with_the_last_battery(tmp_path: Path) -> None:
+    # A minute of listening at 100 mA takes 1.67 mAh.
+    file = pair(tmp_path, experiment={"rounds": 4}, time={"round_every_s": 60.0}, energy={"battery_mah": [1, 3]})
+    cost = cost_of(file)
+    assert cost.empty_after == {0: 1, 1: 2} and cost.elapsed_s == pytest.approx([60, 120, 120, 120])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("leaving", ["energy.battery_mah=[1e-9, 9]", "churn.leave=[{node=0, from=1, to=6}]"])
+def test_curves_keep_the_last_score_of_a_node_that_left(leaving: str, tmp_path: Path) -> None:
+    file = pair(tmp_path, experiment={"rounds": 6}, data={"test_fraction": 0.2})
+    assert main(["run", str(file), "--out", str(tmp_path / "run"), "--set", leaving]) == 0
+    result = gs.load(tmp_path / "run")
+    expected = (result.score[0, 0] + result.score[:, 1]) / 2
+    assert np.isnan(result.score[1:, 0]).all() and expected[-1] != result.score[-1, 1]
+    early = {name: own[:2] for name, own in result.columns.items()}
+    growing = Tally(replace(result, columns=early, tensor_crcs=result.tensor_crcs[:2], ticks=result.ticks[:2]), "")
+    growing.grow(result)
+    for tally in (Tally(result, ""), growing):
+        assert tally.spreads["score"][:, 0] == pytest.approx(expected) and tally.mean == pytest.approx(expected[-1])
+    assert _curves(result)["accuracy"] == pytest.approx(expected)
+
+
+def test_the_lives_in_the_summary_are_those_of_one_node(tmp_path: Path) -> None:
+    lives = {"mean_ma": [50.0, 100.0], "battery_mah": [1000.0, 200.0], "flash_life_h": [5.0, 7.0]}
+    cost = replace(cost_of(pair(tmp_path)), **{name: np.array(own) for name, own in lives.items()})  # type: ignore[arg-type]
+    assert mentions(cost_lines(cost)[1], "100 mA", "200 mAh", "flash 7")
+
+
 def test_a_charge_that_never_changes_is_named(tmp_path: Path) -> None:
     file = on_batteries(tmp_path)
     assert not load_experiment(file).warnings()
@@ -299,6 +331,31 @@ def test_thresholds_and_json(
     assert sum(found["modelled"]["joules_by_node"]) == pytest.approx(found["joules"])
     page = (tmp_path / "run" / "report.html").read_text()
     assert mentions(page, "against modelled time", "against modelled energy", "1.13 s", "0.761 J")
+
+
+@pytest.mark.long
+def test_a_target_that_was_reached_and_lost_again(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    file = pair(tmp_path, experiment={"rounds": 4}, data={"test_fraction": 0.2}, train={"lr": 5.0})
+    means = gs.run(file, out=tmp_path / "run", show=False).score.mean(axis=1)
+    assert means.max() > means[-1]
+    for target, code in ((means.max() - 1e-9, 4), (means[-1] - 1e-9, 0)):
+        assert main(["run", str(file), "--out", str(tmp_path / "run"), "--resume", "--target", str(target)]) == code
+        (line,) = (line for line in capsys.readouterr().out.splitlines() if "reached after" in line)
+        assert mentions(line, f"{means[-1]:.4f}", "--target") == bool(code)
+
+
+def test_a_period_that_rounds_overrun_is_named(tmp_path: Path) -> None:
+    file = pair(tmp_path)
+    assert mentions(cost_of(file, "time.round_every_s=0.3").warnings, "time.round_every_s", "0.3", "3 of 3", "377 ms")
+    assert not cost_of(file, "time.round_every_s=0.4").warnings
+
+
+def test_only_recorded_rounds_have_a_cost(tmp_path: Path) -> None:
+    cost = cost_of(pair(tmp_path))
+    assert cost.after(0) == (0, 0) and cost.after(3) == pytest.approx((1.1304, 1.521504))
+    for rounds in (-1, 4):
+        with pytest.raises(RunError, match="0 to 3"):
+            cost.after(rounds)
 
 
 @pytest.mark.long

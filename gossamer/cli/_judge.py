@@ -73,8 +73,17 @@ def judge(ending: Ending, wanted: Wanted) -> tuple[int, dict[str, Any]]:
         found |= {"rounds_to_target": rounds, "modelled_seconds_to_target": seconds, "joules_to_target": spent_j}
         if ending.finished and rounds is not None and seconds is not None and spent_j is not None:
             cost = f"{duration(seconds)} and {joules(spent_j / run.nodes)} per node (modelled)"
-            print(f"{run.metric.label} {wanted.score:g} was reached after {counted(rounds, 'round')}: {cost}")
+            print(_reached(run, wanted.score, rounds, cost, "--min-accuracy" if wanted.target is None else "--target"))
     return code, {**found, "missing_nodes": missing, "unmet": unmet, "exit_code": code}
+
+
+def _reached(run: Run, target: float, rounds: int, cost: str, option: str) -> str:
+    """Say when a score was first reached, and whether the run lost it again."""
+    metric, final = run.metric, mean(run.final_score)
+    text = f"{metric.label} {target:g} was reached after {counted(rounds, 'round')}: {cost}"
+    if metric.merit(final) >= metric.merit(target):
+        return text
+    return f"{text}, but the run ended at {metric.show(final)}, and {option} judges the final {metric.label}"
 
 
 def _unmet(run: Run, wanted: Wanted) -> Iterator[str]:

@@ -71,7 +71,7 @@ def cost_section(tallies: Sequence[Tally], points: int) -> str:
             by_seconds.append(replace(series, x=cost.elapsed_s[rounds]))
             by_joules.append(replace(series, x=_rounded(cost.spent_j[rounds].mean(axis=1))))
     runs = {run_mark(tally.name, number): _of_run(cost) for number, tally, cost in priced}
-    note = f"{MODELLED} Means over the nodes; the battery and the lives are those of the worst node."
+    note = f"{MODELLED} Means over the nodes; the battery is the first to run out, and each life is the shortest."
     if any(cost.needs_several_radios for _, _, cost in priced):
         note += f" Note that {escape(_SEVERAL_RADIOS)}."
     tables = _table(note, "run", runs)
@@ -88,14 +88,14 @@ def cost_lines(cost: Cost) -> list[str]:
     nodes, total_j = len(cost.mean_ma), cost.joules
     shares = sorted(((own.sum() / total_j, cause) for cause, own in cost.joules_by_cause.items() if own.any()))[::-1]
     causes = ", ".join(f"{cause} {share:.0%}" for share, cause in shares if share >= 0.005)
-    figures = _figures(cost, range(nodes))
-    current = f"{significant(cost.mean_ma[_first_empty(cost, range(nodes))])} mA"
+    energy, first = joules(total_j / nodes), _first_empty(cost, range(nodes))
+    figures = _figures(cost, [first])
     battery = f"{figures['battery']} last {figures['battery life']}"
-    flash = f", and the flash {figures['flash life']}" if cost.flash_erases.any() else ""
+    flash = f", and the flash {figures['flash life']}" if cost.flash_erases[first] else ""
     return [
-        f"modelled, not measured: {duration(cost.seconds)} and {figures['energy']} per node over {cost.network}"
+        f"modelled, not measured: {duration(cost.seconds)} and {energy} per node over {cost.network}"
         + (f" ({causes})" if causes else ""),
-        f"  at {current}, {battery}{flash}",
+        f"  at {figures['mean current']}, {battery}{flash}",
         *([f"  {_SEVERAL_RADIOS}"] if cost.needs_several_radios else []),
     ]
 

@@ -10,11 +10,13 @@ from typing import Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.errors import RunError
 from gossamer.experiment import Experiment, ranges
 from gossamer.timing._clock import Clock
 from gossamer.timing._network import Counts
 from gossamer.timing._power import ENDURANCE, SECTOR_BYTES
 from gossamer.timing._workload import Workload
+from gossamer.words import counted, duration
 
 F64 = NDArray[np.float64]
 
@@ -36,7 +38,7 @@ class Cost:
     network: str
     """What carries the frames, in words."""
     elapsed_s: NDArray[np.float64]
-    """The time at which all nodes have ended each round, [R]."""
+    """The time at which all nodes have ended each round, [R]. It stops when no node has power."""
     spent_j: NDArray[np.float64]
     """The energy that each node has spent by the end of each round, [R, N]."""
     joules_by_cause: Mapping[str, NDArray[np.float64]]
@@ -66,7 +68,8 @@ class Cost:
         powered = np.ones_like(is_empty)
         if experiment.drains:
             powered[1:] = ~is_empty[:-1]
-        spent_j, powered_s = (powered * each_j).cumsum(axis=0), (powered * rounds.duration_s).sum(axis=0)
+        duration_s = powered * rounds.duration_s
+        spent_j, powered_s = (powered * each_j).cumsum(axis=0), duration_s.sum(axis=0)
         saved = rounds.checkpoints.sum(axis=0)
         places = np.maximum(_PARTITION_BYTES // SECTOR_BYTES // clock.sectors, _PLACES_MIN)
         empty = {node: int(is_empty[:, node].argmax()) + 1 for node in np.flatnonzero(is_empty[-1]).tolist()}
@@ -75,7 +78,7 @@ class Cost:
             mean_ma = 1000 * spent_j[-1] / experiment.energy.volts / powered_s
         return cls(
             network=clock.network.name,
-            elapsed_s=rounds.duration_s.cumsum(axis=0).max(axis=1),
+            elapsed_s=duration_s.cumsum(axis=0).max(axis=1),
             spent_j=spent_j,
             joules_by_cause={cause: (powered * own).sum(axis=0) for cause, own in rounds.joules.items()},
             airtime_s=rounds.airtime_s.sum(axis=0),
@@ -84,7 +87,11 @@ class Cost:
             mean_ma=mean_ma,
             battery_mah=np.broadcast_to(experiment.energy.battery_mah or NOMINAL_MAH, len(saved)).astype(np.float64),
             empty_after=empty,
-            warnings=(*clock.network.warnings(), *_battery_warnings(experiment, empty)),
+            warnings=(
+                *clock.network.warnings(),
+                *_period_warnings(experiment, duration_s),
+                *_battery_warnings(experiment, empty),
+            ),
         )
 
     @property
@@ -109,12 +116,24 @@ class Cost:
             return self.battery_mah / self.mean_ma
 
     def after(self, rounds: int | None) -> tuple[float, float]:
-        """Return `seconds` and `joules` after so many rounds; NaN for None."""
+        """Return `seconds` and `joules` after so many rounds; NaN for None. Raises RunError outside the run."""
         if rounds is None:
             return math.nan, math.nan
+        if not 0 <= rounds <= len(self.elapsed_s):
+            raise RunError(f"there is no cost after {rounds} rounds", mend=f"choose one of 0 to {len(self.elapsed_s)}")
         if not rounds:
             return 0.0, 0.0
         return float(self.elapsed_s[rounds - 1]), float(self.spent_j[rounds - 1].sum())
+
+
+def _period_warnings(experiment: Experiment, duration_s: F64) -> list[str]:
+    every_s, rounds_s = experiment.time.round_every_s, duration_s.max(axis=1)
+    if every_s is None or not (late := np.count_nonzero(rounds_s > every_s)):
+        return []
+    return [
+        f"time.round_every_s is {every_s:g}, but {late} of {counted(len(rounds_s), 'round')} took longer, "
+        f"up to {duration(rounds_s.max())} (modelled), and left no pause; raise it, or remove it"
+    ]
 
 
 def _battery_warnings(experiment: Experiment, empty: Mapping[int, int]) -> list[str]:
