@@ -32,7 +32,7 @@ def load(path: Path, fixed: Fixed | None = None) -> Graph | bytes:
     A graph has the `fixed` inputs built in, and bytes do not. A file that no reader claims counts as a .tflite file.
     Raises ModelError; GossamerError if the format needs a package that is not installed.
     """
-    data = plain_bytes(path, "a .tflite file")
+    data = plain_bytes(path, "the path of a model's file")
     reader = find_reader(path, data) or _TFLITE
     try:
         model = reader.read_fixed(data, path, fixed) if fixed and reader.read_fixed else reader.read(data, path)

@@ -58,6 +58,11 @@ def read_samples(path: Path) -> Samples:
     return Samples(x, y)
 
 
+def is_packed(graph: Graph) -> bool:
+    """Tell whether any weights of a graph have fewer than 8 bits."""
+    return any(tensor and tensor.bits < 8 for operator in graph.all_operators() for tensor in operator.inputs)
+
+
 def compare_bits(model: Path, settings: Settings, data: Path | None) -> list[str]:
     """Tell what fewer weight bits cost: accuracy at 8 bits and at `settings.weight_bits`. Raises ModelError.
 
@@ -68,6 +73,8 @@ def compare_bits(model: Path, settings: Settings, data: Path | None) -> list[str
     whole = compile_file(model, replace(settings, weight_bits=8, name="whole", ram_limit_bytes=None,
                                         flash_limit_bytes=None, psram=False))  # fmt: skip
     packed = compile_file(model, replace(settings, name="packed", psram=False, ram_limit_bytes=None))
+    if not is_packed(packed.graph):
+        return [f"--weights {bits} changes nothing: no dense layer or convolution computes in int8"]
     runs = host.build([whole, packed])
     sizes = f"{whole.flash_bytes:,} -> {packed.flash_bytes:,} bytes of constants{note}"
     if data is None:

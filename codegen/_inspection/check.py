@@ -14,7 +14,7 @@ from gossamer.codegen._formats.model_file import model_bytes
 from gossamer.codegen._formats.read import parse_model, read_model
 from gossamer.codegen._formats.write import write
 from gossamer.codegen._inspection import host, oracle
-from gossamer.codegen._inspection._judge_limits import clear_unwritten, needs_rewriting, undefined_results
+from gossamer.codegen._inspection._judge_limits import clear_unwritten, magnitudes, needs_rewriting, undefined_results
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.ir import AxisOptions, DType, Graph, Operator, Tensor
 from gossamer.codegen.program import Program, Settings
@@ -186,13 +186,19 @@ def random_inputs(graph: Graph, samples: int, seed: int = _SEED) -> list[list[Ar
 def checked_inputs(graph: Graph, samples: int) -> list[list[Array]]:
     """Draw inputs as `random_inputs` does, but let even the shortest check meet the extremes.
 
-    The first quarter of the first integer input has the least value, and the last quarter the greatest.
+    The first quarter of the first integer input has the least value, and the last quarter the greatest. A float32
+    input is positive where tflite-micro's result would otherwise be undefined.
     """
     inputs, indices = random_inputs(graph, samples), _indexed(graph)
     for tensor, values in zip(graph.inputs, inputs[0], strict=True):
         if values.dtype.kind in "iu" and tensor not in indices:
             limits, quarter = np.iinfo(values.dtype), -(-values.size // 4)
             values.flat[:quarter], values.flat[-quarter:] = limits.min, limits.max
+    positive = magnitudes(graph)
+    for given in inputs:
+        for tensor, values in zip(graph.inputs, given, strict=True):
+            if tensor in positive and tensor.dtype is DType.FLOAT32:
+                np.abs(values, out=values)
     return inputs
 
 

@@ -106,7 +106,8 @@ def calibrate(graph: Graph, samples: Samples, wanted: Wanted) -> Calibrated:
     """Run a folded float32 graph on the calibration samples, and prepare it for quantization."""
     graph, inputs = limit_masks(replace(graph, states=samples.states), samples.inputs, samples.probing)
     samples = replace(samples, inputs=inputs)
-    reference = Reference(graph, Simulator(graph).run(samples.take(samples.probing)), are_features=wanted.is_cut)
+    outputs = Simulator(graph).run(samples.take(samples.probing))
+    reference = Reference(graph, outputs, are_features=wanted.is_cut, are_usual=samples.are_usual(samples.probing))
     plain, plain_db = _improved(graph, samples, reference)
     if plain_db < wanted.least_db and (split := split_swishes(graph)):  # which takes some time on the chip
         trial, trial_db = _improved(split, samples, reference)

@@ -4,7 +4,8 @@ The signal is what varies from sample to sample, and the noise is the difference
 whole output would let coordinates in pixels hide the scores beside them. One for each channel alone would be decided
 by chance, or by a class that never occurs. So each channel is measured together with the channels of similar spread,
 and all probabilities of an output are measured together. The many channels of one wide tensor, such as pixels or
-features, have one unit, so those that hardly vary are measured against the signal of the livelier ones.
+features, have one unit, so those that hardly vary are measured against the signal of the livelier ones. Only
+the results of a linear layer may have several units, so those of them that vary far less keep their own signal.
 """
 
 from __future__ import annotations
@@ -16,8 +17,9 @@ from typing import Final
 import numpy as np
 
 from gossamer.codegen._quantization._arithmetic import MOVES, aligned, rule_for
+from gossamer.codegen._quantization._quantizer import LAYERS
 from gossamer.codegen._quantization._simulator import Batch
-from gossamer.codegen.ir import Array, Graph, Operator, Tensor
+from gossamer.codegen.ir import Activation, Array, Graph, Operator, Tensor
 
 SOUND_DB: Final = 12.0  # below it, a model gets a warning
 EXACT_DB: Final = 100.0  # stands for no difference at all
@@ -25,7 +27,8 @@ _SIMILAR: Final = 4.0**2  # ratio of the variances of channels that are measured
 _NOISIER: Final = 8.0  # a channel with more than this many times their noise is measured by its own
 _WIDE: Final = 33  # channels
 _LIVELY: Final = 0.75  # quantile of their variances
-_CHANNEL_BITS: Final = 32  # of a label; the upper bits number the tensor
+_OTHER_UNIT: Final = 16.0**2  # ratio of that variance to one of another unit
+_CHANNEL_BITS: Final = 32  # of a label; the upper bits number the tensor, oddly if a linear layer computes it
 _PROBABILITY_STEP: Final = 1 / 256  # smaller errors only count down to a ratio of _PROBABILITY_RATIO
 _PROBABILITY_RATIO: Final = 1000.0
 _PROBABILITY_SIGNAL: Final = 0.1**2  # at least, in each sample; for samples that all have the same class
@@ -67,26 +70,47 @@ class Reference:
     """Hold the outputs of a folded float32 graph for some samples, to compare other models with them.
 
     The signal is measured on `typical`, its outputs for other samples, too. `are_features` says that each output has
-    one unit, as at a cut.
+    one unit, as at a cut. `are_usual` is false for the outliers among the samples of both; the ratio is then measured
+    with and without them, and the lower one counts.
     """
 
-    def __init__(self, graph: Graph, outputs: Batch, typical: Batch = (), *, are_features: bool = False) -> None:
+    def __init__(
+        self,
+        graph: Graph,
+        outputs: Batch,
+        typical: Batch = (),
+        *,
+        are_features: bool = False,
+        are_usual: Array | None = None,
+    ) -> None:
         self.outputs = outputs
         every = [np.concatenate(both) for both in zip(outputs, typical, strict=True)] if typical else outputs
         labels = [np.ones(t.shape, np.int64) for t in graph.outputs] if are_features else _channels(graph)
         for _, after in graph.states:  # only the model reads them, and some of their units saturate
             labels[after] = np.ones_like(labels[after])
-        self._outputs = list(map(_Output, graph.outputs, labels, every))
+        # A model that reconstructs a picture has quiet channels for its blank parts.
+        rebuilds = [any(output.size == one.size for one in graph.inputs) for output in graph.outputs]
+        self._outputs = list(map(_Output, graph.outputs, labels, every, rebuilds))
+        self._are_usual, self._usual = np.zeros(len(outputs[0]), np.bool_), self._outputs
+        if are_usual is not None and are_usual.any() and not are_usual.all():
+            self._are_usual = are_usual[: len(outputs[0])]
+            self._usual = list(map(_Output, graph.outputs, labels, (values[are_usual] for values in every), rebuilds))
 
     def of(self, rows: Array) -> Reference:
         """Return the reference for some of the samples, with the signal of all."""
         part = copy(self)
         part.outputs = [values[rows] for values in self.outputs]
+        part._are_usual = self._are_usual[rows]
         return part
 
     def compare(self, outputs: Batch) -> Fidelity:
         """Compare another model's outputs for the same samples."""
-        return Fidelity(tuple(map(_Output.compare, self._outputs, self.outputs, outputs)))
+        found = tuple(map(_Output.compare, self._outputs, self.outputs, outputs))
+        if self._are_usual.any():
+            exact, other = ([values[self._are_usual] for values in batch] for batch in (self.outputs, outputs))
+            pairs = zip(found, map(_Output.compare, self._usual, exact, other), strict=True)
+            found = tuple(min(pair, key=lambda output: output.snr_db) for pair in pairs)
+        return Fidelity(found)
 
 
 def decibels(signal: float, noise: float) -> float:
@@ -105,7 +129,7 @@ def differences(exact: Array, found: Array) -> Array:
 
 
 class _Output:
-    def __init__(self, tensor: Tensor, labels: Array, values: Array) -> None:
+    def __init__(self, tensor: Tensor, labels: Array, values: Array, rebuilds: bool) -> None:
         self.tensor = tensor
         labels = labels.reshape(-1)
         self.is_probability = labels < 0
@@ -120,7 +144,10 @@ class _Output:
         for maker in makers[counts >= _WIDE]:
             is_sibling = channels >> _CHANNEL_BITS == maker
             if len(lively := self.signal[is_sibling & (self.signal > 0)]):
-                self.signal[is_sibling] = np.maximum(self.signal[is_sibling], np.quantile(lively, _LIVELY))
+                least = np.quantile(lively, _LIVELY)
+                if maker % 2 and not rebuilds:
+                    is_sibling &= is_idle | (self.signal * _OTHER_UNIT > least)
+                self.signal[is_sibling] = np.maximum(self.signal[is_sibling], least)
         self.first = int(self.is_probability.any())  # the channel of the probabilities comes before it
         if self.first:
             self.signal[0] = max(self.signal[0], _PROBABILITY_SIGNAL / self.sizes[0])
@@ -194,7 +221,9 @@ def _keeps_channels(operator: Operator) -> bool:
 
 
 def _new_labels(tensor: Tensor, maker: Operator | None, number: int) -> Array:
-    labels = (number << _CHANNEL_BITS) + np.arange(tensor.shape[-1] if tensor.shape else 1)
+    activation = getattr(maker and maker.options, "activation", Activation.NONE)
+    is_linear = maker is not None and maker.kind in LAYERS and activation is Activation.NONE
+    labels = ((2 * number + is_linear) << _CHANNEL_BITS) + np.arange(tensor.shape[-1] if tensor.shape else 1)
     if tensor.data is not None:
         labels[:] = 0
     elif maker is not None and maker.kind in ("LOGISTIC", "SOFTMAX"):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from pathlib import Path
 from typing import Final
 
@@ -14,6 +15,7 @@ from gossamer.codegen._formats.channels import arranged_samples, check_axes
 from gossamer.codegen._inspection.accuracy import read_arrays
 from gossamer.codegen._inspection.source import real
 from gossamer.codegen._quantization._masks import MASKED, before_softmax
+from gossamer.codegen._quantization._outliers import Outliers, find_outliers
 from gossamer.codegen._quantization._states import States, find_states, with_states
 from gossamer.codegen._quantization._unsigned import real_range
 from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor, shape_text
@@ -63,6 +65,22 @@ class Samples:
         """Return the inputs of some samples."""
         return [values[rows] for values in self.inputs]
 
+    def name(self, number: int) -> str:
+        """Return the name of an input's array."""
+        is_only_signal = len(self.inputs) - len(self.fed) == 1 and number not in dict(self.fed)
+        return "x" if is_only_signal else f"x{number}"
+
+    @cached_property
+    def outliers(self) -> tuple[Outliers, ...]:
+        """Return the outlying samples of each real input that has any, except for states."""
+        rows, states = np.union1d(self.calibrating, self.held_out).astype(np.intp), dict(self.states)
+        reals = {self.name(at): x for at, x in enumerate(self.inputs) if x.dtype == np.float32 and at not in states}
+        return tuple(find_outliers(reals, rows)) if len(rows) >= _ENOUGH else ()
+
+    def are_usual(self, rows: Array) -> Array:
+        """Tell for each of some rows whether it is no outlier."""
+        return ~np.isin(rows, [row for some in self.outliers for row in some.rows])
+
 
 def doubts_about(samples: Samples, file: str) -> Iterator[str]:
     """Say why the samples cannot set ranges that hold for others."""
@@ -74,7 +92,10 @@ def doubts_about(samples: Samples, file: str) -> Iterator[str]:
         yield f"{file}: {count} different samples are too few to set the ranges and to check the accuracy; {fix}"
     for number, values in enumerate(samples.inputs):
         if count > 1 and values.dtype == np.float32 and not values.any():
-            yield f"{file}: x{number} is 0 in all samples, so its range is a guess; give the values that it will have"
+            what = f"{samples.name(number)} is 0 in all samples, so its range is a guess"
+            yield f"{file}: {what}; give the values that it will have"
+    if samples.labels is not None and samples.labels.dtype.kind == "f" and not np.isfinite(samples.labels).all():
+        yield f"{file}: y contains NaN or infinity, which the mean error leaves out; repair these labels"
 
 
 def _distinct_by_strength(inputs: Sequence[Array]) -> Array:
@@ -82,7 +103,8 @@ def _distinct_by_strength(inputs: Sequence[Array]) -> Array:
     keys: dict[tuple[float, bytes], int] = {}
     for row, sample in enumerate(zip(*inputs, strict=True)):
         strength = sum(float(np.abs(values).sum(dtype=np.float64)) for values in sample)
-        keys.setdefault((strength, hashlib.sha256(b"".join(values.tobytes() for values in sample)).digest()), row)
+        content = b"".join((values + 0).tobytes() for values in sample)  # the sum turns -0.0 into 0.0
+        keys.setdefault((strength, hashlib.sha256(content).digest()), row)
     return np.array([keys[key] for key in sorted(keys)])
 
 

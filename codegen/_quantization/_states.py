@@ -22,6 +22,8 @@ _STATE_WORDS: Final = frozenset({"state", "hidden", "cache", "h", "c", "hx", "cx
 _DIRECTION_WORDS: Final = re.compile(r"(in|out)(put)?s?|old|new|prev(ious)?|next|past|present|initial|final|n|0")
 _RANGES_APART: Final = 4.0  # an input and an output whose magnitudes differ more are not the same quantity
 _COMPARED_MOST: Final = 32  # samples
+_PERIODS: Final = 8  # into which the frames are divided
+_GROWTH: Final = 1.05  # of a state's peak from each period to the next
 
 
 def find_states(graph: Graph) -> States:
@@ -109,6 +111,17 @@ def describe_states(graph: Graph, states: States) -> Iterator[str]:
             how += ", but only one is channels last"
         source, target = f"output {after} ({unmarked(new.name)})", f"input {before} ({unmarked(old.name)})"
         yield f"state: feed {source} back into {target}; {how}"
+
+
+def growing_states(graph: Graph, inputs: Sequence[Array], fed: States, file: str) -> Iterator[str]:
+    """Warn of states whose peak rises throughout the consecutive frames, so that a longer run leaves their range."""
+    for before, _ in fed if len(inputs[0]) >= _PERIODS else ():
+        peaks = np.array([np.abs(period).max() for period in np.array_split(inputs[before], _PERIODS)])
+        if (peaks[1:] > _GROWTH * peaks[:-1]).all():
+            yield (
+                f"{file}: the state {unmarked(graph.inputs[before].name)} still grows after {len(inputs[0]):,} frames, "
+                "so a longer run leaves the calibrated ranges; give as many frames as run between two resets"
+            )
 
 
 def _are_alike(one: Array, other: Array) -> bool:

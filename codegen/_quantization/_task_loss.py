@@ -43,7 +43,10 @@ def task_loss(before: Array, after: Array, labels: Array | None, count: str, pat
             first, last = (_classes(outputs) == labels.reshape(-1) for outputs in (before, after))
             return TaskLoss(f"accuracy {first.mean():.2%} -> {last.mean():.2%} of {count}", _is_serious(first, last))
     elif labels.size == before.size:
-        first, last = (np.abs(outputs - labels.reshape(before.shape)).mean() for outputs in (before, after))
+        is_known = np.isfinite(labels := labels.reshape(before.shape))
+        if not is_known.any():
+            return output_loss(before, after, count)
+        first, last = (np.abs(outputs - labels)[is_known].mean() for outputs in (before, after))
         return TaskLoss(f"mean error {first:.4g} -> {last:.4g} over {count}")
     what = f"y has {shape_text(labels.shape[1:] or (1,))} for each sample, and the output has {before.shape[1]:,}"
     raise ModelError(what, str(path), SAVE)

@@ -12,20 +12,23 @@ import numpy as np
 
 from gossamer.codegen._formats.channels import unmarked
 from gossamer.codegen._inspection import host
+from gossamer.codegen._inspection.accuracy import is_packed
 from gossamer.codegen._quantization._calibration import Calibrated, Precision, Wanted
 from gossamer.codegen._quantization._diagnosis import Culprit, LayerFidelity, find_culprit, measure_layers
 from gossamer.codegen._quantization._fidelity import EXACT_DB, Fidelity, Reference, differences
 from gossamer.codegen._quantization._samples import Samples, doubts_about, evenly
 from gossamer.codegen._quantization._simulator import Batch, Simulator, run_compiled
-from gossamer.codegen._quantization._states import describe_states, with_feedback
+from gossamer.codegen._quantization._states import describe_states, growing_states, with_feedback
 from gossamer.codegen._quantization._task_loss import TaskLoss, output_loss, stray_labels, task_loss
-from gossamer.codegen.ir import Array, Graph
+from gossamer.codegen.ir import Array, DType, Graph
 from gossamer.codegen.program import Program, compile_graph
 from gossamer.words import counted
 
 Origin = tuple[Calibrated, Graph]  # a calibration, and the quantized graph that was made of it
 
 _FINER_DB: Final = 20.0  # a tenth of the errors
+_STEPS_MOST: Final = 2.0**31  # tflite-micro's QUANTIZE casts to int32 before it saturates
+_TRACED: Final = 4  # times as many samples as variants are tried on
 
 
 @dataclass(frozen=True)
@@ -34,7 +37,7 @@ class Verdict:
 
     lines: tuple[str, ...]  # for the report
     warnings: tuple[str, ...]
-    fidelity: Fidelity | None  # None if no sample could be held out
+    fidelity: Fidelity | None  # None if no sample could be held out, or no output varies
     held_out: int
     lost_at: str | None = None  # a tensor
     remedies: tuple[str, ...] = ()
@@ -50,7 +53,7 @@ class Verdict:
         if least_db is None:
             return None
         if self.fidelity is None:
-            return f"no sample could be held out to confirm a signal-to-noise ratio of {least_db:g} dB"
+            return f"no sample can confirm a signal-to-noise ratio of {least_db:g} dB"
         if self.fidelity.snr_db < least_db:
             return f"the signal-to-noise ratio is {_worst(self.fidelity)}, below the required {least_db:g} dB"
         return None
@@ -79,12 +82,13 @@ def judge(
     count = counted(len(rows), "held-out sample" if origin and is_judged else "sample")
     if wanted.weight_bits != 8:
         program = compile_graph(program.graph, replace(program.settings, weight_bits=wanted.weight_bits), program.file)
-        count += f" with {wanted.weight_bits}-bit weights"
+        count += f" with {wanted.weight_bits}-bit weights" * is_packed(program.graph)
     inputs, (model,) = samples.take(rows), host.build([program])
     before = Simulator(exact).run(inputs)
     after = with_feedback(model, samples.inputs, samples.fed, rows, run_compiled(model, inputs))
     typical, remedies = (origin[0].reference.outputs, origin[0].remedies) if origin else ((), ())
-    reference = Reference(exact, before, typical, are_features=wanted.is_cut)
+    are_usual = samples.are_usual(np.append(rows, samples.probing)) if origin else None
+    reference = Reference(exact, before, typical, are_features=wanted.is_cut, are_usual=are_usual)
     fidelity = reference.compare(after)
     if wanted.is_cut:
         loss = output_loss(before[0], after[0], count)
@@ -97,13 +101,20 @@ def judge(
     layers = []
     if origin and wanted.lists_layers:
         layers = measure_layers(origin[0].graph, origin[1], origin[0].samples.take(evenly(rows, len(samples.probing))))
+    if origin and is_judged and _is_constant(exact, before, typical):
+        is_judged = False
+        what = "the float32 model returns the same for all samples, so the accuracy cannot be checked"
+        warnings.append(f"{data}: {what}; give real samples, prepared as in training")
     if not is_judged:
         return Verdict((loss.text, *ends), tuple(warnings), None, 0, None, remedies, tuple(layers))
-    culprit = None
-    if fidelity.snr_db < wanted.least_db or loss.is_serious:
+    culprit, is_lost = None, fidelity.snr_db < wanted.least_db or loss.is_serious
+    if is_lost:
         culprit = _culprit(origin, rows, reference, after, wanted) if origin else None
         advice = _advice(culprit, fidelity, wanted)
         warnings.append(f"quantization loses accuracy: {_symptom(fidelity, loss)}; {advice}")
+    if origin:
+        warnings += [some.warning(str(data)) for some in samples.outliers if is_lost or some.are_apart]
+        warnings += [*growing_states(exact, samples.inputs, samples.fed, str(data)), *_unbounded(origin)]
     lost_at = culprit.name if culprit else None
     return Verdict((loss.text, ratio, *ends), tuple(warnings), fidelity, len(rows), lost_at, remedies, tuple(layers))
 
@@ -158,6 +169,32 @@ def _scaled_inputs(graph: Graph) -> Iterator[str]:
                 f"the channels of the input {unmarked(tensor.name)} have different units, so each has its own scale "
                 "and zero point: see _SCALES and _ZERO_POINTS in the header"
             )
+
+
+def _is_constant(graph: Graph, outputs: Batch, typical: Batch) -> bool:
+    """Tell whether no output varies. Classes and saturated probabilities may well be the same for all samples."""
+    return all(
+        tensor.dtype is DType.FLOAT32 and (np.concatenate(both) == both[0][0]).all() and 1 not in both[0][0]
+        for tensor, *both in zip(graph.outputs, outputs, typical, strict=True)
+    )
+
+
+def _unbounded(origin: Origin) -> Iterator[str]:
+    """Warn of the first tensor that has values for which tflite-micro's QUANTIZE is undefined."""
+    samples, quantized = origin[0].samples, origin[1]
+    converting = (one for one in quantized.operators if one.kind == "QUANTIZE" and one.input(0).dtype is DType.FLOAT32)
+    limits = {one.input(0): _STEPS_MOST * float(one.output.scale) for one in converting}
+    if not limits:
+        return
+    rows = evenly(np.append(samples.held_out, samples.calibrating), _TRACED * len(samples.probing))
+    for tensor, values in Simulator(quantized).trace(samples.take(rows)):
+        if tensor in limits and not float(np.abs(values).max()) < limits[tensor]:
+            yield (
+                f"the tensor {unmarked(tensor.name)} becomes infinite, NaN or huge for some samples, as a logarithm of "
+                "a value that is rounded to 0 does; tflite-micro converts that to arbitrary integers, so it will "
+                "differ from the C; use --precision auto, or --pin the input and the layers up to there to float32"
+            )
+            return
 
 
 def _undefined(graph: Graph, batches: Sequence[Batch], file: str) -> Iterator[str]:

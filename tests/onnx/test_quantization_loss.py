@@ -118,8 +118,85 @@ def test_a_channel_of_a_small_unit_is_not_hidden() -> None:
 @pytest.mark.parametrize(("quiet", "is_sound"), [(24, True), (63, False)])
 def test_a_wide_output_may_have_quiet_channels_but_not_only_those(quiet: int, is_sound: bool) -> None:
     exact = normal(100, 64) * np.where(np.arange(64) < quiet, 0.01, 1)  # as the border of a reconstructed picture
-    snr_db, _ = ratio(dense(Net([1, 8]), 64, 8), exact, np.full(exact.shape, 0.01))
+    snr_db, _ = ratio(dense(Net([1, 64]), 64, 64), exact, np.full(exact.shape, 0.01))
     assert (snr_db > 30) if is_sound else (snr_db < 3)
+
+
+@pytest.mark.parametrize(("last", "is_sound"), [("Identity", False), ("Relu", True)])
+def test_many_results_may_have_several_units_but_features_have_one(last: str, is_sound: bool) -> None:
+    exact = normal(100, 40) * np.where(np.arange(40) < 36, 100, 0.1)
+    snr_db, _ = ratio(dense(Net([1, 8]), 40, 8).then(last), exact, np.full(exact.shape, 0.1))
+    assert snr_db == pytest.approx(60 if is_sound else 0, abs=1.5)
+
+
+def test_outliers_are_found_in_the_unit_of_their_channel() -> None:
+    x = normal(200, 3) * np.float32([900, 4, 0.1]) + np.float32([101_000, 20, 3])
+    assert not Samples.of([x]).outliers
+    x[7, 1], x[30, 2] = 9999, -99
+    (found,) = Samples.of([x]).outliers
+    assert found.rows.tolist() == [7, 30] and found.are_apart
+    assert not any(some.are_apart for some in Samples.of([np.exp(2 * normal(200, 24))]).outliers)
+
+
+@pytest.mark.long
+def test_an_outlier_does_not_pass_for_signal(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    x = normal(80, 16)
+    x[7] *= 1000
+    assert command(sound(), tmp_path, x, "--min-snr", "6") == 1
+    assert mentions(warnings_in(capsys.readouterr().err), "data.npz", "x[7]")
+    done = gs.export(tmp_path / "net.onnx", out=tmp_path, quantize=x, precision="auto")
+    assert "in int8" not in done.report and len(done.warnings) == 1 and "x[7]" in done.warnings[0]
+
+
+@pytest.mark.long
+def test_a_rare_loud_class_gets_no_warning(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    x = normal(200, 16)
+    x[::40] += 20
+    net = Net([1, 16]).then("Gemm", np.full((1, 16), 0.05, np.float32), np.float32([-6]), transB=1).then("Sigmoid")
+    assert Samples.of([x]).outliers
+    assert command(net, tmp_path, x) == 0 and capsys.readouterr().err == ""
+
+
+@pytest.mark.long
+def test_the_logarithm_of_a_rounded_0(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    net, x = dense(Net([1, 16]).then("Add", 1e-6).then("Log"), 4, 16), np.exp(2 * normal(80, 16))
+    command(net, tmp_path, x, "--check")
+    printed = capsys.readouterr()
+    assert mentions(warnings_in(printed.err), "log1", "infinite", "tflite-micro")
+    assert "equal to tflite-micro" in printed.out or mentions(printed.out, "QUANTIZE", "undefined")  # by processor
+    assert command(net, tmp_path, x, "--precision", "auto", "--check") == 0
+    assert capsys.readouterr().err == ""
+
+
+def test_the_sign_of_0_makes_no_other_sample() -> None:
+    assert mentions(list(doubts_about(Samples.of([normal(50, 6) * 0]), "data.npz")), "all samples are equal")
+
+
+@pytest.mark.long
+def test_outputs_that_never_vary_confirm_no_threshold(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    net = dense(Net([1, 16]), 4, 16).then("Add", 3.0)
+    assert command(net, tmp_path, normal(40, 16) * 1e-12, "--min-snr", "10") == 1
+    assert mentions(warnings_in(capsys.readouterr().err), "the same for all samples")
+
+
+def test_labels_that_are_not_numbers_are_left_out() -> None:
+    labels, before = np.array([1, np.nan] * 10), np.zeros((20, 1))
+    assert mentions(list(doubts_about(Samples.of([normal(20, 4)], labels), "data.npz")), "y contains NaN")
+    assert "1 -> 0.5" in task_loss(before, before + 0.5, labels, "samples", Path()).text
+    assert "nan" not in task_loss(before, before + 0.5, labels * np.nan, "samples", Path()).text
+
+
+@pytest.mark.long
+def test_weights_that_are_not_packed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert command(sound(), tmp_path, normal(40, 16), "--precision", "int16", "--weights", "2") == 0
+    said = capsys.readouterr().out
+    assert "changes nothing" in said and "2-bit" not in said
+
+
+def test_a_missing_model_may_have_any_format(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["codegen", str(tmp_path / "gone.onnx"), "-o", str(tmp_path)]) == 2
+    said = capsys.readouterr().err
+    assert "no such file" in said and ".tflite" not in said
 
 
 def test_probabilities_near_0_may_lose_their_last_bits_but_not_a_detection() -> None:
@@ -143,8 +220,9 @@ def test_labels_show_a_loss_only_if_it_is_large_and_sure(count: int, lost: int, 
 def test_a_ruined_model_is_written_with_a_warning(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert command(ruined(), tmp_path, normal(80, 16), "--json", "--plan", str(tmp_path / "plan.html")) == 0
     printed = capsys.readouterr()
-    (warning,), result = warnings_in(printed.err), json.loads(printed.out)
-    assert mentions(warning, "abs2", "--precision auto") and result["warnings"] == [warning.removeprefix("warning: ")]
+    (warning, infinite), result = warnings_in(printed.err), json.loads(printed.out)
+    assert mentions(warning, "abs2", "--precision auto") and mentions(infinite, "log4", "infinite")
+    assert result["warnings"] == [line.removeprefix("warning: ") for line in (warning, infinite)]
     found = result["quantization"]
     assert (found["lost_at"], found["held_out_samples"]) == ("abs2", 20) and found["snr_db"] < 3
     bars = dict(re.findall(r'class="box (?:lost|kept)"><title>(\w+): (\S+) dB', (tmp_path / "plan.html").read_text()))

@@ -107,6 +107,7 @@ def test_errors_that_add_up_in_a_state_get_a_warning(tmp_path: Path) -> None:
     np.savez(tmp_path / "x.npz", x=1 + noise(1000, 4) / 10)
     _, verdict = quantize_on(converted(leaky_sum("total", kept=1.0)), tmp_path / "x.npz", "net.onnx", Quantizing())
     assert verdict.snr_db < 0 and mentions(verdict.warnings[0], "--precision auto")
+    assert mentions(verdict.warnings[1], "total", "still grows", "1,000 frames")
     assert mentions(verdict.lines[-1], "output 1", "input 1 (total)", "same type and scale")
 
 
