@@ -8,6 +8,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#ifdef _WIN32
+#include <fcntl.h>
+#include <io.h>
+#endif
 
 #include "gs_bytes.h"
 #include "gs_chip.h"
@@ -231,6 +235,9 @@ int main(int argc, char **argv)
     if (!gs_chip_size_caches(&chip, options.data_cache, options.data_line, options.code_cache)) {
         refuse("wrong options", "data_cache, data_line and code_cache");
     }
+#ifdef _WIN32
+    _setmode(_fileno(stdout), _O_BINARY);
+#endif
     m->bytes = calloc(m->end, 1);
     FILE *file = fopen(argv[1], "rb");
     if (m->bytes == NULL || file == NULL || !load_elf(&chip, file)) {

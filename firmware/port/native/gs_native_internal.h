@@ -5,10 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "gs_aligned.h"
 #include "gs_native.h"
 #include "gs_node_internal.h"
 
-#define GS_NATIVE_ALIGNMENT 64u /* a cache line: nodes of different threads share none */
+#define GS_NATIVE_ALIGNMENT GS_ALIGNED_BYTES /* a cache line: nodes of different threads share none */
 
 /* Messages of data that a node sent, and their payloads; one that follows itself, to somebody else, is kept once. */
 typedef struct {
@@ -39,14 +40,14 @@ static inline uint8_t *gs_native_extend(gs_native_buffer_t *buffer, size_t more)
     if (buffer->len + more > buffer->capacity) {
         const size_t capacity =
             (2 * buffer->capacity + more + GS_NATIVE_ALIGNMENT - 1) / GS_NATIVE_ALIGNMENT * GS_NATIVE_ALIGNMENT;
-        uint8_t *bytes = aligned_alloc(GS_NATIVE_ALIGNMENT, capacity);
+        uint8_t *bytes = gs_aligned_new(capacity);
         if (!bytes) {
             return NULL;
         }
         if (buffer->len) {
             memcpy(bytes, buffer->bytes, buffer->len);
         }
-        free(buffer->bytes);
+        gs_aligned_free(buffer->bytes);
         buffer->bytes = bytes;
         buffer->capacity = capacity;
     }

@@ -156,8 +156,8 @@ void gs_native_sort(gs_native_mail_t *mail, size_t nodes, const int64_t *order, 
 
 void gs_native_free_mail(gs_native_mail_t *mail)
 {
-    free(mail->listed.bytes);
-    free(mail->sorted.bytes);
+    gs_aligned_free(mail->listed.bytes);
+    gs_aligned_free(mail->sorted.bytes);
     *mail = (gs_native_mail_t){0};
 }
 

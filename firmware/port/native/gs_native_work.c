@@ -100,7 +100,7 @@ size_t gs_native_take(gs_native_t *native, const uint8_t *frame, size_t len, gs_
 
 void gs_native_free_bench(gs_native_buffer_t *bench)
 {
-    free(bench->bytes);
+    gs_aligned_free(bench->bytes);
     *bench = (gs_native_buffer_t){0};
 }
 
@@ -141,13 +141,12 @@ bool gs_native_serve(gs_native_work_t *work, size_t most)
     if (bytes == 0) {
         return serve(work, most, NULL);
     }
-    uint8_t *bench = aligned_alloc(GS_NATIVE_ALIGNMENT,
-                                   (bytes + GS_NATIVE_ALIGNMENT - 1) / GS_NATIVE_ALIGNMENT * GS_NATIVE_ALIGNMENT);
+    uint8_t *bench = gs_aligned_new(bytes);
     if (!bench) {
         abort(); /* as where there is no room for what is sent */
     }
     const bool more = serve(work, most, bench);
-    free(bench);
+    gs_aligned_free(bench);
     return more;
 }
 

@@ -6,6 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#ifdef _WIN32
+#include <fcntl.h>
+#include <io.h>
+#endif
 
 #include "gs_bytes.h"
 #include "gs_tasks.h"
@@ -25,6 +29,7 @@ static void put_head(char kind, size_t len)
 
 void gs_line_put(char kind, const void *data, size_t len)
 {
+    gs_line_pass_on();
     put_head(kind, len);
     fwrite(data, 1, len, out);
 }
@@ -32,6 +37,7 @@ void gs_line_put(char kind, const void *data, size_t len)
 void gs_line_tell(char kind, const void *data, size_t len)
 {
     uint8_t ms[4];
+    gs_line_pass_on();
     gs_store_u32(ms, (uint32_t)(gs_tasks_now_us() / 1000));
     put_head(kind, sizeof ms + len);
     fwrite(ms, 1, sizeof ms, out);
@@ -54,6 +60,35 @@ char gs_line_get(const uint8_t **data, size_t *len)
     return (char)head[0];
 }
 
+#ifdef _WIN32
+/* Windows has no streams that call a function, so the application prints into a temporary file. */
+static void catch_printing(void)
+{
+    _setmode(fileno(in), _O_BINARY);
+    _setmode(fileno(out), _O_BINARY);
+    if (!freopen("printed.tmp", "w+bTD", stdout)) {
+        perror("printed.tmp");
+        exit(2);
+    }
+    setvbuf(stdout, NULL, _IOFBF, 1024);
+}
+
+void gs_line_pass_on(void)
+{
+    const long len = ftell(stdout);
+    char *text = len > 0 ? calloc((size_t)len + 1, 1) : NULL;
+    if (!text) {
+        return;
+    }
+    rewind(stdout);
+    fread(text, 1, (size_t)len, stdout);
+    rewind(stdout);
+    for (const char *line = text; *(line += strspn(line, "\r\n")); line += strcspn(line, "\r\n")) {
+        gs_line_tell(GS_LINE_TEXT, line, strcspn(line, "\r\n"));
+    }
+    free(text);
+}
+#else
 /* A line of what the application prints. */
 static ssize_t on_print(void *cookie, const char *text, size_t len)
 {
@@ -68,11 +103,32 @@ static ssize_t on_print(void *cookie, const char *text, size_t len)
     return (ssize_t)whole;
 }
 
+#ifdef __APPLE__
+static int on_print_int(void *cookie, const char *text, int len)
+{
+    return (int)on_print(cookie, text, (size_t)len);
+}
+#endif
+
+static void catch_printing(void)
+{
+#ifdef __APPLE__
+    stdout = fwopen(NULL, on_print_int);
+#else
+    stdout = fopencookie(NULL, "w", (cookie_io_functions_t){.write = on_print});
+#endif
+    setvbuf(stdout, NULL, _IOLBF, 1024);
+}
+
+void gs_line_pass_on(void)
+{
+}
+#endif
+
 void gs_line_open(void)
 {
     in = fdopen(dup(STDIN_FILENO), "rb");
     out = fdopen(dup(STDOUT_FILENO), "wb");
     dup2(STDERR_FILENO, STDOUT_FILENO);
-    stdout = fopencookie(NULL, "w", (cookie_io_functions_t){.write = on_print});
-    setvbuf(stdout, NULL, _IOLBF, 1024);
+    catch_printing();
 }

@@ -41,6 +41,9 @@
 /* Take the program's own output and input for the line; what the application prints becomes texts. */
 void gs_line_open(void);
 
+/* Tell what the application has printed, where the system does not do so at once. Call it before the time goes on. */
+void gs_line_pass_on(void);
+
 void gs_line_put(char kind, const void *data, size_t len);
 
 /* Put with the time ahead. */

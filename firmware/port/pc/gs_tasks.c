@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "gs_line.h"
+
 #define TASKS_MAX 32u
 
 typedef struct {
@@ -45,6 +47,7 @@ static uint32_t first_due(void)
 static void hand_over(uint32_t own)
 {
     const uint32_t next = first_due();
+    gs_line_pass_on();
     while (tasks[next].due_us > until_us) {
         until_us = gs_tasks_on_pause(until_us);
     }

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../native/gs_aligned.h"
 #include "esp_log.h"
 #include "gs_bytes.h"
 #include "gs_identity.h"
@@ -78,7 +79,7 @@ static FILE *open_file(const char *name, const char *mode)
 static uint8_t *read_file(const char *name, size_t *len)
 {
     FILE *file = open_file(name, "rb");
-    uint8_t *bytes = aligned_alloc(64, IMAGE_BYTES_MAX);
+    uint8_t *bytes = gs_aligned_new(IMAGE_BYTES_MAX);
     *len = bytes ? fread(bytes, 1, IMAGE_BYTES_MAX, file) : 0;
     fclose(file);
     return bytes;
@@ -326,6 +327,18 @@ static void on_answer(const gossamer_guess_t *guess, uint32_t waited_ms)
     gs_line_tell_answer(guess, waited_ms);
 }
 
+/* For a program without releases/gs_releases.c. */
+__attribute__((weak)) gs_releases_t *gs_pc_open_releases(FILE *experiment, uint32_t bytes, const uint8_t *named,
+                                                         size_t named_len, void (*again)(void))
+{
+    (void)bytes;
+    (void)named;
+    (void)named_len;
+    (void)again;
+    fclose(experiment);
+    return NULL;
+}
+
 bool gs_os_open(gs_os_board_t *board)
 {
     uint32_t kept_bytes = CHECKPOINTS_BYTES;
@@ -340,10 +353,8 @@ bool gs_os_open(gs_os_board_t *board)
         fprintf(stderr, "%s/identity.bin: names no board\n", folder);
         exit(2);
     }
-    if (gs_pc_open_releases) {
-        board->releases = gs_pc_open_releases(open_file("experiment.bin", "r+b"), IMAGE_BYTES_MAX, bytes, len, restart);
-    }
-    free(bytes);
+    board->releases = gs_pc_open_releases(open_file("experiment.bin", "r+b"), IMAGE_BYTES_MAX, bytes, len, restart);
+    gs_aligned_free(bytes);
     board->id = (uint16_t)identity.id;
     memcpy(board->key, identity.key, sizeof board->key);
     if (board->releases) {
@@ -381,7 +392,7 @@ bool gs_os_open(gs_os_board_t *board)
 
 void *gs_os_memory(size_t bytes)
 {
-    return aligned_alloc(64, (bytes + 63) / 64 * 64);
+    return gs_aligned_new(bytes);
 }
 
 void gs_os_start(void (*run)(void *arg), bool learns)

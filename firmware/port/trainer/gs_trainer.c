@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../native/gs_aligned.h"
 #include "gs_loss.h"
 #include "gs_nn.h"
 
@@ -31,7 +32,7 @@ static size_t padded(size_t floats)
 
 static float *allocate(size_t floats)
 {
-    float *memory = aligned_alloc(LINE_FLOATS * sizeof(float), padded(floats) * sizeof(float));
+    float *memory = gs_aligned_new(padded(floats) * sizeof(float));
     return memory ? memset(memory, 0, padded(floats) * sizeof(float)) : NULL;
 }
 
@@ -67,7 +68,7 @@ bool gs_trainer_run(const gs_trainer_data_t *data, const float *w, float *logits
     }
     const gs_samples_t samples = {data->features, data->labels, data->type, data->scale, data->offset};
     run(&model, w, samples, data->count, logits, ranges, scratch);
-    free(scratch);
+    gs_aligned_free(scratch);
     return true;
 }
 
@@ -215,6 +216,6 @@ bool gs_trainer_train(const gs_trainer_data_t *data, const gs_trainer_plan_t *pl
                       states + shard * state_floats);
         }
     }
-    free(memory);
+    gs_aligned_free(memory);
     return true;
 }

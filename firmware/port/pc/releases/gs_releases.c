@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "../../esp_idf/components/gossamer_fleet/src/gs_release_psa.h"
+#include "../../native/gs_aligned.h"
 #include "gs_bytes.h"
 #include "gs_identity.h"
 
@@ -40,7 +41,7 @@ gs_releases_t *gs_pc_open_releases(FILE *experiment, uint32_t bytes, const uint8
 {
     static gs_releases_t releases;
     file = experiment;
-    partition = aligned_alloc(64, bytes);
+    partition = gs_aligned_new(bytes);
     if (!partition || identity_len < GS_IDENTITY_BYTES + GS_RELEASE_OWNER_BYTES) {
         return NULL;
     }
