@@ -39,7 +39,7 @@ def write_library(folder: Path, rules: str | None = None) -> None:
 
 def _files(rules: str | None) -> dict[str, bytes]:
     """Return the library's files by their paths within it."""
-    files = {str(path.relative_to(_OWN)): path.read_bytes() for path in sorted(_OWN.rglob("*")) if path.is_file()}
+    files = {path.relative_to(_OWN).as_posix(): path.read_bytes() for path in sorted(_OWN.rglob("*")) if path.is_file()}
     core = [*core_sources(), FIRMWARE / "core" / "gs_gist.c"]  # or an update would leave an outdated copy of it
     files |= {f"src/{path.name}": _FLAGS.encode() + path.read_bytes() for path in core}
     headers = {path.name: path for folder in ("core", "q8") for path in (FIRMWARE / folder).glob("*.h")}

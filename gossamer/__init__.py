@@ -9,6 +9,8 @@ docs/experiments/python.md has the rest.
 
 from __future__ import annotations
 
+import os
+
 TYPE_CHECKING = False  # as typing's, which takes longer to import than all of this
 
 if TYPE_CHECKING:
@@ -41,6 +43,9 @@ __all__ = [
     "study",
 ]
 __version__ = "0.4.0"
+
+if os.path.isfile(os.path.join(__path__[0], "models")):  # in a clone on Windows, git writes each link as a file
+    __path__.append(os.path.dirname(__path__[0]))
 
 _HOMES: Final = {  # of the names above: `import gossamer` itself loads nothing, and takes no time
     "Comparison": "gossamer.comparison",

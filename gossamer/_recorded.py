@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shlex
 import zlib
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
@@ -18,6 +17,7 @@ from numpy.typing import NDArray
 
 from gossamer import __version__
 from gossamer._corrected import corrected_since
+from gossamer._system import quoted
 from gossamer._traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Experiment, as_recorded, load_experiment, told_apart
@@ -269,7 +269,7 @@ def way_on(folder: Path, experiment: Experiment, done: int) -> str | None:
     left = experiment.experiment.rounds - done
     if left <= 0 or not (folder / WEIGHTS).is_file():
         return None
-    start = shlex.quote(f"model.node_weights={(folder / WEIGHTS).resolve()}")
+    start = quoted(f"model.node_weights={(folder / WEIGHTS).resolve()}")
     return (
         f"continue from the weights of round {done - 1} in a new run, with --set {start} --set experiment.rounds={left}"
     )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 import shutil
 import stat
@@ -12,6 +11,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
+from gossamer._system import system
 from gossamer.errors import GossamerError
 
 _VARIABLE: Final = "XDG_CACHE_HOME"
@@ -23,17 +23,17 @@ _BUILT: Final = "[0-9a-f]" * 24 + "*"  # builds are named by a hash of their par
 def cache_folder() -> Path:
     """Return the folder, which may not exist yet.
 
-    It is `gossamer` in $XDG_CACHE_HOME, else in ~/.cache. Where no program can be kept there, as in a container whose
-    user has no home, it is a folder of this user's beside the temporary files.
+    It is `gossamer` in $XDG_CACHE_HOME, else in ~/.cache or %LOCALAPPDATA%. Where no program can be kept there, as in
+    a container whose user has no home, it is a folder of this user's beside the temporary files.
     """
     chosen = os.environ.get(_VARIABLE)
     if chosen:
         return Path(os.path.abspath(chosen)) / "gossamer"
     try:
-        usual = Path.home().absolute() / ".cache" / "gossamer"
+        usual = system.cache_home() / "gossamer"
     except RuntimeError:  # no $HOME, and the system does not know this user
-        return _temporary()
-    return _temporary() if _fault(usual) and not _fault(_temporary()) else usual
+        return system.temporary_cache()
+    return system.temporary_cache() if _fault(usual) and not _fault(system.temporary_cache()) else usual
 
 
 def make_cache_folder(error: type[GossamerError]) -> Path:
@@ -42,7 +42,7 @@ def make_cache_folder(error: type[GossamerError]) -> Path:
     fault = _fault(folder)
     if not fault:
         try:
-            folder.mkdir(mode=0o700 if folder == _temporary() else 0o777, parents=True, exist_ok=True)
+            folder.mkdir(mode=0o700 if folder == system.temporary_cache() else 0o777, parents=True, exist_ok=True)
         except OSError as refused:
             fault = refused.strerror
         else:
@@ -55,7 +55,7 @@ def make_cache_folder(error: type[GossamerError]) -> Path:
 
 def full_disk(folder: Path) -> str | None:
     """Return `folder`, or the one of temporary files, if its disk is full: what a failed build may not say."""
-    for place in (folder, _temporary().parent):
+    for place in (folder, system.temporary_cache().parent):
         if place.exists() and shutil.disk_usage(place).free < _LITTLE_BYTES:
             return str(place)
     return None
@@ -79,7 +79,7 @@ def building(path: Path) -> Iterator[None]:
         with suppress(OSError):
             locks.mkdir(exist_ok=True)
             forget_unused(locks)
-            fcntl.flock(stack.enter_context((locks / path.name).open("wb")), fcntl.LOCK_EX)
+            stack.enter_context(system.locked(locks / path.name, wait=True))
         yield
 
 
@@ -97,10 +97,6 @@ def forget_unused(folder: Path) -> None:
                 path.unlink()
 
 
-def _temporary() -> Path:
-    return Path(os.environ.get("TMPDIR") or "/tmp").absolute() / f"gossamer-{os.getuid()}"
-
-
 def _fault(folder: Path) -> str | None:
     """Tell why programs cannot be kept in a folder, which may not exist yet."""
     there = next(path for path in (folder, *folder.parents) if os.path.lexists(path))
@@ -108,11 +104,4 @@ def _fault(folder: Path) -> str | None:
         return f"{there} is not a folder"
     if not os.access(there, os.W_OK | os.X_OK):
         return f"{there} cannot be written to"
-    if os.statvfs(there).f_flag & os.ST_NOEXEC:
-        return f"{there} is mounted noexec, so no program may run there"
-    if there == _temporary():
-        # Everybody may write to the folder above: one that another user made could hold a program of theirs.
-        found = there.lstat()
-        if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.getuid() or found.st_mode & 0o022:
-            return f"{there} must be a folder that you own and that only you can write to"
-    return None
+    return system.program_fault(there)

@@ -7,6 +7,7 @@ import signal
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from gossamer._system import IS_LINUX, IS_WINDOWS
 from gossamer.spec.constants import CORE_ERRORS
 
 
@@ -74,6 +75,13 @@ class CoreError(GossamerError):
         self.args = code, where, mend, said
 
 
+def need_linux(what: str, error: type[GossamerError] = GossamerError, instead: str | None = None) -> None:
+    """Raise `error` on other systems; `instead` is another way for their users."""
+    if not IS_LINUX:
+        there = "WSL" if IS_WINDOWS else "a Docker container"
+        raise error("needs Linux", what, f"run it in {there}" + (f", or {instead}" if instead else ""))
+
+
 def describe_os_error(error: OSError) -> str:
     """Return what the system refused as `where: what; mend`, as far as it is known."""
     text = ": ".join(filter(None, (error.filename and str(error.filename), error.strerror or str(error))))
@@ -95,7 +103,7 @@ _OS_MENDS = {
     errno.EEXIST: "a folder is needed and this is a file: choose another path",
     errno.ENOTDIR: "a folder is needed and this is a file: choose another path",
     errno.ENOSPC: "make room there",
-    errno.EACCES: "choose another path, or check its permissions",
+    errno.EACCES: "close the program that has it open, " * IS_WINDOWS + "choose another path, or check its permissions",
     errno.EPERM: "choose another path, or check its permissions",
     errno.EROFS: "choose another place",
 }

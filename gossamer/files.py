@@ -9,6 +9,8 @@ from collections.abc import Container, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
+from gossamer._system import system
+
 _numbers = itertools.count()
 _PARTIAL = re.compile(r"\.\d+-\d+-(.+)")
 
@@ -19,10 +21,11 @@ def whole_file(path: Path) -> Iterator[Path]:
 
     Threads and processes may write the same file side by side: the last one's stays. Raises OSError.
     """
+    system.refuse_name(path)
     partial = path.with_name(f".{os.getpid()}-{next(_numbers)}-{path.name}")
     try:
         yield partial
-        partial.replace(path)
+        system.replace(partial, path)
     finally:
         with suppress(OSError):
             partial.unlink(missing_ok=True)
@@ -30,8 +33,8 @@ def whole_file(path: Path) -> Iterator[Path]:
 
 def write_whole(path: Path, text: str, *, private: bool = False, durable: bool = False) -> None:
     """Write a text, for this user alone if it is `private`; a `durable` one survives a power cut. Raises OSError."""
-    with whole_file(path) as partial, open(_create(partial, private), "w", encoding="utf-8") as file:
-        file.write(text)
+    with whole_file(path) as partial, open(system.create(partial, private=private), "wb") as file:
+        file.write(text.encode())
         if durable:
             file.flush()
             os.fsync(file.fileno())
@@ -47,7 +50,7 @@ def write_together(folder: Path, files: Mapping[str, bytes], private: Container[
         for name in reversed(list(files)):  # the stack unwinds backwards
             partial = stack.enter_context(whole_file(folder / name))
             try:
-                with open(_create(partial, name in private), "wb") as file:
+                with open(system.create(partial, private=name in private), "wb") as file:
                     file.write(files[name])
             except OSError as error:
                 raise OSError(error.errno, error.strerror, str(folder / name)) from error
@@ -58,5 +61,15 @@ def partial_files(folder: Path) -> dict[Path, str]:
     return {path: found[1] for path in folder.glob(".*") if (found := _PARTIAL.fullmatch(path.name))}
 
 
-def _create(path: Path, private: bool) -> int:
-    return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600 if private else 0o666)
+def named_from(folder: Path, path: Path) -> str:
+    """Return how a file in a folder names a path on every system: relative to it, and with forward slashes."""
+    try:
+        return Path(os.path.relpath(path, folder)).as_posix()
+    except ValueError:  # they are on different drives
+        return path.absolute().as_posix()
+
+
+def bundled(name: str) -> Path:
+    """Return a folder that comes with Gossamer: `examples`, `studies` or `models`."""
+    package = Path(__file__).parent
+    return package / name if (package / name).is_dir() else package.parent / name  # a clone without links

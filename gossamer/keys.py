@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 import secrets
 import zlib
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from fnmatch import fnmatch
 from pathlib import Path
 from typing import Final
 
 from gossamer._git import add_lines
+from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.files import partial_files, write_whole
 from gossamer.spec.constants import KEY_BYTES
@@ -55,18 +55,14 @@ def guarding(folder: Path, patterns: Sequence[str]) -> Iterator[list[str]]:
     The patterns go into `.gitignore`, and the copies of such files that a killed command has left are removed.
     Yields the names of those copies if git did not ignore them until now.
     """
-    handle, ignore = os.open(folder, os.O_RDONLY), folder / ".gitignore"
-    try:
-        with suppress(OSError):  # some network file systems have no locks
-            fcntl.flock(handle, fcntl.LOCK_EX)
+    ignore = folder / ".gitignore"
+    with system.locked(folder, wait=True):
         was_covered = ignore.exists() and f"/.*-{patterns[0]}".encode() in ignore.read_bytes().splitlines()
         keep_out_of_git(folder, patterns)
         left = [path for path, name in partial_files(folder).items() if any(fnmatch(name, one) for one in patterns)]
         for path in left:
             path.unlink(missing_ok=True)
         yield [] if was_covered else sorted(path.name for path in left)
-    finally:
-        os.close(handle)
 
 
 def new_key(image: bytes) -> bytes:
@@ -96,7 +92,7 @@ def kept_key(image: bytes) -> bytes:
 
 
 def _path(image: bytes) -> Path:
-    state = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
+    state = os.environ.get("XDG_STATE_HOME") or system.state_home()
     return Path(state) / _STATE / f"{zlib.crc32(image):08x}.key"
 
 

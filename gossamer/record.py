@@ -15,14 +15,13 @@ given/            of an experiment written in Python: the same as files, for the
 from __future__ import annotations
 
 import errno
-import fcntl
 import json
 import os
 import platform
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from datetime import UTC, datetime
 from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
@@ -57,6 +56,7 @@ from gossamer._recorded import (
     round_ends,
     way_on,
 )
+from gossamer._system import system
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import READING, Experiment
 from gossamer.files import write_whole
@@ -85,7 +85,7 @@ class Recorder:
     """Write one run; use as a context manager. A round's rows are on disk when `append` returns."""
 
     def __init__(
-        self, folder: Path, experiment: Experiment, info: dict[str, Any], committed: int, lock: IO[bytes]
+        self, folder: Path, experiment: Experiment, info: dict[str, Any], committed: int, lock: IO[bytes] | ExitStack
     ) -> None:
         self.folder = folder
         self.experiment = experiment
@@ -222,7 +222,7 @@ class Recorder:
     def event(self, kind: str, **details: Any) -> None:
         """Note that something happened."""
         line = json.dumps({"time": _now(), "round": self.committed, "event": kind, **details})
-        with _writing(self.folder / EVENTS), (self.folder / EVENTS).open("a", encoding="utf-8") as file:
+        with _writing(self.folder / EVENTS), (self.folder / EVENTS).open("a", encoding="utf-8", newline="\n") as file:
             file.write(line + "\n")
 
     def facts(self, facts: Mapping[str, Any]) -> None:
@@ -304,20 +304,19 @@ def _rule_copies(folder: Path) -> set[str]:
 
 
 @contextmanager
-def _locking(folder: Path) -> Iterator[IO[bytes]]:
-    """Keep other processes from writing to the folder for as long as the file is open; closes it on errors only."""
-    path = folder / LOCK
-    with _writing(path):
-        file = path.open("ab")
+def _locking(folder: Path) -> Iterator[ExitStack]:
+    """Keep other processes from writing to the folder until the result is closed; closes it on errors only."""
+    lock = ExitStack()
+    with _writing(folder / LOCK):
+        try:
+            lock.enter_context(system.locked(folder / LOCK, wait=False))
+        except BlockingIOError as error:
+            mend = "wait for it, or choose another"
+            raise RunError("another process is writing this run", str(folder), mend) from error
     try:
-        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError as error:
-        file.close()
-        raise RunError("another process is writing this run", str(folder), "wait for it, or choose another") from error
-    try:
-        yield file
+        yield lock
     except BaseException:
-        file.close()
+        lock.close()
         raise
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shlex
 import shutil
 import subprocess
 import sys
@@ -12,10 +11,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-import gossamer
+from gossamer._system import quoted, system
 from gossamer.errors import RunError, describe_ending
+from gossamer.files import bundled
 
-_EXAMPLES: Final = Path(gossamer.__file__).parent / "examples"
+_EXAMPLES: Final = bundled("examples")
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 
 
@@ -80,6 +80,7 @@ def begin(folder: Path, kind: str) -> tuple[str, ...]:
     start = STARTS.get(kind)
     if start is None:
         raise RunError(f"there is no starter {kind!r}", "--from", f"choose one of: {', '.join(STARTS)}")
+    system.refuse_name(folder)
     name = folder.resolve().name
     if not _NAME.fullmatch(name):
         raise RunError("is not a valid experiment name", name, "use up to 64 letters, digits, '.', '_' and '-'")
@@ -93,13 +94,13 @@ def begin(folder: Path, kind: str) -> tuple[str, ...]:
         _add_board(_EXAMPLES / "start" / start.board, folder)
     file = folder / start.file
     text = file.read_text("utf-8")
-    file.write_text(text.replace(f'name = "{start.example or kind}"', f'name = "{name}"', 1), "utf-8")
+    file.write_text(text.replace(f'name = "{start.example or kind}"', f'name = "{name}"', 1), "utf-8", newline="\n")
     for program in filter(None, (start.prepares, start.makes)):
         if status := subprocess.run([sys.executable, folder / program], stdout=subprocess.DEVNULL).returncode:
             raise RunError(describe_ending(status), str(folder / program), "fix the cause, and run it again")
     words = {"file": str(file), "run": f"runs/{name}", "folder": str(folder)}
-    quoted = {key: shlex.quote(word) for key, word in words.items()}
-    return tuple(command.format(**quoted) for command in start.commands)
+    typed = {key: quoted(word) for key, word in words.items()}
+    return tuple(command.format(**typed) for command in start.commands)
 
 
 def _add_board(source: Path, folder: Path) -> None:

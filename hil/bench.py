@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Protocol
 
+from gossamer._system import system
 from gossamer.experiment import Profile
 from gossamer.link.lines import Stream
 
@@ -31,7 +31,7 @@ class Port:
         """Tell whether it is the one meant by a serial number, a MAC address, a location or a path."""
         if name in (self.serial, self.mac, self.location, self.path):
             return True
-        return name.startswith("/") and os.path.realpath(name) == os.path.realpath(self.path)
+        return system.is_port_name(name) and system.real_port(name) == system.real_port(self.path)
 
     def __str__(self) -> str:
         names = [] if self.id == self.path else [self.id]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import tempfile
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -11,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
+from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.experiment import Profile
 from gossamer.hil._modules import check_module
@@ -207,9 +207,9 @@ def _require_unused(port: Port) -> None:
 def returns(path: str, time_s: float = RETURN_S) -> bool:
     """Wait for a port that went away; return whether it is there again."""
     deadline_s = time.monotonic() + time_s
-    while not os.path.exists(path) and time.monotonic() < deadline_s:
+    while not system.port_exists(path) and time.monotonic() < deadline_s:
         time.sleep(_LOOK_AGAIN_S)
-    return os.path.exists(path)
+    return system.port_exists(path)
 
 
 def ask_chip(port: Port) -> tuple[str, str]:

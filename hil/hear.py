@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import re
-import selectors
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -20,6 +19,7 @@ from gossamer.spec.wire import CobsStream, parse_frame
 
 HELLO_S: Final = 3.0  # a node says HELLO every two seconds until it is welcomed
 _READ_BYTES: Final = 1 << 12
+_POLL_S: Final = 0.005
 _WORDS_MAX: Final = 4096
 _MAC: Final = re.compile(r"MAC ([0-9a-f]{12})")
 
@@ -63,19 +63,17 @@ def hear(
     """Listen to boards side by side, until each has said HELLO (with a valid tag, if a key is given) or time is up."""
     voices = [Voice(port) for port in ports]
     with contextlib.ExitStack() as stack:
-        selector = stack.enter_context(selectors.DefaultSelector())
+        awaited = []
         for voice in voices:
             try:
                 stream = stack.enter_context(contextlib.closing(bench.open(voice.port, reset=reset)))
-                selector.register(stream, selectors.EVENT_READ, (voice, stream))
+                awaited.append((voice, stream))
             except (OSError, RunError) as error:
                 voice.error = error.what if isinstance(error, RunError) else error.strerror or str(error)
         deadline_s = time.monotonic() + time_s
-        while selector.get_map() and time.monotonic() < deadline_s:
-            for key_, _ in selector.select(max(0.0, deadline_s - time.monotonic())):
-                voice, stream = key_.data
-                if not listen(voice, stream, key) or voice.hello is not None:
-                    selector.unregister(stream)
+        while awaited and time.monotonic() < deadline_s:
+            awaited = [(voice, stream) for voice, stream in awaited if listen(voice, stream, key) and not voice.hello]
+            time.sleep(_POLL_S)  # Windows has no select() for ports
     return voices
 
 

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import getpass
 import hashlib
 import os
 import tempfile
-from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import IO, Final
+from typing import Final
 
+from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.hil.bench import Port
 
@@ -25,33 +24,33 @@ class Locks:
 
     def __init__(self, folder: Path | None = None) -> None:
         self._folder = folder or _shared_folder()
-        self._held: dict[str, IO[str]] = {}
+        self._held: dict[str, contextlib.ExitStack] = {}
 
     def take(self, port: Port) -> None:
         """Take a board. Raises RunError, which says who has it."""
         if port.id in self._held:
             return
         path = self._folder / hashlib.sha256(port.id.encode()).hexdigest()[:24]
-        with _anybodys():
-            self._folder.mkdir(mode=0o1777, parents=True, exist_ok=True)
-            file = os.fdopen(os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o666), "r+")
-        try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError:
-            holder = file.read(_WORDS_BYTES_MAX).strip() or "another process"
-            file.close()
-            raise RunError(f"in use by {holder}", str(port), "wait for it to finish, or choose other boards") from None
-        file.truncate(0)
-        file.write(f"process {os.getpid()} of {_user()}, since {datetime.now(UTC):%Y-%m-%d %H:%M:%S} UTC\n")
-        file.flush()
-        self._held[port.id] = file
+        with contextlib.ExitStack() as stack:
+            file = stack.enter_context(open(system.open_for_all(path), "r+b", buffering=0))
+            try:
+                stack.enter_context(system.locked(path, wait=False))
+            except BlockingIOError:
+                holder = file.read(_WORDS_BYTES_MAX).decode(errors="replace").strip() or "another process"
+                mend = "wait for it to finish, or choose other boards"
+                raise RunError(f"in use by {holder}", str(port), mend) from None
+            file.truncate(0)
+            file.write(
+                f"process {os.getpid()} of {_user()}, since {datetime.now(UTC):%Y-%m-%d %H:%M:%S} UTC\n".encode()
+            )
+            stack.callback(file.truncate, 0)
+            self._held[port.id] = stack.pop_all()
 
     def release(self) -> None:
         """Give all boards back."""
-        for file in self._held.values():
+        for lock in self._held.values():
             with contextlib.suppress(OSError):
-                file.truncate(0)
-            file.close()
+                lock.close()
         self._held.clear()
 
 
@@ -66,13 +65,3 @@ def _user() -> str:
 def _shared_folder() -> Path:
     shared = Path("/run/lock")
     return (shared if os.access(shared, os.W_OK) else Path(tempfile.gettempdir())) / _NAME
-
-
-@contextlib.contextmanager
-def _anybodys() -> Iterator[None]:
-    """Let files be made that others may write to."""
-    before = os.umask(0)
-    try:
-        yield
-    finally:
-        os.umask(before)

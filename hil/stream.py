@@ -5,13 +5,11 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
-import select
-import termios
 import time
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any, Final
 
+from gossamer._system import IS_LINUX, system
 from gossamer.errors import RunError
 from gossamer.link.lines import Stream
 
@@ -20,7 +18,6 @@ _POLL_S: Final = 0.02
 _RESET_S: Final = 0.1  # as long as EN is held low
 _LOADED_S: Final = 0.1  # more than passes between fork and exec
 _NO_CONTROL_LINES: Final = (errno.ENOTTY, errno.EINVAL, errno.ENOTSUP)  # of a pty
-_NO_PORTS: Final = (0, 1)  # files, and /dev/null and its kin, which everybody has open
 _GONE: Final = (errno.EIO, errno.ENXIO, errno.ENODEV, errno.EBADF)
 
 
@@ -43,15 +40,15 @@ class SerialStream:
         try:
             port.open()
             self._set_line(port, "dtr", False)
-        except (OSError, termios.error) as error:
+        except system.PORT_ERRORS as error:
             port.close()
-            code = error.errno if isinstance(error, OSError) else error.args[0]
+            code = system.port_errno(error)
             if code in (errno.EACCES, errno.EPERM):
                 mend = "join the group that owns it (often dialout), or check its udev rule"
                 raise RunError("no permission to open it", path, mend) from error
-            if code in (errno.EBUSY, errno.EWOULDBLOCK) or "exclusively lock" in str(error):
+            if code == errno.EBUSY:
                 raise in_use(path, user_of(path)) from error
-            if "Inappropriate ioctl" in str(error):
+            if code == errno.ENOTTY:
                 raise RunError("is not a serial port", path, "list the boards with: gossamer board list") from error
             number = code or errno.EIO  # it went away while it was set up
             raise OSError(number, os.strerror(number), path) from error
@@ -71,17 +68,14 @@ class SerialStream:
     def send(self, data: bytes | bytearray) -> int:
         """Write what there is room for; return how much. Raises BlockingIOError, ConnectionError."""
         try:
-            return os.write(self.fileno(), data)
+            return system.write_port(self._port, data)
         except OSError as error:
             raise _as_connection(error) from error
 
     def recv(self, most: int) -> bytes:
         """Read what is there; nothing: the port is gone. Raises BlockingIOError, ConnectionError."""
         try:
-            data = os.read(self.fileno(), most)
-            if not data and not select.select([self], [], [], 0)[0]:
-                raise BlockingIOError  # a terminal without bytes reads as one that ended, but for this
-            return data or os.read(self.fileno(), most)
+            return system.read_port(self._port, most)
         except OSError as error:
             raise _as_connection(error) from error
 
@@ -111,7 +105,7 @@ class SerialStream:
         """Forget what came and was not read. Raises OSError: the port is gone."""
         try:
             self._port.reset_input_buffer()
-        except termios.error as error:
+        except system.PORT_ERRORS as error:
             raise OSError(*error.args) from error
 
     def close(self) -> None:
@@ -141,30 +135,19 @@ def user_of(path: str) -> str:
 
     Not all programs lock what they read, and each byte goes to one of them alone.
     """
-    real = os.path.realpath(path)
-    if os.path.exists(real) and os.major(os.stat(real).st_rdev) in _NO_PORTS:
-        return ""
-    users = _users_of(real)
+    users = system.port_users(path)
     if users:  # a program that we start ourselves has all that we have open, until it is loaded
         time.sleep(_LOADED_S)
-        users &= _users_of(real)
+        users &= system.port_users(path)
     return min(users, default="")
-
-
-def _users_of(real: str) -> set[str]:
-    users = set()
-    for process in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):  # it ended, or is somebody else's
-            if int(process.name) != os.getpid() and any(os.readlink(file) == real for file in process.glob("fd/*")):
-                users.add(f"{(process / 'comm').read_text().strip()} (process {process.name})")
-    return users
 
 
 def in_use(where: str, user: str) -> RunError:
     """Return the error that says so; `user` as `user_of` returns it."""
     if user:
         return RunError(f"another program has it open: {user}", where, "close that program, or let it finish")
-    return RunError("another program has it open", where, f"find it with: fuser {where}")
+    mend = f"find it with: fuser {where}" if IS_LINUX else "close that program, such as a serial monitor"
+    return RunError("another program has it open", where, mend)
 
 
 def _as_connection(error: OSError) -> OSError:

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import time
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
+from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.hil.bench import Contents, Port, as_mac
 from gossamer.hil.flash import FLASH_BAUD, RETURN_S, Told, ask_chip, flash_boards, side_by_side
@@ -148,14 +148,14 @@ def find_ports(paths: Iterable[str] = (), wanted: Collection[str] = ()) -> list[
         known[info.device] = _with_mac(Port(info.device, own or "", info.location or ""))
 
     def named(names: Iterable[str]) -> list[Port]:
-        there = {os.path.realpath(name): name for name in names if os.path.exists(name)}  # each once
+        there = {system.real_port(name): name for name in names if system.port_exists(name)}  # each once
         return [known.get(real) or _with_mac(Port(name)) for real, name in there.items()]
 
     if paths := list(paths):
         return named(paths)
     boards = {info.device for info in infos if info.vid in _MAKERS}
     found = [port for port in known.values() if port.path in boards or any(map(port.is_called, wanted))]
-    found += [port for port in named(name for name in wanted if name.startswith("/")) if port not in found]
+    found += [port for port in named(filter(system.is_port_name, wanted)) if port not in found]
     return sorted(found, key=lambda port: (port.serial, port.mac or _LAST, port.location, port.path))
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shlex
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
@@ -11,6 +10,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._system import quoted
 from gossamer.errors import GossamerError
 from gossamer.models._tensorflow import seed, tensorflow
 from gossamer.models.zoo import Entry, Samples, get
@@ -28,7 +28,7 @@ def quantize(name: str, out: Path) -> Path:
     entry = get(name)
     trained = out / f"{name}.keras"
     if not trained.exists():
-        command = f"gossamer models train {name} --out {shlex.quote(str(out))}"
+        command = f"gossamer models train {name} --out {quoted(out)}"
         raise GossamerError("the trained model is missing", str(trained), command)
     tf = tensorflow()
     samples = entry.samples()
@@ -42,7 +42,7 @@ def quantize(name: str, out: Path) -> Path:
     x, y = samples.test_x[: entry.committed_inputs], samples.test_y[: entry.committed_inputs]
     np.savez_compressed(out / f"{name}_inputs.npz", x=_as_input(tf, content, x), y=y)
     facts = json.dumps(_facts(tf, entry, float_model, samples), indent=2)
-    (out / "facts.json").write_text(facts + "\n", "utf-8")
+    (out / "facts.json").write_text(facts + "\n", "utf-8", newline="\n")
     return path
 
 

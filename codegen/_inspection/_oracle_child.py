@@ -35,7 +35,7 @@ def main(folder: Path, layers: bool, jobs: list[str]) -> None:
         try:
             answer = _answer((folder / f"{job}.tflite").read_bytes(), inputs, layers)
         except Exception as error:  # a damaged model ends in any of them
-            (folder / f"{job}.refused").write_text(str(error) or type(error).__name__, "utf-8")
+            (folder / f"{job}.refused").write_text(str(error) or type(error).__name__, "utf-8", newline="\n")
         else:
             written = folder / f"{job}.part.npz"
             np.savez(written, **answer)

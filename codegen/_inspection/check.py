@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 from gossamer.codegen._formats.model_file import model_bytes
 from gossamer.codegen._formats.read import parse_model, read_model
 from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import host, oracle
+from gossamer.codegen._inspection import host, litert, oracle
 from gossamer.codegen._inspection._judge_limits import clear_unwritten, magnitudes, needs_rewriting, undefined_results
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.ir import AxisOptions, DType, Graph, Operator, Tensor
@@ -82,6 +82,9 @@ def check(model: Path, settings: Settings, *, samples: int = 100, layers: bool =
     data = judged_bytes(model, program)
     index_of = {tensor.name: tensor.index for tensor in parse_model(data, str(model)).tensors()} if layers else {}
     inputs = checked_inputs(program.graph, samples)
+    oracle.find_judge()
+    if not oracle.is_installed():
+        return _check_roughly(model, program, data, inputs)
     answer = oracle.run(data, inputs, layers=layers)
     clear_unwritten(program.graph, answer.outputs)
     is_calling = calls_functions(program)
@@ -98,6 +101,20 @@ def check(model: Path, settings: Settings, *, samples: int = 100, layers: bool =
     what = f"{tensors} tensor{'s' * (tensors != 1)}"
     equal = f"equal to tflite-micro: {samples:,} inputs, {elements:,} elements of {what}"
     return Outcome(True, elements, (equal, *([_own_functions(program, inputs, answer)] if is_calling else [])))
+
+
+def _check_roughly(model: Path, program: Program, data: bytes, inputs: list[list[Array]]) -> Outcome:
+    """Compare the outputs with LiteRT's, on a system without tflite-micro."""
+    (ours,) = host.build([program], as_exported=True)
+    theirs = litert.run(data, inputs)
+    clear_unwritten(program.graph, theirs)
+    is_close, counted = litert.compare([ours.invoke(given) for given in inputs], theirs)
+    verdict = "close to" if is_close else f"{model}: far from"
+    lines = (
+        f"{verdict} {litert.name()}: {len(inputs):,} inputs, {counted}",
+        "  tflite-micro has no build for this system; on x86-64 Linux it checks every bit, and every layer",
+    )
+    return Outcome(is_close, sum(output.size for outputs in theirs for output in outputs), lines)
 
 
 def judged_bytes(model: Path, program: Program) -> bytes:

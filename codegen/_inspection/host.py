@@ -165,7 +165,7 @@ def build(programs: Sequence[Program], flags: Sequence[str] = FAST, *, as_export
         for program in programs:
             for name, text in emit(program).items():
                 path = Path(folder) / name
-                path.write_text(text, "utf-8")
+                path.write_text(text, "utf-8", newline="\n")
                 if path.suffix == ".c":
                     sources.append(path)
             cdef.append(_untyped(program))

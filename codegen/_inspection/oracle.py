@@ -10,6 +10,7 @@ import contextlib
 import importlib.util
 import json
 import os
+import platform
 import signal
 import subprocess
 import sys
@@ -24,12 +25,14 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._system import IS_LINUX, IS_WINDOWS, quoted
 from gossamer.errors import GossamerError
 
 Array = NDArray[Any]
 Inputs = Sequence[Sequence[Array]]
 """One sequence of arrays for each invocation, one array for each input of the model."""
 
+_HAS_BUILD: Final = IS_LINUX and platform.machine() == "x86_64"
 _CHILD: Final = Path(__file__).with_name("_oracle_child.py")
 
 
@@ -58,11 +61,19 @@ def run(model: bytes, inputs: Inputs, *, layers: bool = False) -> Answer:
 
 
 def find_judge() -> None:
-    """Raise GossamerError if tflite-micro is not installed."""
-    if importlib.util.find_spec("tflite_micro") is None:
-        raise GossamerError(
-            "tflite-micro, the reference for this check, is not installed", mend="pip install 'gossamer-twin[check]'"
-        )
+    """Raise GossamerError unless tflite-micro is installed, or LiteRT where that has no build."""
+    if not is_installed() and (_HAS_BUILD or importlib.util.find_spec("ai_edge_litert") is None):
+        raise _missing("tflite-micro" if _HAS_BUILD else "LiteRT")
+
+
+def is_installed() -> bool:
+    """Tell whether there is tflite-micro."""
+    return importlib.util.find_spec("tflite_micro") is not None
+
+
+def _missing(judge: str) -> GossamerError:
+    what = f"{judge}, the reference for this check, is not installed"
+    return GossamerError(what, mend=f"pip install {quoted('gossamer-twin[check]')}")
 
 
 def run_many(
@@ -72,7 +83,8 @@ def run_many(
 
     `timeout_s` is for each process. Raises GossamerError if tflite-micro is not installed.
     """
-    find_judge()
+    if not is_installed():
+        raise _missing("tflite-micro")
     with tempfile.TemporaryDirectory(prefix="gossamer-oracle-") as name:
         folder = Path(name)
         for number, (model, sets) in enumerate(jobs):
@@ -120,7 +132,8 @@ class _Server:
     def __init__(self) -> None:
         self._forget()
         atexit.register(self._stop)
-        os.register_at_fork(after_in_child=self._forget)
+        if not IS_WINDOWS:
+            os.register_at_fork(after_in_child=self._forget)
 
     def ask(self, request: dict[str, Any]) -> int:
         """Return the exit code of the process that served a request."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
@@ -10,6 +9,7 @@ from typing import Any, Final
 
 import numpy as np
 
+from gossamer._system import quoted
 from gossamer.codegen._formats.channels import unmarked
 from gossamer.codegen._inspection import host
 from gossamer.codegen._inspection.accuracy import is_packed
@@ -150,7 +150,7 @@ def _advice(culprit: Culprit | None, fidelity: Fidelity, wanted: Wanted) -> str:
         return f"--weights {wanted.weight_bits} is too coarse for this model; use more bits"
     if culprit is None:
         return "quantize the float32 model instead of the uint8 one"
-    place, pin = f"the {culprit.role} {unmarked(culprit.name)}", shlex.quote(f"{unmarked(culprit.name)}=float32")
+    place, pin = f"the {culprit.role} {unmarked(culprit.name)}", quoted(f"{unmarked(culprit.name)}=float32")
     if wanted.precision is Precision.AUTO:
         repair = f"{'change --pin' if wanted.pins else 'raise --min-snr'}, or add --pin {pin}"
     elif fidelity.snr_db < wanted.goal_db:

@@ -20,5 +20,5 @@ def keep(module: str, texts: Mapping[Path, str], about: str | None) -> int:
             print(f"{path}: out of date; run `python -m {module}`", file=sys.stderr)
         else:
             path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_text(text, "utf-8")
+            path.write_text(text, "utf-8", newline="\n")
     return int(check and bool(stale))

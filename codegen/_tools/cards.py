@@ -180,9 +180,9 @@ def _write(entries: Sequence[zoo.Entry]) -> list[str]:
     cards = [measure(entry) for entry in entries]
     for card in cards:
         path = card.entry.card
-        path.write_text(with_section(path.read_text("utf-8"), card.text, path), "utf-8")
+        path.write_text(with_section(path.read_text("utf-8"), card.text, path), "utf-8", newline="\n")
     if len(cards) == len(zoo.names()):
-        _INDEX.write_text(with_section(_INDEX.read_text("utf-8"), index(cards), _INDEX), "utf-8")
+        _INDEX.write_text(with_section(_INDEX.read_text("utf-8"), index(cards), _INDEX), "utf-8", newline="\n")
     return []
 
 

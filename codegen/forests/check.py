@@ -99,7 +99,7 @@ def run_forest(program: ForestProgram, x: Array) -> Answers:
         cdef += f"void {name}_proba(void *x, void *out);"
     with tempfile.TemporaryDirectory() as folder:
         for file, text in emit_forest(program).items():
-            (Path(folder) / file).write_text(text, "utf-8")
+            (Path(folder) / file).write_text(text, "utf-8", newline="\n")
         source = Path(folder) / f"{name}.c"
         # `base` lets the rest be forgotten; a forest needs nothing of it. No flag changes a result.
         ffi, library = shared_library(name, [source], cdef, ["-O1"], base=[CORE / "gs_err.c"])

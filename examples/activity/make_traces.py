@@ -54,7 +54,7 @@ def write_trace(path: Path, told: list[Recording], untold: list[Recording]) -> N
         for press in range(label + 1 if number < len(told) else 0):
             pressed_ms = end_ms + APART_MS * (press + 1)
             lines += [f"{pressed_ms},,,,,,,0,", f"{pressed_ms + PRESS_MS},,,,,,,1,"]
-    path.write_text("\n".join(lines) + "\n", "utf-8")
+    path.write_text("\n".join(lines) + "\n", "utf-8", newline="\n")
 
 
 def main() -> None:

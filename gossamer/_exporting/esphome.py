@@ -78,7 +78,9 @@ def export_bundle(model: Path, out: Path, ram_limit: int | None = None) -> str:
     out.parent.mkdir(parents=True, exist_ok=True)
     with whole_file(out) as partial, zipfile.ZipFile(partial, "w") as archive:
         for name, content in {_MANIFEST: json.dumps(about).encode(), **files}.items():
-            archive.writestr(zipfile.ZipInfo(name), content, zipfile.ZIP_DEFLATED)  # without a date
+            entry = zipfile.ZipInfo(name)  # without a date
+            entry.create_system = 3  # Unix, on Windows too
+            archive.writestr(entry, content, zipfile.ZIP_DEFLATED)
     chip = targets["esp32s3"]
     needs = f"{chip['ram_bytes']:,} bytes of RAM and {chip['flash_bytes']:,} of flash on an ESP32-S3"
     return f"wrote {out}: {list(backbone.shape)} -> {backbone.outputs} outputs, {needs}; copy it beside your YAML file"
@@ -98,6 +100,6 @@ def _speech_scaling(backbone: Backbone) -> dict[str, list[float]]:
     """Return the model's own scaling, or else measure one on synthetic voices."""
     with tempfile.TemporaryDirectory(prefix="gossamer-") as name:
         file = Path(name) / "words.toml"
-        file.write_text(_WORDS_FLEET.format(file=json.dumps(str(backbone.path.resolve()))), "utf-8")
+        file.write_text(_WORDS_FLEET.format(file=json.dumps(str(backbone.path.resolve()))), "utf-8", newline="\n")
         mean, gain = measure_scaling(load_fleet(file), {}, lambda warning: None)
     return {"mean": mean.tolist(), "gain": gain.tolist()}

@@ -299,7 +299,6 @@ def find_checkers(target: Target) -> None:
         from gossamer import toolchain
 
         toolchain.find()
-        toolchain.find_emulator()
 
 
 def check_model(model: Path, settings: Settings, listener: Listener, samples: int = 100, layers: bool = False) -> bool:

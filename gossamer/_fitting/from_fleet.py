@@ -90,7 +90,7 @@ def fleet_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wa
     scaling = np.array(measure_scaling(fleet, Recordings(traces, traces)))
     free = _gather([own.is_free & (own.classes == NOBODY) for own in labels], labels)
     free = free[_is_apart(fleet, free, validation, windows, split)].at_most(_UNLABELLED_MAX // share, seed)
-    names = [str(path.relative_to(folder)) for path in traces]
+    names = [path.relative_to(folder).as_posix() for path in traces]
     moments = [(names[at], int(windows[at].middle_ms[row])) for at, row in zip(free.trace, free.window, strict=True)]
     return Problem(
         name=fleet.name,

@@ -44,7 +44,7 @@ def bench(model: Path, port: str | None, out: Path) -> bool:
     about = {"format": _FORMAT, "bench": "emulator" if port is None else "board", "gossamer": __version__}
     with whole_file(out) as partial:
         values = about | {"compiler": toolchain.find().version()} | comparison.values()
-        partial.write_text(json.dumps(values, indent=1) + "\n", "utf-8")
+        partial.write_text(json.dumps(values, indent=1) + "\n", "utf-8", newline="\n")
     if port is None:
         print(f"wrote {out}. The emulator counts instructions, not stalls: only a board (--port) tests the prediction.")
     else:

@@ -95,7 +95,7 @@ def build_partitions(experiment: Path, overrides: Sequence[str], out: Path) -> d
     print(path)
     if (rules := rules_text(job)) is not None:
         path = out / "rules.c"
-        path.write_text(rules, "utf-8")
+        path.write_text(rules, "utf-8", newline="\n")
         files.append(path)
         print(f"{path}   (build the firmware with it: idf.py -DGOSSAMER_RULES={path.resolve()} build)")
     for written in write_module_files(job, out):

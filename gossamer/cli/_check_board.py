@@ -12,7 +12,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from gossamer import __version__
-from gossamer.errors import RunError
+from gossamer._system import IS_WINDOWS
+from gossamer.errors import RunError, need_linux
 from gossamer.hil.bench import Port
 from gossamer.hil.check import Findings
 from gossamer.hil.check import check_board as check
@@ -34,6 +35,8 @@ def board_at(path: str) -> Iterator[tuple[UsbBench, Port]]:
     """Yield the board at a serial port. Raises RunError if there is none."""
     from gossamer.hil.usb import UsbBench
 
+    if IS_WINDOWS:  # which cannot wait for a port
+        need_linux("testing a board", RunError)
     with contextlib.closing(UsbBench([path])) as bench:
         if (port := next(iter(bench.ports()), None)) is None:
             raise RunError("does not exist", path, "list the boards with: gossamer board list")
@@ -73,6 +76,7 @@ def check_emulated() -> bool:
     """Do the same with the chip of Espressif's esp-emu."""
     from gossamer.twin_emu import check_chip
 
+    need_linux("the emulator")
     found = check_chip(lambda text: print(f"emulated chip: {text}", file=sys.stderr, flush=True))
     _report(found)
     print("Speeds are those of the emulator, and say nothing about a real board.")

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 from pathlib import Path
 from xml.etree import ElementTree
 
+from gossamer._system import quoted
 from gossamer.comparison import Comparison, compare
 from gossamer.errors import RunError
 from gossamer.logs import merged
@@ -27,7 +27,7 @@ def compare_runs(folders: Sequence[Path], report: Path | None, junit: Path | Non
     for comparison in comparisons:
         print()
         print("\n".join(describe(comparison)))
-    again = f"gossamer report {shlex.join(map(str, folders))}"
+    again = f"gossamer report {quoted(*folders)}"
     print(f"\nreport: {f'write it with `{again}`' if report is None else save_report(runs, report)}")
     if junit is not None:
         write_junit(comparisons, junit)

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import os
-
 from gossamer._fitting.result import Found
 from gossamer._fitting.run import FitRequest, fit_model, tune_fleet
 from gossamer.cli._judge import aside, print_object
 from gossamer.cli._run import Printer
 from gossamer.experiment import as_toml
+from gossamer.files import named_from
 
 
 def run_fit(request: FitRequest, for_programs: bool) -> None:
@@ -33,7 +32,7 @@ def _print_files(found: Found) -> None:
     print(f"wrote {folder}: model.tflite, model.c, model.h, model.toml, the weights, candidates.jsonl, finalists{team}")
     print(f"report: {folder / 'report.html'}")
     if fleet is not None:
-        weights = as_toml(os.path.relpath(folder, fleet.path.parent))
+        weights = as_toml(named_from(fleet.path.parent, folder))
         print(f"to start the boards from it, replace the contents of [model] in {fleet.path} by: weights = {weights}")
         if found.team is not None:
             print(f"to let boards answer each other, add to [fleet]: ask = {{ models = {weights} }}")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import getpass
-import shlex
 import sys
 import threading
 from collections.abc import Sequence
@@ -12,6 +11,7 @@ from typing import Any, Self
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskID, TaskProgressColumn
 
+from gossamer._system import quoted
 from gossamer.cli._judge import aside, print_object
 from gossamer.errors import RunError
 from gossamer.fleet import FlashRequest, FlashResult, flash_fleet
@@ -82,7 +82,7 @@ def flash(request: FlashRequest, *, agrees: bool, as_json: bool) -> None:
         result = flash_fleet(request, terminal)
         running = [one for one in result.placements if one.board.port not in result.errors]
         if running and not request.dry_run:
-            monitor = shlex.join(["gossamer", "board", "monitor", str(request.out)])
+            monitor = quoted("gossamer", "board", "monitor", str(request.out))
             terminal.say(f"{counted(len(running), 'board')} flashed and running; to teach and watch: {monitor}")
     if as_json:
         idf = None if result.idf is None else str(result.idf)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import re
-import shlex
 import sys
 import time
 from collections.abc import Callable, Sequence
@@ -12,6 +11,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final
 
+from gossamer._system import quoted
 from gossamer.cli._printing import note, typed_lines
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
@@ -189,7 +189,7 @@ def print_imported(request: ImportRequest) -> None:
     is_home = (target.fleet.path.parent / target.fleet.own.scaling).resolve() == request.out.resolve()
     options = [] if is_home else ["--trace", str(request.out)]
     options += [f"--set={text}" for text in request.overrides if not text.startswith("fleet.traces.")]
-    print("next:", f"  gossamer fleet try {shlex.join([str(request.fleet or target.fleet.path), *options])}", sep="\n")
+    print("next:", f"  gossamer fleet try {quoted(str(request.fleet or target.fleet.path), *options)}", sep="\n")
 
 
 def list_releases(folder: Path) -> None:

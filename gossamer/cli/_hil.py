@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from gossamer._system import IS_WINDOWS, system
 from gossamer.cli._check import prepare
 from gossamer.cli._printing import typed_lines
 from gossamer.errors import RunError
@@ -42,7 +42,8 @@ def list_boards(paths: Sequence[str], ask: bool, time_s: float) -> list[dict[str
             print(f"{path:<16} is not there")
         if not ports:
             if not paths:
-                print("no boards found; to check another kind of port, name it: gossamer board list --port /dev/ttyS0")
+                other = "COM1" if IS_WINDOWS else "/dev/ttyS0"
+                print(f"no boards found; to check another kind of port, name it: gossamer board list --port {other}")
             return []
         chips = dict(zip(ports, side_by_side(_chip, ports), strict=True)) if ask else {}
         found: list[dict[str, Any]] = []
@@ -134,11 +135,11 @@ def monitor(paths: Sequence[str], time_s: float | None, fleet: Path | None = Non
         told: dict[Port, str] = {}
         look_s = 0.0
         if not paths and not bench.ports():
-            mend = "plug one in, or name the port to wait for: gossamer board monitor --port /dev/ttyACM0"
+            mend = f"plug one in, or name the port to wait for: gossamer board monitor --port {system.PORT_EXAMPLE}"
             raise RunError("no board found", "monitor", mend)
         for path in missing_ports(paths):
             print(f"{path}: not there yet", file=sys.stderr, flush=True)
-        if keyboard is not None and not _is_in_background():
+        if keyboard is not None and not system.is_in_background():
             print(keyboard.help, flush=True)
             typed = typed_lines()
         while time.monotonic() < deadline_s:
@@ -162,11 +163,6 @@ def monitor(paths: Sequence[str], time_s: float | None, fleet: Path | None = Non
                 for line in typed():
                     print(keyboard.type(line, {port: stream for port, (stream, _) in heard.items()}), flush=True)
             time.sleep(_POLL_S)
-
-
-def _is_in_background() -> bool:
-    """Tell whether reading the terminal would stop this process."""
-    return os.isatty(0) and os.tcgetpgrp(0) != os.getpgrp()
 
 
 def _show_fleet(stream: Stream, port: Port, keyboard: Keyboard) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import contextlib
 import json
 import math
@@ -192,7 +193,8 @@ def aside(for_programs: bool) -> Iterator[None]:
 
 def print_object(values: Mapping[str, Any]) -> None:
     """Print one JSON object in a line; what is no number is null."""
-    print(json.dumps(_plain({"format": _FORMAT, **values}), ensure_ascii=False))
+    is_utf8 = codecs.lookup(sys.stdout.encoding or "utf-8").name == "utf-8"  # JSON has no other encoding
+    print(json.dumps(_plain({"format": _FORMAT, **values}), ensure_ascii=not is_utf8))
 
 
 def _plain(value: Any) -> Any:

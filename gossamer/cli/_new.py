@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-import gossamer
+from gossamer.files import bundled
 from gossamer.fleet import link_project
 from gossamer.starts import STARTS, begin
 
@@ -25,8 +25,8 @@ def new(folder: Path, kind: str) -> None:
 
 def copy_examples(out: Path) -> None:
     """Copy the examples that come with gossamer; a file that is there already stays."""
-    package = Path(gossamer.__file__).parent
     for kind in _KINDS:
+        package = bundled(kind).parent
         files = [
             path
             for path in sorted((package / kind).rglob("*"))

@@ -9,6 +9,7 @@ from collections.abc import Callable, Container, Sequence
 from contextlib import suppress
 from queue import SimpleQueue
 
+from gossamer._system import IS_WINDOWS
 from gossamer.words import aligned
 
 
@@ -35,12 +36,12 @@ def typed_lines() -> Callable[[], list[str]]:
     lines: SimpleQueue[str] = SimpleQueue()
 
     def read() -> None:
-        rest = b""
+        rest, encoding = b"", (IS_WINDOWS and os.device_encoding(0)) or "utf-8"
         with suppress(OSError):
             while data := os.read(0, 4096):  # sys.stdin has a lock, which a blocked thread would hold at the exit
                 *whole, rest = (rest + data).split(b"\n")
                 for line in whole:
-                    lines.put(line.decode(errors="replace"))
+                    lines.put(line.decode(encoding, "replace"))
 
     threading.Thread(target=read, daemon=True).start()
     return lambda: [lines.get() for _ in range(lines.qsize())]

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.cli._check_board import board_at, run_program
-from gossamer.errors import RunError
+from gossamer.errors import RunError, need_linux
 from gossamer.selftest import GROUPS, Verdict, judge
 from gossamer.toolchain import esp32s3
 
@@ -30,6 +30,7 @@ def examine(path: str | None, clock_mhz: int, machine: str = "kc705") -> bool:
 def _emulated(machine: str) -> Verdict:
     from gossamer.twin_emu import on_esp_emu, on_qemu
 
+    need_linux("the emulator")
     return judge(on_esp_emu() if machine == "esp32s3" else on_qemu())
 
 

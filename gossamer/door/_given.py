@@ -75,7 +75,7 @@ class Files:
             (folder / name).write_bytes(content)
         if self.file is not None:
             return self.file
-        (folder / _FILE).write_text(dump(self.sections), "utf-8")
+        (folder / _FILE).write_text(dump(self.sections), "utf-8", newline="\n")
         return folder / _FILE
 
 

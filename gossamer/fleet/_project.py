@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import os
 import re
 import sys
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from gossamer.files import write_whole
+from gossamer.files import named_from, write_whole
 from gossamer.native import FIRMWARE
 
 OUT: Final = "out"  # the folder of `fleet build`, beside the fleet file
@@ -31,13 +30,14 @@ def link_project(fleet_file: Path, out: Path | None = None) -> None:
     lists, link = project / "CMakeLists.txt", project / LINK
     if not lists.is_file() or LINK.encode() not in lists.read_bytes():
         return
-    inside = os.path.relpath((out or project / OUT).resolve(), project.resolve())
+    inside = named_from(project.resolve(), (out or project / OUT).resolve())
+    start = "" if Path(inside).is_absolute() else "${CMAKE_CURRENT_LIST_DIR}/"
     lines = [
         "# Where Gossamer is on this machine. `gossamer fleet flash` writes this file again, so do not commit it.",
-        f'set(GOSSAMER_COMMAND "{_escaped(sys.executable)}" -m gossamer.cli)',
+        f'set(GOSSAMER_COMMAND "{_escaped(Path(sys.executable).as_posix())}" -m gossamer.cli)',
         f'set(GOSSAMER_FLEET_FILE "${{CMAKE_CURRENT_LIST_DIR}}/{_escaped(fleet_file.name)}")',
-        f'set(GOSSAMER_OUT "${{CMAKE_CURRENT_LIST_DIR}}/{_escaped(inside)}")',
-        f'include("{_escaped(str(FIRMWARE))}/port/esp_idf/fleet.cmake")',
+        f'set(GOSSAMER_OUT "{start}{_escaped(inside)}")',
+        f'include("{_escaped(FIRMWARE.as_posix())}/port/esp_idf/fleet.cmake")',
     ]
     text = "\n".join([*lines, ""])
     if not link.is_file() or link.read_text("utf-8", "replace") != text:  # a newer file makes CMake start over

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import fcntl
-import os
 import shutil
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
+from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.fleet.folder import KEY
 
@@ -21,10 +20,9 @@ _ELSEWHERE: Final = "choose another folder with --out"
 def emptied(folder: Path) -> Iterator[None]:
     """Empty a folder that is new or from an earlier try, and keep other tries out of it. Raises RunError, OSError."""
     folder.mkdir(parents=True, exist_ok=True)
-    handle = os.open(folder, os.O_RDONLY)  # the lock is on the folder itself, which outlasts its files
-    try:
+    with ExitStack() as stack:
         try:
-            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            stack.enter_context(system.locked(folder, wait=False))  # the folder itself outlasts its files
         except BlockingIOError as error:
             what = "another `gossamer fleet try` is running in this folder"
             raise RunError(what, str(folder), f"wait for it, or {_ELSEWHERE}") from error
@@ -40,13 +38,13 @@ def emptied(folder: Path) -> Iterator[None]:
             if not (folder / _MARKER).exists():  # the run did not begin; the next try would refuse what is left of it
                 with suppress(OSError):
                     _clear(folder)
-    finally:
-        os.close(handle)
 
 
 def mark(folder: Path) -> None:
     """Allow the next try to empty a folder. Call this after its record has begun, which needs an empty folder."""
-    (folder / _MARKER).write_text("Boards of `gossamer fleet try`, one folder each; the next deletes them.\n", "utf-8")
+    (folder / _MARKER).write_text(
+        "Boards of `gossamer fleet try`, one folder each; the next deletes them.\n", "utf-8", newline="\n"
+    )
 
 
 def _clear(folder: Path) -> None:

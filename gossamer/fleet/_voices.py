@@ -98,4 +98,4 @@ def _write_voice(path: Path, classes: Sequence[str], voice: int, seed: int) -> N
     with wave.open(str(path), "wb") as file:
         file.setparams((1, 2, RATE_HZ, 0, "NONE", ""))
         file.writeframes(samples.clip(-32768, 32767).astype("<i2").tobytes())
-    path.with_suffix(".txt").write_text(format_track(labels), "utf-8")
+    path.with_suffix(".txt").write_text(format_track(labels), "utf-8", newline="\n")

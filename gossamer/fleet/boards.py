@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, Self
 
+from gossamer._system import system
 from gossamer.errors import RunError, describe_ending
 from gossamer.fleet._energy import Meter
 from gossamer.fleet._espnow import RadioModel, Work
@@ -91,7 +92,7 @@ class Board:
     def say(self, messages: Sequence[Message]) -> None:
         """Write to its line; if its program has ended, `hear` says so."""
         assert self.process is not None and self.process.stdin is not None
-        with suppress(BrokenPipeError):
+        with suppress(OSError):  # a broken pipe, which Windows calls an invalid argument
             self.process.stdin.write(b"".join(_HEAD.pack(kind, len(data)) + data for kind, data in messages))
             self.process.stdin.flush()
 
@@ -123,7 +124,7 @@ class Board:
             self.process.wait()
             for stream in (self.process.stdin, self.process.stdout):
                 if stream is not None:
-                    with suppress(BrokenPipeError):  # of what an ended program never read
+                    with suppress(OSError):  # of what an ended program never read
                         stream.close()
         self.process = None
         self.coming.clear()
@@ -180,8 +181,9 @@ class Air:
         """Switch a board on: it goes on with what its flash has."""
         board.starts += 1
         start = board.starts << 16 | board.number
-        command = [str(self._program), str(board.folder), str(start), str(self.ms), *self._options]
-        board.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        cwd, folder = system.reach(board.folder)
+        command = [str(self._program), folder, str(start), str(self.ms), *self._options]
+        board.process = subprocess.Popen(command, cwd=cwd, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
     def stop(self, board: Board) -> None:
         """Take a board's power, at once."""

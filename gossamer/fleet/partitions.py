@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import dataclasses
 import itertools
-import shlex
 import shutil
 from collections.abc import Container, Iterator
 from pathlib import Path
 from typing import Final
 
+from gossamer._system import quoted
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.files import partial_files, write_together
@@ -209,7 +209,7 @@ def _write(
     keys = f"{KEY} and {OWNER_KEY} (secret)"
     yield f"wrote {out}: {_TABLE}, experiment.bin, {keys}, identity-0.bin to identity-{boards - 1}.bin"
     yield from module_advice(fleet)
-    yield f"to put it on boards: gossamer fleet flash {shlex.join([str(fleet.path), *_repeated(fleet, out)])}"
+    yield f"to put it on boards: gossamer fleet flash {quoted(str(fleet.path), *_repeated(fleet, out))}"
 
 
 def _repeated(fleet: Fleet, out: Path) -> list[str]:

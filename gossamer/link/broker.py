@@ -14,7 +14,7 @@ from types import TracebackType
 from typing import Final, Self
 
 from gossamer.broker import Address
-from gossamer.errors import RunError
+from gossamer.errors import RunError, need_linux
 from gossamer.link.ports import free_port, listens
 from gossamer.link.processes import die_with
 
@@ -111,7 +111,7 @@ class LocalBroker:
             "log_type warning",
             "user root",  # that is: stay who you are
         ]
-        path.write_text("\n".join(lines) + "\n", "utf-8")
+        path.write_text("\n".join(lines) + "\n", "utf-8", newline="\n")
         return path
 
     def _await(self, process: subprocess.Popen[bytes], port: int) -> None:
@@ -128,6 +128,7 @@ class LocalBroker:
 
 def require_broker() -> str | None:
     """Return where Mosquitto is, None if amqtt must do. Raises RunError: there is neither."""
+    need_linux("a broker that Gossamer starts", RunError, "name one: mqtt://HOST:PORT")
     # Debian keeps it where only root looks.
     mosquitto = shutil.which("mosquitto") or shutil.which("mosquitto", path="/usr/sbin:/usr/local/sbin")
     if mosquitto is None and importlib.util.find_spec("amqtt") is None:

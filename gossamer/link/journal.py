@@ -40,7 +40,7 @@ class Journal:
         self._path = path
         self._count = 0
         self._waiting: list[str] = []
-        path.write_text(json.dumps({"format": _FORMAT}) + "\n", "ascii")
+        path.write_text(json.dumps({"format": _FORMAT}) + "\n", "ascii", newline="\n")
 
     def note(self, entry: Entry) -> None:
         """Add an entry; it is in the file after the next `flush`."""
@@ -49,7 +49,7 @@ class Journal:
 
     def flush(self) -> None:
         """Write what was noted. Raises OSError."""
-        with self._path.open("a", encoding="ascii") as file:
+        with self._path.open("a", encoding="ascii", newline="\n") as file:
             file.writelines(f"{line}\n" for line in self._waiting)
         self._waiting.clear()
 

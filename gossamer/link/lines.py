@@ -111,7 +111,7 @@ class NodeLog:
         self._noise_bytes += len(text)
         if self._noise_bytes > _NOISE_BYTES_MAX:
             text = text[:_NOISE_BYTES_MAX].rstrip("\n") + "\n" + stamped("(further output of this kind is omitted)")
-        with contextlib.suppress(OSError), self.path.open("a", encoding="utf-8") as log:
+        with contextlib.suppress(OSError), self.path.open("a", encoding="utf-8", newline="\n") as log:
             log.write(text)
 
     def words(self) -> list[str]:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import importlib.util
 import os
-import shlex
 import shutil
 import subprocess
 from dataclasses import dataclass
 from functools import cache
 
+from gossamer._system import EXE, IS_LINUX, IS_WINDOWS, quoted, system
 from gossamer.errors import GossamerError, describe_ending
 
 NATIVE = "@native"  # stands for the compiler's flags that allow every instruction of this machine
@@ -44,17 +45,18 @@ class Compiler:
         return " __clang__ " not in (_probe(self, ())[0] or " __clang__ ")
 
     def __str__(self) -> str:
-        return shlex.join(self.command)
+        return quoted(*self.command)
 
 
 def find_compiler(name: str | None = None) -> Compiler:
-    """Return the compiler called `name`, else the one that $CC names, else cc, gcc or clang.
+    """Return the compiler called `name`, else the one that $CC names, else cc, gcc or clang, or that of the extra `cc`.
 
+    Outside Linux that one comes first: a Mac has a `cc` even without a compiler, and clang for Windows needs MSVC.
     Raises BuildError where there is none.
     """
     wanted = name or os.environ.get("CC", "")
     try:
-        candidates = [tuple(shlex.split(wanted))] if wanted.strip() else [("cc",), ("gcc",), ("clang",)]
+        candidates = [tuple(system.split(wanted))] if wanted.strip() else _usual()
     except ValueError as error:
         raise BuildError(f"{wanted!r} is not a valid command line: {error}", "CC", "set CC to gcc or clang") from error
     for command in candidates:
@@ -65,8 +67,18 @@ def find_compiler(name: str | None = None) -> Compiler:
     raise BuildError(
         f"no C compiler found (tried {tried})",
         "CC" if wanted and not name else "native",
-        "install gcc or clang (Debian, Ubuntu: apt install gcc), set CC, or run with --on sim --engine numpy",
+        "install gcc or clang (Debian, Ubuntu: apt install gcc), " * IS_LINUX
+        + 'pip install "gossamer-twin[cc]", set CC, or run with --on sim --engine numpy',
     )
+
+
+def _usual() -> list[tuple[str, ...]]:
+    own: list[tuple[str, ...]] = [("gcc",)] if IS_WINDOWS else [("cc",), ("gcc",), ("clang",)]
+    package = importlib.util.find_spec("ziglang")
+    if package is None or package.origin is None:
+        return own
+    zig = (os.path.join(os.path.dirname(package.origin), f"zig{EXE}"), "cc", "-fno-sanitize=undefined")  # on at -O0
+    return [*own, zig] if IS_LINUX else [zig, *own]
 
 
 def available() -> bool:
@@ -80,6 +92,8 @@ def available() -> bool:
 
 @cache
 def _native_flag(compiler: Compiler) -> tuple[str, ...]:
+    if IS_WINDOWS and compiler.is_gcc():  # it does not align the stack for AVX there (gcc's bug 54412)
+        return ()
     return next((flags for flags in _NATIVE_FLAGS if _probe(compiler, flags)[0] is not None), ())
 
 
@@ -91,9 +105,11 @@ def _probe(compiler: Compiler, flags: tuple[str, ...]) -> tuple[str | None, str]
     """
     command = [*compiler.command, *flags, "-w", "-dM", "-E", "-x", "c", "-"]
     try:
-        done = subprocess.run(command, input="", capture_output=True, text=True, timeout=_PROBE_TIMEOUT_S)
+        done = subprocess.run(
+            command, input="", capture_output=True, text=True, errors="replace", timeout=_PROBE_TIMEOUT_S
+        )
     except (OSError, subprocess.TimeoutExpired) as error:
         return None, f"does not run: {error}"
     if done.returncode < 0:
         return None, describe_ending(done.returncode)
-    return (done.stdout, "") if done.returncode == 0 else (None, f"refuses the flags {shlex.join(flags)}")
+    return (done.stdout, "") if done.returncode == 0 else (None, f"refuses the flags {quoted(*flags)}")

@@ -82,7 +82,7 @@ def fit_table(out: Path, tell: Tell) -> tuple[Table, int]:
     samples = [sample for job, counts in _measure(CASES, tell).values() for sample in _samples(job, counts)]
     text = fit(samples, facts).dumps()
     out.parent.mkdir(parents=True, exist_ok=True)
-    out.write_text(text, "utf-8")
+    out.write_text(text, "utf-8", newline="\n")
     return Table.load(out), len(samples)
 
 

@@ -7,7 +7,6 @@ mirror, which has each file under its whole path, so that files which name each 
 
 from __future__ import annotations
 
-import fcntl
 import os
 import secrets
 import shutil
@@ -17,6 +16,7 @@ from dataclasses import dataclass, fields, is_dataclass, replace
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
+from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.experiment import MIRROR, Experiment, digest, named_files, with_files
 
@@ -105,8 +105,8 @@ def _folder(study: str) -> Path:
 def _unpack(parcel: _Parcel, mirror: Path, fetch: Fetch) -> None:
     """Write a parcel's files, unless another worker of this machine has. Raises OSError."""
     mirror.parent.mkdir(0o700, exist_ok=True)
-    with (mirror.parent / f"parcel-{parcel.number}").open("ab") as mark:  # empty until all files are whole
-        fcntl.flock(mark, fcntl.LOCK_EX)
+    marker = mirror.parent / f"parcel-{parcel.number}"  # empty until all files are whole
+    with system.locked(marker, wait=True), marker.open("ab") as mark:
         if os.fstat(mark.fileno()).st_size:
             return
         for path, content in zip(fetch(parcel.paths), fetch(parcel.contents), strict=True):

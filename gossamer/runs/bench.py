@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from gossamer.errors import GossamerError, RunError
+from gossamer._system import IS_WINDOWS, quoted, system
+from gossamer.errors import GossamerError, RunError, need_linux
 from gossamer.experiment import Experiment
 from gossamer.hil import HilPlace, Port
 from gossamer.job import Job
@@ -39,8 +39,8 @@ class BenchRequest:
 
     def options(self) -> str:
         """Return it as it stands on a command line."""
-        words = [f"--port {shlex.quote(path)}" for path in self.ports]
-        words += [f"--boards {shlex.quote(str(self.desk))}"] if self.desk is not None else []
+        words = [f"--port {quoted(path)}" for path in self.ports]
+        words += [f"--boards {quoted(self.desk)}"] if self.desk is not None else []
         words += [f"--virtual {self.virtual}"] if self.virtual else []
         words += [] if self.flash else ["--no-flash"]
         return "".join(f" {word}" for word in words)
@@ -76,6 +76,8 @@ def open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: Ca
     """Open the place; `told` hears what boards are doing while they are made ready."""
     from gossamer.keys import kept_key, new_key
 
+    if IS_WINDOWS:  # which cannot wait for a port
+        need_linux("an experiment on boards")
     if job.experiment.hil.backend == "remote":
         from gossamer.hil.networked import NetworkedPlace
 
@@ -135,7 +137,7 @@ def known_boards(request: BenchRequest, nodes: int) -> Mapping[int, str]:
 
 def missing_ports(paths: Sequence[str]) -> list[str]:
     """Return which of the ports that are named are not there."""
-    return [path for path in paths if not Path(path).exists()]
+    return [path for path in paths if not system.port_exists(path)]
 
 
 def ram_parts(job: Job, image: Image) -> dict[str, int]:

@@ -6,18 +6,19 @@ import contextlib
 import multiprocessing
 import os
 import signal
-import subprocess
 import tempfile
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ProcessPoolExecutor, as_completed
 from concurrent.futures.process import BrokenProcessPool
 from multiprocessing.connection import Connection
-from typing import Any, Protocol, TypeVar
+from typing import Any, Final, Protocol, TypeVar
 
+from gossamer._system import IS_WINDOWS, system
 from gossamer.errors import RunError
 
 T = TypeVar("T")
+_WINDOWS_JOBS_MAX: Final = 61  # that ProcessPoolExecutor takes there
 
 
 class Workers(Protocol):
@@ -33,6 +34,7 @@ def on_cores(jobs: int) -> Iterator[Workers]:
     """Work in so many processes on this machine; they end with this one, however it ends."""
     others = set(multiprocessing.active_children())
     with _shared_folder() as (folder, lease):
+        jobs = min(jobs, _WINDOWS_JOBS_MAX) if IS_WINDOWS else jobs
         context = multiprocessing.get_context("spawn")
         pool = ProcessPoolExecutor(jobs, mp_context=context, initializer=_begin_worker, initargs=(folder, lease))
         try:
@@ -52,7 +54,7 @@ class _Cores:
         self._pool = pool
 
     def map(self, function: Callable[..., T], calls: Sequence[tuple[Any, ...]]) -> Iterator[tuple[int, T]]:
-        with _interrupts_held():  # workers start here, and inherit that; an interrupt is the parent's
+        with system.interrupts_held():  # workers start here, and inherit that; an interrupt is the parent's
             numbers: dict[Future[T], int] = {self._pool.submit(function, *call): i for i, call in enumerate(calls)}
         try:
             for future in as_completed(numbers):
@@ -63,39 +65,18 @@ class _Cores:
 
 
 @contextlib.contextmanager
-def _interrupts_held() -> Iterator[None]:
-    before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
-    try:
-        yield
-    finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, before)
-
-
-@contextlib.contextmanager
 def _shared_folder() -> Iterator[tuple[str, Connection]]:
-    """Yield a temporary folder, and a lease: the folder is removed once no process holds the lease any longer.
-
-    A killed process removes nothing, so a shell in a session of its own does: it waits for the end of the pipe.
-    """
+    """Yield a temporary folder, and a lease: the folder is removed once no process holds the lease any longer."""
     released, lease = multiprocessing.Pipe(duplex=False)
     with released, lease, tempfile.TemporaryDirectory(prefix="gossamer-", ignore_cleanup_errors=True) as folder:
-        remover = subprocess.Popen(
-            ["/bin/sh", "-c", 'read -r _; command -p rm -rf -- "$1"', "sh", folder],
-            stdin=released.fileno(),
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-            start_new_session=True,
-        )
-        try:
+        with system.removed_if_killed(folder, released.fileno()):
             yield folder, lease
-        finally:
-            remover.kill()  # this process lives, and removes the folder itself
-            remover.wait()
 
 
 def _begin_worker(folder: str, lease: Connection) -> None:
     """Keep this worker's temporary files in its parent's folder, and end it when the parent has ended."""
     tempfile.tempdir = folder
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
 
     def end_with_parent() -> None:
         parent = multiprocessing.parent_process()

@@ -6,6 +6,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from gossamer._system import IS_WINDOWS
+from gossamer.errors import need_linux
 from gossamer.experiment import Experiment
 from gossamer.job import Job
 from gossamer.place import Place, Tell
@@ -70,6 +72,8 @@ def check_place(where: str, experiment: Experiment) -> None:
     from gossamer import native
     from gossamer.link.free import check_real_time
 
+    if where == "emu" or IS_WINDOWS:  # which cannot wait for a port, or hand a socket to a node
+        need_linux(f"--on {where}", instead="use --on sim, which gives the same weights")
     check_real_time(experiment)
     if where == "host":
         native.find_compiler()

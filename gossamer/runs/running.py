@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -11,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 from gossamer._extra_columns import node_means
 from gossamer._measuring.built_in import Callback
 from gossamer._measuring.place import callbacks_of, measured
+from gossamer._system import quoted
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import READING, Experiment
 from gossamer.place import Tell
@@ -220,11 +220,11 @@ def default_folder(name: str, resume: bool) -> Path:
 
 def resume_command(request: RunRequest, folder: Path) -> str:
     """Return the command that continues the run."""
-    sets = "".join(f" --set {shlex.quote(text)}" for text in request.overrides)
+    sets = "".join(f" --set {quoted(text)}" for text in request.overrides)
     engine = f" --engine {request.engine}" if request.engine != "auto" else ""
-    file, out = shlex.quote(str(request.experiment)), shlex.quote(str(folder))
+    file, out = quoted(request.experiment), quoted(folder)
     boards = request.bench.options() if request.bench else ""
-    track = f" --track {shlex.quote(request.track)}" if request.track else ""
+    track = f" --track {quoted(request.track)}" if request.track else ""
     return f"gossamer run {file} --on {request.on}{boards}{engine}{sets}{track} --out {out} --resume"
 
 

@@ -297,10 +297,10 @@ def _write(study: Study, found: Found, out: Path) -> None:
     """Write table, curves and report."""
     _make(out)
     try:
-        (out / "table.csv").write_text(table(found, study.target), "utf-8")
-        (out / "curves.csv").write_text(curves(found), "utf-8")
-        (out / "summary.md").write_text(summary(study, found), "utf-8")
-        (out / "summary.svg").write_text(figure(study, found), "utf-8")
+        (out / "table.csv").write_text(table(found, study.target), "utf-8", newline="\n")
+        (out / "curves.csv").write_text(curves(found), "utf-8", newline="\n")
+        (out / "summary.md").write_text(summary(study, found), "utf-8", newline="\n")
+        (out / "summary.svg").write_text(figure(study, found), "utf-8", newline="\n")
     except OSError as error:
         mend = "choose another --out; finished runs are kept"
         raise RunError(f"cannot be written: {error.strerror or error}", str(out), mend) from error

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import errno
-import resource
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from gossamer._system import system
 from gossamer.air.shaping import LinkModel
-from gossamer.errors import RunError
+from gossamer.errors import RunError, need_linux
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet import (
     Answerer,
@@ -47,7 +47,7 @@ from gossamer.fleet.image import data_key
 from gossamer.fleet.score import Score
 from gossamer.fleet.watch import watching
 from gossamer.keys import new_secret
-from gossamer.link.processes import allow_files, files_for
+from gossamer.link.processes import files_for
 from gossamer.runs._asking import Asked, Questions, load_teacher
 from gossamer.twin_emu import Costs, EmulatedAir, board_image
 from gossamer.words import counted
@@ -94,6 +94,8 @@ class Tried:
 
 def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[Event, Fleet], None]) -> Tried:
     """Run a board a trace; `tell` is given what they do, as they do it. Raises GossamerError."""
+    if request.emulate:
+        need_linux("--on emu", instead="leave the option out")
     fleet = load_fleet(request.file, request.overrides)
     app = request.app or fleet.path.parent / "main"
     check_backbone(fleet)
@@ -179,12 +181,11 @@ def _model_radio(fleet: Fleet, app: Path, boards: int) -> RadioModel | None:
 @contextmanager
 def _room_for(processes: int) -> Iterator[None]:
     """Raise the limit of open files; if the hard limit is still too low, say what it has to be."""
-    allow_files(processes)
+    limit = system.allow_open_files(files_for(processes))
     try:
         yield
     except OSError as error:
         if error.errno != errno.EMFILE:
             raise
-        limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
         what = f"{processes} board processes need more open files than the limit of {limit}"
         raise RunError(what, None, f"raise it with `ulimit -n {files_for(processes)}`, or try fewer traces") from error

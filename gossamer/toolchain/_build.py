@@ -10,7 +10,6 @@ from __future__ import annotations
 import hashlib
 import os
 import re
-import shlex
 import subprocess
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -20,6 +19,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Final
 
+from gossamer._system import quoted
 from gossamer.cache import forget_unused, reuse
 from gossamer.files import whole_file
 from gossamer.native import FIRMWARE, Inputs, shared_object
@@ -176,7 +176,7 @@ def _to_assembly(toolchain: Toolchain, target: Target, source: Path, words: Sequ
     command = [toolchain.tool("gcc"), *words, kind, str(source), "-o", str(output)]
     _run(command, source.name, {"XTENSA_GNU_CONFIG": str(config)})
     moves = ".set gs_moves_are_branches, 1\n" if target is Target.ESP32S3 else ""
-    output.write_text(f'{moves}.include "esp32s3.inc"\n{output.read_text("utf-8")}', "utf-8")
+    output.write_text(f'{moves}.include "esp32s3.inc"\n{output.read_text("utf-8")}', "utf-8", newline="\n")
 
 
 def _image(toolchain: Toolchain, elf: Path) -> Image:
@@ -220,11 +220,11 @@ def _digests(sources: Sequence[Path], flags: Sequence[str], folders: Sequence[Pa
 def _run(command: Sequence[str], where: str, environment: Mapping[str, str] | None = None) -> str:
     try:
         done = subprocess.run(
-            command, capture_output=True, text=True, timeout=_TIMEOUT_S, env=os.environ | dict(environment or {})
+            command, capture_output=True, errors="replace", timeout=_TIMEOUT_S, env=os.environ | dict(environment or {})
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise ToolchainError(f"{Path(command[0]).name} does not run: {error}", where) from error
     if done.returncode:
         said = "\n".join(re.sub(r"^\S*/", "", line) for line in done.stderr.strip().splitlines()[:_LINES_SHOWN])
-        raise ToolchainError(f"{Path(command[0]).name} failed:\n{said}\n", where, shlex.join(command))
+        raise ToolchainError(f"{Path(command[0]).name} failed:\n{said}\n", where, quoted(*command))
     return done.stdout

@@ -36,7 +36,7 @@ def download(suite: str, packages: Sequence[str], state: Path) -> list[Path]:
         (state / name).mkdir(parents=True, exist_ok=True)
     (state / "status").touch()
     shutil.copy(keyring, state / "keys")
-    (state / "sources.list").write_text(f"deb {mirror} {suite} main\n", "utf-8")
+    (state / "sources.list").write_text(f"deb {mirror} {suite} main\n", "utf-8", newline="\n")
     architecture = {"x86_64": "amd64", "aarch64": "arm64"}[os.uname().machine]
     (state / "apt.conf").write_text(
         f'Dir::State "{state}";\nDir::State::Lists "{state}/lists";\nDir::State::status "{state}/status";\n'
@@ -47,6 +47,7 @@ def download(suite: str, packages: Sequence[str], state: Path) -> list[Path]:
         'APT::Install-Recommends "false";\nAPT::Sandbox::User "";\nAcquire::Languages "none";\n'
         f'Acquire::Retries "3";\n{_connection()}',
         "utf-8",
+        newline="\n",
     )
     _apt(state, ["update"])
     # Only ever with --download-only: an install with this state would unpack over the running system.

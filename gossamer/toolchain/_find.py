@@ -12,8 +12,10 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Final
 
+from gossamer._system import EXE, IS_LINUX, IS_WINDOWS
+from gossamer.errors import need_linux
 from gossamer.toolchain._error import ToolchainError
-from gossamer.toolchain._install import PACKAGES, cache_folder, is_installed
+from gossamer.toolchain._install import INSTALL_IDF, PACKAGES, cache_folder, is_installed
 
 _TIMEOUT_S: Final = 30
 _OUTDATED: Final = "incomplete, or of an older version"
@@ -26,7 +28,7 @@ _ESP_EMU_VARIABLE: Final = "ESP_EMU_PATH"
 class Source(StrEnum):
     """Where tools come from."""
 
-    ESPRESSIF = "espressif"  # xtensa-esp32s3-elf-gcc on PATH: knows the whole chip
+    ESPRESSIF = "espressif"  # xtensa-esp32s3-elf-gcc, on PATH or among ESP-IDF's tools: knows the whole chip
     SYSTEM = "system"  # the distribution's own packages
     CACHE = "cache"  # what `install` unpacked
 
@@ -42,7 +44,7 @@ class Toolchain:
     def linker(self) -> str:
         """Name the linker."""
         bare = self.prefix + "ld.bfd"
-        return bare if Path(bare).exists() else self.prefix + "ld"
+        return bare if Path(bare + EXE).exists() else self.prefix + "ld"
 
     @property
     def knows_chip(self) -> bool:
@@ -77,6 +79,7 @@ def find(prefer: Source | None = None) -> Toolchain:
 
 def find_emulator() -> str:
     """Return the path of qemu-system-xtensa: the cached one, else the system's. Raises ToolchainError."""
+    need_linux("QEMU", ToolchainError)
     if is_installed():
         return str(cache_folder() / "usr/bin/qemu-system-xtensa")
     found = shutil.which("qemu-system-xtensa")
@@ -87,6 +90,7 @@ def find_emulator() -> str:
 
 def find_espressif_emulator() -> str:
     """Return the path of Espressif's qemu-system-xtensa, which has the machine `esp32s3`. Raises ToolchainError."""
+    need_linux("Espressif's QEMU", ToolchainError)
     here = [str(Path(folder) / "qemu-system-xtensa") for folder in os.get_exec_path()]
     for path in dict.fromkeys(path for path in here if os.access(path, os.X_OK)):
         if re.search(r"^esp32s3\b", _output([path, "-M", "help"]), re.MULTILINE):
@@ -102,6 +106,8 @@ def find_esp_emu() -> str | None:
     One that ESP_EMU_PATH names, which ESP-IDF reads, too, is taken whatever its version. Raises ToolchainError: that
     names no program.
     """
+    if not IS_LINUX:
+        return None
     named = os.environ.get(_ESP_EMU_VARIABLE)
     found = shutil.which(named or "esp-emu")
     if named and found is None:
@@ -124,6 +130,7 @@ def find_renode() -> list[str]:
     It is looked for on PATH, in the active conda environment, and where the command in the error installs it;
     `renode-run`, which fetches Renode itself, comes last.
     """
+    need_linux("Renode", ToolchainError)
     words = _renode()
     if words is None:
         raise ToolchainError("Renode is not installed", "toolchain", _renode_installer())
@@ -179,7 +186,7 @@ def status() -> list[tuple[str, str]]:
     except ToolchainError as missing:
         rows.append(("Renode", f"{missing.what}; {missing.mend}"))
     if not any(what.startswith("compiler") for what, _ in rows):
-        rows.insert(0, ("compiler", "none: gossamer toolchain install"))
+        rows.insert(0, ("compiler", f"none: {'gossamer toolchain install' if IS_LINUX else INSTALL_IDF}"))
     state = "complete" if is_installed() else _OUTDATED if cache_folder().exists() else "empty"
     rows.append(("cache", f"{cache_folder()} ({state})"))
     rows.append(("packages", ", ".join(f"{name} {series}*" for name, series in PACKAGES.items())))
@@ -196,19 +203,34 @@ def _chip_emulator() -> str:
 
 
 def _toolchains() -> Iterator[Toolchain]:
-    espressif = shutil.which("xtensa-esp32s3-elf-gcc")
+    espressif = shutil.which("xtensa-esp32s3-elf-gcc") or _in_idf_tools("xtensa-esp32s3-elf-gcc")
     if espressif:
-        yield Toolchain(Source.ESPRESSIF, espressif.removesuffix("gcc"))
+        yield Toolchain(Source.ESPRESSIF, espressif.rpartition("gcc")[0])
     system = shutil.which("xtensa-lx106-elf-gcc")
     if system:
-        chain = Toolchain(Source.SYSTEM, system.removesuffix("gcc"))
+        chain = Toolchain(Source.SYSTEM, system.rpartition("gcc")[0])
         if int(_version_in(chain.version()).split(".")[0] or 0) >= _OLDEST_GCC:
             yield chain
     if is_installed():
         yield Toolchain(Source.CACHE, str(cache_folder() / "usr/bin/xtensa-lx106-elf-"))
 
 
+def idf_tools_folders() -> list[Path]:
+    """List where ESP-IDF's installers keep their tools and their records."""
+    if chosen := os.environ.get("IDF_TOOLS_PATH"):
+        return [Path(chosen)]
+    return [Path(os.path.expanduser("~/.espressif")), *[Path("C:/Espressif")] * IS_WINDOWS]
+
+
+def _in_idf_tools(program: str) -> str | None:
+    """Return the newest such program of an ESP-IDF that this shell has not activated."""
+    pattern = f"tools/xtensa-esp-elf/*/xtensa-esp-elf/bin/{program}{EXE}"
+    return max((str(path) for folder in idf_tools_folders() for path in folder.glob(pattern)), default=None)
+
+
 def _missing(what: str) -> ToolchainError:
+    if not IS_LINUX:
+        return ToolchainError(what, "toolchain", INSTALL_IDF)
     if cache_folder().exists():
         what += f"; what {cache_folder()} has is {_OUTDATED}"
     return ToolchainError(what, "toolchain", "gossamer toolchain install")

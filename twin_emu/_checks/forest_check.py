@@ -36,7 +36,7 @@ def run_on_chip(program: ForestProgram, x: NDArray[Any], function: str = "predic
     invoke += f"#define JOB_INVOKE(in, out, arena) ((void)(arena), {call})\n"
     with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:
         for file, text in (emit_forest(program) | {"math.h": _MATH}).items():
-            (Path(folder) / file).write_text(text, "utf-8")
+            (Path(folder) / file).write_text(text, "utf-8", newline="\n")
         source = Path(folder) / f"{name}.c"
         run = run_sources(Path(folder), [source], invoke, x.view(np.int8), 4 * count, from_flash=True)
     return replace(run, outputs=run.outputs.copy().view(np.int32 if is_class else np.float32))

@@ -57,7 +57,7 @@ def run_model(program: Program, inputs: NDArray[Any], *, offset: int = 0, modell
     with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:
         files = emit(program)
         for file, text in files.items():
-            (Path(folder) / file).write_text(text, "utf-8")
+            (Path(folder) / file).write_text(text, "utf-8", newline="\n")
         sources = [Path(folder) / file for file in files if not file.endswith(".h")]
         sources += sources_of(call.kernel for call in program.calls)
         root = f"{name}_invoke" if modelled else None
@@ -97,7 +97,9 @@ def run_sources(
     (folder / "job.h").write_text(
         f"#include <stdint.h>\n{invoke}#define JOB_COUNT {len(flat)}u\n#define JOB_IN_BYTES {flat.shape[1]}u\n"
         f"#define JOB_OUT_BYTES {output_bytes}u\n#define JOB_OFFSET {offset}u\n"
-        f"static const int8_t job_inputs[{len(flat)}][{flat.shape[1]}] = {{\n{rows}}};\n"
+        f"static const int8_t job_inputs[{len(flat)}][{flat.shape[1]}] = {{\n{rows}}};\n",
+        encoding="utf-8",
+        newline="\n",
     )
     image = build_image(
         toolchain.find(),

@@ -117,7 +117,7 @@ class Bench:
         numbers = {"MARKS": len(self.program.calls) + 1, "PROBES": len(probes.PROBES), "ON_BOARD": int(is_board)}
         numbers["MEMORY_BYTES"] = probes.MEMORY_BYTES
         text = "".join(f"#define BENCH_{name} {number}\n" for name, number in numbers.items())
-        (self._folder / "bench.h").write_text(text, "utf-8")
+        (self._folder / "bench.h").write_text(text, "utf-8", newline="\n")
 
 
 @dataclass(frozen=True, eq=False)

@@ -141,9 +141,11 @@ def run(
     moved_begin, moved_bytes = image.symbols[in_psram] if in_psram else (0, 0)
     options |= {"ignores_preloads": int(not preloads), "moved_begin": moved_begin, "moved_bytes": moved_bytes}
     options |= {name: image.symbols.get(symbol, (value, 0))[0] for name, (symbol, value) in _REGIONS.items()}
-    command = [str(simulator(sanitize=sanitize)), str(image.elf), *(f"{k}={v}" for k, v in options.items())]
+    command = [str(simulator(sanitize=sanitize)), image.elf.name, *(f"{k}={v}" for k, v in options.items())]
     try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=_TIMEOUT_S)
+        done = subprocess.run(
+            command, cwd=image.elf.parent, stdin=subprocess.DEVNULL, capture_output=True, timeout=_TIMEOUT_S
+        )
     except subprocess.TimeoutExpired as error:
         raise ToolchainError(f"did not end within {_TIMEOUT_S:g} s on the cycle model", image.elf.name) from error
     report = done.stderr.decode(errors="replace")

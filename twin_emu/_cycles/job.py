@@ -87,7 +87,7 @@ def write_job(program: Program, files: Mapping[str, str], inputs: Samples, folde
         included += f".section .rodata\n.balign 16\n{_included(folder / 'job_weights.bin')}"
     files = {"job.h": "\n".join(_header(program, len(inputs))) + "\n", "job_inputs.S": included, **files}
     for name, text in files.items():
-        (folder / name).write_text(text, "utf-8")
+        (folder / name).write_text(text, "utf-8", newline="\n")
     own = [folder / name for name in files if not name.endswith(".h")]
     return [*own, *sources_of(call.kernel for call in program.calls)]
 

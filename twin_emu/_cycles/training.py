@@ -35,7 +35,7 @@ def time_training(job: Job, flags: Sequence[str] = toolchain.WIDE_LOADS, profile
         folder = Path(name)
         array = f"static _Alignas(16) const uint8_t image[] = {{{', '.join(map(str, job.image))}}};"
         parameters = Model.from_words(job.config).parameters
-        (folder / "training_job.h").write_text(f"#define PARAMETERS {parameters}u\n{array}\n", "utf-8")
+        (folder / "training_job.h").write_text(f"#define PARAMETERS {parameters}u\n{array}\n", "utf-8", newline="\n")
         image = link([_PROGRAM, *core_sources()], folder / "train.elf", include=[folder], flags=flags)
         train = run(image, "train", IN_RAM, profile=profile)
         if not train.invocations:

@@ -59,7 +59,7 @@ class RenodeContainer:
         shared = environment(renode, folder)
         settings = folder / "settings"
         shutil.copytree(shared["XDG_CONFIG_HOME"], settings)
-        (settings / CONFIG).write_text(SETTINGS, "utf-8")  # Renode's own names paths that are not there
+        (settings / CONFIG).write_text(SETTINGS, "utf-8", newline="\n")  # Renode's own names paths that are not there
         for path in (folder, *folder.rglob("*")):
             os.chown(path, *user)
         programs = [Path(word).resolve() for word in renode if word.startswith("/")]

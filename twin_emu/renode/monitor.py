@@ -156,5 +156,5 @@ def _settings(renode: Sequence[str]) -> Path:
     config = home / CONFIG
     if not config.exists():
         config.parent.mkdir(parents=True, exist_ok=True)
-        config.write_text(SETTINGS, "utf-8")
+        config.write_text(SETTINGS, "utf-8", newline="\n")
     return home

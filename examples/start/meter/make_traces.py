@@ -35,4 +35,6 @@ if __name__ == "__main__":
     generator = np.random.default_rng(7)
     (HERE / "traces").mkdir(exist_ok=True)
     for machine in range(MACHINES):
-        (HERE / f"traces/{machine}.csv").write_text("\n".join(rows(machine == 0, generator)) + "\n")
+        (HERE / f"traces/{machine}.csv").write_text(
+            "\n".join(rows(machine == 0, generator)) + "\n", encoding="utf-8", newline="\n"
+        )

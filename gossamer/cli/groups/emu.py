@@ -12,6 +12,13 @@ from gossamer.cli._options import INTERRUPTED_EXIT, PARTED_EXIT, Commands, Exper
 app = typer.Typer(cls=Commands, name="emu", help="Run emulated nodes on a cluster or in Renode.", rich_markup_mode=None)
 
 
+@app.callback()
+def _on_linux() -> None:
+    from gossamer.errors import need_linux
+
+    need_linux("gossamer emu")
+
+
 @app.command("node")
 def emu_node(
     experiment: ExperimentFile,

@@ -77,7 +77,7 @@ def schema(
     out.mkdir(parents=True, exist_ok=True)
     print("Add the matching line at the top of your TOML file. The path is relative to that file.")
     for name, text in schema_files().items():
-        (out / name).write_text(text, "utf-8")
+        (out / name).write_text(text, "utf-8", newline="\n")
         print(f"#:schema {'' if out.is_absolute() else './'}{(out / name).as_posix()}")
 
 

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import fcntl
-import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Protocol
 
+from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._flashing.console import await_start
@@ -152,16 +151,12 @@ def _network(request: FlashRequest, ask: AskSecret) -> Network | None:
 @contextmanager
 def _only_one(project: Path) -> Iterator[None]:
     """Keep a second command out of a project, because both would hand out the same number."""
-    handle = os.open(project, os.O_RDONLY)
-    try:
-        with suppress(OSError):  # some network file systems have no locks
-            try:
-                fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except BlockingIOError:
-                raise RunError("another `fleet flash` is using it", str(project), "wait for it to finish") from None
+    with ExitStack() as stack:
+        try:
+            stack.enter_context(system.locked(project, wait=False))
+        except BlockingIOError:
+            raise RunError("another `fleet flash` is using it", str(project), "wait for it to finish") from None
         yield
-    finally:
-        os.close(handle)
 
 
 def _variant(request: FlashRequest, number: int) -> Variant:

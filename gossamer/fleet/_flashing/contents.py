@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import struct
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.fleet._tables import TABLES, places_of
 from gossamer.hil import Port
@@ -94,7 +94,7 @@ def parse_table(data: bytes) -> Table:
 
 def connected(bench: UsbBench, paths: Sequence[str]) -> Sequence[Port]:
     """Return the ports of a bench that was opened for `paths`. Raises RunError if there is none, or one is missing."""
-    if missing := [path for path in paths if not os.path.exists(path)]:
+    if missing := [path for path in paths if not system.port_exists(path)]:
         raise RunError("does not exist", missing[0], "plug the board in; `gossamer board list` shows the ports")
     if not (ports := bench.ports()):
         mend = "plug one in with a cable that carries data; if no port appears, hold BOOT while you plug it in"

@@ -14,8 +14,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from gossamer._system import IS_LINUX, IS_WINDOWS
 from gossamer.errors import RunError
+from gossamer.fleet._flashing.idf_windows import activated
 from gossamer.native import FIRMWARE
+from gossamer.toolchain import idf_tools_folders
 
 OLDEST, TOO_NEW = (5, 3), (7, 0)
 RECOMMENDED: Final = "v5.5.4"
@@ -24,7 +27,10 @@ _PACKAGES: Final = "sudo apt install git python3-venv cmake ninja-build libusb-1
 _INSTALL: Final = (
     f"install ESP-IDF outside any virtual environment; on Debian or Ubuntu: {_PACKAGES} && git clone -b {RECOMMENDED} "
     "--recursive https://github.com/espressif/esp-idf ~/esp/esp-idf && ~/esp/esp-idf/install.sh esp32s3"
+    if IS_LINUX
+    else f"install ESP-IDF {RECOMMENDED} with Espressif's Installation Manager: https://dl.espressif.com/dl/eim"
 )
+_EXPORT, _INSTALLER = ("export.bat", "install.bat") if IS_WINDOWS else ("export.sh", "install.sh")
 _IN_HOME: Final = ("esp/esp-idf*", "esp/*/esp-idf", ".espressif/*/esp-idf", "esp-idf")
 _IN_SYSTEM: Final = (Path("/opt/esp/idf"), Path("/opt/esp-idf"))
 # A sourced script sees the arguments of its caller, so they are set aside first.
@@ -70,14 +76,24 @@ class Idf:
         """Run idf.py in a project; `on_step` gets the steps done and their total. Raises RunError with the cause."""
         said: list[str] = []
         is_stale = False
+        environment = self._environment()
+        if IS_WINDOWS:
+            environment = activated(self.script, environment) if self.script else environment
+            python = Path(environment.get("IDF_PYTHON_ENV_PATH", ""), "Scripts", "python.exe")
+            if not (self.path and python.is_absolute() and python.is_file()):
+                raise self._failure(_NOT_ACTIVATED, [], project)
+            command = [str(python), str(self.path / "tools" / "idf.py"), *arguments]
+            environment["PYTHONUTF8"] = "1"
+        else:
+            command = self._command(project.resolve(), out.resolve(), arguments)
         with subprocess.Popen(
-            self._command(project.resolve(), out.resolve(), arguments),
+            command,
             cwd=project,
-            env=self._environment(),
+            env=environment,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
-            text=True,
+            encoding="utf-8",
             errors="replace",
         ) as child:
             assert child.stdout is not None
@@ -104,7 +120,7 @@ class Idf:
         """Return this process's environment without Gossamer's Python, which ESP-IDF's scripts must not find."""
         environment = {name: value for name, value in os.environ.items() if name not in ("VIRTUAL_ENV", "PYTHONPATH")}
         if sys.prefix != sys.base_prefix:
-            folders = [folder for folder in os.get_exec_path() if Path(folder) != Path(sys.prefix, "bin")]
+            folders = [folder for folder in os.get_exec_path() if Path(folder) != Path(sys.executable).parent]
             environment["PATH"] = os.pathsep.join(folders)
         if self.script is not None:
             environment.pop("IDF_PYTHON_ENV_PATH", None)  # it may be that of another version
@@ -113,7 +129,7 @@ class Idf:
 
     def _failure(self, status: int, said: list[str], project: Path) -> RunError:
         if self.path is not None and status == _NOT_ACTIVATED:
-            what = f"its tools are not installed; run {self.path}/install.sh esp32s3 outside any virtual environment"
+            what = f"its tools are not installed; run {self.path / _INSTALLER} esp32s3 outside any virtual environment"
             return RunError("\n  ".join([what, *said[-3:]]), str(self))
         if self.path is None and status == _DOCKER_FAILED:
             return RunError(f"does not start: {' '.join(said[-2:])}", str(self), f"check `docker pull {IMAGE}`")
@@ -139,9 +155,11 @@ def find_idf() -> Idf:
     if chosen := os.environ.get("IDF_PATH"):
         what = f"names {found[0]}, but {needed}" if found else f"names {chosen}, which is not an ESP-IDF"
         raise RunError(what, "IDF_PATH", f"unset it, and if you have no other, {_INSTALL}")
-    if _has_docker():
+    if not IS_WINDOWS and _has_docker():  # a container cannot have the folders under their Windows paths
         return Idf()
     what = f"{found[0]} is not supported; {needed}" if found else "ESP-IDF is not installed"
+    if IS_WINDOWS:
+        raise RunError(what, None, _INSTALL)
     if shutil.which("docker"):
         mend = f"start Docker and join the group docker, or {_INSTALL}"
         raise RunError(f"{what}, and `docker info` fails", None, mend)
@@ -157,7 +175,7 @@ def installed() -> list[Idf]:
         paths = [*scripts, *(path for pattern in _IN_HOME for path in sorted(Path.home().glob(pattern))), *_IN_SYSTEM]
     is_active = bool(chosen and os.environ.get("IDF_PYTHON_ENV_PATH"))
     return [
-        Idf(path, version, None if is_active else scripts.get(path, path / "export.sh"))
+        Idf(path, version, None if is_active else scripts.get(path, path / _EXPORT))
         for path in paths
         if (version := _version_of(path))
     ]
@@ -165,13 +183,13 @@ def installed() -> list[Idf]:
 
 def _recorded() -> Iterator[tuple[Path, Path]]:
     """Yield the folders and scripts that Espressif's Installation Manager and install.sh have recorded."""
-    tools = Path(os.environ.get("IDF_TOOLS_PATH") or Path.home() / ".espressif")
-    for record in tools / "idf-env.json", tools / "eim_idf.json", tools / "tools/eim_idf.json":
+    names = "idf-env.json", "eim_idf.json", "tools/eim_idf.json"
+    for record in (tools / name for tools in idf_tools_folders() for name in names):
         with suppress(OSError, ValueError, LookupError, TypeError):
             entries = json.loads(record.read_bytes())["idfInstalled"]
             for entry in entries.values() if isinstance(entries, dict) else entries:
                 path = Path(entry["path"])
-                yield path, Path(entry.get("activationScript") or path / "export.sh")
+                yield path, Path(entry.get("activationScript") or path / _EXPORT)
 
 
 def _version_of(path: Path) -> tuple[int, ...]:

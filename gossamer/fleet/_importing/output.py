@@ -50,7 +50,7 @@ def replacing(folder: Path) -> Iterator[Path]:
     with tempfile.TemporaryDirectory(prefix=f".{folder.name}-", dir=folder.parent) as name:
         new = Path(name)
         yield new
-        (new / MANIFEST).write_text(json.dumps(_checksums(new), indent=0) + "\n")
+        (new / MANIFEST).write_text(json.dumps(_checksums(new), indent=0) + "\n", encoding="utf-8", newline="\n")
         check_output(folder)
         folder.mkdir(exist_ok=True)
         for path in list(folder.iterdir()):

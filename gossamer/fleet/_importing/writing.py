@@ -77,8 +77,8 @@ class _Sound(_Writer):
                     begin_s, end_s = ((start + before + at) / rate_hz for at in (example.first, example.end))
                     true.append(Span(begin_s, end_s, example.name))
                     told += true[-1:] * (is_taught and not self.target.learn_s)
-        Path(f"{path}{TRUTH}").write_text(format_track(true), "utf-8")
-        Path(f"{path}{TOLD}").write_text(format_track(told), "utf-8")
+        Path(f"{path}{TRUTH}").write_text(format_track(true), "utf-8", newline="\n")
+        Path(f"{path}{TOLD}").write_text(format_track(told), "utf-8", newline="\n")
 
 
 def _filler(samples: NDArray[np.int16], count: int, rate_hz: int, draw: np.random.Generator) -> NDArray[np.int16]:

@@ -44,4 +44,4 @@ def source_of(name: str) -> str:
         close = get_close_matches(name.lower(), METHODS, 1)
         mend = f"did you mean {close[0]!r}?" if close else "`gossamer experiment methods` lists them"
         raise GossamerError(f"there is no method {name!r}", None, mend)
-    return f"{Path(__file__).resolve().parent}/{METHODS[name]}"
+    return f"{Path(__file__).resolve().parent.as_posix()}/{METHODS[name]}"

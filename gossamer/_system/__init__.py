@@ -1,0 +1,24 @@
+"""Do what differs between Windows and the POSIX systems.
+
+`system` is the module for this one. `_posix` documents the functions, and `_windows` has the same.
+"""
+
+import sys
+from typing import Final
+
+if sys.platform == "win32":
+    from gossamer._system import _windows as system
+else:
+    from gossamer._system import _posix as system
+
+IS_WINDOWS: Final[bool] = sys.platform == "win32"
+IS_LINUX: Final[bool] = sys.platform == "linux"
+EXE: Final = ".exe" if IS_WINDOWS else ""  # ends the name of a program
+
+
+def quoted(*words: object) -> str:
+    """Return words as the user must type them into this system's shell."""
+    return " ".join(system.quote(str(word)) for word in words)
+
+
+__all__ = ["EXE", "IS_LINUX", "IS_WINDOWS", "quoted", "system"]
