@@ -75,6 +75,7 @@ lint: setup-dev ## Check style and layout, and that each included C file compile
 
 types: setup-dev ## Check types
 	mypy
+	mypy --platform win32 --cache-dir .mypy_cache/windows gossamer/_system/_windows.py
 	cd firmware/port/esphome && mypy --config-file $(CURDIR)/pyproject.toml --cache-dir $(CURDIR)/.mypy_cache/esphome components
 
 generated: setup-dev ## Check that generated files are up to date

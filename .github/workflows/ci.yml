@@ -24,11 +24,53 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [lint types generated docs core metadata, demo tf, quick, long]
+        steps: [lint types generated docs core metadata, demo tf, quick, long, systems]
     uses: ./.github/workflows/steps.yml
     with:
       arguments: ${{ matrix.steps }}
       minutes: 45
+
+  reference:
+    name: files made on x86-64 Linux
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: python3 scripts/tasks.py test
+        env:
+          GOSSAMER_MADE: ${{ github.workspace }}/build/made
+      - uses: actions/upload-artifact@v4
+        with:
+          name: made
+          path: build/made
+          include-hidden-files: true
+
+  systems:
+    name: ${{ matrix.runner }}
+    needs: reference
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [windows-2025, macos-15, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.12"
+      - uses: actions/download-artifact@v4
+        with:
+          name: made
+          path: build/made
+      - run: python scripts/tasks.py demo
+      - run: python scripts/tasks.py test
+        env:
+          GOSSAMER_MADE_ELSEWHERE: ${{ github.workspace }}/build/made
 
   starters:
     name: starters with ESP-IDF ${{ matrix.version }}
@@ -58,7 +100,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [lint types generated docs core metadata, demo tf, quick, long]
+        steps: [lint types generated docs core metadata, demo tf, quick, long, systems]
     uses: ./.github/workflows/steps.yml
     with:
       arguments: --all ${{ matrix.steps }}

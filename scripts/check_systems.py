@@ -1,0 +1,276 @@
+"""Run tests/systems as on Windows and on Arm Linux, and link the C for macOS. This is the step `systems` of .ci/run.
+
+Usage: python scripts/check_systems.py [windows] [arm] [macos]
+
+It needs micromamba, and Debian's wine, wine64, qemu-user, gcc-aarch64-linux-gnu and libc6-dev-arm64-cross.
+Both systems install a wheel that is built without symbolic links. Their files must equal
+those that this machine makes, and each must open the other's. Everything is kept in build/systems.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+import threading
+import time
+import tomllib
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+
+ROOT: Final = Path(__file__).resolve().parents[1]
+WORK: Final = Path(os.environ.get("GOSSAMER_SYSTEMS") or ROOT / "build/systems")
+TOOLS: Final = WORK / "tools"  # not in our own environment, where Gossamer would find zig
+PROJECT: Final = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
+PYTEST: Final = ("-m", "pytest", "-q", "-c", "pytest.ini", "--tb=short", "-p", "no:cacheprovider")
+ZIG: Final = (str(TOOLS / "ziglang/zig"), "cc", "-fno-sanitize=undefined")  # as gossamer.native starts it
+
+# Wine 8 lacks this function, which Python packages that are written in Rust need.
+PRNG: Final = """
+unsigned char SystemFunction036(void *, unsigned long);
+__declspec(dllexport) int ProcessPrng(void *to, unsigned long long bytes) { return SystemFunction036(to, bytes); }
+"""
+# Wine 8 also lacks the file locks of zig for Windows. So this stands in for it, and `compiling` runs zig for Linux.
+BRIDGE: Final = """
+import json, os, sys, time
+name = os.path.join(os.path.dirname(__file__), "asked", os.urandom(8).hex())
+with open(name + ".new", "w") as file:
+    json.dump([os.getcwd(), *sys.argv[1:]], file)
+os.rename(name + ".new", name + ".json")
+while not os.path.exists(name + ".done"):
+    time.sleep(0.02)
+with open(name + ".done") as file:
+    status, out, errors = json.load(file)
+print(out, end="")
+print(ascii(errors).replace("\\\\n", "\\n") * bool(errors), end="", file=sys.stderr)
+sys.exit(status)
+"""
+# The kernel does not know that programs for Arm need QEMU, so each is replaced by a script that starts it.
+ARM_CC: Final = """#!/bin/sh
+aarch64-linux-gnu-gcc "$@" || exit
+case " $* " in *" -c "* | *" -E "* | *" -shared "*) exit ;; esac
+for output; do :; done
+kept=$(mktemp -p {programs})
+mv "$output" "$kept"
+printf '#!/bin/sh\\nexec {qemu} %s "$@"\\n' "$kept" >"$output"
+chmod +x "$output"
+"""
+
+
+def call(*words: object, cwd: Path = WORK, **variables: str) -> None:
+    """Run a command; its output goes through a pipe, because Wine cannot write to every kind of file."""
+    environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"} | variables
+    with subprocess.Popen(
+        list(map(str, words)),
+        cwd=cwd,
+        env=environment,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+    ) as child:
+        assert child.stdin is not None and child.stdout is not None
+        child.stdin.close()
+        said = child.stdout.read()
+    print(said.decode(errors="replace"), end="", flush=True)
+    if child.returncode:
+        raise SystemExit(f"failed: {shlex.join(map(str, words))}")
+
+
+def build_wheel() -> Path:
+    """Build the wheel from the files of the clone, with each link as the small file that git writes on Windows."""
+    clone = fresh("clone")
+    for name in subprocess.check_output(["git", "ls-files", "-z"], cwd=ROOT, text=True).split("\0")[:-1]:
+        source, copy = ROOT / name, clone / name
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        copy.write_bytes(os.fsencode(source.readlink()) if source.is_symlink() else source.read_bytes())
+    call(
+        sys.executable,
+        "-m",
+        "hatchling",
+        "build",
+        "-t",
+        "wheel",
+        "-d",
+        fresh("wheel"),
+        cwd=clone,
+        PYTHONPATH=str(TOOLS),
+    )
+    return next((WORK / "wheel").glob("*.whl"))
+
+
+def fresh(name: str) -> Path:
+    """Return an empty folder."""
+    shutil.rmtree(WORK / name, ignore_errors=True)
+    (WORK / name).mkdir(parents=True)
+    return WORK / name
+
+
+def install(home: Path, platform: str, conda: list[str], packages: Path, tags: list[str], more: list[str]) -> None:
+    """Install a Python for another system, once, and then our wheel."""
+    pip = [sys.executable, "-m", "pip", "install", "-qq", "--target", packages, "--python-version", "3.11"]
+    if not (home / "whole").exists():
+        call("micromamba", "create", "-y", "-q", "-p", home, "--platform", platform, "-c", "conda-forge", *conda)
+        # pip evaluates markers for the system that it runs on.
+        own = [name.partition(";")[0] for name in PROJECT["dependencies"] if ";" not in name or platform == "win-64"]
+        wanted = [*own, *more, "pytest", "pyserial", "ai-edge-litert"]
+        call(*pip, "--only-binary=:all:", *(f"--platform={tag}" for tag in tags), *wanted, PIP_CONSTRAINT="")
+        (home / "whole").touch()
+    call(*pip, "--no-deps", "--upgrade", *(WORK / "wheel").glob("*.whl"))
+
+
+def check(name: str, python: list[object], variables: Mapping[str, str], chosen: str = "") -> None:
+    """Run the tests on another system, and then open here what they have made there."""
+    made = fresh(f"made-{name}")
+    call(
+        *python,
+        *PYTEST,
+        "-k",
+        chosen,
+        cwd=WORK / "tests",
+        **variables,
+        GOSSAMER_MADE=f"../{made.name}",
+        GOSSAMER_MADE_ELSEWHERE="../made",
+    )
+    run_here(made, "elsewhere and copied")
+
+
+def run_here(elsewhere: Path, chosen: str) -> None:
+    """Run some of the tests on this machine."""
+    made = {"GOSSAMER_MADE": str(WORK / "made"), "GOSSAMER_MADE_ELSEWHERE": str(elsewhere)}
+    call(sys.executable, *PYTEST, "-k", chosen, cwd=WORK / "tests", PYTHONPATH=str(ROOT), **made)
+
+
+def check_windows() -> None:
+    """Check conda-forge's Python for Windows under Wine."""
+    home, zig = WORK / "windows", (*ZIG, "-target", "x86_64-windows-gnu")
+    install(home, "win-64", ["python=3.11"], home / "Lib/site-packages", ["win_amd64"], ["colorama"])
+    wine = {"WINEPREFIX": str(WORK / "wine"), "WINEDEBUG": "-all", "LC_ALL": "C.UTF-8"}
+    if not (home / "bcryptprimitives.dll").exists():
+        call("wine", "winecfg", "-v", "win10", **wine, WINEDLLOVERRIDES="mscoree,mshtml=")
+        (WORK / "prng.c").write_text(PRNG, "utf-8")
+        call(*zig, "-O1", "-s", "-shared", "prng.c", "-ladvapi32", "-o", home / "bcryptprimitives.dll")
+    (WORK / "bridge.py").write_text(BRIDGE, "utf-8")
+    variables = wine | {
+        "WINEDLLOVERRIDES": "mscoree,mshtml=;ucrtbase=n,b",  # numpy crashes with Wine's own C library
+        "WINEPATH": f"Z:{home};Z:{home}/Library/bin",
+        "CC": f'"Z:{home}/python.exe" -I -S "Z:{WORK}/bridge.py"',
+    }
+    with compiling(zig, fresh("asked")):
+        check("windows", ["wine", home / "python.exe"], variables)
+
+
+@contextmanager
+def compiling(compiler: tuple[str, ...], asked: Path) -> Iterator[None]:
+    """Answer the requests of BRIDGE meanwhile."""
+    ended = threading.Event()
+
+    def here(word: str) -> str:
+        return re.sub(r"([CZ]):[\\/]", lambda drive: f"{WORK}/wine/dosdevices/{drive[1].lower()}:/", word).replace(
+            "\\", "/"
+        )
+
+    def answer(request: Path) -> None:
+        folder, *words = map(here, json.loads(request.read_bytes()))
+        done = subprocess.run([*compiler, *words], cwd=folder, input="", capture_output=True, text=True, check=False)
+        request.write_text(json.dumps([done.returncode, done.stdout, done.stderr]), "utf-8")
+        request.rename(request.with_suffix(".done"))
+
+    def serve() -> None:
+        while not ended.wait(0.02):
+            for request in asked.glob("*.json"):
+                pool.submit(answer, request.rename(request.with_suffix(".taken")))
+
+    with ThreadPoolExecutor(8) as pool:
+        pool.submit(serve)
+        try:
+            yield
+        finally:
+            ended.set()
+
+
+def check_arm() -> None:
+    """Check conda-forge's Python for 64-bit Arm under QEMU, with Debian's cross-compiler."""
+    home, tags = WORK / "arm", [f"manylinux{tag}_aarch64" for tag in ("2014", "_2_26", "_2_27", "_2_28")]
+    install(home, "linux-aarch64", ["python=3.11"], home / "lib/python3.11/site-packages", tags, [])
+    qemu = "qemu-aarch64 -cpu cortex-a72 -L /usr/aarch64-linux-gnu"  # a Raspberry Pi 4's processor
+    python, compiler, programs = home / "bin/python-in-qemu", home / "bin/cc-for-qemu", home / "programs"
+    programs.mkdir(exist_ok=True)
+    python.write_text(f'#!/bin/sh\nexec {qemu} -0 "$0" {shlex.quote(str(home))}/bin/python3.11 "$@"\n', "utf-8")
+    compiler.write_text(ARM_CC.format(qemu=qemu, programs=shlex.quote(str(programs))), "utf-8")
+    for script in python, compiler:
+        script.chmod(0o755)
+    same_python = "not (autocrlf or console or test_system.py)"  # as on this machine, and slow in QEMU
+    check("arm", [python], {"CC": shlex.quote(str(compiler)), "XDG_CACHE_HOME": str(home / "cache")}, same_python)
+
+
+def check_macos() -> None:
+    """Compile and link all the C that runs on a PC. Nothing here can run it."""
+    firmware, target = ROOT / "firmware", (*ZIG, "-target", "aarch64-macos", "-std=c11", "-O1", "-D_DEFAULT_SOURCE")
+    identity = "port/esp_idf/components/gossamer_node/portable"
+    rooms = (
+        "core",
+        "q8",
+        "port/xtensa_qemu",
+        "fleet",
+        "fleet/include",
+        "port/bare",
+        "port/pc",
+        "port/pc/include",
+        identity,
+    )
+    core = [path for path in firmware.glob("core/*.c") if not path.name.startswith(("gs_q8", "gs_gist"))]
+    board = ("fleet/*.c", "port/pc/*.c", "port/bare/gs_flash.c", f"{identity}/gs_identity.c")
+    programs = {
+        "core.dylib": ("port/native/*.c", "port/trainer/*.c"),
+        "node": ("port/host/*.c",),
+        "cycles": ("port/cycles/*.c",),
+        "board": (*board, "../examples/door/main/*.c"),
+    }
+    out = fresh("macos")
+    for name, patterns in programs.items():
+        own = [path for pattern in patterns for path in firmware.glob(pattern)]
+        flags = [*(f"-I{firmware / room}" for room in rooms), *["-shared"] * name.endswith(".dylib")]
+        call(*target, *flags, *core, *own, "-o", out / name)
+
+
+def main() -> None:
+    """Check the systems that are named, or all, side by side."""
+    checks = {"windows": check_windows, "arm": check_arm, "macos": check_macos}
+    if unknown := set(sys.argv[1:]) - set(checks):
+        raise SystemExit(f"{min(unknown)} is none of {', '.join(checks)}")
+    WORK.mkdir(parents=True, exist_ok=True)
+    if not TOOLS.exists():
+        call(
+            sys.executable,
+            "-m",
+            "pip",
+            "install",
+            "-qq",
+            "--target",
+            TOOLS,
+            "hatchling",
+            *PROJECT["optional-dependencies"]["cc"],
+        )
+    build_wheel()
+    tests = shutil.copytree(ROOT / "tests/systems", fresh("tests"), dirs_exist_ok=True)  # away from our sources
+    (tests / "pytest.ini").write_text("[pytest]\nmarkers = long\n", "utf-8")
+    run_here(fresh("made"), "same_bytes or same_bits")  # this makes the files
+
+    def timed(name: str) -> None:
+        began_s = time.monotonic()
+        checks[name]()
+        print(f"{name}: passed in {time.monotonic() - began_s:.0f} s", flush=True)
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(timed, sys.argv[1:] or checks))
+
+
+if __name__ == "__main__":
+    main()

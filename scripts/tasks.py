@@ -1,0 +1,67 @@
+"""Do without make what `make demo` and `make test` do, as far as it works on Windows.
+
+Usage: py scripts/tasks.py demo|test
+
+Both first install Gossamer and a C compiler into .venv.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import shutil
+import subprocess
+import sys
+import venv
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+PYTHON = ROOT / ".venv" / ("Scripts/python.exe" if os.name == "nt" else "bin/python")
+DIGITS = "examples/digits_gist.toml"
+DEMO = (
+    f"run {DIGITS} --engine numpy --out runs/demo-numpy",
+    f"run {DIGITS} --engine native --out runs/demo-native",
+    "compare runs/demo-numpy runs/demo-native --report runs/demo.html",
+    "codegen runs/demo-numpy --name digits --out runs/demo-model",
+)
+
+
+def python(*words: str) -> None:
+    """Run the Python of .venv; end with its exit code if it fails."""
+    if status := subprocess.run([PYTHON, *words], cwd=ROOT, stdin=subprocess.DEVNULL, check=False).returncode:
+        sys.exit(status)
+
+
+def set_up() -> None:
+    """Fill .venv, unless that was done for this pyproject.toml."""
+    stamp, now = ROOT / ".venv/.installed-tasks", hashlib.sha256((ROOT / "pyproject.toml").read_bytes()).digest()
+    if not PYTHON.exists():
+        venv.create(ROOT / ".venv", with_pip=True)
+    if not stamp.exists() or stamp.read_bytes() != now:
+        print("installing Gossamer and a C compiler into .venv", flush=True)
+        python("-m", "pip", "install", "-q", "--no-input", "-e", ".[cc,check,hil]", "pytest")
+        stamp.write_bytes(now)
+
+
+def demo() -> None:
+    """Run an experiment in numpy and with the firmware's C, compare the two, and export the model."""
+    for folder in ROOT.glob("runs/demo-*"):
+        shutil.rmtree(folder)
+    for line in DEMO:
+        print(f"gossamer {line}", flush=True)
+        python("-m", "gossamer.cli", *line.split())
+
+
+def test() -> None:
+    """Run the tests that hold on every system; the others need Linux."""
+    python("-m", "pytest", "-q", "--noconftest", "tests/systems")
+
+
+if __name__ == "__main__":
+    tasks = {"demo": demo, "test": test}
+    if sys.version_info < (3, 11):  # noqa: UP036
+        sys.exit("Gossamer needs Python 3.11 or newer")
+    if len(sys.argv) != 2 or sys.argv[1] not in tasks:
+        sys.exit(__doc__)
+    set_up()
+    tasks[sys.argv[1]]()
