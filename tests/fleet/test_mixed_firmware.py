@@ -31,7 +31,10 @@ scaling = "traces"
 """
 
 
-@pytest.fixture(scope="module", params=[pytest.param("13c47dc", marks=pytest.mark.slow), "18049c45"])
+@pytest.fixture(
+    scope="module",
+    params=[*(pytest.param(older, marks=pytest.mark.slow) for older in ("13c47dc", "18049c45")), "d5b42ebf"],
+)
 def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("released")
     with archive_of(request.param, "firmware") as archive:
