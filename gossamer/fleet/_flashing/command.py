@@ -201,7 +201,7 @@ def _plan(
             result.placements = placements
             break
     for placement in result.placements:
-        dialog.say(str(placement))
+        dialog.say(placement.describe(may_lose=request.replace))
     return [concern for placement in result.placements for concern in placement.concerns]
 
 

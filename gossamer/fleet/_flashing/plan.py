@@ -54,8 +54,9 @@ class Placement:
     concerns: tuple[str, ...] = ()
     replaced: str | None = None  # the MAC address of the board that had the number
 
-    def __str__(self) -> str:
-        outcome = "keeps what it has learned" if self.keeps else "is new"
+    def describe(self, *, may_lose: bool) -> str:
+        """Say what becomes of the board; it `may_lose` its samples if the fleet is replaced."""
+        outcome = f"keeps {'its number' if may_lose else 'what it has learned'}" if self.keeps else "is new"
         instead = "" if self.replaced is None else f", and replaces {self.replaced or 'the earlier one'}"
         return f"board {self.number}  {self.board} {outcome}{instead}"
 
