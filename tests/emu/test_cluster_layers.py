@@ -37,7 +37,7 @@ def test_only_a_changed_installer_gives_other_bytes(tmp_path: Path, monkeypatch:
         return (tmp_path / "installer.tar").read_bytes()
 
     first, code = packed(), tmp_path / "gossamer"
-    for folder in "toolchain", "spec":
+    for folder in "toolchain", "spec", "_system":
         shutil.copytree(FIRMWARE.parent / "gossamer" / folder, code / folder, copy_function=shutil.copyfile)
     for name in "cache.py", "errors.py":
         shutil.copyfile(FIRMWARE.parent / "gossamer" / name, code / name)

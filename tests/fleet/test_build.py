@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from gossamer import files
+from gossamer._system import system
 from gossamer.cli import main
 from gossamer.fleet import _fit
 from gossamer.fleet.folder import FleetFolder
@@ -136,10 +136,10 @@ def test_a_full_disk_changes_nothing(out: str, monkeypatch: pytest.MonkeyPatch, 
     def create(path: Path, private: bool) -> int:
         if path.name.endswith("experiment.bin") and path.parent.name == out:
             raise OSError(errno.ENOSPC, "No space left on device")
-        return real(path, private)
+        return real(path, private=private)
 
-    before, real = contents(Path(out)), files._create
-    monkeypatch.setattr(files, "_create", create)
+    before, real = contents(Path(out)), system.create
+    monkeypatch.setattr(system, "create", create)
     assert build("-o", out, "--new-key", "--set=fleet.home=show") == 2
     assert f"{out}/experiment.bin: No space left on device" in capfd.readouterr().err
     after = {name: data for name, data in contents(Path(out)).items() if not name.startswith("earlier")}

@@ -29,7 +29,10 @@ DATA: Final = "data"
 PLACE: Final = "/etc/gossamer"  # of the experiment, and of its data beside it
 
 _PARTS: Final = ("gossamer", FIRMWARE.name)
-_INSTALLER_MODULES: Final = ("cache", "errors", "toolchain/_debian", "toolchain/_error", "toolchain/_install")
+_INSTALLER_MODULES: Final = (
+    *("_system/__init__", "_system/_posix", "cache", "errors"),
+    *("toolchain/_debian", "toolchain/_error", "toolchain/_install"),
+)
 
 DOCKERFILE: Final = f"""\
 # All parts of the cluster but the broker: docker build -t gossamer:latest DIR

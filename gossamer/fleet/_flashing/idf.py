@@ -120,7 +120,8 @@ class Idf:
         """Return this process's environment without Gossamer's Python, which ESP-IDF's scripts must not find."""
         environment = {name: value for name, value in os.environ.items() if name not in ("VIRTUAL_ENV", "PYTHONPATH")}
         if sys.prefix != sys.base_prefix:
-            folders = [folder for folder in os.get_exec_path() if Path(folder) != Path(sys.executable).parent]
+            own = Path(sys.prefix, "Scripts" if IS_WINDOWS else "bin")
+            folders = [folder for folder in os.get_exec_path() if Path(folder) != own]
             environment["PATH"] = os.pathsep.join(folders)
         if self.script is not None:
             environment.pop("IDF_PYTHON_ENV_PATH", None)  # it may be that of another version
