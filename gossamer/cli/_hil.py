@@ -42,8 +42,8 @@ def list_boards(paths: Sequence[str], ask: bool, time_s: float) -> list[dict[str
             print(f"{path:<16} is not there")
         if not ports:
             if not paths:
-                other = "COM1" if IS_WINDOWS else "/dev/ttyS0"
-                print(f"no boards found; to check another kind of port, name it: gossamer board list --port {other}")
+                example = "COM1" if IS_WINDOWS else "/dev/ttyS0"
+                print(f"no boards found; to check another kind of port, name it: gossamer board list --port {example}")
             return []
         chips = dict(zip(ports, side_by_side(_chip, ports), strict=True)) if ask else {}
         found: list[dict[str, Any]] = []
