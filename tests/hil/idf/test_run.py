@@ -10,6 +10,7 @@ import threading
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -38,7 +39,7 @@ RUN = "tuesday"
 
 def at_a_broker(job: Job, address: str) -> Job:
     options = job.experiment.emu.model_copy(update={"backend": "remote", "broker": address, "run": RUN})
-    return Job(**{**vars(job), "experiment": job.experiment.model_copy(update={"emu": options})})
+    return replace(job, experiment=job.experiment.model_copy(update={"emu": options}))
 
 
 @contextmanager
