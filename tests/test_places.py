@@ -7,6 +7,7 @@ import signal
 import socket
 import threading
 import time
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -79,7 +80,7 @@ def test_a_dead_process_is_named_with_its_end(tmp_path: Path) -> None:
 
 def test_a_process_that_refuses_to_start_is_quoted(tmp_path: Path) -> None:
     job = small_job(tmp_path)
-    damaged = type(job)(**{**vars(job), "image": job.image[:-1] + b"\x77"})
+    damaged = replace(job, image=job.image[:-1] + b"\x77")
     log = tmp_path / "nodes" / "node-00000.log"
     log.parent.mkdir()
     log.write_text("words of an older process\n")
