@@ -71,7 +71,8 @@ def test_the_examples_of_the_page(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     report = names["done"].report
     before, after = map(float, re.search(r"accuracy ([\d.]+)% -> ([\d.]+)%", report).groups())
     correct = names["model"](names["x"]).argmax(1) == names["y"]
-    assert before == pytest.approx(100 * correct.float().mean().item(), abs=0.01) and after > before - 2 > 90
+    assert "held-out" in report  # so its accuracy is that of a sample of these
+    assert before == pytest.approx(100 * correct.float().mean().item(), abs=2) and after > before - 2 > 90
     assert largest_differences(report)[0] < 0.5 and "equal to tflite-micro" in report
     assert names["run"].final_accuracy.min() > 0.9
 

@@ -97,7 +97,7 @@ def write(experiment: Experiment, kind: str, folder: Path, image: str) -> list[P
     written = []
     for name, text in texts.items():
         path = folder / name
-        with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
+        with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT, 0o600), "w", newline="\n") as file:
             file.write(text)
         written.append(path)
     (folder / "runs").mkdir()  # else Docker makes it, for root

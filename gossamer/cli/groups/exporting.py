@@ -185,6 +185,7 @@ def codegen(
             show_default=False,
         ),
     ] = None,
+    node: Node = None,
     constant: Annotated[
         list[str] | None,
         typer.Option(
@@ -226,7 +227,6 @@ def codegen(
             show_default=False,
         ),
     ] = None,
-    node: Node = None,
 ) -> None:
     """Compile a model, a run's result or an experiment to C.
 
