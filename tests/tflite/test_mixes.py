@@ -117,9 +117,8 @@ def errors(graph: Graph, types: list[DType], end: DType) -> dict[str, float]:
 @pytest.mark.long
 def test_every_operator_has_a_form_that_is_finer_than_int8() -> None:
     graph = every_kind()
-    assert {operator.kind for operator in graph.operators} == _quantizer._INTEGER_KINDS - {
-        "TILE"
-    }  # not in tflite-micro
+    elsewhere = {"TILE", "SCAN"}  # tflite-micro lacks the first, and tests/onnx/test_loops.py has the second
+    assert {operator.kind for operator in graph.operators} == _quantizer._INTEGER_KINDS - elsewhere
     found = errors(graph, [DType.INT16], DType.INT16)
     assert {name: error for name, error in found.items() if error > 1 / 2000} == {}
 
