@@ -13,13 +13,14 @@ from gossamer.errors import GossamerError
 from gossamer.experiment._backbone_file import read_backbone
 from gossamer.experiment._explain import Finding, explain_choice
 from gossamer.experiment._section import Section
+from gossamer.files import bundled
 from gossamer.spec import Backbone, FrontEnd, front_class
 from gossamer.spec.constants import Front
 
 STORED_BACKBONE: Final = "backbone.tflite"  # in the folder of a fleet
 # The speech models that `file` can name. Stored examples depend on the model, so the first stays the default.
 SPEECH_MODELS: Final = ("english_1", "english_2")
-_BUILT_IN: Final = Path(__file__).parents[1] / "models" / "speech"
+_BUILT_IN: Final = bundled("models") / "speech"
 _MEAN_OF_MAX: Final = 64
 _MAKE: Final = "`gossamer fleet backbone` makes one"
 _KINDS: Final = {kind.name.lower(): front_class(kind) for kind in Front}
