@@ -2,7 +2,7 @@
 
 Usage: python scripts/check_systems.py [windows] [arm] [macos]
 
-It needs micromamba, and Debian's wine, wine64, qemu-user, gcc-aarch64-linux-gnu and libc6-dev-arm64-cross.
+It needs micromamba, and the Debian packages that `install_systems` in .ci/run names.
 Both systems install a wheel that is built without symbolic links. Their files must equal
 those that this machine makes, and each must open the other's. Everything is kept in build/systems.
 """
