@@ -214,6 +214,12 @@ def _count_events(score: Score, guesses: Guesses, events: Truths, limit: float) 
     score.by_limit = tuple(count_reports(guesses, events, other) for other in LIMITS)
 
 
+def _has_later_events(fleet: Fleet, trace: Trace, end_ms: int) -> bool:
+    own = fleet.own
+    no_events = [NOBODY, own.classes.index(own.background)] if own.background else [NOBODY]
+    return not np.isin(trace.truth[trace.ms > end_ms], no_events).all()
+
+
 def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms: tuple[int, int]) -> Iterator[str]:
     """Say why a board has dashes in the table, and which labels it could not use."""
     refused = [event.values[1] for event in answers.told if event.values[1]]
@@ -246,6 +252,8 @@ def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms
         yield f"answers are not scored, as the test recordings begin after {span_ms[0] // 1000} s; run longer"
     elif score.faults is not None:
         yield from explain_faults(score.faults)
+    elif has_events(fleet) and not score.events and _has_later_events(fleet, trace, span_ms[1]):
+        yield f"no event lies in the scored time, from {span_ms[0] // 1000} to {span_ms[1] // 1000} s; run longer"
     elif not score.windows and not score.by_limit and own.front.picture:
         yield f"answers are not scored: no picture from {span_ms[0] // 1000} to {span_ms[1] // 1000} s has a truth"
     elif not score.windows and not score.by_limit:

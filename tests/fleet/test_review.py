@@ -223,6 +223,13 @@ def test_a_short_taught_trace_does_not_change_what_is_said_of_the_others(
     assert [score.events for score in scores] == [0, 5], "its own lessons are no test"
 
 
+@pytest.mark.parametrize(("end_s", "truth", "says"), [(45, TRUTH, True), (60, TRUTH, False), (45, TRUTH[:10], False)])
+def test_a_run_that_ends_before_the_first_test_says_so(end_s: int, truth: str, says: bool, tmp_path: Path) -> None:
+    trace, answers = trace_of(truth.ljust(100)), answers_of(GUESS[:end_s], LESSONS)
+    (score,) = judge_boards(fleet_of(tmp_path, LIMIT), [trace], [answers], 1000 * end_s, 0.5)
+    assert mentions(score.notes, "no event", f"13 to {end_s} s", "run longer") == says
+
+
 def test_a_picture_is_the_newest_one_and_a_plot_keeps_gaps_and_units(tmp_path: Path) -> None:
     trace = trace_of("0" * 4)
     trace.is_read[15:25] = False
