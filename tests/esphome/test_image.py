@@ -13,7 +13,7 @@ from dataclasses import replace
 
 import pytest
 
-from gossamer.experiment import load_fleet
+from gossamer.experiment import SPEECH_MODELS, load_fleet
 from gossamer.experiment._backbone_file import read_backbone
 from gossamer.fleet._fit import board_sizes
 from gossamer.fleet.folder import FleetFolder
@@ -136,6 +136,10 @@ def test_each_interval_is_another_model():
     for first, second in ((700, 1000), (400, 600)):
         images = [image.Fleet(["a", "b"], fronts[ms - 20], False, 20).image() for ms in (first, second)]
         assert fleet_words(images[0])["model"] != fleet_words(images[1])["model"]
+
+
+def test_the_component_knows_the_speech_models_of_a_fleet_file():
+    assert plan.SPEECH_MODELS == SPEECH_MODELS  # it is installed without Gossamer, so it has a list of its own
 
 
 @pytest.mark.parametrize(("name", "choice"), [("english_1", ""), ("english_2", 'front.file = "english_2"')])
