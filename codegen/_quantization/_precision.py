@@ -20,7 +20,7 @@ from gossamer.codegen._quantization._pins import neighbours, pinned
 from gossamer.codegen._quantization._quantizer import LAYERS, Mix, type_of
 from gossamer.codegen._quantization._ranges import read_by_layers
 from gossamer.codegen._quantization._search import REAL, Found, Levels, Search
-from gossamer.codegen.ir import SCAN, DType, Graph, ModelError, Operator, OperatorError, ScanOptions, Tensor
+from gossamer.codegen.ir import SCAN, Array, DType, Graph, ModelError, Operator, OperatorError, ScanOptions, Tensor
 from gossamer.codegen.lower._calls import lower
 from gossamer.codegen.lower._quantized import EXTREME
 from gossamer.codegen.program import Settings, compile_graph
@@ -43,7 +43,8 @@ class Candidate(NamedTuple):
 def candidates(calibrated: Calibrated, wanted: Wanted, file: str) -> Iterator[Candidate]:
     """Yield the quantized graph. For `auto`, finer ones follow, in case its C does worse than its simulation.
 
-    Raises ModelError.
+    The simulation knows nothing of errors that add up, so the last ones raise all that depends on a state, and then
+    the whole model. Raises ModelError.
     """
     if wanted.precision is Precision.INT8 and not wanted.pins:
         yield Candidate(calibrated.to_int8())
@@ -57,8 +58,21 @@ def candidates(calibrated: Calibrated, wanted: Wanted, file: str) -> Iterator[Ca
         found, notes = _within_limits(mixes, search, goal_db, wanted, file)
         yield mixes.candidate(found.levels, notes)
         if not goal_db <= found.fidelity.snr_db < EXACT_DB:
-            return
+            break
         goal_db = found.fidelity.snr_db + _RETRY_DB
+    levels, is_stateful = found.levels, _depend_on_states(calibrated.graph)
+    for least in (is_stateful * (REAL - 1), is_stateful * REAL, is_stateful.any() * REAL):
+        coarser, levels = levels, np.maximum(levels, np.minimum(least, mixes.most))
+        if (levels != coarser).any() and not mixes.excess(levels, wanted.limits, file):
+            yield mixes.candidate(levels)
+
+
+def _depend_on_states(graph: Graph) -> Array:
+    """Tell for each operator whether a state reaches it."""
+    reached = {graph.inputs[before] for before, _ in graph.states}
+    for operator in graph.operators:
+        reached.update(operator.outputs if reached.intersection(operator.inputs) else ())
+    return np.array([operator.output in reached for operator in graph.operators])
 
 
 class _Mixes:
@@ -79,6 +93,10 @@ class _Mixes:
     def graph(self, levels: Levels) -> Graph:
         """Return a mix."""
         return self._made(levels)[0]
+
+    def excess(self, levels: Levels, limits: Settings | None, file: str) -> _Excess | None:
+        """Return the limit that a mix exceeds, if any. Raises ModelError."""
+        return _excess(with_normalizations(self.graph(levels), self.calibrated.normalizations), limits, file)
 
     def candidate(self, levels: Levels, notes: Sequence[str] = ()) -> Candidate:
         """Return a mix with its description."""
@@ -155,8 +173,7 @@ def _within_limits(mixes: _Mixes, search: Search, goal_db: float, wanted: Wanted
     """Return the fastest mix that keeps the goal, or else the most accurate one that fits the limits, with notes."""
 
     def excess_of(levels: Levels) -> _Excess | None:
-        graph = with_normalizations(mixes.graph(levels), mixes.calibrated.normalizations)
-        return _excess(graph, wanted.limits, file)
+        return mixes.excess(levels, wanted.limits, file)
 
     most = mixes.most
     found = free = search.best(goal_db, mixes.least, most)

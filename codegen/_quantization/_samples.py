@@ -16,7 +16,7 @@ from gossamer.codegen._inspection.accuracy import read_arrays
 from gossamer.codegen._inspection.source import real
 from gossamer.codegen._quantization._masks import MASKED, before_softmax
 from gossamer.codegen._quantization._outliers import Outliers, find_outliers
-from gossamer.codegen._quantization._states import States, find_states, with_states
+from gossamer.codegen._quantization._states import Feedback, States, find_feedback, find_states, with_states
 from gossamer.codegen._quantization._unsigned import real_range
 from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor, shape_text
 from gossamer.words import counted
@@ -45,6 +45,7 @@ class Samples:
     held_out: Array  # only judge the result; none if all samples are equal
     states: States = ()
     fed: States = ()  # the states that were computed by running the samples in order
+    feedback: Feedback = Feedback()
 
     @classmethod
     def of(cls, inputs: Sequence[Array], labels: Array | None = None) -> Samples:
@@ -136,7 +137,7 @@ def read_calibration(path: Path, graph: Graph) -> Samples:
         labels = arranged_samples(labels, graph.outputs[0]) if labels.ndim > 2 else labels
     reals = [_as_reals(*one, path) for one in zip(names, arrays, graph.inputs, strict=True)]
     reals, states, fed = with_states(graph, reals, str(path))
-    return replace(Samples.of(reals, labels), states=states, fed=fed)
+    return replace(Samples.of(reals, labels), states=states, fed=fed, feedback=find_feedback(graph, reals, states, fed))
 
 
 def _completed(stored: Mapping[str, Array], names: Sequence[str], graph: Graph) -> dict[str, Array]:

@@ -152,11 +152,17 @@ class Simulator:
 
 def run_compiled(model: host.HostModel, inputs: Batch) -> list[Array]:
     """Return the outputs of the generated C; every sample starts from the initial state."""
-    graph, rows = model.program.graph, []
+    rows = []
     for given in zip(*inputs, strict=True):
         model.forget()
-        rows.append(list(map(real, model.invoke(list(map(quantize, given, graph.inputs))), graph.outputs)))
+        rows.append(invoke_real(model, given))
     return [np.stack(values) for values in zip(*rows, strict=True)]
+
+
+def invoke_real(model: host.HostModel, sample: Sequence[Array]) -> list[Array]:
+    """Run the generated C once, from real numbers to real numbers."""
+    graph = model.program.graph
+    return list(map(real, model.invoke(list(map(quantize, sample, graph.inputs))), graph.outputs))
 
 
 def _as_real(tensor: Tensor) -> Tensor:

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 import numpy as np
 
 from gossamer.codegen._formats.channels import file_shape, from_file_layout, to_file_layout, unmarked
 from gossamer.codegen._inspection import host
-from gossamer.codegen._inspection.accuracy import quantize
-from gossamer.codegen._inspection.source import real
-from gossamer.codegen._quantization._simulator import Simulator
+from gossamer.codegen._quantization._simulator import Simulator, invoke_real
 from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor
 from gossamer.codegen.program import Settings, compile_graph
 
@@ -22,8 +21,39 @@ _STATE_WORDS: Final = frozenset({"state", "hidden", "cache", "h", "c", "hx", "cx
 _DIRECTION_WORDS: Final = re.compile(r"(in|out)(put)?s?|old|new|prev(ious)?|next|past|present|initial|final|n|0")
 _RANGES_APART: Final = 4.0  # an input and an output whose magnitudes differ more are not the same quantity
 _COMPARED_MOST: Final = 32  # samples
-_PERIODS: Final = 8  # into which the frames are divided
-_GROWTH: Final = 1.05  # of a state's peak from each period to the next
+_FOLLOWING: Final = 1e-3  # of a state's peak, by which it may differ from the output of the sample before
+
+
+@dataclass(frozen=True)
+class Feedback:
+    """Hold the states that pass from each sample to the next, and the rows at which they start anew."""
+
+    pairs: States = ()
+    starts: Collection[int] = (0,)
+
+
+class Stream:
+    """Run a model frame by frame on its own states, which `kept` has by their inputs' numbers. All are real numbers."""
+
+    def __init__(self, model: host.HostModel, states: States) -> None:
+        self._model, self._states = model, states
+        self.kept: dict[int, Array] = {}
+
+    def start(self, sample: Sequence[Array]) -> None:
+        """Take the states from a sample."""
+        self.kept = {before: sample[before] for before, _ in self._states}
+
+    def inputs(self, sample: Sequence[Array]) -> list[Array]:
+        """Return a sample with the model's own states."""
+        return [self.kept.get(number, values) for number, values in enumerate(sample)]
+
+    def step(self, sample: Sequence[Array]) -> list[Array]:
+        """Return the outputs for the next frame."""
+        graph = self._model.program.graph
+        self._model.forget()
+        outputs = invoke_real(self._model, self.inputs(sample))
+        self.kept = {before: _as_input(outputs[after], graph, before, after) for before, after in self._states}
+        return outputs
 
 
 def find_states(graph: Graph) -> States:
@@ -55,8 +85,7 @@ def with_states(graph: Graph, inputs: Sequence[Array], file: str) -> tuple[list[
     states = find_states(graph)
     fed = tuple(pair for pair in states if not inputs[pair[0]].any())
     if fed:
-        (model,) = host.build([compile_graph(graph, Settings(name="stream"), file)])
-        inputs, _ = run_stream(model, inputs, fed)
+        inputs, _ = run_stream(float_model(graph), inputs, fed)
         for before, _ in fed:
             if not np.isfinite(inputs[before]).all():
                 name = unmarked(graph.inputs[before].name)
@@ -69,37 +98,60 @@ def with_states(graph: Graph, inputs: Sequence[Array], file: str) -> tuple[list[
     return list(inputs), tuple(pair for pair in states if pair not in wrong), fed
 
 
-def run_stream(model: host.HostModel, inputs: Sequence[Array], states: States) -> tuple[list[Array], list[Array]]:
-    """Run consecutive samples, with states that start at 0 and are fed back; return all inputs and all outputs.
+def find_feedback(graph: Graph, inputs: Sequence[Array], states: States, fed: States) -> Feedback:
+    """Add to the `fed` states the given ones that are, in most samples, what the sample before has returned."""
+    given = [pair for pair in states if pair not in fed]
+    outputs = Simulator(graph).run(inputs) if given else []
+    pairs, starts = list(fed), {0}
+    for before, after in given:
+        returned = (_as_input(values, graph, before, after) for values in outputs[after][:-1])
+        gaps = np.array([np.abs(old - new).max() for old, new in zip(returned, inputs[before][1:], strict=True)])
+        (breaks,) = np.nonzero(~(gaps <= _FOLLOWING * np.abs(inputs[before]).max()))
+        if len(breaks) < len(gaps) / 2:
+            pairs.append((before, after))
+            starts.update(int(row) + 1 for row in breaks)
+    return Feedback(tuple(pairs), starts)
+
+
+def float_model(graph: Graph) -> host.HostModel:
+    """Compile a folded float32 graph for this machine."""
+    return host.build([compile_graph(graph, Settings(name="stream"))])[0]
+
+
+def run_stream(
+    model: host.HostModel, inputs: Sequence[Array], states: States, starts: Collection[int] = (0,)
+) -> tuple[list[Array], list[Array]]:
+    """Run consecutive samples, whose states are fed back except at the `starts`; return all inputs and all outputs.
 
     All are real numbers [samples, *shape].
     """
-    graph = model.program.graph
-    kept = {before: np.zeros(graph.inputs[before].shape, np.float32) for before, _ in states}
-    taken, returned = [], []
-    for sample in zip(*inputs, strict=True):
-        taken.append([kept.get(number, values) for number, values in enumerate(sample)])
-        model.forget()
-        returned.append(list(map(real, model.invoke(list(map(quantize, taken[-1], graph.inputs))), graph.outputs)))
-        for before, after in states:
-            state = to_file_layout(returned[-1][after], graph.outputs[after])
-            kept[before] = from_file_layout(state, graph.inputs[before])
+    stream, taken, returned = Stream(model, states), [], []
+    for row, sample in enumerate(zip(*inputs, strict=True)):
+        if row in starts:
+            stream.start(sample)
+        taken.append(stream.inputs(sample))
+        returned.append(stream.step(sample))
     return list(map(np.stack, zip(*taken, strict=True))), list(map(np.stack, zip(*returned, strict=True)))
 
 
 def with_feedback(
-    model: host.HostModel, inputs: Sequence[Array], states: States, rows: Array, outputs: Sequence[Array]
+    model: host.HostModel, inputs: Sequence[Array], feedback: Feedback, rows: Array, outputs: Sequence[Array]
 ) -> list[Array]:
-    """Replace the `outputs` of some rows by those of a model that runs on its own states, whose errors add up.
+    """Replace the `outputs` of some rows by those of a model that runs on its own states, whose errors add up."""
+    if not feedback.pairs:
+        return list(outputs)
+    _, streamed = run_stream(model, inputs, feedback.pairs, feedback.starts)
+    judged = judged_outputs(model.program.graph, feedback.pairs)
+    return [streamed[at][rows] if at in judged else values for at, values in enumerate(outputs)]
 
-    The states themselves are left as they are, unless the model returns nothing else.
-    """
-    streamed = run_stream(model, inputs, states)[1] if states else []
-    kept = {after for _, after in states} if len(states) < len(outputs) else set()
-    return [streamed[at][rows] if states and at not in kept else values for at, values in enumerate(outputs)]
+
+def judged_outputs(graph: Graph, states: States) -> set[int]:
+    """Return the numbers of the outputs by which a stream is judged: its states only if it returns nothing else."""
+    every = set(range(len(graph.outputs)))
+    return every - {after for _, after in states} or every
 
 
-def describe_states(graph: Graph, states: States) -> Iterator[str]:
+def describe_states(graph: Graph, states: States, feedback: Feedback) -> Iterator[str]:
     """Say how the caller of a quantized model feeds each state back."""
     for before, after in states:
         old, new = graph.inputs[before], graph.outputs[after]
@@ -111,17 +163,12 @@ def describe_states(graph: Graph, states: States) -> Iterator[str]:
             how += ", but only one is channels last"
         source, target = f"output {after} ({unmarked(new.name)})", f"input {before} ({unmarked(old.name)})"
         yield f"state: feed {source} back into {target}; {how}"
+        if (before, after) not in feedback.pairs:
+            yield "  errors that add up in this state are not checked, since the samples are not consecutive frames"
 
 
-def growing_states(graph: Graph, inputs: Sequence[Array], fed: States, file: str) -> Iterator[str]:
-    """Warn of states whose peak rises throughout the consecutive frames, so that a longer run leaves their range."""
-    for before, _ in fed if len(inputs[0]) >= _PERIODS else ():
-        peaks = np.array([np.abs(period).max() for period in np.array_split(inputs[before], _PERIODS)])
-        if (peaks[1:] > _GROWTH * peaks[:-1]).all():
-            yield (
-                f"{file}: the state {unmarked(graph.inputs[before].name)} still grows after {len(inputs[0]):,} frames, "
-                "so a longer run leaves the calibrated ranges; give as many frames as run between two resets"
-            )
+def _as_input(values: Array, graph: Graph, before: int, after: int) -> Array:
+    return from_file_layout(to_file_layout(values, graph.outputs[after]), graph.inputs[before])
 
 
 def _are_alike(one: Array, other: Array) -> bool:

@@ -16,9 +16,10 @@ from gossamer.codegen._inspection.accuracy import is_packed
 from gossamer.codegen._quantization._calibration import Calibrated, Precision, Wanted
 from gossamer.codegen._quantization._diagnosis import Culprit, LayerFidelity, find_culprit, measure_layers
 from gossamer.codegen._quantization._fidelity import EXACT_DB, Fidelity, Reference, differences
+from gossamer.codegen._quantization._long_runs import FRAMES, LongRun, long_run, with_memories
 from gossamer.codegen._quantization._samples import Samples, doubts_about, evenly
 from gossamer.codegen._quantization._simulator import Batch, Simulator, run_compiled
-from gossamer.codegen._quantization._states import describe_states, growing_states, with_feedback
+from gossamer.codegen._quantization._states import describe_states, with_feedback
 from gossamer.codegen._quantization._task_loss import TaskLoss, output_loss, stray_labels, task_loss
 from gossamer.codegen.ir import Array, DType, Graph
 from gossamer.codegen.program import Program, compile_graph
@@ -42,6 +43,7 @@ class Verdict:
     lost_at: str | None = None  # a tensor
     remedies: tuple[str, ...] = ()
     layers: tuple[LayerFidelity, ...] = ()
+    is_lost_later: bool = False  # only in a run that is longer than the samples; `fidelity` is that run's
 
     @property
     def snr_db(self) -> float | None:
@@ -85,7 +87,7 @@ def judge(
         count += f" with {wanted.weight_bits}-bit weights" * is_packed(program.graph)
     inputs, (model,) = samples.take(rows), host.build([program])
     before = Simulator(exact).run(inputs)
-    after = with_feedback(model, samples.inputs, samples.fed, rows, run_compiled(model, inputs))
+    after = with_feedback(model, samples.inputs, samples.feedback, rows, run_compiled(model, inputs))
     typical, remedies = (origin[0].reference.outputs, origin[0].remedies) if origin else ((), ())
     are_usual = samples.are_usual(np.append(rows, samples.probing)) if origin else None
     reference = Reference(exact, before, typical, are_features=wanted.is_cut, are_usual=are_usual)
@@ -96,7 +98,7 @@ def judge(
         loss = task_loss(before[0], after[0], None if samples.labels is None else samples.labels[rows], count, data)
         loss = replace(loss, text=loss.text + stray_labels(samples.labels, before[0][0].size))
     ratio = f"signal-to-noise ratio {_worst(fidelity)}{'; with ' * bool(remedies)}{', '.join(remedies)}"
-    ends = [*_scaled_inputs(program.graph), *describe_states(program.graph, samples.states)]
+    ends = [*_scaled_inputs(program.graph), *describe_states(program.graph, samples.states, samples.feedback)]
     warnings = [*(doubts_about(samples, str(data)) if origin else ()), *_undefined(exact, [before, typical], str(data))]
     layers = []
     if origin and wanted.lists_layers:
@@ -112,11 +114,18 @@ def judge(
         culprit = _culprit(origin, rows, reference, after, wanted) if origin else None
         advice = _advice(culprit, fidelity, wanted)
         warnings.append(f"quantization loses accuracy: {_symptom(fidelity, loss)}; {advice}")
+    later = long_run(exact, model, samples, before, is_cut=wanted.is_cut) if origin else None
+    is_lost_later = False
+    if later:
+        ends.insert(0, f"after {FRAMES:,} frames without a reset, about {later.fidelity.snr_db:.0f} dB")
+    if later and later.fidelity.snr_db < wanted.least_db and (later.growing or not is_lost):
+        warnings.append(_drift(later, len(samples.inputs[0]), wanted))
+        fidelity, is_lost_later = fidelity if is_lost else later.fidelity, not is_lost
     if origin:
         warnings += [some.warning(str(data)) for some in samples.outliers if is_lost or some.are_apart]
-        warnings += [*growing_states(exact, samples.inputs, samples.fed, str(data)), *_unbounded(origin)]
-    lost_at = culprit.name if culprit else None
-    return Verdict((loss.text, ratio, *ends), tuple(warnings), fidelity, len(rows), lost_at, remedies, tuple(layers))
+        warnings += [*_unbounded(origin), *_lost_in_filters(exact, model, samples, wanted)]
+    lines, lost_at = (loss.text, ratio, *ends), culprit.name if culprit else None
+    return Verdict(lines, tuple(warnings), fidelity, len(rows), lost_at, remedies, tuple(layers), is_lost_later)
 
 
 def _culprit(origin: Origin, rows: Array, reference: Reference, found: Batch, wanted: Wanted) -> Culprit | None:
@@ -160,6 +169,33 @@ def _advice(culprit: Culprit | None, fidelity: Fidelity, wanted: Wanted) -> str:
     if culprit.is_clipped:
         return f"held-out samples leave the range of {place}; calibrate with more samples like them, or {repair}"
     return f"most is lost at {place}; {repair}"
+
+
+def _drift(later: LongRun, count: int, wanted: Wanted) -> str:
+    """Say what a long run loses, and what repairs that."""
+    frames = f"{count:,} frames"
+    cause = f"the input {later.growing} still grows after {frames}" if later.growing else "errors add up in the state"
+    if wanted.precision is not Precision.AUTO:
+        finer = "use --precision auto"
+    else:
+        finer = "change --pin" if wanted.pins else "raise the limits of memory"
+    return (
+        f"quantization loses accuracy in a long run: {cause}, and after {FRAMES:,} frames the signal-to-noise ratio "
+        f"would be {_worst(later.fidelity)}; {finer}, {'give more frames, ' * bool(later.growing)}or reset the state "
+        f"every {frames}"
+    )
+
+
+def _lost_in_filters(exact: Graph, model: host.HostModel, samples: Samples, wanted: Wanted) -> Iterator[str]:
+    """Warn if the ranges, which were set with empty SVDF memories, do not hold for full ones."""
+    if any(operator.kind == "SVDF" for operator in exact.operators):
+        fidelity = with_memories(exact, model, samples, is_cut=wanted.is_cut)
+        if fidelity.snr_db < wanted.least_db:
+            yield (
+                "quantization loses accuracy when the samples fill the memory of an SVDF layer: the signal-to-noise "
+                f"ratio is {_worst(fidelity)}; --pin the layers from there on to float32, or convert the model with a "
+                "representative_dataset"
+            )
 
 
 def _scaled_inputs(graph: Graph) -> Iterator[str]:

@@ -68,7 +68,8 @@ def quantize_on(graph: Graph, data: Path, file: str, wanted: Wanted) -> tuple[Gr
         if verdict.snr_db is None or verdict.snr_db >= wanted.least_db:
             return quantized, verdict
         tried.append((quantized, verdict))
-    return tried[0]  # the finer ones cost time, and fail too
+    # The finer ones cost time and fail too, but one may hold at least for as many frames as the samples have.
+    return next((one for one in tried if one[1].is_lost_later), tried[0])
 
 
 def _signed(graph: Graph, data: Path, file: str, wanted: Wanted) -> tuple[Graph, Verdict]:

@@ -9,10 +9,21 @@ import numpy as np
 import onnx
 import pytest
 
-from gossamer.codegen import Quantizing, onnx_runtime, oracle, parse_model, quantize_on, source, write_tflite
+from gossamer.codegen import (
+    Precision,
+    Quantizing,
+    Verdict,
+    onnx_runtime,
+    oracle,
+    parse_model,
+    quantize_on,
+    source,
+    write_tflite,
+)
 from gossamer.codegen._inspection.accuracy import quantize
+from gossamer.codegen._quantization._long_runs import _Repeated
 from gossamer.codegen._quantization._masks import limit_masks
-from gossamer.codegen._quantization._states import find_states
+from gossamer.codegen._quantization._states import Stream, find_states
 from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor
 from tests.messages import mentions
 from tests.onnx.nets import Net, converted
@@ -109,6 +120,76 @@ def test_errors_that_add_up_in_a_state_get_a_warning(tmp_path: Path) -> None:
     assert verdict.snr_db < 0 and mentions(verdict.warnings[0], "--precision auto")
     assert mentions(verdict.warnings[1], "total", "still grows", "1,000 frames")
     assert mentions(verdict.lines[-1], "output 1", "input 1 (total)", "same type and scale")
+
+
+def judged(model: onnx.ModelProto, folder: Path, precision: str = "int8", **samples: Array) -> tuple[Graph, Verdict]:
+    np.savez(folder / "x.npz", **samples)
+    return quantize_on(converted(model), folder / "x.npz", "net.onnx", Quantizing(precision=Precision(precision)))
+
+
+def creeping() -> onnx.ModelProto:
+    """Return a model whose state has three lively elements, and one that gains 0.00001 in each frame."""
+    net = Net([1, 4])
+    kept = net.node("Mul", net.input("state", [1, 4]), np.float32([0.5, 0.5, 0.5, 1]))
+    state = net.node("Add", kept, net.node("Mul", "x", np.float32([1, 1, 1, 1e-5])))
+    return net.model(net.then("MatMul", net.weights(4, 2)).last, state)
+
+
+@pytest.mark.long
+def test_a_state_that_grows_too_slowly_to_show_in_the_samples(tmp_path: Path) -> None:
+    x = noise(40, 4) + np.float32([0, 0, 0, 1])
+    _, verdict = judged(creeping(), tmp_path, x=x)
+    (warning,) = verdict.warnings
+    assert mentions(warning, "long run", "state", "still grows", "40 frames", "--precision auto")
+    assert verdict.shortfall(12)
+    graph, verdict = judged(creeping(), tmp_path, "auto", x=x)
+    assert not verdict.warnings
+    exact, ours = both(creeping(), graph, x[:, None], np.tile(np.float32([0, 0, 0, 10]), (40, 1, 1)))
+    assert np.abs(ours - exact).max() < 0.1
+
+
+@pytest.mark.long
+def test_a_state_that_grows_without_harm_gets_no_warning(tmp_path: Path) -> None:
+    net = Net([1, 4])
+    kept = net.node("Mul", net.input("state", [1, 4]), np.float32([0.5, 0.5, 0.5, 1]))
+    state = net.node("Add", kept, "x")
+    model = net.model(net.then("Tanh").then("MatMul", net.weights(4, 2)).last, state)
+    x = noise(20, 4) * np.float32([1, 1, 1, 0.01]) + np.float32([0, 0, 0, 0.3])
+    assert not judged(model, tmp_path, x=x)[1].warnings
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("frames", "is_sound"), [(30, False), (300, True)])
+def test_a_state_that_settles_needs_enough_frames(tmp_path: Path, frames: int, is_sound: bool) -> None:
+    _, verdict = judged(leaky_sum("state", kept=0.97), tmp_path, x=1 + noise(frames, 4))
+    assert not verdict.warnings if is_sound else mentions(verdict.warnings[0], "long run", "more frames")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("runs", "words"), [((2, 600), ["most is lost"]), ((1, 20), ["long run"]), ((3, 20), []), ((60, 1), [])]
+)
+def test_given_states_are_fed_back_up_to_each_reset(tmp_path: Path, runs: tuple[int, int], words: list[str]) -> None:
+    x = 1 + noise(*runs, 4) / 10
+    states = np.cumsum(x, 1) - x + (runs[1] == 1) * noise(*runs, 4, seed=1)
+    _, verdict = judged(leaky_sum("total", kept=1.0), tmp_path, x0=x.reshape(-1, 4), x1=states.reshape(-1, 4))
+    assert mentions(verdict.warnings[0], *words) if words else not verdict.warnings
+    assert ("not checked" in verdict.lines[-1]) == (runs[1] == 1)
+
+
+@pytest.mark.parametrize(
+    ("kept", "total"), [(0.5, 2), (0.999, 1000), (1, 1_000_000)], ids=["settled", "settling", "endless"]
+)
+def test_where_a_state_is_after_a_million_frames(kept: float, total: float) -> None:
+    class Sum(Stream):
+        def step(self, sample: Sequence[Array]) -> list[Array]:
+            self.kept = {1: kept * self.kept[1] + sample[0]}
+            return [self.kept[1]]
+
+    run = _Repeated(Sum(None, ((1, 0),)), [np.ones((20, 1)), np.zeros((20, 1))])
+    with np.errstate(all="ignore"):
+        run.skip(1, run.passes_ahead(1))
+    assert run.outputs()[0][-1] == pytest.approx(total, rel=1e-3)
 
 
 @pytest.mark.long

@@ -98,6 +98,20 @@ def test_an_lstm_stays_float() -> None:
     assert np.abs(found - exact).mean() < 0.02 * np.ptp(exact)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(("older", "is_sound"), [(1, False), (0.001, True)])
+def test_ranges_that_a_full_svdf_memory_leaves_get_a_warning(tmp_path: Path, older: float, is_sound: bool) -> None:
+    draw, x, inner, y = Drawn(2), real("x", (1, 6)), real("inner", (1, 4)), real("y", (1, 3))
+    time = replace(real("time", (4, 32)), data=np.tile(np.float32([older] * 31 + [1]), (4, 1)))
+    inputs = [x, draw.constant("feature", (4, 6)), time, None, replace(real("state", (1, 128)), variable=True)]
+    filters = Operator("SVDF", inputs, [inner], ir.SvdfOptions(1, ir.Activation.NONE))
+    dense = Operator("FULLY_CONNECTED", [inner, draw.constant("w", (3, 4))], [y], ir.DenseOptions())
+    (tmp_path / "net.tflite").write_bytes(write(Graph("net", [filters, dense], [x], [y])))
+    np.savez(tmp_path / "x.npz", x=np.random.default_rng(0).normal(size=(100, 6)))
+    warnings = quantize_file(tmp_path / "net.tflite", tmp_path / "x.npz").warnings
+    assert ["SVDF" in warning for warning in warnings] == ([] if is_sound else [True])
+
+
 def test_a_hybrid_model_becomes_int8() -> None:
     x, y = real("x", (1, 6)), real("y", (1, 3))
     weights = int8("w", (3, 6), [0.01, 0.02, 0.03], data=np.random.default_rng(0).integers(-127, 128, (3, 6)))
