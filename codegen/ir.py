@@ -479,11 +479,3 @@ class ModelError(GossamerError):
 def shape_text(shape: Sequence[int]) -> str:
     """Write a shape as messages do: 1x32x32x3."""
     return "x".join(map(str, shape)) or "scalar"
-
-
-def check_one_scale(graph: Graph, option: str, file: str) -> None:
-    """Raise ModelError if an input has a scale for each channel, which an option cannot handle."""
-    for tensor in graph.inputs:
-        if tensor.quantization is not None and not tensor.quantization.is_per_tensor:
-            what = f"the input {tensor.name} has a scale for each channel, and {option} needs a single one"
-            raise ModelError(what, file, f"export the float32 model with both --quantize and {option}")

@@ -17,8 +17,9 @@ from gossamer.codegen._esp32s3.channels import drop_constant_channels
 from gossamer.codegen._esp32s3.cores import Splitter
 from gossamer.codegen._esp32s3.placement import Placement
 from gossamer.codegen._passes import fold, shapes
+from gossamer.codegen._passes._refusals import check_one_scale
 from gossamer.codegen._rows.planner import Planner
-from gossamer.codegen.ir import Graph, ModelError, OperatorError, check_one_scale
+from gossamer.codegen.ir import Graph, ModelError, OperatorError
 from gossamer.codegen.lower import Call, Lowered, Table, lower_graph
 from gossamer.codegen.lower._padding import fold_padding
 from gossamer.codegen.vector.target import Choice, Vectorized, vectorize

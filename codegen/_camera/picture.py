@@ -9,7 +9,8 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor, check_one_scale, shape_text
+from gossamer.codegen._passes._refusals import check_one_scale
+from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor, shape_text
 
 ELEMENTS: Final = (DType.INT8, DType.UINT8, DType.INT16, DType.FLOAT32)
 _SIDES: Final = range(4, 16_385)  # up to GS_PICTURE_SIDE_MAX

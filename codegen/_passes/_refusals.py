@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from gossamer.codegen.ir import Operator, OperatorError
+from gossamer.codegen.ir import Graph, ModelError, Operator, OperatorError
 
 _GROUPS_MOST: Final = 32  # in one message; only a damaged file has more
 _INDICES_MOST: Final = 4
@@ -101,6 +101,14 @@ def refuse_all(errors: Sequence[OperatorError]) -> None:
     )
 
     raise OperatorError(first.operator, first.reason, f"{first.mend}. Also refused: {'; '.join(parts)}")
+
+
+def check_one_scale(graph: Graph, option: str, file: str) -> None:
+    """Raise ModelError if an input has a scale for each channel, which an option cannot handle."""
+    for tensor in graph.inputs:
+        if tensor.quantization is not None and not tensor.quantization.is_per_tensor:
+            what = f"the input {tensor.name} has a scale for each channel, and {option} needs a single one"
+            raise ModelError(what, file, f"export the float32 model with both --quantize and {option}")
 
 
 def _indices(errors: Sequence[OperatorError]) -> str:

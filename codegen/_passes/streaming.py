@@ -17,6 +17,7 @@ import numpy as np
 
 from gossamer.codegen._passes._cuts import Cut, cuts_of
 from gossamer.codegen._passes._move_rules import pairs
+from gossamer.codegen._passes._refusals import check_one_scale
 from gossamer.codegen._passes._time_axis import (
     PADDING,
     RESHAPING,
@@ -40,7 +41,6 @@ from gossamer.codegen.ir import (
     SliceOptions,
     Tensor,
     Variable,
-    check_one_scale,
     shape_text,
 )
 

@@ -10,20 +10,20 @@ from gossamer.codegen.ir import DType, Graph, Operator
 from gossamer.codegen.lower import Alias, Call, Lowered
 from gossamer.codegen.vector import (
     _ends,
+    _layers16,
     _matmul,
     _moves,
     _normalization,
     _prelu,
     _recurrent,
+    _values16,
     layers,
-    layers16,
     packed,
     pooling,
     spectra,
     streaming,
     transposed,
     values,
-    values16,
 )
 from gossamer.codegen.vector.assembly import NoKernelError
 from gossamer.codegen.vector.places import Ends, Sized
@@ -48,11 +48,11 @@ _BY_KERNEL: Mapping[str, Lowering] = {
     "gs_q8_sub": values.lower_sum,
     "gs_q8_mul": values.lower_product,
     "gs_q8_map": values.lower_map,
-    "gs_q8_add16": values16.lower_sum,
-    "gs_q8_sub16": values16.lower_sum,
-    "gs_q8_mul16": values16.lower_product,
-    "gs_q8_rectify16": values16.lower_rectifier,
-    "gs_q8_sum16": layers16.lower_mean,
+    "gs_q8_add16": _values16.lower_sum,
+    "gs_q8_sub16": _values16.lower_sum,
+    "gs_q8_mul16": _values16.lower_product,
+    "gs_q8_rectify16": _values16.lower_rectifier,
+    "gs_q8_sum16": _layers16.lower_mean,
     "gs_q8_prelu": _prelu.lower_prelu,
     "gs_q8_matmul": _matmul.lower_matmul,
     "gs_q8_normalize": _normalization.lower_normalization,
@@ -66,7 +66,7 @@ _UNLISTED: Mapping[str, Lowering] = {
     "gs_q8_join": _moves.lower_join,
     "gs_q8_shift": _moves.lower_shift,
     "gs_q8_quantize": _ends.lower_quantize,
-    "gs_q8_requantize": values16.lower_conversion,
+    "gs_q8_requantize": _values16.lower_conversion,
     "gs_q8_softmax": _ends.lower_softmax,
     "gs_q8_softmax_to16": _ends.lower_softmax,
 }
@@ -138,7 +138,7 @@ def _lowering(call: Call) -> Lowering | None:
 def _multiplying(call: Call, ends: Ends) -> Sized:
     operator = call.operator
     if call.kernel == "gs_q8_conv16":
-        return layers16.lower(call, ends)
+        return _layers16.lower(call, ends)
     if call.inputs[0].dtype is not DType.INT8:
         raise NoKernelError(f"it takes {call.inputs[0].dtype.value}")
     if operator.input(1).bits not in (8, packed.BITS):
