@@ -15,6 +15,7 @@ from typing import Final
 
 import tflite
 
+from gossamer._system import system
 from gossamer.codegen._formats._schema import IDENTIFIER
 from gossamer.codegen._formats._vectors import DAMAGE
 from gossamer.codegen._formats.write import MARK
@@ -61,6 +62,8 @@ def refuse_foreign(files: Mapping[Path, bytes], option: str = "--out") -> None:
 
     `option` is what chooses their place. Raises OSError if an existing file cannot be read.
     """
+    for path in files:
+        system.refuse_name(path)  # before it is read, since Windows would read the keyboard for con.c
     foreign = [str(path) for path, data in files.items() if os.path.lexists(path) and not _is_replaceable(path, data)]
     if foreign:
         them = "it" if len(foreign) == 1 else "them"

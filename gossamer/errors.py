@@ -91,6 +91,8 @@ def describe_os_error(error: OSError) -> str:
 
 def describe_ending(status: int) -> str:
     """Say how a process ended, by the code that `subprocess` gives it: below zero is a signal."""
+    if status >= _WINDOWS_CRASHES:
+        return f"crashed with the code 0x{status:X}"
     if status >= 0:
         return f"ended with status {status}"
     try:
@@ -99,6 +101,7 @@ def describe_ending(status: int) -> str:
         return f"was ended by signal {-status}"
 
 
+_WINDOWS_CRASHES = 0xC0000000  # the lowest exit code that stands for an exception, such as an access violation
 _OS_MENDS = {
     errno.EEXIST: "a folder is needed and this is a file: choose another path",
     errno.ENOTDIR: "a folder is needed and this is a file: choose another path",

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import os
 import re
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
@@ -22,6 +22,7 @@ def whole_file(path: Path) -> Iterator[Path]:
     Threads and processes may write the same file side by side: the last one's stays. Raises OSError.
     """
     system.refuse_name(path)
+    system.wait_until_closed(path)  # now, so that of several files all or none are replaced
     partial = path.with_name(f".{os.getpid()}-{next(_numbers)}-{path.name}")
     try:
         yield partial
@@ -67,6 +68,11 @@ def named_from(folder: Path, path: Path) -> str:
         return Path(os.path.relpath(path, folder)).as_posix()
     except ValueError:  # they are on different drives
         return path.absolute().as_posix()
+
+
+def sorted_paths(paths: Iterable[Path]) -> list[Path]:
+    """Sort paths in the same way on every system; on Windows, `sorted` ignores their case."""
+    return sorted(paths, key=lambda path: path.parts)
 
 
 def bundled(name: str) -> Path:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from gossamer._system import quoted, system
+from gossamer._system import IS_WINDOWS, quoted, system
 from gossamer.errors import RunError, describe_ending
 from gossamer.files import bundled
 
@@ -43,16 +43,19 @@ _FLEET_COMMANDS: Final = (
     "gossamer fleet flash {file}",
 )
 
+_SECOND_RUN: Final = (
+    ("gossamer run {file} --engine numpy", "gossamer compare {run}-sim {run}-sim-numpy")
+    if IS_WINDOWS  # which has no `--on host`
+    else ("gossamer run {file} --on host", "gossamer compare {run}-sim {run}-host")
+)
+
 
 def _starter(kind: str, about: str, prepares: str | None = None, makes: str | None = "make_traces.py") -> Start:
     return Start(about, _FLEET_COMMANDS, file=f"{kind}.toml", makes=makes, prepares=prepares, board="xiao")
 
 
 STARTS: Final[Mapping[str, Start]] = {
-    "digits": Start(
-        "sixteen nodes learn handwritten digits",
-        ("gossamer run {file}", "gossamer run {file} --on host", "gossamer compare {run}-sim {run}-host"),
-    ),
+    "digits": Start("sixteen nodes learn handwritten digits", ("gossamer run {file}", *_SECOND_RUN)),
     "csv": Start(
         "your own table",
         ("gossamer experiment data show {file}", "gossamer run {file}", "gossamer codegen {run}-sim --out {folder}/c"),

@@ -48,7 +48,7 @@ class Tracker:
             from mlflow import MlflowClient, entities
             from mlflow.exceptions import MlflowException
         except ImportError as error:
-            raise GossamerError("MLflow is not installed", mend="pip install 'gossamer-twin[track]'") from error
+            raise GossamerError("MLflow is not installed", mend='pip install "gossamer-twin[track]"') from error
         self.uri, self._entities, self._error = uri, entities, MlflowException
         with self._telling():
             self._client = MlflowClient(tracking_uri=uri)

@@ -27,7 +27,7 @@ _GONE: Final = _Sign(
 # The first that fits tells; esptool's words stand ahead of the board's, which are those of the chip's ROM.
 # Boot codes: ESP32-S3 Technical Reference Manual, "Chip Boot Control".
 _SIGNS: Final = (
-    _Sign("not installed", "{error}", "pip install 'esptool>=5.4'"),
+    _Sign("not installed", "{error}", 'pip install "esptool>=5.4"'),
     _Sign("it is an ", "{error}", "that chip is not supported; use an ESP32-S3"),
     _Sign("has taken its place", "{error}", "leave the cables as they are"),
     _Sign(

@@ -31,7 +31,7 @@ class SerialStream:
         try:
             import serial
         except ImportError as missing:
-            raise RunError("pyserial is not installed", path, "pip install 'gossamer-twin[hil]'") from missing
+            raise RunError("pyserial is not installed", path, 'pip install "gossamer-twin[hil]"') from missing
         self.path = path
         port = serial.Serial()
         port.port, port.baudrate, port.timeout, port.exclusive = path, baud, 0, True

@@ -164,7 +164,7 @@ def _list_ports() -> list[Any]:
     try:
         from serial.tools import list_ports
     except ImportError as missing:
-        mend = "pip install 'gossamer-twin[hil]'"
+        mend = 'pip install "gossamer-twin[hil]"'
         raise RunError("pyserial is not installed", "boards", mend) from missing
     for _ in range(_LISTINGS):
         with contextlib.suppress(TypeError):  # pyserial 3.5 raises it if a USB device goes away during the listing

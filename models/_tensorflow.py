@@ -19,7 +19,7 @@ def tensorflow() -> Any:
     try:
         import tensorflow as tf
     except ImportError as error:
-        raise GossamerError("TensorFlow is not installed", mend="pip install 'gossamer-twin[tf]'") from error
+        raise GossamerError("TensorFlow is not installed", mend='pip install "gossamer-twin[tf]"') from error
     tf.config.experimental.enable_op_determinism()
     return tf
 

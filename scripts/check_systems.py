@@ -19,8 +19,9 @@ import sys
 import threading
 import time
 import tomllib
-from collections.abc import Iterator, Mapping
-from concurrent.futures import ThreadPoolExecutor
+import traceback
+from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
@@ -31,6 +32,7 @@ TOOLS: Final = WORK / "tools"  # not in our own environment, where Gossamer woul
 PROJECT: Final = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
 PYTEST: Final = ("-m", "pytest", "-q", "-c", "pytest.ini", "--tb=short", "-p", "no:cacheprovider")
 ZIG: Final = (str(TOOLS / "ziglang/zig"), "cc", "-fno-sanitize=undefined")  # as gossamer.native starts it
+NOT_PASSED_ON: Final = ("PYTHONPATH", "PYTHONDONTWRITEBYTECODE")  # compiling a module is slow in QEMU
 
 # Wine 8 lacks this function, which Python packages that are written in Rust need.
 PRNG: Final = """
@@ -64,9 +66,13 @@ chmod +x "$output"
 """
 
 
+class CommandError(Exception):
+    """Report a command that failed; its output has been printed."""
+
+
 def call(*words: object, cwd: Path = WORK, **variables: str) -> None:
     """Run a command; its output goes through a pipe, because Wine cannot write to every kind of file."""
-    environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"} | variables
+    environment = {name: value for name, value in os.environ.items() if name not in NOT_PASSED_ON} | variables
     with subprocess.Popen(
         list(map(str, words)),
         cwd=cwd,
@@ -80,7 +86,7 @@ def call(*words: object, cwd: Path = WORK, **variables: str) -> None:
         said = child.stdout.read()
     print(said.decode(errors="replace"), end="", flush=True)
     if child.returncode:
-        raise SystemExit(f"failed: {shlex.join(map(str, words))}")
+        raise CommandError(f"failed: {shlex.join(map(str, words))}")
 
 
 def build_wheel() -> Path:
@@ -147,7 +153,7 @@ def run_here(elsewhere: Path, chosen: str) -> None:
     call(sys.executable, *PYTEST, "-k", chosen, cwd=WORK / "tests", PYTHONPATH=str(ROOT), **made)
 
 
-def check_windows() -> None:
+def check_windows(reference: Future[None]) -> None:
     """Check conda-forge's Python for Windows under Wine."""
     home, zig = WORK / "windows", (*ZIG, "-target", "x86_64-windows-gnu")
     install(home, "win-64", ["python=3.11"], home / "Lib/site-packages", ["win_amd64"], ["colorama"])
@@ -155,13 +161,15 @@ def check_windows() -> None:
     if not (home / "bcryptprimitives.dll").exists():
         call("wine", "winecfg", "-v", "win10", **wine, WINEDLLOVERRIDES="mscoree,mshtml=")
         (WORK / "prng.c").write_text(PRNG, "utf-8")
-        call(*zig, "-O1", "-s", "-shared", "prng.c", "-ladvapi32", "-o", home / "bcryptprimitives.dll")
+        # In a folder above its own, zig would spend minutes on a second copy of its C library.
+        call(*zig, "-O2", "-s", "-shared", WORK / "prng.c", "-ladvapi32", "-o", "bcryptprimitives.dll", cwd=home)
     (WORK / "bridge.py").write_text(BRIDGE, "utf-8")
     variables = wine | {
         "WINEDLLOVERRIDES": "mscoree,mshtml=;ucrtbase=n,b",  # numpy crashes with Wine's own C library
         "WINEPATH": f"Z:{home};Z:{home}/Library/bin",
         "CC": f'"Z:{home}/python.exe" -I -S "Z:{WORK}/bridge.py"',
     }
+    reference.result()
     with compiling(zig, fresh("asked")):
         check("windows", ["wine", home / "python.exe"], variables)
 
@@ -195,7 +203,7 @@ def compiling(compiler: tuple[str, ...], asked: Path) -> Iterator[None]:
             ended.set()
 
 
-def check_arm() -> None:
+def check_arm(reference: Future[None]) -> None:
     """Check conda-forge's Python for 64-bit Arm under QEMU, with Debian's cross-compiler."""
     home, tags = WORK / "arm", [f"manylinux{tag}_aarch64" for tag in ("2014", "_2_26", "_2_27", "_2_28")]
     install(home, "linux-aarch64", ["python=3.11"], home / "lib/python3.11/site-packages", tags, [])
@@ -207,6 +215,7 @@ def check_arm() -> None:
     for script in python, compiler:
         script.chmod(0o755)
     same_python = "not (autocrlf or console or test_system.py)"  # as on this machine, and slow in QEMU
+    reference.result()
     check("arm", [python], {"CC": shlex.quote(str(compiler)), "XDG_CACHE_HOME": str(home / "cache")}, same_python)
 
 
@@ -240,9 +249,36 @@ def check_macos() -> None:
         call(*target, *flags, *core, *own, "-o", out / name)
 
 
-def main() -> None:
-    """Check the systems that are named, or all, side by side."""
-    checks = {"windows": check_windows, "arm": check_arm, "macos": check_macos}
+def make_reference() -> None:
+    """Make the files on this machine that the other systems must equal."""
+    tests = shutil.copytree(ROOT / "tests/systems", fresh("tests"), dirs_exist_ok=True)  # away from our sources
+    (tests / "pytest.ini").write_text("[pytest]\nmarkers = long\n", "utf-8")
+    run_here(fresh("made"), "same_bytes or same_bits")
+
+
+def side_by_side(checks: Mapping[str, Callable[[], None]]) -> bool:
+    """Run every check to its end, print a line for each, and tell whether all have passed."""
+
+    def outcome(name: str) -> str:
+        began_s = time.monotonic()
+        try:
+            checks[name]()
+        except CommandError as error:
+            return str(error)
+        except Exception:
+            return f"failed: {traceback.format_exc()}"
+        return f"passed in {time.monotonic() - began_s:.0f} s"
+
+    with ThreadPoolExecutor(len(checks)) as pool:
+        outcomes = list(pool.map(outcome, checks))
+    for name, said in zip(checks, outcomes, strict=True):
+        print(f"{name}: {said}")
+    return all(said.startswith("passed") for said in outcomes)
+
+
+def main() -> int:
+    """Check the systems that are named, or all."""
+    checks = {"windows": lambda: check_windows(reference), "arm": lambda: check_arm(reference), "macos": check_macos}
     if unknown := set(sys.argv[1:]) - set(checks):
         raise SystemExit(f"{min(unknown)} is none of {', '.join(checks)}")
     WORK.mkdir(parents=True, exist_ok=True)
@@ -259,18 +295,11 @@ def main() -> None:
             *PROJECT["optional-dependencies"]["cc"],
         )
     build_wheel()
-    tests = shutil.copytree(ROOT / "tests/systems", fresh("tests"), dirs_exist_ok=True)  # away from our sources
-    (tests / "pytest.ini").write_text("[pytest]\nmarkers = long\n", "utf-8")
-    run_here(fresh("made"), "same_bytes or same_bits")  # this makes the files
-
-    def timed(name: str) -> None:
-        began_s = time.monotonic()
-        checks[name]()
-        print(f"{name}: passed in {time.monotonic() - began_s:.0f} s", flush=True)
-
-    with ThreadPoolExecutor() as pool:
-        list(pool.map(timed, sys.argv[1:] or checks))
+    chosen = {name: checks[name] for name in sys.argv[1:] or checks}
+    with ThreadPoolExecutor() as pool:  # the other Pythons are installed meanwhile
+        reference = pool.submit(make_reference if chosen.keys() != {"macos"} else lambda: None)
+        return 0 if side_by_side(chosen) else 1
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -12,11 +12,17 @@ import pytest
 from tests.test_imports import ROOT, SOURCES, imports, module_name, parsed
 
 POSIX = {"fcntl", "resource", "termios", "pty", "tty", "pwd", "grp"}
+SPEECH_MODEL = """
+import pathlib, gossamer.experiment
+print(gossamer.__file__)
+print(gossamer.experiment.load_fleet(pathlib.Path("mine/words.toml")).own.front.file.path.name)
+"""
 
 
 def functions(name: str) -> dict[str, str]:
     tree = parsed(ROOT / f"gossamer/_system/{name}.py")
-    return {node.name: ast.unparse(node.args) for node in tree.body if isinstance(node, ast.FunctionDef)}
+    found = (node for node in tree.body if isinstance(node, ast.FunctionDef))
+    return {node.name: ast.unparse(node.args) for node in found if not node.name.startswith("_")}
 
 
 def test_both_systems_have_the_same_functions() -> None:
@@ -56,4 +62,6 @@ def test_a_clone_without_symbolic_links_runs(tmp_path) -> None:
         "run copied/examples/digits_gist.toml --engine numpy --set experiment.rounds=1",
     ):
         subprocess.run([sys.executable, "-m", "gossamer.cli", *line.split()], cwd=tmp_path, check=True)
-    assert (tmp_path / "mine/words.toml").is_file() and (tmp_path / "copied/studies/beer.toml").is_file()
+    loaded = subprocess.check_output([sys.executable, "-c", SPEECH_MODEL], cwd=tmp_path, text=True).splitlines()
+    assert loaded == [str(tmp_path / "gossamer/__init__.py"), "english_2.tflite"]
+    assert (tmp_path / "copied/studies/beer.toml").is_file()

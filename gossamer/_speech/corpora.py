@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.errors import GossamerError
+from gossamer.files import sorted_paths
 from gossamer.fleet import AUDIO, Entry
 
 _LAYOUTS: Final = (
@@ -71,7 +72,7 @@ def _files(folder: Path) -> list[Path]:
     if not folder.is_dir():
         raise GossamerError("is not a folder", str(folder), "unpack the corpus, and give its folder")
     walk = os.walk(folder, followlinks=True)
-    return sorted(Path(parent, name) for parent, _, names in walk for name in names if not name.startswith("."))
+    return sorted_paths(Path(parent, name) for parent, _, names in walk for name in names if not name.startswith("."))
 
 
 def _is_audio(path: Path) -> bool:

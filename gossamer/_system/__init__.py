@@ -14,6 +14,7 @@ else:
 IS_WINDOWS: Final[bool] = sys.platform == "win32"
 IS_LINUX: Final[bool] = sys.platform == "linux"
 EXE: Final = ".exe" if IS_WINDOWS else ""  # ends the name of a program
+WAIT_S: Final = 0.2 if IS_WINDOWS else None  # the longest wait for a thread; on Windows, Ctrl-C does not end one
 
 
 def quoted(*words: object) -> str:
@@ -21,4 +22,4 @@ def quoted(*words: object) -> str:
     return " ".join(system.quote(str(word)) for word in words)
 
 
-__all__ = ["EXE", "IS_LINUX", "IS_WINDOWS", "quoted", "system"]
+__all__ = ["EXE", "IS_LINUX", "IS_WINDOWS", "WAIT_S", "quoted", "system"]

@@ -11,13 +11,15 @@ import shlex
 import signal
 import stat
 import subprocess
+import sys
 import termios
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
-PORT_EXAMPLE: Final = "/dev/ttyACM0"
+_IS_MACOS: Final[bool] = sys.platform == "darwin"
+PORT_EXAMPLE: Final = "/dev/cu.usbmodem101" if _IS_MACOS else "/dev/ttyACM0"
 PORT_ERRORS: Final = (OSError, termios.error)  # that pyserial raises
 _NO_PORTS: Final = (0, 1)  # the major numbers of files, and of /dev/null and its kin, which everybody has open
 
@@ -70,6 +72,10 @@ def open_for_all(path: Path) -> int:
         os.umask(before)
 
 
+def wait_until_closed(path: Path) -> None:
+    """Wait a little if a file cannot be replaced or removed because it is open, and then raise PermissionError."""
+
+
 def replace(new: Path, old: Path) -> None:
     """Put a file in the place of another, at once. Raises OSError."""
     new.replace(old)
@@ -107,6 +113,11 @@ def split(line: str) -> list[str]:
     return shlex.split(line)
 
 
+def expanded(words: list[str]) -> list[str]:
+    """Return a command's arguments with wildcards replaced by the files that match, unless the shell does that."""
+    return words
+
+
 def reach(folder: Path) -> tuple[Path | None, str]:
     """Return where to start a C program, and the argument with which it then finds a folder."""
     return None, str(folder)
@@ -116,8 +127,10 @@ def allow_open_files(wanted: int) -> int:
     """Raise the limit of open files as far as this process may, and return it."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft != resource.RLIM_INFINITY and soft < wanted:
-        soft = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
-        resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
+        most = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
+        with suppress(ValueError):  # macOS has a limit below the hard one
+            resource.setrlimit(resource.RLIMIT_NOFILE, (most, hard))
+            return most
     return soft
 
 
@@ -166,7 +179,8 @@ def is_port_name(name: str) -> bool:
 
 def real_port(name: str) -> str:
     """Return the one name by which pyserial lists a port."""
-    return os.path.realpath(name)
+    real = os.path.realpath(name)
+    return real.replace("/dev/tty.", "/dev/cu.") if _IS_MACOS else real  # macOS has both names for each port
 
 
 def port_exists(name: str) -> bool:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import errno
+import glob
 import hashlib
 import msvcrt
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -33,6 +35,8 @@ _FORBIDDEN: Final = re.compile(r'[<>:"|?*\x00-\x1f]|[ .]$')
 _PORT: Final = re.compile(r"(?:\\\\\.\\)?(COM\d+)", re.IGNORECASE)
 _PATIENCE_S, _PAUSE_S = 3.0, 0.02
 _WRITE_S: Final = 1.0
+_DELETE, _SHARE_ALL, _SHARING_VIOLATION = 0x10000, 7, 32  # an access right, a share mode, and an error
+_IN_USE: Final = ".gossamer-in-use"
 
 
 def cache_home() -> Path:
@@ -80,6 +84,22 @@ def open_for_all(path: Path) -> int:
     return os.open(path, os.O_RDWR | os.O_CREAT)
 
 
+def wait_until_closed(path: Path) -> None:
+    end_s = time.monotonic() + _PATIENCE_S
+    while _is_open(path):
+        if time.monotonic() > end_s:
+            raise PermissionError(errno.EACCES, "cannot be replaced", str(path))
+        time.sleep(_PAUSE_S)
+
+
+def _is_open(path: Path) -> bool:
+    try:
+        win32file.CreateFile(str(path), _DELETE, _SHARE_ALL, None, win32file.OPEN_EXISTING, 0, None).Close()
+    except pywintypes.error as error:
+        return bool(error.winerror == _SHARING_VIOLATION)
+    return False
+
+
 def replace(new: Path, old: Path) -> None:
     """Wait a little if the old file is open: a virus scanner or our own live page soon closes it again."""
     end_s = time.monotonic() + _PATIENCE_S
@@ -122,6 +142,13 @@ def split(line: str) -> list[str]:
     return [line] if os.path.isfile(line) else [word.strip('"') for word in shlex.split(line, posix=False)]
 
 
+def expanded(words: list[str]) -> list[str]:
+    def matches(word: str) -> list[str]:
+        return sorted(glob.glob(word.replace("[", "[[]"))) if "*" in word or "?" in word else []
+
+    return [found for word in words for found in matches(word) or [word]]
+
+
 def reach(folder: Path) -> tuple[Path | None, str]:
     return folder, "."  # main() gets only those characters that the system's code page has
 
@@ -137,7 +164,13 @@ def interrupts_held() -> Iterator[None]:
 
 @contextmanager
 def removed_if_killed(folder: str, pipe: int) -> Iterator[None]:
-    yield  # it is left to Windows' own cleaning of temporary files
+    """Leave it to the next caller. A file marks the folder, and cannot be removed while this process has it open."""
+    with Path(folder, _IN_USE).open("wb"):
+        for mark in list(Path(folder).parent.glob(f"gossamer-*/{_IN_USE}")):
+            with suppress(OSError):
+                mark.unlink()
+                shutil.rmtree(mark.parent)
+        yield
 
 
 def is_in_background() -> bool:

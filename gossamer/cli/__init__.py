@@ -125,9 +125,10 @@ app.command("quantize-run", hidden=True)(exporting.quantize_run)  # now `codegen
 
 def main(arguments: list[str] | None = None) -> int:
     """Run the command line and return its exit code; errors are one line each, without a traceback."""
+    from gossamer._system import system
     from gossamer.errors import GossamerError, describe_os_error
 
-    given = sys.argv[1:] if arguments is None else arguments
+    given = system.expanded(sys.argv[1:]) if arguments is None else arguments
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="backslashreplace")  # a name that the locale lacks must not end a run

@@ -7,6 +7,7 @@ import threading
 from contextlib import suppress
 from pathlib import Path
 
+from gossamer._system import WAIT_S
 from gossamer.errors import RunError
 from gossamer.fleet.folder import is_fleet_folder
 from gossamer.live import LiveRun, LiveServer, LiveStudy, Subject
@@ -29,7 +30,8 @@ def show_live(path: Path, port: int, out: Path | None, cache: Path | None) -> No
     try:
         with server, suppress(KeyboardInterrupt):
             print(server.address, flush=True)
-            ended.wait()
+            while not ended.wait(WAIT_S):
+                pass
     finally:
         signal.signal(signal.SIGTERM, before)
 

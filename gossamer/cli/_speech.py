@@ -12,7 +12,7 @@ from gossamer.errors import GossamerError
 def train_speech_model(request: SpeechRequest) -> None:
     """Train it, and print what happens. Raises GossamerError, OSError."""
     if find_spec("torch") is None:
-        raise GossamerError("training a speech model needs PyTorch", None, "pip install 'gossamer-twin[torch]'")
+        raise GossamerError("training a speech model needs PyTorch", None, 'pip install "gossamer-twin[torch]"')
     from gossamer._speech import train_speech
 
     train_speech(request, CONSOLE)

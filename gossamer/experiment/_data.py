@@ -17,6 +17,7 @@ from gossamer.experiment._annotations import BOX_FORMATS, list_images
 from gossamer.experiment._editors import checked_as
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._section import Section
+from gossamer.files import sorted_paths
 
 Word = Annotated[str, Field(min_length=1)]
 Files = Annotated[tuple[Word, ...], Field(min_length=1)]
@@ -321,7 +322,7 @@ def _found(folder: Path, names: tuple[str, ...], kind: str | None) -> tuple[str,
     paths: list[Path] = []
     for path in (folder / name for name in names):
         is_pattern = kind in _SEVERAL and "*" in path.name and not path.exists()
-        paths += (sorted(path.parent.glob(path.name.replace("**", "*"))) if is_pattern else []) or [path]
+        paths += (sorted_paths(path.parent.glob(path.name.replace("**", "*"))) if is_pattern else []) or [path]
     return tuple(str(path.resolve()) for path in paths)
 
 

@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
+from gossamer.files import sorted_paths
 from gossamer.fleet._front import front_features, without_darkness
 from gossamer.fleet._traces.columns import Reference
 from gossamer.fleet._traces.folders import Listing, is_held_out, list_recordings
@@ -150,7 +151,7 @@ def read_recordings(fleet: Fleet, folder: Path | None, say: Say) -> Recordings:
     scaling = files if is_home else scaling
     with_labels = [path for path in reader.with_labels if path in files]
     if not listing.classes or (listing.is_by_name and with_labels):
-        if fleet.own.links and list(files) != sorted(files):
+        if fleet.own.links and list(files) != sorted_paths(files):
             what = "its files go to the boards with their numbers in order (2.csv before 10.csv); check fleet.links"
             reader.notes.append((folder, what))
         reader.warn(say)
@@ -204,7 +205,7 @@ def measure_scaling(fleet: Fleet, read: Mapping[Path, Trace], say: Say = _to_std
         traces = _for_scaling(fleet, reader, read)
         reader.warn(say)
     spool = Spool(np.float32, (front.features,))
-    for windows in _batches(fleet, [traces[path] for path in sorted(traces)]):
+    for windows in _batches(fleet, [traces[path] for path in sorted_paths(traces)]):
         if len(shown := without_darkness(front, windows)):
             spool.add(front_features(front, shown))
     values = spool.array()

@@ -132,6 +132,6 @@ def require_broker() -> str | None:
     # Debian keeps it where only root looks.
     mosquitto = shutil.which("mosquitto") or shutil.which("mosquitto", path="/usr/sbin:/usr/local/sbin")
     if mosquitto is None and importlib.util.find_spec("amqtt") is None:
-        mend = "apt-get install mosquitto, or pip install 'gossamer-twin[emu]', or name one: mqtt://HOST:PORT"
+        mend = 'apt-get install mosquitto, or pip install "gossamer-twin[emu]", or name one: mqtt://HOST:PORT'
         raise RunError("there is no MQTT broker on this machine", "emu.broker = auto", mend)
     return mosquitto

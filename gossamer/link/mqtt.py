@@ -544,7 +544,7 @@ def through_broker(
 def require_client(broker: str) -> None:
     """Raise RunError where nothing is installed to speak to a broker with."""
     if importlib.util.find_spec("paho") is None:
-        raise RunError("paho-mqtt is not installed", f"broker = {broker}", "pip install 'gossamer-twin[emu]'")
+        raise RunError("paho-mqtt is not installed", f"broker = {broker}", 'pip install "gossamer-twin[emu]"')
 
 
 def check_broker(broker: str, mtu: int, wait_s: float = 0.0) -> None:

@@ -31,7 +31,7 @@ class RayWorkers:
         try:
             import ray
         except ImportError as error:
-            mend = "install it with: pip install 'gossamer-twin[scale]'"
+            mend = 'install it with: pip install "gossamer-twin[scale]"'
             raise RunError("Ray is not installed", "--engine ray", mend) from error
         self._ray = ray
         _knock(address)

@@ -9,12 +9,13 @@ import signal
 import tempfile
 import threading
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import Future, ProcessPoolExecutor, as_completed
+from concurrent.futures import Future, ProcessPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
 from multiprocessing.connection import Connection
+from queue import Empty, SimpleQueue
 from typing import Any, Final, Protocol, TypeVar
 
-from gossamer._system import IS_WINDOWS, system
+from gossamer._system import IS_WINDOWS, WAIT_S, system
 from gossamer.errors import RunError
 
 T = TypeVar("T")
@@ -56,8 +57,15 @@ class _Cores:
     def map(self, function: Callable[..., T], calls: Sequence[tuple[Any, ...]]) -> Iterator[tuple[int, T]]:
         with system.interrupts_held():  # workers start here, and inherit that; an interrupt is the parent's
             numbers: dict[Future[T], int] = {self._pool.submit(function, *call): i for i, call in enumerate(calls)}
+        ended: SimpleQueue[Future[T]] = SimpleQueue()
+        for future in numbers:
+            future.add_done_callback(ended.put)
         try:
-            for future in as_completed(numbers):
+            while numbers:
+                try:
+                    future = ended.get(timeout=WAIT_S)
+                except Empty:
+                    continue
                 yield numbers.pop(future), future.result()
         except BrokenProcessPool as error:
             mend = "the system may have run out of memory: use fewer --jobs; a study keeps its finished runs"

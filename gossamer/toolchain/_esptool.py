@@ -63,7 +63,7 @@ def esptool(
         child.stdout.close()
     if error is not None:
         missing = "not installed" in error
-        raise EsptoolError(error, where, "pip install 'esptool>=5.4'" if missing else None, "\n".join(said))
+        raise EsptoolError(error, where, 'pip install "esptool>=5.4"' if missing else None, "\n".join(said))
 
 
 def end_esptool() -> None:

@@ -224,8 +224,10 @@ def idf_tools_folders() -> list[Path]:
 
 def _in_idf_tools(program: str) -> str | None:
     """Return the newest such program of an ESP-IDF that this shell has not activated."""
-    pattern = f"tools/xtensa-esp-elf/*/xtensa-esp-elf/bin/{program}{EXE}"
-    return max((str(path) for folder in idf_tools_folders() for path in folder.glob(pattern)), default=None)
+    pattern = f"xtensa-esp-elf/*/xtensa-esp-elf/bin/{program}{EXE}"
+    # To install.sh, IDF_TOOLS_PATH is the folder above `tools`; to Espressif's Installation Manager, it is that folder.
+    folders = (folder / inner for folder in idf_tools_folders() for inner in ("tools", "."))
+    return max((str(path) for folder in folders for path in folder.glob(pattern)), default=None)
 
 
 def _missing(what: str) -> ToolchainError:

@@ -72,7 +72,7 @@ class TorchModel:
 
         if not all(map(importlib.util.find_spec, ("onnx", "onnxscript"))):
             what = "PyTorch's exporter needs the packages onnx and onnxscript"
-            raise GossamerError(what, "source", "pip install 'gossamer-twin[torch]'")
+            raise GossamerError(what, "source", 'pip install "gossamer-twin[torch]"')
         is_script = isinstance(self._source, torch.jit.ScriptModule)  # which only the older exporter reads
         example = tuple(one.clone() for one in self.example)
         try:

@@ -81,7 +81,7 @@ def _pyarrow(findings: Findings) -> Iterator[tuple[Any, Any]]:
         import pyarrow as pa
         from pyarrow import parquet
     except ImportError as error:
-        findings.say("needs pyarrow", "pip install 'gossamer-twin[parquet]', or save the table as .csv")
+        findings.say("needs pyarrow", 'pip install "gossamer-twin[parquet]", or save the table as .csv')
         raise UnreadableError from error
     try:
         yield pa, parquet

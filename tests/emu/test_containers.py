@@ -353,4 +353,4 @@ def test_no_package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pyt
 
     monkeypatch.setattr(builtins, "__import__", without_docker)
     assert run_on_docker(tmp_path / "run") == 2
-    assert "pip install 'gossamer-twin[emu]'" in capsys.readouterr().err
+    assert 'pip install "gossamer-twin[emu]"' in capsys.readouterr().err

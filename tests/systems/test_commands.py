@@ -19,6 +19,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossamer._system import IS_LINUX
 from gossamer.cli import main
 from gossamer.files import bundled
 
@@ -65,7 +66,7 @@ def make_runs():
     run("new", "rules", "--from", "rules")
     run("run", "rules/experiment.toml", *SHORT, "--engine", "native", "-o", "ruled")
     write("study.toml", STUDY)
-    run("study", "study.toml", "--jobs", "2", "-o", "study")
+    run("study", "study.toml", "--jobs", "1" if IS_LINUX else "2", "-o", "study")  # a worker starts slowly in QEMU
 
 
 def use_runs():

@@ -1,7 +1,10 @@
 """What each system must guarantee in its own way. This file needs only Gossamer and pytest."""
 
+import contextlib
 import importlib
+import io
 import os
+import signal
 import subprocess
 import sys
 import threading
@@ -13,8 +16,11 @@ import pytest
 
 from gossamer._system import IS_LINUX, IS_WINDOWS, quoted, system
 from gossamer.cli import main
-from gossamer.files import bundled, write_whole
+from gossamer.experiment._annotations._yolo import _images_in
+from gossamer.experiment._data import _found
+from gossamer.files import bundled, write_together, write_whole
 from gossamer.native import FIRMWARE, shared_library
+from gossamer.runs.cores import on_cores
 
 MODEL = str(bundled("models") / "zoo/digits_mlp/digits_mlp_int8.tflite")
 HOLDER = """
@@ -24,6 +30,27 @@ with system.locked(pathlib.Path(sys.argv[1]), wait=False):
     print("held", flush=True)
     sys.stdin.read()
 """
+KEEPER = """
+import sys
+from gossamer._system import system
+with system.removed_if_killed(sys.argv[1], 0):
+    print("kept", flush=True)
+    sys.stdin.read()
+"""
+
+
+def press_ctrl_c():
+    signal.raise_signal(signal.SIGINT) if IS_WINDOWS else signal.pthread_kill(
+        threading.main_thread().ident, signal.SIGINT
+    )
+
+
+@pytest.fixture
+def ctrl_c():
+    """Let Ctrl-C raise KeyboardInterrupt, even if the tests were started in the background."""
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    yield
+    signal.signal(signal.SIGINT, before)
 
 
 @pytest.mark.parametrize("name", [".", "a file"])
@@ -77,18 +104,35 @@ def test_the_shell_gets_back_what_was_quoted():
 
 
 @pytest.mark.long
-def test_the_live_page_is_served(tmp_path, monkeypatch):
+def test_the_live_page_is_served_until_ctrl_c(tmp_path, monkeypatch, ctrl_c):
     monkeypatch.chdir(tmp_path)
     assert main(["new", "d"]) == main(["run", "d/experiment.toml", "--set=experiment.rounds=1", "--engine=numpy"]) == 0
-    with subprocess.Popen(
-        [sys.executable, "-m", "gossamer.cli", "live", "runs/d-sim-numpy"], stdout=subprocess.PIPE
-    ) as live:
+    said, pages, ended = io.StringIO(), [], threading.Event()
+
+    def look():
+        while not said.getvalue().endswith("\n"):
+            if ended.wait(0.05):
+                return
         try:
             opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-            with opener.open(live.stdout.readline().decode().strip(), timeout=60) as page:
-                assert b"<html" in page.read()
+            with opener.open(said.getvalue().strip(), timeout=60) as page:
+                pages.append(page.read())
         finally:
-            live.kill()
+            press_ctrl_c()
+
+    threading.Thread(target=look).start()
+    with contextlib.ExitStack() as stack:
+        stack.callback(ended.set)
+        stack.enter_context(contextlib.redirect_stdout(said))
+        assert main(["live", "runs/d-sim-numpy"]) == 0
+    assert b"<html" in pages[0]
+
+
+def test_files_are_read_in_the_same_order_whatever_their_case(tmp_path):
+    for name in "apple.png", "Zebra.png":
+        (tmp_path / name).touch()
+    for found in _found(tmp_path, ("*.png",), "parquet"), _images_in(tmp_path):
+        assert [Path(path).name for path in found] == ["Zebra.png", "apple.png"]
 
 
 @pytest.mark.long
@@ -101,14 +145,54 @@ def test_the_modules_of_all_commands_can_be_imported():
 
 if IS_WINDOWS:
 
-    def test_a_file_that_stays_open_is_kept_and_named(tmp_path):
-        (path := tmp_path / "table.csv").write_bytes(b"old")
+    def test_a_file_that_stays_open_is_named_and_no_other_is_replaced(tmp_path):
+        write_together(tmp_path, {"model.c": b"old", "table.csv": b"old"})
         began_s = time.monotonic()
-        with path.open("rb"), pytest.raises(PermissionError, match="table.csv"):
-            write_whole(path, "new")
-        assert time.monotonic() - began_s > 1 and [found.read_bytes() for found in tmp_path.iterdir()] == [b"old"]
+        with (tmp_path / "table.csv").open("rb"), pytest.raises(PermissionError, match="table.csv"):
+            write_together(tmp_path, {"model.c": b"new", "table.csv": b"new"})
+        assert time.monotonic() - began_s > 1 and [found.read_bytes() for found in tmp_path.iterdir()] == [b"old"] * 2
 
-    @pytest.mark.parametrize("words", [["new", "con"], ["codegen", MODEL, "--name", "aux", "-o", "c"]])
+    def test_imported_traces_stay_whole_while_one_is_open(tmp_path):
+        from gossamer.fleet._importing.output import replacing
+
+        with replacing(tmp_path / "traces") as new:
+            write_together(new, {"0.csv": b"old", "1.csv": b"old"})
+        with (tmp_path / "traces/1.csv").open("rb"), pytest.raises(PermissionError), replacing(tmp_path / "traces"):
+            pass
+        assert [found.read_bytes() for found in tmp_path.glob("traces/*.csv")] == [b"old"] * 2
+
+    @pytest.mark.long
+    def test_ctrl_c_does_not_wait_for_a_worker(ctrl_c):
+        began_s = time.monotonic()
+        with pytest.raises(KeyboardInterrupt), on_cores(1) as workers:
+            threading.Timer(3, press_ctrl_c).start()
+            list(workers.map(time.sleep, [(120,)]))
+        assert time.monotonic() - began_s < 120
+
+    def test_the_next_study_removes_the_folder_of_a_killed_one(tmp_path):
+        for folder in (killed := tmp_path / "gossamer-1"), (own := tmp_path / "gossamer-2"):
+            folder.mkdir()
+        words = [sys.executable, "-c", KEEPER, killed]
+        with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as keeper:
+            assert keeper.stdout.readline().strip() == b"kept"
+            with system.removed_if_killed(str(own), 0):
+                assert killed.exists()
+            keeper.kill()
+        with system.removed_if_killed(str(own), 0):
+            assert own.exists() and not killed.exists()
+
+    def test_wildcards_are_expanded(tmp_path, monkeypatch):
+        monkeypatch.chdir(tmp_path)
+        write_together(tmp_path, {"[1]a.wav": b"", "[1]B.wav": b""})
+        assert system.expanded(["[1]*.wav", "--class=a=*", "no?"]) == ["[1]B.wav", "[1]a.wav", "--class=a=*", "no?"]
+
+    def test_the_commands_that_new_suggests_run(tmp_path, monkeypatch, capsys):
+        monkeypatch.chdir(tmp_path)
+        assert main(["new", "d"]) == 0
+        lines = [line.split()[1:] for line in capsys.readouterr().out.partition("next:\n")[2].splitlines()]
+        assert [main([*words, *["--set=experiment.rounds=1"] * (words[0] == "run")]) for words in lines] == [0] * 3
+
+    @pytest.mark.parametrize("words", [["new", "con"], ["codegen", MODEL, "--name", "con", "-o", "."]])
     def test_names_of_devices_are_refused(words, tmp_path, monkeypatch, capsys):
         monkeypatch.chdir(tmp_path)
         assert main(words) == 2 and "Windows does not allow this name" in capsys.readouterr().err

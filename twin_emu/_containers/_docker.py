@@ -39,7 +39,7 @@ def connect() -> Any:
     try:
         import docker
     except ImportError as error:
-        mend = f"pip install 'gossamer-twin[emu]', {INSTEAD}"
+        mend = f'pip install "gossamer-twin[emu]", {INSTEAD}'
         raise RunError("Docker's Python package is missing", 'emu.backend = "docker"', mend) from error
     where = _local_address()
     try:

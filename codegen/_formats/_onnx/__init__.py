@@ -18,7 +18,7 @@ _BEGINNING: Final = re.compile(rb"\x08[\x03-\x1f][\x12\x1a\x22\x28\x3a\x42]")
 
 def _read(data: bytes, path: Path, fixed: Fixed | None = None) -> Graph:
     if importlib.util.find_spec("onnx") is None:
-        raise GossamerError("reading ONNX needs the package onnx", str(path), "pip install 'gossamer-twin[onnx]'")
+        raise GossamerError("reading ONNX needs the package onnx", str(path), 'pip install "gossamer-twin[onnx]"')
     from gossamer.codegen._formats._onnx.convert import read_graph
 
     return read_graph(data, path, fixed)

@@ -12,6 +12,7 @@ import numpy as np
 from gossamer._exporting.backbones.layers import PICTURE
 from gossamer.codegen.ir import Array
 from gossamer.errors import GossamerError
+from gossamer.files import sorted_paths
 from gossamer.fleet import AUDIO, PICTURES, Entry, is_silent, read_audio, read_picture
 from gossamer.spec import HOP, RATE_HZ, log_mel
 
@@ -52,7 +53,7 @@ def _files(path: Path, suffixes: Sequence[str]) -> list[Path]:
         raise GossamerError("no such file or folder", str(path), "correct --calibrate")
     if not path.is_dir():
         return [path]
-    visible = (one for one in sorted(path.rglob("*")) if one.is_file() and not one.name.startswith("."))
+    visible = (one for one in sorted_paths(path.rglob("*")) if one.is_file() and not one.name.startswith("."))
     found = [one for one in visible if one.suffix.lower() in suffixes]
     if not found:
         raise GossamerError(f"has no {', '.join(suffixes)} files", str(path), "correct --calibrate, or leave it out")

@@ -19,7 +19,7 @@ _IN_PACKAGE: Final = "openwakeword/resources/models/embedding_model.tflite"
 _MEMBER_BYTES_MAX: Final = 1 << 24
 _IMAGENET: Final = "Its training set, ImageNet, is for non-commercial research. Whether that binds weights is unclear."
 _TIMM: Final = "The author of timm advises assuming that it does."
-_EXTRA: Final = "pip install 'gossamer-twin[hub]'"
+_EXTRA: Final = 'pip install "gossamer-twin[hub]"'
 
 
 @dataclass(frozen=True)

@@ -90,7 +90,7 @@ def _load(content: bytes, where: str) -> Mapping[str, Array]:
         from safetensors import SafetensorError
         from safetensors.numpy import load
     except ImportError:
-        raise GossamerError("needs the safetensors package", where, "pip install 'gossamer-twin[hub]'") from None
+        raise GossamerError("needs the safetensors package", where, 'pip install "gossamer-twin[hub]"') from None
     try:
         return dict(load(content))
     except (SafetensorError, KeyError) as error:  # KeyError: a type that numpy lacks

@@ -15,6 +15,7 @@ from gossamer.experiment._annotations._listing import (
     numbers,
     read_text,
 )
+from gossamer.files import sorted_paths
 
 _IMAGES: Final = (".jpg", ".jpeg", ".png", ".bmp", ".gif", ".webp", ".tif", ".tiff", ".ppm", ".pgm")
 _MEND: Final = "give a data.yaml with `names` and `train`, or a classes.txt beside the images"
@@ -105,7 +106,7 @@ def _part(roots: tuple[Path, ...], given: Any, listing: Listing) -> list[Path]:
 
 
 def _images_in(folder: Path) -> list[Path]:
-    return sorted(file for file in folder.rglob("[!.]*") if file.suffix.lower() in _IMAGES)
+    return sorted_paths(file for file in folder.rglob("[!.]*") if file.suffix.lower() in _IMAGES)
 
 
 def _labels_of(image: Path) -> Path | None:

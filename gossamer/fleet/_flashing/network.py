@@ -89,7 +89,7 @@ class Network:
             from esp_idf_nvs_partition_gen import nvs_partition_gen as nvs
         except ImportError as missing:
             what = "esp-idf-nvs-partition-gen is not installed"
-            raise RunError(what, None, "pip install 'gossamer-twin[hil]'") from missing
+            raise RunError(what, None, 'pip install "gossamer-twin[hil]"') from missing
         packed = io.BytesIO()
         with nvs.nvs_open(packed, partition_bytes - SECTOR_BYTES, nvs.Page.VERSION2) as pages:  # it adds a spare page
             nvs.write_entry(pages, "gossamer", "namespace", "", "")

@@ -81,7 +81,7 @@ def _members(path: Path, above: tuple[str, ...], stack: ExitStack) -> Iterator[F
         parts = PurePosixPath(member.filename.replace("\\", "/").lstrip("/")).parts
         if parts and not member.is_dir() and not any(map(_SYSTEM.fullmatch, parts)):
             members[path.joinpath(*parts)] = Found(Entry(path.joinpath(*parts), archive, member), (*above, *parts[:-1]))
-    yield from (members[name] for name in sorted(in_order(members), key=lambda name: name.parent))
+    yield from (members[name] for name in sorted(in_order(members), key=lambda name: name.parent.parts))
 
 
 @dataclass(frozen=True)

@@ -12,14 +12,16 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._git import LINE_ENDS
+from gossamer._system import system
 from gossamer.errors import RunError
+from gossamer.files import sorted_paths
 
 MANIFEST: Final = ".imported.json"
-_LITTER: Final = (MANIFEST, ".DS_Store")
+_LITTER: Final = (MANIFEST, ".DS_Store", "Thumbs.db", "desktop.ini")
 
 
 def _checksums(folder: Path) -> dict[str, int]:
-    files = sorted(path for path in folder.rglob("*") if not path.is_dir() and path.name not in _LITTER)
+    files = sorted_paths(path for path in folder.rglob("*") if not path.is_dir() and path.name not in _LITTER)
     return {path.relative_to(folder).as_posix(): zlib.crc32(path.read_bytes()) for path in files}
 
 
@@ -53,6 +55,8 @@ def replacing(folder: Path) -> Iterator[Path]:
         (new / MANIFEST).write_text(json.dumps(_checksums(new), indent=0) + "\n", encoding="utf-8", newline="\n")
         check_output(folder)
         folder.mkdir(exist_ok=True)
+        for path in folder.rglob("*"):
+            system.wait_until_closed(path)
         for path in list(folder.iterdir()):
             shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink()
         for path in sorted(new.iterdir()):

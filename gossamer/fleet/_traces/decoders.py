@@ -24,6 +24,7 @@ _INSTALLERS: Final = {
     "dnf": "sudo dnf install ffmpeg-free",
     "pacman": "sudo pacman -S ffmpeg",
     "brew": "brew install ffmpeg",
+    "winget": "winget install Gyan.FFmpeg",
 }
 
 
@@ -39,7 +40,7 @@ def needs_ffmpeg(content: bytes, kind: str) -> bool:
 def decode_with_ffmpeg(content: bytes, where: str) -> tuple[bytes, list[str]]:
     """Return a file's first audio stream as a 16-bit WAV file, and warnings. Raises RunError."""
     if (program := shutil.which("ffmpeg")) is None:
-        usual = _INSTALLERS["brew" if sys.platform == "darwin" else "apt-get"]
+        usual = _INSTALLERS[{"darwin": "brew", "win32": "winget"}.get(sys.platform, "apt-get")]
         command = next((line for tool, line in _INSTALLERS.items() if shutil.which(tool)), usual)
         raise NoDecoderError("needs ffmpeg", where, f"run `{command}`, or convert it to WAV")
     with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:  # an M4A's index may be at its end, so no pipe
@@ -62,7 +63,7 @@ def heif_formats(content: bytes, where: str) -> tuple[str, ...]:
     try:
         from pillow_heif import register_heif_opener
     except ImportError as error:
-        fix = "run `pip install 'gossamer-twin[heic]'`, or convert it to JPEG"
+        fix = 'run `pip install "gossamer-twin[heic]"`, or convert it to JPEG'
         raise NoDecoderError("needs a decoder for HEIC", where, fix) from error
     register_heif_opener()
     return ("HEIF",)

@@ -24,5 +24,5 @@ def epsilon(noise: float, rounds: int, delta: float = DELTA) -> float:
     try:
         from dp_accounting import get_epsilon_gaussian
     except ImportError as error:
-        raise GossamerError("epsilon needs dp-accounting", None, "pip install 'gossamer-twin[privacy]'") from error
+        raise GossamerError("epsilon needs dp-accounting", None, 'pip install "gossamer-twin[privacy]"') from error
     return float(get_epsilon_gaussian(noise / 2 / math.sqrt(rounds), delta))
