@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from types import MappingProxyType
 
+from gossamer._system import system
 from gossamer.codegen._formats.read import read_model
 from gossamer.codegen._kernel_copies import copies
 from gossamer.codegen._output import write_all, write_generated
@@ -68,3 +69,8 @@ def check_name(name: str) -> None:
             "--name",
             "use a lower-case letter, then at most 40 of a-z, 0-9 and _",
         )
+    try:
+        system.refuse_name(Path(name))
+    except OSError as error:
+        what = f"Windows does not allow this name for files: {name!r}"
+        raise ModelError(what, "--name", "add a word, as in my_model") from error

@@ -9,6 +9,7 @@ those that this machine makes, and each must open the other's. Everything is kep
 
 from __future__ import annotations
 
+import compileall
 import json
 import os
 import re
@@ -32,7 +33,7 @@ TOOLS: Final = WORK / "tools"  # not in our own environment, where Gossamer woul
 PROJECT: Final = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
 PYTEST: Final = ("-m", "pytest", "-q", "-c", "pytest.ini", "--tb=short", "-p", "no:cacheprovider")
 ZIG: Final = (str(TOOLS / "ziglang/zig"), "cc", "-fno-sanitize=undefined")  # as gossamer.native starts it
-NOT_PASSED_ON: Final = ("PYTHONPATH", "PYTHONDONTWRITEBYTECODE")  # compiling a module is slow in QEMU
+NOT_PASSED_ON: Final = ("PYTHONPATH", "PYTHONDONTWRITEBYTECODE")  # or each process compiles its modules again
 
 # Wine 8 lacks this function, which Python packages that are written in Rust need.
 PRNG: Final = """
@@ -126,7 +127,8 @@ def install(home: Path, platform: str, conda: list[str], packages: Path, tags: l
         # pip evaluates markers for the system that it runs on.
         own = [name.partition(";")[0] for name in PROJECT["dependencies"] if ";" not in name or platform == "win-64"]
         wanted = [*own, *more, "pytest", "pyserial", "ai-edge-litert"]
-        call(*pip, "--only-binary=:all:", *(f"--platform={tag}" for tag in tags), *wanted, PIP_CONSTRAINT="")
+        platforms = [f"--platform={tag}" for tag in tags]
+        call(*pip, "--no-compile", "--only-binary=:all:", *platforms, *wanted, PIP_CONSTRAINT="")
         (home / "whole").touch()
     call(*pip, "--no-deps", "--upgrade", *(WORK / "wheel").glob("*.whl"))
 
@@ -206,7 +208,8 @@ def compiling(compiler: tuple[str, ...], asked: Path) -> Iterator[None]:
 def check_arm(reference: Future[None]) -> None:
     """Check conda-forge's Python for 64-bit Arm under QEMU, with Debian's cross-compiler."""
     home, tags = WORK / "arm", [f"manylinux{tag}_aarch64" for tag in ("2014", "_2_26", "_2_27", "_2_28")]
-    install(home, "linux-aarch64", ["python=3.11"], home / "lib/python3.11/site-packages", tags, [])
+    install(home, "linux-aarch64", ["python=3.11"], packages := home / "lib/python3.11/site-packages", tags, [])
+    compileall.compile_dir(packages, rx=re.compile(r"site-packages/.*/tests/"), quiet=2)  # which is slow in QEMU
     qemu = "qemu-aarch64 -cpu cortex-a72 -L /usr/aarch64-linux-gnu"  # a Raspberry Pi 4's processor
     python, compiler, programs = home / "bin/python-in-qemu", home / "bin/cc-for-qemu", home / "programs"
     programs.mkdir(exist_ok=True)

@@ -26,7 +26,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._system import IS_LINUX, IS_WINDOWS, quoted
-from gossamer.errors import GossamerError
+from gossamer.errors import GossamerError, need_linux
 
 Array = NDArray[Any]
 Inputs = Sequence[Sequence[Array]]
@@ -63,6 +63,8 @@ def run(model: bytes, inputs: Inputs, *, layers: bool = False) -> Answer:
 def find_judge() -> None:
     """Raise GossamerError unless tflite-micro is installed, or LiteRT where that has no build."""
     if not is_installed() and (_HAS_BUILD or importlib.util.find_spec("ai_edge_litert") is None):
+        if platform.machine() == "x86_64":  # on a Mac with this processor, LiteRT has no build either
+            need_linux("--check")
         raise _missing("tflite-micro" if _HAS_BUILD else "LiteRT")
 
 
