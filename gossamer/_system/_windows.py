@@ -88,7 +88,7 @@ def wait_until_closed(path: Path) -> None:
     end_s = time.monotonic() + _PATIENCE_S
     while _is_open(path):
         if time.monotonic() > end_s:
-            raise PermissionError(errno.EACCES, "cannot be replaced", str(path))
+            raise PermissionError(errno.EACCES, "it is open in another program", str(path))
         time.sleep(_PAUSE_S)
 
 

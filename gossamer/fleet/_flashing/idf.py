@@ -183,8 +183,8 @@ def installed() -> list[Idf]:
 
 
 def _recorded() -> Iterator[tuple[Path, Path]]:
-    """Yield the folders and scripts that Espressif's Installation Manager and install.sh have recorded."""
-    names = "idf-env.json", "eim_idf.json", "tools/eim_idf.json"
+    """Yield the folders and scripts that Espressif's installers and install.sh have recorded."""
+    names = "idf-env.json", "esp_idf.json", "eim_idf.json", "tools/eim_idf.json"
     for record in (tools / name for tools in idf_tools_folders() for name in names):
         with suppress(OSError, ValueError, LookupError, TypeError):
             entries = json.loads(record.read_bytes())["idfInstalled"]
