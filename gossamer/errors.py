@@ -89,6 +89,11 @@ def describe_os_error(error: OSError) -> str:
     return f"{text}; {mend}" if mend else text
 
 
+def close_it(error: OSError) -> str:
+    """Return the beginning of a mend if the file may only be open in another program, such as a spreadsheet."""
+    return "close the program that has it open, or " * (IS_WINDOWS and error.errno == errno.EACCES)
+
+
 def describe_ending(status: int) -> str:
     """Say how a process ended, by the code that `subprocess` gives it: below zero is a signal."""
     if status >= _WINDOWS_CRASHES:

@@ -57,7 +57,7 @@ from gossamer._recorded import (
     way_on,
 )
 from gossamer._system import system
-from gossamer.errors import GossamerError, RunError
+from gossamer.errors import GossamerError, RunError, close_it
 from gossamer.experiment import READING, Experiment
 from gossamer.files import write_whole
 from gossamer.place import Row
@@ -332,7 +332,7 @@ def _writing(path: Path) -> Iterator[None]:
         yield
     except OSError as error:
         room = error.errno in (errno.ENOSPC, errno.EDQUOT)
-        mend = "make room" if room else "make it writable, or continue in a copy of the folder"
+        mend = "make room" if room else f"{close_it(error)}make it writable, or continue in a copy of the folder"
         mend = f"completed rounds are saved: {mend} and continue with --resume"
         if error.errno == errno.ENOENT:
             mend = "the run's folder was deleted or moved: start a new run, or pass its new path to --out with --resume"

@@ -31,7 +31,7 @@ ROOT: Final = Path(__file__).resolve().parents[1]
 WORK: Final = Path(os.environ.get("GOSSAMER_SYSTEMS") or ROOT / "build/systems")
 TOOLS: Final = WORK / "tools"  # not in our own environment, where Gossamer would find zig
 PROJECT: Final = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
-PYTEST: Final = ("-m", "pytest", "-q", "-c", "pytest.ini", "--tb=short", "-p", "no:cacheprovider")
+PYTEST: Final = ("-m", "pytest", "-q", "-c", "pytest.ini", "--tb=short", "--durations=4", "-p", "no:cacheprovider")
 ZIG: Final = (str(TOOLS / "ziglang/zig"), "cc", "-fno-sanitize=undefined")  # as gossamer.native starts it
 NOT_PASSED_ON: Final = ("PYTHONPATH", "PYTHONDONTWRITEBYTECODE")  # or each process compiles its modules again
 
@@ -48,9 +48,10 @@ with open(name + ".new", "w") as file:
     json.dump([os.getcwd(), *sys.argv[1:]], file)
 os.rename(name + ".new", name + ".json")
 while not os.path.exists(name + ".done"):
-    time.sleep(0.02)
+    time.sleep(0.05)
 with open(name + ".done") as file:
     status, out, errors = json.load(file)
+os.remove(name + ".done")  # Wine reads the whole folder to learn that a file is missing
 print(out, end="")
 print(ascii(errors).replace("\\\\n", "\\n") * bool(errors), end="", file=sys.stderr)
 sys.exit(status)

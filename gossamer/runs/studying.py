@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from gossamer._measuring.place import callbacks_of, measured
-from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
+from gossamer.errors import ExperimentError, GossamerError, Problem, RunError, close_it
 from gossamer.experiment import BOX_FORMATS, WHITE_BACKGROUND, Experiment, rules_warnings
 from gossamer.place import tell_nobody
 from gossamer.processors import processors
@@ -302,8 +302,8 @@ def _write(study: Study, found: Found, out: Path) -> None:
         (out / "summary.md").write_text(summary(study, found), "utf-8", newline="\n")
         (out / "summary.svg").write_text(figure(study, found), "utf-8", newline="\n")
     except OSError as error:
-        mend = "choose another --out; finished runs are kept"
-        raise RunError(f"cannot be written: {error.strerror or error}", str(out), mend) from error
+        mend = f"{close_it(error)}choose another --out; finished runs are kept"
+        raise RunError(f"cannot be written: {error.strerror or error}", str(error.filename or out), mend) from error
     write_page(page(study, found), out / "report.html")
 
 

@@ -152,6 +152,22 @@ if IS_WINDOWS:
             write_together(tmp_path, {"model.c": b"new", "table.csv": b"new"})
         assert time.monotonic() - began_s > 1 and [found.read_bytes() for found in tmp_path.iterdir()] == [b"old"] * 2
 
+    @pytest.mark.long
+    def test_a_study_names_the_table_that_a_spreadsheet_has_open(tmp_path, monkeypatch, capsys):
+        import win32file
+
+        monkeypatch.chdir(tmp_path)
+        assert main(["new", "d"]) == 0
+        study = 'name = "s"\nexperiment = "d/experiment.toml"\nseeds = [1]\nset = { "experiment.rounds" = 1 }'
+        write_whole(Path("s.toml"), f'[study]\n{study}\n[[case]]\nname = "plain"\n')
+        Path("out").mkdir()
+        access = win32file.GENERIC_WRITE, win32file.FILE_SHARE_READ
+        with contextlib.closing(win32file.CreateFile("out/table.csv", *access, None, win32file.CREATE_NEW, 0, None)):
+            assert main(["study", "s.toml", "-o", "out"]) == 2
+        error = capsys.readouterr().err.splitlines()[-1]
+        assert "table.csv" in error and "close the program" in error
+        assert main(["study", "s.toml", "-o", "out"]) == 0 and "1 of them cached" in capsys.readouterr().err
+
     def test_imported_traces_stay_whole_while_one_is_open(tmp_path):
         from gossamer.fleet._importing.output import replacing
 

@@ -134,7 +134,7 @@ def _target(fleet: Fleet | None, files: Sequence[Found], where: str) -> Target:
 def _pattern(text: str, target: Target) -> tuple[str, str]:
     name, _, pattern = text.partition("=")
     if not name or not pattern:
-        raise RunError(f"{text!r} is not NAME=PATTERN", "--class", "write, for example, --class 'anomaly=*_coin'")
+        raise RunError(f"{text!r} is not NAME=PATTERN", "--class", 'write, for example, --class "anomaly=*_coin"')
     if target.classes:
         name = target.classes[need_class(name, target.classes, "--class", is_trace=False)]
     return name, pattern

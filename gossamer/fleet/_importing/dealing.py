@@ -100,7 +100,7 @@ def _of_classes(examples: Sequence[Example], target: Target, where: str, notes: 
         raise RunError("has no recording whose class is known", where, fix)
     known, found = [name for name in classes if name in counts], json.dumps(list(counts)[:40], ensure_ascii=False)
     if target.learn_s and NORMAL not in known:
-        fix = "sort them into the folders normal and anomaly, or use --class 'anomaly=PATTERN' --class 'normal=*'"
+        fix = 'sort them into the folders normal and anomaly, or use --class "anomaly=PATTERN" --class "normal=*"'
         raise RunError(f"has no recordings of what is normal, only {found}", where, fix)
     if not target.learn_s and len(known) < 2:
         if len(counts) < 2:
