@@ -181,9 +181,10 @@ if IS_WINDOWS:
     def test_ctrl_c_does_not_wait_for_a_worker(ctrl_c):
         began_s = time.monotonic()
         with pytest.raises(KeyboardInterrupt), on_cores(1) as workers:
-            threading.Timer(3, press_ctrl_c).start()
-            list(workers.map(time.sleep, [(120,)]))
-        assert time.monotonic() - began_s < 120
+            list(workers.map(time.sleep, [(0,)]))  # the worker starts
+            threading.Timer(1, press_ctrl_c).start()
+            list(workers.map(time.sleep, [(300,)]))
+        assert time.monotonic() - began_s < 300
 
     def test_the_next_study_removes_the_folder_of_a_killed_one(tmp_path):
         for folder in (killed := tmp_path / "gossamer-1"), (own := tmp_path / "gossamer-2"):
