@@ -90,8 +90,8 @@ def explain(port: Port, error: EsptoolError, heard: bytes) -> RunError:
         (sign for sign in _SIGNS if re.search(sign.pattern, everything)), _Sign("", "{error}", "press RESET, try again")
     )
     facts = {"error": error.what, "path": port.path, "boot": boot[1] if boot else "of its program"}
-    seen = readable(board) or readable(error.what)
-    return RunError(f"{sign.what.format(**facts)}; seen: {seen or 'nothing'}", str(port), sign.mend.format(**facts))
+    what, seen = sign.what.format(**facts), readable(board) or readable(error.what) or "nothing"
+    return RunError(what if seen == what else f"{what}; seen: {seen}", str(port), sign.mend.format(**facts))
 
 
 def readable(text: str) -> str:

@@ -43,7 +43,8 @@ def test_boards_are_flashed_side_by_side_and_one_that_fails_is_told_apart(
     with Rom(paths[0]) as first, Rom(paths[1]) as second, Rom(paths[2], chip_id=5) as third:
         assert main(words) == 2
         errors = capsys.readouterr().err
-        assert mentions(errors, f"error: {paths[2]}", "ESP32-C3", "ESP32-S3", "seen:") and errors.count("error") == 1
+        assert mentions(errors, f"error: {paths[2]}", "ESP32-C3", "ESP32-S3")
+        assert errors.count("error") == errors.count("it is an ESP32-C3") == 1
         assert all(f"{path}: 100 %" in errors and f"{path}: ready" in errors for path in paths[:2])
         assert not third.written
         for node, rom in enumerate((first, second)):
