@@ -79,7 +79,11 @@ class Terminal:
 def flash(request: FlashRequest, *, agrees: bool, as_json: bool) -> None:
     """Flash the boards and print the outcome. Raises RunError with a line for each board that failed."""
     with aside(as_json), Terminal(agrees=agrees) as terminal:
-        result = flash_fleet(request, terminal)
+        try:
+            result = flash_fleet(request, terminal)
+        except KeyboardInterrupt:
+            terminal.say("interrupted; repeat the command to finish, because a half-written board does not start")
+            raise
         running = [one for one in result.placements if one.board.port not in result.errors]
         if running and not request.dry_run:
             monitor = quoted("gossamer", "board", "monitor", str(request.out))
@@ -102,7 +106,7 @@ def _boards(request: FlashRequest, result: FlashResult) -> list[dict[str, Any]]:
                 "port": port.path,
                 "mac": placement.board.mac if placement else port.mac or None,
                 "number": placement.number if placement else None,
-                "keeps_data": placement.keeps if placement else None,
+                "keeps_data": (placement.keeps and not placement.losses) if placement else None,
                 "concerns": placement.concerns if placement else (),
                 "program_bytes": program.flash_bytes if program else None,
                 "static_ram_bytes": program.static_bytes if program else None,

@@ -277,7 +277,8 @@ def _can_send(before: FleetFolder, fleet: Fleet) -> bool:
 def _key_of(out: Path, before: FleetFolder | None) -> bytes:
     """Return a folder's key, or a new one if no boards were built from it. Raises RunError."""
     if (out / KEY).exists() or (before is not None and (out / _TABLE).exists()):
-        return read_key(out / KEY, "restore it, or add --new-key to `gossamer fleet build` and flash every board again")
+        anew = "add --new-key to `gossamer fleet build` and flash every board again"
+        return read_key(out / KEY, f"restore it and {OWNER_KEY}, which git ignores, or {anew}")
     return new_secret()
 
 

@@ -9,12 +9,14 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from gossamer.cli import main
 from gossamer.fleet._flashing import console, idf
 from gossamer.fleet._flashing.contents import parse_table
+from gossamer.fleet._releases.signing import OwnerKey, Parcel
 from gossamer.hil import usb
 from tests.fleet.flashing import (
     APP,
@@ -110,6 +112,32 @@ def test_four_boards_get_numbers_and_keep_them_and_their_samples(capfd: Capture)
 
 
 @long
+def test_a_board_that_missed_a_release_is_told_what_it_loses(capfd: Capture) -> None:
+    with plugged(chip(1), chip(2)) as ports:
+        flash(capfd, *ports)
+        wider = "--set=model.layers=[17,9,2]"
+        assert '"keeps_data": false' in flash(capfd, ports[0], wider, "--replace", "--json")
+        lines = flash(capfd, *ports, wider, "--json", "--dry-run").splitlines()
+    assert mentions(lines, "board 0", "keeps what it has learned")
+    assert mentions(lines, "board 1", "release 1", "loses its weights")
+    assert [row["keeps_data"] for row in json.loads(lines[0])["boards"]] == [True, False]
+
+
+@long
+def test_a_release_that_the_folder_lacks_gives_way_only_with_consent(capfd: Capture) -> None:
+    second_half = IMAGE + 0x80000
+    with plugged(board := chip(1)) as ports:
+        flash(capfd, *ports)
+        known = OwnerKey.new().ticket(Parcel(1, (OUT / "experiment.bin").read_bytes(), b""), is_open=True)
+        taught(board).put(second_half, known)
+        assert "would ask" not in flash(capfd, *ports, "--dry-run")
+        board.put(second_half + 8, b"\5")  # the release's number
+        assert mentions(flash(capfd, *ports, code=2), "release 5", "not in this folder", "--yes")
+        flash(capfd, *ports, "--yes")
+    assert board.flash[second_half] == 0xFF and is_complete(board, 0) and has_learned(board)
+
+
+@long
 def test_a_pulled_cable_loses_nothing_and_leaves_no_board_that_starts_half_updated(capfd: Capture) -> None:
     with plugged(board := chip(1), other := chip(2)) as ports:
         flash(capfd, *ports)
@@ -178,10 +206,10 @@ def test_passwords_reach_the_board_but_neither_git_nor_a_report(
     with plugged(board := chip(1)) as ports:
         assert "GOSSAMER_MQTT_PASSWORD" in flash(capfd, *ports, *settings, code=2)
         monkeypatch.setenv("GOSSAMER_MQTT_PASSWORD", "mqtt-secret")
-        monkeypatch.setenv("GOSSAMER_WIFI_PASSWORD", "wifi-secret")
+        monkeypatch.setenv("GOSSAMER_WIFI_PASSWORD", "wifi-secret \t€ ")
         said = flash(capfd, *ports, *settings)
         assert "-secret" not in said and "has not said that it reached the broker" in said
-        for value in "Café 5", "wifi-secret", "mqtt://broker.example:1883", "kitchen", "mqtt-secret", "shaker":
+        for value in "Café 5", "wifi-secret \t€ ", "mqtt://broker.example:1883", "kitchen", "mqtt-secret", "shaker":
             assert f"{value}\0".encode() in board.flash[NVS : NVS + 0x1000]
         assert Path("home/sdkconfig.defaults").read_text() == "CONFIG_GOSSAMER_RADIO=n\n"
         assert (OUT / "network.json").stat().st_mode & 0o077 == 0
@@ -194,7 +222,8 @@ def test_passwords_reach_the_board_but_neither_git_nor_a_report(
         assert not board.written
 
         key = (OUT / "fleet.key").read_text().strip()
-        board.log = f"I (1) wifi:connected with Home\nI (2) app: wifi-secret {key.upper()} broker.example\nE (3) oops"
+        logged = f"{key.upper()} broker.example wifi-secret \t€ "
+        board.log = f"I (1) wifi:connected with Home\nI (2) app: {logged}\nE (3) oops"
         assert main(["board", "report", *ports, "--seconds=0.3"]) == 0
     report = capfd.readouterr().out
     assert mentions(report, "ESP32-S3", "flash 8 MB", "samples", "board 0, release 1", "app:", "E (3) oops")
@@ -287,6 +316,13 @@ def test_each_module_gets_its_own_program_and_table(capfd: Capture) -> None:
 def test_without_a_board_nothing_is_built(options: tuple[str, ...], parts: tuple[str, ...], capfd: Capture) -> None:
     assert mentions(flash(capfd, *options, code=2), *parts)
     assert not OUT.exists() and "fleet.cmake" in Path("home/gossamer.cmake").read_text()
+
+
+def test_a_wrong_place_or_an_interruption_names_the_next_step(capfd: Capture, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert main(["fleet", "flash", "home"]) == 2 and "home/fleet.toml" in capfd.readouterr().err
+    assert main(["board", "monitor", "home/fleet.toml"]) == 2 and "fleet flash" in capfd.readouterr().err
+    monkeypatch.setattr(usb, "_list_ports", Mock(side_effect=KeyboardInterrupt))
+    assert "repeat the command" in flash(capfd, code=130)
 
 
 @long

@@ -39,14 +39,20 @@ from tests.messages import mentions
 
 Capture = pytest.CaptureFixture[str]
 KEY, TABLE = b"k" * 32, {"identity": (0xF0000, 4096), "samples": (0x40000, 4096), "checkpoints": (0x380000, 4096)}
-MARKS = Marks(frozenset([KEY]), frozenset([7]), 2)
+MARKS = Marks(frozenset([KEY]), frozenset([7]), frozenset(["sha256:" + "11" * 32]), 2)
 
 
-def board(mac: str, number: int | None = None, key: bytes = KEY, release: int = 1, image_crc: int = 0) -> Board:
+def board(mac: str, number: int | None = None, key: bytes = KEY, release: int = 1, image_crc: int = 7) -> Board:
     heads = dict.fromkeys(("identity", "experiment", "second half", "bootloader"), b"\xff" * 256)
     if number is not None:
         heads["identity"] = struct.pack("<4sII32s4sII68x", b"GSID", number, 0, key, b"GOWN", release, image_crc)
     return Board(Port(f"/dev/{mac}"), mac, "ESP32-S3", 8, 0, {} if number is None else TABLE, heads)
+
+
+def received(first: Board, hash_byte: int) -> Board:
+    """Put the ticket of release 2 (SPEC.md 15.20) into a board's second half."""
+    ticket = struct.pack("<4s4xI8xI32s", b"GREL", 2, 100, bytes([hash_byte]) * 32).ljust(256, b"\xff")
+    return replace(first, heads={**first.heads, "second half": ticket})
 
 
 def placed(boards: list[Board], macs: dict[int, str], replaces: int | None = None) -> str:
@@ -67,9 +73,12 @@ def placed(boards: list[Board], macs: dict[int, str], replaces: int | None = Non
         pytest.param([board("a"), board("a")], {}, None, "a0", id="both sockets"),
         pytest.param([board("n"), board("b", 1)], {0: "a", 1: "b"}, 0, "n0 b1+", id="replaces"),
         pytest.param([board("n")], {0: "n", 1: "b"}, 0, "n0+", id="replaces, repeated"),
-        pytest.param([board("a", 0, b"other")], {0: "a"}, None, "a0?", id="was lent to another fleet"),
+        pytest.param([board("a", 0, b"other", image_crc=0)], {0: "a"}, None, "a0?", id="was lent to another fleet"),
         pytest.param([board("a", 0, b"lost", image_crc=7)], {0: "a"}, None, "a0+", id="both keys were lost"),
         pytest.param([board("a", 0, release=3)], {0: "a"}, None, "a0+?", id="the folder is behind"),
+        pytest.param([board("a", 0, release=2, image_crc=8)], {0: "a"}, None, "a0+?", id="another copy's release"),
+        pytest.param([received(board("a", 0), 0x22)], {0: "a"}, None, "a0+?", id="received from another copy"),
+        pytest.param([received(board("a", 0, image_crc=8), 0x11)], {0: "a"}, None, "a0+", id="received from here"),
     ],
 )
 def test_numbers(boards: list[Board], macs: dict[int, str], replaces: int | None, outcome: str) -> None:
@@ -99,6 +108,15 @@ def test_a_damaged_register_is_refused(text: str, tmp_path: Path) -> None:
         Register.read(tmp_path)
 
 
+def test_a_conflict_in_the_register_is_resolved_and_not_deleted(tmp_path: Path) -> None:
+    (tmp_path / "register.toml").write_text(
+        '<<<<<<< HEAD\n0 = "a0b1c2d3e4f5"\n=======\n0 = "a0b1c2d3e4f6"\n>>>>>>> b\n'
+    )
+    with pytest.raises(RunError, match="merge conflict.*one MAC address") as caught:
+        Register.read(tmp_path)
+    assert "delete" not in str(caught.value)
+
+
 def test_a_table_that_moves_the_weights_needs_consent() -> None:
     placement, moved = Placement(board("a", 0), 0, keeps=True), TABLE | {"checkpoints": (0x800000, 4096)}
     check_layout(placement, TABLE | {"ota_0": (0x400000, 4096)})
@@ -116,6 +134,7 @@ def test_a_table_that_moves_the_weights_needs_consent() -> None:
         ("", "mqtt://broker.example", "--wifi"),
         ("home", "mqtt://localhost", "the board itself"),
         ("é" * 17, "mqtt://broker.example", "32 bytes"),
+        ("Caf\udce9", "mqtt://broker.example", "UTF-8"),
     ],
 )
 def test_settings_that_cannot_work_are_refused(wifi: str, broker: str | None, says: str) -> None:

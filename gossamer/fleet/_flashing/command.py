@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
-from dataclasses import dataclass, field
-from functools import partial
+from dataclasses import dataclass, field, replace
+from functools import cache, partial
 from pathlib import Path
 from typing import Protocol
 
@@ -21,6 +21,8 @@ from gossamer.fleet._flashing.program import Program, Variant, leave_radio
 from gossamer.fleet._flashing.register import Register
 from gossamer.fleet._flashing.writing import Parts, check_layout, clearing, installing
 from gossamer.fleet._project import link_project
+from gossamer.fleet._releases.review import lost_learning
+from gossamer.fleet._releases.store import Store
 from gossamer.fleet._sdkconfig import RADIO
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet.partitions import build_folder
@@ -103,6 +105,7 @@ def flash_fleet(request: FlashRequest, dialog: Dialog) -> FlashResult:
             network = network.with_logins((placement.number for placement in result.placements), dialog.ask_secret)
         for line in _build_folder(request, register, result.placements):
             dialog.say(line)
+        result.placements = _with_losses(out, result.placements)  # now with the release that was just built
         _settle_network(request, network, result.placements, dialog)
         _build_programs(request, idf, result, dialog)
         _write(request, register, network, result, dialog)
@@ -198,11 +201,26 @@ def _plan(
                 result.errors[placement.board.port] = error
                 break  # the number that it would have got is free again
         else:
-            result.placements = placements
+            result.placements = _with_losses(request.out, placements)
             break
     for placement in result.placements:
         dialog.say(placement.describe(may_lose=request.replace))
     return [concern for placement in result.placements for concern in placement.concerns]
+
+
+def _with_losses(out: Path, placements: Sequence[Placement]) -> list[Placement]:
+    """Add what each board loses on the way to the folder's newest release. The owner agreed when that was built."""
+    store = Store(out)
+
+    @cache
+    def losses(release: int) -> tuple[str, ...]:
+        before, after = store.releases.get(release), store.newest
+        return tuple(lost_learning(store, before, after)) if before and after and before != after else ()
+
+    return [
+        replace(one, losses=losses(one.board.newest_release)) if one.keeps and not one.is_ahead else one
+        for one in placements
+    ]
 
 
 def _build_folder(request: FlashRequest, register: Register, placements: Sequence[Placement]) -> Iterator[str]:
@@ -211,9 +229,9 @@ def _build_folder(request: FlashRequest, register: Register, placements: Sequenc
     highest = max([*register.macs, *linked, *(placement.number for placement in placements)])
     boards = max(highest + 1, FleetFolder.read(out).boards if is_fleet_folder(out) else 0)
     is_unused = not register.macs and not any(placement.keeps for placement in placements)
-    replace = request.replace or is_unused
+    may_lose = request.replace or is_unused
     return build_folder(
-        fleet, out, boards, None, replace=replace, rescale=False, new_key=False, quiet=True, dry_run=request.dry_run
+        fleet, out, boards, None, replace=may_lose, rescale=False, new_key=False, quiet=True, dry_run=request.dry_run
     )
 
 

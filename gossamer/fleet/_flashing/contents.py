@@ -22,7 +22,7 @@ _ENTRY: Final = struct.Struct("<2s2xII16s4x")  # ESP-IDF's esp_partition_info_t
 _PROGRAM: Final = struct.Struct("<32xI12x32s32s32x32s")  # its esp_app_desc_t, behind the image's headers
 _PROGRAM_MAGIC: Final = 0xABCD5432
 _IDENTITY: Final = struct.Struct("<4sI4x32s4sII65s")  # `pack_identity`, followed by `OwnerKey.record`
-_TICKET: Final = struct.Struct("<4s4xI")  # the start of `OwnerKey.ticket`
+_TICKET: Final = struct.Struct("<4s4xI12x32s")  # of `OwnerKey.ticket`: the magic, the number and the image's hash
 HEAD_BYTES: Final = 256  # that are read of a partition
 
 
@@ -61,11 +61,15 @@ class Board:
         return Identity(number, key, *(record if owner_magic == b"GOWN" else ()))
 
     @property
+    def received(self) -> dict[int, str]:
+        """Return the digests of the images that it has received as releases, by their numbers."""
+        tickets = (_TICKET.unpack_from(self.heads[half]) for half in ("experiment", "second half"))
+        return {number: f"sha256:{digest.hex()}" for magic, number, digest in tickets if magic == b"GREL"}
+
+    @property
     def newest_release(self) -> int:
         """Return the highest release that it was flashed with or has received; 0 if there is none."""
-        tickets = (_TICKET.unpack_from(self.heads[half]) for half in ("experiment", "second half"))
-        received: list[int] = [number for magic, number in tickets if magic == b"GREL"]
-        return max([self.identity.release if self.identity else 0, *received])
+        return max([self.identity.release if self.identity else 0, *self.received])
 
     @property
     def has_other_firmware(self) -> bool:

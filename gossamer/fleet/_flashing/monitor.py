@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final, Self
 
+from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._flashing.console import RUNS, for_owner, plain
 from gossamer.fleet._flashing.register import Register
@@ -42,6 +43,9 @@ class Keyboard:
             return None
         folder = Path() if path is None else path.parent if path.is_file() else path
         out = folder / OUT if is_fleet_folder(folder / OUT) else folder
+        if not is_fleet_folder(out) and (folder / "CMakeLists.txt").is_file():
+            mend = "run `gossamer fleet flash` first, or name the folder that you gave it with --out"
+            raise RunError(f"has no fleet in {OUT} yet", str(folder), mend)
         return cls(FleetFolder.read(out).fleet, Register.read(out))
 
     @property

@@ -72,11 +72,11 @@ class Network:
             if user in logins:
                 continue
             if EACH_BOARD in files:  # any other file holds the owner's password, which no board may get
-                logins[user] = Path(files.replace(EACH_BOARD, user)).read_text("utf-8", "replace").rstrip("\n")
+                logins[user] = Path(files.replace(EACH_BOARD, user)).read_text("utf-8", "surrogateescape").rstrip("\n")
             else:
                 variable = f"{PASSWORD_FILE_VARIABLE} to a path with {EACH_BOARD} in it"
                 logins[user] = ask(f"Password of board {user} at {self.broker_uri}", variable)
-            _check_length("mqtt_pass", logins[user])
+            _check_value("mqtt_pass", logins[user])
         return replace(self, logins=logins)
 
     def packed(self, board: int, partition_bytes: int) -> bytes:
@@ -133,13 +133,17 @@ def changed_network(
             raise RunError("a Wi-Fi password has at least 8 characters", "--wifi", "check it")
         network = replace(network, wifi_ssid=wifi, wifi_pass=password)
     for key in _MOST_BYTES:
-        _check_length(key, getattr(network, key))
+        _check_value(key, getattr(network, key))
     return network
 
 
-def _check_length(key: str, value: str) -> None:
+def _check_value(key: str, value: str) -> None:
     most_bytes, what = _MOST_BYTES[key]
-    if len(value.encode()) > most_bytes:
+    try:
+        size_bytes = len(value.encode())
+    except UnicodeEncodeError:  # its text would quote the value
+        raise RunError(f"{what} is not UTF-8 text", None, "give it in a terminal that uses UTF-8") from None
+    if size_bytes > most_bytes:
         raise RunError(f"{what} is too long", None, f"a board takes up to {most_bytes:,} bytes")
 
 

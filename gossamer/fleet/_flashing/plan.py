@@ -12,7 +12,7 @@ from gossamer.errors import RunError
 from gossamer.fleet._flashing.contents import Board, Identity
 from gossamer.fleet._flashing.register import Register
 from gossamer.fleet._releases.signing import OWNER_KEY, OwnerKey
-from gossamer.fleet._releases.store import Store
+from gossamer.fleet._releases.store import IMAGE, Store
 from gossamer.fleet.folder import KEY
 from gossamer.keys import read_key
 
@@ -23,6 +23,7 @@ class Marks:
 
     keys: frozenset[bytes]
     image_crcs: frozenset[int]
+    image_digests: frozenset[str]
     newest_release: int
 
     @classmethod
@@ -34,7 +35,16 @@ class Marks:
                 keys.add(read_key(path, ""))
         with suppress(RunError):
             keys.add(OwnerKey.read(out / OWNER_KEY).public)
-        return cls(frozenset(keys), frozenset(store.by_image_crc()), max(store.releases, default=0))
+        digests = frozenset(release.files.get(IMAGE, "") for release in store.releases.values())
+        return cls(frozenset(keys), frozenset(store.by_image_crc()), digests, max(store.releases, default=0))
+
+    def has_release_of(self, board: Board, own: Identity) -> bool:
+        """Tell whether the folder has a board's newest release; a copy of it can give that number to another image."""
+        if board.newest_release > self.newest_release:
+            return False
+        if digest := board.received.get(board.newest_release):
+            return digest in self.image_digests
+        return own.image_crc is None or own.image_crc in self.image_crcs
 
     def own_identity(self, board: Board, register: Register) -> Identity | None:
         """Return a board's identity if it is of this fleet. Once both keys are lost, the register and image tell."""
@@ -53,10 +63,18 @@ class Placement:
     keeps: bool
     concerns: tuple[str, ...] = ()
     replaced: str | None = None  # the MAC address of the board that had the number
+    is_ahead: bool = False  # it has a release that the folder lacks
+    losses: tuple[str, ...] = ()  # of a board that keeps its data, but missed a release that drops some of it
 
     def describe(self, *, may_lose: bool) -> str:
         """Say what becomes of the board; it `may_lose` its samples if the fleet is replaced."""
-        outcome = f"keeps {'its number' if may_lose else 'what it has learned'}" if self.keeps else "is new"
+        if not self.keeps:
+            outcome = "is new"
+        elif self.losses:
+            outcome = f"still has release {self.board.newest_release}, and loses {' and '.join(self.losses)}"
+        else:
+            is_safe = "samples" in self.board.table and not may_lose and not self.is_ahead
+            outcome = f"keeps {'what it has learned' if is_safe else 'its number'}"
         instead = "" if self.replaced is None else f", and replaces {self.replaced or 'the earlier one'}"
         return f"board {self.number}  {self.board} {outcome}{instead}"
 
@@ -91,9 +109,10 @@ def place_boards(
         own, number = owns[board.mac], numbers[board.mac]
         # A registered board without an identity is one whose flashing was interrupted.
         keeps = own is not None or (board.identity is None and register.number_of(board.mac) is not None)
-        concerns = tuple(_concerns(board, own, number, keeps, marks))
+        is_ahead = own is not None and not marks.has_release_of(board, own)
+        concerns = tuple(_concerns(board, own, number, keeps, is_ahead))
         replaced = register.macs.get(number, "") if board is substitute else None
-        placements.append(Placement(board, number, keeps, concerns, replaced))
+        placements.append(Placement(board, number, keeps, concerns, replaced, is_ahead))
     return sorted(placements, key=lambda placement: placement.number)
 
 
@@ -114,7 +133,7 @@ def _substitute(boards: Sequence[Board], numbers: dict[str, int], register: Regi
     return strangers[0]
 
 
-def _concerns(board: Board, own: Identity | None, number: int, keeps: bool, marks: Marks) -> Iterator[str]:
+def _concerns(board: Board, own: Identity | None, number: int, keeps: bool, is_ahead: bool) -> Iterator[str]:
     if own is None and board.identity is not None:
         yield (
             f"{board} is board {board.identity.number} of another fleet or experiment, and will lose what it has "
@@ -127,8 +146,8 @@ def _concerns(board: Board, own: Identity | None, number: int, keeps: bool, mark
             f"{board} has the number {own.number}, which belongs to another board, and will become board {number} "
             f"(if the other one is gone, add --replaces {own.number} instead)"
         )
-    if own is not None and board.newest_release > marks.newest_release:
+    if is_ahead:
         yield (
-            f"{board} has release {board.newest_release}, which is newer than those in this folder, and may lose "
-            "what it has learned (use the folder that made that release)"
+            f"{board} has a release {board.newest_release} that is not in this folder, and may lose what it has "
+            "learned (update the folder from the copy that made that release)"
         )

@@ -39,8 +39,11 @@ class Register:
         if not path.exists():
             in_use = FleetFolder.read(out).boards if is_fleet_folder(out) and (out / KEY).exists() else 0
             return cls(path, dict.fromkeys(range(in_use), ""))
+        if b"\n<<<<<<< " in b"\n" + path.read_bytes():  # deleting it would free numbers that either copy gave out
+            mend = "correct it by keeping one MAC address for each number; `fleet flash` renumbers the other boards"
+            raise RunError("has a merge conflict, so two boards may have one number", str(path), mend)
         try:
-            entries = tomllib.loads(path.read_text("utf-8"))
+            entries = tomllib.loads(path.read_text("utf-8-sig"))
         except ValueError as error:
             raise RunError(f"is damaged: {error}", str(path), _RESTORE) from error
         for key, mac in entries.items():

@@ -11,7 +11,7 @@ from typing import Final
 
 import gossamer
 from gossamer.errors import RunError
-from gossamer.fleet._flashing.console import lines_after_restart
+from gossamer.fleet._flashing.console import lines_after_restart, plain
 from gossamer.fleet._flashing.contents import Board, connected, read_board
 from gossamer.hil.usb import UsbBench
 
@@ -61,5 +61,5 @@ def _secrets(board: Board) -> Iterator[str]:
         if nvs[at + 8 : at + 24].rstrip(b"\0") in _PRIVATE:
             value = nvs[at + _NVS_ENTRY_BYTES :].partition(b"\0")[0].decode(errors="replace")
             host = re.fullmatch(r"mqtts?://(.+?)(:\d+)?", value)
-            if len(value) >= _SHORTEST:
-                yield host[1] if host else value
+            parts = map(plain, (host[1] if host else value).split("\n"))  # as they would appear in the log's lines
+            yield from (part for part in parts if len(part) >= _SHORTEST)

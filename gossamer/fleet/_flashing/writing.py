@@ -32,8 +32,7 @@ def check_layout(placement: Placement, table: Table) -> None:
 def clearing(table: Table) -> Parts:
     """Return what removes the data of a board's earlier use, which the fleet's program could take for its own."""
     whole = [table[name] for name in ("identity", "nvs", *_LEARNED, "journal") if name in table]
-    at, size_bytes = table["experiment"]
-    return [_erased(*place) for place in (*whole, (at, SECTOR_BYTES), (at + size_bytes // 2, SECTOR_BYTES))]
+    return [_erased(*place) for place in (*whole, (table["experiment"][0], SECTOR_BYTES), _second_head(table))]
 
 
 def installing(placement: Placement, program: Program, image: bytes, identity: bytes, network: Network | None) -> Parts:
@@ -41,6 +40,8 @@ def installing(placement: Placement, program: Program, image: bytes, identity: b
     board, table = placement.board, program.table
     is_current = board.heads["identity"].startswith(identity) and board.heads["experiment"] == image[:HEAD_BYTES]
     parts = [] if is_current else [_erased(*table["identity"])]
+    if placement.is_ahead:  # the board would go on running that release instead of the image
+        parts.append(_erased(*_second_head(table)))
     parts += sorted(program.parts.items())
     if network is not None:
         settings = network.packed(placement.number, table["nvs"][1])
@@ -49,6 +50,11 @@ def installing(placement: Placement, program: Program, image: bytes, identity: b
     elif placement.keeps and board.table.get("nvs", table["nvs"]) != table["nvs"]:
         parts.append(_erased(*table["nvs"]))  # of other firmware; the program would refuse to open it
     return [*parts, (table["experiment"][0], image), (table["identity"][0], identity)]
+
+
+def _second_head(table: Table) -> tuple[int, int]:
+    at, size_bytes = table["experiment"]
+    return at + size_bytes // 2, SECTOR_BYTES
 
 
 def _erased(at: int, size_bytes: int) -> tuple[int, bytes]:

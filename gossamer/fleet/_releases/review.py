@@ -19,6 +19,7 @@ _BY_CABLE: Final = "flash the program, the identity and the image by cable"
 # Costs that `fleet build` lists for flashing board by board, and that end when all boards have the release.
 _PASSING: Final = ("boards with different images", "boards do not hear", "firmware ")
 _SOME_SAMPLES: Final = ("boards lose their samples of", "boards lose up to")
+_LOSE: Final = "boards lose "
 
 
 @dataclass(frozen=True)
@@ -82,6 +83,16 @@ def loses(store: Store, before: Release, after: Release) -> bool:
         return bool(_losses(_changes(store, before, after)))
     except RunError:  # such as an image without class names, whose samples would change their class
         return True
+
+
+def lost_learning(store: Store, before: Release, after: Release) -> list[str]:
+    """Return what one board loses in going from one release to another, in phrases such as "its weights"."""
+    try:
+        losses = _losses(_changes(store, before, after))
+    except RunError:  # as in `loses`
+        return ["the classes of its samples"]
+    phrases = (loss.removeprefix(_LOSE).partition(", and do not hear")[0] for loss in losses if loss.startswith(_LOSE))
+    return [phrase.replace("their ", "its ").replace("stores are", "store is") for phrase in phrases]
 
 
 def history(store: Store) -> Iterator[str]:
