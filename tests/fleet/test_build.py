@@ -106,7 +106,7 @@ def test_a_harmless_change_goes_through_and_every_image_is_kept(capfd: Said) -> 
 @pytest.mark.long
 def test_a_lost_key_is_not_replaced_silently(capfd: Said) -> None:
     (OUT / "fleet.key").unlink()  # as in a fresh clone
-    assert build() == 2 and mentions(capfd.readouterr().err, "owner.key", "restore", "--new-key")
+    assert build() == 2 and mentions(capfd.readouterr().err, "restore it", "owner.key", "--new-key")
     assert build("--new-key") == 0
 
 
