@@ -101,10 +101,22 @@ static inline float gs_norm_mean(const gs_q8_normalize_t *p, const int8_t *in, c
     return sum / (float)(p->pixels * p->run);
 }
 
+/* Tell whether all values of a group are surely equal. Two that differ by a step would give twice this sum of squares,
+   around any mean, unless the squares underflow. */
+static inline int gs_norm_is_flat(const gs_q8_normalize_t *p, float variance)
+{
+    const float half_step = 0.5f * p->source.scale;
+    return half_step > 0x1p-40f && variance * (float)(p->pixels * p->run) < half_step * half_step;
+}
+
+static inline float gs_norm_result(const gs_q8_normalize_t *p, const gs_norm_line_t *line, int8_t x)
+{
+    return gs_norm_finite(gs_norm_real(p, x) * line->factor) + line->offset;
+}
+
 static inline int8_t gs_norm_output(const gs_q8_normalize_t *p, const gs_norm_line_t *line, int8_t x)
 {
-    return (int8_t)gs_q8_nearest(&p->result, gs_norm_finite(gs_norm_real(p, x) * line->factor) + line->offset, p->least,
-                                 127);
+    return (int8_t)gs_q8_nearest(&p->result, gs_norm_result(p, line, x), p->least, 127);
 }
 
 /* Compute the elements first, first + step, ... Equal neighbours, as in flat parts of a picture, are computed once. */
@@ -193,10 +205,15 @@ static inline void gs_q8_normalize(const gs_q8_normalize_t *p, const int8_t *in,
     const uint32_t channels = p->groups * p->run;
     for (uint32_t first = 0; first < channels; first += p->run) {
         const float mean = gs_norm_mean(p, in + first, NULL);
-        const float inverse = 1.0f / gs_sqrt(gs_norm_finite(gs_norm_mean(p, in + first, &mean) + p->epsilon));
+        const float variance = gs_norm_mean(p, in + first, &mean);
+        const float inverse = 1.0f / gs_sqrt(gs_norm_finite(variance + p->epsilon));
+        const int is_flat = gs_norm_is_flat(p, variance);
         for (uint32_t c = first; c < first + p->run; ++c) {
             const float factor = gs_norm_finite(p->gamma[c] * inverse);
             own->lines[c] = (gs_norm_line_t){factor, gs_norm_finite(p->beta[c] - gs_norm_finite(factor * mean))};
+            if (is_flat) { /* its line is too steep for the vector unit, and only one point of it is needed */
+                own->lines[c] = (gs_norm_line_t){0.0f, gs_norm_result(p, &own->lines[c], in[first])};
+            }
         }
     }
     for (uint32_t first = 0; p->apply != NULL && first < p->period; first += GS_NORM_LANES) {

@@ -30,12 +30,15 @@ def normalizing(shape: Shape, groups: int, *, relu: bool = False, in_arena: bool
 
 
 def pictures(graph: Graph) -> list[list[Array]]:
-    """Return noise of less and less contrast, which makes the lines steeper, and at last a flat picture."""
+    """Return noise of less and less contrast, which makes the lines steeper, then flat pictures and one with a dot."""
     shifts = (0, 2, 4, 6, 8)
-    return [
-        [(x.astype(np.int16) + 128 >> shift).astype(np.int8)]
+    found = [
+        (x.astype(np.int16) + 128 >> shift).astype(np.int8)
         for shift, (x,) in zip(shifts, random_inputs(graph, 5), strict=True)
     ]
+    grey, dotted = found[-1] + 37, found[-1].copy()
+    dotted.flat[-1] = 1
+    return [[x] for x in (*found, grey, dotted)]
 
 
 @pytest.mark.long
