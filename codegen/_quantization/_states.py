@@ -11,6 +11,8 @@ import numpy as np
 
 from gossamer.codegen._formats.channels import file_shape, from_file_layout, to_file_layout, unmarked
 from gossamer.codegen._inspection import host
+from gossamer.codegen._inspection.accuracy import quantize
+from gossamer.codegen._inspection.source import real
 from gossamer.codegen._quantization._simulator import Simulator, invoke_real
 from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor
 from gossamer.codegen.program import Settings, compile_graph
@@ -46,6 +48,11 @@ class Stream:
     def inputs(self, sample: Sequence[Array]) -> list[Array]:
         """Return a sample with the model's own states."""
         return [self.kept.get(number, values) for number, values in enumerate(sample)]
+
+    def held(self, number: int, values: Array) -> Array:
+        """Return real values as an input holds them."""
+        tensor = self._model.program.graph.inputs[number]
+        return real(quantize(values.astype(np.float32), tensor), tensor)
 
     def step(self, sample: Sequence[Array]) -> list[Array]:
         """Return the outputs for the next frame."""

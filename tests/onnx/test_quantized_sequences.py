@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import numpy as np
@@ -21,7 +21,7 @@ from gossamer.codegen import (
     write_tflite,
 )
 from gossamer.codegen._inspection.accuracy import quantize
-from gossamer.codegen._quantization._long_runs import _Repeated
+from gossamer.codegen._quantization._long_runs import _Repeated, _skip_ahead
 from gossamer.codegen._quantization._masks import limit_masks
 from gossamer.codegen._quantization._states import Stream, find_states
 from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor
@@ -178,18 +178,39 @@ def test_given_states_are_fed_back_up_to_each_reset(tmp_path: Path, runs: tuple[
 
 
 @pytest.mark.parametrize(
-    ("kept", "total"), [(0.5, 2), (0.999, 1000), (1, 1_000_000)], ids=["settled", "settling", "endless"]
+    ("rule", "least", "most"),
+    [
+        (lambda state: 0.5 * state + 1, 1.999, 2.001),
+        (lambda state: 0.999 * state + 1, 999, 1001),
+        (lambda state: state + 1, 0.999e6, 1.001e6),
+        (lambda state: state + 0.01 * (0.01 + state) * (1 - state), 0, 1),  # speeds up at first
+        (lambda state: np.where(state < 1, state + 0.001, state), 0, 1.01),  # a gate closes
+    ],
+    ids=["settled", "settling", "endless", "bounded", "gated"],
 )
-def test_where_a_state_is_after_a_million_frames(kept: float, total: float) -> None:
-    class Sum(Stream):
-        def step(self, sample: Sequence[Array]) -> list[Array]:
-            self.kept = {1: kept * self.kept[1] + sample[0]}
-            return [self.kept[1]]
+def test_where_a_state_is_after_a_million_frames(rule: Callable[[Array], Array], least: float, most: float) -> None:
+    class Ruled(Stream):
+        def held(self, number: int, values: Array) -> Array:
+            return values
 
-    run = _Repeated(Sum(None, ((1, 0),)), [np.ones((20, 1)), np.zeros((20, 1))])
+        def step(self, sample: Sequence[Array]) -> list[Array]:
+            self.kept = {0: rule(self.kept[0])}
+            return [self.kept[0]]
+
     with np.errstate(all="ignore"):
-        run.skip(1, run.passes_ahead(1))
-    assert run.outputs()[0][-1] == pytest.approx(total, rel=1e-3)
+        true, ours = (_Repeated(Ruled(None, ((0, 0),)), [np.zeros((20, 1))]) for _ in range(2))
+        _skip_ahead(true, ours)
+    assert least < true.outputs()[0][0] == ours.outputs()[0][0] < most
+
+
+@pytest.mark.long
+def test_errors_that_nothing_damps_get_a_warning(tmp_path: Path) -> None:
+    """These frames add up to 0. But the terms of 0.3 steps round to 0, and the one that cancels them does not."""
+    swings = np.linspace(0.5, 1, 12)[:, None, None] * np.outer([1, -1, -1, 1], [1, 0.5, 0.5, 0.5])
+    x = np.concatenate([swings.reshape(-1, 4), np.outer([-0.3, -0.3, -0.3, 0.9], np.ones(4)) * 2 / 255])
+    _, verdict = judged(leaky_sum("total", kept=1.0), tmp_path, x=x)
+    (warning,) = verdict.warnings
+    assert mentions(warning, "long run", "errors add up")
 
 
 @pytest.mark.long
