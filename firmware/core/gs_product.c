@@ -22,55 +22,45 @@ GS_INLINE void store(float *to, lanes_t lanes)
     memcpy(to, &lanes, sizeof lanes);
 }
 
-/* Compute `rows` rows of `vectors` * LANES outputs, held in registers over all terms. `listed`: a_rows and b_rows may be. */
+/* Load a vector that several products use. Left to itself, gcc loads it again for each, and x86 cannot load that fast. */
+GS_INLINE lanes_t load_once(const float *from)
+{
+    lanes_t lanes = load(from);
+#if (GS_LANES == 8 && defined(__AVX__)) || (GS_LANES == 16 && defined(__AVX512F__))
+    __asm__("" : "+v"(lanes));
+#endif
+    return lanes;
+}
+
+/* Compute `rows` rows of `vectors` * LANES outputs, held in registers over all terms. `listed`: b_rows is given. */
 GS_INLINE void block(const gs_product_t *p, uint32_t r, const uint32_t rows, const uint32_t vectors, const bool listed)
 {
     lanes_t sum[GS_LANES >= 16 ? 16 : 8]; /* such vectors come with 32 registers */
-    float *c = p->c + r * p->c_r;
-    const float *a = p->a + r * p->a_r;
-    const float *b = p->b;
-    const size_t a_k = p->a_k;
-    const size_t a_r = p->a_r;
-    const size_t b_k = p->b_k;
+    const float *a[8];
     const size_t c_r = p->c_r;
-    const uint32_t *b_rows = listed ? p->b_rows : NULL;
-    size_t a_at[8];
+    float *c = p->c + r * c_r;
     GS_UNROLL for (uint32_t y = 0; y < rows; ++y)
     {
-        a_at[y] = y * a_r;
-    }
-    if (listed && p->a_rows) {
-        a = p->a;
-        GS_UNROLL for (uint32_t y = 0; y < rows; ++y)
-        {
-            a_at[y] = p->a_rows[r + y];
-        }
-    }
-    GS_UNROLL for (uint32_t y = 0; y < rows; ++y)
-    {
+        a[y] = p->a + (p->a_rows ? p->a_rows[r + y] : (r + y) * p->a_r);
         GS_UNROLL for (uint32_t x = 0; x < vectors; ++x)
         {
             sum[y * vectors + x] = p->fresh ? (lanes_t){0} : load(c + y * c_r + x * LANES);
         }
     }
-    for (uint32_t k = p->terms; k > 0; --k) {
+    for (size_t k = 0; k < p->terms; ++k) {
+        const float *b = p->b + (listed ? p->b_rows[k] : k * p->b_k);
         lanes_t right[2];
-        if (listed && b_rows) {
-            b = p->b + *b_rows++;
-        }
         GS_UNROLL for (uint32_t x = 0; x < vectors; ++x)
         {
-            right[x] = load(b + x * LANES);
+            right[x] = load_once(b + x * LANES);
         }
         GS_UNROLL for (uint32_t y = 0; y < rows; ++y)
         {
             GS_UNROLL for (uint32_t x = 0; x < vectors; ++x)
             {
-                sum[y * vectors + x] = sum[y * vectors + x] + right[x] * a[a_at[y]];
+                sum[y * vectors + x] = sum[y * vectors + x] + right[x] * a[y][k * p->a_k];
             }
         }
-        a += a_k;
-        b += b_k;
     }
     GS_UNROLL for (uint32_t y = 0; y < rows; ++y)
     {
@@ -110,12 +100,13 @@ GS_INLINE void blocks(const gs_product_t *p, const bool listed)
     }
 }
 
-void gs_product_add(const gs_product_t *p)
+void gs_product_add(const gs_product_t *product)
 {
-    if (p->a_rows || p->b_rows) {
-        blocks(p, true);
+    const gs_product_t p = *product; /* which no store to c can change */
+    if (p.b_rows) {
+        blocks(&p, true);
     } else {
-        blocks(p, false);
+        blocks(&p, false);
     }
 }
 

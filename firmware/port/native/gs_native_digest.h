@@ -61,6 +61,27 @@ GS_INLINE const __m128i *gs_native_fold_most(__m128i sum[4], const __m128i *bloc
     _mm512_storeu_si512(sum, wide[3]);
     return block;
 }
+#elif defined(__VPCLMULQDQ__) && defined(__AVX2__)
+/* The same, 64 bytes at a time in two vectors. */
+GS_INLINE const __m128i *gs_native_fold_most(__m128i sum[4], const __m128i *block, const __m128i *end)
+{
+    const __m256i by_64 = _mm256_broadcastsi128_si256(_mm_set_epi64x(0x01c6e41596, 0x0154442bd4));
+    __m256i wide[2] = {_mm256_set_m128i(sum[1], sum[0]), _mm256_set_m128i(sum[3], sum[2])};
+    for (; end - block >= 4; block += 4) {
+        GS_UNROLL for (int i = 0; i < 2; ++i)
+        {
+            const __m256i a = _mm256_clmulepi64_epi128(wide[i], by_64, 0x00);
+            const __m256i b = _mm256_clmulepi64_epi128(wide[i], by_64, 0x11);
+            const __m256i next = _mm256_loadu_si256((const __m256i *)(const void *)(block + 2 * i));
+            wide[i] = _mm256_xor_si256(_mm256_xor_si256(a, next), b);
+        }
+    }
+    GS_UNROLL for (int i = 0; i < 2; ++i)
+    {
+        _mm256_storeu_si256((__m256i *)(void *)(sum + 2 * i), wide[i]);
+    }
+    return block;
+}
 #else
 GS_INLINE const __m128i *gs_native_fold_most(__m128i sum[4], const __m128i *block, const __m128i *end)
 {
