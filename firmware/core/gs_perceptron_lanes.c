@@ -232,8 +232,10 @@ static void gradient_of_input(const place_t *place, const float *weights, const 
         for (uint32_t s = 0; s < place->samples; ++s) {
             float *inputs = x->at + s * x->row + from;
             const float *gradients = sums + (size_t)s * width;
-            for (uint32_t i = 0; i < width; ++i) {
-                inputs[i] = !relu || inputs[i] > 0.0f ? gradients[i] : 0.0f;
+            for (uint32_t i = 0; i < width; i += GS_LANES) {
+                const gs_lanes_t all = gs_lanes_load(gradients + i);
+                const gs_lanes_t passed = relu ? GS_LANES_GATE(gs_lanes_load(inputs + i), all) : all;
+                gs_lanes_put(inputs + i, &passed, GS_LANES);
             }
         }
     }

@@ -35,7 +35,7 @@ GS_INLINE lanes_t load_once(const float *from)
 /* Compute `rows` rows of `vectors` * LANES outputs, held in registers over all terms. `listed`: b_rows is given. */
 GS_INLINE void block(const gs_product_t *p, uint32_t r, const uint32_t rows, const uint32_t vectors, const bool listed)
 {
-    lanes_t sum[GS_LANES >= 16 ? 16 : 8]; /* such vectors come with 32 registers */
+    lanes_t sum[GS_LANES >= 16 ? 16 : 12]; /* such vectors come with 32 registers */
     const float *a[8];
     const size_t c_r = p->c_r;
     float *c = p->c + r * c_r;
@@ -77,6 +77,9 @@ GS_INLINE void blocks(const gs_product_t *p, const bool listed)
     if (p->width == GS_PANEL_COLUMNS) {
         for (; GS_LANES >= 16 && r + 8 <= p->rows; r += 8) {
             block(p, r, 8, 2, listed);
+        }
+        for (; GS_LANES == 8 && r + 6 <= p->rows; r += 6) {
+            block(p, r, 6, 2, listed);
         }
         for (; r + 4 <= p->rows; r += 4) {
             block(p, r, 4, 2, listed);
