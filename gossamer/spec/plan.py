@@ -262,7 +262,8 @@ class Plan:
             usable &= ~np.isin(a << 16 | b, used[:, 0] << 16 | used[:, 1])
         number = np.nonzero(usable)[0]
         draw = rng.draws(self.seed, Stream.MATCH, round_, 0, number)
-        order = np.lexsort((number, draw, -self.bandwidth(a[number], b[number])))
+        kbps = self.bandwidth(a[number], b[number]) if self.topology.changes else self._first_bandwidths[number]
+        order = np.lexsort((number, draw, -kbps))
         free, pairs, left = here.tolist(), [], int(here.sum())
         for x, y in links[number[order]].tolist():
             if free[x] and free[y]:
@@ -272,6 +273,10 @@ class Plan:
                 if left < 2:
                     break
         return np.array(sorted(pairs), np.int64).reshape(-1, 2)
+
+    @cached_property
+    def _first_bandwidths(self) -> NDArray[np.int64]:
+        return self.bandwidth(*self.links(0).T)
 
     def bandwidth(self, a: ArrayLike, b: ArrayLike) -> NDArray[np.int64]:
         """Return the bandwidth of links a < b in kbit/s (SPEC.md 7.4)."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import cache
 from typing import Any, get_type_hints
 
 import numpy as np
@@ -141,7 +142,12 @@ class Settings:
             "rules": OwnRules.from_words(words),
             "convex": "convex" in words,
         }
-        for name, kind in get_type_hints(cls).items():
+        for name, kind in _field_types(cls).items():
             if name not in own:
                 own[name] = kind(words[name] if kind is np.float32 else int(words[name]))
         return cls(**own)
+
+
+@cache
+def _field_types(cls: type) -> Mapping[str, Any]:
+    return get_type_hints(cls)

@@ -21,6 +21,7 @@ F64 = NDArray[np.float64]
 I64 = NDArray[np.int64]
 
 _AT_ONCE: Final = 1 << 18  # links or messages, which bounds the memory
+_AHEAD: Final = 2048  # messages whose recipients are drawn together, where rounds are priced one by one
 
 
 class SeparateLinks:
@@ -44,19 +45,19 @@ class SeparateLinks:
         self._delay_s = (delay_ms + link.jitter_ms) / 1000 * workload.trips
         uniform_s = self._mean_byte_s if self._is_uniform else None
         self._graph = lru_cache(8)(lambda round_: _Graph(plan, round_, uniform_s))
+        self._ahead = max(1, _AHEAD // (plan.nodes * max(self._to_some, 1)))  # rounds
+        self._drawn_ahead = lru_cache(1)(self._draw_ahead)
 
     def exchange(self, counts: Counts, ready_s: F64, first: int) -> Exchange:
         """Carry the frames of the rounds from `first` on, which nodes begin to send at `ready_s`."""
-        sending_s, airtime_s = counts.bytes_sent.copy(), counts.bytes_sent.copy()
-        for graph, numbers in self._stretches(first, len(ready_s)):
-            rows, degrees = numbers - first, graph.degrees
-            if self._is_uniform and self._plan.topology.is_drawn_anew and not self._to_some:
-                # Drawing every graph again would slow the run down, and a node's bytes tell its degree.
-                sent = counts.bytes_sent[rows]
-                degrees = np.maximum(degrees.mean() * sent / np.maximum(sent.mean(axis=1, keepdims=True), 1), 1)
-            busiest_s, all_s = self._byte_s(graph, numbers, degrees)
-            sending_s[rows] *= busiest_s
-            airtime_s[rows] *= all_s
+        if self._plan.policy is PolicyKind.GOSSIPFL and not self._is_uniform:
+            busiest_s = all_s = self._paired_byte_s(counts, first)
+        elif len(ready_s) == 1 and self._to_some and not self._plan.topology.changes:  # as batteries ask
+            stretch, row = divmod(first, self._ahead)
+            busiest_s, all_s = (own[row] for own in self._drawn_ahead(stretch))
+        else:
+            busiest_s, all_s = self._linked_byte_s(counts, first)
+        sending_s, airtime_s = counts.bytes_sent * busiest_s, counts.bytes_sent * all_s
         end_s = (ready_s + sending_s + (counts.bytes_sent > 0) * self._delay_s).max(axis=1, keepdims=True)
         if self._plan.policy is PolicyKind.FEDAVG:
             end_s += counts.bytes_received.max(axis=1, keepdims=True) * self._mean_byte_s
@@ -65,6 +66,34 @@ class SeparateLinks:
     def warnings(self) -> list[str]:
         """Return none: links carry whatever they are given."""
         return []
+
+    def _paired_byte_s(self, counts: Counts, first: int) -> F64:
+        """Return the seconds per byte from each node to its partner, [R, N]. No earlier round may have been skipped."""
+        plan, matchings = self._plan, []
+        for number, here in enumerate(counts.present, first):
+            plan.batteries.empty_from = dict.fromkeys(np.flatnonzero(~here).tolist(), number)  # they are not paired
+            matchings.append(plan.matching(number))
+        rows = np.repeat(np.arange(len(matchings)), [len(pairs) for pairs in matchings])
+        (a, b), byte_s = np.concatenate(matchings).T, np.zeros(counts.present.shape)
+        byte_s[rows, a] = byte_s[rows, b] = 8e-3 / plan.bandwidth(a, b)
+        return byte_s
+
+    def _linked_byte_s(self, counts: Counts, first: int) -> tuple[F64, F64]:
+        """Return `_byte_s` for rounds whose graphs may differ, each [R, N]."""
+        busiest_s, all_s = np.empty((2, *counts.present.shape))
+        for graph, numbers in self._stretches(first, len(all_s)):
+            rows, degrees = numbers - first, graph.degrees
+            if self._is_uniform and self._plan.topology.is_drawn_anew and not self._to_some:
+                # Drawing every graph again would slow the run down, and a node's bytes tell its degree.
+                sent = counts.bytes_sent[rows]
+                degrees = np.maximum(degrees.mean() * sent / np.maximum(sent.mean(axis=1, keepdims=True), 1), 1)
+            busiest_s[rows], all_s[rows] = self._byte_s(graph, numbers, degrees)
+        return busiest_s, all_s
+
+    def _draw_ahead(self, stretch: int) -> tuple[F64, F64]:
+        """Return `_byte_s` for a stretch of rounds with one graph, which takes little longer than for one round."""
+        graph, first = self._graph(0), stretch * self._ahead
+        return self._byte_s(graph, np.arange(first, first + self._ahead), graph.degrees)
 
     def _stretches(self, first: int, count: int) -> Iterator[tuple[_Graph, I64]]:
         """Yield each graph with the numbers of some consecutive rounds that have it."""

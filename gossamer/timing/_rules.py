@@ -70,6 +70,7 @@ class Rehearsal:
     """Call the rules of [policy] and [schedule] as a node with some peers would."""
 
     _rounds = _ROUNDS
+    _merges_once = False  # whether messages wait only in the last round, whose `merge` then stands for all
 
     def __init__(self, job: Job) -> None:
         self._job = job
@@ -104,8 +105,9 @@ class Rehearsal:
             for number in range(rounds):
                 node.new_round()
                 node.begin(**facts, round=number, w=start + wave, start=start, gradient=wave.copy())
-                for entry, given, phase in _calls(program, degree, waiting):
-                    times = settings.local_steps if entry == "see_gradient" else 1
+                merges = rounds * (number + 1 == rounds) if self._merges_once else 1
+                for entry, given, phase in _calls(program, degree, waiting if merges else []):
+                    times = {"see_gradient": settings.local_steps, "merge": merges}.get(entry, 1)
                     efforts[phase].update({what: times * n for what, n in self._effort(node, entry, given).items()})
                 packed, sent, asked = packed + len(node.packed), sent + len(node.sent), asked + len(node.asked_for)
                 values += sum(self._values(message) for message in node.packed)
@@ -149,6 +151,7 @@ class BriefRehearsal(Rehearsal):
     """Rehearse once, as the node with the most peers. That is precise enough for a time that decides no result."""
 
     _rounds = 2  # the first is often unlike the others
+    _merges_once = True
 
     def __init__(self, job: Job) -> None:
         super().__init__(job)
