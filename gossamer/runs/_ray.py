@@ -5,18 +5,20 @@ from __future__ import annotations
 import logging
 import socket
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
 from gossamer.runs._parcels import Delivery, Sender, remove_copies
+from gossamer.runs._ray_home import other_home, return_home
 
 T = TypeVar("T")
 
 _KNOCK_S = 5.0
 _TIDY_S = 20.0  # to wait for the machines to remove their copies of files
+_MAY_START = (None, "", "local", "auto")  # the addresses with which Ray may start a cluster
 _MEND = "start one with `ray start --head`, or leave out the address to start one on this machine"
 
 
@@ -36,7 +38,8 @@ class RayWorkers:
         self._ray = ray
         _knock(address)
         try:
-            ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, include_dashboard=False)
+            with other_home() if address in _MAY_START else nullcontext():
+                ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, include_dashboard=False)
         except (ConnectionError, ValueError, RuntimeError) as error:
             raise RunError(f"no cluster: {error}", f"--ray-address {address}", _MEND) from error
         self._sender = Sender(ray.put)
@@ -84,6 +87,7 @@ def _call(function: Callable[..., T], delivery: Delivery | None, *arguments: Any
     """Make a call on a worker."""
     import ray
 
+    return_home()
     return function(*arguments) if delivery is None else delivery.call(function, arguments[0], arguments[1:], ray.get)
 
 
