@@ -1,19 +1,23 @@
 """Hold the clock of lockstep against the event simulation, and time it (docs/results/speed.md).
 
-Run: python benchmarks/clock.py
+Run: python benchmarks/clock.py [--shares]
 """
 
 from __future__ import annotations
 
+import argparse
 import tempfile
 import time
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 from pathlib import Path
+from unittest import mock
 
 import gossamer as gs
+from gossamer import _recorded
 from gossamer.cli._check import prepare
 from gossamer.runs.studying import run_trial
-from gossamer.timing import Workload
+from gossamer.timing import Clock, Counts, Workload
 from gossamer.trials import TimedOutcome
 
 HERE = Path(__file__).parent
@@ -35,10 +39,14 @@ NETWORKS = {
     "ESP-NOW, `dpsgd`, 4 nodes": ("radio.kind=esp_now", *DPSGD, "experiment.nodes=4", "topology.kind=full"),
     "Wi-Fi": ("radio.kind=wifi",),
 }
+MODEL = ((Workload, "of"), (Counts, "of_rows"), (Clock, "__init__"), (Clock, "price"), (_recorded, "cost_of"))
 TIMED = {
     "`digits_gist`": (EXAMPLE, ()),
     "`digits_gist` with `fedprox`": (EXAMPLE, ("policy.name=fedprox",)),
     "`digits_gist` with `jwins`": (EXAMPLE, ("policy.name=jwins",)),
+    "`digits_gist` with `krum`": (EXAMPLE, ("policy.name=krum",)),
+    "`digits_gist` with batteries": (EXAMPLE, ("energy.battery_mah=100",)),
+    "`digits_gist` with batteries, over Wi-Fi": (EXAMPLE, ("energy.battery_mah=100", "radio.kind=wifi")),
     "`digits_gist` with `gossipfl` on unequal links": (EXAMPLE, ("policy.name=gossipfl", UNEQUAL)),
     "100 nodes, 100 rounds": (HERE / "simulation.toml", ("experiment.nodes=100", "experiment.rounds=100")),
 }
@@ -60,32 +68,42 @@ def ratio(options: Sequence[str], rounds: int, seed: int = 1) -> float:
     return cost.seconds / float(outcome_of([*overrides, *FREE]).at_s.max())
 
 
-def cpu_s(work: Callable[[], object]) -> float:
-    """Return the CPU time of a call."""
-    begun_s = time.process_time()
-    work()
-    return time.process_time() - begun_s
-
-
 def share_of_run(file: Path, overrides: Sequence[str]) -> tuple[float, float]:
-    """Return the CPU seconds of a run in this process, and those of its clock and energy model."""
-    job = prepare(file, overrides, quiet=True)
-    with tempfile.TemporaryDirectory() as folder:
-        run_s = cpu_s(lambda: gs.run(job.experiment, out=folder, threads=1, show=False))
-        run = gs.load(folder)
-        return run_s, cpu_s(lambda: (Workload.of(job), run.cost))
+    """Return the CPU seconds of a run in this process, and the share of its clock and energy model."""
+    spans_s: list[float] = []
+
+    def timed(function: Callable[..., object]) -> Callable[..., object]:
+        def call(*arguments: object) -> object:
+            begun_s, others = time.process_time(), len(spans_s)
+            result = function(*arguments)
+            spans_s[others:] = [time.process_time() - begun_s]  # which includes the calls within it
+            return result
+
+        return call
+
+    experiment = prepare(file, overrides, quiet=True).experiment
+    with tempfile.TemporaryDirectory() as folder, ExitStack() as patches:
+        for owner, name in MODEL:
+            patches.enter_context(mock.patch.object(owner, name, timed(getattr(owner, name))))
+        begun_s = time.process_time()
+        gs.run(experiment, out=folder, threads=1, show=False)
+        run_s = time.process_time() - begun_s
+    return run_s, sum(spans_s) / run_s
 
 
 def main() -> None:
     """Print both tables."""
-    print("| network | one round, five seeds | six rounds without a barrier |\n|---|---|---|")
-    for name, options in NETWORKS.items():
-        single = [ratio(options, 1, seed) for seed in range(1, 6)]
-        print(f"| {name} | {min(single):.2f} to {max(single):.2f} | {ratio(options, 6):.2f} |", flush=True)
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0] if __doc__ else None)
+    parser.add_argument("--shares", action="store_true", help="only time the model")
+    if not parser.parse_args().shares:
+        print("| network | one round, five seeds | six rounds without a barrier |\n|---|---|---|")
+        for name, options in NETWORKS.items():
+            single = [ratio(options, 1, seed) for seed in range(1, 6)]
+            print(f"| {name} | {min(single):.2f} to {max(single):.2f} | {ratio(options, 6):.2f} |", flush=True)
     print("\n| run | CPU seconds | of the model |\n|---|---|---|")
     for name, (file, overrides) in TIMED.items():
-        run_s, model_s = min(share_of_run(file, overrides) for _ in range(2))
-        print(f"| {name} | {run_s:.2f} | {model_s / run_s:.1%} |", flush=True)
+        run_s, share = min(share_of_run(file, overrides) for _ in range(3))
+        print(f"| {name} | {run_s:.2f} | {share:.1%} |", flush=True)
 
 
 if __name__ == "__main__":

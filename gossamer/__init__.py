@@ -22,10 +22,12 @@ if TYPE_CHECKING:
     from gossamer.errors import ExperimentError, GossamerError
     from gossamer.experiment import Experiment
     from gossamer.record import Run
+    from gossamer.timing import Cost
 
 __all__ = [
     "Comparison",
     "Comparisons",
+    "Cost",
     "Evaluation",
     "Experiment",
     "ExperimentError",
@@ -49,6 +51,7 @@ if os.path.isfile(os.path.join(__path__[0], "models")):  # in a clone on Windows
 
 _HOMES: Final = {  # of the names above: `import gossamer` itself loads nothing, and takes no time
     "Comparison": "gossamer.comparison",
+    "Cost": "gossamer.timing",
     "Evaluation": "gossamer._measuring.view",
     "Experiment": "gossamer.experiment",
     "ExperimentError": "gossamer.errors",

@@ -17,15 +17,16 @@ from numpy.typing import NDArray
 
 from gossamer import __version__
 from gossamer._corrected import corrected_since
+from gossamer._standing import standing_scores
 from gossamer._system import quoted
 from gossamer._traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Experiment, as_recorded, load_experiment, told_apart
 from gossamer.formats import check_format
-from gossamer.outcome import TESTED, last_tested, scores_of, standing_scores
+from gossamer.outcome import TESTED, last_tested, scores_of
 from gossamer.spec import ACCURACY, Metric
 from gossamer.table import Table
-from gossamer.timing import Cost, Counts, Workload
+from gossamer.timing import Cost, Counts, Workload, cost_of
 
 FORMAT: Final = 1
 GIVEN: Final = "given"
@@ -180,7 +181,7 @@ class Recorded:
         if workload is None or not self.rounds or self.in_real_time:
             return None
         at_s = self.at_s if self.experiment.experiment.pace == "free" else None
-        return Cost.of(self.experiment, workload, Counts.of(self.columns, self.extra, workload, at_s))
+        return cost_of(self.experiment, workload, Counts.of(self.columns, self.extra, workload, at_s))
 
     def rounds_to(self, target: float) -> int | None:
         """Return the number of rounds after which the nodes' mean score first reached a target; None if it never did.

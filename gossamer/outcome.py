@@ -32,18 +32,6 @@ def last_tested(values: NDArray[Any], test_count: NDArray[Any]) -> NDArray[np.fl
     return np.where(tested[last], values[last], np.nan)
 
 
-def standing_scores(scores: NDArray[np.float64], before: NDArray[np.float64] | None = None) -> NDArray[np.float64]:
-    """Return scores [R, N] in which a node that missed a round's test keeps its last score, or that of `before` [N].
-
-    Rounds in which no node was tested stay NaN.
-    """
-    standing = scores.copy()
-    latest = np.full(scores.shape[1], np.nan) if before is None else before
-    for number in np.flatnonzero(~np.isnan(scores).all(axis=1)):
-        latest = standing[number] = np.where(np.isnan(scores[number]), latest, scores[number])
-    return standing
-
-
 def scores_of(columns: Mapping[str, NDArray[Any]]) -> NDArray[np.float64]:
     """Return the task's metric from the columns of some rows; NaN where there was no test.
 

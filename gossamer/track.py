@@ -15,9 +15,9 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._standing import standing_scores
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment
-from gossamer.outcome import standing_scores
 from gossamer.record import Run
 
 _PARAM_CHARACTERS: Final = 500

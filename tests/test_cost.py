@@ -17,13 +17,15 @@ import gossamer as gs
 from gossamer import models
 from gossamer.air import Channel
 from gossamer.cli import main
+from gossamer.door._watch import Curves
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Placement, RadioSection, load_experiment
 from gossamer.native import memory_plan
 from gossamer.report import cost_lines
 from gossamer.report._tally import Tally
+from gossamer.runs.progress import BarProgress, LineProgress
 from gossamer.runs.studying import run_trial
-from gossamer.timing import Cost, Workload
+from gossamer.timing import Clock, Cost, Counts, Workload
 from gossamer.track import _curves
 from gossamer.trials import TimedOutcome
 from tests.conformance.test_equal import first_difference, run
@@ -267,6 +269,28 @@ def test_an_empty_battery_is_an_absence(policy: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+def test_gossipfl_pairs_only_nodes_with_power(tmp_path: Path) -> None:
+    small_job(tmp_path, nodes=6, policy={"name": "gossipfl"}, link={"bandwidth_kbps": [100, 1000]})
+    drained = cost_of(tmp_path / "small.toml", "energy.battery_mah=[1, 1e-9, 1, 1e-9, 1, 1]")
+    absent = cost_of(tmp_path / "small.toml", "churn.leave=[{node=1, from=1, to=3}, {node=3, from=1, to=3}]")
+    assert drained.airtime_s.tolist() == absent.airtime_s.tolist() and drained.seconds == absent.seconds
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("policy", ["gist", "gossipfl"])
+def test_rounds_cost_the_same_one_by_one(policy: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("gossamer.timing._links._AHEAD", 24)
+    small_job(tmp_path, nodes=4, policy={"name": policy}, link={"bandwidth_kbps": [100, 1000]})
+    experiment = load_experiment(tmp_path / "small.toml", ["experiment.rounds=9"])
+    usage = outcome_of(tmp_path / "small.toml", "experiment.rounds=9").usage
+    assert usage is not None
+    clock, columns = Clock(experiment, usage.workload), {name: getattr(usage.counts, name) for name in Counts.COLUMNS}
+    rounds = [Counts(**{name: own[r : r + 1] for name, own in columns.items()}) for r in range(9)]
+    each = [clock.price(counts, r).all_joules[0].tolist() for r, counts in enumerate(rounds)]
+    assert each == Clock(experiment, usage.workload).price(usage.counts).all_joules.tolist()
+
+
+@pytest.mark.long
 def test_a_run_outlives_all_its_batteries(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     found = run_json(capsys, pair(tmp_path, energy={"battery_mah": ROUND_MAH / 2}))
     assert found["exit_code"] == 0 and found["modelled"]["empty_after"] == {"0": 1, "1": 1}
@@ -294,6 +318,32 @@ def test_curves_keep_the_last_score_of_a_node_that_left(leaving: str, tmp_path: 
     for tally in (Tally(result, ""), growing):
         assert tally.spreads["score"][:, 0] == pytest.approx(expected) and tally.mean == pytest.approx(expected[-1])
     assert _curves(result)["accuracy"] == pytest.approx(expected)
+
+
+@pytest.mark.parametrize("kind", [LineProgress, BarProgress, Curves])
+def test_progress_keeps_the_last_score_of_a_node_that_left(kind: Any, capsys: pytest.CaptureFixture[str]) -> None:
+    def row(correct: int | None) -> dict[str, Any]:
+        here = correct is not None
+        return {"present": here, "train_loss": 1.0, "test_correct": correct or 0, "test_count": 10 * here}
+
+    progress = kind(2, 0)
+    progress.advance(1, [row(2), row(8)])
+    progress.advance(2, [row(None), row(9)])
+    if kind is BarProgress:
+        progress.__enter__().__exit__(None, None, None)
+    assert "0.5500" in (shown := progress._repr_html_() if kind is Curves else capsys.readouterr().err)
+    assert "0.9000" not in shown and "1 of 2 nodes" in shown
+
+
+@pytest.mark.long
+def test_resumed_progress_ends_at_the_final_score(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    file = pair(tmp_path, experiment={"rounds": 4}, data={"test_fraction": 0.2}, energy={"battery_mah": [1e-9, 9]})
+    with pytest.raises(KeyboardInterrupt):
+        gs.run(file, out=tmp_path / "run", callback=lambda view: signal.raise_signal(signal.SIGINT), show=False)
+    result = gs.run(file, out=tmp_path / "run", resume=True)
+    (line,) = (line for line in capsys.readouterr().err.splitlines() if line.startswith("4 of 4 rounds"))
+    assert abs(result.score[0, 0] - result.score[3, 1]) > 0.001
+    assert f"{(result.score[0, 0] + result.score[3, 1]) / 2:.4f}" in line
 
 
 def test_the_lives_in_the_summary_are_those_of_one_node(tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import RunError
-from gossamer.experiment import reads_charge
+from gossamer.experiment import drains, reads_charge
 from gossamer.job import Job
 from gossamer.place import Place, Row
 from gossamer.record import is_run, read_run
@@ -20,7 +20,7 @@ from gossamer.timing import Clock, Counts, Workload, capacities_j
 
 def with_batteries(place: Place, job: Job, folder: Path) -> Place:
     """Return a place whose nodes leave when their batteries are empty; `place` itself if they have none."""
-    return _OnBatteries(place, job, folder) if job.experiment.drains else place
+    return _OnBatteries(place, job, folder) if drains(job.experiment) else place
 
 
 class _OnBatteries:

@@ -21,7 +21,8 @@ from gossamer.air.agenda import Agenda
 from gossamer.errors import NodeLostError
 from gossamer.experiment import chooses_steps
 from gossamer.job import Job
-from gossamer.link.dialogue import InProcess, Patience
+from gossamer.link import InProcess
+from gossamer.link.dialogue import Patience
 from gossamer.link.free import FreeCoordinator, medium_of
 from gossamer.place import Row, Tell, tell_nobody
 from gossamer.spec.constants import DATA_TYPE_MIN, KEY_BYTES, PHASES, MessageType

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import asdict
 from typing import Any, Final
 
+from gossamer._quantities import duration, significant
 from gossamer.cli._printing import print_table
 from gossamer.experiment import Fleet
 from gossamer.fleet import (
@@ -32,7 +33,7 @@ from gossamer.runs import Asked
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec import ANOMALY
 from gossamer.twin_emu import Costs
-from gossamer.words import counted, duration, significant
+from gossamer.words import counted
 
 _INSTRUCTIONS_A_MS: Final = 240_000
 _CAUSES: Final = {

@@ -12,6 +12,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from gossamer._quantities import duration, joules
 from gossamer._recorded import Recorded
 from gossamer.cli._options import INTERRUPTED_EXIT, LOST_EXIT, UNMET_EXIT
 from gossamer.cli._run import Ending
@@ -22,7 +23,7 @@ from gossamer.record import Run
 from gossamer.runs.running import missing_nodes
 from gossamer.spec import ACCURACY
 from gossamer.timing import Cost
-from gossamer.words import counted, duration, joules
+from gossamer.words import counted
 
 _FORMAT: Final = 1  # of the objects; later ones may have more keys
 

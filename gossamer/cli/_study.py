@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from gossamer._quantities import significant
 from gossamer.cli._judge import aside, print_object
 from gossamer.cli._printing import print_table
 from gossamer.cli._run import Printer
@@ -15,7 +16,6 @@ from gossamer.errors import ExperimentError, Problem
 from gossamer.runs import studying
 from gossamer.runs.studying import Found, StudyEnding, StudyRequest
 from gossamer.trials import Study, grouped, in_line, modelled_costs, ranking, warnings_of, write_p, write_score
-from gossamer.words import significant
 
 __all__ = ["StudyRequest", "run_studies", "run_study"]
 

@@ -9,9 +9,10 @@ from collections.abc import Sequence
 from types import TracebackType
 from typing import Any, Final, Self
 
+from gossamer._standing import Scores, Standing
 from gossamer.place import Row
 from gossamer.runs.driving import Progress
-from gossamer.runs.progress import figures, tested_scores
+from gossamer.runs.progress import figures
 from gossamer.runs.watching import Terminal, Watcher
 from gossamer.spec import ACCURACY, Metric
 from gossamer.words import counted
@@ -39,16 +40,17 @@ class Notebook(Terminal):
 
     def follow(self, rounds: int, done: int) -> Progress:
         """Draw a bar and curves, and draw them anew as rounds end."""
-        return Curves(rounds, done, self.metric)
+        return Curves(rounds, done, self.metric, self.scores)
 
 
 class Curves:
     """Draw how a run goes (`Progress`): a bar, the mean loss and the mean score of the nodes by round."""
 
-    def __init__(self, rounds: int, done: int, metric: Metric = ACCURACY) -> None:
+    def __init__(self, rounds: int, done: int, metric: Metric = ACCURACY, scores: Scores | None = None) -> None:
         self._rounds, self._done, self._metric = rounds, done, metric
         self._loss: list[tuple[int, float]] = []
         self._scores: list[tuple[int, float]] = []
+        self._standing = Standing(scores)
         self._says = ""
         self._shown: Any = None
         self._drawn_s = 0.0
@@ -66,9 +68,10 @@ class Curves:
 
     def advance(self, done: int, rows: Sequence[Row]) -> None:
         """Take in a round; draw, unless that was done just now."""
-        self._done, self._says = done, figures(rows, self._metric)
+        standing = self._standing.after(rows)
+        self._done, self._says = done, figures(rows, self._metric, standing)
         losses = [row["train_loss"] for row in rows if row["present"] and math.isfinite(row["train_loss"])]
-        scores = [score for score in tested_scores(rows) if math.isfinite(score)]
+        scores = [score for score in standing if math.isfinite(score)]
         for curve, values in ((self._loss, losses), (self._scores, scores)):
             if values:
                 curve.append((done, sum(values) / len(values)))

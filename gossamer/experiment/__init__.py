@@ -46,7 +46,7 @@ from gossamer.experiment._room import (
     FREE_RAM_BYTES,
     FREE_RAM_BYTES_WITH_WIFI,
 )
-from gossamer.experiment._rules_needs import chooses_steps, metrics_of, reads_charge
+from gossamer.experiment._rules_needs import chooses_steps, drains, metrics_of, reads_charge
 from gossamer.experiment._rules_plan import rules_warnings
 from gossamer.experiment._section import NonNegative, Section
 from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSection, RouteSection, TrainSection

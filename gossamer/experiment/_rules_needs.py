@@ -84,6 +84,11 @@ def metrics_of(experiment: Setup) -> dict[str, str]:
     return kept | {"local_steps": "u32"} if chooses_steps(experiment) else kept
 
 
+def drains(experiment: Setup) -> bool:
+    """Tell whether nodes leave when their batteries are empty."""
+    return experiment.energy.battery_mah is not None and experiment.experiment.pace == "lockstep"
+
+
 def reads_charge(experiment: Setup) -> bool:
     """Tell whether rules read the `charge` of their node's battery."""
     programs = [getattr(experiment, name).program for name, _ in _KEYS]

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 from gossamer.experiment._assumptions import unmet_assumptions, unmet_requirements
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._own_rules import TAGS, OwnRules
-from gossamer.experiment._rules_needs import add_core_bytes, reads_charge, unmet
+from gossamer.experiment._rules_needs import add_core_bytes, drains, reads_charge, unmet
 from gossamer.experiment._setup import Setup
 from gossamer.spec.constants import RULES_OPTIONS_MAX, RULES_WORDS
 
@@ -61,7 +61,7 @@ def rules_warnings(experiment: Setup) -> Iterator[str]:
             yield from _negative_weights(experiment, program)
     yield from unmet_assumptions(experiment)
     yield from _unmeant_lies(experiment)
-    if reads_charge(experiment) and not experiment.drains:
+    if reads_charge(experiment) and not drains(experiment):
         yield "the rules read `charge`, which is always 1 here; it needs energy.battery_mah, in lockstep"
 
 

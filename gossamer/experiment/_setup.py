@@ -72,11 +72,6 @@ class Setup(Section):
         return self.radio.range_m is not None and self.experiment.pace == "free"
 
     @property
-    def drains(self) -> bool:
-        """Whether nodes leave when their batteries are empty."""
-        return self.energy.battery_mah is not None and self.experiment.pace == "lockstep"
-
-    @property
     def network(self) -> Model:
         """The model, as defined in section 3 of SPEC.md."""
         return network(self.model, self.train)

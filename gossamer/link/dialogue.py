@@ -13,6 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import CoreError, NodeLostError, RunError
+from gossamer.link._in_process import InProcess
 from gossamer.link.session import Sessions
 from gossamer.spec.constants import (
     COORDINATOR,
@@ -64,13 +65,6 @@ class Transport(Protocol):
         gone; the others can be heard on. Raises RunError when none can.
         """
         ...
-
-
-class InProcess:
-    """Mark a transport whose nodes are in this process, where nothing can change, forge or repeat a control frame.
-
-    The frames that begin and end the rounds of free nodes then need no tags and no checks.
-    """
 
 
 class Carrier(Transport, Protocol):

@@ -11,6 +11,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._quantities import duration, joules, significant, time_unit
 from gossamer.report._assets import COLORS
 from gossamer.report._chart import Series, measured_chart, scale_note
 from gossamer.report._comparing import run_mark
@@ -19,7 +20,6 @@ from gossamer.report._numbers import score_writer
 from gossamer.report._tally import Tally
 from gossamer.spec import Metric
 from gossamer.timing import Cost
-from gossamer.words import duration, joules, significant, time_unit
 
 MODELLED: Final = "Modelled for the ESP32-S3, not measured."
 _SEVERAL_RADIOS: Final = (

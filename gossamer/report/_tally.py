@@ -10,9 +10,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._recorded import Recorded
+from gossamer._standing import standing_scores
 from gossamer._traffic import COUNTED
 from gossamer.comparison import mean
-from gossamer.outcome import standing_scores
 from gossamer.report._chart import SPREAD, spread
 from gossamer.spec.constants import PHASES
 from gossamer.spec.plan import Plan

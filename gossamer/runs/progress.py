@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Self
 
+from gossamer._standing import Scores, Standing
 from gossamer.outcome import row_scores
 from gossamer.place import Row
 from gossamer.runs.driving import Progress
@@ -21,9 +22,9 @@ if TYPE_CHECKING:
     from gossamer.hil import Port
 
 
-def progress_for(rounds: int, done: int, metric: Metric = ACCURACY) -> Progress:
-    """Choose by what standard error is."""
-    return BarProgress(rounds, done, metric) if sys.stderr.isatty() else LineProgress(rounds, done, metric)
+def progress_for(rounds: int, done: int, metric: Metric = ACCURACY, scores: Scores | None = None) -> Progress:
+    """Choose by what standard error is. `scores` are the nodes' last ones in the rounds that are done."""
+    return (BarProgress if sys.stderr.isatty() else LineProgress)(rounds, done, metric, scores)
 
 
 @contextlib.contextmanager
@@ -57,8 +58,8 @@ def building(text: str, every_s: float = 5.0) -> Iterator[None]:
 class LineProgress:
     """Print about ten plain lines."""
 
-    def __init__(self, rounds: int, done: int, metric: Metric = ACCURACY) -> None:
-        self._rounds, self._first, self._metric = rounds, done, metric
+    def __init__(self, rounds: int, done: int, metric: Metric = ACCURACY, scores: Scores | None = None) -> None:
+        self._rounds, self._first, self._metric, self._standing = rounds, done, metric, Standing(scores)
         self._started_s = time.monotonic()
 
     def __enter__(self) -> Self:
@@ -70,17 +71,18 @@ class LineProgress:
 
     def advance(self, done: int, rows: Sequence[Row]) -> None:
         """Print when another tenth is done, or all."""
+        scores = self._standing.after(rows)
         if done * 10 // self._rounds == (done - 1) * 10 // self._rounds:
             return
         rate = rate_text(done - self._first, time.monotonic() - self._started_s)
-        text = f"{done} of {counted(self._rounds, 'round')}  {figures(rows, self._metric)}  {rate}"
+        text = f"{done} of {counted(self._rounds, 'round')}  {figures(rows, self._metric, scores)}  {rate}"
         print(text, file=sys.stderr, flush=True)
 
 
 class BarProgress:
     """Draw a bar with speed and time left."""
 
-    def __init__(self, rounds: int, done: int, metric: Metric = ACCURACY) -> None:
+    def __init__(self, rounds: int, done: int, metric: Metric = ACCURACY, scores: Scores | None = None) -> None:
         from rich.console import Console
         from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeRemainingColumn
         from rich.progress import Progress as RichProgress
@@ -94,6 +96,7 @@ class BarProgress:
             console=Console(stderr=True),
         )
         self._first, self._started_s, self._metric = done, time.monotonic(), metric
+        self._standing = Standing(scores)
         self._task = self._bar.add_task("rounds", total=rounds, completed=done, rate="", figures="")
 
     def __enter__(self) -> Self:
@@ -108,7 +111,8 @@ class BarProgress:
     def advance(self, done: int, rows: Sequence[Row]) -> None:
         """Move the bar."""
         rate = rate_text(done - self._first, time.monotonic() - self._started_s)
-        self._bar.update(self._task, completed=done, rate=rate, figures=figures(rows, self._metric))
+        text = figures(rows, self._metric, self._standing.after(rows))
+        self._bar.update(self._task, completed=done, rate=rate, figures=text)
 
 
 def rate_text(rounds: int, took_s: float) -> str:
@@ -117,12 +121,16 @@ def rate_text(rounds: int, took_s: float) -> str:
     return f"{rate:{',.0f' if rate >= 100 else '.3g'}} rounds/s"
 
 
-def figures(rows: Sequence[Row], metric: Metric = ACCURACY) -> str:
-    """Return mean loss and, if evaluated, score of the nodes present."""
+def figures(rows: Sequence[Row], metric: Metric = ACCURACY, scores: Sequence[float] | None = None) -> str:
+    """Return the mean loss of the nodes present, the mean of `scores` or of the rows' own, and how many are absent."""
     losses = [row["train_loss"] for row in rows if row["present"] and math.isfinite(row["train_loss"])]
-    scores = tested_scores(rows)
-    loss = f"loss {sum(losses) / len(losses):.4f}" if losses else "loss -"
-    return f"{loss}  {metric.label} {metric.show(sum(scores) / len(scores))}" if scores else loss
+    scores = tested_scores(rows) if scores is None else scores
+    parts = [f"loss {sum(losses) / len(losses):.4f}" if losses else "loss -"]
+    if scores:
+        parts.append(f"{metric.label} {metric.show(sum(scores) / len(scores))}")
+    if absent := sum(not row["present"] for row in rows):
+        parts.append(f"{absent} of {counted(len(rows), 'node')} absent")
+    return "  ".join(parts)
 
 
 def tested_scores(rows: Sequence[Row]) -> list[float]:

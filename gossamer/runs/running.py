@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import ExitStack
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -18,7 +19,7 @@ from gossamer.record import Recorder, Run, is_run, read_events, read_run, record
 from gossamer.report import accuracy_text, cost_lines, write_report
 from gossamer.runs._last_good import keeping_last_good
 from gossamer.runs._profiles import check_profiles
-from gossamer.runs.driving import Stop, drive
+from gossamer.runs.driving import Progress, Stop, drive
 from gossamer.runs.jobs import load, prepare
 from gossamer.runs.places import check_boards, check_place, open_place
 from gossamer.runs.watching import Watcher, in_words
@@ -105,7 +106,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                     keeping_last_good(job, recorder, request.on, engine, watcher.say),
                     measured(opened, job, callbacks, request.on, folder, tell) as place,
                 ):
-                    drive(place, recorder, stop, watcher.follow)
+                    drive(place, recorder, stop, partial(_follow, recorder, watcher))
                     weights = place.weights()
             if recorder.committed < experiment.experiment.rounds:
                 free = experiment.experiment.pace == "free" and request.on != "sim"  # frames under way are not kept
@@ -138,6 +139,11 @@ def missing_nodes(ending: Ending, run: Run) -> tuple[list[int], str]:
         missing,
         f"the run ended without node{'s' if len(missing) > 1 else ''} {', '.join(map(str, missing))}; {mend}",
     )
+
+
+def _follow(recorder: Recorder, watcher: Watcher, rounds: int, done: int) -> Progress:
+    watcher.scores = recorder.reader().read().score_after(done) if done else None
+    return watcher.follow(rounds, done)
 
 
 def _teller(recorder: Recorder, watcher: Watcher) -> Tell:

@@ -8,6 +8,7 @@ from contextlib import AbstractContextManager, nullcontext
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self
 
+from gossamer._standing import Scores
 from gossamer.place import Row
 from gossamer.report import event_words
 from gossamer.runs.driving import Progress
@@ -22,6 +23,7 @@ class Watcher:
     """Hear how a run goes; this one says nothing of it."""
 
     metric: Metric = ACCURACY  # of the run that is followed
+    scores: Scores | None = None  # its nodes' last ones, where it is resumed
 
     def warn(self, text: str) -> None:
         """Hear what is allowed but rarely meant."""
@@ -74,7 +76,7 @@ class Terminal(Watcher):
         """Draw a bar, or write a line every tenth."""
         from gossamer.runs.progress import progress_for
 
-        return progress_for(rounds, done, self.metric)
+        return progress_for(rounds, done, self.metric, self.scores)
 
 
 class _Unseen:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from typing import Any, overload
@@ -11,6 +11,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from gossamer.spec import rng, topology
+from gossamer.spec._batteries import Batteries
 from gossamer.spec.constants import SERVER, PolicyKind, Stream
 from gossamer.spec.topology import Draws, Links
 
@@ -90,14 +91,6 @@ class OwnLink:
     loss24: int | None = None
     bandwidth_kbps: int | None = None
     delay_us: int | None = None
-
-
-@dataclass
-class Batteries:
-    """Hold the state of the nodes' batteries, which whoever drives the rounds updates between them (SPEC.md 7.3)."""
-
-    empty_from: Mapping[int, int] = field(default_factory=dict)  # by node: the first round that it misses
-    charge: NDArray[np.float32] | None = None  # the share that is left, [N]; None unless rules read it
 
 
 class AllOthers(Sequence[NDArray[np.uint16]]):

@@ -20,7 +20,7 @@ from gossamer.timing._table import STANDARD, Sample, Table, fit, nonnegative_lea
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.timing._clock import Clock, slowness
-    from gossamer.timing._cost import NOMINAL_MAH, capacities_j
+    from gossamer.timing._cost import NOMINAL_MAH, capacities_j, cost_of
     from gossamer.timing._memory import memory_wait_s
     from gossamer.timing._network import Counts
     from gossamer.timing._power import Currents

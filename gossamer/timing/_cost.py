@@ -5,18 +5,19 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Final, Self
+from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._quantities import duration
 from gossamer.errors import RunError
-from gossamer.experiment import Experiment, ranges
+from gossamer.experiment import Experiment, drains, ranges
 from gossamer.timing._clock import Clock
 from gossamer.timing._network import Counts
 from gossamer.timing._power import ENDURANCE, SECTOR_BYTES
 from gossamer.timing._workload import Workload
-from gossamer.words import counted, duration
+from gossamer.words import counted
 
 F64 = NDArray[np.float64]
 
@@ -58,42 +59,6 @@ class Cost:
     warnings: tuple[str, ...]
     """Reasons why the figures may mislead."""
 
-    @classmethod
-    def of(cls, experiment: Experiment, workload: Workload, counts: Counts) -> Self:
-        """Price the rounds of a run, of which there is at least one."""
-        clock, capacity_j = Clock(experiment, workload), capacities_j(experiment)
-        rounds = clock.price(counts)
-        each_j = rounds.all_joules
-        is_empty = each_j.cumsum(axis=0) >= capacity_j
-        powered = np.ones_like(is_empty)
-        if experiment.drains:
-            powered[1:] = ~is_empty[:-1]
-        duration_s = powered * rounds.duration_s
-        spent_j, powered_s = (powered * each_j).cumsum(axis=0), duration_s.sum(axis=0)
-        saved = rounds.checkpoints.sum(axis=0)
-        places = np.maximum(_PARTITION_BYTES // SECTOR_BYTES // clock.sectors, _PLACES_MIN)
-        empty = {node: int(is_empty[:, node].argmax()) + 1 for node in np.flatnonzero(is_empty[-1]).tolist()}
-        with np.errstate(divide="ignore", invalid="ignore"):
-            flash_life_h = np.where(saved > 0, ENDURANCE * places * powered_s / saved / 3600, np.inf)
-            mean_ma = 1000 * spent_j[-1] / experiment.energy.volts / powered_s
-        return cls(
-            network=clock.network.name,
-            elapsed_s=duration_s.cumsum(axis=0).max(axis=1),
-            spent_j=spent_j,
-            joules_by_cause={cause: (powered * own).sum(axis=0) for cause, own in rounds.joules.items()},
-            airtime_s=rounds.airtime_s.sum(axis=0),
-            flash_erases=(saved * clock.sectors).astype(np.int64),
-            flash_life_h=flash_life_h,
-            mean_ma=mean_ma,
-            battery_mah=np.broadcast_to(experiment.energy.battery_mah or NOMINAL_MAH, len(saved)).astype(np.float64),
-            empty_after=empty,
-            warnings=(
-                *clock.network.warnings(),
-                *_period_warnings(experiment, duration_s),
-                *_battery_warnings(experiment, empty),
-            ),
-        )
-
     @property
     def seconds(self) -> float:
         """The duration of the run."""
@@ -126,6 +91,42 @@ class Cost:
         return float(self.elapsed_s[rounds - 1]), float(self.spent_j[rounds - 1].sum())
 
 
+def cost_of(experiment: Experiment, workload: Workload, counts: Counts) -> Cost:
+    """Price the rounds of a run, of which there is at least one."""
+    clock, capacity_j = Clock(experiment, workload), capacities_j(experiment)
+    rounds = clock.price(counts)
+    each_j = rounds.all_joules
+    is_empty = each_j.cumsum(axis=0) >= capacity_j
+    powered = np.ones_like(is_empty)
+    if drains(experiment):
+        powered[1:] = ~is_empty[:-1]
+    duration_s = powered * rounds.duration_s
+    spent_j, powered_s = (powered * each_j).cumsum(axis=0), duration_s.sum(axis=0)
+    saved = rounds.checkpoints.sum(axis=0)
+    places = np.maximum(_PARTITION_BYTES // SECTOR_BYTES // clock.sectors, _PLACES_MIN)
+    empty = {node: int(is_empty[:, node].argmax()) + 1 for node in np.flatnonzero(is_empty[-1]).tolist()}
+    with np.errstate(divide="ignore", invalid="ignore"):
+        flash_life_h = np.where(saved > 0, ENDURANCE * places * powered_s / saved / 3600, np.inf)
+        mean_ma = 1000 * spent_j[-1] / experiment.energy.volts / powered_s
+    return Cost(
+        network=clock.network.name,
+        elapsed_s=duration_s.cumsum(axis=0).max(axis=1),
+        spent_j=spent_j,
+        joules_by_cause={cause: (powered * own).sum(axis=0) for cause, own in rounds.joules.items()},
+        airtime_s=rounds.airtime_s.sum(axis=0),
+        flash_erases=(saved * clock.sectors).astype(np.int64),
+        flash_life_h=flash_life_h,
+        mean_ma=mean_ma,
+        battery_mah=np.broadcast_to(experiment.energy.battery_mah or NOMINAL_MAH, len(saved)).astype(np.float64),
+        empty_after=empty,
+        warnings=(
+            *clock.network.warnings(),
+            *_period_warnings(experiment, duration_s),
+            *_battery_warnings(experiment, empty),
+        ),
+    )
+
+
 def _period_warnings(experiment: Experiment, duration_s: F64) -> list[str]:
     every_s, rounds_s = experiment.time.round_every_s, duration_s.max(axis=1)
     if every_s is None or not (late := np.count_nonzero(rounds_s > every_s)):
@@ -142,6 +143,6 @@ def _battery_warnings(experiment: Experiment, empty: Mapping[int, int]) -> list[
         return []
     whose = f"the batteries of nodes {ranges(early)}" if len(early) > 1 else f"the battery of node {early[0]}"
     when = f"{'from round' if len(early) > 1 else 'in round'} {min(empty.values()) - 1}{' on' * (len(early) > 1)}"
-    if not experiment.drains:
+    if not drains(experiment):
         return [f'{whose} would run out {when}, but free-running nodes go on; choose experiment.pace = "lockstep"']
     return [f"{whose} ran out {when} (modelled); a node with an empty battery leaves, and keeps its last score"]

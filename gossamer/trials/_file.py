@@ -21,6 +21,7 @@ from gossamer.experiment import (
     Section,
     as_toml,
     as_toml_line,
+    drains,
     explain,
     explain_unknown,
     frozen_tables,
@@ -134,7 +135,7 @@ class Trial:
         if self.experiment.experiment.pace == "free":  # whose time is that of the cost table
             text.update(STANDARD.read_bytes())
             text.update(f"reading {FREE_CORRECTED}".encode())  # earlier results are wrong, and must not be reused
-        if self.experiment.drains:  # the modelled energy decides when nodes leave
+        if drains(self.experiment):  # the modelled energy decides when nodes leave
             text.update(STANDARD.read_bytes() + TUNED.read_bytes())
         if self.place != "sim":  # what other places find must be their own, where it should be the same, too
             text.update(self.place.encode())

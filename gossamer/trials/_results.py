@@ -27,7 +27,7 @@ from gossamer.formats import check_format
 from gossamer.outcome import row_scores, scores_of
 from gossamer.place import Row
 from gossamer.spec import ACCURACY, Metric
-from gossamer.timing import Cost
+from gossamer.timing import Cost, cost_of
 from gossamer.trials._costs import Usage
 from gossamer.trials._file import Trial
 from gossamer.trials._text import in_csv
@@ -94,7 +94,7 @@ class Outcome:
         """Add the modelled cost under an experiment's options, if the outcome has what that takes."""
         if self.usage is None:
             return self
-        return replace(self, cost=Cost.of(experiment, self.usage.workload, self.usage.counts))
+        return replace(self, cost=cost_of(experiment, self.usage.workload, self.usage.counts))
 
     def extra_means(self, name: str) -> Values:
         """Return an extra column's mean over the nodes, [R]; NaN if the trial has no such column."""
