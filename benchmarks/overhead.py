@@ -109,8 +109,9 @@ def main() -> None:
             found.append(json.loads(in_checkout(checkout, str(Path(__file__).resolve()), "--child")[0]))
     for checkout, found in turns.items():
         print(f"{checkout}, CPU microseconds per node-round")
-        for work in found[0]:
-            print(f"  {work:44}{min(turn[work] for turn in found):8.1f}", flush=True)
+        least = {work: min(turn[work] for turn in found) for work in found[0]}
+        for work, us in least.items():
+            print(f"  {work:44}{us:8.1f}{us / least['arithmetic floor']:8.1f} times the floor", flush=True)
     for checkout in turns if arguments.nodes else ():
         cpu_s, peak_mib, state_mib = large_run(checkout, arguments.nodes)
         print(

@@ -273,8 +273,8 @@ def test_gossipfl_pairs_only_nodes_with_power(tmp_path: Path) -> None:
     small_job(
         tmp_path, nodes=6, policy={"name": "gossipfl"}, topology={"kind": "full"}, link={"bandwidth_kbps": [100, 1000]}
     )
-    drained = cost_of(tmp_path / "small.toml", "energy.battery_mah=[1, 1e-9, 1, 1e-9, 1, 1]")
-    absent = cost_of(tmp_path / "small.toml", "churn.leave=[{node=1, from=1, to=3}, {node=3, from=1, to=3}]")
+    drained = cost_of(tmp_path / "small.toml", "energy.battery_mah=[1, 1e-9, 1e-9, 1, 1, 1]")
+    absent = cost_of(tmp_path / "small.toml", "churn.leave=[{node=1, from=1, to=3}, {node=2, from=1, to=3}]")
     assert drained.airtime_s.tolist() == absent.airtime_s.tolist() and drained.seconds == absent.seconds
 
 
@@ -445,6 +445,9 @@ def test_a_study_prices_its_trials_without_running_them_again(
     assert mentions(capfd.readouterr().err, "1 runs, 1 of them cached")
     assert float(doubled["joules"]) == pytest.approx(2 * float(with_flash["joules"]))
     assert doubled["modelled_seconds_to_target"] == doubled["joules_to_target"] == ""
+    np.savez(trial, **{name: own for name, own in arrays.items() if name != "traffic"})
+    (unpriced,) = rows(0.0, '"energy.volts" = [6.0]')
+    assert unpriced["joules"] == "" and mentions(capfd.readouterr().err, "1 cached run", "--out")
 
 
 def test_only_a_battery_makes_the_cost_part_of_an_experiments_identity() -> None:

@@ -38,6 +38,7 @@ from gossamer.trials import (
     table,
     warnings_of,
 )
+from gossamer.words import counted
 
 
 @dataclass(frozen=True)
@@ -100,7 +101,14 @@ def _known(study: Study, cache: Cache, watcher: Watcher) -> list[Outcome | None]
             outcomes[number] = None
     if any(is_affected.values()):
         watcher.say("note: runs that saw the hidden colours of transparent pictures are repeated")
-    return [outcome and _with_cost(trial, outcome) for trial, outcome in zip(study.trials, outcomes, strict=True)]
+    outcomes = [outcome and _with_cost(trial, outcome) for trial, outcome in zip(study.trials, outcomes, strict=True)]
+    simulated = (outcome for trial, outcome in zip(study.trials, outcomes, strict=True) if trial.place == "sim")
+    if unpriced := sum(outcome is not None and outcome.usage is None for outcome in simulated):
+        watcher.say(
+            f"note: the modelled seconds and joules leave out {counted(unpriced, 'cached run')} without the counts for "
+            "them, such as free-running ones of versions before 0.5; to run the study anew, choose another --out"
+        )
+    return outcomes
 
 
 def _with_cost(trial: Trial, outcome: Outcome) -> Outcome:
