@@ -142,12 +142,12 @@ class Settings:
             "rules": OwnRules.from_words(words),
             "convex": "convex" in words,
         }
-        for name, kind in _field_types(cls).items():
+        for name, kind in _field_types().items():
             if name not in own:
                 own[name] = kind(words[name] if kind is np.float32 else int(words[name]))
         return cls(**own)
 
 
 @cache
-def _field_types(cls: type) -> Mapping[str, Any]:
-    return get_type_hints(cls)
+def _field_types() -> Mapping[str, Any]:
+    return get_type_hints(Settings)
