@@ -78,7 +78,7 @@ class Export:
     cycles: int | None = None
     """Cycles that `check` modelled for the ESP32-S3, with QIO flash, a 32 KB cache and repeated invocation."""
     snr_db: float | None = None
-    """Signal-to-noise ratio of the worst output channel after `quantize`, on held-out samples."""
+    """Signal-to-noise ratio of the worst output channel after `quantize`, on held-out samples or in a long run."""
     warnings: tuple[str, ...] = ()
     """The warnings that were printed, such as that `quantize` lost accuracy."""
 
