@@ -10,7 +10,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import Experiment
+from gossamer.experiment import Experiment, drains
 from gossamer.spec import rng
 from gossamer.spec.constants import PolicyKind, Stream
 from gossamer.spec.plan import AllOthers, Plan
@@ -36,6 +36,7 @@ class SeparateLinks:
         plan, link, options = experiment.plan(), experiment.link, dict(experiment.policy)
         self._plan, self._to_each, self._to_some = plan, float(workload.to_each[0]), round(workload.to_some[0])
         self._draws_anew = options.get("spread") == "uniform_with_replacement" or options.get("pulls") == 1
+        self._drains = drains(experiment)
         self._mean_byte_s = 8e-3 / (sum(link.bandwidth_kbps) / 2)  # also that of the server's links
         rates = {*link.bandwidth_kbps, *(own.bandwidth_kbps for own in link.between)} - {None}
         self._is_uniform = len(rates) == 1 or plan.policy is PolicyKind.FEDAVG
@@ -71,7 +72,8 @@ class SeparateLinks:
         """Return the seconds per byte from each node to its partner, [R, N]. No earlier round may have been skipped."""
         plan, matchings = self._plan, []
         for number, here in enumerate(counts.present, first):
-            plan.batteries.empty_from = dict.fromkeys(np.flatnonzero(~here).tolist(), number)  # they are not paired
+            if self._drains:  # the run's plan knew who had left, and did not pair them
+                plan.batteries.empty_from = dict.fromkeys(np.flatnonzero(~here).tolist(), number)
             matchings.append(plan.matching(number))
         rows = np.repeat(np.arange(len(matchings)), [len(pairs) for pairs in matchings])
         (a, b), byte_s = np.concatenate(matchings).T, np.zeros(counts.present.shape)
