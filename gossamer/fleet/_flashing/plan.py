@@ -71,7 +71,7 @@ class Placement:
         if not self.keeps:
             outcome = "is new"
         elif self.losses:
-            outcome = f"still has release {self.board.newest_release}, and loses {' and '.join(self.losses)}"
+            outcome = f"still has release {self.board.newest_release}, and loses {', and also '.join(self.losses)}"
         else:
             is_safe = "samples" in self.board.table and not may_lose and not self.is_ahead
             outcome = f"keeps {'what it has learned' if is_safe else 'its number'}"
