@@ -60,8 +60,10 @@ def long_run(exact: Graph, model: host.HostModel, samples: Samples, typical: Bat
         wanted, found = true.outputs(), ours.outputs()
         judged = judged_outputs(exact, pairs)
         found = [values if at in judged else wanted[at] for at, values in enumerate(found)]
-        fidelity = Reference(exact, wanted, typical, are_features=is_cut).compare(found)
         grown = [before for before, _ in pairs if _is_beyond(true.stream.kept[before], samples.inputs[before])]
+        if grown:  # the way that an output has drifted is no part of its signal
+            typical = [early - early.mean(0) + late.mean(0) for early, late in zip(typical, wanted, strict=True)]
+        fidelity = Reference(exact, wanted, typical, are_features=is_cut).compare(found)
     return LongRun(fidelity, unmarked(exact.inputs[grown[0]].name) if grown else None)
 
 

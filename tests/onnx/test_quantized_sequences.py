@@ -34,12 +34,12 @@ def quantized(model: onnx.ModelProto, folder: Path, **samples: Array) -> Graph:
     return quantize_on(converted(model), folder / "samples.npz", "net.onnx", Quantizing())[0]
 
 
-def both(model: onnx.ModelProto, graph: Graph, *samples: Array) -> tuple[Array, Array]:
-    """Return the first output of ONNX Runtime on the file, and of tflite-micro on the quantized graph."""
+def both(model: onnx.ModelProto, graph: Graph, *samples: Array, output: int = 0) -> tuple[Array, Array]:
+    """Return an output of ONNX Runtime on the file, and of tflite-micro on the quantized graph."""
     run, rows = onnx_runtime.runner(model.SerializeToString(), converted(model)), list(zip(*samples, strict=True))
     answer = oracle.run(write_tflite(graph), [list(map(quantize, row, graph.inputs)) for row in rows])
-    ours = [source.real(outputs[0], graph.outputs[0]) for outputs in answer.outputs]
-    return np.array([run(row)[0] for row in rows]), np.array(ours)
+    ours = [source.real(outputs[output], graph.outputs[output]) for outputs in answer.outputs]
+    return np.array([run(row)[output] for row in rows]), np.array(ours)
 
 
 def noise(*shape: int, seed: int = 0) -> Array:
@@ -146,6 +146,19 @@ def test_a_state_that_grows_too_slowly_to_show_in_the_samples(tmp_path: Path) ->
     assert not verdict.warnings
     exact, ours = both(creeping(), graph, x[:, None], np.tile(np.float32([0, 0, 0, 10]), (40, 1, 1)))
     assert np.abs(ours - exact).max() < 0.1
+
+
+@pytest.mark.long
+def test_the_growth_of_an_output_does_not_count_as_its_signal(tmp_path: Path) -> None:
+    """After a million frames, the output is in the hundreds but varies by about 1. So the terms must be exact."""
+    net = Net([1, 4])
+    terms = net.node("Relu", net.node("MatMul", "x", net.weights(4, 8)))
+    total = net.node("Add", net.input("total", [1, 8]), net.node("Mul", terms, 0.001))
+    model = net.model(net.node("Sub", terms, total), total)
+    x = noise(100, 4)
+    graph, verdict = judged(model, tmp_path, "auto", x=x)
+    exact, ours = both(model, graph, x[:, None], np.zeros((100, 1, 8), np.float32), output=1)
+    assert not verdict.warnings and 1_000_000 * np.abs((ours - exact).mean(0)).max() < 0.05
 
 
 @pytest.mark.long
