@@ -237,7 +237,9 @@ def test_an_answer_that_never_ends_does_not_hold_us(
     monkeypatch.setattr("gossamer.hil.flash._CONNECT_S", 0.5)
     rom.trickle = True
     with rom:
-        assert re.search(r"took more than \d+(\.\d+)? s; (seen: .*; )?press RESET", failure(rom, parts))
+        said = failure(rom, parts)
+    assert re.search(r"took more than \d+(\.\d+)? s; (seen: .*; )?press RESET", said)
+    assert said.count("took more than") == 1, "`seen` is for what the board sent"
 
 
 def test_a_program_that_reads_the_port_too_is_named(rom: Rom, parts: list[tuple[int, str]]) -> None:
