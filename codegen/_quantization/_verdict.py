@@ -120,7 +120,8 @@ def judge(
         ends.insert(0, f"after {FRAMES:,} frames without a reset, about {later.fidelity.snr_db:.0f} dB")
     if later and later.fidelity.snr_db < wanted.least_db and (later.growing or not is_lost):
         warnings.append(_drift(later, len(samples.inputs[0]), wanted))
-        fidelity, is_lost_later = fidelity if is_lost else later.fidelity, not is_lost
+        if not is_lost:
+            fidelity, is_lost_later = later.fidelity, True
     if origin:
         warnings += [some.warning(str(data)) for some in samples.outliers if is_lost or some.are_apart]
         warnings += [*_unbounded(origin), *_lost_in_filters(exact, model, samples, wanted)]
