@@ -14,7 +14,7 @@ from pathlib import Path
 from unittest import mock
 
 import gossamer as gs
-from gossamer import _recorded
+from gossamer._results import recorded as _recorded
 from gossamer.cli._check import prepare
 from gossamer.runs.studying import run_trial
 from gossamer.timing import Clock, Counts, Workload

@@ -18,7 +18,7 @@ from numpy.typing import NDArray
 from scipy.signal import fftconvolve, lfilter
 
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._front import runnable_front
+from gossamer.fleet._building.front import runnable_front
 from gossamer.fleet._importing.memos import split_memo
 from gossamer.fleet._traces.audio import read_audio
 from gossamer.fleet._traces.entries import Entry

@@ -24,9 +24,9 @@ from scipy.signal import fftconvolve, lfilter
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet import AUDIO, Entry, measure_scaling, read_audio
-from gossamer.fleet._events import LIMITS, rate_bound
-from gossamer.fleet._front import stream_features
+from gossamer.fleet._building.front import stream_features
 from gossamer.fleet._traces.tracks import Span, format_track
+from gossamer.fleet._trying.events import LIMITS, rate_bound
 from gossamer.fleet.boards import Event
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE

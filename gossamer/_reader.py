@@ -15,9 +15,16 @@ import numpy as np
 import orjson
 from numpy.typing import NDArray
 
-from gossamer._columns import Columns, with_nan
-from gossamer._extra_columns import ExtraColumns, Values, extra_of
-from gossamer._recorded import EXPERIMENT, METRICS, Recorded, read_info, read_recorded_experiment, recorded_reading
+from gossamer._results.columns import Columns, with_nan
+from gossamer._results.extra_columns import ExtraColumns, Values, extra_of
+from gossamer._results.recorded import (
+    EXPERIMENT,
+    METRICS,
+    Recorded,
+    read_info,
+    read_recorded_experiment,
+    recorded_reading,
+)
 from gossamer.errors import RunError
 from gossamer.place import Row
 from gossamer.report import framed, render, write_report

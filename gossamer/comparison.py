@@ -10,7 +10,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._recorded import Recorded, different_keys
+from gossamer._results.recorded import Recorded, different_keys
 
 _TOLERANCE: Final = 0.01
 

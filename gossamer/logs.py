@@ -9,7 +9,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import NamedTuple
 
-from gossamer._recorded import is_run, read_events
+from gossamer._results.recorded import is_run, read_events
 from gossamer.errors import RunError
 from gossamer.link.lines import parse_stamped
 

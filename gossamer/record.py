@@ -34,7 +34,7 @@ from numpy.typing import NDArray
 
 from gossamer import __version__
 from gossamer._reader import Run, RunReader, read_run
-from gossamer._recorded import (
+from gossamer._results.recorded import (
     EVENTS,
     EXPERIMENT,
     FLEET,

@@ -15,7 +15,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._standing import standing_scores
+from gossamer._results.standing import standing_scores
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment
 from gossamer.record import Run

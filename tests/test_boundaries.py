@@ -37,7 +37,7 @@ def test_no_package_imports_from_the_private_modules_of_another() -> None:
 @pytest.mark.parametrize(
     ("file", "source", "count"),
     [
-        ("gossamer/cli/_run.py", "from gossamer.fleet._status import Status", 1),
+        ("gossamer/cli/_run.py", "from gossamer.fleet._broker.status import Status", 1),
         ("gossamer/job.py", "def f():\n    from gossamer.spec import _tasks", 1),
         ("twin_emu/place.py", "import gossamer.codegen._formats.read", 1),
         ("gossamer/cli/_run.py", "from gossamer.hil.check import Findings, _CUTS", 1),

@@ -13,9 +13,9 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossamer._extra_columns import Values
 from gossamer._measuring.built_in import Callback
 from gossamer._measuring.view import Evaluation
+from gossamer._results.extra_columns import Values
 from gossamer.errors import RunError
 from gossamer.experiment import MetricsSection, split
 from gossamer.place import is_column_name

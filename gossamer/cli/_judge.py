@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer._quantities import duration, joules
-from gossamer._recorded import Recorded
+from gossamer._results.recorded import Recorded
 from gossamer.cli._options import INTERRUPTED_EXIT, LOST_EXIT, UNMET_EXIT
 from gossamer.cli._run import Ending
 from gossamer.comparison import Comparison, compare, mean

@@ -17,7 +17,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._given_form import FORM_FILE, GivenForm
-from gossamer._recorded import as_begun, read_info, read_recorded_experiment, way_on
+from gossamer._results.recorded import as_begun, read_info, read_recorded_experiment, way_on
 from gossamer.door._datasets import without_datasets
 from gossamer.door._frames import Frames
 from gossamer.door._graphs import topology_options

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from types import TracebackType
 from typing import Any, Final, Self
 
-from gossamer._standing import Scores, Standing
+from gossamer._results.standing import Scores, Standing
 from gossamer.place import Row
 from gossamer.runs.driving import Progress
 from gossamer.runs.progress import figures

@@ -5,7 +5,6 @@ from typing import TYPE_CHECKING
 from gossamer._lazy import share_lazily
 from gossamer.experiment._annotations import BOX_FORMATS, MIRROR, Annotated, Listing, list_images
 from gossamer.experiment._assumptions import assumed_by, broken_assumptions
-from gossamer.experiment._backbone_file import read_backbone
 from gossamer.experiment._boards import MIB, MODULES, BoardGroup, BoardsSection, Profile
 from gossamer.experiment._data import (
     CLASS_PARTITIONS,
@@ -21,11 +20,13 @@ from gossamer.experiment._dump import as_toml, as_toml_line, dump
 from gossamer.experiment._energy import milliamperes
 from gossamer.experiment._explain import explain, explain_unknown
 from gossamer.experiment._faults import Fault
-from gossamer.experiment._fleet import Fleet, FleetLoader, FleetSection, load_fleet, load_stored_fleet
-from gossamer.experiment._fleet_config import POLICY_DEFAULTS, FleetConfig, class_crc
-from gossamer.experiment._fleet_front import STORED_BACKBONE, FrontSection, front_options
-from gossamer.experiment._fleet_traces import TracesSection
-from gossamer.experiment._fleet_weights import SOURCES, WEIGHTS_FILE
+from gossamer.experiment._fleets.backbone_file import read_backbone
+from gossamer.experiment._fleets.config import POLICY_DEFAULTS, FleetConfig, class_crc
+from gossamer.experiment._fleets.fleet import Fleet, FleetLoader, FleetSection, load_fleet, load_stored_fleet
+from gossamer.experiment._fleets.front import STORED_BACKBONE, FrontSection, front_options
+from gossamer.experiment._fleets.speech_entry import with_speech_entry
+from gossamer.experiment._fleets.traces import TracesSection
+from gossamer.experiment._fleets.weights import SOURCES, WEIGHTS_FILE
 from gossamer.experiment._free_checks import FREE_POLICIES
 from gossamer.experiment._layers import LayerSection
 from gossamer.experiment._learning import choose_roles, describe_choices, describe_untrained, why_not_frugal
@@ -50,10 +51,9 @@ from gossamer.experiment._rules_needs import chooses_steps, drains, metrics_of, 
 from gossamer.experiment._rules_plan import rules_warnings
 from gossamer.experiment._section import NonNegative, Section
 from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSection, RouteSection, TrainSection
-from gossamer.experiment._speech_entry import with_speech_entry
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
-    from gossamer.experiment._fleet_front import SPEECH_MODELS
+    from gossamer.experiment._fleets.front import SPEECH_MODELS
     from gossamer.experiment._named_files import named_files, with_files
     from gossamer.experiment._placement import (
         ACTIVATIONS,

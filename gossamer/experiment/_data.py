@@ -37,7 +37,7 @@ _CIFAR_PAGE: Final = "https://www.cs.toronto.edu/~kriz/cifar.html"
 _NAMED: Final = 6  # files, at most
 READING: Final = 3  # how an experiment and its files are read; a run notes it, and goes on as it began
 FREE_CORRECTED: Final = 3  # from this reading on, free-running senders wait for their links, and dpsgd is convex
-METHODS_CORRECTED: Final = 3  # from this reading on, the shipped methods are free of what `_corrected.py` lists
+METHODS_CORRECTED: Final = 3  # from this reading on, the shipped methods are free of what `_results/corrected.py` lists
 WHITE_BACKGROUND: Final = 3  # from this reading on, the transparent parts of pictures are white
 
 _TABLE: Final = frozenset({"label", "features", "classes", "split", "scaling"})

@@ -5,49 +5,55 @@ from typing import TYPE_CHECKING
 from gossamer._lazy import share_lazily
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
-    from gossamer.fleet._answering import AnsweringBroker
-    from gossamer.fleet._backbone import export_backbone, runnable
-    from gossamer.fleet._cautions import cautions, settle_bits
-    from gossamer.fleet._energy import Draw, Meter
-    from gossamer.fleet._espnow import REASSEMBLY, RadioModel, RadioReport, fits_radio
-    from gossamer.fleet._events import LIMITS
-    from gossamer.fleet._fit import board_sizes, check_backbone, check_fit
+    from gossamer.fleet._broker.answering import AnsweringBroker
+    from gossamer.fleet._broker.forget import Forgetter
+    from gossamer.fleet._broker.person import Interview
+    from gossamer.fleet._broker.questions import Answerer, Counts, Question, Teacher
+    from gossamer.fleet._broker.status import requests_of
+    from gossamer.fleet._building.backbone import export_backbone, runnable
+    from gossamer.fleet._building.cautions import cautions, settle_bits
+    from gossamer.fleet._building.fit import board_sizes, check_backbone, check_fit
+    from gossamer.fleet._building.front import front_sources, runnable_front
+    from gossamer.fleet._building.given import check_output, describe_start, given_for, image_of
+    from gossamer.fleet._building.project import OUT, link_project
+    from gossamer.fleet._building.recordings import (
+        Recordings,
+        TraceReader,
+        measure_scaling,
+        read_recordings,
+        scaling_for_spread,
+    )
+    from gossamer.fleet._building.rules import rules_sources
+    from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RADIO, RadioOptions, read_radio_options
+    from gossamer.fleet._building.voters import check_meaning, describe_asking, leave_radio
+    from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Given
     from gossamer.fleet._flashing.cable import send_by_cable
     from gossamer.fleet._flashing.command import FlashRequest, FlashResult, flash_fleet
     from gossamer.fleet._flashing.monitor import Keyboard
     from gossamer.fleet._flashing.report import report_board
-    from gossamer.fleet._following import Follower
-    from gossamer.fleet._forget import Forgetter
-    from gossamer.fleet._front import front_sources, runnable_front
-    from gossamer.fleet._given import check_output, describe_start, given_for, image_of
-    from gossamer.fleet._guess_file import write_guesses
     from gossamer.fleet._importing.command import ImportRequest, import_recordings
     from gossamer.fleet._importing.finding import TEST_FOLDERS
     from gossamer.fleet._importing.target import Sense
-    from gossamer.fleet._limits import weigh_limits
-    from gossamer.fleet._notices import notice_rows, teach_run
-    from gossamer.fleet._person import Interview
-    from gossamer.fleet._project import OUT, link_project
-    from gossamer.fleet._questions import Answerer, Counts, Question, Teacher
-    from gossamer.fleet._recordings import Recordings, TraceReader, measure_scaling, read_recordings, scaling_for_spread
     from gossamer.fleet._releases.review import history
     from gossamer.fleet._releases.rollout import Plan, Rollout
     from gossamer.fleet._releases.signing import HEAD_BYTES
     from gossamer.fleet._releases.store import Store
-    from gossamer.fleet._review_file import write_review
-    from gossamer.fleet._rules import rules_sources
-    from gossamer.fleet._score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
-    from gossamer.fleet._scoring import Answers, explain_troubles, has_events, judge_boards
-    from gossamer.fleet._sdkconfig import INBOX, OPEN_FRAMES, RADIO, RadioOptions, read_radio_options
-    from gossamer.fleet._status import requests_of
     from gossamer.fleet._traces.audio import AUDIO, is_silent, read_audio
     from gossamer.fleet._traces.entries import Entry
     from gossamer.fleet._traces.folders import in_order, is_held_out
     from gossamer.fleet._traces.lessons import SAID_MS
     from gossamer.fleet._traces.pictures import INDEX, PICTURES, Shape, read_picture
     from gossamer.fleet._traces.rows import NOBODY, is_gap
-    from gossamer.fleet._try_folder import emptied, mark
-    from gossamer.fleet._voters import check_meaning, describe_asking, leave_radio
-    from gossamer.fleet._weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Given
+    from gossamer.fleet._trying.energy import Draw, Meter
+    from gossamer.fleet._trying.espnow import REASSEMBLY, RadioModel, RadioReport, fits_radio
+    from gossamer.fleet._trying.events import LIMITS
+    from gossamer.fleet._trying.following import Follower
+    from gossamer.fleet._trying.guess_file import write_guesses
+    from gossamer.fleet._trying.limits import weigh_limits
+    from gossamer.fleet._trying.notices import notice_rows, teach_run
+    from gossamer.fleet._trying.review_file import write_review
+    from gossamer.fleet._trying.score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
+    from gossamer.fleet._trying.scoring import Answers, explain_troubles, has_events, judge_boards
+    from gossamer.fleet._trying.try_folder import emptied, mark
 
 share_lazily(globals())

@@ -10,9 +10,9 @@ from typing import Final
 
 from gossamer.broker import Address
 from gossamer.errors import RunError
-from gossamer.fleet._entities import replacing
-from gossamer.fleet._forget import Forgetter
-from gossamer.fleet._person import questions_discovery
+from gossamer.fleet._broker.entities import replacing
+from gossamer.fleet._broker.forget import Forgetter
+from gossamer.fleet._broker.person import questions_discovery
 from gossamer.fleet._releases.courier import Courier
 from gossamer.fleet.fetch import Fetcher, Learned
 from gossamer.fleet.folder import FleetFolder

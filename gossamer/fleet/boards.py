@@ -14,9 +14,9 @@ from typing import Any, Final, Self
 
 from gossamer._system import system
 from gossamer.errors import RunError, describe_ending
-from gossamer.fleet._energy import Meter
-from gossamer.fleet._espnow import RadioModel, Work
-from gossamer.fleet._sealing import serve
+from gossamer.fleet._broker.sealing import serve
+from gossamer.fleet._trying.energy import Meter
+from gossamer.fleet._trying.espnow import RadioModel, Work
 from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.journal import append_pieces
 from gossamer.fleet.trace import Trace

@@ -12,9 +12,9 @@ from typing import Any, Final
 
 from gossamer import __version__
 from gossamer.experiment import Fleet, class_crc
-from gossamer.fleet._entities import STATE_CHARACTERS_MAX, class_key, class_states, numbered_removals
-from gossamer.fleet._lessons import OUTCOMES
-from gossamer.fleet._status import NORMAL_MS, requests_of
+from gossamer.fleet._broker.entities import STATE_CHARACTERS_MAX, class_key, class_states, numbered_removals
+from gossamer.fleet._broker.lessons import OUTCOMES
+from gossamer.fleet._broker.status import NORMAL_MS, requests_of
 from gossamer.fleet.owner import TROUBLES
 from gossamer.spec import ANOMALY, UNKNOWN
 

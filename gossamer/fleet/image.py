@@ -14,10 +14,10 @@ from numpy.typing import NDArray
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, boards_block, choose_roles, class_crc
-from gossamer.fleet._fit import board_sizes, check_backbone
-from gossamer.fleet._front import front_block, front_tables
-from gossamer.fleet._recordings import measure_scaling as measure_scaling
-from gossamer.fleet._voters import asking_blocks, read_voters
+from gossamer.fleet._building.fit import board_sizes, check_backbone
+from gossamer.fleet._building.front import front_block, front_tables
+from gossamer.fleet._building.recordings import measure_scaling as measure_scaling
+from gossamer.fleet._building.voters import asking_blocks, read_voters
 from gossamer.fleet.trace import Trace
 from gossamer.spec import Roles
 from gossamer.spec.constants import (

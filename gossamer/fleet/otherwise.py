@@ -15,8 +15,8 @@ import numpy as np
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.fleet._given import given_for
-from gossamer.fleet._rules import rules_sources
+from gossamer.fleet._building.given import given_for
+from gossamer.fleet._building.rules import rules_sources
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import (
     F32,

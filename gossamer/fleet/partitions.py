@@ -13,20 +13,20 @@ from gossamer._system import quoted
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.files import partial_files, write_together
-from gossamer.fleet._cautions import cautions, settle_bits
-from gossamer.fleet._changes import compare
-from gossamer.fleet._fit import check_backbone, check_fit
+from gossamer.fleet._building.cautions import cautions, settle_bits
+from gossamer.fleet._building.changes import compare
+from gossamer.fleet._building.fit import check_backbone, check_fit
+from gossamer.fleet._building.given import describe_start, image_of
+from gossamer.fleet._building.profiles import fleet_module_files, module_advice
+from gossamer.fleet._building.project import OUT, PROGRAM_CMAKE, program_cmake
+from gossamer.fleet._building.rules import rules_text
+from gossamer.fleet._building.tables import TABLES
+from gossamer.fleet._building.tables import places_of as places_of
+from gossamer.fleet._building.voters import describe_asking
 from gossamer.fleet._flashing.register import EMPTY_REGISTER, REGISTER
-from gossamer.fleet._given import describe_start, image_of
-from gossamer.fleet._profiles import fleet_module_files, module_advice
-from gossamer.fleet._project import OUT, PROGRAM_CMAKE, program_cmake
 from gossamer.fleet._releases.building import Draft
 from gossamer.fleet._releases.signing import OWNER_KEY
 from gossamer.fleet._releases.store import IMAGE, RELEASES, WEIGHTS, Release, Store
-from gossamer.fleet._rules import rules_text
-from gossamer.fleet._tables import TABLES
-from gossamer.fleet._tables import places_of as places_of
-from gossamer.fleet._voters import describe_asking
 from gossamer.fleet.folder import JOURNAL, KEY, FleetFolder, check_boards, is_fleet_folder
 from gossamer.fleet.image import has_same_front, scaling_of, without_class_names
 from gossamer.keys import guarding, keep_out_of_git, new_secret, read_key
@@ -240,7 +240,10 @@ def _generated(fleet: Fleet, image: bytes) -> dict[str, bytes]:
     if (rules := rules_text(fleet, image)) is not None:
         files[_RULES], sources["GOSSAMER_RULES"] = rules.encode(), _RULES
     if (backbone := fleet.own.front.file) is not None:
-        from gossamer.fleet._backbone import DEFINITION, export_backbone  # the compiler takes a while to import
+        from gossamer.fleet._building.backbone import (  # the compiler takes a while to import
+            DEFINITION,
+            export_backbone,
+        )
 
         files |= export_backbone(backbone, for_chip=True, updatable=fleet.own.updatable_backbone).files
         sources["GOSSAMER_BACKBONE"] = DEFINITION
@@ -264,7 +267,7 @@ def _review(before: FleetFolder, fleet: Fleet, image: bytes, replace: bool) -> l
 
 def _can_send(before: FleetFolder, fleet: Fleet) -> bool:
     """Tell whether the program of a folder's boards can load the weights of a fleet's backbone."""
-    from gossamer.fleet._backbone import export_backbone, same_backbone_code
+    from gossamer.fleet._building.backbone import export_backbone, same_backbone_code
 
     backbone, path = fleet.own.front.file, before.path / WEIGHTS
     if backbone is None or not (fleet.own.updatable_backbone and before.fleet.own.updatable_backbone and path.exists()):

@@ -10,11 +10,11 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.fleet._events import Outcome, event_pairs
-from gossamer.fleet._faults import Faults
-from gossamer.fleet._guesses import Mistake
-from gossamer.fleet._notices import Notices
 from gossamer.fleet._traces.rows import spans
+from gossamer.fleet._trying.events import Outcome, event_pairs
+from gossamer.fleet._trying.faults import Faults
+from gossamer.fleet._trying.guesses import Mistake
+from gossamer.fleet._trying.notices import Notices
 from gossamer.fleet.boards import Event
 from gossamer.fleet.trace import NOBODY, Trace
 

@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.errors import RunError
-from gossamer.fleet._lessons import describe_lesson, parse_lesson
-from gossamer.fleet._questions import Counts
+from gossamer.fleet._broker.lessons import describe_lesson, parse_lesson
+from gossamer.fleet._broker.questions import Counts
+from gossamer.fleet._broker.status import NORMAL_MS, Status, Statuses
 from gossamer.fleet._releases.store import Store
-from gossamer.fleet._status import NORMAL_MS, Status, Statuses
 from gossamer.fleet.boards import Event
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet.image import image_crc

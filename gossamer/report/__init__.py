@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from gossamer._lazy import share_lazily
-from gossamer._recorded import Recorded
+from gossamer._results.recorded import Recorded
 from gossamer.comparison import compare
 from gossamer.errors import RunError
 from gossamer.files import write_whole

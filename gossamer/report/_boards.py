@@ -11,7 +11,7 @@ from gossamer.report._files import read_stored
 from gossamer.report._guesses import BLANK, FleetGuesses
 from gossamer.report._markup import card
 
-BOARDS: Final = "boards.json"  # in a run folder; gossamer/fleet/_status.py writes it
+BOARDS: Final = "boards.json"  # in a run folder; gossamer/fleet/_broker/status.py writes it
 BOARDS_FORMAT: Final = 1
 REQUESTS: Final = "requests"  # a folder beside it: one file per button that was pressed on the live page
 _BUTTONS: Final = {"normal": "This is normal, too", "undo": "Undo last lesson", "forget": "Forget"}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 
-from gossamer._extra_columns import Values, is_share
+from gossamer._results.extra_columns import Values, is_share
 from gossamer.report._assets import COLORS
 from gossamer.report._chart import Series, measured_chart
 from gossamer.report._numbers import amount, percent

@@ -9,7 +9,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._recorded import Recorded
+from gossamer._results.recorded import Recorded
 from gossamer.logs import last_words
 from gossamer.report._each_node import each_node
 from gossamer.report._graph import graph

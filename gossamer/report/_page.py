@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from html import escape
 
-from gossamer._recorded import Recorded, read_events
+from gossamer._results.recorded import Recorded, read_events
 from gossamer.comparison import Comparison
 from gossamer.report._assets import COLORS, SCRIPT, asset
 from gossamer.report._boards import boards_section, mend_ended, read_boards

@@ -15,7 +15,7 @@ from gossamer.report._clips import ClipGroup
 from gossamer.report._files import read_stored
 from gossamer.report._markup import card, grid, tiles, with_units
 
-REVIEW: Final = "review.json"  # in a run folder; gossamer/fleet/_review_file.py writes it
+REVIEW: Final = "review.json"  # in a run folder; gossamer/fleet/_trying/review_file.py writes it
 REVIEW_FORMAT: Final = 1
 _ROWS_LISTED: Final = 50
 _COLUMNS_BESIDE: Final = 6  # a table with more has a row of its own

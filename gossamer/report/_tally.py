@@ -9,9 +9,9 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._recorded import Recorded
-from gossamer._standing import standing_scores
-from gossamer._traffic import COUNTED
+from gossamer._results.recorded import Recorded
+from gossamer._results.standing import standing_scores
+from gossamer._results.traffic import COUNTED
 from gossamer.comparison import mean
 from gossamer.report._chart import SPREAD, spread
 from gossamer.spec.constants import PHASES

@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from gossamer._recorded import Recorded
+from gossamer._results.recorded import Recorded
 from gossamer.comparison import Comparison, FreeDifference, mean
 from gossamer.report._numbers import with_interval
 from gossamer.words import aligned, counted

@@ -13,7 +13,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from gossamer import twin_sim
-from gossamer._recorded import way_on
+from gossamer._results.recorded import way_on
 from gossamer.errors import CoreError, GossamerError, NodeLostError
 from gossamer.job import Job
 from gossamer.record import Recorder

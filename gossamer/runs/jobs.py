@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from gossamer._recorded import as_begun
+from gossamer._results.recorded import as_begun
 from gossamer.errors import ExperimentError
 from gossamer.experiment import READING, Experiment, load_data, load_experiment, place_problems
 from gossamer.job import Job

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Self
 
-from gossamer._standing import Scores, Standing
+from gossamer._results.standing import Scores, Standing
 from gossamer.outcome import row_scores
 from gossamer.place import Row
 from gossamer.runs.driving import Progress

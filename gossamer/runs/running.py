@@ -8,9 +8,9 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from gossamer._extra_columns import node_means
 from gossamer._measuring.built_in import Callback
 from gossamer._measuring.place import callbacks_of, measured
+from gossamer._results.extra_columns import node_means
 from gossamer._system import quoted
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import READING, Experiment

@@ -8,7 +8,7 @@ from contextlib import AbstractContextManager, nullcontext
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self
 
-from gossamer._standing import Scores
+from gossamer._results.standing import Scores
 from gossamer.place import Row
 from gossamer.report import event_words
 from gossamer.runs.driving import Progress

@@ -13,7 +13,7 @@ from typing import Any, Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._traffic import COUNTED
+from gossamer._results.traffic import COUNTED
 from gossamer.job import Job
 from gossamer.place import Row
 from gossamer.timing import Counts, Workload

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from gossamer._extra_columns import Values, is_share
+from gossamer._results.extra_columns import Values, is_share
 from gossamer.statistics import one_interval
 from gossamer.trials._file import Trial
 from gossamer.trials._results import Outcome, extra_names

@@ -18,8 +18,8 @@ from zipfile import BadZipFile
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._extra_columns import ExtraColumns, Values, extra_of, node_means
-from gossamer._traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
+from gossamer._results.extra_columns import ExtraColumns, Values, extra_of, node_means
+from gossamer._results.traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer.errors import RunError
 from gossamer.experiment import READING, Experiment
 from gossamer.files import whole_file

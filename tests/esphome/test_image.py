@@ -14,8 +14,8 @@ from dataclasses import replace
 import pytest
 
 from gossamer.experiment import SPEECH_MODELS, load_fleet
-from gossamer.experiment._backbone_file import read_backbone
-from gossamer.fleet._fit import board_sizes
+from gossamer.experiment._fleets.backbone_file import read_backbone
+from gossamer.fleet._building.fit import board_sizes
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image, fleet_words, scaling_of
 from gossamer.models import zoo

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from gossamer.experiment import load_fleet
-from gossamer.fleet._recordings import read_recordings
+from gossamer.fleet._building.recordings import read_recordings
 from gossamer.fleet._releases.courier import Courier
 from gossamer.fleet._releases.rollout import Plan, Rollout
 from gossamer.fleet.boards import Air, build_board

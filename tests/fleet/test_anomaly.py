@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._status import Status
+from gossamer.fleet._broker.status import Status
 from gossamer.fleet.boards import Air, Event
 from gossamer.fleet.fetch import Fetcher
 from gossamer.fleet.folder import FleetFolder

@@ -17,9 +17,9 @@ from gossamer.cli import main
 from gossamer.codegen._formats.write import write
 from gossamer.codegen._quantization.quantize import quantize_network
 from gossamer.experiment import load_fleet
-from gossamer.fleet._person import Interview
-from gossamer.fleet._questions import Answerer, Question
-from gossamer.fleet._weights_file import Given, front_of
+from gossamer.fleet._broker.person import Interview
+from gossamer.fleet._broker.questions import Answerer, Question
+from gossamer.fleet._building.weights_file import Given, front_of
 from gossamer.fleet.image import build_fleet_image, scaling_of
 from gossamer.fleet.partitions import table_of
 from gossamer.runs._teacher import ModelTeacher

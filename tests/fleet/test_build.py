@@ -12,7 +12,7 @@ import pytest
 
 from gossamer._system import system
 from gossamer.cli import main
-from gossamer.fleet import _fit
+from gossamer.fleet._building import fit as _fit
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import without_class_names
 from gossamer.native import BuildError

@@ -19,7 +19,7 @@ from numpy.typing import NDArray
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
-from gossamer.fleet._cautions import cautions
+from gossamer.fleet._building.cautions import cautions
 from gossamer.fleet.folder import FleetFolder
 from gossamer.starts import begin
 from tests.fleet.sensing import RATE_HZ, STEP

@@ -10,8 +10,8 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._espnow import REASSEMBLY, RadioModel, RadioReport, Work
-from gossamer.fleet._sdkconfig import INBOX, OPEN_FRAMES, RadioOptions, read_radio_options
+from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions, read_radio_options
+from gossamer.fleet._trying.espnow import REASSEMBLY, RadioModel, RadioReport, Work
 from gossamer.record import read_run
 from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, MessageType, Note
 from gossamer.spec.wire import Header, fragment_message, pack_frame

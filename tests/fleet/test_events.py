@@ -9,9 +9,17 @@ import numpy as np
 import pytest
 from scipy.special import gammaincinv
 
-from gossamer.fleet._events import LIMITS, Outcome, count_named, count_reports, quiet_hours, rate_bound, suggest_limit
-from gossamer.fleet._faults import Faults, Watched, judge_faults, list_wrong_alarms
-from gossamer.fleet._guesses import Guesses, Truths
+from gossamer.fleet._trying.events import (
+    LIMITS,
+    Outcome,
+    count_named,
+    count_reports,
+    quiet_hours,
+    rate_bound,
+    suggest_limit,
+)
+from gossamer.fleet._trying.faults import Faults, Watched, judge_faults, list_wrong_alarms
+from gossamer.fleet._trying.guesses import Guesses, Truths
 from gossamer.native import FIRMWARE, shared_library
 from gossamer.spec._spotting import UNKNOWN, spot_events
 

@@ -10,8 +10,8 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._espnow import RadioModel
-from gossamer.fleet._sdkconfig import read_radio_options
+from gossamer.fleet._building.sdkconfig import read_radio_options
+from gossamer.fleet._trying.espnow import RadioModel
 from gossamer.fleet.boards import Air, Event, build_board
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import data_key

@@ -18,8 +18,8 @@ from gossamer.codegen._formats.write import write
 from gossamer.codegen.ir import DType, FusedOptions, Options, Padding, PoolOptions
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._fit import board_sizes, check_fit
-from gossamer.fleet._front import front_sources
+from gossamer.fleet._building.fit import board_sizes, check_fit
+from gossamer.fleet._building.front import front_sources
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image, fleet_words, has_same_front

@@ -12,9 +12,9 @@ from jinja2.sandbox import SandboxedEnvironment
 
 from gossamer.cli import main
 from gossamer.experiment import load_fleet
-from gossamer.fleet._entities import replacing
-from gossamer.fleet._person import Interview, questions_discovery
-from gossamer.fleet._questions import Question
+from gossamer.fleet._broker.entities import replacing
+from gossamer.fleet._broker.person import Interview, questions_discovery
+from gossamer.fleet._broker.questions import Question
 from gossamer.fleet.home import discovery
 from gossamer.link.broker import LocalBroker
 from gossamer.link.mqtt import Client

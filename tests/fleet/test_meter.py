@@ -15,9 +15,9 @@ import pytest
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._cautions import cautions
-from gossamer.fleet._notices import judge_notices, teach_run
-from gossamer.fleet._recordings import read_recordings
+from gossamer.fleet._building.cautions import cautions
+from gossamer.fleet._building.recordings import read_recordings
+from gossamer.fleet._trying.notices import judge_notices, teach_run
 from gossamer.fleet.boards import Event
 from gossamer.fleet.image import build_fleet_image
 from gossamer.fleet.trace import NOBODY, Trace

@@ -17,8 +17,8 @@ from PIL import Image
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import load_fleet
-from gossamer.fleet import _backbone
-from gossamer.fleet._backbone import export_backbone
+from gossamer.fleet._building import backbone as _backbone
+from gossamer.fleet._building.backbone import export_backbone
 from gossamer.fleet._releases.courier import Courier
 from gossamer.fleet._releases.signing import OwnerKey, Parcel
 from gossamer.fleet.folder import FleetFolder

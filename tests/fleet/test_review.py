@@ -23,13 +23,13 @@ from gossamer.cli import main
 from gossamer.cli._fleet import print_scores
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet import _clip_choice
-from gossamer.fleet._cutting import _picture, cut_clip
-from gossamer.fleet._faults import Faults
-from gossamer.fleet._notices import Notices, Run
-from gossamer.fleet._review_file import write_review
-from gossamer.fleet._scoring import Answers, judge_boards
-from gossamer.fleet._status import Status, Statuses
+from gossamer.fleet._broker.status import Status, Statuses
+from gossamer.fleet._trying import clip_choice as _clip_choice
+from gossamer.fleet._trying.cutting import _picture, cut_clip
+from gossamer.fleet._trying.faults import Faults
+from gossamer.fleet._trying.notices import Notices, Run
+from gossamer.fleet._trying.review_file import write_review
+from gossamer.fleet._trying.scoring import Answers, judge_boards
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import NOBODY, Trace

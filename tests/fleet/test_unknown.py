@@ -15,8 +15,8 @@ import pytest
 from gossamer.cli import main
 from gossamer.cli._fleet import print_limits, print_scores
 from gossamer.experiment import load_fleet
-from gossamer.fleet._events import Outcome
-from gossamer.fleet._status import requests_of
+from gossamer.fleet._broker.status import requests_of
+from gossamer.fleet._trying.events import Outcome
 from gossamer.fleet.home import discovery
 from gossamer.fleet.score import Score
 from gossamer.fleet.watch import watching

@@ -13,7 +13,7 @@ from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
 from gossamer.experiment._assumptions import ASSUMPTIONS, assumed_by
-from gossamer.experiment._fleet import load_fleet
+from gossamer.experiment._fleets.fleet import load_fleet
 from gossamer.experiment._load import _CHOICES
 from gossamer.rules import load
 from gossamer.rules.methods import METHODS, source_of

@@ -43,7 +43,7 @@ static gs_front_plan_t plan;
 static bool is_starting; /* from gs_os_open until the learning task first looks for frames */
 static char last_log[TEXT_BYTES];
 
-/* Frames that came and were not taken yet. There is no limit: gossamer/fleet/_espnow.py decides what a board would lose. */
+/* Frames that came and were not taken yet. There is no limit: gossamer/fleet/_trying/espnow.py decides what a board would lose. */
 typedef struct frame {
     struct frame *next;
     size_t len;

@@ -12,6 +12,8 @@ from typing import Protocol
 from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
+from gossamer.fleet._building.project import link_project
+from gossamer.fleet._building.sdkconfig import RADIO
 from gossamer.fleet._flashing.console import await_start
 from gossamer.fleet._flashing.contents import Board, connected, read_board
 from gossamer.fleet._flashing.idf import Idf, find_idf
@@ -20,10 +22,8 @@ from gossamer.fleet._flashing.plan import Marks, Placement, place_boards
 from gossamer.fleet._flashing.program import Program, Variant, leave_radio
 from gossamer.fleet._flashing.register import Register
 from gossamer.fleet._flashing.writing import Parts, check_layout, clearing, installing
-from gossamer.fleet._project import link_project
 from gossamer.fleet._releases.review import lost_learning
 from gossamer.fleet._releases.store import Store
-from gossamer.fleet._sdkconfig import RADIO
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet.partitions import build_folder
 from gossamer.hil import Port

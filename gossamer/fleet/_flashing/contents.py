@@ -9,7 +9,7 @@ from typing import Final
 
 from gossamer._system import system
 from gossamer.errors import RunError
-from gossamer.fleet._tables import TABLES, places_of
+from gossamer.fleet._building.tables import TABLES, places_of
 from gossamer.hil import Port
 from gossamer.hil.flash import survey_board
 from gossamer.hil.usb import UsbBench

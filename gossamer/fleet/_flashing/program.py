@@ -13,10 +13,10 @@ from typing import Final
 from gossamer.errors import RunError
 from gossamer.experiment import Profile
 from gossamer.files import write_whole
-from gossamer.fleet._fit import board_sizes
+from gossamer.fleet._building.fit import board_sizes
+from gossamer.fleet._building.sdkconfig import RADIO, read_settings
 from gossamer.fleet._flashing.contents import Board, Table, parse_table
 from gossamer.fleet._flashing.idf import Idf, StaleBuildError
-from gossamer.fleet._sdkconfig import RADIO, read_settings
 from gossamer.fleet.partitions import flash_mb_of
 from gossamer.hil import check_module
 

@@ -12,13 +12,13 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._building.recordings import say_once
 from gossamer.fleet._importing.cutting import Cutter
 from gossamer.fleet._importing.dealing import Lessons, Shares, deal
 from gossamer.fleet._importing.finding import Found, Namer, find_files
 from gossamer.fleet._importing.output import check_output, replacing
 from gossamer.fleet._importing.target import Sense, Target
 from gossamer.fleet._importing.writing import write_traces
-from gossamer.fleet._recordings import say_once
 from gossamer.fleet._traces.cells import need_class
 from gossamer.fleet._traces.formats import CAPTURES
 from gossamer.fleet._traces.media import listens

@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Self
 
 from gossamer.experiment import Fleet
+from gossamer.fleet._building.rules import rules_sources
 from gossamer.fleet._releases.store import Store
-from gossamer.fleet._rules import rules_sources
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import image_crc
 

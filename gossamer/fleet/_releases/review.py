@@ -8,9 +8,9 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import FREE_RAM_BYTES_WITH_WIFI
-from gossamer.fleet._changes import Changes, compare
-from gossamer.fleet._fit import board_sizes, check_fit
-from gossamer.fleet._profiles import needs_other_psram
+from gossamer.fleet._building.changes import Changes, compare
+from gossamer.fleet._building.fit import board_sizes, check_fit
+from gossamer.fleet._building.profiles import needs_other_psram
 from gossamer.fleet._releases.store import IMAGE, WEIGHTS, Release, Store
 from gossamer.fleet.image import fleet_words
 from gossamer.spec.image import parse_image
@@ -65,7 +65,7 @@ def review(store: Store, before: Release, after: Release) -> Review:
         if WEIGHTS not in before.files or WEIGHTS not in after.files:
             mend = f"set fleet.updatable_backbone = true for later releases, and {_BY_CABLE}"
             raise RunError("has another backbone, which is part of the program", where, mend)
-        from gossamer.fleet._backbone import same_backbone_code  # the compiler takes a while to import
+        from gossamer.fleet._building.backbone import same_backbone_code  # the compiler takes a while to import
 
         if not same_backbone_code(store.read(before, WEIGHTS), store.read(after, WEIGHTS)):
             raise RunError("has a backbone that differs in more than its weights", where, _BY_CABLE)

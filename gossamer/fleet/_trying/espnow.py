@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from functools import cache, partial
 from typing import Any, Final, NamedTuple
 
-from gossamer.fleet._sdkconfig import INBOX, NODE_COMPONENT, OPEN_FRAMES, RadioOptions, declared
+from gossamer.fleet._building.sdkconfig import INBOX, NODE_COMPONENT, OPEN_FRAMES, RadioOptions, declared
 from gossamer.native import FIRMWARE, declarations, shared_library
 from gossamer.spec.constants import DATA_TYPE_MIN, NONCE_BYTES, MessageType
 from gossamer.spec.wire import Frame, Header, Reassembler

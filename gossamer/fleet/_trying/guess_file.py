@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import Fleet
 from gossamer.files import write_whole
-from gossamer.fleet._scoring import Answers, follows_reports, has_events
+from gossamer.fleet._trying.scoring import Answers, follows_reports, has_events
 from gossamer.fleet.score import Score, _Runs
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.report import BLANK, GUESSES, GUESSES_FORMAT, NO_CLASS, FleetGuesses, Timeline

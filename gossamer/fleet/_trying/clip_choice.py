@@ -12,12 +12,12 @@ from typing import Final
 import numpy as np
 
 from gossamer.experiment import Fleet
-from gossamer.fleet._cutting import cut_clip
-from gossamer.fleet._faults import Faults
-from gossamer.fleet._guesses import Mistake
-from gossamer.fleet._limits import duration_text
-from gossamer.fleet._notices import Notices
-from gossamer.fleet._scoring import Answers, has_events
+from gossamer.fleet._trying.cutting import cut_clip
+from gossamer.fleet._trying.faults import Faults
+from gossamer.fleet._trying.guesses import Mistake
+from gossamer.fleet._trying.limits import duration_text
+from gossamer.fleet._trying.notices import Notices
+from gossamer.fleet._trying.scoring import Answers, has_events
 from gossamer.fleet.score import Score, _Runs
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.report import Clip, ClipGroup, ClipKind

@@ -11,8 +11,8 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.fleet._guesses import Guesses, Mistake, Truths
 from gossamer.fleet._traces.rows import NOBODY
+from gossamer.fleet._trying.guesses import Guesses, Mistake, Truths
 from gossamer.spec import spot_events
 
 LIMITS: Final = tuple(number / 100 for number in range(100))

@@ -16,10 +16,10 @@ import orjson
 from numpy.typing import NDArray
 
 from gossamer import __version__
-from gossamer._corrected import corrected_since
-from gossamer._standing import standing_scores
+from gossamer._results.corrected import corrected_since
+from gossamer._results.standing import standing_scores
+from gossamer._results.traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer._system import quoted
-from gossamer._traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Experiment, as_recorded, load_experiment, told_apart
 from gossamer.formats import check_format

@@ -17,8 +17,8 @@ from gossamer.experiment import (
     describe_choices,
     describe_untrained,
 )
-from gossamer.fleet._profiles import Needs, check_group
-from gossamer.fleet._sdkconfig import enables_psram
+from gossamer.fleet._building.profiles import Needs, check_group
+from gossamer.fleet._building.sdkconfig import enables_psram
 from gossamer.native import FIRMWARE, BuildError, core_sources, shared_library
 from gossamer.spec import roles_of
 from gossamer.spec.constants import COORDINATOR
@@ -55,7 +55,7 @@ def check_backbone(fleet: Fleet) -> tuple[int, int]:
     """Return the bytes of RAM and flash of a fleet's backbone. Raises ModelError; RunError if it alone does not fit."""
     if (backbone := fleet.own.front.file) is None:
         return 0, 0
-    from gossamer.fleet._backbone import export_backbone  # here, because the compiler takes a while to import
+    from gossamer.fleet._building.backbone import export_backbone  # here, because the compiler takes a while to import
 
     exported = export_backbone(backbone, for_chip=True, updatable=fleet.own.updatable_backbone)
     if exported.arena_bytes > FREE_RAM_BYTES:

@@ -17,7 +17,7 @@ from gossamer.experiment import (
     remedies,
     shortage,
 )
-from gossamer.fleet._tables import TABLES, places_of
+from gossamer.fleet._building.tables import TABLES, places_of
 from gossamer.toolchain import build_options, module_files
 
 _SMALLER: Final = "choose a smaller model, or lower fleet.keep or fleet.peers"

@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.fleet._guesses import Mistake, Truths
+from gossamer.fleet._trying.guesses import Mistake, Truths
 from gossamer.spec import ANOMALY, NORMAL
 from gossamer.words import counted
 

@@ -6,8 +6,8 @@ import math
 import time
 from collections.abc import Callable
 
-from gossamer.fleet._person import QUESTION_TOPIC, REPEAT_S, REPLY_TOPIC, Interview
-from gossamer.fleet._questions import Answerer
+from gossamer.fleet._broker.person import QUESTION_TOPIC, REPEAT_S, REPLY_TOPIC, Interview
+from gossamer.fleet._broker.questions import Answerer
 from gossamer.fleet.at_broker import _POLL_S, _STRANGER, FleetBroker
 
 

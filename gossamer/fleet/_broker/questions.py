@@ -10,7 +10,7 @@ from typing import Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.fleet._sealing import seal, unseal
+from gossamer.fleet._broker.sealing import seal, unseal
 from gossamer.spec.constants import COORDINATOR, NONCE_BYTES, Answer, MessageType
 from gossamer.spec.errors import FrameError
 from gossamer.spec.image import parse_image

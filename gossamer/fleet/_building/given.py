@@ -9,11 +9,11 @@ from typing import Final
 
 import numpy as np
 
-from gossamer._recorded import is_run, recorded_reading
+from gossamer._results.recorded import is_run, recorded_reading
 from gossamer.errors import RunError
 from gossamer.experiment import SOURCES, Fleet, as_toml_line
-from gossamer.fleet._recordings import _LEAST_SPREAD, measure_scaling
-from gossamer.fleet._weights_file import BYTES_PER_UNIT, F32, WEIGHTS_FILE, Given, front_of, mean_of
+from gossamer.fleet._building.recordings import _LEAST_SPREAD, measure_scaling
+from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, F32, WEIGHTS_FILE, Given, front_of, mean_of
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet.image import FEATURE_OFFSET, build_fleet_image, scaling_of
 from gossamer.fleet.recall import recall

@@ -16,8 +16,8 @@ from gossamer.experiment._boards import BoardGroup, BoardsSection
 from gossamer.experiment._dump import as_toml_line
 from gossamer.experiment._energy import FleetEnergy, PowerTable
 from gossamer.experiment._explain import Key, explain_unknown
-from gossamer.experiment._fleet_ask import AskSection
-from gossamer.experiment._fleet_config import (
+from gossamer.experiment._fleets.ask import AskSection
+from gossamer.experiment._fleets.config import (
     NORMAL_CLASSES,
     POLICY_DEFAULTS,
     FleetConfig,
@@ -27,10 +27,10 @@ from gossamer.experiment._fleet_config import (
     FleetTrain,
     check_fleet,
 )
-from gossamer.experiment._fleet_config import FleetSection as FleetSection
-from gossamer.experiment._fleet_front import FrontSection, complete_front
-from gossamer.experiment._fleet_traces import TracesSection
-from gossamer.experiment._fleet_weights import SOURCES, layers_of
+from gossamer.experiment._fleets.config import FleetSection as FleetSection
+from gossamer.experiment._fleets.front import FrontSection, complete_front
+from gossamer.experiment._fleets.traces import TracesSection
+from gossamer.experiment._fleets.weights import SOURCES, layers_of
 from gossamer.experiment._free_checks import FREE_POLICIES
 from gossamer.experiment._learning import given_options
 from gossamer.experiment._load import OtherLoader, Tables, _keys, frozen_tables

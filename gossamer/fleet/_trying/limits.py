@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from typing import Final
 
 from gossamer.experiment import Fleet
-from gossamer.fleet._events import LIMITS, Outcome, rate_bound, suggest_limit
-from gossamer.fleet._score_table import share_text
-from gossamer.fleet._scoring import follows_reports
+from gossamer.fleet._trying.events import LIMITS, Outcome, rate_bound, suggest_limit
+from gossamer.fleet._trying.score_table import share_text
+from gossamer.fleet._trying.scoring import follows_reports
 from gossamer.fleet.score import Score
 from gossamer.report import Headline
 from gossamer.words import counted

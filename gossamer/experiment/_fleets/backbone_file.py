@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer.errors import GossamerError
-from gossamer.experiment._speech_entry import read_speech_entry
+from gossamer.experiment._fleets.speech_entry import read_speech_entry
 from gossamer.spec import Backbone
 
 _TYPES: Final = {0: "float32", 1: "float16", 2: "int32", 3: "uint8", 7: "int16", 9: "int8"}  # of the schema

@@ -10,12 +10,12 @@ from pathlib import Path
 
 from gossamer.experiment import Fleet
 from gossamer.files import write_whole
-from gossamer.fleet._clip_choice import choose_clips, count_dark
-from gossamer.fleet._guess_file import confusion_of
-from gossamer.fleet._limits import Limits, duration_text, limit_in_use, weigh_limits
-from gossamer.fleet._notices import Notices, notice_rows
-from gossamer.fleet._score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
-from gossamer.fleet._scoring import Answers, count_lessons, has_events
+from gossamer.fleet._trying.clip_choice import choose_clips, count_dark
+from gossamer.fleet._trying.guess_file import confusion_of
+from gossamer.fleet._trying.limits import Limits, duration_text, limit_in_use, weigh_limits
+from gossamer.fleet._trying.notices import Notices, notice_rows
+from gossamer.fleet._trying.score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
+from gossamer.fleet._trying.scoring import Answers, count_lessons, has_events
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.report import REVIEW, REVIEW_FORMAT, Headline, Review, ScoreTable

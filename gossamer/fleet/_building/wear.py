@@ -8,8 +8,8 @@ from dataclasses import replace
 from typing import Final
 
 from gossamer.experiment import Fleet
-from gossamer.fleet._fit import board_sizes
-from gossamer.fleet._tables import TABLES, places_of
+from gossamer.fleet._building.fit import board_sizes
+from gossamer.fleet._building.tables import TABLES, places_of
 from gossamer.native import BuildError
 from gossamer.spec.constants import HEADER_BYTES, SEGMENT_HEADER_BYTES, TAG_BYTES
 

@@ -15,7 +15,8 @@ from numpy.typing import NDArray
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.files import sorted_paths
-from gossamer.fleet._front import front_features, without_darkness
+from gossamer.fleet._building.front import front_features, without_darkness
+from gossamer.fleet._building.voices import lacks_recordings, synthetic_traces
 from gossamer.fleet._traces.columns import Reference
 from gossamer.fleet._traces.folders import Listing, is_held_out, list_recordings
 from gossamer.fleet._traces.formats import split_name
@@ -23,7 +24,6 @@ from gossamer.fleet._traces.lessons import Clip, deal_clips
 from gossamer.fleet._traces.media import is_media, list_media, read_media
 from gossamer.fleet._traces.reading import Recording, Wanted, read_recording
 from gossamer.fleet._traces.rows import Spool, spans
-from gossamer.fleet._voices import lacks_recordings, synthetic_traces
 from gossamer.fleet.trace import Trace, trace_of
 from gossamer.words import counted
 

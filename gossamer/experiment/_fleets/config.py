@@ -15,10 +15,10 @@ from gossamer.experiment._boards import BoardsSection
 from gossamer.experiment._data import DataSection
 from gossamer.experiment._energy import EnergySection, FleetEnergy
 from gossamer.experiment._explain import Finding
-from gossamer.experiment._fleet_ask import AskSection
-from gossamer.experiment._fleet_front import FrontSection, check_front
-from gossamer.experiment._fleet_learner import OPTIONS, LearnerName, LearnerOptions, options_of
-from gossamer.experiment._fleet_traces import TracesSection
+from gossamer.experiment._fleets.ask import AskSection
+from gossamer.experiment._fleets.front import FrontSection, check_front
+from gossamer.experiment._fleets.learner import OPTIONS, LearnerName, LearnerOptions, options_of
+from gossamer.experiment._fleets.traces import TracesSection
 from gossamer.experiment._layers import Layers
 from gossamer.experiment._policies import PolicySection
 from gossamer.experiment._section import (

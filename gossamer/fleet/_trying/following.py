@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 from gossamer.experiment import Fleet
-from gossamer.fleet._scoring import Answers, count_lessons
+from gossamer.fleet._trying.scoring import Answers, count_lessons
 from gossamer.fleet.boards import Air, Event
 from gossamer.fleet.watch import Watcher
 from gossamer.report import TRACE_ENDED

@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from gossamer.experiment import Fleet
-from gossamer.fleet._faults import Faults
-from gossamer.fleet._notices import has_notices
-from gossamer.fleet._scoring import SHORT_TRACE, follows_reports, has_events
+from gossamer.fleet._trying.faults import Faults
+from gossamer.fleet._trying.notices import has_notices
+from gossamer.fleet._trying.scoring import SHORT_TRACE, follows_reports, has_events
 from gossamer.fleet.score import Score
 
 Columns = dict[str, Callable[[Score], str]]

@@ -35,7 +35,7 @@ def front_sources(front: FrontSection, *, for_chip: bool = False) -> tuple[Path,
     """Return the files that a board's program needs for its backbone, if any. Raises ModelError, BuildError."""
     if front.file is None:
         return ()
-    from gossamer.fleet._backbone import backbone_sources  # here, because the compiler takes a while to import
+    from gossamer.fleet._building.backbone import backbone_sources  # here, because the compiler takes a while to import
 
     return backbone_sources(front.file, for_chip=for_chip)
 
@@ -75,6 +75,6 @@ def stream_features(front: FrontSection, samples: NDArray[np.int16]) -> F32:
 def runnable_front(front: FrontSection) -> FrontEnd:
     if front.file is None:
         return front.definition
-    from gossamer.fleet._backbone import runnable
+    from gossamer.fleet._building.backbone import runnable
 
     return front.model_copy(update={"file": runnable(front.file)}).definition

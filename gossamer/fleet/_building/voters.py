@@ -12,8 +12,8 @@ import numpy as np
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, as_toml_line
-from gossamer.fleet._sdkconfig import RADIO, RadioOptions, read_radio_options
-from gossamer.fleet._weights_file import WEIGHTS_FILE, Given, front_of
+from gossamer.fleet._building.sdkconfig import RADIO, RadioOptions, read_radio_options
+from gossamer.fleet._building.weights_file import WEIGHTS_FILE, Given, front_of
 from gossamer.spec.constants import CONFIG_WORDS, VOTERS_MAX, Answer, Block
 from gossamer.spec.image import pack_block, parse_image
 

@@ -7,8 +7,8 @@ from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 from gossamer import __version__
-from gossamer.fleet._entities import STATE_CHARACTERS_MAX, class_key, numbered_removals
-from gossamer.fleet._questions import Answerer, Question
+from gossamer.fleet._broker.entities import STATE_CHARACTERS_MAX, class_key, numbered_removals
+from gossamer.fleet._broker.questions import Answerer, Question
 from gossamer.spec.constants import QUESTIONS_KEPT
 
 QUESTION_TOPIC, REPLY_TOPIC = "ask/question", "ask/reply"

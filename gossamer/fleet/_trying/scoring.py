@@ -11,11 +11,18 @@ from typing import Final
 import numpy as np
 
 from gossamer.experiment import Fleet
-from gossamer.fleet._events import LIMITS, confuse_reports, count_named, count_reports, list_mistakes, quiet_hours
-from gossamer.fleet._faults import Watched, explain_faults, judge_faults, list_wrong_alarms
-from gossamer.fleet._guesses import Guesses, Truths
-from gossamer.fleet._lesson_book import LessonBook
-from gossamer.fleet._notices import has_notices, judge_notices, notice_advice
+from gossamer.fleet._trying.events import (
+    LIMITS,
+    confuse_reports,
+    count_named,
+    count_reports,
+    list_mistakes,
+    quiet_hours,
+)
+from gossamer.fleet._trying.faults import Watched, explain_faults, judge_faults, list_wrong_alarms
+from gossamer.fleet._trying.guesses import Guesses, Truths
+from gossamer.fleet._trying.lesson_book import LessonBook
+from gossamer.fleet._trying.notices import has_notices, judge_notices, notice_advice
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score, _Runs, has_truth, judge
 from gossamer.fleet.trace import NOBODY, Trace

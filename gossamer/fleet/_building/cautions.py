@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.experiment import SPEECH_MODELS, Fleet, load_fleet
-from gossamer.fleet._wear import wear_warnings
+from gossamer.fleet._building.wear import wear_warnings
 from gossamer.fleet.folder import FleetFolder
 
 _FIRST_BITS: Final = 32  # in the first releases, the default of a file that names its policy

@@ -14,7 +14,7 @@ from typing import Any, Final, Self
 
 from gossamer.experiment import Fleet
 from gossamer.files import write_whole
-from gossamer.fleet._limits import limit_in_use
+from gossamer.fleet._trying.limits import limit_in_use
 from gossamer.fleet.owner import TROUBLES, Here
 from gossamer.report import BOARDS, BOARDS_FORMAT, REQUESTS, TRACE_ENDED
 from gossamer.spec import ANOMALY, UNKNOWN

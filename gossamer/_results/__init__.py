@@ -1,0 +1,1 @@
+"""What a run recorded, and the warnings that follow from it."""

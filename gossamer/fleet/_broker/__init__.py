@@ -1,0 +1,1 @@
+"""Talk to running boards: `fleet watch`, `announce`, `answer` and `forget`."""

@@ -1,0 +1,1 @@
+"""Turn a fleet file into an image and sources: `fleet build`."""

@@ -1,0 +1,1 @@
+"""Model, score and review boards on the PC: `fleet try`."""
