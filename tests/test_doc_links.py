@@ -17,6 +17,7 @@ COPIED = {"gs_picture.h", "gs_boxes.h"}
 FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"\]\((?!\w+:)([^)\s]+)\)")
 MENTION = re.compile(r"docs/(?<![\w/]docs/)[\w/-]+\.md(?:#[\w-]+)?")
+PATH = re.compile(r"`(?:python )?(\w[\w/]*(?:/|\.(?:py|c|h|defaults)))`")
 FOREIGN = ("docs/guides/", "docs/performance.md")  # cited pages of other projects
 REDIRECTS = dict(re.findall(r"^ +(docs/\S+): (\S+)$", (ROOT / "scripts/docs.yml").read_text("utf-8"), re.MULTILINE))
 
@@ -84,3 +85,15 @@ def test_the_index_lists_every_page() -> None:
 def test_no_page_asks_for_a_flash_offset() -> None:
     offset = re.compile(r"\b0x[0-9a-f]+ +\S+\.bin\b|(?:write|read|erase)[-_](?:flash|region) +0x", re.IGNORECASE)
     assert [path for path in list_files() if path.suffix == ".md" and offset.search(path.read_text("utf-8"))] == []
+
+
+def test_the_contributors_pages_name_only_files_that_exist() -> None:
+    """A page may shorten a path to its last parts. The files that its examples create do not count."""
+    paths = "".join(f"/{file.relative_to(ROOT).as_posix()}\n" for file in list_files())
+    for page in (ROOT / "CONTRIBUTING.md", ROOT / "docs/contributing/extending.md"):
+        text = FENCED.sub("", page.read_text("utf-8"))
+        created = re.findall(r"^`(\S+)`:$", text, re.MULTILINE)
+        named = {path for path in PATH.findall(text) if path not in created and "NAME" not in path}
+        endings = {f"/{path}" if path.endswith("/") else f"/{path}\n" for path in named}
+        assert endings
+        assert {ending.strip() for ending in endings if ending not in paths} == set(), page
