@@ -6,13 +6,23 @@ import ast
 import importlib
 import inspect
 import io
+import re
 import subprocess
 import tarfile
 from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import cache
+from itertools import islice
 from pathlib import Path
+from types import SimpleNamespace
+from typing import NamedTuple
 
 import pytest
 
+from gossamer.codegen.lower import Call
+from gossamer.codegen.program import Settings, Target
+from gossamer.fleet._trying.notices import Notices
+from gossamer.fleet.score import Confusion, Score
 from gossamer.native import FIRMWARE, executable
 
 RELEASED = (
@@ -26,9 +36,16 @@ RELEASED = (
     "13c47dc",
     "18049c45",
     "d5b42ebf",
+    "3e352fd4",
 )
 PACKAGES = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil")
 ROOT = Path(__file__).parent.parent
+# These classes were released with two orders of their fields, and tell them apart by the type of one argument.
+TWO_ORDERS = {
+    Score: {"notices": Notices((), (), 0, 0), "by_limit": ("limit",)},
+    Settings: {"target": Target.ESP32S3, "keep_all": True},
+    Call: {"reads_past": 16, "state": ("tensor",)},
+}
 
 
 def archive_of(commit: str, *patterns: str) -> tarfile.TarFile:
@@ -40,47 +57,141 @@ def archive_of(commit: str, *patterns: str) -> tarfile.TarFile:
     return tarfile.open(fileobj=io.BytesIO(done.stdout))
 
 
-def modules_of(commit: str) -> dict[str, ast.Module]:
-    """Return the commit's modules by name."""
-    with archive_of(commit, *(f"{package}/*.py" for package in PACKAGES)) as archive:
-        return {
-            file.name[:-3].removesuffix("/__init__").replace("/", "."): ast.parse(archive.extractfile(file).read())
-            for file in archive
-            if file.isfile()
-        }
+@cache
+def tree_of(source: bytes) -> ast.Module:
+    """Parse a file once, however many releases have it."""
+    return ast.parse(source)
 
 
-def offered(module: ast.Module, modules: dict[str, ast.Module]) -> dict[str, ast.stmt | None]:
-    """Return what a module defines or names in `__all__`, with the definitions of functions and classes."""
-    found, imported = definitions(module), {}
-    for statement in module.body:
+class Release:
+    """The Python modules of a commit, read without running them."""
+
+    def __init__(self, files: dict[str, bytes]) -> None:
+        self.sources = {name[:-3].removesuffix("/__init__").replace("/", "."): files[name] for name in files}
+        self.packages = {name.rpartition("/")[0].replace("/", ".") for name in files}
+
+    @classmethod
+    def of(cls, commit: str) -> Release:
+        with archive_of(commit, *(f"{package}/*.py" for package in PACKAGES)) as archive:
+            return cls({file.name: archive.extractfile(file).read() for file in archive if file.isfile()})
+
+    def find(self, module: str, name: str) -> tuple[str, ast.stmt | None]:
+        """Follow a name through imports, and return the module that defines it, and its definition."""
+        if module not in self.sources:
+            module = module.removeprefix("gossamer.")
+        if module not in self.sources:
+            return module, None
+        tree = tree_of(self.sources[module])
+        source = imported(tree.body + lazy_imports(tree)).get(name)
+        if source and source != (module, name):
+            return self.find(*source)
+        return module, definitions(tree).get(name)
+
+    def offered(self, module: str) -> list[str]:
+        """List what a module defines or names in `__all__`.
+
+        A package without that list also offers what it imports from its own modules.
+        """
+        tree = tree_of(self.sources[module])
+        defined = definitions(tree)
+        names = list(defined)
+        if listed := defined.get("__all__"):
+            names += [name.value for name in ast.walk(listed) if isinstance(name, ast.Constant)]
+        elif module in self.packages:
+            within = f"gossamer.{module.removeprefix('gossamer.')}."
+            names += [name for name, (source, _) in imported(tree.body).items() if f"{source}.".startswith(within)]
+        return [name for name in names if not name.startswith("_")]
+
+    def constructor(self, module: str, kind: ast.ClassDef) -> ast.arguments | None:
+        """Return the parameters that a dataclass or a named tuple gets from its fields; None for another class."""
+        fields = self.fields(module, kind)
+        if not fields or "__init__" in definitions(kind):
+            return None
+        placed = [name for name in fields if not fields[name].is_named]
+        named = [name for name in fields if fields[name].is_named]
+        return ast.arguments(
+            posonlyargs=[],
+            args=[ast.arg(name) for name in placed],
+            defaults=[fields[name].default for name in placed if fields[name].default],
+            kwonlyargs=[ast.arg(name) for name in named],
+            kw_defaults=[fields[name].default for name in named],
+        )
+
+    def fields(self, module: str, kind: ast.ClassDef) -> dict[str, Field]:
+        """Return the fields that a class's generated constructor takes, beginning with the inherited ones."""
+        found: dict[str, Field] = {}
+        for base in reversed(kind.bases):
+            home, parent = self.find(module, ast.unparse(base))
+            if isinstance(parent, ast.ClassDef):
+                found |= self.fields(home, parent)
+        header = " ".join(ast.unparse(part) for part in (*kind.decorator_list, *kind.bases))
+        if not re.search(r"\b(dataclass|NamedTuple)\b", header):
+            return found
+        are_named = "kw_only=True" in header
+        for line in kind.body:
+            if not isinstance(line, ast.AnnAssign):
+                continue
+            text = ast.unparse(line)
+            if "KW_ONLY" in text:
+                are_named = True
+            elif "ClassVar" not in text and "init=False" not in text:
+                is_required = "= field(" in text and "default" not in text
+                found[line.target.id] = Field(None if is_required else line.value, are_named or "kw_only=True" in text)
+        return found
+
+    def breaks(self, module: str, now: object) -> Iterator[str]:
+        """Yield what is gone from a module, or cannot be called as it was."""
+        for name in self.offered(module):
+            yield from self.breaks_of(module, now, name, *self.find(module, name))
+
+    def breaks_of(self, where: str, owner: object, name: str, home: str, then: ast.stmt | None) -> Iterator[str]:
+        where = f"{where}.{name}"
+        if not hasattr(owner, name):
+            if not any(name in inspect.get_annotations(kind) for kind in getattr(owner, "__mro__", ())):
+                yield f"{where} is gone"
+            return
+        now = getattr(owner, name)
+        if isinstance(then, ast.ClassDef):
+            for member, definition in definitions(then).items():
+                if member == "__init__" or not member.startswith("_"):
+                    yield from self.breaks_of(where, now, member, home, definition)
+            parameters = self.constructor(home, then)
+            if parameters and not is_built_by(now, parameters):
+                yield f"{where} has other fields"
+        elif isinstance(then, ast.FunctionDef):
+            function = getattr(now, "__func__", now)
+            if callable(function) and not takes(inspect.signature(function), then.args):
+                yield f"{where} takes other arguments"
+
+
+class Field(NamedTuple):
+    default: ast.expr | None
+    is_named: bool  # It can be given only by keyword.
+
+
+def imported(statements: list[ast.stmt]) -> dict[str, tuple[str, str]]:
+    """Return the module and the original name of each name that the statements import."""
+    lines = [line for line in statements if isinstance(line, ast.ImportFrom)]
+    return {name.asname or name.name: (line.module, name.name) for line in lines for name in line.names}
+
+
+def lazy_imports(module: ast.Module) -> list[ast.stmt]:
+    """Return the statements under `if TYPE_CHECKING:`, which tell where a lazily imported name is defined."""
+    return [line for block in module.body if isinstance(block, ast.If) for line in block.body]
+
+
+def definitions(scope: ast.Module | ast.ClassDef) -> dict[str, ast.stmt]:
+    """Return the functions, classes, constants and fields of a module or a class."""
+    found: dict[str, ast.stmt] = {}
+    for statement in scope.body:
         match statement:
-            case ast.ImportFrom(module=str(source), names=names):
-                if home := modules.get(source) or modules.get(source.removeprefix("gossamer.")):
-                    imported |= {name.asname or name.name: definitions(home).get(name.name) for name in names}
-            case ast.Assign(targets=[ast.Name("__all__")], value=value):
-                names = [name.value for name in ast.walk(value) if isinstance(name, ast.Constant)]
-                found = {name: imported.get(name) for name in names} | found
+            case ast.FunctionDef(name=name) | ast.ClassDef(name=name) | ast.AnnAssign(target=ast.Name(name)):
+                found[name] = statement
+            case ast.Assign(targets=[ast.Name(name)]):
+                found[name] = statement
+            case ast.Assign(targets=[ast.Tuple(targets)]):
+                found |= {target.id: statement for target in targets if isinstance(target, ast.Name)}
     return found
-
-
-def definitions(scope: ast.Module | ast.ClassDef) -> dict[str, ast.stmt | None]:
-    named = [one for one in scope.body if isinstance(one, ast.FunctionDef | ast.ClassDef)]
-    return {one.name: one for one in named if one.name == "__init__" or not one.name.startswith("_")}
-
-
-def breaks(where: str, then: dict[str, ast.stmt | None], now: object) -> Iterator[str]:
-    """Yield what is gone, or cannot be called as it was."""
-    for name, definition in then.items():
-        if not hasattr(now, name):
-            if name not in getattr(now, "__annotations__", ()):  # a property may become a field
-                yield f"{where}.{name} is gone"
-        elif isinstance(definition, ast.ClassDef):
-            yield from breaks(f"{where}.{name}", definitions(definition), getattr(now, name))
-        elif isinstance(definition, ast.FunctionDef):
-            function = getattr(getattr(now, name), "__func__", getattr(now, name))
-            if callable(function) and not takes(inspect.signature(function), definition.args):
-                yield f"{where}.{name} takes other arguments"
 
 
 def takes(now: inspect.Signature, then: ast.arguments) -> bool:
@@ -93,6 +204,69 @@ def takes(now: inspect.Signature, then: ast.arguments) -> bool:
     except TypeError:
         return False
     return all(bound.get(argument.arg) == argument.arg for argument in then.args)
+
+
+def is_built_by(kind: type, then: ast.arguments) -> bool:
+    """Tell whether the calls of a released constructor still give each field its value."""
+    if kind not in TWO_ORDERS:
+        return takes(inspect.signature(kind), then)
+    values = {argument.arg: TWO_ORDERS[kind].get(argument.arg, argument.arg) for argument in then.args}
+    for count in range(len(values) - len(then.defaults), len(values) + 1):
+        given = dict(islice(values.items(), count))
+        if vars(kind(*given.values())) != vars(kind(**given)):
+            return False
+    return True
+
+
+def test_a_score_takes_its_fields_in_both_released_orders() -> None:
+    shared = range(15)
+    confusion = Confusion(7)
+    scores = [
+        Score(*shared, ("limit",), confusion),
+        Score(*shared, None, ("limit",), confusion),
+        Score(*shared, None, ("limit",), confusion=confusion),
+    ]
+    assert [(score.notices, score.by_limit, score.confusion) for score in scores] == [(None, ("limit",), confusion)] * 3
+    with pytest.raises(TypeError, match="notices"):
+        Score(*shared, None, notices=None)
+    with pytest.raises(TypeError, match="positional"):
+        Score(*shared, None, (), confusion, "one too many")
+
+
+POINT = "@dataclass\nclass Point:\n    x: int\n    y: int = 0\n"
+
+
+@pytest.mark.parametrize(
+    ("then", "now", "found"),
+    [
+        ("from gossamer.part._inner import fit", "", "fit is gone"),
+        ("from gossamer.part._inner import fit", "def fit(file): ...", "fit takes other arguments"),
+        ("from gossamer.part._inner import fit", "def fit(data, fast=False): ...", None),
+        ("from gossamer.job import Job", "", None),
+        ("LIMIT = 3", "", "LIMIT is gone"),
+        ("class Kind:\n    RED = 1", "class Kind: ...", "Kind.RED is gone"),
+        (POINT, POINT + "    z: int = 0", None),
+        (POINT, POINT.replace("    y", "    z: int = 0\n    y"), "Point has other fields"),
+        (POINT, POINT.replace(" = 0", ""), "Point has other fields"),
+        (POINT, POINT.replace("@dataclass", "@dataclass(kw_only=True)"), "Point has other fields"),
+        (
+            POINT + "@dataclass\nclass Dot(Point):\n    size: int = 1",
+            POINT + "    z: int = 0\n@dataclass\nclass Dot(Point):\n    size: int = 1",
+            "Dot has other fields",
+        ),
+        (
+            "class Pair(NamedTuple):\n    a: int\n    b: int",
+            "class Pair(NamedTuple):\n    b: int\n    a: int",
+            "Pair has other fields",
+        ),
+    ],
+)
+def test_a_break_in_a_package_is_noticed(then: str, now: str, found: str | None) -> None:
+    release = Release({"gossamer/part/__init__.py": then.encode(), "gossamer/part/_inner.py": b"def fit(data): ..."})
+    names = {"__name__": __name__, "dataclass": dataclass, "NamedTuple": NamedTuple}
+    exec(now, names)
+    breaks = list(release.breaks("gossamer.part", SimpleNamespace(**names)))
+    assert breaks == ([f"gossamer.part.{found}"] if found else [])
 
 
 @pytest.mark.parametrize(
@@ -112,12 +286,13 @@ def test_a_changed_signature_is_noticed(now: object, fits: bool) -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("commit", RELEASED)
 def test_what_was_released_can_be_called_as_it_was(commit: str) -> None:
-    modules, found = modules_of(commit), []
-    for name in [name for name in modules if "._" not in name]:
+    release = Release.of(commit)
+    found = []
+    for name in [name for name in release.sources if "._" not in name]:
         try:
-            found += breaks(name, offered(modules[name], modules), importlib.import_module(name))
+            found += release.breaks(name, importlib.import_module(name))
         except ModuleNotFoundError as error:
-            if error.name.partition(".")[0] in PACKAGES:  # else an extra that is not installed
+            if error.name.partition(".")[0] in PACKAGES:  # Otherwise an extra is not installed.
                 found.append(f"{name} is gone")
     assert not found, "\n".join(found)
 

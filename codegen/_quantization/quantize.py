@@ -8,6 +8,7 @@ from typing import Final
 import numpy as np
 
 from gossamer.codegen._quantization._norm import normalization
+from gossamer.codegen._quantization._quantizer import Array as Array  # noqa: PLC0414  # It was released in this module.
 from gossamer.codegen._quantization._quantizer import affine, quantize_weights, to_int8
 from gossamer.codegen.ir import (
     Activation,

@@ -11,6 +11,7 @@ from typing import Any, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._field_orders import other_order
 from gossamer.codegen._passes._refusals import unsupported
 from gossamer.codegen.ir import DType, Operator, OperatorError, Tensor
 
@@ -85,6 +86,7 @@ class Struct:
                     yield from struct.tables()
 
 
+@other_order("state", after="in_place", first_is=tuple | list)
 @dataclass(frozen=True, eq=False)
 class Call:
     """Call one kernel."""

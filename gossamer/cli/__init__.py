@@ -18,9 +18,28 @@ from gossamer import __version__
 from gossamer.cli._options import ERROR_EXIT, INTERRUPTED_EXIT, Commands
 from gossamer.cli.groups import boards, emu, experiment, exporting, fleet, models, results, running, toolchain
 
-# The functions of these commands were released under this module's name.
+# isort: split
+# These functions of commands, and the types of their arguments, were released under this module's name.
+from gossamer.cli._options import (  # noqa: F401
+    PARTED_EXIT,
+    BuildTarget,
+    Desk,
+    Engine,
+    ExperimentFile,
+    Folders,
+    Overrides,
+    Ports,
+    Tracked,
+    Virtual,
+    Where,
+    Workers,
+)
+from gossamer.cli.groups import data  # noqa: F401
 from gossamer.cli.groups.boards import boards_, flash, monitor, selftest  # noqa: F401
+from gossamer.cli.groups.experiment import methods, schema  # noqa: F401
 from gossamer.cli.groups.exporting import bench, codegen, quantize_run  # noqa: F401
+from gossamer.cli.groups.fleet import backbone  # noqa: F401
+from gossamer.cli.groups.models import esphome, fit  # noqa: F401
 from gossamer.cli.groups.results import compare, examples, live, logs, replay, report, study, track  # noqa: F401
 from gossamer.cli.groups.running import build, calibrate, new, run, worst  # noqa: F401
 

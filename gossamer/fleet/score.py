@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._field_orders import other_order
 from gossamer.fleet._traces.rows import spans
 from gossamer.fleet._trying.events import Outcome, event_pairs
 from gossamer.fleet._trying.faults import Faults
@@ -33,6 +34,7 @@ class Confusion:
     wrong_events: list[Mistake] = field(default_factory=list)
 
 
+@other_order("notices", "by_limit", "confusion", after="faults", first_is=Notices | None)
 @dataclass
 class Score:
     """Count what one board did and answered."""
@@ -52,9 +54,9 @@ class Score:
     mistaken: int | None = None  # reports of another class during an event
     unknown: int | None = None  # windows that were answered with "unknown"
     faults: Faults | None = None  # of a board that learns what is normal
-    notices: Notices | None = None  # of a board that follows a slow sensor's states
     by_limit: tuple[Outcome, ...] = ()  # for each value of `unknown_below` in steps of 0.01
     confusion: Confusion = field(default_factory=Confusion, compare=False, repr=False)  # for the report
+    notices: Notices | None = field(default=None, kw_only=True)  # of a board that follows a slow sensor's states
 
 
 def judge(
