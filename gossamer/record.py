@@ -46,6 +46,7 @@ from gossamer._results.recorded import (
     STATE,
     WEIGHTS,
     WORKLOAD,
+    RecordWriteError,
     different_keys,
     is_run,
     read_events,
@@ -336,7 +337,7 @@ def _writing(path: Path) -> Iterator[None]:
         mend = f"completed rounds are saved: {mend} and continue with --resume"
         if error.errno == errno.ENOENT:
             mend = "the run's folder was deleted or moved: start a new run, or pass its new path to --out with --resume"
-        raise RunError(f"cannot be written: {error.strerror or error}", str(path), mend) from error
+        raise RecordWriteError(f"cannot be written: {error.strerror or error}", str(path), mend) from error
 
 
 def _now() -> str:

@@ -49,6 +49,10 @@ _EARLY_ROUNDS: Final = 10  # before these, a run that goes on may not have merge
 _AGAIN: Final = "delete the file; it is computed again when needed"
 
 
+class RecordWriteError(RunError):
+    """A file of a run's record cannot be written. The fix in the message is for commands that can resume a run."""
+
+
 @dataclass(frozen=True)
 class Recorded:
     """Hold a recorded run: R whole rounds of N nodes. `gossamer.record.Run` adds its report."""

@@ -14,7 +14,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.files import partial_files, write_together
 from gossamer.fleet._building.cautions import cautions, settle_bits
-from gossamer.fleet._building.changes import compare
+from gossamer.fleet._building.changes import Cost, Harm, compare
 from gossamer.fleet._building.fit import check_backbone, check_fit
 from gossamer.fleet._building.given import describe_start, image_of
 from gossamer.fleet._building.profiles import fleet_module_files, module_advice
@@ -161,7 +161,7 @@ def _write(
         what = f"the image has {len(image):,} bytes; boards have room for {places['experiment'][1]:,}"
         raise RunError(what, None, "choose a smaller model or window")
     check_boards(fleet, boards)
-    estimates = check_fit(fleet, image, boards)
+    estimates = check_fit(fleet, image, boards).report()
     lines = [] if quiet and not dry_run else [estimates]
     lines += cautions(fleet, image, boards)
     lines += describe_asking(fleet, image, boards, fleet.path.parent)
@@ -257,7 +257,7 @@ def _review(before: FleetFolder, fleet: Fleet, image: bytes, replace: bool) -> l
     changes = compare(before, fleet, image)
     backbone, earlier = fleet.own.front.file, before.fleet.own.front.file
     if backbone is not None and (earlier is None or earlier.crc != backbone.crc) and not _can_send(before, fleet):
-        changes.costs.append("the backbone is part of the program: build and flash that too")
+        changes.costs.append(Cost(Harm.PROGRAM, "the backbone is part of the program: build and flash that too"))
     if changes.costs and not replace:
         lines = ["holds another image, which boards may be running. With the new one:", *changes.lines()]
         hint = "Nothing was written. Add --replace to go ahead, or choose another --out for a separate fleet."

@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from gossamer._results.recorded import RecordWriteError
 from gossamer.errors import RunError
 from gossamer.fleet._broker.lessons import describe_lesson, parse_lesson
 from gossamer.fleet._broker.questions import Counts
@@ -234,7 +235,7 @@ def _naming(folder: Path) -> Iterator[None]:
             raise
         if cause.errno in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG):
             fix = "make room there and run the command again, or choose another folder with --out"
-        elif isinstance(error, RunError) and "--resume" in str(error):
+        elif isinstance(error, RecordWriteError):
             fix = "run the command again with a folder that can be written"
         else:
             raise

@@ -104,7 +104,7 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
     check_boards(fleet, len(traces))
     for line in describe_start(fleet):
         say(line)
-    say(check_fit(fleet, image, len(traces)))
+    say(check_fit(fleet, image, len(traces)).report())
     for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces)):
         say(line)
     rules = rules_sources(fleet, image)

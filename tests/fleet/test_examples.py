@@ -106,5 +106,5 @@ def test_a_new_image_tells_what_it_costs(before: str, overrides: list[str], cost
     old, new = load_fleet(tmp_path / "before.toml"), load_fleet(tmp_path / "after.toml", overrides)
     folder = FleetFolder(tmp_path, old, build_fleet_image(old, scaling=SCALING), 2)
     changes = compare(folder, new, build_fleet_image(new, scaling=SCALING))
-    assert all(words in line for words, line in zip(costs, changes.costs, strict=True))
-    assert ("boards keep their samples" in changes.kept) == ("lose" not in "".join(costs))
+    assert all(words in cost.sentence for words, cost in zip(costs, changes.costs, strict=True))
+    assert changes.keeps_samples == ("lose" not in "".join(costs))

@@ -126,7 +126,7 @@ def pooling(side: int) -> bytes:
 def test_the_fit_counts_the_arena_and_the_flash_of_a_backbone(tmp_path: Path) -> None:
     def fit(backbone: bytes, *overrides: str) -> str:
         fleet = fleet_of(tmp_path, MODEL, backbone, *overrides)
-        return check_fit(fleet, image_of(fleet))
+        return check_fit(fleet, image_of(fleet)).report()
 
     assert "warning" not in fit(pooling(200))  # a picture of 120,000 bytes
     assert mentions(fit(pooling(264)), "Wi-Fi", "180,000", "smaller backbone")
@@ -149,7 +149,7 @@ def test_ten_classes_of_512_features_leave_room_for_a_backbone(tmp_path: Path) -
     samples_bytes, weights_bytes = 90 * 512, 4 * 10 * 513
     assert board_sizes(image_of(fleet_with(10, 90)))[0] <= samples_bytes + 2 * weights_bytes + 31_000
     many = fleet_with(45, 45)  # a network of this size would be refused for its checkpoints
-    assert "warning: a board needs 2" in check_fit(many, image_of(many))
+    assert "warning: a board needs 2" in check_fit(many, image_of(many)).report()
 
 
 def write_sounds(folder: Path, count: int) -> None:

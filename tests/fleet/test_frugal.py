@@ -142,5 +142,5 @@ def test_stored_journals_of_frugal_boards_replay(tmp_path: Path) -> None:
 def test_a_fleet_in_which_no_board_trains_the_first_layer_is_warned(tmp_path: Path) -> None:
     fleet = load_fleet(write_fleet(tmp_path, 10, ()), ['boards.groups=[{nodes = "0-1", last_layers = 1}]'])
     image = build_fleet_image(fleet)
-    assert mentions(check_fit(fleet, image, 2), "warning: boards", "no node trains", "1 of 2 layers")
-    assert "no node trains" not in check_fit(fleet, image, 3)
+    assert mentions(check_fit(fleet, image, 2).report(), "warning: boards", "no node trains", "1 of 2 layers")
+    assert "no node trains" not in check_fit(fleet, image, 3).report()

@@ -100,6 +100,18 @@ def test_a_full_disk_is_named_and_leaves_a_usable_folder(
     assert main(words) == 0
 
 
+def test_a_record_that_cannot_be_written_gets_a_fix_that_fleets_have(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
+    def fail(*_: object, **__: object) -> NoReturn:
+        raise OSError(errno.EROFS, os.strerror(errno.EROFS))
+
+    monkeypatch.setattr(record, "write_whole", fail)
+    assert main(try_words(tmp_path)) == 2
+    said = capfd.readouterr().err
+    assert mentions(said, "experiment.toml", os.strerror(errno.EROFS), "again") and "--resume" not in said
+
+
 @pytest.mark.parametrize(("limit", "code"), [("-Sn", 0), ("-n", 2)])
 def test_the_limit_of_open_files_is_raised_or_named(limit: str, code: int, tmp_path: Path) -> None:
     words = [*GOSSAMER, *try_words(tmp_path, 20), "--seconds=1"]

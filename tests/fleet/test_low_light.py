@@ -220,12 +220,12 @@ def test_ten_classes_fit_if_the_project_enables_psram(tmp_path: Path) -> None:
     names = json.dumps(list("abcdefghij"))
     fleet = fleet_of(tmp_path, LOW_LIGHT, dense((1, 8, 8, 1), 512), f"fleet.classes={names}", "fleet.keep=312")
     image = build_fleet_image(fleet, scaling=np.ones((2, 512), np.float32))
-    assert mentions(check_fit(fleet, image), "warning", "CONFIG_SPIRAM=y")
+    assert mentions(check_fit(fleet, image).report(), "warning", "CONFIG_SPIRAM=y")
     (tmp_path / "sdkconfig.defaults").write_text("CONFIG_SPIRAM=y\n")
-    assert mentions(said := check_fit(fleet, image), "PSRAM") and "warning" not in said
+    assert mentions(said := check_fit(fleet, image).report(), "PSRAM") and "warning" not in said
     more = load_fleet(fleet.path, [f"fleet.classes={json.dumps(list(string.ascii_letters))}", "fleet.keep=312"])
     image = build_fleet_image(more, scaling=np.ones((2, 512), np.float32))
-    assert board_sizes(image)[0] > 400_000 and "warning" not in check_fit(more, image)
+    assert board_sizes(image)[0] > 400_000 and "warning" not in check_fit(more, image).report()
     (tmp_path / "sdkconfig").write_text("# CONFIG_SPIRAM is not set\n")
     with pytest.raises(RunError, match="CONFIG_SPIRAM=y"):
         check_fit(more, image)

@@ -19,8 +19,10 @@ from cryptography.hazmat.primitives.asymmetric.utils import encode_dss_signature
 
 from gossamer.cli import main
 from gossamer.errors import RunError
+from gossamer.fleet._building.changes import Cost
+from gossamer.fleet._building.profiles import Finding
 from gossamer.fleet._releases.courier import Courier, Status
-from gossamer.fleet._releases.review import review
+from gossamer.fleet._releases.review import loses, lost_learning, review
 from gossamer.fleet._releases.rollout import Plan, Rollout
 from gossamer.fleet._releases.store import Store
 from gossamer.fleet.folder import FleetFolder
@@ -149,6 +151,44 @@ def test_a_review_names_what_is_kept_in_part(out: Path) -> None:
     rebuild(out, "fleet.keep=20", "fleet.ask.below=0.6")
     store = Store(out)
     assert review(store, store.releases[2], store.releases[3]).kept == ["weights", "some samples"]
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize(
+    ("override", "kept", "lost"),
+    [
+        ("fleet.keep=20", ["weights", "some samples"], ["up to"]),
+        ("policy.bits=32", ["weights", "samples"], []),
+        ("model.layers=[17, 12, 2]", ["samples"], ["its weights"]),
+        ('fleet.classes=["quiet", "other"]', ["some samples"], ["its weights", "its samples of 'shaken'"]),
+        ("fleet.front.window=64", [], ["its weights", "all its samples"]),
+    ],
+)
+def test_a_review_does_not_depend_on_the_wording_of_costs(
+    override: str, kept: list[str], lost: list[str], out: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    rebuild(out, override)
+    monkeypatch.setattr(
+        "gossamer.fleet._building.changes.Cost", lambda harm, sentence, lost=None: Cost(harm, "reworded", lost)
+    )
+    store = Store(out)
+    releases = store.releases[2], store.releases[3]
+    assert review(store, *releases).kept == kept
+    assert loses(store, *releases) == bool(lost)
+    assert all(mentions(phrase, words) for phrase, words in zip(lost_learning(store, *releases), lost, strict=True))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("overrides", [[], ["boards.module=n8"]])
+def test_too_much_ram_is_refused_whatever_the_warning_says(
+    overrides: list[str], out: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    rebuild(out, "model.layers=[17, 590, 2]", *overrides)
+    monkeypatch.setattr(Finding, "__str__", lambda finding: "reworded")
+    store = Store(out)
+    with pytest.raises(RunError, match="RAM") as refused:
+        review(store, store.releases[2], store.releases[3])
+    assert mentions(refused.value.mend or "", "smaller model")
 
 
 def test_a_stored_release_opens(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from enum import Enum, auto
 from typing import Any, Final
 
 import numpy as np
@@ -13,95 +14,154 @@ from gossamer.experiment import Fleet
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import fleet_words, has_same_front, scaling_of
 from gossamer.spec.constants import Block
-from gossamer.spec.image import parse_image
+from gossamer.spec.image import Image, parse_image
 
 _MESSAGE_WORDS: Final = ("policy", "bits", "mtu", "segments", "unit", "top", "rules_hash")  # they shape messages
 _FIRST_UPGRADE: Final = "first build the unchanged file with --replace, and flash the program and that image"
 
 
+class Harm(Enum):
+    """What a new image costs the boards. Callers decide by this, and never by the words of a message."""
+
+    WEIGHTS = auto()
+    ALL_SAMPLES = auto()
+    SOME_SAMPLES = auto()
+    PROGRAM = auto()  # The program has to change together with the image.
+    MIXED_IMAGES = auto()  # Boards cannot work together until all of them have the new image.
+    OLD_FIRMWARE = auto()  # The firmware of an earlier version cannot take the image.
+
+
+@dataclass(frozen=True)
+class Cost:
+    """One cost of a new image. If boards lose something, `lost` names it for a single board, as in "its weights"."""
+
+    harm: Harm
+    sentence: str
+    lost: str | None = None
+
+    @property
+    def needs_all_boards(self) -> bool:
+        """Whether the fleet is split until every board has the new image."""
+        return self.harm in (Harm.WEIGHTS, Harm.MIXED_IMAGES)
+
+
 @dataclass(frozen=True)
 class Changes:
-    """Hold the options that differ, and in sentences what boards keep, and what they lose or need."""
+    """The options that differ between two images, what the new one costs the boards, and what they keep."""
 
     options: list[str]
-    kept: list[str]
-    costs: list[str]
+    costs: list[Cost]
+    keeps_weights: bool
+    keeps_samples: bool
+    notes: list[str]
 
-    def lines(self) -> list[str]:
-        """Return an indented report."""
-        changed = [f"changed: {', '.join(self.options)}"] if self.options else []
-        return [f"  {line}" for line in (*changed, *self.costs, *self.kept)]
+    def lines(self, *, by_cable: bool = True) -> list[str]:
+        """Return an indented report. A release reaches all boards by itself, so only a cable needs that reminder."""
+        lines = [f"changed: {', '.join(self.options)}"] if self.options else []
+        for cost in self.costs:
+            lines.append(f"{cost.sentence}: flash all of them" if by_cable and cost.needs_all_boards else cost.sentence)
+        if self.keeps_weights:
+            lines.append("boards keep their weights")
+        if self.keeps_samples:
+            lines.append("boards keep their samples")
+        return [f"  {line}" for line in (*lines, *self.notes)]
 
 
 def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
     """Compare an image with a folder's. Raises RunError if stored labels would change their meaning."""
-    old, new = parse_image(before.image), parse_image(image)
-    kept, costs = [], []
+    old = parse_image(before.image)
+    new = parse_image(image)
     is_same_model = fleet_words(before.image)["model"] == fleet_words(image)["model"]
-    if not fleet.learner.trains and before.fleet.kind is fleet.kind:
-        costs += [] if is_same_model else ["boards do not hear boards with the old image: flash all of them"]
-    elif is_same_model:
-        kept.append("boards keep their weights")
-        if any(old.config.get(name) != new.config.get(name) for name in _MESSAGE_WORDS):
-            costs.append("boards with different images may reject each other's messages: flash all of them")
-    else:
-        costs.append("boards lose their weights, and do not hear boards with the old image: flash all of them")
     has_same_scaling = np.array_equal(scaling_of(before.image), scaling_of(image))
     has_same_features = has_same_scaling and has_same_front(fleet, before.image)
-    if before.fleet.kind is not fleet.kind:
-        costs.append("boards lose all their samples, because the learner changes")
-    elif not has_same_features:
-        costs.append("boards lose all their samples, because the front end or its scaling changes")
-    elif lost := list(_lost_samples(before.fleet, fleet)):
-        costs += lost
-    else:
-        kept.append("boards keep their samples")
-    names = before.fleet.own.classes
-    moved = [name for name, now in zip(names, fleet.own.classes, strict=False) if name != now]
-    if any(name in fleet.own.classes and fleet.own.classes.index(name) != at for at, name in enumerate(names)):
-        costs.append("classes get other numbers: change them in the application, and flash the program too")
-    if names != fleet.own.classes and before.fleet.own.home != "off":
-        kept.append("Home Assistant has the old classes: run `gossamer fleet announce` when boards run the new image")
-    if new.config.get("rules_hash") not in (None, old.config.get("rules_hash")):
-        costs.append("the rules are part of the program: build and flash that too")
-    if Block.LEARNER in new.blocks and Block.LEARNER not in old.blocks:
-        costs.append("firmware without learners and unknown_below refuses the new image: flash the program too")
-    if Block.ASKING in new.blocks and Block.ASKING not in old.blocks:
-        kept.append("firmware from before fleet.ask refuses the new image; if boards run that, flash the program too")
-    if _options(fleet)["fleet.nearest"] and not _options(before.fleet)["fleet.nearest"]:
-        kept.append(
-            "firmware from before fleet.nearest refuses the new image; if boards run that, flash the program too"
-        )
-    if Block.HOLD in new.blocks and Block.HOLD not in old.blocks:
-        kept.append(
-            "firmware from before fleet.hold_s refuses the new image; if boards run that, flash the program too"
-        )
-    elif Block.DRIFT in new.blocks and Block.DRIFT not in old.blocks:
-        kept.append(
-            "firmware from before fleet.follow_drift refuses the new image; if boards run that, flash the program too"
-        )
-    if Block.CLASSES not in old.blocks:
-        if moved and has_same_features:
-            what = f"its image has no class names, so stored samples of {moved[0]!r} would get another class"
-            raise RunError(what, str(before.path), _FIRST_UPGRADE)
-        if old.config == new.config and old.blocks[Block.FLEET] == new.blocks[Block.FLEET]:
-            costs.append("firmware of earlier versions refuses the new image: flash the program too")
-        else:
-            costs.append(f"firmware of earlier versions cannot carry anything over: {_FIRST_UPGRADE}")
-            kept = []
-    options, now = _options(before.fleet), _options(fleet)
-    options["model.weights"], now["model.weights"] = old.given.tobytes(), new.given.tobytes()  # not their path
-    options["fleet.ask.models"], now["fleet.ask.models"] = old.blocks.get(Block.VOTERS), new.blocks.get(Block.VOTERS)
-    return Changes([key for key in options | now if options.get(key) != now.get(key)], kept, costs)
+    has_weights = fleet.learner.trains or before.fleet.kind is not fleet.kind
+    lost_samples = list(_lost_samples(before.fleet, fleet, has_same_features))
+    changes = Changes(
+        options=_changed_options(before.fleet, fleet, old, new),
+        costs=[
+            *_model_costs(old, new, has_weights, is_same_model),
+            *lost_samples,
+            *_program_costs(before.fleet, fleet, old, new),
+        ],
+        keeps_weights=has_weights and is_same_model,
+        keeps_samples=not lost_samples,
+        notes=list(_notes(before.fleet, fleet, old, new)),
+    )
+    if Block.CLASSES in old.blocks:
+        return changes
+    moved = [name for name, now in zip(before.fleet.own.classes, fleet.own.classes, strict=False) if name != now]
+    if moved and has_same_features:
+        what = f"its image has no class names, so stored samples of {moved[0]!r} would get another class"
+        raise RunError(what, str(before.path), _FIRST_UPGRADE)
+    if old.config == new.config and old.blocks[Block.FLEET] == new.blocks[Block.FLEET]:
+        sentence = "firmware of earlier versions refuses the new image: flash the program too"
+        return replace(changes, costs=[*changes.costs, Cost(Harm.OLD_FIRMWARE, sentence)])
+    cost = Cost(Harm.OLD_FIRMWARE, f"firmware of earlier versions cannot carry anything over: {_FIRST_UPGRADE}")
+    return Changes(changes.options, [*changes.costs, cost], keeps_weights=False, keeps_samples=False, notes=[])
 
 
-def _lost_samples(before: Fleet, fleet: Fleet) -> Iterator[str]:
+def _model_costs(old: Image, new: Image, has_weights: bool, is_same_model: bool) -> Iterator[Cost]:
+    deaf = "do not hear boards with the old image"
+    if not has_weights:
+        if not is_same_model:
+            yield Cost(Harm.MIXED_IMAGES, f"boards {deaf}")
+    elif not is_same_model:
+        yield Cost(Harm.WEIGHTS, f"boards lose their weights, and {deaf}", "its weights")
+    elif any(old.config.get(name) != new.config.get(name) for name in _MESSAGE_WORDS):
+        yield Cost(Harm.MIXED_IMAGES, "boards with different images may reject each other's messages")
+
+
+def _lost_samples(before: Fleet, fleet: Fleet, has_same_features: bool) -> Iterator[Cost]:
+    if before.kind is not fleet.kind or not has_same_features:
+        cause = "the front end or its scaling" if before.kind is fleet.kind else "the learner"
+        samples = f"samples, because {cause} changes"
+        yield Cost(Harm.ALL_SAMPLES, f"boards lose all their {samples}", f"all its {samples}")
+        return
     if gone := [name for name in before.own.classes if name not in fleet.own.classes]:
-        names = ", ".join(map(repr, gone))
-        yield f"boards lose their samples of {names}, unless that name returns before their stores are full"
+        samples = f"samples of {', '.join(map(repr, gone))}, unless that name returns before"
+        sentence = f"boards lose their {samples} their stores are full"
+        yield Cost(Harm.SOME_SAMPLES, sentence, f"its {samples} its store is full")
     if fleet.own.keep < before.own.keep:
         scope = "of the fleet, as soon as one is flashed" if fleet.learner.shares_samples else "each"
-        yield f"boards lose up to {before.own.keep - fleet.own.keep} samples {scope}, because fleet.keep is lower"
+        samples = f"up to {before.own.keep - fleet.own.keep} samples {scope}, because fleet.keep is lower"
+        yield Cost(Harm.SOME_SAMPLES, f"boards lose {samples}", samples)
+
+
+def _program_costs(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Iterator[Cost]:
+    classes = fleet.own.classes
+    if any(name in classes and classes.index(name) != at for at, name in enumerate(before.own.classes)):
+        yield Cost(Harm.PROGRAM, "classes get other numbers: change them in the application, and flash the program too")
+    if new.config.get("rules_hash") not in (None, old.config.get("rules_hash")):
+        yield Cost(Harm.PROGRAM, "the rules are part of the program: build and flash that too")
+    if Block.LEARNER in new.blocks and Block.LEARNER not in old.blocks:
+        sentence = "firmware without learners and unknown_below refuses the new image: flash the program too"
+        yield Cost(Harm.OLD_FIRMWARE, sentence)
+
+
+def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Iterator[str]:
+    if before.own.classes != fleet.own.classes and before.own.home != "off":
+        yield "Home Assistant has the old classes: run `gossamer fleet announce` when boards run the new image"
+    added = new.blocks.keys() - old.blocks.keys()
+    refuses = "refuses the new image; if boards run that, flash the program too"
+    if Block.ASKING in added:
+        yield f"firmware from before fleet.ask {refuses}"
+    if _options(fleet)["fleet.nearest"] and not _options(before)["fleet.nearest"]:
+        yield f"firmware from before fleet.nearest {refuses}"
+    if Block.HOLD in added:
+        yield f"firmware from before fleet.hold_s {refuses}"
+    elif Block.DRIFT in added:
+        yield f"firmware from before fleet.follow_drift {refuses}"
+
+
+def _changed_options(before: Fleet, fleet: Fleet, old: Image, new: Image) -> list[str]:
+    earlier = _options(before) | _file_contents(old)
+    now = _options(fleet) | _file_contents(new)
+    return [key for key in earlier | now if earlier.get(key) != now.get(key)]
+
+
+def _file_contents(image: Image) -> dict[str, Any]:
+    """Return the options that name files by what the files hold, since their paths do not matter to a board."""
+    return {"model.weights": image.given.tobytes(), "fleet.ask.models": image.blocks.get(Block.VOTERS)}
 
 
 def _options(fleet: Fleet) -> dict[str, Any]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 from functools import cache
 from typing import Any, Final
 
@@ -17,7 +18,7 @@ from gossamer.experiment import (
     describe_choices,
     describe_untrained,
 )
-from gossamer.fleet._building.profiles import Needs, check_group
+from gossamer.fleet._building.profiles import Finding, Needs, check_group
 from gossamer.fleet._building.sdkconfig import enables_psram
 from gossamer.native import FIRMWARE, BuildError, core_sources, shared_library
 from gossamer.spec import roles_of
@@ -28,6 +29,17 @@ _CHECKPOINT_BYTES_MAX: Final = 0x80000 // 3 // 4096 * 4096 - 32  # three must fi
 _LEAST_PSRAM_BYTES: Final = 1_500_000  # of the smallest PSRAM, 2 MiB, beside a camera's frames
 _SMALLER: Final = "choose a smaller model, or lower fleet.keep or fleet.peers"
 _CUT: Final = "choose a smaller backbone or input, or end it earlier with `gossamer codegen --cut`"
+
+
+@dataclass(frozen=True)
+class Fit:
+    """What a fleet's boards need of their RAM and flash."""
+
+    findings: list[Finding]
+
+    def report(self) -> str:
+        """Return one line for each finding."""
+        return "\n".join(map(str, self.findings))
 
 
 @cache
@@ -67,22 +79,23 @@ def check_backbone(fleet: Fleet) -> tuple[int, int]:
     return exported.arena_bytes, exported.constant_bytes
 
 
-def check_fit(fleet: Fleet, image: bytes, count: int = 0, room_bytes: int = BLOCK_BYTES_WITH_WIFI) -> str:
-    """Return a few lines about the RAM and flash of a fleet's `count` boards. Raises RunError if they do not fit.
+def check_fit(fleet: Fleet, image: bytes, count: int = 0, room_bytes: int = BLOCK_BYTES_WITH_WIFI) -> Fit:
+    """Check the RAM and flash of a fleet's `count` boards. Raises RunError if they do not fit.
 
-    A board that needs more internal RAM than `room_bytes` gets a warning.
+    A board that needs more internal RAM than `room_bytes` gets a finding with `lacks_ram`.
     """
     arena_bytes, flash_bytes = check_backbone(fleet)
-    ram = "\n".join(_check_groups(fleet, image, arena_bytes, count, room_bytes))
+    findings = list(_check_groups(fleet, image, arena_bytes, count, room_bytes))
     if not arena_bytes:
-        return ram
-    flash = f"the backbone takes {arena_bytes:,} bytes of that RAM, and {flash_bytes:,} bytes of flash without its code"
-    if flash_bytes > (room := FREE_FLASH_BYTES_WITH_WIFI):
-        flash = f"warning: {flash}; with Wi-Fi the program's partition has only about {room:,} free; {_CUT}"
-    return f"{ram}\n{flash}"
+        return Fit(findings)
+    what = f"the backbone takes {arena_bytes:,} bytes of that RAM, and {flash_bytes:,} bytes of flash without its code"
+    if flash_bytes <= FREE_FLASH_BYTES_WITH_WIFI:
+        return Fit([*findings, Finding(what)])
+    what += f"; with Wi-Fi the program's partition has only about {FREE_FLASH_BYTES_WITH_WIFI:,} free"
+    return Fit([*findings, Finding(what, _CUT, warns=True)])
 
 
-def _check_groups(fleet: Fleet, image: bytes, arena_bytes: int, count: int, room_bytes: int) -> Iterator[str]:
+def _check_groups(fleet: Fleet, image: bytes, arena_bytes: int, count: int, room_bytes: int) -> Iterator[Finding]:
     """Check each group of [[boards]], and the boards that are in none."""
     boards = fleet.rules.boards
     for at, board in boards.first_nodes().items():
@@ -94,25 +107,29 @@ def _check_groups(fleet: Fleet, image: bytes, arena_bytes: int, count: int, room
         )
     if boards.groups:
         roles = roles_of(image)
-        yield from describe_choices(fleet.rules, roles)
-        yield from (f"warning: {line}" for line in describe_untrained(fleet.rules, roles, count))
+        yield from map(Finding, describe_choices(fleet.rules, roles))
+        yield from (Finding(line, warns=True) for line in describe_untrained(fleet.rules, roles, count))
     if not boards.groups or None in map(boards.group_of, range(count)):
         yield _check_ram(fleet, image, arena_bytes, room_bytes)
 
 
-def _check_ram(fleet: Fleet, image: bytes, arena_bytes: int, room_bytes: int) -> str:
+def _check_ram(fleet: Fleet, image: bytes, arena_bytes: int, room_bytes: int) -> Finding:
     smaller = "choose a smaller backbone or model, or lower fleet.keep" if arena_bytes else _SMALLER
-    where, parameters = str(fleet.path), fleet.rules.network.parameters
+    where = str(fleet.path)
+    parameters = fleet.rules.network.parameters
     words = parse_image(image).config
     kept_bytes, scratch_bytes = (words.get(f"rules_policy_{home}", 0) for home in ("kept", "scratch"))
     if kept_bytes + scratch_bytes >= 4 * parameters:
         smaller = f"the arrays of its rules take {kept_bytes + scratch_bytes:,} bytes: make them smaller, or {smaller}"
     try:
         heap_bytes, checkpoint_bytes = board_sizes(image)
-        more, note = "", ", without stacks and network buffers"
+        more = ""
+        note = ", without stacks and network buffers"
     except BuildError:
-        heap_bytes, checkpoint_bytes = 8 * parameters, 4 * parameters  # the weights, and their copy during a round
-        more, note = "more than ", " (the exact size needs a C compiler)"
+        checkpoint_bytes = 4 * parameters
+        heap_bytes = 2 * checkpoint_bytes  # A board has the weights, and a copy of them during a round.
+        more = "more than "
+        note = " (the exact size needs a C compiler)"
     if not heap_bytes:
         raise RunError(f"boards refuse this image, whose model has {parameters:,} parameters", where, _SMALLER)
     heap_bytes += arena_bytes
@@ -131,9 +148,11 @@ def _check_ram(fleet: Fleet, image: bytes, arena_bytes: int, room_bytes: int) ->
         kept = f"; the rules keep {kept_bytes:,} of them" if kept_bytes >= 4 * parameters else ""
         raise RunError(what + kept, where, "choose a smaller model, or lower policy.bits or fleet.peers")
     if is_external:
-        return f"{needs}{note}; all but the backbone goes into the PSRAM that the project enables"
+        return Finding(f"{needs}{note}; all but the backbone goes into the PSRAM that the project enables")
     if heap_bytes > room_bytes:
-        return f"warning: {needs}, and with Wi-Fi only about {room_bytes:,} are free; {smaller}"
+        return Finding(
+            f"{needs}, and with Wi-Fi only about {room_bytes:,} are free", smaller, warns=True, lacks_ram=True
+        )
     if has_camera and heap_bytes > BLOCK_BYTES_WITH_CAMERA:
         note += f"; beside a camera about {BLOCK_BYTES_WITH_CAMERA:,} are free, so the program must enable PSRAM"
-    return needs + note
+    return Finding(needs + note)

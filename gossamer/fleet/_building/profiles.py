@@ -59,9 +59,24 @@ class Needs:
         return self.fits_memory(profile) and checkpoints_bytes(self.checkpoint_bytes) <= room_bytes
 
 
-def check_group(fleet: Fleet, at: int, needs: Needs, room_bytes: int) -> str:
-    """Return a line about the memory of a group's boards, of which Wi-Fi leaves `room_bytes`. Raises RunError."""
-    profile, group = fleet.rules.boards.groups[at].profile, f"boards[{at}]"
+@dataclass(frozen=True)
+class Finding:
+    """One statement about the memory of boards. `lacks_ram` means that a board may not start once Wi-Fi is on."""
+
+    what: str
+    fix: str | None = None
+    warns: bool = False
+    lacks_ram: bool = False
+
+    def __str__(self) -> str:
+        text = f"{self.what}; {self.fix}" if self.fix else self.what
+        return f"warning: {text}" if self.warns else text
+
+
+def check_group(fleet: Fleet, at: int, needs: Needs, room_bytes: int) -> Finding:
+    """Return a finding about the memory of a group's boards, of which Wi-Fi leaves `room_bytes`. Raises RunError."""
+    profile = fleet.rules.boards.groups[at].profile
+    group = f"boards[{at}]"
     what = f"a board needs {needs.ram_bytes:,} bytes of RAM"
     if not needs.fits(profile):
         mend = ", or ".join([*remedies(profile, needs.ram_bytes, needs.fits), _SMALLER])
@@ -73,13 +88,13 @@ def check_group(fleet: Fleet, at: int, needs: Needs, room_bytes: int) -> str:
     tight = f"with Wi-Fi only about {room_bytes:,} are free"
     if profile.psram_bytes and needs.backbone_bytes > room_bytes:
         inside = f"its backbone needs {needs.backbone_bytes:,} bytes of internal RAM"
-        return f"warning: {group}: {inside}, and {tight}; choose a smaller backbone or input"
+        return Finding(f"{group}: {inside}, and {tight}", "choose a smaller backbone or input", warns=True)
     if profile.psram_bytes and needs.ram_bytes > min(profile.ram_bytes, room_bytes):
-        return f"{group}: {what}, which {profile} takes from its PSRAM"
+        return Finding(f"{group}: {what}, which {profile} takes from its PSRAM")
     if needs.ram_bytes > room_bytes:
         mend = ", or ".join([*remedies(replace(profile, stated_ram_bytes=room_bytes), 0, needs.fits), _SMALLER])
-        return f"warning: {group}: {what}, and {tight}; {mend}"
-    return f"{group}: {what}, of {profile.ram_bytes:,} on {profile}"
+        return Finding(f"{group}: {what}, and {tight}", mend, warns=True, lacks_ram=True)
+    return Finding(f"{group}: {what}, of {profile.ram_bytes:,} on {profile}")
 
 
 def needs_other_psram(before: Fleet, after: Fleet, count: int) -> bool:

@@ -8,7 +8,7 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import FREE_RAM_BYTES_WITH_WIFI
-from gossamer.fleet._building.changes import Changes, compare
+from gossamer.fleet._building.changes import Changes, Harm, compare
 from gossamer.fleet._building.fit import board_sizes, check_fit
 from gossamer.fleet._building.profiles import needs_other_psram
 from gossamer.fleet._releases.store import IMAGE, WEIGHTS, Release, Store
@@ -16,15 +16,13 @@ from gossamer.fleet.image import fleet_words
 from gossamer.spec.image import parse_image
 
 _BY_CABLE: Final = "flash the program, the identity and the image by cable"
-# Costs that `fleet build` lists for flashing board by board, and that end when all boards have the release.
-_PASSING: Final = ("boards with different images", "boards do not hear", "firmware ")
-_SOME_SAMPLES: Final = ("boards lose their samples of", "boards lose up to")
-_LOSE: Final = "boards lose "
+# These costs matter when boards are flashed one by one, but take nothing from a board that has the release.
+_PASSING: Final = (Harm.MIXED_IMAGES, Harm.OLD_FIRMWARE)
 
 
 @dataclass(frozen=True)
 class Review:
-    """Hold what boards lose and keep in going from one release to another.
+    """What boards lose and keep in going from one release to another.
 
     `kept` has nouns, such as "weights". With `starts_untrained`, the new weights are random, so a trial cannot fairly
     compare them with the old.
@@ -41,12 +39,16 @@ def _changes(store: Store, before: Release, after: Release) -> Changes:
 
 
 def _losses(changes: Changes) -> list[str]:
-    return [cost.removesuffix(": flash all of them") for cost in changes.costs if not cost.startswith(_PASSING)]
+    return [cost.sentence for cost in changes.costs if cost.harm not in _PASSING]
 
 
 def _kept(changes: Changes) -> list[str]:
-    kept = [noun for noun in ("weights", "samples") if f"boards keep their {noun}" in changes.kept]
-    return kept + ["some samples"] * any(cost.startswith(_SOME_SAMPLES) for cost in changes.costs)
+    kept = ["weights"] if changes.keeps_weights else []
+    if changes.keeps_samples:
+        kept.append("samples")
+    elif any(cost.harm is Harm.SOME_SAMPLES for cost in changes.costs):
+        kept.append("some samples")
+    return kept
 
 
 def review(store: Store, before: Release, after: Release) -> Review:
@@ -54,9 +56,10 @@ def review(store: Store, before: Release, after: Release) -> Review:
     where = f"release {after.number}"
     with store.checked_out(before) as old, store.checked_out(after) as new:
         changes = compare(old, new.fleet, new.image)
-        backbone, earlier = new.fleet.own.front.file, old.fleet.own.front.file
+        backbone = new.fleet.own.front.file
+        earlier = old.fleet.own.front.file
         # Whether less than that is free in one piece depends on the program, so the trial decides.
-        fit = check_fit(new.fleet, new.image, new.boards, FREE_RAM_BYTES_WITH_WIFI).splitlines()
+        fit = check_fit(new.fleet, new.image, new.boards, FREE_RAM_BYTES_WITH_WIFI)
     if parse_image(new.image).config.get("rules_hash") not in (None, parse_image(old.image).config.get("rules_hash")):
         raise RunError("has other rules, which are part of the program", where, _BY_CABLE)
     if needs_other_psram(old.fleet, new.fleet, new.boards):
@@ -69,10 +72,9 @@ def review(store: Store, before: Release, after: Release) -> Review:
 
         if not same_backbone_code(store.read(before, WEIGHTS), store.read(after, WEIGHTS)):
             raise RunError("has a backbone that differs in more than its weights", where, _BY_CABLE)
-    tight = [line for line in fit if line.startswith("warning: ") and "a board needs" in line]
+    tight = [finding for finding in fit.findings if finding.lacks_ram]
     if tight and board_sizes(new.image)[0] > board_sizes(old.image)[0]:
-        what, _, mend = tight[0].removeprefix("warning: ").partition("; ")  # without Wi-Fi it could not be taken back
-        raise RunError(what, where, mend)
+        raise RunError(tight[0].what, where, tight[0].fix)  # Without Wi-Fi, the release could not be taken back.
     is_other_model = fleet_words(old.image)["model"] != fleet_words(new.image)["model"]
     return Review(_losses(changes), _kept(changes), is_other_model and not parse_image(new.image).given.size)
 
@@ -88,11 +90,10 @@ def loses(store: Store, before: Release, after: Release) -> bool:
 def lost_learning(store: Store, before: Release, after: Release) -> list[str]:
     """Return what one board loses in going from one release to another, in phrases such as "its weights"."""
     try:
-        losses = _losses(_changes(store, before, after))
-    except RunError:  # as in `loses`
+        changes = _changes(store, before, after)
+    except RunError:  # An image without class names cannot tell which class a stored sample has.
         return ["the classes of its samples"]
-    phrases = (loss.removeprefix(_LOSE).partition(", and do not hear")[0] for loss in losses if loss.startswith(_LOSE))
-    return [phrase.replace("their ", "its ").replace("stores are", "store is") for phrase in phrases]
+    return [cost.lost for cost in changes.costs if cost.lost is not None]
 
 
 def history(store: Store) -> Iterator[str]:
@@ -106,6 +107,6 @@ def history(store: Store) -> Iterator[str]:
             continue
         if changed := [name for name in (IMAGE, WEIGHTS) if release.files.get(name) != parent.files.get(name)]:
             yield f"  layers: {', '.join(changed)}"
-            yield from (line.removesuffix(": flash all of them") for line in _changes(store, parent, release).lines())
+            yield from _changes(store, parent, release).lines(by_cable=False)
         else:
             yield "  the same layers"

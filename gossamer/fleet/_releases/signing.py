@@ -22,7 +22,7 @@ OWNER_KEY: Final = "owner.key"
 HEAD_BYTES: Final = 4096  # of a half of the partition, ahead of its layers
 _OWNER: Final = struct.Struct("<4sII65s3x")  # magic, release, its image's CRC, public key
 _TICKET: Final = struct.Struct("<4sB?BxIH2xII32sI32s")
-_REPLACE: Final = "restore it, or delete it, run `gossamer fleet build --new-key` and flash every board again"
+_NEW_KEY: Final = "run `gossamer fleet build --new-key` and flash every board again"
 
 
 @dataclass(frozen=True)
@@ -61,12 +61,13 @@ class OwnerKey:
         try:
             key = serialization.load_pem_private_key(path.read_bytes(), None)
         except OSError as error:
-            mend = _REPLACE.replace("delete it, ", "")
+            mend = f"restore it, or {_NEW_KEY}"
             raise RunError(f"the owner's key cannot be read: {error.strerror}", str(path), mend) from error
         except (ValueError, TypeError, UnsupportedAlgorithm):
             key = None
         if not isinstance(key, ec.EllipticCurvePrivateKey) or not isinstance(key.curve, ec.SECP256R1):
-            raise RunError("is not an unencrypted P-256 key in PEM format", str(path), _REPLACE)
+            mend = f"restore it, or delete it, {_NEW_KEY}"
+            raise RunError("is not an unencrypted P-256 key in PEM format", str(path), mend)
         return cls(key)
 
     def pem(self) -> bytes:
