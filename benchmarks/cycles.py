@@ -3,7 +3,11 @@
 Run: python benchmarks/cycles.py [FOLDER]   (FOLDER holds .tflite files, which are timed as whole models)
 
 Our figures come from the cycle model; the peers' were measured on chips by Espressif. Every output is compared with
-tflite-micro. docs/results/speed.md has the results and the limits of the comparison.
+tflite-micro. docs/results/speed.md has the results. The comments on the tables below name the published sources.
+
+We have no commit for the README of ESP-NN's development branch, on which its stricter estimates rest. ESP-DL pads both
+sides equally, so our 5 x 5 layer uses SAME padding and our 7 x 7 layer a folded PAD. Our layers write to the arena;
+writing the caller's buffer adds about 2 cycles per output.
 """
 
 from __future__ import annotations

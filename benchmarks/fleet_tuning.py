@@ -2,9 +2,9 @@
 
 Run: python benchmarks/fleet_tuning.py start|rates|tune|spreading|order --senses DATA --spoken RECORDINGS [--seeds 4]
 
-DATA is the folder of docs/results/senses.md, and RECORDINGS is `recordings` of the Free Spoken Digit Dataset. Features
+DATA is the folder that senses.py describes, and RECORDINGS is `recordings` of the Free Spoken Digit Dataset. Features
 are computed first, and then played to eight boards of `gossamer fleet try` as raw readings. The boards' final weights
-are scored on samples that no board saw. docs/fleets/fleet-tuning.md and docs/fleets/fleet-tuning.md have the results.
+are scored on samples that no board saw. docs/fleets/fleet-tuning.md has the results.
 """
 
 from __future__ import annotations

@@ -4,7 +4,13 @@ Run: python benchmarks/low_light.py FOLDER... [--backbone eye.tflite] [--draws 4
 
 Each FOLDER has a folder of pictures per class. The fleet file and its scaling are the starter's, as on a board that is
 flashed at once; only the classes change. The figures come from `gossamer fleet try`, with and without `low_light`.
-docs/results/senses.md has the method and the results.
+docs/results/senses.md has the results. Each is the mean of four draws of lessons (two for the hands), with up to 20
+other pictures per class.
+
+The parts are `electronic-components-png.zip` of ShawnHymel/computer-vision-with-embedded-machine-learning. The objects
+are numbers 19, 28, 31, 33, 35, 37 and 46 to 49 of COIL-100, at 0 to 90 degrees; seven others helped to choose the
+filters. The hands are `hands/group1.zip` of senses.py. The dark pictures are the frames of
+li-darren/GarageDoorRecognizer with a mean below 10 of 255.
 """
 
 from __future__ import annotations

@@ -2,7 +2,16 @@
 
 Run: python benchmarks/machines.py [--fan DIR] [--pump DIR] [--keep DIR]
 
-docs/results/senses.md describes the recordings, the method and the results. All figures come from `gossamer fleet try`.
+docs/results/senses.md has the results. All figures come from `gossamer fleet try`.
+
+The fan is `datasets/ceiling-fan` of ShawnHymel/tinyml-example-anomaly-detection, with almost ten minutes at each of
+three speeds and at rest. In four runs, a board learns one minute of each from second 0, 30, 60 or 120 on, with the
+scaling of the starter's synthetic traces. It then gets all later minutes in pieces of 20 s, and at last 90 s of each
+speed with a coin on a blade. The pieces are joined directly, so the fan never takes time to speed up. The runs share
+most of their recordings.
+
+The pump is the water circuit of waico/SKAB: one healthy run, and five with an unbalanced rotor. Its two accelerometers
+give one level per second, so its front end is `raw` with `mean_of = 8`, scaled on the four minutes that a board learns.
 """
 
 from __future__ import annotations

@@ -4,7 +4,13 @@ Run: python benchmarks/meters.py HISTORY.csv ... [--modelled]
 
 Each file is one machine's export from Home Assistant; docs/results/senses.md has the method and the results. The first
 line of a machine is `gossamer fleet try` with the starter `meter`; --modelled leaves it out. The others are computed in
-numpy, with each wash in turn as the taught one.
+numpy, with each wash in turn as the taught one. The comparison with present values models ESPHome without `levels` and
+`hold`, and an automation that waits five minutes.
+
+Three machines of the results are from the git history of 3dg1luk43/ha_washdata. Only A is a continuous export; the
+other two were stored wash by wash, and were joined with an hour at 0 W. The first wash of B, which soaks for 13
+minutes, is the taught one in the firmware's result. The rest are up to 14 days of each device of areinhardt/tracebase,
+as 8 s means, thinned to every second or fifth row. The repository contains none of them.
 """
 
 from __future__ import annotations

@@ -2,8 +2,19 @@
 
 Run: python benchmarks/quantizer.py [--imagenet DIR MODEL ...] [--yolo DIR MODEL] [--vad SOUND MODEL FLAT]
 
-docs/models/codegen.md names the models and the data, and has the results. Our scores are those of the generated C on
-this machine, and our times come from the cycle model. No sample that is scored has calibrated a model.
+docs/models/quantizing.md has the results. Our scores are those of the generated C on this machine, and our times come
+from the cycle model. No sample that is scored has calibrated a model.
+
+The classifiers are timm's ResNet-18 (a1_in1k), MobileNetV2 (ra_in1k), EfficientNet-Lite0 (ra_in1k) and
+MobileNetV3-Small (lamb_in1k), exported to ONNX at 160 x 160. Of the pictures of EliSchwartz/imagenet-sample-images, 48
+are given to the quantizers and 800 others are scored, each by its middle 87.5 %.
+
+The detector is `espdet_pico_224_224_cat` of espressif/esp-detection with YOLO's decoded output. Of that project's 184
+COCO pictures of cats, 32 calibrate and 152 are scored.
+
+Silero VAD runs on its own state over its project's `test.wav`: 20 seconds calibrate, and the next 1,250 frames are
+scored. We read `silero_vad.onnx`. ONNX Runtime gets `silero_vad_openvino_16k.onnx` as FLAT, since it does not quantize
+the branches of an `If`.
 """
 
 from __future__ import annotations

@@ -2,8 +2,24 @@
 
 Run: python benchmarks/senses.py DATA [--only digits hands ...] [--draws 4] [--keep DIR]
 
-docs/results/senses.md describes the folder DATA, the method and the results. The figures come from the commands
-`gossamer fleet traces` and `gossamer fleet try`, except for the false alarms of `stream`.
+docs/results/senses.md has the main results. The figures come from the commands `gossamer fleet traces` and
+`gossamer fleet try`, except for the false alarms of `stream`. Each draw gives another group to the untaught board.
+Scaling comes from all four boards' traces, without their labels, except with the built-in speech model.
+
+The repository contains neither the recordings nor the models. DATA has these folders:
+
+    digits      Free Spoken Digit Dataset, four speakers. 150 clips are scored, between pauses of faint noise.
+    wakewords   Picovoice's wake-word benchmark, in four groups. 66 clips are scored.
+    sounds      Four folds of ESC-10, cut to the loudest 1.25 s of each clip. 80 clips are scored.
+    hands       Sign Language Digits Dataset, four groups of 15 people, 96 x 96. 150 pictures are scored with MobileNet.
+    exercises   seglearn's watch recordings, four of seven people per draw. Windows of 2.56 s are scored.
+    talk        Read English from LibriSpeech, stored as the outputs of Google's speech embedding.
+
+Sound is NAME.wav.gz at 8 kHz with an Audacity track NAME.txt, and is scored by the accuracy per event. The folder
+`models` beside DATA has the streaming speech embedding, and MobileNet v1 0.25 cut at an inner layer.
+
+`stream` answers the talk in numpy, from the untaught board's journal. Its limit is the lowest with at most 6 alarms per
+hour in 14 minutes of validation talk, and its false alarms are counted in 41 minutes of other speakers.
 """
 
 from __future__ import annotations

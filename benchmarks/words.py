@@ -2,9 +2,17 @@
 
 Run: python benchmarks/words.py --wake-words DIR --digits DIR --background DIR [DIR ...]
 
-docs/results/senses.md describes the recordings, the method and the results. The commands are scored by the code of
+docs/results/senses.md has the results, which were measured with --minutes 30. The commands are scored by the code of
 `gossamer fleet try`. The hours of background go through the front end only once, and each draw answers them in numpy
 from an untaught board's journal; its answers to the first minute must equal the firmware's.
+
+The commands are the folder `audio` of Picovoice's wake-word benchmark, and `recordings` of the Free Spoken Digit
+Dataset, whose six speakers take turns to teach. The background was read English from LibriSpeech speakers who were left
+out of training, Czech game dialogue, telephone prompts, meetings, interviews and music. Only the first is of a kind
+that the model was trained on. Each recording is played as loud as a command nearby.
+
+"Across the room" is a reverberation of 0.5 s that is as loud as the direct sound, a fan 20 dB below the speech, and
+20 dB less gain. The television is reverberant read English.
 """
 
 from __future__ import annotations
