@@ -19,6 +19,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, Protocol
 
+from gossamer._flash_chip import SECTOR_BYTES
 from gossamer.errors import RunError
 from gossamer.files import whole_file
 from gossamer.hil.bench import Port
@@ -36,7 +37,6 @@ ANSWER_BYTES: Final = 192
 _ANSWERS: Final = 20
 _FLASH_BYTES: Final = 4 * 4096  # that its speed is measured with
 _SCRATCH_BYTES: Final = 16 * 4096
-_SECTOR_BYTES: Final = 4096
 _READ_BYTES: Final = 1 << 16
 _GREETED: Final = b"kHz measured\n"
 _WRITE_BACK_TRIES: Final = 3
@@ -112,7 +112,7 @@ def write_programs(folder: Path) -> Programs:
     measures = {mhz: _program(measure := esp32s3.build_measure(mhz), folder) for mhz in CLOCKS_MHZ}
     most_bytes = max(path.stat().st_size for path in (*tests.values(), *measures.values()))
     regions = [
-        (0, -(-most_bytes // _SECTOR_BYTES) * _SECTOR_BYTES),
+        (0, -(-most_bytes // SECTOR_BYTES) * SECTOR_BYTES),
         (measure.symbols["gs_checkpoints_offset"][0], _SCRATCH_BYTES),
     ]
     return Programs(tests, measures, regions)
@@ -286,7 +286,7 @@ def _flash(talk: Talk) -> str:
     if verdict != "right":
         raise RunError("the data read back differs from what was written", "flash")
     ms = [int(cycles) / talk.khz for cycles in (erased, written, read)]
-    sectors = _FLASH_BYTES // _SECTOR_BYTES
+    sectors = _FLASH_BYTES // SECTOR_BYTES
     return f"{ms[0] / sectors:.0f} ms to erase a sector, {_rate(ms[1])} written, {_rate(ms[2])} read"
 
 

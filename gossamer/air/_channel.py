@@ -1,4 +1,4 @@
-"""Say how long frames occupy a shared channel: one by one for `Radio`, and in the mean for the clock of lockstep."""
+"""Say how long frames occupy a shared channel: one by one for `Radio` and fleets, in the mean for lockstep."""
 
 from __future__ import annotations
 
@@ -73,6 +73,10 @@ class Channel:
         """Return the channel for frames to and from a server behind the access point, which cross it once."""
         return replace(self, protocol=replace(self.protocol, hops=1))
 
+    def broadcast(self) -> Self:
+        """Return the channel for frames to everybody, which nobody acknowledges."""
+        return replace(self, protocol=replace(self.protocol, ack_us=0))
+
     @property
     def _access_s(self) -> float:
         """The gap and the mean backoff of a single sender."""
@@ -92,6 +96,10 @@ class Channel:
         between_s = self._packets(frame_bytes) * (self._access_s + self.protocol.ack_us / 1e6)
         whole_s = self.stretch * self.protocol.hops * (self.transmit_s(frame_bytes) + between_s)
         return np.maximum(whole_s - self._access_s, 0.0)
+
+    def turn_s(self, frame_bytes: int) -> float:
+        """Return how long a frame takes if nobody else contends, including the wait for the channel."""
+        return self._access_s + float(self.busy_s(frame_bytes))
 
     def frame_ns(self, frame_bytes: int) -> tuple[int, int]:
         """Return `transmit_s` and `busy_s` in whole nanoseconds."""

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer import __version__, toolchain
+from gossamer._flash_chip import SECTOR_BYTES
 from gossamer.cli._check_board import backup_folder, board_at, run_program
 from gossamer.codegen import random_inputs
 from gossamer.codegen.export import compile_file
@@ -23,7 +24,6 @@ from gossamer.twin_emu import Bench, Comparison, judged
 _FORMAT: Final = 1
 _INPUTS: Final = 2
 _LISTEN_S: Final = 60.0
-_SECTOR_BYTES: Final = 4096
 
 
 def bench(model: Path, port: str | None, out: Path) -> bool:
@@ -71,7 +71,7 @@ def _on_board(image: Image, path: str) -> bytes:
 
     with board_at(path) as (desk, port):
         loaded = esp32s3.write_program(image, image.elf.parent)
-        used = [(0, -(-loaded.stat().st_size // _SECTOR_BYTES) * _SECTOR_BYTES)]
+        used = [(0, -(-loaded.stat().st_size // SECTOR_BYTES) * SECTOR_BYTES)]
         with _as_it_was(port, used, print_board, backup_folder(port, "benched-boards")):
             said = run_program(desk, port, loaded, END, _LISTEN_S)
     if b"bench begins" not in said:

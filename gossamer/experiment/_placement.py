@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final, Literal
 
+from gossamer._flash_chip import CHECKPOINT_HEAD_BYTES, CHECKPOINT_PLACES_MIN, SECTOR_BYTES
 from gossamer.experiment._boards import KIB, MIB, MODULES, BoardsSection, Profile, size_text
 from gossamer.experiment._room import FREE_RAM_BYTES
 from gossamer.spec.constants import Block
@@ -21,10 +22,9 @@ NODE, SHARD, ACTIVATIONS, GRADIENT = "node", "shard", "activations, outgoing", "
 _FIRST_KEPT, _LAST_KEPT = "state", "peers"  # a checkpoint holds these two, and the parts between them
 
 MAPPED_FLASH_BYTES: Final = 16 * MIB  # what 24-bit addresses reach
-_SECTOR_BYTES, _PAGE_BYTES = 4 * KIB, 64 * KIB  # that flash is erased in, and mapped in
+_PAGE_BYTES: Final = 64 * KIB  # Flash is mapped into memory in pages of this size.
 _GAP_AT, _IDENTITY_AT, _EXPERIMENT_AT = 0x10000, 0xF0000, 0x100000  # as in firmware/port/esp_idf/partitions.csv
 _PROGRAM_BYTES: Final = 0x180000
-_HEAD_BYTES: Final = 32  # of a checkpoint in flash (gs_flash.h)
 
 
 def boards_block(boards: BoardsSection) -> bytes:
@@ -36,7 +36,7 @@ def boards_block(boards: BoardsSection) -> bytes:
 
 def checkpoints_bytes(checkpoint_bytes: int) -> int:
     """Return the least flash that keeps checkpoints of this size: three places of whole sectors."""
-    return 3 * _rounded(_HEAD_BYTES + checkpoint_bytes, _SECTOR_BYTES)
+    return CHECKPOINT_PLACES_MIN * _rounded(CHECKPOINT_HEAD_BYTES + checkpoint_bytes, SECTOR_BYTES)
 
 
 def _rounded(size_bytes: int, unit: int) -> int:
@@ -97,7 +97,7 @@ class Placement:
     def partitions(self) -> Partitions:
         """Lay out the flash of an ESP-IDF node; if the parts are too large, they overlap the program at its end."""
         program_at = min(self.profile.flash_bytes, MAPPED_FLASH_BYTES) - _PROGRAM_BYTES
-        found = {"identity": (_IDENTITY_AT, _SECTOR_BYTES)}
+        found = {"identity": (_IDENTITY_AT, SECTOR_BYTES)}
         sizes = {"experiment": self.image_bytes}
         if (least_bytes := checkpoints_bytes(self.checkpoint_bytes)) <= _IDENTITY_AT - _GAP_AT:
             found = {"checkpoints": (_GAP_AT, _IDENTITY_AT - _GAP_AT)} | found

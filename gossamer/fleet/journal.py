@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from gossamer._flash_chip import SECTOR_BYTES
 from gossamer.errors import RunError
 from gossamer.formats import check_format
 from gossamer.spec.constants import FLEET_VERSION, NONCE_BYTES, Note
@@ -20,7 +21,6 @@ _KINDS: Final = frozenset(Note)
 _FIRST, _LAST = 1, 2
 _MAGIC: Final = b"GJNL"
 _RECORD: Final = struct.Struct("<4sIQH")  # magic, CRC of all that follows, ms, bytes of the piece
-_SECTOR_BYTES: Final = 4096
 _SECTOR, _LOGGED = struct.Struct("<4sII"), struct.Struct("<HBBI")  # as firmware/fleet/gs_log.c writes them
 _JOURNAL_RECORD: Final = 0
 
@@ -121,13 +121,13 @@ def file_pieces(data: bytes) -> Iterator[tuple[int, bytes]]:
 
 def _flash_pieces(data: bytes) -> Iterator[bytes]:
     sectors = []
-    for begin in range(0, len(data) - _SECTOR_BYTES + 1, _SECTOR_BYTES):
+    for begin in range(0, len(data) - SECTOR_BYTES + 1, SECTOR_BYTES):
         magic, sequence, crc = _SECTOR.unpack_from(data, begin)
         if magic == b"GLOG" and zlib.crc32(data[begin : begin + 8]) == crc:
-            sectors.append((sequence, data[begin : begin + _SECTOR_BYTES]))
+            sectors.append((sequence, data[begin : begin + SECTOR_BYTES]))
     for _, sector in sorted(sectors):
         at = _SECTOR.size
-        while at + _LOGGED.size <= _SECTOR_BYTES:
+        while at + _LOGGED.size <= SECTOR_BYTES:
             length, kind, _, crc = _LOGGED.unpack_from(sector, at)
             piece = sector[at + _LOGGED.size : at + _LOGGED.size + length]
             if len(piece) == length >= _PIECE.size and zlib.crc32(sector[at : at + 4] + piece) == crc:

@@ -6,22 +6,20 @@ Every round is priced on its own, so rounds give the same numbers one by one as 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._flash_chip import CHECKPOINT_HEAD_BYTES, PAGE_BYTES, PAGE_PROGRAM_US, SECTOR_BYTES, SECTOR_ERASE_US
 from gossamer.experiment import Experiment
 from gossamer.spec.constants import PolicyKind
 from gossamer.streams import EnvironmentStream, between, fractions
 from gossamer.timing._links import SeparateLinks
 from gossamer.timing._network import Counts, SharedChannel
-from gossamer.timing._power import ERASE_S, PAGE_BYTES, PROGRAM_S, SECTOR_BYTES, Currents
+from gossamer.timing._power import Currents
 from gossamer.timing._workload import Workload
 
 F64 = NDArray[np.float64]
-
-_HEAD_BYTES: Final = 32  # of a checkpoint in flash, programmed last and on its own (gs_flash.c)
 
 
 def slowness(experiment: Experiment) -> F64:
@@ -50,13 +48,16 @@ class Clock:
     """Price the rounds of an experiment."""
 
     def __init__(self, experiment: Experiment, workload: Workload) -> None:
-        self._experiment, self._work, self._currents = experiment, workload, Currents.of(experiment)
+        self._experiment = experiment
+        self._work = workload
+        self._currents = Currents.of(experiment)
         self.network = SharedChannel(experiment) if experiment.radio.on else SeparateLinks(experiment, workload)
         self._cycle_s = slowness(experiment) / (experiment.time.clock_mhz * 1e6)
         self._slowdowns = experiment.slowdowns()
-        self.sectors = np.ceil((_HEAD_BYTES + workload.checkpoint_bytes) / SECTOR_BYTES)  # of a checkpoint, [N]
-        pages = np.ceil((_HEAD_BYTES + workload.checkpoint_bytes) / PAGE_BYTES) + 1
-        self._flash_s = self.sectors * ERASE_S + pages * PROGRAM_S
+        written_bytes = CHECKPOINT_HEAD_BYTES + workload.checkpoint_bytes
+        self.sectors = np.ceil(written_bytes / SECTOR_BYTES)  # Each node erases so many for a checkpoint.
+        pages = np.ceil(written_bytes / PAGE_BYTES) + 1  # The head is programmed last, and on its own (gs_flash.c).
+        self._flash_s = self.sectors * (SECTOR_ERASE_US / 1e6) + pages * (PAGE_PROGRAM_US / 1e6)
         self._has_radio = experiment.policy.kind is not PolicyKind.LOCAL
         self._sleeps = experiment.energy.wait == "sleep"
 

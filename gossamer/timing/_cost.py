@@ -10,20 +10,18 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._flash_chip import CHECKPOINT_PARTITION_BYTES, CHECKPOINT_PLACES_MIN, SECTOR_BYTES, SECTOR_ERASES_MAX
 from gossamer._quantities import duration
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment, drains, ranges
 from gossamer.timing._clock import Clock
 from gossamer.timing._network import Counts
-from gossamer.timing._power import ENDURANCE, SECTOR_BYTES
 from gossamer.timing._workload import Workload
 from gossamer.words import counted
 
 F64 = NDArray[np.float64]
 
 NOMINAL_MAH: Final = 1000.0  # for which a battery's life is given if there is none
-_PARTITION_BYTES: Final = 0x80000  # of the checkpoints, as in firmware/port/esp_idf/partitions.csv
-_PLACES_MIN: Final = 3  # that checkpoints take in turn (gs_flash.c)
 
 
 def capacities_j(experiment: Experiment) -> F64:
@@ -103,10 +101,10 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts) -> Cost:
     duration_s = powered * rounds.duration_s
     spent_j, powered_s = (powered * each_j).cumsum(axis=0), duration_s.sum(axis=0)
     saved = rounds.checkpoints.sum(axis=0)
-    places = np.maximum(_PARTITION_BYTES // SECTOR_BYTES // clock.sectors, _PLACES_MIN)
+    places = np.maximum(CHECKPOINT_PARTITION_BYTES // SECTOR_BYTES // clock.sectors, CHECKPOINT_PLACES_MIN)
     empty = {node: int(is_empty[:, node].argmax()) + 1 for node in np.flatnonzero(is_empty[-1]).tolist()}
     with np.errstate(divide="ignore", invalid="ignore"):
-        flash_life_h = np.where(saved > 0, ENDURANCE * places * powered_s / saved / 3600, np.inf)
+        flash_life_h = np.where(saved > 0, SECTOR_ERASES_MAX * places * powered_s / saved / 3600, np.inf)
         mean_ma = 1000 * spent_j[-1] / experiment.energy.volts / powered_s
     return Cost(
         network=clock.network.name,

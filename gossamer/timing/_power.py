@@ -1,6 +1,6 @@
-"""Hold the currents of a board's power states, and the times and the endurance of its flash.
+"""The currents of a board's power states.
 
-Source: ESP32-S3 Series Datasheet, tables 5-7 and 5-9 to 5-11, at 3.3 V and with the peripherals' clocks off. For the
+Source: ESP32-S3 Series Datasheet, tables 5-7 and 5-9 to 5-10, at 3.3 V and with the peripherals' clocks off. For the
 flash, it gives only 10 mA for reading (table 5-9, note 3), and twice that is assumed for erasing and programming.
 """
 
@@ -12,10 +12,6 @@ from typing import Final, Self
 import numpy as np
 
 from gossamer.experiment import Experiment, milliamperes
-
-SECTOR_BYTES, PAGE_BYTES = 4096, 256
-ERASE_S, PROGRAM_S = 70e-3, 0.8e-3  # of a sector, of a page
-ENDURANCE: Final = 100_000  # erases of a sector
 
 _CLOCKS_MHZ: Final = (40, 80, 160, 240)
 _IDLE_MA: Final = (13.2, 22.0, 27.6, 32.9)

@@ -13,8 +13,8 @@ from gossamer.errors import RunError
 from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions, read_radio_options
 from gossamer.fleet._trying.espnow import REASSEMBLY, RadioModel, RadioReport, Work
 from gossamer.record import read_run
-from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, MessageType, Note
-from gossamer.spec.wire import Header, fragment_message, pack_frame
+from gossamer.spec.constants import COORDINATOR, HEADER_BYTES, TAG_BYTES, MessageType, Note
+from gossamer.spec.wire import Frame, Header, fragment_message, pack_frame
 from tests.fleet.sensors import KEY, notes_of, write_fleet
 from tests.fleet.test_commands import needs_emulator
 from tests.messages import mentions
@@ -40,10 +40,17 @@ def lost(report: RadioReport) -> dict[str, int]:
     return {name: count for name, count in report.lost.items() if count}
 
 
-def test_a_full_fragment_takes_3_21_ms() -> None:
+def test_full_fragments_reach_the_throughput_that_espressif_measured() -> None:
+    """At 214 kbit/s, 250 bytes take 9.346 ms. On an ideal channel they take 3.210 ms, and 64 bytes 1.722 ms."""
     report = modelled([], message(1, 1))
-    assert report.air_s == pytest.approx(4 * 3.210e-3 + 1.722e-3)
+    assert report.air_s == pytest.approx(9.346e-3 * (4 + 1.722 / 3.210), abs=2e-6)
     assert (report.messages, lost(report), report.fix) == (1, {}, None)
+
+
+def test_a_broadcast_waits_for_no_acknowledgement() -> None:
+    """On an ideal channel, an acknowledgement takes 0.314 ms of a full fragment's 3.210 ms."""
+    here = Frame(MessageType.HELLO, 1, COORDINATOR, 0, 1, bytes(242 - HEADER_BYTES - TAG_BYTES))
+    assert modelled([], [Work(0, pack_frame(here, KEY))]).air_s == pytest.approx(9.346e-3 * 2.896 / 3.210, abs=2e-6)
 
 
 def test_a_stalled_board_keeps_as_many_frames_as_the_firmware() -> None:
@@ -61,10 +68,11 @@ def test_a_board_does_not_read_its_inbox_while_it_sends() -> None:
     assert lost(modelled([work._replace(ms=240) for work in sending], message(1, 13))) == {}
 
 
-def test_the_journal_is_slower_than_the_radio() -> None:
-    """A frame takes 14.6 ms on the air; its 1.1 KB of notes take 1.8 ms, and 45 ms per erased sector of 3.6 KB."""
-    assert lost(modelled([], message(1, 20))) == {}
-    assert lost(modelled([], message(1, 400))) == {INBOX: 1}
+def test_the_journal_keeps_up_with_the_radio_if_the_inbox_bridges_an_erase() -> None:
+    """A frame takes 42 ms on the air. Its 1.1 KB of notes take 3.6 ms, and 70 ms per erased sector of 3.6 KB."""
+    report = modelled([], message(1, 400))
+    assert lost(report) == {} and report.needed[INBOX] == 2
+    assert lost(modelled([], message(1, 20), inbox=1)) == {INBOX: 1}
 
 
 def test_senders_that_take_turns_need_a_place_each() -> None:

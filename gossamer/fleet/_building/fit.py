@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any, Final
 
+from gossamer._flash_chip import CHECKPOINT_HEAD_BYTES, CHECKPOINT_PARTITION_BYTES, CHECKPOINT_PLACES_MIN, SECTOR_BYTES
 from gossamer.errors import RunError
 from gossamer.experiment import (
     BLOCK_BYTES_WITH_CAMERA,
@@ -25,7 +26,8 @@ from gossamer.spec import roles_of
 from gossamer.spec.constants import COORDINATOR
 from gossamer.spec.image import parse_image
 
-_CHECKPOINT_BYTES_MAX: Final = 0x80000 // 3 // 4096 * 4096 - 32  # three must fit the partition (gs_flash.h)
+_PLACE_SECTORS: Final = CHECKPOINT_PARTITION_BYTES // CHECKPOINT_PLACES_MIN // SECTOR_BYTES
+_CHECKPOINT_BYTES_MAX: Final = _PLACE_SECTORS * SECTOR_BYTES - CHECKPOINT_HEAD_BYTES
 _LEAST_PSRAM_BYTES: Final = 1_500_000  # of the smallest PSRAM, 2 MiB, beside a camera's frames
 _SMALLER: Final = "choose a smaller model, or lower fleet.keep or fleet.peers"
 _CUT: Final = "choose a smaller backbone or input, or end it earlier with `gossamer codegen --cut`"

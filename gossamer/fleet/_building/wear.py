@@ -7,21 +7,26 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
+from gossamer._flash_chip import SECTOR_ERASES_MAX
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.fit import board_sizes
+from gossamer.fleet._building.journal_sizes import (
+    BACKGROUND_CHANCE,
+    CHAPTER_BYTES,
+    LOG_HEAD_BYTES,
+    PIECE_BYTES,
+    PIECE_HEAD_BYTES,
+)
 from gossamer.fleet._building.tables import TABLES, places_of
 from gossamer.native import BuildError
 from gossamer.spec.constants import HEADER_BYTES, SEGMENT_HEADER_BYTES, TAG_BYTES
 
 _YEARS_MIN: Final = 10
 _EVERY_S_MAX: Final = 4_000_000
-_ERASES: Final = 100_000  # that a sector of NOR flash usually stands
 _YEAR_S: Final = 365 * 86_400
-_FILLED: Final = 0.9  # of a sector: the log leaves room for one longest record, and records are not split (gs_log.c)
-_PIECE_BYTES, _PIECE_HEAD_BYTES = 263, 27  # of a note in one record, and what the journal and the log add to them
-_ROUND_BYTES: Final = 250  # of a round's own notes: its beginning, its merge and its report
-_CHAPTER_BYTES: Final = 0x20000  # after so many, a board notes its whole state again (gs_notes.c)
-_BACKGROUND_CHANCE: Final = 1 / 20  # that a window without a label becomes a sample (gs_fleet.c)
+_FILLED: Final = 0.9  # The log leaves room for one longest record in a sector, and splits no record (gs_log.c).
+_ROUND_BYTES: Final = 250  # The notes of a round's beginning, merge and report take about this much.
+_PADDING_BYTES: Final = 2  # The log pads each record to a multiple of four bytes.
 
 
 def wear_warnings(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
@@ -39,7 +44,7 @@ def wear_warnings(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
             break
     yield (
         f"warning: boards that are always on wear out the flash of their journal in about {years:.2g} years "
-        f"(modelled, for {_ERASES:,} erases), because it holds every sample and message that they get; {fix}"
+        f"(modelled, for {SECTOR_ERASES_MAX:,} erases), because it holds every sample and message that they get; {fix}"
     )
 
 
@@ -59,8 +64,8 @@ def journal_years(fleet: Fleet, image: bytes, boards: int) -> float:
         checkpoint_bytes = 4 * fleet.rules.network.parameters
     assert link.reassembly is not None  # a fleet's has a default
     state_bytes = _noted(checkpoint_bytes + link.reassembly * message_bytes) + own.keep * sample_bytes
-    rate_bytes_s *= 1 + state_bytes / (_CHAPTER_BYTES + round_bytes / 2)  # a chapter ends only between rounds
-    return _ERASES * _FILLED * places_of(TABLES[4])["journal"][1] / rate_bytes_s / _YEAR_S
+    rate_bytes_s *= 1 + state_bytes / (CHAPTER_BYTES + round_bytes / 2)  # a chapter ends only between rounds
+    return SECTOR_ERASES_MAX * _FILLED * places_of(TABLES[4])["journal"][1] / rate_bytes_s / _YEAR_S
 
 
 def _received(fleet: Fleet, neighbours: int) -> tuple[float, float]:
@@ -85,7 +90,7 @@ def _samples_hz(fleet: Fleet) -> float:
     """Return how often a board takes a sample of the background. Of a sound, it looks at two windows per length."""
     front = fleet.own.front
     readings = front.step * (max(1, front.window // front.step // 2) if front.is_sound else 1)
-    return 0 if fleet.own.background is None else _BACKGROUND_CHANCE * front.rate_hz / readings
+    return 0 if fleet.own.background is None else BACKGROUND_CHANCE * front.rate_hz / readings
 
 
 def _round_s(samples_hz: float, round_new: int, every_s: int) -> float:
@@ -100,4 +105,6 @@ def _round_s(samples_hz: float, round_new: int, every_s: int) -> float:
 
 
 def _noted(size_bytes: float) -> float:
-    return size_bytes + math.ceil(size_bytes / _PIECE_BYTES) * _PIECE_HEAD_BYTES
+    """Return the bytes of flash that a note takes."""
+    pieces = math.ceil(size_bytes / (PIECE_BYTES - PIECE_HEAD_BYTES))
+    return size_bytes + pieces * (PIECE_HEAD_BYTES + LOG_HEAD_BYTES + _PADDING_BYTES)

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Final, Self
+from typing import Self
 
 from gossamer.air import Channel
 from gossamer.experiment import Experiment, RadioSection
 from gossamer.timing import NOMINAL_MAH, Currents
-
-_CLOCK_HZ: Final = 240e6
 
 
 @dataclass(frozen=True)
@@ -28,7 +26,7 @@ class Draw:
         busy_ma = currents.compute - currents.idle
         mean_ma = currents.listen + (currents.send - currents.listen) * min(meter.airtime_s / seconds, 1)
         mean_ma += currents.flash * min(meter.flash_s / seconds, 1)
-        mean_ma += busy_ma * min((instructions_per_s or 0) / _CLOCK_HZ, 1)
+        mean_ma += busy_ma * min((instructions_per_s or 0) / (1e6 * experiment.time.clock_mhz), 1)
         capacity = experiment.energy.battery_mah
         battery_mah = capacity if isinstance(capacity, int | float) else NOMINAL_MAH
         life_h = battery_mah / mean_ma if mean_ma else float("inf")

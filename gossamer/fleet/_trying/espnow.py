@@ -2,7 +2,8 @@
 
 All boards share one channel and take turns, one fragment each. A board's learning task empties its inbox between pieces
 of work, but not while it sends or writes flash. Sizes, reassembly and the journal are the firmware's own code
-(firmware/port/pc/model); the times of radio and flash are assumed, and computation takes no time.
+(firmware/port/pc/model). Radio and flash take as long as in experiments (`gossamer.air.Channel` and
+`gossamer._flash_chip`), and computation takes no time.
 """
 
 from __future__ import annotations
@@ -16,18 +17,16 @@ from dataclasses import dataclass, field
 from functools import cache, partial
 from typing import Any, Final, NamedTuple
 
+from gossamer.air import Channel
+from gossamer.experiment import RadioSection
+from gossamer.fleet._building.journal_sizes import PIECE_HEAD_BYTES
 from gossamer.fleet._building.sdkconfig import INBOX, NODE_COMPONENT, OPEN_FRAMES, RadioOptions, declared
 from gossamer.native import FIRMWARE, declarations, shared_library
-from gossamer.spec.constants import DATA_TYPE_MIN, NONCE_BYTES, MessageType
+from gossamer.spec.constants import DATA_TYPE_MIN, MessageType
 from gossamer.spec.wire import Frame, Header, Reassembler
 
 REASSEMBLY: Final = "link.reassembly"
 _REASSEMBLY_MAX: Final = 64
-_PIECE_HEAD_BYTES: Final = 11 + NONCE_BYTES  # SPEC.md 15.7
-# ESP-NOW's default rate is 1 Mbit/s, and its action frame adds 43 bytes (ESP-IDF Programming Guide, "ESP-NOW").
-_US_PER_BYTE, _ACTION_FRAME_BYTES = 8, 43
-# IEEE 802.11b with a long preamble: DIFS, the mean backoff, the preamble; then SIFS and the acknowledgement.
-_ACCESS_US, _ACK_US = 50 + 310 + 192, 10 + 304
 
 MessageName = tuple[int, int]  # the sender, and the sequence number of the first frame
 
@@ -79,6 +78,13 @@ def _firmware() -> tuple[Any, Any]:
     return shared_library("receiver", sources, declarations(model / "gs_receiver.h"), flags)
 
 
+@cache
+def _air_us(data_bytes: int, is_broadcast: bool) -> int:
+    """Return how long a fragment with so many bytes of a frame takes the channel."""
+    channel = Channel.of(RadioSection(kind="esp_now"))
+    return round(1e6 * (channel.broadcast() if is_broadcast else channel).turn_s(data_bytes))
+
+
 def fits_radio(mtu_bytes: int) -> bool:
     """Tell whether ESP-NOW can carry frames of this size. Raises BuildError."""
     return bool(_firmware()[1].gs_receiver_fragments(mtu_bytes))
@@ -92,8 +98,8 @@ class RadioModel:
         self._sizes = {INBOX: options.inbox, OPEN_FRAMES: options.open_frames, REASSEMBLY: reassembly}
         self._places_per_frame: int = _firmware()[1].gs_receiver_places(1, mtu_bytes)
         places = _firmware()[1].gs_receiver_places(options.inbox, mtu_bytes)
-        self._real = _Channel(boards, mtu_bytes, places, options.open_frames, reassembly)
-        self._ideal = _Channel(boards, mtu_bytes, math.inf, boards, _REASSEMBLY_MAX)
+        self._real = _Simulation(boards, mtu_bytes, places, options.open_frames, reassembly)
+        self._ideal = _Simulation(boards, mtu_bytes, math.inf, boards, _REASSEMBLY_MAX)
         self._messages = 0
         self._lost: Counter[str] = Counter()
 
@@ -150,7 +156,7 @@ class _Board:
     open_messages: set[int] = field(default_factory=set)  # likewise: a board sends one message after another
 
 
-class _Channel:
+class _Simulation:
     """Simulate the channel and the learning tasks by discrete events; each step's traffic runs to its end."""
 
     def __init__(self, boards: int, mtu_bytes: int, places: float, open_frames: int, reassembly: int) -> None:
@@ -219,8 +225,7 @@ class _Channel:
 
     def _send(self, board: _Board, fragment: _Fragment) -> None:
         is_broadcast = fragment.head.type == MessageType.HELLO
-        len_bytes = _ACTION_FRAME_BYTES + self._lib.gs_receiver_fragment_bytes(fragment.head.frame_bytes, fragment.at)
-        air_us = _ACCESS_US + _US_PER_BYTE * len_bytes + (0 if is_broadcast else _ACK_US)
+        air_us = _air_us(self._lib.gs_receiver_data_bytes(fragment.head.frame_bytes, fragment.at), is_broadcast)
         self.air_us += air_us
         self._free_us = max(self._free_us, self._now_us) + air_us
         for number in self._running if is_broadcast else self._running.keys() & {fragment.head.dst}:
@@ -262,7 +267,7 @@ class _Channel:
         if board.messages.take(frame) is not None:
             self.complete.add(_name_of(head))
         board.holds_place = True
-        self._occupy(board, self._lib.gs_receiver_note(board.receiver, head.frame_bytes, _PIECE_HEAD_BYTES))
+        self._occupy(board, self._lib.gs_receiver_note(board.receiver, head.frame_bytes, PIECE_HEAD_BYTES))
 
     def _blame(self, head: Header, buffer: str) -> None:
         if head.type >= DATA_TYPE_MIN:  # HERE is repeated, and has sequence numbers of its own

@@ -71,10 +71,10 @@ uint32_t gs_receiver_fragments(uint32_t frame_len)
     return gs_radio_fragments(frame_len);
 }
 
-uint32_t gs_receiver_fragment_bytes(uint32_t frame_len, uint32_t at)
+uint32_t gs_receiver_data_bytes(uint32_t frame_len, uint32_t at)
 {
     uint8_t message[GS_RADIO_MESSAGE_BYTES];
-    return (uint32_t)gs_radio_cut(message, 0, 0, zeros, frame_len, at);
+    return (uint32_t)gs_radio_cut(message, 0, 0, zeros, frame_len, at) - GS_RADIO_HEADER_BYTES;
 }
 
 bool gs_receiver_take(gs_receiver_t *receiver, uint16_t source, uint16_t number, uint32_t frame_len, uint32_t at)

@@ -6,12 +6,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Assumed times of SPI NOR flash, not measured on a board. */
-#define GS_ERASE_US 45000u /* per sector */
+#include "gs_flash.h"
+#include "gs_flash_times.h"
 
+/* A part of a page takes its share of the page's time. */
 static inline uint32_t gs_program_us(uint32_t bytes)
 {
-    return bytes * 400u / 256u;
+    return bytes * GS_PAGE_PROGRAM_US / GS_FLASH_PAGE_BYTES;
 }
 
 /* cffi: begin */
@@ -24,9 +25,9 @@ void gs_receiver_free(gs_receiver_t *receiver);
 /* The fragments that an inbox of GOSSAMER_INBOX = `frames` holds. */
 uint32_t gs_receiver_places(uint32_t frames, uint32_t mtu);
 
-/* The number of fragments of a frame (0: it is too long), and the bytes of fragment `at` with its header. */
+/* The number of fragments of a frame (0: it is too long), and how many of its bytes fragment `at` carries. */
 uint32_t gs_receiver_fragments(uint32_t frame_len);
-uint32_t gs_receiver_fragment_bytes(uint32_t frame_len, uint32_t at);
+uint32_t gs_receiver_data_bytes(uint32_t frame_len, uint32_t at);
 
 /* Take fragment `at` of a frame; returns whether that completes the frame. */
 bool gs_receiver_take(gs_receiver_t *receiver, uint16_t source, uint16_t number, uint32_t frame_len, uint32_t at);
