@@ -109,11 +109,15 @@ def calibrate(graph: Graph, samples: Samples, wanted: Wanted) -> Calibrated:
     outputs = Simulator(graph).run(samples.take(samples.probing))
     reference = Reference(graph, outputs, are_features=wanted.is_cut, are_usual=samples.are_usual(samples.probing))
     plain, plain_db = _improved(graph, samples, reference)
-    if plain_db < wanted.least_db and (split := split_swishes(graph)):  # which takes some time on the chip
+    rewrites: tuple[str, ...] = ()  # These remedies change `graph`, so they apply to every later trial.
+    if plain_db < wanted.least_db and (split := split_swishes(graph)):  # The split costs time on the chip.
         trial, trial_db = _improved(split, samples, reference)
         wide_gain = 0 if wanted.precision is Precision.INT8 else _int16_db(trial) - _int16_db(plain)
         if max(trial_db - plain_db, wide_gain) >= _SPLITTING_GAIN_DB:
-            graph, plain, plain_db = split, replace(trial, remedies=("split HARD_SWISH", *trial.remedies)), trial_db
+            graph = split
+            rewrites = ("split HARD_SWISH",)
+            plain = replace(trial, remedies=(*rewrites, *trial.remedies))
+            plain_db = trial_db
     # A scale for each channel of an input changes the caller's code, so it is only for models that fail without it.
     if plain_db >= wanted.least_db or wanted.needs_plain_inputs:
         return plain
@@ -124,7 +128,8 @@ def calibrate(graph: Graph, samples: Samples, wanted: Wanted) -> Calibrated:
     normalized, normalized_db = _improved(graph, replace(samples, inputs=inputs), reference)
     if normalized_db < plain_db + _NORMALIZING_GAIN_DB:
         return plain
-    return replace(normalized, normalizations=normalizations, remedies=("normalized inputs", *normalized.remedies))
+    remedies = (*rewrites, "normalized inputs", *normalized.remedies)
+    return replace(normalized, normalizations=normalizations, remedies=remedies)
 
 
 def _improved(graph: Graph, samples: Samples, reference: Reference) -> tuple[Calibrated, float]:

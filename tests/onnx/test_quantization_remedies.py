@@ -162,6 +162,18 @@ def test_inputs_in_different_units(padding: int) -> None:
     assert gain > 25 and "normalized inputs" in remedies
 
 
+def test_a_split_hard_swish_is_reported_beside_normalized_inputs() -> None:
+    spreads = np.float32([40, 1, 1]).reshape(3, 1, 1)
+    widths = np.float32([3000, *[0.1] * 7]).reshape(-1, 1, 1, 1)
+    net = Net([1, 3, 6, 6]).then("Div", spreads)
+    net.then("Conv", net.weights(8, 3, 1, 1) * widths).then("HardSwish")
+    net.then("Conv", net.weights(8, 1, 3, 3) / widths, group=8)
+    samples = Samples.of([np.moveaxis(normal(60, 3, 6, 6) * spreads, 1, -1)[:, None]])
+    calibrated = calibrate(folded(net), samples, Wanted(min_snr_db=25))
+    assert "HARD_SWISH" not in [operator.kind for operator in calibrated.graph.operators]
+    assert {"split HARD_SWISH", "normalized inputs"} <= set(calibrated.remedies)
+
+
 def test_a_model_that_works_with_one_scale_keeps_it() -> None:
     net = dense(Net([1, 3]).then("Mul", np.float32([1, 1, 8])), 4, 3)
     assert "normalized inputs" not in gain_db(net, normal(200, 3) / np.float32([1, 1, 8]))[1]
