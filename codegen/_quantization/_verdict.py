@@ -34,7 +34,7 @@ _TRACED: Final = 4  # times as many samples as variants are tried on
 
 @dataclass(frozen=True)
 class Verdict:
-    """Hold what quantization costs."""
+    """What quantization costs."""
 
     lines: tuple[str, ...]  # for the report
     warnings: tuple[str, ...]
@@ -71,6 +71,23 @@ class Verdict:
         }
 
 
+@dataclass(frozen=True)
+class _Comparison:
+    """How the generated C follows the float32 model on the samples at the positions `rows`."""
+
+    model: host.HostModel
+    rows: Array
+    exact_outputs: Batch
+    outputs: Batch
+    reference: Reference
+    fidelity: Fidelity
+    loss: TaskLoss
+
+    def is_lost(self, wanted: Wanted) -> bool:
+        """Tell whether quantization loses so much that the user must be warned."""
+        return self.fidelity.snr_db < wanted.least_db or self.loss.is_serious
+
+
 def judge(
     exact: Graph, program: Program, samples: Samples, data: Path, wanted: Wanted, origin: Origin | None
 ) -> Verdict:
@@ -79,54 +96,114 @@ def judge(
     A model without an `origin` brings its own ranges, so that all samples can judge it.
     """
     exact = replace(exact, states=samples.states)
-    is_judged = not origin or len(samples.held_out) > 0
-    rows = samples.held_out if origin and is_judged else np.arange(len(samples.inputs[0]))
-    count = counted(len(rows), "held-out sample" if origin and is_judged else "sample")
     if wanted.weight_bits != 8:
-        program = compile_graph(program.graph, replace(program.settings, weight_bits=wanted.weight_bits), program.file)
-        count += f" with {wanted.weight_bits}-bit weights" * is_packed(program.graph)
-    inputs, (model,) = samples.take(rows), host.build([program])
-    before = Simulator(exact).run(inputs)
-    after = with_feedback(model, samples.inputs, samples.feedback, rows, run_compiled(model, inputs))
-    typical, remedies = (origin[0].reference.outputs, origin[0].remedies) if origin else ((), ())
-    are_usual = samples.are_usual(np.append(rows, samples.probing)) if origin else None
-    reference = Reference(exact, before, typical, are_features=wanted.is_cut, are_usual=are_usual)
-    fidelity = reference.compare(after)
-    if wanted.is_cut:
-        loss = output_loss(before[0], after[0], count)
+        settings = replace(program.settings, weight_bits=wanted.weight_bits)
+        program = compile_graph(program.graph, settings, program.file)
+    comparison = _compare(exact, program, samples, data, wanted, origin)
+    notes = [*_scaled_inputs(program.graph), *describe_states(program.graph, samples.states, samples.feedback)]
+    if origin is not None:
+        return _judge_calibrated(exact, comparison, samples, str(data), wanted, origin, notes)
+    warnings = list(_undefined(exact, [comparison.exact_outputs], str(data)))
+    if comparison.is_lost(wanted):
+        warnings.append(_loss_warning(comparison, None, wanted))
+    lines = (comparison.loss.text, _ratio_line(comparison.fidelity, ()), *notes)
+    return Verdict(lines, tuple(warnings), comparison.fidelity, len(comparison.rows))
+
+
+def _compare(
+    exact: Graph, program: Program, samples: Samples, data: Path, wanted: Wanted, origin: Origin | None
+) -> _Comparison:
+    """Run both models on the held-out samples, or on all samples if none had to be or could be held out."""
+    if origin is not None and len(samples.held_out) > 0:
+        rows = samples.held_out
+        count = counted(len(rows), "held-out sample")
     else:
-        loss = task_loss(before[0], after[0], None if samples.labels is None else samples.labels[rows], count, data)
-        loss = replace(loss, text=loss.text + stray_labels(samples.labels, before[0][0].size))
-    ratio = f"signal-to-noise ratio {_worst(fidelity)}{'; with ' * bool(remedies)}{', '.join(remedies)}"
-    ends = [*_scaled_inputs(program.graph), *describe_states(program.graph, samples.states, samples.feedback)]
-    warnings = [*(doubts_about(samples, str(data)) if origin else ()), *_undefined(exact, [before, typical], str(data))]
-    layers = []
-    if origin and wanted.lists_layers:
-        layers = measure_layers(origin[0].graph, origin[1], origin[0].samples.take(evenly(rows, len(samples.probing))))
-    if origin and is_judged and _is_constant(exact, before, typical):
-        is_judged = False
+        rows = np.arange(len(samples.inputs[0]))
+        count = counted(len(rows), "sample")
+    if wanted.weight_bits != 8 and is_packed(program.graph):
+        count += f" with {wanted.weight_bits}-bit weights"
+
+    inputs = samples.take(rows)
+    (model,) = host.build([program])
+    exact_outputs = Simulator(exact).run(inputs)
+    outputs = with_feedback(model, samples.inputs, samples.feedback, rows, run_compiled(model, inputs))
+    if origin is None:
+        reference = Reference(exact, exact_outputs, are_features=wanted.is_cut)
+    else:
+        typical = origin[0].reference.outputs
+        are_usual = samples.are_usual(np.append(rows, samples.probing))
+        reference = Reference(exact, exact_outputs, typical, are_features=wanted.is_cut, are_usual=are_usual)
+    fidelity = reference.compare(outputs)
+
+    if wanted.is_cut:
+        loss = output_loss(exact_outputs[0], outputs[0], count)
+    else:
+        labels = None if samples.labels is None else samples.labels[rows]
+        loss = task_loss(exact_outputs[0], outputs[0], labels, count, data)
+        loss = replace(loss, text=loss.text + stray_labels(samples.labels, exact_outputs[0][0].size))
+    return _Comparison(model, rows, exact_outputs, outputs, reference, fidelity, loss)
+
+
+def _judge_calibrated(
+    exact: Graph, comparison: _Comparison, samples: Samples, file: str, wanted: Wanted, origin: Origin, notes: list[str]
+) -> Verdict:
+    """Judge a model whose ranges come from the samples in `file`. The `notes` end the report."""
+    calibrated, quantized = origin
+    typical = calibrated.reference.outputs
+    warnings = [*doubts_about(samples, file), *_undefined(exact, [comparison.exact_outputs, typical], file)]
+    layers: tuple[LayerFidelity, ...] = ()
+    if wanted.lists_layers:
+        few = calibrated.samples.take(evenly(comparison.rows, len(samples.probing)))
+        layers = tuple(measure_layers(calibrated.graph, quantized, few))
+
+    can_judge = len(samples.held_out) > 0
+    if can_judge and _is_constant(exact, comparison.exact_outputs, typical):
+        can_judge = False
         what = "the float32 model returns the same for all samples, so the accuracy cannot be checked"
-        warnings.append(f"{data}: {what}; give real samples, prepared as in training")
-    if not is_judged:
-        return Verdict((loss.text, *ends), tuple(warnings), None, 0, None, remedies, tuple(layers))
-    culprit, is_lost = None, fidelity.snr_db < wanted.least_db or loss.is_serious
+        warnings.append(f"{file}: {what}; give real samples, prepared as in training")
+    if not can_judge:
+        lines = (comparison.loss.text, *notes)
+        return Verdict(lines, tuple(warnings), fidelity=None, held_out=0, remedies=calibrated.remedies, layers=layers)
+
+    is_lost = comparison.is_lost(wanted)
+    culprit = None
     if is_lost:
-        culprit = _culprit(origin, rows, reference, after, wanted) if origin else None
-        advice = _advice(culprit, fidelity, wanted)
-        warnings.append(f"quantization loses accuracy: {_symptom(fidelity, loss)}; {advice}")
-    later = long_run(exact, model, samples, before, is_cut=wanted.is_cut) if origin else None
+        culprit = _culprit(origin, comparison.rows, comparison.reference, comparison.outputs, wanted)
+        warnings.append(_loss_warning(comparison, culprit, wanted))
+
+    fidelity = comparison.fidelity
     is_lost_later = False
-    if later:
-        ends.insert(0, f"after {FRAMES:,} frames without a reset, about {later.fidelity.snr_db:.0f} dB")
-    if later and later.fidelity.snr_db < wanted.least_db and (later.growing or not is_lost):
-        warnings.append(_drift(later, len(samples.inputs[0]), wanted))
-        if not is_lost:
-            fidelity, is_lost_later = later.fidelity, True
-    if origin:
-        warnings += [some.warning(str(data)) for some in samples.outliers if is_lost or some.are_apart]
-        warnings += [*_unbounded(origin), *_lost_in_filters(exact, model, samples, wanted)]
-    lines, lost_at = (loss.text, ratio, *ends), culprit.name if culprit else None
-    return Verdict(lines, tuple(warnings), fidelity, len(rows), lost_at, remedies, tuple(layers), is_lost_later)
+    if later := long_run(exact, comparison.model, samples, comparison.exact_outputs, is_cut=wanted.is_cut):
+        notes = [f"after {FRAMES:,} frames without a reset, about {later.fidelity.snr_db:.0f} dB", *notes]
+        if later.fidelity.snr_db < wanted.least_db and (later.growing or not is_lost):
+            warnings.append(_drift(later, len(samples.inputs[0]), wanted))
+            if not is_lost:
+                fidelity = later.fidelity
+                is_lost_later = True
+
+    warnings += [outliers.warning(file) for outliers in samples.outliers if is_lost or outliers.are_apart]
+    warnings += _unbounded(origin)
+    warnings += _lost_in_filters(exact, comparison.model, samples, wanted)
+    return Verdict(
+        lines=(comparison.loss.text, _ratio_line(comparison.fidelity, calibrated.remedies), *notes),
+        warnings=tuple(warnings),
+        fidelity=fidelity,
+        held_out=len(comparison.rows),
+        lost_at=culprit.name if culprit else None,
+        remedies=calibrated.remedies,
+        layers=layers,
+        is_lost_later=is_lost_later,
+    )
+
+
+def _ratio_line(fidelity: Fidelity, remedies: Sequence[str]) -> str:
+    line = f"signal-to-noise ratio {_worst(fidelity)}"
+    return f"{line}; with {', '.join(remedies)}" if remedies else line
+
+
+def _loss_warning(comparison: _Comparison, culprit: Culprit | None, wanted: Wanted) -> str:
+    symptom = _symptom(comparison.fidelity, comparison.loss)
+    return f"quantization loses accuracy: {symptom}; {_advice(culprit, comparison.fidelity, wanted)}"
 
 
 def _culprit(origin: Origin, rows: Array, reference: Reference, found: Batch, wanted: Wanted) -> Culprit | None:
@@ -145,7 +222,8 @@ def _culprit(origin: Origin, rows: Array, reference: Reference, found: Batch, wa
 
 def _worst(fidelity: Fidelity) -> str:
     worst = fidelity.worst
-    return f"{worst.snr_db:.1f} dB in {worst.channel}{' of ' * bool(worst.channel)}the output {unmarked(worst.name)}"
+    channel = f"{worst.channel} of " if worst.channel else ""
+    return f"{worst.snr_db:.1f} dB in {channel}the output {unmarked(worst.name)}"
 
 
 def _symptom(fidelity: Fidelity, loss: TaskLoss) -> str:

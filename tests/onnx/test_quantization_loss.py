@@ -70,6 +70,20 @@ def test_no_copy_of_a_held_out_sample_sets_a_range() -> None:
     assert not set(samples.calibrating % 40) & set(samples.held_out % 40)
 
 
+@pytest.mark.long
+def test_only_held_out_samples_judge_the_model(tmp_path: Path) -> None:
+    """The model returns its input. The labels agree with it only for the samples that set the ranges."""
+    x = normal(80, 2)
+    x[np.arange(80), np.arange(80) % 2] += 20
+    y = np.arange(80) % 2
+    y[Samples.of([x]).held_out] ^= 1
+    onnx.save(Net([1, 2]).then("Gemm", np.eye(2, dtype=np.float32)).model(), tmp_path / "net.onnx")
+    np.savez(tmp_path / "data.npz", x=x, y=y)
+    report = gs.export(tmp_path / "net.onnx", out=tmp_path / "out", quantize=tmp_path / "data.npz").report
+    (line,) = [line for line in report.splitlines() if "20 held-out samples" in line]
+    assert [float(share) for share in re.findall(r"([\d.]+) ?%", line)[:2]] == [0, 0]
+
+
 @pytest.mark.parametrize(
     ("inputs", "words"),
     [
