@@ -17,6 +17,7 @@ from gossamer.cli._fleet import print_limits, print_scores
 from gossamer.experiment import load_fleet
 from gossamer.fleet._broker.status import requests_of
 from gossamer.fleet._trying.events import Outcome
+from gossamer.fleet._trying.limits import weigh_limits
 from gossamer.fleet.home import discovery
 from gossamer.fleet.score import Score
 from gossamer.fleet.watch import watching
@@ -111,6 +112,15 @@ def test_try_repeats_below_its_table_that_the_store_was_full(
         assert main([*words, "--set=fleet.keep=4", *options]) == 0
         table = capfd.readouterr().out.partition("board  trace")[2]
         assert (mentions(table, "dropped", "fleet.keep", "is 4")) == is_full
+
+
+def test_limits_count_the_events_of_untaught_boards_and_the_false_alarms_of_all() -> None:
+    taught = Score(told=3, events=5, quiet_h=1.5, by_limit=(Outcome(5, 1, 6),) * 50 + (Outcome(5, 0, 0),) * 50)
+    untaught = Score(events=10, quiet_h=0.5, by_limit=(Outcome(9, 2, 1),) * 50 + (Outcome(7, 0, 0),) * 50)
+    limits = weigh_limits([taught, untaught], 0.2)
+    assert limits is not None and (limits.events, limits.quiet_h) == (10, 2.0)
+    assert limits.rows()[1] == ["0.20", "90.0%", "2", "7", "3.5", "in the file"]
+    assert limits.best is not None and limits.best >= 50, "lower limits have more than one false alarm per hour"
 
 
 @pytest.mark.parametrize(("own", "quiet_h", "warns"), [(0.8, 0.01, True), (0.2, 0.01, False), (0.8, 1.0, False)])
