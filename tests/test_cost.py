@@ -9,6 +9,7 @@ import signal
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -100,6 +101,12 @@ def test_a_listening_node_costs_what_a_calculation_by_hand_gives(tmp_path: Path)
     assert cost.mean_ma == pytest.approx([mean_ma] * 2) and cost.battery_life_h[0] == pytest.approx(1000 / mean_ma)
     assert cost.airtime_s[0] == pytest.approx(3 * MESSAGE_S) and cost.flash_erases.tolist() == [6, 6]
     assert cost.flash_life_h[0] == pytest.approx(100_000 * 64 * round_s / 3600), "512 KiB have 64 places"
+
+
+def test_checkpoints_are_written_at_the_end_of_every_third_round(tmp_path: Path) -> None:
+    cost = cost_of(pair(tmp_path, experiment={"rounds": 7}, time={"checkpoint_every": 3}))
+    assert np.diff(cost.elapsed_s, prepend=0) - MESSAGE_S == pytest.approx([0, 0, FLASH_S, 0, 0, FLASH_S, 0], abs=1e-6)
+    assert cost.flash_erases.tolist() == [4, 4]
 
 
 def test_a_sleeping_node_pays_for_its_radio_only_during_the_exchange(tmp_path: Path) -> None:
@@ -257,6 +264,39 @@ def test_batteries_give_the_same_bits_everywhere_and_when_resumed(tmp_path: Path
     resumed = gs.run(file, out=tmp_path / "cut", resume=True, show=False)
     assert resumed.columns["weights_crc"].tolist() == [[row["weights_crc"] for row in rows] for rows in expected]
     assert resumed.extra["seen"][:, 1].tolist() == [rows[1]["extra"]["seen"] for rows in expected]
+
+
+@pytest.mark.long
+def test_a_resumed_run_pays_once_for_the_rounds_that_it_repeats(tmp_path: Path) -> None:
+    """Without its saved state, the simulator goes back to the start, although two rounds are on record."""
+
+    def interrupt(view: gs.Evaluation) -> None:
+        if view.round == 1:
+            signal.raise_signal(signal.SIGINT)
+
+    file = on_batteries(tmp_path)
+    with pytest.raises(KeyboardInterrupt):
+        gs.run(file, engine="numpy", out=tmp_path / "run", callback=interrupt, show=False)
+    for saved in (tmp_path / "run/state").iterdir():
+        saved.unlink()
+    resumed = gs.run(file, engine="numpy", out=tmp_path / "run", resume=True, show=False)
+    assert resumed.extra["seen"][:3].T == pytest.approx(np.array([[1, 0.6, 0.2], [1, 0.9, 0.8]]), rel=1e-5)
+    assert resumed.columns["present"][:, 0].tolist() == [True] * 3 + [False] * 2
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("where", ["sim", "host"])
+def test_a_run_and_a_trial_work_out_their_workload_once(
+    where: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The record and the batteries need it, and so does the simulation that serves callbacks beside other places."""
+    counted = Mock(wraps=Workload.of)
+    monkeypatch.setattr(Workload, "of", counted)
+    file = pair(tmp_path, energy={"battery_mah": 9}, metrics={"built_in": ["macro_f1"]})
+    assert main(["run", str(file), "--on", where, "--out", str(tmp_path / "run")]) == 0
+    assert counted.call_count == 1
+    assert isinstance(run_trial(load_experiment(file), where), TimedOutcome)
+    assert counted.call_count == 2
 
 
 @pytest.mark.long

@@ -10,6 +10,9 @@ from gossamer.errors import GossamerError
 from gossamer.job import Job
 from gossamer.place import Place, Tell, tell_nobody
 
+if TYPE_CHECKING:
+    from gossamer.timing import Workload
+
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.twin_sim._batteries import with_batteries as with_batteries
 
@@ -34,16 +37,22 @@ def build_core(where: str) -> None:
 
 
 def open_place(
-    job: Job, where: str, engine: str, run_dir: Path, threads: int | None = None, tell: Tell = tell_nobody
+    job: Job,
+    where: str,
+    engine: str,
+    run_dir: Path,
+    threads: int | None = None,
+    tell: Tell = tell_nobody,
+    workload: Workload | None = None,
 ) -> Place:
     """Return the place to run a job in; what it keeps goes to `run_dir`/state.
 
     `where` is `sim` (engine `numpy` or `native`) or `host`; `threads` defaults to the cores; `tell` hears of
-    faults.
+    faults. A caller that has the job's `workload` saves the batteries from working it out again.
     """
     from gossamer.twin_sim._batteries import with_batteries
 
-    return with_batteries(_open(job, where, engine, run_dir, threads, tell), job, run_dir)
+    return with_batteries(_open(job, where, engine, run_dir, threads, tell), job, run_dir, workload)
 
 
 def _open(job: Job, where: str, engine: str, run_dir: Path, threads: int | None, tell: Tell) -> Place:

@@ -18,19 +18,25 @@ from gossamer.record import is_run, read_run
 from gossamer.timing import Clock, Counts, Workload, capacities_j
 
 
-def with_batteries(place: Place, job: Job, folder: Path) -> Place:
-    """Return a place whose nodes leave when their batteries are empty; `place` itself if they have none."""
-    return _OnBatteries(place, job, folder) if drains(job.experiment) else place
+def with_batteries(place: Place, job: Job, folder: Path, workload: Workload | None = None) -> Place:
+    """Return a place whose nodes leave when their batteries are empty; `place` itself if they have none.
+
+    A caller that has the job's `workload` passes it, so that it is not worked out again.
+    """
+    return _OnBatteries(place, job, folder, workload) if drains(job.experiment) else place
 
 
 class _OnBatteries:
-    """Be a `gossamer.place.Place` around another. It tells the plan who has left, and how much charge the others have.
+    """A `gossamer.place.Place` around another. It tells the plan who has left, and how much charge the others have.
 
     It keeps no state of its own in the run's folder: the recorded rows say what has been spent.
     """
 
-    def __init__(self, place: Place, job: Job, folder: Path) -> None:
-        self._place, self._job, self._folder = place, job, folder
+    def __init__(self, place: Place, job: Job, folder: Path, workload: Workload | None) -> None:
+        self._place = place
+        self._job = job
+        self._folder = folder
+        self._given_workload = workload
         self._capacity_j = capacities_j(job.experiment)
         self._spent_j = np.zeros_like(self._capacity_j)
         self._empty_from: dict[int, int] = {}
@@ -50,10 +56,11 @@ class _OnBatteries:
         self._place.__exit__(kind, error, trace)
 
     def start(self, committed: int) -> int:
-        if (workload := Workload.of(self._job)) is None:
+        if (workload := self._given_workload or Workload.of(self._job)) is None:
             what = "the rules fail when they are tried out beforehand, so their energy cannot be modelled"
             raise RunError(what, "energy.battery_mah", "run without it to see whether they fail in a real round")
-        self._workload, self._clock = workload, Clock(self._job.experiment, workload)
+        self._workload = workload
+        self._clock = Clock(self._job.experiment, workload)
         recorded_j = np.zeros((0, len(self._spent_j)))
         if committed and is_run(self._folder):
             run = read_run(self._folder)

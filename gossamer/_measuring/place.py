@@ -26,6 +26,7 @@ from gossamer.place import Place, Row, Tell
 from gossamer.spec.nn import F32
 from gossamer.spec.robust import liars
 from gossamer.spec.settings import Settings
+from gossamer.timing import Workload
 
 _PARTED: Final = "the weights differ from the simulator's, so the extra metrics end here"
 
@@ -44,7 +45,13 @@ def callbacks_of(experiment: Experiment, where: str, own: Callback | None = None
 
 @contextmanager
 def measured(
-    place: Place, job: Job, callbacks: Sequence[Callback], where: str, folder: Path, tell: Tell
+    place: Place,
+    job: Job,
+    callbacks: Sequence[Callback],
+    where: str,
+    folder: Path,
+    tell: Tell,
+    workload: Workload | None = None,
 ) -> Iterator[Place]:
     """Enter a place; yield one whose rows have the callbacks' results, too."""
     with ExitStack() as stack:
@@ -52,7 +59,7 @@ def measured(
         twin = None
         if callbacks and where != "sim":
             engine = "native" if native.available() else "numpy"
-            twin = stack.enter_context(twin_sim.open_place(job, "sim", engine, folder))
+            twin = stack.enter_context(twin_sim.open_place(job, "sim", engine, folder, workload=workload))
         yield _Measured(place, twin, job, callbacks, tell) if callbacks else place
 
 

@@ -15,6 +15,7 @@ from gossamer.place import Place, Tell
 if TYPE_CHECKING:
     from gossamer.hil import Port
     from gossamer.runs.bench import BenchRequest
+    from gossamer.timing import Workload
 
 
 def open_place(
@@ -26,13 +27,14 @@ def open_place(
     threads: int | None = None,
     bench: BenchRequest | None = None,
     told: Callable[[Port, str], None] = lambda port, text: None,
+    workload: Workload | None = None,
 ) -> Place:
     """Open the place; imported late, so that a broken one does not stop the others."""
     from gossamer import twin_sim
 
     if where not in ("hil", "emu"):
-        return twin_sim.open_place(job, where, engine, folder, threads, tell)
-    return twin_sim.with_batteries(_open_boards(job, where, folder, tell, bench, told), job, folder)
+        return twin_sim.open_place(job, where, engine, folder, threads, tell, workload)
+    return twin_sim.with_batteries(_open_boards(job, where, folder, tell, bench, told), job, folder, workload)
 
 
 def _open_boards(

@@ -91,7 +91,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     with Stop(watcher.say) as stop:
         with ExitStack() as showing, start(folder, experiment, request.on, engine) as recorder:
             recorder.note_warnings([*request.warnings, *experiment.warnings(), *job.warnings])
-            recorder.note_workload(Workload.of(job))
+            workload = Workload.of(job)
+            recorder.note_workload(workload)
             reader = recorder.reader()  # for the live page and the report
             if request.live:
                 from gossamer.live import LiveRun, LiveServer
@@ -100,11 +101,11 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
             if recorder.committed < experiment.experiment.rounds:
                 tell = _teller(recorder, watcher)
                 opened = open_place(
-                    job, request.on, engine, folder, tell, request.threads, request.bench, watcher.board
+                    job, request.on, engine, folder, tell, request.threads, request.bench, watcher.board, workload
                 )
                 with (
                     keeping_last_good(job, recorder, request.on, engine, watcher.say),
-                    measured(opened, job, callbacks, request.on, folder, tell) as place,
+                    measured(opened, job, callbacks, request.on, folder, tell, workload) as place,
                 ):
                     drive(place, recorder, stop, partial(_follow, recorder, watcher))
                     weights = place.weights()

@@ -22,6 +22,7 @@ from gossamer.runs.cores import Workers, on_cores
 from gossamer.runs.places import check_place, open_place
 from gossamer.runs.running import build_core
 from gossamer.runs.watching import Watcher
+from gossamer.timing import Workload
 from gossamer.track import Tracker, reach
 from gossamer.trials import (
     Cache,
@@ -218,14 +219,16 @@ def run_trial(experiment: Experiment, where: str) -> TimedOutcome | str:
     try:
         job = models.prepare(experiment)
         callbacks = callbacks_of(experiment, where)
+        in_real_time = experiment.experiment.pace == "free" and where != "sim"
+        workload = None if in_real_time else Workload.of(job)
         with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:
-            opened = open_place(job, where, engine, Path(folder), tell_nobody, threads=1)
-            with measured(opened, job, callbacks, where, Path(folder), tell_nobody) as place:
+            opened = open_place(job, where, engine, Path(folder), tell_nobody, threads=1, workload=workload)
+            with measured(opened, job, callbacks, where, Path(folder), tell_nobody, workload) as place:
                 place.start(0)
                 rounds = [place.round(number) for number in range(experiment.experiment.rounds)]
                 outcome = TimedOutcome.of(rounds, liars(Settings.from_words(job.config)), job.task.metric)
-                in_real_time = experiment.experiment.pace == "free" and where != "sim"
-                return replace(outcome, noted=job.warnings, usage=None if in_real_time else Usage.of(job, rounds))
+                usage = None if workload is None else Usage.of(workload, rounds)
+                return replace(outcome, noted=job.warnings, usage=usage)
     except GossamerError as error:
         return str(error)
 

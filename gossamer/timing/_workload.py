@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import weakref
 from collections.abc import Mapping
 from dataclasses import dataclass, fields, replace
 from typing import Any, Final, Self
@@ -25,7 +24,6 @@ F64 = NDArray[np.float64]
 
 _TRAIN: Final = PHASES.index("train")
 _VIRTUAL: Final = [PHASES.index(name) for name in ("train", "validate", "share", "merge", "evaluate")]
-_COLUMNS: Final[dict[int, dict[str, F64]]] = {}  # by living job, since both its record and its batteries ask
 
 
 @dataclass(frozen=True)
@@ -55,14 +53,14 @@ class Workload:
 
     @classmethod
     def of(cls, job: Job) -> Self | None:
-        """Return a job's workload; None if its rules fail on the made-up values of a rehearsal."""
-        if id(job) not in _COLUMNS:
-            try:
-                _COLUMNS[id(job)] = _board_columns(job) | _virtual_columns(job)
-            except RulesFaultError:
-                return None
-            weakref.finalize(job, _COLUMNS.pop, id(job), None)
-        return cls(**_COLUMNS[id(job)])
+        """Work out a job's workload; None if its rules fail on the made-up values of a rehearsal.
+
+        This rehearses the rules, so a run does it once and passes the result on.
+        """
+        try:
+            return cls(**_board_columns(job), **_virtual_columns(job))
+        except RulesFaultError:
+            return None
 
     def stored(self) -> dict[str, Any]:
         """Return JSON values: one number for an array whose nodes are all alike."""

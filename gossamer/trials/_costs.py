@@ -30,10 +30,8 @@ class Usage:
     counts: Counts
 
     @classmethod
-    def of(cls, job: Job, rounds: Sequence[Sequence[Row]]) -> Self | None:
-        """Gather the rows of a run; None if its cost cannot be modelled."""
-        if (workload := Workload.of(job)) is None:
-            return None
+    def of(cls, workload: Workload, rounds: Sequence[Sequence[Row]]) -> Self:
+        """Gather the rows of a run."""
         return cls(workload, Counts.of_rows(rounds, workload))
 
     @classmethod
