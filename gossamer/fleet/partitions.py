@@ -19,11 +19,11 @@ from gossamer.fleet._building.fit import check_backbone, check_fit
 from gossamer.fleet._building.given import describe_start, image_of
 from gossamer.fleet._building.profiles import fleet_module_files, module_advice
 from gossamer.fleet._building.project import OUT, PROGRAM_CMAKE, program_cmake
+from gossamer.fleet._building.register import EMPTY_REGISTER, REGISTER
 from gossamer.fleet._building.rules import rules_text
 from gossamer.fleet._building.tables import TABLES
 from gossamer.fleet._building.tables import places_of as places_of
 from gossamer.fleet._building.voters import describe_asking
-from gossamer.fleet._flashing.register import EMPTY_REGISTER, REGISTER
 from gossamer.fleet._releases.building import Draft
 from gossamer.fleet._releases.signing import OWNER_KEY
 from gossamer.fleet._releases.store import IMAGE, RELEASES, WEIGHTS, Release, Store

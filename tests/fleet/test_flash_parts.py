@@ -21,6 +21,7 @@ import pytest
 from gossamer.cli._fleet_flash import Terminal
 from gossamer.errors import RunError
 from gossamer.experiment import Profile, load_fleet
+from gossamer.fleet._building.register import Register
 from gossamer.fleet._building.tables import TABLES
 from gossamer.fleet._flashing import console, idf
 from gossamer.fleet._flashing.contents import Board
@@ -28,7 +29,6 @@ from gossamer.fleet._flashing.monitor import Keyboard
 from gossamer.fleet._flashing.network import Network, changed_network
 from gossamer.fleet._flashing.plan import Marks, Placement, place_boards
 from gossamer.fleet._flashing.program import Variant
-from gossamer.fleet._flashing.register import Register
 from gossamer.fleet._flashing.writing import check_layout
 from gossamer.hil import Port
 from gossamer.hil.usb import UsbBench

@@ -4,7 +4,6 @@ command   the steps in their order
 idf       finds ESP-IDF, and runs idf.py
 program   builds the program, and checks it against the fleet and the boards
 contents  reads what a board holds
-register  remembers which MAC address has which number
 plan      decides each board's number, and what needs the owner's consent
 network   keeps the Wi-Fi and broker settings
 writing   writes a board in an order that survives a pulled cable

@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.errors import RunError
+from gossamer.fleet._building.register import Register
 from gossamer.fleet._flashing import console
 from gossamer.fleet._flashing.command import Dialog
 from gossamer.fleet._flashing.contents import Board, connected, read_board
 from gossamer.fleet._flashing.plan import Marks
-from gossamer.fleet._flashing.register import Register
 from gossamer.hil.flash import write_in_order
 from gossamer.hil.usb import UsbBench
 

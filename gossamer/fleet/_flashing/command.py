@@ -13,6 +13,7 @@ from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.project import link_project
+from gossamer.fleet._building.register import Register
 from gossamer.fleet._building.sdkconfig import RADIO
 from gossamer.fleet._flashing.console import await_start
 from gossamer.fleet._flashing.contents import Board, connected, read_board
@@ -20,7 +21,6 @@ from gossamer.fleet._flashing.idf import Idf, find_idf
 from gossamer.fleet._flashing.network import AskSecret, Network, changed_network
 from gossamer.fleet._flashing.plan import Marks, Placement, place_boards
 from gossamer.fleet._flashing.program import Program, Variant, leave_radio
-from gossamer.fleet._flashing.register import Register
 from gossamer.fleet._flashing.writing import Parts, check_layout, clearing, installing
 from gossamer.fleet._releases.review import lost_learning
 from gossamer.fleet._releases.store import Store

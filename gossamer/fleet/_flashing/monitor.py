@@ -11,8 +11,8 @@ from typing import Final, Self
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.project import OUT
+from gossamer.fleet._building.register import Register
 from gossamer.fleet._flashing.console import RUNS, for_owner, plain
-from gossamer.fleet._flashing.register import Register
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.hil import Port
 from gossamer.link.lines import Stream

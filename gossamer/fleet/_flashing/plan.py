@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Self
 
 from gossamer.errors import RunError
+from gossamer.fleet._building.register import Register
 from gossamer.fleet._flashing.contents import Board, Identity
-from gossamer.fleet._flashing.register import Register
 from gossamer.fleet._releases.signing import OWNER_KEY, OwnerKey
 from gossamer.fleet._releases.store import IMAGE, Store
 from gossamer.fleet.folder import KEY
