@@ -133,9 +133,12 @@ esp_err_t esp_wifi_start(void)
     return stub_start_radio() ? ESP_OK : ESP_FAIL;
 }
 
+/* The network has two access points, and the one on the lower channel is too weak to be joined. */
 esp_err_t esp_wifi_connect(void)
 {
-    const int joined = ++attempts > 1 && strcmp((const char *)configured.sta.ssid, "a network") == 0;
+    const int is_strongest =
+        configured.sta.scan_method == WIFI_ALL_CHANNEL_SCAN && configured.sta.sort_method == WIFI_CONNECT_AP_BY_SIGNAL;
+    const int joined = ++attempts > 1 && is_strongest && strcmp((const char *)configured.sta.ssid, "a network") == 0;
     if (joined) {
         post_later(IP_EVENT, IP_EVENT_STA_GOT_IP);
     } else {

@@ -17,6 +17,8 @@ typedef enum {
     WIFI_AUTH_WPA2_PSK,
     WIFI_AUTH_WPA_WPA2_PSK,
 } wifi_auth_mode_t;
+typedef enum { WIFI_FAST_SCAN = 0, WIFI_ALL_CHANNEL_SCAN } wifi_scan_method_t;
+typedef enum { WIFI_CONNECT_AP_BY_SIGNAL = 0, WIFI_CONNECT_AP_BY_SECURITY } wifi_sort_method_t;
 
 typedef struct {
     int8_t rssi;
@@ -26,6 +28,8 @@ typedef struct {
 typedef struct {
     uint8_t ssid[32];
     uint8_t password[64];
+    wifi_scan_method_t scan_method;
+    wifi_sort_method_t sort_method;
     wifi_scan_threshold_t threshold;
 } wifi_sta_config_t;
 

@@ -103,6 +103,8 @@ void gs_network_join(const gs_settings_t *settings)
     memcpy(config.sta.ssid, settings->wifi_ssid, strlen(settings->wifi_ssid));
     memcpy(config.sta.password, settings->wifi_pass, strlen(settings->wifi_pass));
     config.sta.threshold.authmode = settings->wifi_pass[0] ? WIFI_AUTH_WPA2_PSK : WIFI_AUTH_OPEN;
+    config.sta.scan_method = WIFI_ALL_CHANNEL_SCAN; /* the default joins the first access point, however weak */
+    config.sta.sort_method = WIFI_CONNECT_AP_BY_SIGNAL;
     state = xEventGroupCreate();
     begin();
     (void)esp_netif_create_default_wifi_sta();
