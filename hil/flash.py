@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import tempfile
 import time
@@ -48,20 +49,15 @@ def flash_boards(
         esp32s3.check_experiment(program, part.image)
     check_modules({port: part.profile for port, part in contents.items() if part.profile is not None})
     with tempfile.TemporaryDirectory(prefix="gossamer-flash-") as made:
-        folder = Path(made)
-        loaded = esp32s3.write_program(program, folder)
+        loaded = esp32s3.write_program(program, Path(made))
 
         def flash(port: Port) -> str | None:
             part = contents[port]
-            own = {
-                "gs_experiment_offset": part.image,
-                "gs_identity_offset": pack_identity(part.node, len(part.image), part.key),
-            }
-            parts = [(0, str(loaded))]
-            for symbol, data in own.items():
-                file = folder / f"{symbol}-{part.node}"
-                file.write_bytes(data)
-                parts.append((program.symbols[symbol][0], str(file)))
+            parts: list[tuple[int, str | bytes]] = [
+                (0, str(loaded)),
+                (program.symbols["gs_experiment_offset"][0], part.image),
+                (program.symbols["gs_identity_offset"][0], pack_identity(part.node, len(part.image), part.key)),
+            ]
             try:
                 flash_board(port, parts, baud, stub, told or (lambda port, text: None))
             except RunError as error:
@@ -100,16 +96,25 @@ def side_by_side(work: Callable[[Port], Result], ports: Collection[Port]) -> lis
 
 
 def flash_board(
-    port: Port, parts: Sequence[tuple[int, str]], baud: int, stub: bool, told: Told, *, is_backup: bool = False
+    port: Port, parts: Sequence[tuple[int, str | bytes]], baud: int, stub: bool, told: Told, *, is_backup: bool = False
 ) -> None:
-    """Write parts (address, file) to one board; it starts anew. Raises RunError.
+    """Write parts (an address, and a file or the contents) to one board, which restarts. Raises RunError.
 
     A backup was read from this board, and is written back even if esptool takes it for another chip's program. That
     also turns off esptool's guards for an encrypted flash, so nothing else may be written in this way.
     """
-    size_bytes = sum(Path(file).stat().st_size for _, file in parts)
-    _with_loader({"do": "flash", "parts": list(parts), "force": is_backup}, port, size_bytes, baud, stub, told)
+    size_bytes = sum(len(source) if isinstance(source, bytes) else Path(source).stat().st_size for _, source in parts)
+    request = {"do": "flash", "parts": _encoded(parts), "force": is_backup, "starts": True}
+    _with_loader(request, port, size_bytes, baud, stub, told)
     told(port, "ready")
+
+
+def _encoded(parts: Sequence[tuple[int, str | bytes]]) -> list[tuple[int, object]]:
+    """Return parts in the form of a request. Their contents may be secret, and so never go into a file."""
+    return [
+        (at, {"base64": base64.b64encode(source).decode()} if isinstance(source, bytes) else source)
+        for at, source in parts
+    ]
 
 
 def read_board(port: Port, parts: Sequence[tuple[int, int, str]], told: Told, stub: bool = True) -> tuple[str, str]:
@@ -127,19 +132,24 @@ def survey_board(port: Port, regions: Sequence[tuple[int, int]]) -> tuple[dict[s
 
     The board starts anew. Raises RunError.
     """
-    with tempfile.TemporaryDirectory(prefix="gossamer-flash-") as folder:
-        parts = [(at, size_bytes, f"{folder}/{at:x}") for at, size_bytes in regions]
-        total_bytes = sum(size_bytes for _, size_bytes in regions)
-        facts = _with_loader({"do": "survey", "parts": parts}, port, total_bytes, FLASH_BAUD, True, lambda *_: None)
-        return facts, [Path(file).read_bytes() for _, _, file in parts]
+    total_bytes = sum(size_bytes for _, size_bytes in regions)
+    request = {"do": "survey", "regions": list(regions)}
+    facts = _with_loader(request, port, total_bytes, FLASH_BAUD, True, lambda *_: None)
+    return facts, [base64.b64decode(text) for text in facts.pop("regions")]
 
 
 def write_in_order(
-    port: Port, mac: str, parts: Sequence[tuple[int, bytes]], on_progress: Callable[[int, int], None]
+    port: Port,
+    mac: str,
+    parts: Sequence[tuple[int, bytes]],
+    on_progress: Callable[[int, int], None],
+    *,
+    starts: bool = True,
 ) -> None:
     """Write parts (address, contents) one after the other, unless the port now has a board with another MAC address.
 
-    `on_progress` gets the bytes written and their total. The board starts anew. Raises RunError.
+    `on_progress` gets the bytes written and their total. The board restarts; unless `starts` is set, it stays in a
+    download mode that was entered by hand, so that more can be written. Raises RunError.
     """
     sizes = [len(contents) for _, contents in parts]
 
@@ -148,13 +158,14 @@ def write_in_order(
             share = facts["done"] / facts["total"] if facts["total"] else 0
             on_progress(sum(sizes[: facts["part"]]) + int(share * sizes[facts["part"]]), sum(sizes))
 
-    with tempfile.TemporaryDirectory(prefix="gossamer-flash-") as folder:
-        files = [(at, f"{folder}/{number}") for number, (at, _) in enumerate(parts)]
-        for (_, file), (_, contents) in zip(files, parts, strict=True):
-            Path(file).write_bytes(contents)
-        request = {"do": "in_order", "parts": files, "mac": mac}
-        _with_loader(request, port, sum(sizes), FLASH_BAUD, True, lambda *_: None, on_facts)
+    request = {"do": "in_order", "parts": _encoded(parts), "mac": mac, "starts": starts}
+    _with_loader(request, port, sum(sizes), FLASH_BAUD, True, lambda *_: None, on_facts)
     on_progress(sum(sizes), sum(sizes))
+
+
+def _restart_chip(port: Port) -> None:
+    """Reset the whole chip, which ends a download mode that was entered by hand. Raises RunError."""
+    _with_loader({"do": "restart"}, port, 0, 0, False, lambda *_: None)
 
 
 def _with_loader(

@@ -46,7 +46,7 @@ def esptool(
     clock = threading.Timer(timeout_s, child.kill)
     clock.start()
     try:
-        with child.stdin:
+        with contextlib.suppress(OSError), child.stdin:  # a child that has ended is reported below
             child.stdin.write(json.dumps(request))
         for line in child.stdout:
             facts = _read(line)

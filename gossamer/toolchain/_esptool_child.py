@@ -2,18 +2,25 @@
 
 A process of its own, as esptool logs through one logger for all, may hang with its port, and has another licence. Each
 line of output is a JSON object: `say`, `done`/`total` (bytes of flash), `chip`/`mac`, `about`/`flash`,
-`flash_mb`/`psram_mb`, `part`, and last `ok` or `error`.
+`flash_mb`/`psram_mb`, `part`, `regions`, and last `ok` or `error`.
+
+The contents of a flash include keys and passwords, so they travel through the pipes in base64. A temporary file would
+outlast a process that is killed.
 """
 
 from __future__ import annotations
 
+import base64
 import json
 import re
 import sys
+import time
 from collections.abc import Iterator
-from contextlib import contextmanager
-from pathlib import Path
-from typing import Any
+from contextlib import contextmanager, suppress
+from typing import Any, Final
+
+_BOOT_S: Final = 0.2  # the ROM is ready within this time after a reset
+_SYNC_TRIES: Final = 3
 
 
 def tell(**facts: Any) -> None:
@@ -59,14 +66,38 @@ def loader(request: dict[str, Any]) -> Iterator[Any]:
         attach_flash(ready)
         yield ready
         reset_chip(ready, "hard-reset")
+        if request.get("starts") and board.uses_usb_jtag_serial():
+            leave_download_mode(board)
+
+
+def leave_download_mode(board: Any) -> None:
+    """Reset the whole chip with its watchdog if its ROM loader still answers.
+
+    A reset over USB-Serial-JTAG does not read the BOOT pin again, so a chip that was started with BOOT held returns to
+    its loader. Other chips are left alone, because the watchdog also resets USB, and their ports could swap names.
+    """
+    from esptool.util import FatalError
+
+    time.sleep(_BOOT_S)
+    for _ in range(_SYNC_TRIES):
+        with suppress(FatalError, StopIteration, OSError):
+            board.flush_input()
+            board.sync()
+            board.watchdog_reset()
+            return
+
+
+def source_of(part: str | dict[str, str]) -> str | bytes:
+    """Return what esptool takes for a part: the name of a file, or the contents."""
+    return part if isinstance(part, str) else base64.b64decode(part["base64"])
 
 
 def flash(request: dict[str, Any]) -> None:
-    """Write `parts` (address, file) to a board, but those that it has; with `force`, whatever they contain."""
+    """Write `parts` (address, source) to a board, but those that it has; with `force`, whatever they contain."""
     from esptool.cmds import write_flash
 
     with loader(request) as board:
-        parts = [(at, file) for at, file in request["parts"]]
+        parts = [(at, source_of(part)) for at, part in request["parts"]]
         write_flash(board, parts, skip_flashed=True, force=request.get("force", False))
 
 
@@ -75,9 +106,9 @@ def in_order(request: dict[str, Any]) -> None:
     from esptool.cmds import write_flash
 
     with loader(request) as board:
-        for number, (at, file) in enumerate(request["parts"]):
+        for number, (at, part) in enumerate(request["parts"]):
             tell(part=number, done=0, total=0)
-            write_flash(board, [(at, file)], skip_flashed=True)
+            write_flash(board, [(at, source_of(part))], skip_flashed=True)
 
 
 def read(request: dict[str, Any]) -> None:
@@ -109,17 +140,18 @@ def memory(request: dict[str, Any]) -> None:
 
 
 def survey(request: dict[str, Any]) -> None:
-    """Do `memory` and `read` at once. What lies beyond a small flash reads as erased."""
-    from esptool.cmds import read_flash
-
+    """Do `memory`, and tell the contents of `regions` (address, bytes). Beyond a small flash they read as erased."""
     with loader(request) as board:
         tell(about=board.get_chip_description())
         flash_mb = tell_memory(board)
-        for at, size_bytes, file in request["parts"]:
-            if flash_mb and at + size_bytes > flash_mb << 20:
-                Path(file).write_bytes(b"\xff" * size_bytes)
-            else:
-                read_flash(board, at, size_bytes, file)
+        if flash_mb:
+            board.flash_set_parameters(flash_mb << 20)
+        regions = []
+        for at, size_bytes in request["regions"]:
+            is_beyond = flash_mb and at + size_bytes > flash_mb << 20
+            contents = b"\xff" * size_bytes if is_beyond else board.read_flash(at, size_bytes)
+            regions.append(base64.b64encode(contents).decode())
+        tell(regions=regions)
 
 
 def chip(request: dict[str, Any]) -> None:
@@ -129,6 +161,14 @@ def chip(request: dict[str, Any]) -> None:
     with detect_chip(request["port"]) as board:
         introduce(board)
         reset_chip(board, "hard-reset")
+
+
+def restart(request: dict[str, Any]) -> None:
+    """Reset the whole chip with its watchdog, which also ends a download mode that was entered by hand."""
+    from esptool.cmds import detect_chip, reset_chip
+
+    with detect_chip(request["port"]) as board:
+        reset_chip(board, "watchdog-reset")
 
 
 def main() -> int:
@@ -164,7 +204,7 @@ def main() -> int:
 
     log.set_logger(Lines())
     try:
-        works = {work.__name__: work for work in (image, merge, flash, in_order, read, memory, survey, chip)}
+        works = {work.__name__: work for work in (image, merge, flash, in_order, read, memory, survey, chip, restart)}
         works[request["do"]](request)
     except Exception as error:  # esptool's own kinds differ by version
         tell(error=str(error) or type(error).__name__)

@@ -21,6 +21,7 @@ from pathlib import Path
 
 SYNC, FLASH_BEGIN, FLASH_DATA, FLASH_END, REG_READ, MD5, SECURITY = 0x08, 0x02, 0x03, 0x04, 0x0A, 0x13, 0x14
 MEM_END, PACKED_BEGIN, PACKED_DATA, PACKED_END, READ_FLASH = 0x06, 0x10, 0x11, 0x12, 0xD2
+REG_WRITE, WATCHDOG_CONFIG = 0x09, 0x60008098  # RTC_CNTL_WDTCONFIG0_REG, whose highest bit starts it
 FLASH_BYTES = 4 << 20
 MAC = bytes.fromhex("348518aabbcc")
 # The smallest image for the original ESP32, whose chip id is 0: two headers, one segment of four zeros, and a checksum.
@@ -57,6 +58,7 @@ class Rom(threading.Thread):
         self.is_stub = False
         self.is_flashed = False
         self.trickle = False
+        self.watchdog_resets = 0
         self.flash = bytearray(b"\xff" * FLASH_BYTES)
         self.commands: list[int] = []
         self.written: list[int] = []  # where writing began
@@ -139,6 +141,10 @@ class Rom(threading.Thread):
             return 0, struct.pack("<IB7xII", 0, 0, self.chip_id, 0)[:20], 0
         if command == REG_READ:
             return self.registers.get(struct.unpack("<I", data)[0], 0), b"", 0
+        if command == REG_WRITE:
+            address, value = struct.unpack_from("<II", data)
+            if address == WATCHDOG_CONFIG and value >> 31:
+                self.watchdog_resets += 1
         self.is_flashed = self.is_flashed or command in (FLASH_END, PACKED_END)
         if command in (FLASH_BEGIN, PACKED_BEGIN):
             erase_bytes, _, _, self._at = struct.unpack_from("<IIII", data)

@@ -16,10 +16,10 @@ from pathlib import Path
 import pytest
 
 from gossamer.errors import RunError
-from gossamer.hil import Port
+from gossamer.hil import Port, restart_chip
 from gossamer.hil.diagnosis import explain
 from gossamer.hil.flash import ask_chip, flash_board
-from gossamer.toolchain import EsptoolError
+from gossamer.toolchain import EsptoolError, _esptool_child
 from tests.hil.rom import ESP32_PROGRAM, FLASH_BEGIN, FLASH_DATA, MAC, MD5, SECURITY, SYNC, Rom, slip
 from tests.messages import mentions
 
@@ -278,3 +278,25 @@ def test_a_board_that_another_program_reads_is_not_asked(rom: Rom) -> None:
         finally:
             other.kill()
     assert not rom.commands
+
+
+@pytest.mark.parametrize(("starts", "stays_in_loader", "resets"), [(True, True, 1), (True, False, 0), (False, True, 0)])
+def test_the_watchdog_ends_a_download_mode_that_was_entered_by_hand(
+    starts: bool, stays_in_loader: bool, resets: int, rom: Rom, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("esptool.loader.ESPLoader.uses_usb_jtag_serial", lambda board: True)
+    request = {"port": str(rom.path), "chip": "ESP32-S3", "stub": False, "baud": 0, "starts": starts}
+
+    def hard_reset(board: object) -> None:
+        rom.answers = stays_in_loader
+
+    monkeypatch.setattr("esptool.targets.ESP32S3ROM.hard_reset", hard_reset)
+    with rom, _esptool_child.loader(request):
+        pass
+    assert rom.watchdog_resets == resets
+
+
+def test_a_whole_chip_can_be_restarted(rom: Rom) -> None:
+    with rom:
+        restart_chip(Port(str(rom.path)))
+    assert rom.watchdog_resets == 1
