@@ -96,14 +96,16 @@ def _path(image: bytes) -> Path:
     return Path(state) / _STATE / f"{zlib.crc32(image):08x}.key"
 
 
-def read_key(path: Path, mend: str) -> bytes:
-    """Return the key [32] in a file. Raises RunError, which never shows it."""
+def read_key(path: Path, mend: str, name: str = "the run key") -> bytes:
+    """Return the key [32] in a file. Raises RunError, which calls it `name` and never shows it."""
     try:
         key = bytes.fromhex(path.read_text("ascii").strip())
+    except FileNotFoundError as error:
+        raise RunError(f"{name} is missing", str(path), mend) from error
     except OSError as error:
-        raise RunError(f"the run key cannot be read: {error.strerror}", str(path), mend) from error
-    except ValueError:  # its words, and those before it, would show the key
-        raise RunError("the run key is not hexadecimal", str(path), mend) from None
+        raise RunError(f"{name} cannot be read: {error.strerror}", str(path), mend) from error
+    except ValueError:  # its text, and that of its causes, would show the key
+        raise RunError(f"{name} is not hexadecimal", str(path), mend) from None
     if len(key) != KEY_BYTES:
-        raise RunError(f"the run key has {len(key)} bytes instead of {KEY_BYTES}", str(path), mend)
+        raise RunError(f"{name} has {len(key)} bytes instead of {KEY_BYTES}", str(path), mend)
     return key

@@ -14,7 +14,7 @@ from rich.progress import BarColumn, Progress, TaskID, TaskProgressColumn
 from gossamer._system import quoted
 from gossamer.cli._judge import aside, print_object
 from gossamer.errors import RunError
-from gossamer.fleet import FlashRequest, FlashResult, flash_fleet
+from gossamer.fleet import FlashRequest, FlashResult, Placement, flash_fleet
 from gossamer.words import counted
 
 
@@ -95,6 +95,10 @@ def flash(request: FlashRequest, *, agrees: bool, as_json: bool) -> None:
         raise RunError("\n".join(str(error) for _, error in sorted(result.errors.items(), key=lambda e: e[0].path)))
 
 
+def _keeps_data(placement: Placement) -> bool:
+    return placement.keeps and not placement.losses and not placement.is_damaged
+
+
 def _boards(request: FlashRequest, result: FlashResult) -> list[dict[str, Any]]:
     placed = {placement.board.port: placement for placement in result.placements}
     boards = []
@@ -106,7 +110,7 @@ def _boards(request: FlashRequest, result: FlashResult) -> list[dict[str, Any]]:
                 "port": port.path,
                 "mac": placement.board.mac if placement else port.mac or None,
                 "number": placement.number if placement else None,
-                "keeps_data": (placement.keeps and not placement.losses) if placement else None,
+                "keeps_data": _keeps_data(placement) if placement else None,
                 "concerns": placement.concerns if placement else (),
                 "program_bytes": program.flash_bytes if program else None,
                 "static_ram_bytes": program.static_bytes if program else None,

@@ -18,6 +18,7 @@ from gossamer.experiment import Fleet, load_fleet
 from gossamer.files import write_together
 from gossamer.fleet import (
     HEAD_BYTES,
+    OUT,
     Answerer,
     AnsweringBroker,
     Forgetter,
@@ -28,6 +29,8 @@ from gossamer.fleet import (
     Rollout,
     Sense,
     Store,
+    check_build_folder,
+    flashed_name,
     history,
     import_recordings,
     requests_of,
@@ -60,7 +63,7 @@ def watch_boards(
     if records and built.fleet.own.journal != "broker":
         what = "these boards do not publish their journals, which contain their samples"
         raise RunError(what, "--record", f'write journal = "broker" {_REBUILD}')
-    with closing(FleetBroker(broker, name or built.fleet.name)) as met, watching(built, key, out, "watch") as watcher:
+    with closing(FleetBroker(broker, _name(built, name))) as met, watching(built, key, out, "watch") as watcher:
         watcher.records, watcher.say = records, lambda board, text: _say(f"board {board}  {text}")
         watcher.statuses.offers = requests_of(built.fleet)
         end_s = time.monotonic() + (seconds or math.inf)
@@ -69,6 +72,11 @@ def watch_boards(
             _explain_home(built.fleet)
             met.watch(watcher, lambda: time.monotonic() > end_s, _say)
         print(f"{len(watcher.there)} of {built.boards} boards are online")
+
+
+def _name(built: FleetFolder, given: str | None) -> str:
+    """Return the boards' name at the broker."""
+    return given or flashed_name(built.path) or built.fleet.name
 
 
 def _explain_home(fleet: Fleet) -> None:
@@ -101,7 +109,7 @@ def fetch_boards(
     wanted = set(nodes or range(built.boards))
     if broker is not None:
         key = built.key()
-        with closing(FleetBroker(broker, name or built.fleet.name)) as met:
+        with closing(FleetBroker(broker, _name(built, name))) as met:
             answers = met.fetch(key, wanted, timeout_s, None if nodes else _leave_out)
     elif built.has_journals:
         answers = recall(built, nodes, note)
@@ -148,7 +156,7 @@ def announce_boards(folder: Path, broker: str, name: str | None, prefix: str, ab
         )
     if not re.fullmatch(r"[\w-]+(/[\w-]+)*", prefix):
         raise RunError(f"{prefix!r} is not a valid topic", "--prefix", "give Home Assistant's discovery prefix")
-    with closing(FleetBroker(broker, name or built.fleet.name)) as met:
+    with closing(FleetBroker(broker, _name(built, name))) as met:
         met.announce(built, prefix, about_ms, remove)
     print(f"{'removed' if remove else 'announced'} {built.boards} boards under {prefix}/device/")
 
@@ -157,7 +165,7 @@ def build_partitions(
     file: Path,
     overrides: Sequence[str],
     boards: int | None,
-    out: Path,
+    out: Path | None,
     flash_mb: int | None,
     *,
     replace: bool,
@@ -166,6 +174,11 @@ def build_partitions(
 ) -> None:
     """Write the partitions of a fleet's boards, and how to flash them; what is not given stays as the folder has it."""
     fleet = load_fleet(file, overrides)
+    if out is None:
+        out = Path(OUT)
+        given = {"--new-key": new_key, "--rescale": rescale, "--flash-mb": flash_mb, "--replace": replace}
+        for line in check_build_folder(fleet, [option for option, value in given.items() if value]):
+            print(line)
     for line in build_folder(fleet, out, boards, flash_mb, replace=replace, rescale=rescale, new_key=new_key):
         print(line)
 
@@ -214,7 +227,7 @@ def update_boards(
     if broker is None:
         _write_for_cable(built, plan, rollout, restore, ports)
         return
-    with closing(FleetBroker(broker, name or built.fleet.name)) as met:
+    with closing(FleetBroker(broker, _name(built, name))) as met:
         for line in rollout.run(met.converse, restore):
             print(line, flush=True)
 
@@ -264,7 +277,7 @@ def answer_boards(
             interview.add(question)
 
     answerer.on_question = on_question
-    with closing(AnsweringBroker(broker, name or built.fleet.name)) as met:
+    with closing(AnsweringBroker(broker, _name(built, name))) as met:
         with suppress(KeyboardInterrupt), ending_on_signals():
             if teacher is not None:
                 print(f"{model} {teacher.role}")
@@ -293,7 +306,7 @@ def forget_board(folder: Path, board: int, broker: str, name: str | None, timeou
         have_all = bool(asker.withdrawn) and asker.there.keys() <= asker.withdrawn.keys()
         return waited_s > timeout_s or (have_all and waited_s > _GATHER_S)
 
-    with closing(FleetBroker(broker, name or built.fleet.name)) as met:
+    with closing(FleetBroker(broker, _name(built, name))) as met:
         met.converse(asker, is_done)
     if not asker.there:
         raise RunError("no board of this fleet is online", broker, "switch one on, or give its `run` as --name")

@@ -12,6 +12,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._broker.status import requests_of
     from gossamer.fleet._building.backbone import export_backbone, runnable
     from gossamer.fleet._building.cautions import cautions, settle_bits
+    from gossamer.fleet._building.default_folder import check_build_folder, check_flash_folder
     from gossamer.fleet._building.fit import board_sizes, check_backbone, check_fit
     from gossamer.fleet._building.front import front_sources, runnable_front
     from gossamer.fleet._building.given import check_output, describe_start, given_for, image_of
@@ -27,9 +28,11 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RADIO, RadioOptions, read_radio_options
     from gossamer.fleet._building.voters import check_meaning, describe_asking, leave_radio
     from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Given
+    from gossamer.fleet._flashing.broker_name import flashed_name
     from gossamer.fleet._flashing.cable import send_by_cable
     from gossamer.fleet._flashing.command import FlashRequest, FlashResult, flash_fleet
     from gossamer.fleet._flashing.monitor import Keyboard
+    from gossamer.fleet._flashing.plan import Placement
     from gossamer.fleet._flashing.report import report_board
     from gossamer.fleet._importing.command import ImportRequest, import_recordings
     from gossamer.fleet._importing.finding import TEST_FOLDERS

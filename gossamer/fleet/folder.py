@@ -30,11 +30,17 @@ FORMAT: Final = 2  # in format 1, a section [policy] without `bits` meant 32 bit
 KEY, JOURNAL = "fleet.key", "journal.bin"
 _INFO, _FILE, _IMAGE = "fleet.json", "fleet-file.toml", "experiment.bin"
 _GIVE: Final = "name the folder that `gossamer fleet build`, `try` or `watch` wrote"
+_FIND_KEY: Final = "git ignores it, so restore it from a backup, or name the folder that `gossamer fleet build` wrote"
 
 
 def is_fleet_folder(path: Path) -> bool:
     """Tell whether a folder holds a fleet."""
     return (path / _INFO).is_file()
+
+
+def read_fleet_key(folder: Path, fix: str = _FIND_KEY) -> bytes:
+    """Return the key [32] that a folder's boards share. Raises RunError, which suggests `fix`."""
+    return read_key(folder / KEY, fix, "the secret key that the fleet's boards share")
 
 
 def check_boards(fleet: Fleet, boards: int) -> None:
@@ -106,7 +112,7 @@ class FleetFolder:
 
     def key(self) -> bytes:
         """Return the key of the boards' frames. Raises RunError."""
-        return data_key(self.image, read_key(self.path / KEY, "name the folder that `gossamer fleet build` wrote"))
+        return data_key(self.image, read_fleet_key(self.path))
 
     def journal(self, board: int) -> Path:
         """Return where a board's journal is."""

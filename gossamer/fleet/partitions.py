@@ -6,6 +6,7 @@ import dataclasses
 import itertools
 import shutil
 from collections.abc import Container, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -15,6 +16,7 @@ from gossamer.experiment import Fleet
 from gossamer.files import partial_files, write_together
 from gossamer.fleet._building.cautions import cautions, settle_bits
 from gossamer.fleet._building.changes import Cost, Harm, compare
+from gossamer.fleet._building.fingerprints import EARLIER, FINGERPRINT, check_key, fingerprint_file, recorded_in
 from gossamer.fleet._building.fit import check_backbone, check_fit
 from gossamer.fleet._building.given import describe_start, image_of
 from gossamer.fleet._building.profiles import fleet_module_files, module_advice
@@ -27,12 +29,13 @@ from gossamer.fleet._building.voters import describe_asking
 from gossamer.fleet._releases.building import Draft
 from gossamer.fleet._releases.signing import OWNER_KEY
 from gossamer.fleet._releases.store import IMAGE, RELEASES, WEIGHTS, Release, Store
-from gossamer.fleet.folder import JOURNAL, KEY, FleetFolder, check_boards, is_fleet_folder
+from gossamer.fleet.folder import JOURNAL, KEY, FleetFolder, check_boards, is_fleet_folder, read_fleet_key
 from gossamer.fleet.image import has_same_front, scaling_of, without_class_names
-from gossamer.keys import guarding, keep_out_of_git, new_secret, read_key
+from gossamer.keys import guarding, keep_out_of_git, new_secret
 from gossamer.toolchain import pack_identity
 
-_TABLE, _RULES, _EARLIER = "partitions.csv", "rules.c", "earlier"
+_TABLE: Final = "partitions.csv"
+_RULES: Final = "rules.c"
 _BOARDS: Final = 2
 _SECRETS: Final = (KEY, OWNER_KEY, "identity-*.bin")
 _READING: Final = (
@@ -92,7 +95,7 @@ def build_folder(
             yield f"fleet.traces.{changed[0]} has changed, so the scaling is measured again"
         else:
             scaling = scaling_of(before.image)
-            option = "`gossamer fleet build --rescale`" if quiet else "--rescale"
+            option = f"`{_command(fleet, out, '--rescale')}`" if quiet else "--rescale"
             yield f"using the scaling of {out}/experiment.bin; {option} measures it again from the traces"
     image = image_of(fleet, {}, scaling)
     folder = FleetFolder(out, fleet, image, boards or (before.boards if before else _BOARDS))
@@ -169,7 +172,11 @@ def _write(
         image = before.image  # boards with the firmware of an earlier version go on running it
     if before is not None:
         lines += _review(before, fleet, image, replace)
-    key = new_secret() if new_key else _key_of(out, before)
+    key = new_secret() if new_key else _key_of(new, before)
+    if not new_key and (out / KEY).exists():
+        lines += check_key(out, key)
+    if new_key and before is None:
+        lines.append(f"warning: {out} held no fleet, so --new-key revokes nothing; name the boards' folder with --out")
     if dry_run:
         yield from lines
         return
@@ -182,9 +189,14 @@ def _write(
     public = for_program | FleetFolder(out, fleet, image, boards).files()
     if before is None and not (out / KEY).exists() and not (out / REGISTER).exists():  # no board can have this key yet
         public = {REGISTER: EMPTY_REGISTER.encode()} | public
+    if new_key or not (out / KEY).exists() or not recorded_in(out):
+        public = {FINGERPRINT: fingerprint_file(key)} | public
     out.mkdir(parents=True, exist_ok=True)
     with guarding(out, _SECRETS) as exposed:
         lines += _tidy(out, public, exposed)
+        for folder in out.glob(f"{EARLIER}/*/"):
+            if not recorded_in(folder):
+                write_together(folder, _fingerprint_files(folder))
         if before is not None and (new_key or image != before.image):
             lines.append(f"to watch or fetch boards that are not flashed yet, name the folder {_archive(before)}")
         for name, contents in for_program.items():
@@ -212,6 +224,12 @@ def _write(
     yield f"to put it on boards: gossamer fleet flash {quoted(str(fleet.path), *_repeated(fleet, out))}"
 
 
+def _command(fleet: Fleet, out: Path, option: str) -> str:
+    """Return the command that builds a folder again with an option, from this working folder."""
+    overrides = (f"--set={text}" for text in fleet.overrides)
+    return quoted("gossamer", "fleet", "build", fleet.path, "--out", out, *overrides, option)
+
+
 def _repeated(fleet: Fleet, out: Path) -> list[str]:
     """Return the options with which `fleet flash` arrives at the same folder."""
     is_default = out.resolve() == (fleet.path.parent / OUT).resolve()
@@ -220,10 +238,10 @@ def _repeated(fleet: Fleet, out: Path) -> list[str]:
 
 def _tidy(out: Path, public: Container[str], exposed: list[str]) -> Iterator[str]:
     """Remove what killed builds have left, and warn if git could see keys among it. Raises OSError."""
-    for folder in out.glob(f"{_EARLIER}/*/"):
+    for folder in out.glob(f"{EARLIER}/*/"):
         with guarding(folder, [KEY]) as names:
-            exposed = exposed + [f"{_EARLIER}/{folder.name}/{name}" for name in names]
-    for folder in out, out / RELEASES, out / RELEASES / "blobs/sha256", *out.glob(f"{_EARLIER}/*/"):
+            exposed = exposed + [f"{EARLIER}/{folder.name}/{name}" for name in names]
+    for folder in out, out / RELEASES, out / RELEASES / "blobs/sha256", *out.glob(f"{EARLIER}/*/"):
         for path, name in partial_files(folder).items():
             if folder != out or name in public:  # other commands may be writing into `out`
                 path.unlink(missing_ok=True)
@@ -277,17 +295,27 @@ def _can_send(before: FleetFolder, fleet: Fleet) -> bool:
     )
 
 
-def _key_of(out: Path, before: FleetFolder | None) -> bytes:
+def _key_of(new: FleetFolder, before: FleetFolder | None) -> bytes:
     """Return a folder's key, or a new one if no boards were built from it. Raises RunError."""
+    out = new.path
     if (out / KEY).exists() or (before is not None and (out / _TABLE).exists()):
-        anew = "add --new-key to `gossamer fleet build` and flash every board again"
-        return read_key(out / KEY, f"restore it and {OWNER_KEY}, which git ignores, or {anew}")
+        replacing = f"run `{_command(new.fleet, out, '--new-key')}` and flash every board again"
+        return read_fleet_key(out, f"restore it and {OWNER_KEY}, which git ignores, or {replacing}")
     return new_secret()
+
+
+def _fingerprint_files(folder: Path) -> dict[str, bytes]:
+    """Return the file with the fingerprint of a folder's key by its name, or nothing if that is not known."""
+    if recorded_in(folder):
+        return {FINGERPRINT: (folder / FINGERPRINT).read_bytes()}
+    with suppress(RunError):
+        return {FINGERPRINT: fingerprint_file(read_fleet_key(folder))}
+    return {}
 
 
 def _archive(before: FleetFolder) -> Path:
     """Copy a folder's image, key and journals into the next `earlier/N`, and return that."""
-    places = (before.path / _EARLIER / str(number) for number in itertools.count(1))
+    places = (before.path / EARLIER / str(number) for number in itertools.count(1))
     folder = next(place for place in places if not is_fleet_folder(place))
     folder.mkdir(parents=True, exist_ok=True)
     for board in range(before.boards):
@@ -296,5 +324,5 @@ def _archive(before: FleetFolder) -> Path:
             shutil.copyfile(before.journal(board), folder / str(board) / JOURNAL)
     keep_out_of_git(folder, [KEY])
     key = {KEY: (before.path / KEY).read_bytes()} if (before.path / KEY).exists() else {}
-    write_together(folder, key | before.files(), private=key)
+    write_together(folder, key | _fingerprint_files(before.path) | before.files(), private=key)
     return folder

@@ -231,6 +231,29 @@ def test_passwords_reach_the_board_but_neither_git_nor_a_report(
 
 
 @long
+def test_no_key_or_password_lies_in_a_temporary_file_that_a_signal_could_leave(
+    capfd: Capture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (temporary := Path("tmp").absolute()).mkdir()
+    monkeypatch.setenv("TMPDIR", str(temporary))
+    monkeypatch.setattr("tempfile.tempdir", None)
+    monkeypatch.setenv("GOSSAMER_WIFI_PASSWORD", "wifi-secret")
+    seen: set[bytes] = set()
+
+    def look(command: int, times: int, answer: bytes) -> bytes:
+        seen.update(path.read_bytes() for path in temporary.rglob("*") if path.is_file())
+        return answer
+
+    board = chip(1)
+    board.spoil = look
+    with plugged(board) as ports:
+        flash(capfd, *ports, "--wifi=home", "--broker=mqtt://broker.example")
+        flash(capfd, *ports, "--dry-run")  # this reads them back
+    assert b"wifi-secret" in board.flash
+    assert not any(b"GSID" in contents or b"wifi-secret" in contents for contents in seen)
+
+
+@long
 def test_a_program_that_cannot_run_is_not_written_or_is_reported(
     capfd: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -15,20 +15,23 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import cast
+from unittest.mock import Mock
 
 import pytest
 
 from gossamer.cli._fleet_flash import Terminal
 from gossamer.errors import RunError
 from gossamer.experiment import Profile, load_fleet
+from gossamer.fleet._building.fingerprints import fingerprint_of
 from gossamer.fleet._building.register import Register
 from gossamer.fleet._building.tables import TABLES
-from gossamer.fleet._flashing import console, idf
+from gossamer.fleet._flashing import console, idf, report
 from gossamer.fleet._flashing.contents import Board
 from gossamer.fleet._flashing.monitor import Keyboard
 from gossamer.fleet._flashing.network import Network, changed_network
 from gossamer.fleet._flashing.plan import Marks, Placement, place_boards
 from gossamer.fleet._flashing.program import Variant
+from gossamer.fleet._flashing.sectors import Sectors
 from gossamer.fleet._flashing.writing import check_layout
 from gossamer.hil import Port
 from gossamer.hil.usb import UsbBench
@@ -39,14 +42,23 @@ from tests.messages import mentions
 
 Capture = pytest.CaptureFixture[str]
 KEY, TABLE = b"k" * 32, {"identity": (0xF0000, 4096), "samples": (0x40000, 4096), "checkpoints": (0x380000, 4096)}
-MARKS = Marks(frozenset([KEY]), frozenset([7]), frozenset(["sha256:" + "11" * 32]), 2)
+MARKS = Marks(frozenset([fingerprint_of(KEY)]), None, False, frozenset([7]), frozenset(["sha256:" + "11" * 32]), 2)
 
 
 def board(mac: str, number: int | None = None, key: bytes = KEY, release: int = 1, image_crc: int = 7) -> Board:
-    heads = dict.fromkeys(("identity", "experiment", "second half", "bootloader"), b"\xff" * 256)
+    heads = dict.fromkeys(("identity", "experiment", "tag", "second half", "bootloader", "table"), b"\xff" * 256)
     if number is not None:
         heads["identity"] = struct.pack("<4sII32s4sII68x", b"GSID", number, 0, key, b"GOWN", release, image_crc)
-    return Board(Port(f"/dev/{mac}"), mac, "ESP32-S3", 8, 0, {} if number is None else TABLE, heads)
+    return Board(
+        Port(f"/dev/{mac}"),
+        mac,
+        "ESP32-S3",
+        8,
+        0,
+        {} if number is None else TABLE,
+        heads,
+        {"samples": Sectors(0x40000, [])},
+    )
 
 
 def received(first: Board, hash_byte: int) -> Board:
@@ -74,7 +86,7 @@ def placed(boards: list[Board], macs: dict[int, str], replaces: int | None = Non
         pytest.param([board("n"), board("b", 1)], {0: "a", 1: "b"}, 0, "n0 b1+", id="replaces"),
         pytest.param([board("n")], {0: "n", 1: "b"}, 0, "n0+", id="replaces, repeated"),
         pytest.param([board("a", 0, b"other", image_crc=0)], {0: "a"}, None, "a0?", id="was lent to another fleet"),
-        pytest.param([board("a", 0, b"lost", image_crc=7)], {0: "a"}, None, "a0+", id="both keys were lost"),
+        pytest.param([board("a", 0, b"other", image_crc=7)], {0: "a"}, None, "a0?", id="another fleet with this image"),
         pytest.param([board("a", 0, release=3)], {0: "a"}, None, "a0+?", id="the folder is behind"),
         pytest.param([board("a", 0, release=2, image_crc=8)], {0: "a"}, None, "a0+?", id="another copy's release"),
         pytest.param([received(board("a", 0), 0x22)], {0: "a"}, None, "a0+?", id="received from another copy"),
@@ -104,8 +116,9 @@ def test_a_replacement_must_be_unambiguous(boards: list[Board], replaces: int, s
 )
 def test_a_damaged_register_is_refused(text: str, tmp_path: Path) -> None:
     (tmp_path / "register.toml").write_text(text)
-    with pytest.raises(RunError, match="register.toml.*correct it"):
+    with pytest.raises(RunError, match="register.toml.*correct it") as caught:
         Register.read(tmp_path)
+    assert "delete" not in str(caught.value)
 
 
 def test_a_conflict_in_the_register_is_resolved_and_not_deleted(tmp_path: Path) -> None:
@@ -283,6 +296,14 @@ def test_idf_py_does_not_see_gossamers_python(home: Path, monkeypatch: pytest.Mo
     assert f"{home}/venv" not in (home / "seen").read_text()
 
 
+def test_a_script_whose_last_step_fails_still_activates_esp_idf(home: Path) -> None:
+    path = install_idf(home / "esp/esp-idf")
+    with (path / "export.sh").open("a") as script:
+        script.write("false\n")
+    shutil.copy(TABLES[4], home / "partitions.csv")
+    assert Variant(home, home).build(idf.find_idf(), print).flash_bytes == len(PROGRAM)
+
+
 @pytest.mark.parametrize(
     ("said", "shown"),
     [
@@ -351,6 +372,77 @@ def test_a_board_that_does_not_reach_its_broker_gets_advice(
     shown: list[str] = []
     console.await_start(cast(UsbBench, None), cast(Port, None), 2, shown.append, joins=True)
     assert mentions(shown[-1], "warning", "learns alone", advice) if advice else shown[-1] == "broker: connected"
+
+
+RUNS = "I (412) gossamer: board 2 runs"
+IN_LOADER = ["rst:0x15 (USB_UART_CHIP_RESET),boot:0x22 (DOWNLOAD(USB/UART0))", "waiting for download"]
+IN_ROM = ["rst:0x1 (POWERON),boot:0x8 (SPI_FAST_FLASH_BOOT)", "entry 0x403c8904"]
+
+
+def start(monkeypatch: pytest.MonkeyPatch, *logs: list[str]) -> None:
+    """Await board 2, which prints the first log, and the next one after a reset by its watchdog."""
+    coming = list(logs)
+    monkeypatch.setattr(console, "lines_after_restart", lambda bench, port, is_over: coming[0])
+    monkeypatch.setattr(console, "restart_chip", lambda port: coming.pop(0))
+    console.await_start(cast(UsbBench, None), cast(Port, None), 2, print)
+
+
+@pytest.mark.parametrize(
+    ("source", "prefix", "text"),
+    [
+        ("examples/start/camera/main/main.c", "E (500) camera", "the camera does not start"),
+        ("examples/start/camera/main/main.c", "E (500) camera", "the model does not read RGB pictures"),
+        ("examples/start/words/main/main.c", "E (500) words", "the microphone does not start"),
+        ("firmware/fleet/gossamer.c", "W (500) gossamer", "the sensor cannot be opened"),  # accelerometers and the ADC
+    ],
+)
+def test_a_board_without_its_sensor_does_not_count_as_running(
+    source: str, prefix: str, text: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert f'"{text}' in (Path(__file__).parents[2] / source).read_text("utf-8")
+    for log in [RUNS, f"{prefix}: {text}"], [f"{prefix}: {text}", RUNS]:
+        with pytest.raises(RunError, match=f"board 2: is flashed, but {text}"):
+            start(monkeypatch, log)
+
+
+@pytest.mark.parametrize(
+    "logs",
+    [
+        [IN_LOADER, [*IN_ROM, RUNS]],
+        [[RUNS, "E (500) gpio: gpio_install_isr_service(534): GPIO isr service already installed"]],
+        [["W (300) gossamer: the stored samples were damaged", RUNS]],
+    ],
+)
+def test_a_board_that_recovers_counts_as_running(logs: list[list[str]], monkeypatch: pytest.MonkeyPatch) -> None:
+    start(monkeypatch, *logs)
+
+
+@pytest.mark.parametrize(
+    ("logs", "says"),
+    [
+        ([IN_LOADER, IN_LOADER], "download mode; release BOOT"),
+        ([IN_ROM], "socket marked USB"),
+        ([[*IN_ROM, "I (20) boot: ESP-IDF v5.5.4"]], "press its RESET"),
+        ([[RUNS, "Guru Meditation Error: Core  1 panic'ed (LoadProhibited)"]], "stops .*LoadProhibited"),
+    ],
+)
+def test_a_board_that_does_not_run_gets_advice_that_fits_its_log(
+    logs: list[list[str]], says: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with pytest.raises(RunError, match=says):
+        start(monkeypatch, *logs)
+
+
+@pytest.mark.parametrize("name", ["wifi_ssid", "wifi_pass", "mqtt_user", "mqtt_pass"])
+def test_a_report_hides_each_network_setting_that_a_program_logs(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    pytest.importorskip("esp_idf_nvs_partition_gen")
+    plain = board("a", 0)
+    heads = {"nvs": Network(**{name: "hunter2"}).packed(0, 0x6000), "factory": bytes(256)}
+    monkeypatch.setattr(report, "UsbBench", Mock())
+    monkeypatch.setattr(report, "connected", lambda bench, paths: [plain.port])
+    monkeypatch.setattr(report, "read_board", lambda port: replace(plain, heads={**plain.heads, **heads}))
+    monkeypatch.setattr(report, "lines_after_restart", lambda *_: ["I (2) app: using hunter2 now"])
+    assert list(report.report_board([], 1))[-1] == "  I (2) app: using (hidden) now"
 
 
 class Line(list[bytes]):

@@ -203,3 +203,6 @@ def test_announcing_again_removes_what_the_fleet_no_longer_has(file_of, tmp_path
         assert "words-questions" not in devices
         assert buttons(devices["words-0"])["stop"] == ("gossamer-words-0-label2", "1 10000")
         assert announce("--remove").keys() == {"words-1-0"}
+
+        (tmp_path / "out/network.json").write_text('{"run": "hall"}')  # as `fleet flash --name hall` of 0.5.0 left it
+        assert announce().keys() == {"hall-0", "hall-1", "words-1-0"}

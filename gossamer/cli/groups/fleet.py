@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from enum import StrEnum
 from pathlib import Path
 from typing import Annotated
@@ -25,7 +26,9 @@ Broker = Annotated[
 ]
 Name = Annotated[
     str | None,
-    typer.Option(help="The value of `run` in the boards' NVS [default: the fleet's name].", show_default=False),
+    typer.Option(
+        help="The value of `run` in the boards' NVS [default: as flashed, or the fleet's name].", show_default=False
+    ),
 ]
 Seconds = Annotated[
     int | None, typer.Option(min=1, help="Stop after this many seconds [default: at Ctrl-C].", show_default=False)
@@ -176,7 +179,9 @@ def build_fleet(
     boards: Annotated[
         int | None, typer.Option(min=1, max=65534, help="Number of boards [default: as in the previous build, or 2].")
     ] = None,
-    out: Annotated[Path, typer.Option("--out", "-o", metavar="DIR", help="Output folder.")] = Path("out"),
+    out: Annotated[
+        Path | None, typer.Option("--out", "-o", metavar="DIR", help="Output folder [default: ./out].")
+    ] = None,
     flash_mb: Annotated[
         int | None,
         typer.Option(metavar="4|8", help="Flash size of the boards in MB [default: as in the previous build, or 4]."),
@@ -231,7 +236,7 @@ def flash_fleet(
         bool, typer.Option("--replace", help="Replace the previous image even if flashed boards would lose data.")
     ] = False,
     yes: Annotated[
-        bool, typer.Option("--yes", help="Do not ask before overwriting other firmware or a number.")
+        bool, typer.Option("--yes", help="Do not ask before overwriting other firmware, samples or a number.")
     ] = False,
     dry_run: Annotated[
         bool, typer.Option("--dry-run", help="Read the boards and show the plan, but write nothing.")
@@ -245,9 +250,13 @@ def flash_fleet(
     """
     from gossamer.cli._fleet_flash import flash
     from gossamer.experiment import load_fleet
-    from gossamer.fleet import OUT, FlashRequest
+    from gossamer.fleet import OUT, FlashRequest, check_flash_folder
 
-    loaded, out = load_fleet(fleet, set_ or []), out or fleet.parent / OUT
+    loaded = load_fleet(fleet, set_ or [])
+    if out is None:
+        out = fleet.parent / OUT
+        for line in check_flash_folder(loaded):
+            print(line, file=sys.stderr)
     request = FlashRequest(loaded, out, port or [], replaces, wifi, broker, name, replace, dry_run)
     flash(request, agrees=yes, as_json=json_)
 

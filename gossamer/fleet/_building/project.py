@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import sys
 from collections.abc import Mapping
@@ -42,6 +43,21 @@ def link_project(fleet_file: Path, out: Path | None = None) -> None:
     text = "\n".join([*lines, ""])
     if not link.is_file() or link.read_text("utf-8", "replace") != text:  # a newer file makes CMake start over
         write_whole(link, text)
+
+
+def linked_folder(project: Path, fleet_file: str | None = None) -> Path:
+    """Return the fleet folder that a project was last flashed from, or else its default one. Raises OSError.
+
+    If the name of a `fleet_file` is given, the folder of another one does not count.
+    """
+    link = project / LINK
+    text = link.read_text("utf-8", "replace") if link.is_file() else ""
+    found = re.search(r'^set\(GOSSAMER_OUT "(?:\$\{CMAKE_CURRENT_LIST_DIR\}/)?(.+)"\)$', text, re.MULTILINE)
+    if found is None or (fleet_file is not None and f'/{_escaped(fleet_file)}")' not in text):
+        return project / OUT
+    folder = project / re.sub(r"\\(.)", r"\1", found[1])
+    shorter = Path(os.path.normpath(folder))
+    return shorter if shorter.resolve() == folder.resolve() else folder
 
 
 def _escaped(text: str) -> str:

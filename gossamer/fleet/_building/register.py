@@ -19,7 +19,7 @@ EMPTY_REGISTER: Final = (
     "# The MAC address of each board, by its number. `gossamer fleet flash` keeps this file; commit it.\n"
     "# An empty address reserves the number for a board that was flashed in another way.\n"
 )
-_RESTORE: Final = "correct it, or delete it: boards report their numbers when they are connected"
+_RESTORE: Final = 'correct it, or restore it from git; each line has the form 0 = "34:85:18:aa:bb:cc"'
 
 
 @dataclass

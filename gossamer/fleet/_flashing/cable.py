@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
@@ -35,7 +35,8 @@ def send_by_cable(out: Path, number: int, release: int, half: bytes, paths: Sequ
         at, size_bytes = board.table["experiment"]
         parts = [(at + size_bytes // 2 if is_second_free else at, half)]
         write_in_order(board.port, board.mac, parts, lambda done, total: dialog.progress("writing", done, total))
-        console.await_start(bench, board.port, number, lambda line: dialog.say(f"board {number}  {line}"))
+        with suppress(console.SensorError):  # its line is shown, and the board passes the release on all the same
+            console.await_start(bench, board.port, number, lambda line: dialog.say(f"board {number}  {line}"))
         if _ask(bench, board, number)[0] != release:
             raise RunError(f"has not accepted release {release}", f"board {number}", "its lines above say why")
         dialog.say(f"board {number} runs release {release}, and passes it on")
@@ -44,8 +45,9 @@ def send_by_cable(out: Path, number: int, release: int, half: bytes, paths: Sequ
 
 def _find(bench: UsbBench, paths: Sequence[str], out: Path, number: int) -> Board:
     """Return the board with a number. Ports that show another board's MAC address are left alone."""
-    register, marks, failures = Register.read(out), Marks.read(out), []
-    mac = register.macs.get(number)
+    mac = Register.read(out).macs.get(number)
+    marks = Marks.read(out)
+    failures = []
     for port in connected(bench, paths):
         if mac and port.mac and port.mac != mac:
             continue
@@ -55,8 +57,7 @@ def _find(bench: UsbBench, paths: Sequence[str], out: Path, number: int) -> Boar
         except RunError as error:
             failures.append(error)
             continue
-        own = marks.own_identity(board, register)
-        if own is not None and own.number == number and (not mac or board.mac == mac):
+        if marks.proven_number(board) == number and (not mac or board.mac == mac):
             return board
     raise failures[0] if failures else RunError("is not connected", f"board {number}", "plug it in, or change --node")
 

@@ -12,11 +12,13 @@ from typing import Protocol
 from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
+from gossamer.fleet._building.fingerprints import fingerprint_of
 from gossamer.fleet._building.project import link_project
 from gossamer.fleet._building.register import Register
 from gossamer.fleet._building.sdkconfig import RADIO
+from gossamer.fleet._flashing.broker_name import flashed_name, save_name
 from gossamer.fleet._flashing.console import await_start
-from gossamer.fleet._flashing.contents import Board, connected, read_board
+from gossamer.fleet._flashing.contents import Board, Tag, connected, read_board
 from gossamer.fleet._flashing.idf import Idf, find_idf
 from gossamer.fleet._flashing.network import AskSecret, Network, changed_network
 from gossamer.fleet._flashing.plan import Marks, Placement, place_boards
@@ -24,7 +26,7 @@ from gossamer.fleet._flashing.program import Program, Variant, leave_radio
 from gossamer.fleet._flashing.writing import Parts, check_layout, clearing, installing
 from gossamer.fleet._releases.review import lost_learning
 from gossamer.fleet._releases.store import Store
-from gossamer.fleet.folder import FleetFolder, is_fleet_folder
+from gossamer.fleet.folder import FleetFolder, is_fleet_folder, read_fleet_key
 from gossamer.fleet.partitions import build_folder
 from gossamer.hil import Port
 from gossamer.hil.flash import side_by_side, write_in_order
@@ -106,7 +108,7 @@ def flash_fleet(request: FlashRequest, dialog: Dialog) -> FlashResult:
         for line in _build_folder(request, register, result.placements):
             dialog.say(line)
         result.placements = _with_losses(out, result.placements)  # now with the release that was just built
-        _settle_network(request, network, result.placements, dialog)
+        _settle_network(request, network, register, result.placements, dialog)
         _build_programs(request, idf, result, dialog)
         _write(request, register, network, result, dialog)
         numbers = {placement.board.port: placement.number for placement in result.placements}
@@ -136,7 +138,7 @@ def _rehearse(request: FlashRequest, dialog: Dialog) -> FlashResult:
     if result.placements:
         for line in _build_folder(request, register, result.placements):
             dialog.say(line)
-        _settle_network(request, network, result.placements, dialog)
+        _settle_network(request, network, register, result.placements, dialog)
     try:
         result.idf = find_idf()
         dialog.say(f"would build the program with {result.idf}")
@@ -148,7 +150,8 @@ def _rehearse(request: FlashRequest, dialog: Dialog) -> FlashResult:
 
 def _network(request: FlashRequest, ask: AskSecret) -> Network | None:
     stored = Network.read(request.out)
-    return changed_network(stored, request.wifi, request.broker, request.name, request.fleet.name, ask)
+    usual_name = flashed_name(request.out) or request.fleet.name
+    return changed_network(stored, request.wifi, request.broker, request.name, usual_name, ask)
 
 
 @contextmanager
@@ -236,10 +239,17 @@ def _build_folder(request: FlashRequest, register: Register, placements: Sequenc
 
 
 def _settle_network(
-    request: FlashRequest, network: Network | None, placements: Sequence[Placement], dialog: Dialog
+    request: FlashRequest, network: Network | None, register: Register, placements: Sequence[Placement], dialog: Dialog
 ) -> None:
     project = request.fleet.path.parent
+    name = flashed_name(request.out)
+    absent = sorted(register.macs.keys() - {placement.number for placement in placements})
+    if network is not None and name not in (None, network.run) and absent:
+        boards = ", ".join(map(str, absent))
+        dialog.say(f"warning: until you flash them too, these boards keep the name {name} at the broker: {boards}")
     if network is not None and not request.dry_run:
+        if name is not None:  # it holds until a board has got the new one
+            save_name(request.out, name)
         network.save(request.out)
     if request.broker is not None and leave_radio(project, dry_run=request.dry_run):
         change = f"{'would set' if request.dry_run else 'set'} CONFIG_{RADIO}=n in {project / 'sdkconfig.defaults'}"
@@ -276,17 +286,21 @@ def _write(
     """Clear the new boards, register all, and install. So a registered board never holds another fleet's data."""
     image = FleetFolder.read(request.out).image
     placements = {placement.board.port: placement for placement in result.placements}
-    clear, install = {}, {}
+    fingerprint = fingerprint_of(read_fleet_key(request.out))
+    clear = {}
+    install = {}
     for port, placement in placements.items():
-        program, identity = result.programs[placement.number], request.out / f"identity-{placement.number}.bin"
-        install[port] = installing(placement, program, image, identity.read_bytes(), network)
+        program = result.programs[placement.number]
+        identity = (request.out / f"identity-{placement.number}.bin").read_bytes()
+        install[port] = installing(placement, program, image, identity, Tag(placement.number, fingerprint), network)
         if not placement.keeps:
             clear[port] = clearing(program.table)
 
     def write(verb: str, parts: Mapping[Port, Parts], port: Port) -> None:
-        number, mac = placements[port].number, placements[port].board.mac
+        number = placements[port].number
+        on_progress = partial(dialog.progress, f"{verb} board {number}")
         try:
-            write_in_order(port, mac, parts[port], partial(dialog.progress, f"{verb} board {number}"))
+            write_in_order(port, placements[port].board.mac, parts[port], on_progress, starts=parts is install)
         except RunError as error:
             again = "repeat the command to finish; nothing that the board has learned is lost"
             raise RunError(error.what, f"board {number} at {port.path}", f"{error.mend}, and {again}") from error
@@ -296,3 +310,5 @@ def _write(
         if port not in result.errors:
             register.enter(placement.number, placement.board.mac)
     result.attempt(partial(write, "writing", install), list(install))
+    if network is not None and install.keys() - result.errors.keys():
+        save_name(request.out, network.run)

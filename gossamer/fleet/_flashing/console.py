@@ -6,16 +6,17 @@ import re
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, suppress
+from dataclasses import dataclass, field
 from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import class_crc
-from gossamer.hil import Port
+from gossamer.hil import Port, restart_chip
 from gossamer.hil.usb import UsbBench
 
 START_S: float = 30.0  # for a board to say that it runs; the trial of a release comes first
 RUNS: Final = re.compile(r"gossamer: board (\d+) runs")
-_AFTER_S: Final = 0.5  # in which a sensor that does not answer is reported
+_AFTER_S: Final = 2.0  # for a sensor to fail; a camera's driver probes for its sensor first
 _JOIN_S: Final = 20.0  # for a board that runs to join the Wi-Fi network and reach its broker
 _JOINED: Final = "gossamer: broker: connected"
 # The numbers are ESP-IDF's wifi_err_reason_t.
@@ -27,7 +28,15 @@ _NOT_JOINED: Final = {
     r"broker: cannot be reached": "check that the broker runs and listens on the network, and its address in --broker",
 }
 _REFUSAL: Final = re.compile(r"^E \(\d+\) gossamer: (?!broker)(.*)")
-_COMPLAINT: Final = re.compile(r"^(?:[EW] \(\d+\) |(?=Guru Meditation|abort\(\)|Brownout))(.*)")
+_CRASH: Final = re.compile(r"Guru Meditation|abort\(\)|assert failed|\*\*\*ERROR\*\*\* A stack overflow|Brownout")
+_COMPLAINT: Final = re.compile(rf"^(?:[EW] \(\d+\) |(?={_CRASH.pattern}))(.*)")
+# The firmware reports a sensor that it reads itself. An application that feeds sound or pictures has its own tag.
+_NO_SENSOR: Final = re.compile(
+    r"^(?:W \(\d+\) gossamer: (?=the sensor cannot be opened)"
+    r"|E \(\d+\) [^:]+: (?=the .+ does not (?:start|answer|read)))(.*)"
+)
+_IN_LOADER: Final = "waiting for download"  # this line and the next are the ROM's
+_LEAVES_ROM: Final = "entry 0x"
 _LOGGED: Final = re.compile(r"([IWE]) \(\d+\) (?:(?:gossamer|controls): )?")
 _LEVELS: Final = {"I": "", "W": "warning: ", "E": "error: "}
 _OF_SYSTEM: Final = re.compile(r"I \(\d+\) (?!gossamer:)")
@@ -35,6 +44,10 @@ _CLASS: Final = re.compile(r"class \d+ \[([0-9a-f]{8})\]")
 _ORDINAL: Final = re.compile(r"the (\d+)(?:st|nd|rd|th) class")  # as gs_lesson.c counts
 _NOT_TEXT: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9f\ufffd]")
 _POLL_S: Final = 0.02
+
+
+class SensorError(RunError):
+    """Raised if a board's program runs, but gets nothing from its sensor."""
 
 
 def plain(line: str) -> str:
@@ -76,31 +89,87 @@ def lines_after_restart(bench: UsbBench, port: Port, is_over: Callable[[], bool]
 
 
 def await_start(bench: UsbBench, port: Port, number: int, show: Callable[[str], None], *, joins: bool = False) -> None:
-    """Restart a board, and show what the fleet logs and all warnings until it runs. Raises RunError if it does not.
+    """Restart a board, and show what the fleet logs and all warnings until it runs.
 
     If it `joins` a broker, wait for that too. A failure is only a warning, since the board may be meant for elsewhere.
+    Raises RunError if the board does not run, and SensorError if only its sensor fails.
     """
-    end_s, runs, shown, last = time.monotonic() + START_S, False, set(), ""
-    advice = "watch it with `gossamer board monitor`"
+    start = _listen(bench, port, _Start(number, show, joins))
+    if start.is_in_loader:
+        restart_chip(port)
+        start = _listen(bench, port, _Start(number, show, joins))
+    start.conclude()
 
-    def is_over() -> bool:
-        return time.monotonic() > end_s + (_JOIN_S if runs and joins else 0)
 
-    for line in lines_after_restart(bench, port, is_over):
-        if (_LOGGED.match(line) or _COMPLAINT.match(line)) and not _OF_SYSTEM.match(line):
-            if (text := for_owner(line, ())) not in shown:
-                shown.add(text)
-                show(text)
+@dataclass
+class _Start:
+    """What a board's log has shown since its restart."""
+
+    number: int
+    show: Callable[[str], None]
+    awaits_broker: bool
+    end_s: float = field(default_factory=lambda: time.monotonic() + START_S)
+    runs: bool = False
+    is_in_loader: bool = False
+    has_left_rom: bool = False
+    has_logged: bool = False
+    last_warning: str = ""
+    sensor_fault: str = ""
+    broker_advice: str = "watch it with `gossamer board monitor`"
+    shown: set[str] = field(default_factory=set)
+
+    def is_over(self) -> bool:
+        """Tell whether there is nothing more to wait for."""
+        more_s = _JOIN_S if self.runs and self.awaits_broker else 0
+        return self.is_in_loader or time.monotonic() > self.end_s + more_s
+
+    def hear(self, line: str) -> None:
+        """Take in a line, and show it if it concerns the owner. Raises RunError if the board gives up."""
+        if _LOGGED.match(line) or _COMPLAINT.match(line):
+            self.has_logged = True
+            if not _OF_SYSTEM.match(line) and (text := for_owner(line, ())) not in self.shown:
+                self.shown.add(text)
+                self.show(text)
         if refusal := _REFUSAL.match(line):
-            raise RunError(f"does not start: {refusal[1]}", f"board {number}")
+            raise RunError(f"does not start: {refusal[1]}", f"board {self.number}")
+        if self.runs and _CRASH.match(line):
+            fix = "watch it with `gossamer board monitor`"
+            raise RunError(f"is flashed, but stops right after its start: {line}", f"board {self.number}", fix)
         if complaint := _COMPLAINT.match(line):
-            last = complaint[1]
-        joins = joins and _JOINED not in line
-        advice = next((mend for pattern, mend in _NOT_JOINED.items() if re.search(pattern, line)), advice)
-        if (found := RUNS.search(line)) and int(found[1]) == number and not runs:
-            end_s, runs = time.monotonic() + _AFTER_S, True
-    if not runs:
-        what = "is flashed, but has not said that it runs" + (f"; its last warning was: {last}" if last else "")
-        raise RunError(what, f"board {number}", "press its RESET button, and watch it with `gossamer board monitor`")
-    if joins:
-        show(f"warning: has not said that it reached the broker, and learns alone until it does; {advice}")
+            self.last_warning = complaint[1]
+        if fault := _NO_SENSOR.match(line):
+            self.sensor_fault = fault[1]
+        self.is_in_loader |= line == _IN_LOADER
+        self.has_left_rom |= line.startswith(_LEAVES_ROM)
+        self.awaits_broker &= _JOINED not in line
+        advice = (fix for pattern, fix in _NOT_JOINED.items() if re.search(pattern, line))
+        self.broker_advice = next(advice, self.broker_advice)
+        if (found := RUNS.search(line)) and int(found[1]) == self.number and not self.runs:
+            self.runs = True
+            self.end_s = time.monotonic() + _AFTER_S
+
+    def conclude(self) -> None:
+        """Raise RunError unless the board runs with its sensor, and warn if it has not reached its broker."""
+        where = f"board {self.number}"
+        if self.is_in_loader:
+            fix = "release BOOT, and press RESET or plug the board in again"
+            raise RunError("is flashed, but stays in download mode", where, fix)
+        if not self.runs:
+            what = "is flashed, but has not said that it runs"
+            if self.last_warning:
+                what += f"; its last warning was: {self.last_warning}"
+            fix = "press its RESET button, and watch it with `gossamer board monitor`"
+            if self.has_left_rom and not self.has_logged:
+                fix = "its program logs elsewhere, so move the cable to the socket marked USB, not UART or COM"
+            raise RunError(what, where, fix)
+        if self.awaits_broker:
+            what = "has not said that it reached the broker, and learns alone until it does"
+            self.show(f"warning: {what}; {self.broker_advice}")
+        if self.sensor_fault:
+            raise SensorError(f"is flashed, but {self.sensor_fault}", where)
+
+
+def _listen(bench: UsbBench, port: Port, start: _Start) -> _Start:
+    for line in lines_after_restart(bench, port, start.is_over):
+        start.hear(line)
+    return start

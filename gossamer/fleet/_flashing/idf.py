@@ -33,9 +33,10 @@ _INSTALL: Final = (
 _EXPORT, _INSTALLER = ("export.bat", "install.bat") if IS_WINDOWS else ("export.sh", "install.sh")
 _IN_HOME: Final = ("esp/esp-idf*", "esp/*/esp-idf", ".espressif/*/esp-idf", "esp-idf")
 _IN_SYSTEM: Final = (Path("/opt/esp/idf"), Path("/opt/esp-idf"))
-# A sourced script sees the arguments of its caller, so they are set aside first.
+# A sourced script sees the arguments of its caller, so they are set aside first. Its status says nothing, because the
+# Installation Manager's script returns that of its last step, which may fail in a good installation.
 _SHELL: Final = """script=$1; shift; words=("$@"); set --
-if [ -n "$script" ]; then . "$script" || exit 97; fi
+if [ -n "$script" ]; then . "$script"; fi
 [ -x "$IDF_PYTHON_ENV_PATH/bin/python" ] || exit 97
 exec "$IDF_PYTHON_ENV_PATH/bin/python" "$IDF_PATH/tools/idf.py" "${words[@]}"
 """

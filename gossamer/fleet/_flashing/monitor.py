@@ -10,7 +10,7 @@ from typing import Final, Self
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.fleet._building.project import OUT
+from gossamer.fleet._building.project import OUT, linked_folder
 from gossamer.fleet._building.register import Register
 from gossamer.fleet._flashing.console import RUNS, for_owner, plain
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
@@ -39,13 +39,14 @@ class Keyboard:
 
         Raises GossamerError, OSError.
         """
-        if path is None and not is_fleet_folder(Path(OUT)):
-            return None
         folder = Path() if path is None else path.parent if path.is_file() else path
-        out = folder / OUT if is_fleet_folder(folder / OUT) else folder
-        if not is_fleet_folder(out) and (folder / "CMakeLists.txt").is_file():
-            mend = "run `gossamer fleet flash` first, or name the folder that you gave it with --out"
-            raise RunError(f"has no fleet in {OUT} yet", str(folder), mend)
+        out = next(filter(is_fleet_folder, [folder / OUT, linked_folder(folder)]), None)
+        if out is None and path is None:
+            return None
+        if out is None and not is_fleet_folder(folder) and (folder / "CMakeLists.txt").is_file():
+            fix = "run `gossamer fleet flash` first; if you did so with --out, name that folder here"
+            raise RunError("no board has been flashed from this project yet", str(folder), fix)
+        out = out or folder
         return cls(FleetFolder.read(out).fleet, Register.read(out))
 
     @property

@@ -14,7 +14,7 @@ from typing import Final, Self
 from gossamer.broker import CA_FILE_VARIABLE, PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Address
 from gossamer.errors import RunError
 from gossamer.files import write_whole
-from gossamer.fleet._flashing.contents import SECTOR_BYTES
+from gossamer.fleet._flashing.sectors import SECTOR_BYTES
 from gossamer.keys import guarding
 
 NETWORK: Final = "network.json"
@@ -108,7 +108,7 @@ def has_entries(head: bytes, packed: bytes) -> bool:
 
 
 def changed_network(
-    stored: Network | None, wifi: str | None, broker: str | None, name: str | None, fleet_name: str, ask: AskSecret
+    stored: Network | None, wifi: str | None, broker: str | None, name: str | None, usual_name: str, ask: AskSecret
 ) -> Network | None:
     """Return the stored settings with those of the command line; None if there are neither. Raises RunError."""
     if stored is None and wifi is None and broker is None and name is None:
@@ -117,7 +117,7 @@ def changed_network(
         mend = "give both, as in --wifi home --broker mqtt://broker.local"
         raise RunError("boards need both a network and a broker", "--broker" if wifi else "--wifi", mend)
     network = stored or Network()
-    network = replace(network, run=name or network.run or fleet_name)
+    network = replace(network, run=name or usual_name)
     if not re.fullmatch(r"[A-Za-z0-9_-]{1,32}", network.run):
         mend = "give --name with up to 32 letters, digits, '_' and '-'"
         raise RunError(f"{network.run!r} cannot be a fleet's name at a broker", None, mend)

@@ -9,19 +9,23 @@ from pathlib import Path
 from typing import Self
 
 from gossamer.errors import RunError
-from gossamer.fleet._building.register import Register
+from gossamer.fleet._building.fingerprints import fingerprint_of, fingerprints_by_folder
+from gossamer.fleet._building.register import REGISTER, Register
 from gossamer.fleet._flashing.contents import Board, Identity
 from gossamer.fleet._releases.signing import OWNER_KEY, OwnerKey
 from gossamer.fleet._releases.store import IMAGE, Store
-from gossamer.fleet.folder import KEY
-from gossamer.keys import read_key
 
 
 @dataclass(frozen=True)
 class Marks:
-    """Hold what shows that a board belongs to a folder's fleet: its present and earlier keys, and its releases."""
+    """What shows that a board belongs to a folder's fleet: its present and earlier keys, and its releases.
 
-    keys: frozenset[bytes]
+    The folder `has_unknown_key` if it lost a key before it recorded fingerprints.
+    """
+
+    fingerprints: frozenset[bytes]
+    owner: bytes | None  # the public key that signs releases
+    has_unknown_key: bool
     image_crcs: frozenset[int]
     image_digests: frozenset[str]
     newest_release: int
@@ -29,34 +33,56 @@ class Marks:
     @classmethod
     def read(cls, out: Path) -> Self:
         """Read a folder, which need not exist. Raises RunError if its releases are damaged."""
-        keys, store = set(), Store(out)
-        for path in out / KEY, *out.glob(f"earlier/*/{KEY}"):
-            with suppress(RunError):
-                keys.add(read_key(path, ""))
+        store = Store(out)
+        known = fingerprints_by_folder(out)
+        owner = None
         with suppress(RunError):
-            keys.add(OwnerKey.read(out / OWNER_KEY).public)
-        digests = frozenset(release.files.get(IMAGE, "") for release in store.releases.values())
-        return cls(frozenset(keys), frozenset(store.by_image_crc()), digests, max(store.releases, default=0))
+            owner = OwnerKey.read(out / OWNER_KEY).public
+        return cls(
+            fingerprints=frozenset().union(*known),
+            owner=owner,
+            has_unknown_key=not all(known),
+            image_crcs=frozenset(store.by_image_crc()),
+            image_digests=frozenset(release.files.get(IMAGE, "") for release in store.releases.values()),
+            newest_release=max(store.releases, default=0),
+        )
 
-    def has_release_of(self, board: Board, own: Identity) -> bool:
+    def has_release_of(self, board: Board) -> bool:
         """Tell whether the folder has a board's newest release; a copy of it can give that number to another image."""
         if board.newest_release > self.newest_release:
             return False
         if digest := board.received.get(board.newest_release):
             return digest in self.image_digests
-        return own.image_crc is None or own.image_crc in self.image_crcs
+        return board.identity is None or board.identity.image_crc in {None, *self.image_crcs}
 
-    def own_identity(self, board: Board, register: Register) -> Identity | None:
-        """Return a board's identity if it is of this fleet. Once both keys are lost, the register and image tell."""
-        if (identity := board.identity) is None or {identity.key, identity.owner} & self.keys:
-            return identity
-        is_known = register.number_of(board.mac) == identity.number and identity.image_crc in self.image_crcs
-        return identity if is_known else None
+    def proven_number(self, board: Board) -> int | None:
+        """Return the number in a board's flash, if its identity or its tag proves that it is of this fleet."""
+        identity = board.identity
+        if identity is not None and not self.is_foreign(identity):
+            return identity.number
+        if identity is not None and (identity.owner or not board.was_lent):  # a fleet's, and not an experiment's
+            return None
+        tag = board.tag
+        return tag.number if tag is not None and tag.fingerprint in self.fingerprints else None
+
+    def may_own(self, board: Board, register: Register) -> bool:
+        """Tell whether the register has a board whose flash neither proves nor disproves that it is of this fleet."""
+        if (number := register.number_of(board.mac)) is None or board.tag is not None:
+            return False
+        if (identity := board.identity) is None:
+            return True
+        return self.has_unknown_key and identity.number == number and identity.image_crc in self.image_crcs
+
+    def is_foreign(self, identity: Identity | None) -> bool:
+        """Tell whether there is an identity, and it has none of the fleet's keys."""
+        if identity is None:
+            return False
+        return fingerprint_of(identity.key) not in self.fingerprints and identity.owner != self.owner
 
 
 @dataclass(frozen=True)
 class Placement:
-    """Hold a board's number. Unless it `keeps` its data, that is erased. `concerns` need the owner's consent."""
+    """A board's number. Unless it `keeps` its data, that is erased. `concerns` need the owner's consent."""
 
     board: Board
     number: int
@@ -65,6 +91,12 @@ class Placement:
     replaced: str | None = None  # the MAC address of the board that had the number
     is_ahead: bool = False  # it has a release that the folder lacks
     losses: tuple[str, ...] = ()  # of a board that keeps its data, but missed a release that drops some of it
+    ran_experiment: bool = False  # it is of this fleet, but has the identity of an experiment's node
+
+    @property
+    def is_damaged(self) -> bool:
+        """Tell whether something else than the fleet's program may have written into the board's samples."""
+        return self.board.was_lent or self.board.stores["samples"].is_damaged_log
 
     def describe(self, *, may_lose: bool) -> str:
         """Say what becomes of the board; it `may_lose` its samples if the fleet is replaced."""
@@ -72,9 +104,14 @@ class Placement:
             outcome = "is new"
         elif self.losses:
             outcome = f"still has release {self.board.newest_release}, and loses {', and also '.join(self.losses)}"
+        elif self.is_damaged and not self.board.stores["samples"].in_use:
+            outcome = "keeps its number, but has no samples left after the other firmware"
+        elif may_lose or self.is_ahead:
+            outcome = "keeps its number"
+        elif self.is_damaged:
+            outcome = "keeps its number, and those of its samples that have not been overwritten"
         else:
-            is_safe = "samples" in self.board.table and not may_lose and not self.is_ahead
-            outcome = f"keeps {'what it has learned' if is_safe else 'its number'}"
+            outcome = "keeps what it has learned" if "samples" in self.board.table else "keeps its number"
         instead = "" if self.replaced is None else f", and replaces {self.replaced or 'the earlier one'}"
         return f"board {self.number}  {self.board} {outcome}{instead}"
 
@@ -88,11 +125,11 @@ def place_boards(
     Each of these goes to the board with the least memory that `suits` it, which saves larger ones for larger modules.
     """
     boards = list({board.mac: board for board in boards}.values())  # a board may be connected by both of its sockets
-    owns = {board.mac: marks.own_identity(board, register) for board in boards}
-    numbers = {mac: number for mac in owns if (number := register.number_of(mac)) is not None}
-    for mac, own in owns.items():
-        if own and mac not in numbers and not register.macs.get(own.number) and own.number not in numbers.values():
-            numbers[mac] = own.number
+    proven = {board.mac: marks.proven_number(board) for board in boards}
+    numbers = {mac: number for mac in proven if (number := register.number_of(mac)) is not None}
+    for mac, number in proven.items():
+        if number is not None and not register.macs.get(number) and number not in numbers.values():
+            numbers.setdefault(mac, number)
     substitute = None if replaces is None else _substitute(boards, numbers, register, replaces)
     if substitute is not None and replaces is not None:
         numbers[substitute.mac] = replaces
@@ -106,13 +143,13 @@ def place_boards(
 
     placements = []
     for board in boards:
-        own, number = owns[board.mac], numbers[board.mac]
-        # A registered board without an identity is one whose flashing was interrupted.
-        keeps = own is not None or (board.identity is None and register.number_of(board.mac) is not None)
-        is_ahead = own is not None and not marks.has_release_of(board, own)
-        concerns = tuple(_concerns(board, own, number, keeps, is_ahead))
+        number = numbers[board.mac]
+        keeps = proven[board.mac] is not None or marks.may_own(board, register)
+        is_ahead = keeps and not marks.has_release_of(board)
+        concerns = tuple(_concerns(board, proven[board.mac], number, keeps, is_ahead))
+        ran_experiment = proven[board.mac] is not None and marks.is_foreign(board.identity)
         replaced = register.macs.get(number, "") if board is substitute else None
-        placements.append(Placement(board, number, keeps, concerns, replaced, is_ahead))
+        placements.append(Placement(board, number, keeps, concerns, replaced, is_ahead, ran_experiment=ran_experiment))
     return sorted(placements, key=lambda placement: placement.number)
 
 
@@ -133,18 +170,30 @@ def _substitute(boards: Sequence[Board], numbers: dict[str, int], register: Regi
     return strangers[0]
 
 
-def _concerns(board: Board, own: Identity | None, number: int, keeps: bool, is_ahead: bool) -> Iterator[str]:
-    if own is None and board.identity is not None:
+def _concerns(board: Board, proven: int | None, number: int, keeps: bool, is_ahead: bool) -> Iterator[str]:
+    """Yield what the owner must agree to. `proven` is the number that the board is known to have in this fleet."""
+    stranger = None if keeps else board.identity or board.tag
+    if stranger is not None:
         yield (
-            f"{board} is board {board.identity.number} of another fleet or experiment, and will lose what it has "
+            f"{board} is board {stranger.number} of another fleet or experiment, and will lose what it has "
             "learned there (if it belongs to this fleet, name its folder with --out)"
         )
-    elif board.has_other_firmware and (board.table or not keeps):  # an interrupted write can leave no table
+    elif board.was_lent or (board.has_other_firmware and not keeps):
         yield f"{board} holds other firmware, which will be overwritten"
-    if own is not None and own.number != number:
+    if not keeps and stranger is None and board.has_learned:
         yield (
-            f"{board} has the number {own.number}, which belongs to another board, and will become board {number} "
-            f"(if the other one is gone, add --replaces {own.number} instead)"
+            f"{board} holds what a fleet has learned, but no identity, and will lose it (if it belongs to this fleet, "
+            f'restore {REGISTER}, or add the line N = "{board.mac}" with its number N)'
+        )
+    if keeps and proven is None and board.has_learned:
+        yield (
+            f"{board} is in the register, but its flash does not show which fleet taught it, and it will keep its "
+            "samples (if it has been in another fleet since, clear it first with `esptool erase-flash`)"
+        )
+    if proven is not None and proven != number:
+        yield (
+            f"{board} has the number {proven}, which belongs to another board, and will become board {number} "
+            f"(if the other one is gone, add --replaces {proven} instead)"
         )
     if is_ahead:
         yield (

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from gossamer._system import quoted
 from gossamer.errors import RunError
 from gossamer.experiment import Profile
 from gossamer.files import write_whole
@@ -95,9 +96,12 @@ class Variant:
         settings = self.settings()
         needed_mb = max(flash_mb_of(self.out), _flash_mb(settings))
         if board.flash_mb is not None and board.flash_mb < needed_mb:
-            smaller = ", or run `gossamer fleet build --flash-mb 4` and delete sdkconfig" if board.flash_mb >= 4 else ""
+            fix = "use a board with more"
+            if board.flash_mb >= 4:
+                options = quoted("--flash-mb", 4, "--out", self.out)
+                fix += f", or run `gossamer fleet build` with {options} and delete sdkconfig"
             what = f"has {board.flash_mb} MB of flash, but the fleet needs {needed_mb} MB"
-            raise RunError(what, str(board), f"use a board with more{smaller}")
+            raise RunError(what, str(board), fix)
         if settings.get("SPIRAM") != "y" or settings.get("SPIRAM_IGNORE_NOTFOUND") == "y" or board.psram_mb is None:
             return
         mode = "OCT" if board.psram_mb >= 8 else "QUAD"  # of the PSRAM in an ESP32-S3's package

@@ -1,23 +1,26 @@
 """Write a board in such an order that a pulled cable costs nothing that it has learned.
 
 A board without an identity does not start. So the identity is erased before an image changes, and is written last: a
-board never runs with half of an update, nor falls back to an older release that could drop its samples. Meanwhile the
-register remembers its number.
+board never runs with half of an update, nor falls back to an older release that could drop its samples. Meanwhile its
+tag says which fleet it belongs to.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
 from gossamer.errors import RunError
-from gossamer.fleet._flashing.contents import HEAD_BYTES, SECTOR_BYTES, Table
+from gossamer.fleet._flashing.contents import HEAD_BYTES, Table, Tag, tag_offset
 from gossamer.fleet._flashing.network import Network, has_entries
 from gossamer.fleet._flashing.plan import Placement
 from gossamer.fleet._flashing.program import Program
+from gossamer.fleet._flashing.sectors import SECTOR_BYTES
 
 Parts = list[tuple[int, bytes]]  # offsets and contents, in the order of writing
 
 _LEARNED: Final = {"samples": "samples", "checkpoints": "weights"}
+_NAMESPACE: Final = b"gossamer\0"  # the fleet's namespace in NVS
 
 
 def check_layout(placement: Placement, table: Table) -> None:
@@ -32,24 +35,57 @@ def check_layout(placement: Placement, table: Table) -> None:
 def clearing(table: Table) -> Parts:
     """Return what removes the data of a board's earlier use, which the fleet's program could take for its own."""
     whole = [table[name] for name in ("identity", "nvs", *_LEARNED, "journal") if name in table]
-    return [_erased(*place) for place in (*whole, (table["experiment"][0], SECTOR_BYTES), _second_head(table))]
+    heads = (table["experiment"][0], SECTOR_BYTES), _second_head(table)
+    # The tag goes first, so that it never vouches for the samples of another fleet.
+    return [*_tagging(table, b"\xff" * SECTOR_BYTES), *(_erased(*place) for place in (*whole, *heads))]
 
 
-def installing(placement: Placement, program: Program, image: bytes, identity: bytes, network: Network | None) -> Parts:
-    """Return the program, the settings, the image and the identity. Raises RunError."""
-    board, table = placement.board, program.table
+def installing(
+    placement: Placement, program: Program, image: bytes, identity: bytes, tag: Tag, network: Network | None
+) -> Parts:
+    """Return the tag, the program, the settings, the image and the identity. Raises RunError."""
+    board = placement.board
+    table = program.table
     is_current = board.heads["identity"].startswith(identity) and board.heads["experiment"] == image[:HEAD_BYTES]
-    parts = [] if is_current else [_erased(*table["identity"])]
+    parts = _tagging(table, tag.packed())
+    if placement.keeps and board.was_lent:  # this precedes the partition table, so a repeated command does it too
+        parts += [_erased(*place) for place in _leftovers(placement, table)]
+    if not is_current or board.was_lent:
+        parts.append(_erased(*table["identity"]))
     if placement.is_ahead:  # the board would go on running that release instead of the image
         parts.append(_erased(*_second_head(table)))
+    if placement.keeps and board.table.get("nvs", table["nvs"]) != table["nvs"]:
+        parts.append(_erased(*table["nvs"]))  # the program would refuse to open one of another size
+        is_nvs_current = False
+    else:
+        is_nvs_current = placement.keeps and not board.was_lent
     parts += sorted(program.parts.items())
     if network is not None:
         settings = network.packed(placement.number, table["nvs"][1])
-        if not placement.keeps or not has_entries(board.heads["nvs"], settings):
+        if not is_nvs_current or not has_entries(board.heads["nvs"], settings):
             parts.append((table["nvs"][0], settings))
-    elif placement.keeps and board.table.get("nvs", table["nvs"]) != table["nvs"]:
-        parts.append(_erased(*table["nvs"]))  # of other firmware; the program would refuse to open it
     return [*parts, (table["experiment"][0], image), (table["identity"][0], identity)]
+
+
+def _leftovers(placement: Placement, table: Table) -> Iterator[tuple[int, int]]:
+    """Yield the places where other firmware may have left data. The fleet's program recovers from erased sectors."""
+    board = placement.board
+    for name, sectors in board.stores.items():
+        if table.get(name) != sectors.place:
+            continue
+        if name == "checkpoints" and placement.ran_experiment:
+            yield sectors.place  # an experiment's node writes checkpoints in the same format
+        else:
+            yield from sectors.unused()
+    if _NAMESPACE not in board.heads["nvs"]:  # otherwise the network settings may still be there
+        yield table["nvs"]
+
+
+def _tagging(table: Table, contents: bytes) -> Parts:
+    """Return the part that writes the tag, or nothing if a project's own table uses that sector."""
+    at = tag_offset(table)
+    is_taken = any(start < at + SECTOR_BYTES and at < start + size_bytes for start, size_bytes in table.values())
+    return [] if is_taken or at < min(start for start, _ in table.values()) else [(at, contents)]
 
 
 def _second_head(table: Table) -> tuple[int, int]:

@@ -11,9 +11,8 @@ from gossamer.fleet._releases.courier import Courier, Status
 from gossamer.fleet._releases.review import Review, loses, review
 from gossamer.fleet._releases.signing import HEAD_BYTES, OWNER_KEY, OwnerKey, Parcel
 from gossamer.fleet._releases.store import IMAGE, WEIGHTS, Release, Store
-from gossamer.fleet.folder import KEY, FleetFolder
+from gossamer.fleet.folder import FleetFolder, read_fleet_key
 from gossamer.fleet.image import image_crc
-from gossamer.keys import read_key
 from gossamer.spec.constants import Verdict
 from gossamer.words import counted
 
@@ -66,7 +65,7 @@ class Rollout:
         if max(plan.nodes, default=0) >= built.boards:
             raise RunError(f"there is no board {max(plan.nodes)}", where, f"choose one of 0 to {built.boards - 1}")
         self._key = OwnerKey.read(built.path / OWNER_KEY)
-        self.courier = Courier(read_key(built.path / KEY, "restore it"), self._parcel)
+        self.courier = Courier(read_fleet_key(built.path), self._parcel)
         self._reviews: dict[int, Review] = {}  # by the CRC of the image that a board runs
 
     def for_cable(self, room_bytes: int) -> bytes:
