@@ -13,8 +13,10 @@ PYTEST_OPTIONS ?= -q -rfEs -n $(WORKERS) --dist loadfile --no-loadscope-reorder
 TF_SEED ?= $(shell date +%Y%m%d)
 TF_MODELS ?= 30
 TF_TESTS = tests/models/test_keras_files.py tests/models/test_taken_keras.py tests/models/test_zoo.py::test_train_quantize_export
-# SHARE=3/10 runs the third tenth of the exhaustive cases. REPORTS names a folder for JUnit files.
+# SHARE=3/10 runs the third tenth of the exhaustive cases, and PART=1/2 the first half of the files.
+# REPORTS names a folder for JUnit files.
 SHARE ?= 1/1
+PART ?= 1/1
 pytest = -m pytest $(PYTEST_OPTIONS) $(if $(REPORTS),--junitxml=$(REPORTS)/$(1).xml)
 
 help: ## Print what there is to make
@@ -48,7 +50,7 @@ test: setup-dev ## Run the quick tests
 
 test-long: setup-dev ## Run the others: sanitizers, emulators, containers, brokers, exhaustive ones
 	-gossamer toolchain install </dev/null
-	python $(call pytest,long) -m 'long or slow' --share=$(SHARE) </dev/null
+	python $(call pytest,long) -m 'long or slow' --share=$(SHARE) --part=$(PART) </dev/null
 
 test-all: setup-dev ## Run both
 	-gossamer toolchain install </dev/null

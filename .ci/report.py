@@ -1,4 +1,4 @@
-"""Sum up a run of .ci/run: the slowest tests, each step's duration, and the skips that skips.toml does not list.
+"""Sum up a run of .ci/run: the costliest tests and files, each step's times, and skips that are not listed.
 
 Exits with 1 if a step failed or such a skip occurred. Reads pytest's JUnit files, and needs only the standard library.
 """
@@ -11,7 +11,7 @@ import re
 import sys
 import tomllib
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -19,7 +19,7 @@ from typing import Final
 from xml.etree import ElementTree
 
 LISTED: Final = Path(__file__).with_name("skips.toml")
-SLOWEST: Final = 25
+SHOWN: Final = 25
 
 
 @dataclass(frozen=True)
@@ -29,6 +29,7 @@ class Case:
     report: str
     name: str
     duration_s: float
+    cpu_s: float  # with fixtures and child processes; tests/conftest.py measures it
     skip: str | None  # its message
 
 
@@ -61,26 +62,37 @@ def read_cases(path: Path) -> Iterator[Case]:
         message = None
         if skipped is not None:  # that of a whole file is in the text, as (path, line, message)
             message = skipped.get("message", "") if module else re.sub(r".*?Skipped: |..$", "", skipped.text or "")
-        yield Case(path.stem, name, float(case.get("time", 0)), message)
+        measured = case.find("properties/property[@name='cpu_s']")
+        cpu_s = 0.0 if measured is None else float(measured.get("value", 0))
+        yield Case(path.stem, name, float(case.get("time", 0)), cpu_s, message)
 
 
 def print_durations(cases: Sequence[Case], table: Path) -> None:
-    """Print the slowest tests and files, and write the durations of all tests into a table."""
-    ordered = sorted(cases, key=lambda case: -case.duration_s)
-    table.write_text("".join(f"{case.duration_s:.2f}\t{case.report}\t{case.name}\n" for case in ordered), "utf-8")
-    files: defaultdict[tuple[str, str], float] = defaultdict(float)
+    """Print where the CPU time went, and write the times of all tests into a table."""
+    ordered = sorted(cases, key=lambda case: -case.cpu_s)
+    rows = [f"{case.cpu_s:.2f}\t{case.duration_s:.2f}\t{case.report}\t{case.name}\n" for case in ordered]
+    table.write_text("".join(["cpu_s\tduration_s\treport\ttest\n", *rows]), "utf-8")
+    print_costliest(f"the costliest tests (all are in {table})", cases, lambda case: case.name)
+    print_costliest("the costliest files", cases, lambda case: case.name.partition("::")[0])
+    print_costliest("all tests of each report", cases, lambda case: "")
+
+
+def print_costliest(title: str, cases: Sequence[Case], group_of: Callable[[Case], str]) -> None:
+    """Add up the times of each group of cases within a report, and print the groups that took the most CPU time."""
+    groups: defaultdict[str, list[Case]] = defaultdict(list)
     for case in cases:
-        files[case.report, case.name.partition("::")[0]] += case.duration_s
-    print(f"\n=== the slowest tests (all are in {table})")
-    for case in ordered[:SLOWEST]:
-        print(f"{case.duration_s:7.1f} s  {case.report:6} {case.name}")
-    print("\n=== the slowest files")
-    for report, file in sorted(files, key=lambda key: -files[key])[:SLOWEST]:
-        print(f"{files[report, file]:7.1f} s  {report:6} {file}")
+        groups[f"{case.report:6} {group_of(case)}".rstrip()].append(case)
+    sums = [
+        (sum(case.cpu_s for case in members), sum(case.duration_s for case in members), name)
+        for name, members in groups.items()
+    ]
+    print(f"\n=== {title}")
+    for cpu_s, duration_s, name in sorted(sums, reverse=True)[:SHOWN]:
+        print(f"{duration_s:7.1f} s, CPU {cpu_s:7.1f} s  {name}")
 
 
 def print_steps(folder: Path) -> bool:
-    """Print each step's duration, and return whether all succeeded."""
+    """Print each step's duration and CPU time, and return whether all succeeded."""
     print("\n=== steps")
     rows = [line.split() for line in (folder / "steps.txt").read_text("utf-8").splitlines()]
     for name, code, wall_s, user_s, system_s in rows:

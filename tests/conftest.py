@@ -1,9 +1,10 @@
-"""Make every run of the tests the same, select cases, and skip what needs a package or a program that is not here."""
+"""Make every run of the tests the same, select cases, time them, and skip what needs a missing package or program."""
 
 from __future__ import annotations
 
 import gc
 import importlib.util
+import os
 import re
 import shutil
 import signal
@@ -41,23 +42,27 @@ OPTIONAL: Final = {
 }
 PROGRAMS: Final = {"cc", "gcc", "g++", "clang", "nm", "objdump", "openssl", "mosquitto", "mosquitto_passwd", "pkill"}
 _ALL_LONG: Final = re.compile(r"^pytestmark = (\[\s+|.*)pytest\.mark\.(long|slow)\b", re.MULTILINE)
+_CPU_BEFORE_S: Final = pytest.StashKey[float]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--quick", action="store_true", help="run only the tests that are neither long nor slow")
     parser.addoption("--share", default="1/1", metavar="K/N", help="of the slow cases, run the K-th of N shares")
+    parser.addoption("--part", default="1/1", metavar="K/N", help="of the test files, run the K-th of N parts")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     if config.option.quick:
         config.option.markexpr = "not long and not slow"
-    _share(config)
+    _fraction(config, "--share")
+    _fraction(config, "--part")
 
 
-def _share(config: pytest.Config) -> tuple[int, int]:
-    found = re.fullmatch(r"(\d+)/(\d+)", config.option.share)
+def _fraction(config: pytest.Config, option: str) -> tuple[int, int]:
+    given = config.getoption(option)
+    found = re.fullmatch(r"(\d+)/(\d+)", given)
     if not found or not 1 <= int(found[1]) <= int(found[2]):
-        raise pytest.UsageError(f"--share {config.option.share}: give K/N with K from 1 to N, such as 3/10")
+        raise pytest.UsageError(f"{option} {given}: give K/N with K from 1 to N, such as 3/10")
     return int(found[1]), int(found[2])
 
 
@@ -84,11 +89,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     cases = defaultdict(list)
     for item in items:
         cases[item.nodeid.partition("[")[0]].append(item)
-    others = set()
-    for name, own in cases.items():
-        for place, item in enumerate(own):  # long(after=2) and slow(after=2) leave a test's first two cases unmarked
+    others = _of_other_parts(items, *_fraction(config, "--part"))
+    for name, of_test in cases.items():
+        for place, item in enumerate(of_test):  # long(after=2) and slow(after=2) leave the first two cases unmarked
             item.own_markers = [mark for mark in item.own_markers if place >= mark.kwargs.get("after", 0)]
-        others |= _of_other_shares(name, [item for item in own if item.get_closest_marker("slow")], *_share(config))
+        slow = [item for item in of_test if item.get_closest_marker("slow")]
+        others |= _of_other_shares(name, slow, *_fraction(config, "--share"))
     config.hook.pytest_deselected(items=list(others))
     items[:] = [item for item in items if item not in others]
 
@@ -97,6 +103,29 @@ def _of_other_shares(name: str, cases: list[pytest.Item], share: int, shares: in
     """Deal a test's cases evenly into shares, in an order that depends only on their names."""
     shuffled = sorted(cases, key=lambda item: zlib.crc32(item.nodeid.encode()))
     return {item for place, item in enumerate(shuffled, zlib.crc32(name.encode())) if place % shares != share - 1}
+
+
+def _of_other_parts(items: list[pytest.Item], part: int, parts: int) -> set[pytest.Item]:
+    """Divide the tests by their files' names alone, so that machines which collect different files still agree."""
+    return {item for item in items if zlib.crc32(item.nodeid.partition("::")[0].encode()) % parts != part - 1}
+
+
+def _cpu_s() -> float:
+    """Return the CPU time of this process, and of the processes that it has started and waited for."""
+    times = os.times()
+    return times.user + times.system + times.children_user + times.children_system
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_protocol(item: pytest.Item) -> None:
+    item.stash[_CPU_BEFORE_S] = _cpu_s()
+
+
+@pytest.hookimpl(tryfirst=True)  # before the report copies the properties
+def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> None:
+    """Put a test's CPU time, with that of its fixtures, into the JUnit file for .ci/report.py."""
+    if call.when == "teardown":
+        item.user_properties.append(("cpu_s", f"{_cpu_s() - item.stash[_CPU_BEFORE_S]:.2f}"))
 
 
 def missing(error: Exception) -> str | None:

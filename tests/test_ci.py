@@ -1,12 +1,16 @@
-"""CI fails on a skip that is not listed, and the shares of the exhaustive cases add up to all of them."""
+"""CI fails on a skip that is not listed, records CPU times, and loses no test where it divides its work."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+import yaml
 
 from tests.messages import mentions
 
@@ -52,7 +56,23 @@ def test_only_a_listed_skip_passes(
     done = report(tmp_path, *options)
     assert (done.returncode, done.stderr) == (code, "")
     assert (f'message = "{message}"' in done.stdout) == bool(code)
-    assert (tmp_path / "durations.tsv").read_text() == f"1.50\t{run}\ttests/test_a.py::{test}\n"
+    assert (tmp_path / "durations.tsv").read_text().endswith(f"\t1.50\t{run}\ttests/test_a.py::{test}\n")
+
+
+def test_cpu_times_are_added_up_by_file_and_by_report(tmp_path: Path) -> None:
+    cases = [
+        f'<testcase classname="tests.test_{file}" name="{name}" time="{duration_s}">'
+        f'<properties><property name="cpu_s" value="{cpu_s}"/></properties></testcase>'
+        for file, name, duration_s, cpu_s in [("a", "one", 1, 3), ("a", "two", 2, 4), ("b", "three", 20, 5)]
+    ]
+    (tmp_path / "long.xml").write_text(f"<testsuite>{''.join(cases)}</testsuite>")
+    lines = [" ".join(line.split()) for line in report(tmp_path).stdout.splitlines()]
+    files = lines.index("=== the costliest files")
+    assert lines[files + 1 : files + 3] == [
+        "3.0 s, CPU 7.0 s long tests/test_a.py",
+        "20.0 s, CPU 5.0 s long tests/test_b.py",
+    ]
+    assert "23.0 s, CPU 12.0 s long" in lines
 
 
 def test_a_failed_step_fails_the_run(tmp_path: Path) -> None:
@@ -106,3 +126,122 @@ def test_a_quick_run_takes_the_first_cases_and_imports_no_file_of_long_tests(tmp
     }
     done = pytest_in(tmp_path, files, "--quick")
     assert done.returncode == 0 and "2 passed" in done.stdout
+
+
+@pytest.mark.long
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows does not report the CPU time of child processes")
+def test_cpu_time_includes_fixtures_and_child_processes_but_not_waiting(tmp_path: Path) -> None:
+    text = """
+import subprocess, sys, time
+
+@pytest.fixture
+def busy_afterwards():
+    yield
+    subprocess.run([sys.executable, "-c", "import time\\nwhile time.process_time() < 0.5: pass"], check=True)
+
+def test_busy(busy_afterwards): pass
+def test_waiting(): time.sleep(0.5)
+"""
+    assert pytest_in(tmp_path, {"test_a.py": text}, "-n", "1", "--junitxml=long.xml").returncode == 0
+    report(tmp_path)
+    rows = [line.split("\t") for line in (tmp_path / "durations.tsv").read_text().splitlines()[1:]]
+    cpu_s = {name.partition("::")[2]: float(cpu) for cpu, _, _, name in rows}
+    assert cpu_s["test_busy"] > 0.45 and cpu_s["test_waiting"] < 0.25
+
+
+@pytest.mark.long
+def test_the_parts_hold_every_file_once(tmp_path: Path) -> None:
+    files = {f"test_{number}.py": "def test_a(): pass\ndef test_b(): pass" for number in range(8)}
+    runs = [pytest_in(tmp_path, files, "--collect-only", f"--part={k}/2").stdout for k in (1, 2)]
+    first, second = (Counter(line.partition("::")[0] for line in run.splitlines() if "::" in line) for run in runs)
+    assert first and second and not first.keys() & second.keys()
+    assert first + second == {f"tests/{name}": 2 for name in files}
+
+
+# These take the place of all that .ci/run and the Makefile start, and note how they were called.
+STAND_INS = {
+    ".venv/bin": "actionlint apt-get check-jsonschema clang-format docker-registry gossamer hf micromamba mypy python "
+    "ruff shellcheck",
+    ".venv-tf/bin": "python",
+    "scripts": "check_core check_parts setup",
+}
+GIT = 'case $2 in HEAD) echo "$COMMIT" ;; --is-shallow-repository) echo false ;; esac'
+needs_linux = pytest.mark.skipif(sys.platform != "linux" or not shutil.which("make"), reason="CI needs Linux and make")
+
+
+@pytest.fixture(scope="module")
+def stand_ins(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return a folder with the real .ci/run and Makefile, in which nothing is installed, built or tested."""
+    folder = tmp_path_factory.mktemp("stand-ins")
+    shutil.copytree(ROOT / ".ci", folder / ".ci")
+    shutil.copy(ROOT / "Makefile", folder)
+    (folder / "firmware/port/esphome").mkdir(parents=True)
+    note = 'echo "${0##*/} $*" >>"$CALLS"'
+    scripts = {f"{place}/{name}": note for place, names in STAND_INS.items() for name in names.split()}
+    scripts[".venv/bin/git"] = GIT
+    scripts[".venv/bin/id"] = "echo 0"
+    for name, text in scripts.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(f"#!/bin/sh\n{text}\n")
+        (folder / name).chmod(0o755)
+    return folder
+
+
+def calls_of(arguments: str, stand_ins: Path, folder: Path, commit: str = "0000000") -> list[str]:
+    """Run .ci/run in a copy of the stand-ins, and return the commands that it started."""
+    shutil.copytree(stand_ins, folder)
+    environment = {"PATH": os.environ["PATH"], "HOME": str(folder), "CALLS": str(folder / "calls"), "COMMIT": commit}
+    done = subprocess.run([folder / ".ci/run", *arguments.split()], env=environment, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return (folder / "calls").read_text().replace(str(folder), "").splitlines()
+
+
+@needs_linux
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("arguments", "commit", "systems"),
+    [
+        ("", "00000a0", "windows"),
+        ("", "00000a1", "arm"),
+        ("--system windows", "00000a1", "windows"),
+        ("--all", "00000a1", "windows arm"),
+        ("--system arm --all", "00000a0", "arm"),
+    ],
+)
+def test_the_systems_take_turns_and_only_their_packages_are_installed(
+    arguments: str, commit: str, systems: str, stand_ins: Path, tmp_path: Path
+) -> None:
+    calls = calls_of(f"{arguments} systems", stand_ins, tmp_path / "clone", commit)
+    assert f"python scripts/check_systems.py {systems} macos" in calls
+    packages = " ".join(call for call in calls if call.startswith("apt-get install")).split()
+    assert ("wine" in packages, "qemu-user" in packages) == ("windows" in systems, "arm" in systems)
+
+
+def work_in(calls: list[str]) -> set[str]:
+    """Return the commands that check something, with one command for each system and without the choice of a part."""
+    work = set()
+    for call in calls:
+        if "check_systems.py" in call:
+            work |= {f"check_systems.py {system}" for system in call.split()[2:]}
+        elif not call.startswith(("apt-get", "micromamba")):
+            work.add(re.sub(r" --part=\S+", "", call))
+    return work
+
+
+@needs_linux
+@pytest.mark.long
+@pytest.mark.parametrize(("job", "options"), [("change", ""), ("nightly", "--all")])
+def test_the_hosted_jobs_together_do_what_one_run_does(job: str, options: str, stand_ins: Path, tmp_path: Path) -> None:
+    described = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text("utf-8"))["jobs"][job]
+    template = described["with"]["arguments"]
+    runs = [
+        options,
+        *(template.replace("${{ matrix.steps }}", one) for one in described["strategy"]["matrix"]["steps"]),
+    ]
+    with ThreadPoolExecutor(4) as pool:
+        whole, *jobs = pool.map(lambda k: calls_of(runs[k], stand_ins, tmp_path / str(k)), range(len(runs)))
+    together = [call for calls in jobs for call in calls]
+    assert work_in(together) == work_in(whole)
+    assert any("-m long or slow" in call for call in whole) and any("--quick" in call for call in whole)
+    parts = re.findall(r"--part=(\S+)", " ".join(together))
+    assert parts == [f"{k + 1}/{len(parts)}" for k in range(len(parts))]

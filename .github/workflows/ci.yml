@@ -1,4 +1,5 @@
 # Each job runs some steps of .ci/run. The nightly run, tags and runs started by hand leave nothing out.
+# The steps are divided so that no job should need more than 30 minutes, even without cached builds. That is an estimate.
 name: CI
 
 on:
@@ -24,11 +25,17 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [lint types generated docs core metadata, demo tf, quick, long, systems]
+        steps:
+          - lint types generated docs core metadata
+          - demo tf
+          - systems
+          - quick
+          - long --part 1/3
+          - long --part 2/3
+          - long --part 3/3
     uses: ./.github/workflows/steps.yml
     with:
       arguments: ${{ matrix.steps }}
-      minutes: 45
 
   reference:
     name: files made on x86-64 Linux
@@ -55,7 +62,7 @@ jobs:
       matrix:
         runner: [windows-2025, macos-15, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 45
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
         with:
@@ -79,7 +86,7 @@ jobs:
       matrix:
         version: [v5.3.4, v6.0.2] # the oldest and the newest supported
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 30
     container: espressif/idf:${{ matrix.version }}
     steps:
       - uses: actions/checkout@v4
@@ -100,8 +107,20 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [lint types generated docs core metadata, demo tf, quick, long, systems]
+        steps:
+          - lint types generated docs core metadata
+          - demo tf
+          - systems --system windows
+          - systems --system arm
+          - quick
+          - long --part 1/8
+          - long --part 2/8
+          - long --part 3/8
+          - long --part 4/8
+          - long --part 5/8
+          - long --part 6/8
+          - long --part 7/8
+          - long --part 8/8
     uses: ./.github/workflows/steps.yml
     with:
       arguments: --all ${{ matrix.steps }}
-      minutes: 120

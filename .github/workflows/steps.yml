@@ -8,10 +8,6 @@ on:
         description: The options and steps for .ci/run.
         type: string
         required: true
-      minutes:
-        description: The time limit.
-        type: number
-        required: true
 
 permissions:
   contents: read
@@ -19,7 +15,9 @@ permissions:
 jobs:
   run:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ inputs.minutes }}
+    timeout-minutes: 30
+    env:
+      ARGUMENTS: ${{ inputs.arguments }}
     container:
       image: python:3.11-bookworm # the system and the Python for which .ci/run names its packages
       options: --init --privileged # the tests of containers start a Docker daemon of their own
@@ -33,13 +31,26 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - name: Name the job and the week
+        id: names
+        run: | # an artifact's name may not contain a slash
+          echo "job=$(echo "$ARGUMENTS" | tr ' /' '--')" >>"$GITHUB_OUTPUT"
+          echo "week=$(date +%G-%V)" >>"$GITHUB_OUTPUT"
+      # A build is named by a hash of its inputs, so another commit's cache is safe to use. Unpacking makes every build
+      # look recently used and none would ever be deleted, so each week begins with an empty cache.
+      - name: Keep the compiled C and the toolchain between runs
+        uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/gossamer/*
+            !~/.cache/gossamer/renode
+          key: builds-${{ steps.names.outputs.job }}-${{ steps.names.outputs.week }}-${{ github.sha }}
+          restore-keys: builds-${{ steps.names.outputs.job }}-${{ steps.names.outputs.week }}-
       - name: .ci/run ${{ inputs.arguments }}
-        env:
-          ARGUMENTS: ${{ inputs.arguments }}
         run: echo "$ARGUMENTS" | xargs .ci/run --keep-going --without test-data
       - name: Keep the logs and durations
         if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v4
         with:
-          name: ${{ inputs.arguments }}
+          name: logs-${{ steps.names.outputs.job }}
           path: build/ci
