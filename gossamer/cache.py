@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import stat
 import time
@@ -17,7 +18,8 @@ from gossamer.errors import GossamerError
 _VARIABLE: Final = "XDG_CACHE_HOME"
 _LITTLE_BYTES: Final = 1 << 20  # a disk with less free counts as full
 _KEPT_S: Final = 14 * 24 * 3600
-_BUILT: Final = "[0-9a-f]" * 24 + "*"  # builds are named by a hash of their parts
+_BUILT: Final = re.compile("[0-9a-f]{24}")  # the name of a build begins with a hash of its parts
+_LOCKS: Final = "locks"
 
 
 def cache_folder() -> Path:
@@ -74,27 +76,37 @@ def building(path: Path) -> Iterator[None]:
 
     This only saves work: where the file system has no locks, each process builds by itself.
     """
-    locks = path.parent / "locks"
+    locks = path.parent / _LOCKS
     with ExitStack() as stack:
         with suppress(OSError):
             locks.mkdir(exist_ok=True)
-            forget_unused(locks)
             stack.enter_context(system.locked(locks / path.name, wait=True))
         yield
 
 
 def forget_unused(folder: Path) -> None:
-    """Delete the builds in a folder of the cache that were neither made nor used in the last two weeks."""
+    """Delete the builds in a folder of the cache that were neither made nor used in the last two weeks.
+
+    Old locks go with them. This reads the whole folder, so call it once after a build and not for each file.
+    """
     oldest_s = time.time() - _KEPT_S
-    for path in folder.glob(_BUILT):
+    for path in (*_builds_in(folder), *_builds_in(folder / _LOCKS)):
         with suppress(OSError):  # another process may be as tidy
-            found = path.stat()
+            found = os.stat(path)
             if max(found.st_atime, found.st_mtime) >= oldest_s:
                 continue
             if stat.S_ISDIR(found.st_mode):
                 shutil.rmtree(path)
             else:
-                path.unlink()
+                os.unlink(path)
+
+
+def _builds_in(folder: Path) -> list[str]:
+    """List the builds as strings, because making thousands of `Path` objects takes longer than linking a program."""
+    try:
+        return [os.path.join(folder, name) for name in os.listdir(folder) if _BUILT.match(name)]
+    except OSError:
+        return []
 
 
 def _fault(folder: Path) -> str | None:

@@ -93,3 +93,4 @@ def test_what_edited_rules_leave_goes_after_two_weeks(home: Path) -> None:
     new = build(4)
     assert not any(path.exists() for path in edited)
     assert all(path.exists() for path in (*used, *new, tools))
+    assert [path.name for path in tools.with_name("locks").iterdir()] == [new[1].name]

@@ -29,6 +29,7 @@ class Inputs:
         self._forced = [name for flag, name in zip(flags, flags[1:], strict=False) if flag == "-include"]
         self._files: dict[str, tuple[bytes, list[str]]] = {}
         self._found: dict[str, list[str]] = {}
+        self._beside: dict[tuple[str, str], list[str]] = {}
 
     def digest(self, source: Path) -> str:
         """Return a hash of a source file and of all that it includes. Raises OSError."""
@@ -60,7 +61,9 @@ class Inputs:
     def _find(self, name: str, beside: str) -> list[str]:
         if name not in self._found:
             self._found[name] = _existing(name, self._folders)
-        return list(dict.fromkeys([*_existing(name, [beside]), *self._found[name]]))
+        if (name, beside) not in self._beside:
+            self._beside[name, beside] = _existing(name, [beside])
+        return list(dict.fromkeys([*self._beside[name, beside], *self._found[name]]))
 
 
 def _existing(name: str, folders: Sequence[str]) -> list[str]:

@@ -13,6 +13,7 @@ import re
 import subprocess
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
@@ -20,7 +21,7 @@ from types import MappingProxyType
 from typing import Final
 
 from gossamer._system import quoted
-from gossamer.cache import forget_unused, reuse
+from gossamer.cache import building, forget_unused, reuse
 from gossamer.files import whole_file
 from gossamer.native import FIRMWARE, Inputs, shared_object
 from gossamer.toolchain._error import ToolchainError
@@ -94,7 +95,7 @@ def build_image(
             raise ToolchainError(what, toolchain.tool("gcc"), "gossamer toolchain install")
         flags = [*flags, *_WITHOUT_LOOPS]
     folders = [*_FOLDERS, *include]
-    digests = _digests(sources, flags, folders)
+    digests = _digests(toolchain, sources, flags, folders)
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         objects = list(pool.map(lambda path: _object(toolchain, target, path, folders, digests[path], flags), sources))
     output.parent.mkdir(parents=True, exist_ok=True)
@@ -121,17 +122,8 @@ def build_cached(
     symbols: Mapping[str, int] = MappingProxyType({}),
 ) -> Image:
     """Build a program into the cache, under a hash of everything that decides its bytes. Raises ToolchainError."""
-    digests = _digests(sources, flags, [*_FOLDERS, *include])
-    words = [
-        toolchain.prefix,
-        toolchain.version(),
-        target,
-        *FLAGS,
-        *flags,
-        *_WITHOUT_LOOPS,
-        *_LINK_FLAGS,
-        repr(sorted(symbols.items())),
-    ]
+    digests = _digests(toolchain, sources, flags, [*_FOLDERS, *include])
+    words = [target, *FLAGS, *flags, *_WITHOUT_LOOPS, *_LINK_FLAGS, repr(sorted(symbols.items()))]
     key = hashlib.sha256("\0".join(words).encode())
     key.update("".join(digests.values()).encode() + script.read_bytes())
     kept = cache_folder().parent / "images" / f"{key.hexdigest()[:24]}-{name}"
@@ -148,24 +140,27 @@ def _object(
     toolchain: Toolchain, target: Target, source: Path, folders: Sequence[Path], digest: str, flags: Sequence[str]
 ) -> Path:
     words = [*FLAGS, *flags]
-    key = hashlib.sha256("\0".join([toolchain.prefix, toolchain.version(), target, *words, digest]).encode())
+    key = hashlib.sha256("\0".join([target, *words, digest]).encode())
     kept = cache_folder().parent / "objects" / f"{key.hexdigest()[:24]}-{source.stem}.o"
     if reuse(kept):
         return kept
     kept.parent.mkdir(parents=True, exist_ok=True)
-    includes = [f"-I{folder}" for folder in folders]
-    with whole_file(kept) as partial:
-        if toolchain.knows_chip:
-            _run([toolchain.tool("gcc"), *words, *includes, "-c", str(source), "-o", str(partial)], source.name)
-        else:
-            assembly = partial.with_suffix(".s")
-            _to_assembly(toolchain, target, source, [*words, *includes], assembly)
-            _run(
-                [toolchain.tool("as"), "--auto-litpools", f"-I{_TOOLCHAIN}", str(assembly), "-o", str(partial)],
-                source.name,
-            )
-            assembly.unlink()
+    # Different programs share the firmware's objects, and parallel workers may be building two of them.
+    with building(kept) if source.is_relative_to(FIRMWARE) else nullcontext():
+        if not reuse(kept):
+            with whole_file(kept) as partial:
+                _compile(toolchain, target, source, [*words, *(f"-I{folder}" for folder in folders)], partial)
     return kept
+
+
+def _compile(toolchain: Toolchain, target: Target, source: Path, words: Sequence[str], output: Path) -> None:
+    if toolchain.knows_chip:
+        _run([toolchain.tool("gcc"), *words, "-c", str(source), "-o", str(output)], source.name)
+        return
+    assembly = output.with_suffix(".s")
+    _to_assembly(toolchain, target, source, words, assembly)
+    _run([toolchain.tool("as"), "--auto-litpools", f"-I{_TOOLCHAIN}", str(assembly), "-o", str(output)], source.name)
+    assembly.unlink()
 
 
 def _to_assembly(toolchain: Toolchain, target: Target, source: Path, words: Sequence[str], output: Path) -> None:
@@ -210,10 +205,13 @@ def _too_large(toolchain: Toolchain, error: ToolchainError, objects: Sequence[Pa
     return ToolchainError(f"{first}; the largest symbols: {shown}", error.where, "make these smaller")
 
 
-def _digests(sources: Sequence[Path], flags: Sequence[str], folders: Sequence[Path]) -> dict[Path, str]:
-    """Hash what each source includes, together with the processor's description and the assembler's macros."""
+def _digests(
+    toolchain: Toolchain, sources: Sequence[Path], flags: Sequence[str], folders: Sequence[Path]
+) -> dict[Path, str]:
+    """Identify each source with its includes, the compiler, the processor's description and the assembler's macros."""
     inputs = Inputs(flags, [*folders, _TOOLCHAIN])
-    shared = "".join(inputs.digest(path) for path in sorted(_TOOLCHAIN.glob("*.*")))
+    described = (inputs.digest(path) for path in sorted(_TOOLCHAIN.glob("*.*")))
+    shared = "\0".join([toolchain.prefix, toolchain.version(), *described])
     return {source: shared + inputs.digest(source) for source in sources}
 
 

@@ -7,7 +7,19 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.native import FAST, NATIVE, BuildError, available, core_sources, executable, find_compiler, shared_library
+from gossamer.native import (
+    CHECKED,
+    FAST,
+    FIRMWARE,
+    NATIVE,
+    BuildError,
+    available,
+    core_sources,
+    executable,
+    find_compiler,
+    shared_library,
+    shared_path,
+)
 
 pytestmark = pytest.mark.skipif(not available(), reason="no C compiler here")
 
@@ -107,6 +119,20 @@ def test_parallel_builds_compile_once(tmp_path: Path, monkeypatch: pytest.Monkey
     with ThreadPoolExecutor(3) as pool:
         assert list(pool.map(answer, [source(tmp_path / "c", 42)] * 3)) == [42] * 3
     assert calls.read_text() == "\n"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("flags", [FAST, CHECKED], ids=["fast", "checked"])
+def test_programs_and_libraries_share_the_objects_of_the_core_and_the_kernels(
+    flags: tuple[str, ...], tmp_path: Path, cache: Path
+) -> None:
+    shared = [FIRMWARE / "core/gs_err.c", FIRMWARE / "q8/gs_q8_map.c"]
+    shared_path("library", shared, flags)
+    (tmp_path / "main.c").write_text("int main(void) { return 0; }\n")
+    executable("program", [*shared, tmp_path / "main.c"], (*flags, "-D_DEFAULT_SOURCE", "-pthread", "-Wl,-O1"))
+    assert len(list((cache / "objects").glob("*.o"))) == 3
+    shared_path("library", shared, (*flags, "-DGS_LANES=1"))
+    assert len(list((cache / "objects").glob("*.o"))) == 5
 
 
 def test_a_program_is_built(tmp_path: Path) -> None:
