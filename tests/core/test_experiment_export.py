@@ -15,7 +15,7 @@ from gossamer import native
 from gossamer.codegen.experiment import export_experiment
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
-from gossamer.native import FIRMWARE, BuildError, core_sources, executable, find_compiler, shared_library
+from gossamer.native import FIRMWARE, core_sources, executable, find_compiler, shared_library
 from gossamer.place import Row
 from gossamer.spec.constants import CONFIG_WORDS, CORE_ERRORS
 from gossamer.twin_sim import host
@@ -91,18 +91,20 @@ def defined(folder: Path, name: str) -> int:
     return int(value)
 
 
-@pytest.fixture
-def private_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keep what is built from a test's files out of the machine's cache."""
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-
-
-def build(folder: Path, compiler: str = "gcc", extra: tuple[str, ...] = ("-O1",)) -> Any:
+def build(folder: Path, compiler: str = "gcc") -> Any:
     (folder / "caller.c").write_text(CALLER)
     sources = [*core_sources(), *folder.glob("rules.c"), folder / "experiment.c", folder / "caller.c"]
     return shared_library(
-        "experiment", sources, DECLARED, (*flags(folder), *STRICT, *extra), compiler=find_compiler(compiler)
+        "experiment", sources, DECLARED, (*flags(folder), *STRICT, "-O1"), compiler=find_compiler(compiler)
     )
+
+
+def refusal(folder: Path, *extra: str) -> str:
+    """Return what the compiler says when it refuses the exported source."""
+    options = ["-fsyntax-only", f"-I{FIRMWARE / 'core'}", *flags(folder), *extra]
+    done = subprocess.run([*find_compiler().command, *options, folder / "experiment.c"], capture_output=True, text=True)
+    assert done.returncode != 0
+    return done.stderr
 
 
 @pytest.mark.parametrize("layers", [[64, 10], CNN], ids=["mlp", "cnn"])
@@ -133,7 +135,6 @@ def model_of(layers: Any) -> dict[str, Any]:
     return {"layers": layers} if isinstance(layers[0], int) else {"input": [8, 8, 1], "layers": layers}
 
 
-@pytest.mark.usefixtures("private_cache")
 @pytest.mark.parametrize("compiler", ["gcc", "clang"])
 def test_a_node_starts_in_exactly_the_arena_that_is_named(compiler: str, tmp_path: Path) -> None:
     if not shutil.which(compiler):
@@ -150,7 +151,6 @@ def test_a_node_starts_in_exactly_the_arena_that_is_named(compiler: str, tmp_pat
     assert lib.start_with(lib.image(), len(job.image), bytes(32), arena - 1) == CORE_ERRORS["ARENA"][0]
 
 
-@pytest.mark.usefixtures("private_cache")
 def test_a_build_for_one_experiment_refuses_what_it_left_out(tmp_path: Path) -> None:
     folder = tmp_path / "out"
     export_experiment(small_job(tmp_path), folder)
@@ -160,7 +160,6 @@ def test_a_build_for_one_experiment_refuses_what_it_left_out(tmp_path: Path) -> 
         assert lib.start_with(job.image, len(job.image), bytes(32), 1 << 20) == CORE_ERRORS["CONFIG"][0]
 
 
-@pytest.mark.usefixtures("private_cache")
 @pytest.mark.parametrize("part", ["SPEC", "WIRE"])
 def test_another_version_of_the_core_stops_the_compiler(part: str, tmp_path: Path) -> None:
     folder = tmp_path / "out"
@@ -169,21 +168,18 @@ def test_another_version_of_the_core_stops_the_compiler(part: str, tmp_path: Pat
     text, count = re.subn(rf"GS_{part}_VERSION != \d+", f"GS_{part}_VERSION != 77", header.read_text())
     assert count == 1
     header.write_text(text)
-    with pytest.raises(BuildError, match="run gossamer codegen again"):
-        build(folder)
+    assert "run gossamer codegen again" in refusal(folder)
 
 
-@pytest.mark.usefixtures("private_cache")
 def test_other_lanes_stop_the_compiler(tmp_path: Path) -> None:
     folder = tmp_path / "out"
     export_experiment(small_job(tmp_path), folder)
-    with pytest.raises(BuildError, match="experiment.cflags"):
-        build(folder, extra=("-UGS_LANES", "-DGS_LANES=8"))
+    assert "experiment.cflags" in refusal(folder, "-UGS_LANES", "-DGS_LANES=8")
 
 
 @pytest.fixture(scope="module")
 def usual() -> Path:
-    """Build the program that all runs use, before a test's own cache is set."""
+    """Build the program that all runs use."""
     return host.node_program()
 
 
@@ -201,7 +197,6 @@ POLICIES: list[tuple[dict[str, Any], Any]] = [
 ]
 
 
-@pytest.mark.usefixtures("private_cache")
 @pytest.mark.parametrize(("policy", "layers"), POLICIES, ids=[str(policy["name"]) for policy, _ in POLICIES])
 def test_nodes_with_the_experiment_built_in_compute_the_same(
     policy: dict[str, Any], layers: Any, usual: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -224,7 +219,6 @@ def test_nodes_with_the_experiment_built_in_compute_the_same(
     assert len({row["weights_crc"] for row in results[0][-1]}) >= 1
 
 
-@pytest.mark.usefixtures("private_cache")
 def test_the_flags_leave_other_policies_and_layers_out(tmp_path: Path) -> None:
     folder = tmp_path / "out"
     export_experiment(small_job(tmp_path), folder)
@@ -241,7 +235,6 @@ def test_the_flags_leave_other_policies_and_layers_out(tmp_path: Path) -> None:
     assert "dpsgd_share" in symbols["one"]
 
 
-@pytest.mark.usefixtures("private_cache")
 def test_an_authors_rules_start_with_their_node(tmp_path: Path) -> None:
     policy = {"name": f"{RULES / 'ranked_gist.py'}:RankedGist", "segments": 2}
     export_experiment(small_job(tmp_path, policy=policy), tmp_path / "out")

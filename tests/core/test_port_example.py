@@ -35,12 +35,9 @@ void uart_write(const uint8_t *data, size_t len)
 
 
 @pytest.mark.parametrize("compiler", ["gcc", "clang"])
-def test_the_port_of_the_readme_builds_and_starts(
-    compiler: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_the_port_of_the_readme_builds_and_starts(compiler: str, tmp_path: Path) -> None:
     if not shutil.which(compiler):
         pytest.skip(f"no {compiler} here")
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     _, _, rest = (FIRMWARE / "README.md").read_text().partition("```c\n")
     code, _, _ = rest.partition("```")
     header, found, body = code.partition("gs_err_t run(uint16_t id, const uint8_t key[GS_KEY_BYTES])")

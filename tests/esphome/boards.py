@@ -19,6 +19,7 @@ from tests.esphome.conftest import COMPONENTS, KEY, PYTHON, esphome
 
 HERE = Path(__file__).parent
 PATIENCE_S = 90
+CXX = ("g++", "-std=gnu++20")
 
 
 def build(folder: Path, block: dict, python: Path = PYTHON) -> Path:
@@ -46,14 +47,26 @@ def build(folder: Path, block: dict, python: Path = PYTHON) -> Path:
     compiling = [flag for flag in flags if not flag.startswith(("-l", "-std"))] + ["-Isrc"]
     defines = (project / "src/esphome/core/defines.h").read_bytes()
 
-    def compiled(source: Path) -> Path:
-        target = folder / f"{hashlib.sha256(defines + source.read_bytes()).hexdigest()[:16]}.o"
-        command = ["gcc", "-O1"] if source.suffix == ".c" else ["g++", "-std=gnu++20"]
-        command += ["-Wall", "-Werror"] if "gossamer" in source.parent.name else []
+    def make(target: Path, *command: str | Path) -> Path:
         if not target.exists():
-            done = subprocess.run([*command, *compiling, "-c", source, "-o", target], cwd=project, capture_output=True)
+            done = subprocess.run([*command, *compiling, "-o", target], cwd=project, capture_output=True)
             assert done.returncode == 0, done.stderr.decode()[:4000]
         return target
+
+    # Reading the common headers takes three quarters of the time of ESPHome's own files, so they are precompiled.
+    # Our files and main.cpp are compiled without them, and must include what they use.
+    header = folder / f"{hashlib.sha256(defines).hexdigest()[:16]}.h"
+    header.write_text('#include "esphome/core/application.h"\n')
+    make(header.with_suffix(".h.gch"), *CXX, "-xc++-header", header)
+
+    def compiled(source: Path) -> Path:
+        target = folder / f"{hashlib.sha256(defines + source.read_bytes()).hexdigest()[:16]}.o"
+        command = ["gcc", "-O1"] if source.suffix == ".c" else [*CXX]
+        if "gossamer" in source.parent.name:
+            command += ["-Wall", "-Werror"]
+        elif source.suffix == ".cpp" and source.name != "main.cpp":
+            command += ["-include", str(header)]
+        return make(target, *command, "-c", source)
 
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         objects = list(pool.map(compiled, [*project.glob("src/**/*.c"), *project.glob("src/**/*.cpp")]))

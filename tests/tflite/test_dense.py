@@ -31,7 +31,7 @@ from gossamer.codegen.ir import (
 from gossamer.codegen.kernels import sources_of
 from gossamer.codegen.lower import Table, _quantized, lower
 from gossamer.codegen.program import Settings, compile_graph
-from gossamer.native import CHECKED, FAST, FIRMWARE
+from gossamer.native import CHECKED, FAST, executable, find_compiler
 from tests.tflite.agree import agree, call_of, ours
 from tests.tflite.conftest import Compared
 from tests.tflite.layers import Drawn, in_bytes
@@ -320,10 +320,9 @@ def test_no_sanitizer_objects(
         data += inputs[0][0].tobytes() + outputs[0][0].tobytes()
     (tmp_path / "data").write_bytes(data)
     (tmp_path / "main.c").write_text("\n".join([*headers, MAIN, *calls, "    return failed;", "}", ""]))
-    core = [f"-I{FIRMWARE / 'core'}", *map(str, sources_of(kernels))]
-    command = [compiler, "-std=c11", *CHECKED, *flags, *core, *map(str, sources), str(tmp_path / "main.c")]
-    subprocess.run([*command, "-o", str(tmp_path / "run")], check=True)
-    done = subprocess.run([tmp_path / "run"], cwd=tmp_path, capture_output=True, text=True)
+    sources += [tmp_path / "main.c", *sources_of(kernels)]
+    built = executable("dense", sources, (*CHECKED, *flags), compiler=find_compiler(compiler))
+    done = subprocess.run([built], cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr[-3000:]
 
 

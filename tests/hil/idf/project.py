@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import re
-import subprocess
+import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from gossamer.native import CHECKED, FIRMWARE, core_sources, find_compiler, shared_object
+from gossamer.native import CHECKED, FIRMWARE, core_sources, executable, shared_object
 
 HERE: Final = Path(__file__).parent
 STUBS: Final = HERE / "stubs"
@@ -103,18 +103,18 @@ FLEET_FOLDERS: Final = tuple(
 def build(folder: Path, changes: Mapping[str, str], app: Path | None = None, *flags: str) -> Path:
     """Compile the port and the stubs under sanitizers, and link them with the core; returns the program.
 
-    With `app`, a .c file, the program is a board of a fleet.
+    With `app`, a .c file, the program is a board of a fleet. `flags` may name further .c files.
+    The objects are cached, so a file that does not include the configuration is compiled once for all of them.
     """
-    program = folder / "node"
     core = shared_object("idf-core", core_sources())
     files = [*sources(), *sorted(STUBS.glob("*.c"))]
-    compiler = find_compiler().command[0]
-    words = command(folder, changes, compiler, *CHECKED)
+    files += [Path(flag) for flag in flags if flag.endswith(".c")]
+    _, *words = command(folder, changes, "cc", *CHECKED)
     if app is not None:
         files = [*(path for path in files if path.name != "main.c"), *fleet_sources(), app]
         words += FLEET_FOLDERS
     if "-DGS_HAS_PSA" in flags:
         words += [f"-Wl,--wrap={name}" for name in re.findall(r"__wrap_(\w+)", (STUBS / "psa.c").read_text("utf-8"))]
-    words += [*map(str, files), str(core), *flags, "-pthread", "-o", str(program)]
-    subprocess.run(words, check=True, timeout=300)
-    return program
+    words += [*(flag for flag in flags if not flag.endswith(".c")), "-pthread"]
+    words += [f"-Wl,-L,{core.parent},-rpath,{core.parent}", f"-l:{core.name}"]
+    return Path(shutil.copy(executable("idf-node", files, words), folder / "node"))
