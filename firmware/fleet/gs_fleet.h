@@ -133,6 +133,7 @@ struct gs_fleet {
     uint32_t here_ms;
     uint32_t twin_ms;     /* when another board with this number was heard */
     uint32_t stranger_ms; /* and a frame that is none of this fleet's */
+    uint32_t damaged_ms;  /* when the stored samples were found damaged */
     uint32_t measured;    /* samples looked at, to ask those that are held out */
     uint32_t asked;
     uint32_t right;

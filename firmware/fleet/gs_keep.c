@@ -15,7 +15,8 @@
 #define HELD_OUT 1u
 #define QUIET 2u
 #define ANSWERED 4u
-#define QUIET_MIN 10u /* places for what nobody named, however little is named */
+#define CHECK_SHIFT 3u /* The other marks of a sample are a check of its class's name, from 1 to 31, or 0. */
+#define QUIET_MIN 10u  /* places for what nobody named, however little is named */
 
 enum { BY_PERSON, BY_NOBODY, BY_MODEL }; /* the values of keep->quiet */
 #define ASIDE 0x80u                      /* and a bit there */
@@ -66,6 +67,16 @@ static uint32_t label_of_id(const gs_keep_t *keep, uint8_t id)
 static void see_id(gs_keep_t *keep, uint8_t id)
 {
     keep->seen[id / 8] |= (uint8_t)(1u << id % 8);
+}
+
+static bool has_record_of_id(const gs_keep_t *keep, uint8_t id)
+{
+    return keep->recorded[id / 8] >> id % 8 & 1;
+}
+
+static uint8_t check_of(const gs_keep_t *keep, uint32_t label)
+{
+    return keep->image.names ? (uint8_t)(gs_load_u32(keep->image.names + 4 * label) % 31 + 1) : 0;
 }
 
 static gs_err_t add_record(gs_keep_t *keep, uint8_t kind, const void *data, size_t len)
@@ -120,6 +131,7 @@ static void on_class(gs_keep_t *keep, const uint8_t *data)
     const uint32_t holder = label_of_id(keep, data[4]);
     const uint32_t label = label_of_name(keep, data);
     see_id(keep, data[4]);
+    keep->recorded[data[4] / 8] |= (uint8_t)(1u << data[4] % 8);
     if (holder < keep->config->model.classes) {
         keep->ids[holder] = NO_ID;
     }
@@ -162,7 +174,7 @@ static void on_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
     }
     keep->numbers[place] = gs_load_u32(data);
     keep->labels[place] = data[6];
-    keep->held_out[place] = data[7] & HELD_OUT;
+    keep->held_out[place] = data[7];
     keep->quiet[place] = data[7] & QUIET ? BY_NOBODY : data[7] & ANSWERED ? BY_MODEL : BY_PERSON;
     memcpy(features_at(keep, place), data + RECORD_HEAD_BYTES, keep->config->row_bytes);
     keep->count = place >= keep->count ? place + 1 : keep->count;
@@ -174,8 +186,10 @@ static void pack_sample(gs_keep_t *keep, uint32_t place)
     uint8_t *record = keep->record;
     gs_store_u32(record, keep->numbers[place]);
     gs_store_u16(record + 4, (uint16_t)place);
+    const uint32_t check = is_aside(keep, place) ? 0 : check_of(keep, keep->labels[place]);
     record[6] = is_aside(keep, place) ? keep->labels[place] : keep->ids[keep->labels[place]];
-    record[7] = (uint8_t)((keep->held_out[place] ? HELD_OUT : 0) | marks[keep->quiet[place] & ~ASIDE]);
+    record[7] =
+        (uint8_t)((keep->held_out[place] ? HELD_OUT : 0) | marks[keep->quiet[place] & ~ASIDE] | check << CHECK_SHIFT);
     memcpy(record + RECORD_HEAD_BYTES, features_at(keep, place), keep->config->row_bytes);
 }
 
@@ -287,6 +301,57 @@ static void drop_unusable(gs_keep_t *keep)
     }
 }
 
+static void record_class(gs_keep_t *keep, uint32_t label, uint8_t id)
+{
+    uint8_t record[CLASS_BYTES];
+    keep->ids[label] = id;
+    see_id(keep, id);
+    if (keep->image.names) {
+        memcpy(record, keep->image.names + 4 * label, 4);
+        record[4] = id;
+        keep->is_mounted = add_record(keep, RECORD_CLASS, record, sizeof record) == GS_OK;
+    }
+}
+
+/* The label of a sample whose class has lost its record, or the number of classes if that is uncertain. It is the only class
+   without an id that has the sample's check, or else the class at the position of its id, unless ids are known to have moved. */
+static uint32_t guess_label(const gs_keep_t *keep, uint8_t id, uint8_t check)
+{
+    const uint32_t classes = keep->config->model.classes;
+    uint32_t matches = 0;
+    uint32_t match = classes;
+    bool has_moved_ids = keep->stored.marks & MOVED;
+    for (uint32_t label = 0; label < classes; ++label) {
+        has_moved_ids |= keep->ids[label] != NO_ID && keep->ids[label] != label;
+        if (keep->ids[label] == NO_ID && check_of(keep, label) == check) {
+            ++matches;
+            match = label;
+        }
+    }
+    if (matches == 1) {
+        return match;
+    }
+    const bool fits_position = id < classes && keep->ids[id] == NO_ID && (check == 0 || check == check_of(keep, id));
+    return fits_position && !has_moved_ids ? id : classes;
+}
+
+/* After damage, give the classes whose records are gone the ids that their samples have. Samples with a check go first. */
+static void restore_classes(gs_keep_t *keep)
+{
+    for (uint32_t pass = 0; pass < 2; ++pass) {
+        for (uint32_t place = 0; place < keep->count; ++place) {
+            const uint8_t id = keep->labels[place];
+            const uint8_t check = keep->held_out[place] >> CHECK_SHIFT;
+            const bool is_orphan = keep->numbers[place] > keep->stored.dropped_until && !has_record_of_id(keep, id) &&
+                                   label_of_id(keep, id) == keep->config->model.classes;
+            const uint32_t label = is_orphan && (check > 0 || pass == 1) ? guess_label(keep, id, check) : UINT32_MAX;
+            if (label < keep->config->model.classes) {
+                record_class(keep, label, id);
+            }
+        }
+    }
+}
+
 /* Give every class an id, and record those that the flash does not have yet. */
 static void give_ids(gs_keep_t *keep)
 {
@@ -295,13 +360,7 @@ static void give_ids(gs_keep_t *keep)
     keep->image.stamp.marks = keep->image.names ? NAMED : 0;
     for (uint32_t label = 0; label < keep->config->model.classes; ++label) {
         if (!by_name || keep->ids[label] == NO_ID) {
-            uint8_t record[CLASS_BYTES];
-            record[4] = keep->ids[label] = by_name ? free_id(keep, 0) : (uint8_t)label;
-            see_id(keep, record[4]);
-            if (keep->image.names) {
-                memcpy(record, keep->image.names + 4 * label, 4);
-                keep->is_mounted = add_record(keep, RECORD_CLASS, record, sizeof record) == GS_OK;
-            }
+            record_class(keep, label, by_name ? free_id(keep, 0) : (uint8_t)label);
         }
         keep->image.stamp.marks |= keep->ids[label] == label ? 0 : MOVED;
     }
@@ -314,6 +373,7 @@ static void give_labels(gs_keep_t *keep)
     for (uint32_t place = 0; place < keep->count; ++place) {
         const uint32_t label = label_of_id(keep, keep->labels[place]);
         const bool is_gone = label == keep->config->model.classes;
+        keep->held_out[place] &= HELD_OUT;
         const bool was_dropped = keep->numbers[place] <= keep->stored.dropped_until;
         if (was_dropped || (is_gone && keep->changes & GS_KEEP_BY_POSITION)) {
             keep->changes |= was_dropped ? 0 : GS_KEEP_CLASS_GONE;
@@ -335,7 +395,13 @@ static gs_err_t adopt(gs_keep_t *keep)
     if (keep->stored.places <= keep->config->shard_max) {
         keep->changes = 0; /* records beyond the places were dropped earlier */
     }
+    if (keep->log.is_damaged && !keep->has_stamp && keep->image.names) {
+        keep->stored.marks = NAMED; /* The stamp is gone, but the records of classes may not be. */
+    }
     drop_unusable(keep);
+    if (keep->log.is_damaged && keep->image.names && keep->stored.marks & NAMED) {
+        restore_classes(keep);
+    }
     give_ids(keep);
     give_labels(keep);
     const uint32_t before = keep->count;
@@ -350,7 +416,15 @@ gs_err_t gs_keep_write_stamp(gs_keep_t *keep)
 {
     gs_stamp_t *stamp = &keep->image.stamp;
     stamp->dropped_until = keep->stored.dropped_until;
-    return keep->has_stamp && memcmp(stamp, &keep->stored, sizeof *stamp) == 0 ? GS_OK : put_stamp(keep, stamp);
+    const bool is_stored = keep->has_stamp && memcmp(stamp, &keep->stored, sizeof *stamp) == 0;
+    gs_err_t err = is_stored ? GS_OK : put_stamp(keep, stamp);
+    /* Dropped samples and their stamp are erased too. If the new stamp were lost, they would have all later samples dropped. */
+    const bool has_dropped_all = !is_stored && keep->changes & (GS_KEEP_OTHER_FRONT | GS_KEEP_UNMATCHED);
+    if (!err && keep->is_mounted && (keep->log.is_damaged || has_dropped_all)) {
+        err = gs_log_compact(&keep->log);
+        keep->is_mounted = !err;
+    }
+    return err;
 }
 
 /* --- opening ---------------------------------------------------------------------------------------------------- */
@@ -555,4 +629,7 @@ gs_err_t gs_keep_drop_all(gs_keep_t *keep)
 
 #define GS_PARTS
 #include "gs_ledger.c"
+#include "gs_ledger_copies.c"
+#include "gs_ledger_open.c"
 #include "gs_ledger_own.c"
+#include "gs_ledger_rescue.c"

@@ -66,10 +66,11 @@ typedef struct {
     gs_log_t log;
     bool is_mounted;
     bool has_stamp;
-    bool has_labels;  /* false while the flash is read: `labels` holds class ids then */
-    uint8_t changes;  /* GS_KEEP_... */
-    uint8_t *ids;     /* of each label's class */
-    uint8_t seen[32]; /* a bit for each class id that the flash has */
+    bool has_labels;      /* false while the flash is read: `labels` holds class ids then, and `held_out` all marks */
+    uint8_t changes;      /* GS_KEEP_... */
+    uint8_t *ids;         /* of each label's class */
+    uint8_t seen[32];     /* a bit for each class id that the flash has */
+    uint8_t recorded[32]; /* and for each one that it has a record of */
     gs_keep_image_t image;
     gs_stamp_t stored; /* the stamp in flash; without one, the image's */
 } gs_keep_t;
@@ -87,7 +88,7 @@ gs_err_t gs_keep_open(gs_keep_t *keep, const gs_config_t *config, uint16_t node,
 gs_err_t gs_keep_open_for(gs_keep_t *keep, const gs_config_t *config, uint16_t node, uint8_t *features, void *memory,
                           const gs_flash_driver_t *driver, const gs_keep_image_t *image);
 
-/* Record that the flash now belongs to the image. After an error no sample is written until the next start. */
+/* Record that the flash now belongs to the image, and clear it of damage. After an error no sample is written until the next start. */
 gs_err_t gs_keep_write_stamp(gs_keep_t *keep);
 
 /* Keep a sample, or correct its label. Returns its place. GS_ERR_CHECKPOINT in *err: not in flash. */

@@ -177,6 +177,9 @@ static gs_err_t examples_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES]
     fleet->ranges = own->range;
     fleet->samples = own->ledger.count;
     own->quiet_ms = gs_fleet_now(fleet);
+    if (own->ledger.was_damaged) {
+        gs_update_tell_damage(fleet, true);
+    }
     if (own->ledger.is_updated) {
         gs_update_tell_samples(fleet, own->ledger.lost);
     }
@@ -221,7 +224,8 @@ static bool examples_publish(gs_fleet_t *fleet, examples_t *own)
     if (!own->ledger.is_vouched && gs_ledger_next(&own->ledger, GS_DRAFTS, 0)) {
         gs_sync_vouch(&own->sync);
     }
-    return gs_ledger_publish(&own->ledger, examples_random(fleet));
+    return gs_ledger_publish(&own->ledger, examples_random(fleet)) ||
+           (gs_sync_has_caught_up(&own->sync) && gs_ledger_share_rescued(&own->ledger, examples_random(fleet)));
 }
 
 /* Find an entry of a sample that has its label, or else one that has another; NULL if there is none. */

@@ -9,21 +9,10 @@
 
 #define FORGET_SKIPS 0x10000u /* versions at least */
 
-/* The bytes of both records. ENTRY goes on with the features. A REMOVAL whose HAVE is 0 frees the source's slot. */
-enum { AT_FRONT = 0, AT_BOARD = 4, AT_OWN = 6, AT_QUIET = 7, AT_LIFE = 8, AT_AFTER = 12, AT_UPTO = 16 };
-enum { AT_REPLACES = 20, AT_CLASS = 24, ENTRY_HEAD_BYTES = 28 };
-enum { AT_HAVE = 20, REMOVAL_BYTES = 24 };
-enum { OF_OTHER, OF_OWN, OF_DRAFTS }; /* at AT_OWN */
-
-static size_t entry_bytes(const gs_config_t *config)
-{
-    return ENTRY_HEAD_BYTES + config->row_bytes;
-}
-
 size_t gs_ledger_bytes(const gs_config_t *config)
 {
     const size_t place_bytes = sizeof(gs_entry_t) + sizeof(uint16_t) + config->row_bytes;
-    return (config->shard_max + 1) * place_bytes + 2 * entry_bytes(config);
+    return (config->shard_max + 1) * place_bytes + 2 * gs_ledger_entry_bytes(config);
 }
 
 /* --- reading ---------------------------------------------------------------------------------------------------- */
@@ -33,19 +22,43 @@ gs_entry_t *gs_ledger_entry_at(const gs_ledger_t *ledger, uint32_t rank)
     return &ledger->entries[ledger->order[rank]];
 }
 
-static uint64_t key_at(const gs_ledger_t *ledger, uint8_t slot)
-{
-    return gs_source_key(ledger->sources[slot].board, ledger->sources[slot].life);
-}
-
 uint8_t gs_ledger_find(const gs_ledger_t *ledger, uint16_t board, uint32_t life)
 {
     for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
-        if (ledger->sources[slot].have && key_at(ledger, slot) == gs_source_key(board, life)) {
+        if (ledger->sources[slot].have && gs_ledger_key(ledger, slot) == gs_source_key(board, life)) {
             return slot;
         }
     }
     return GS_NO_SOURCE;
+}
+
+uint32_t gs_ledger_sources_in_use(const gs_ledger_t *ledger)
+{
+    uint32_t used = 0;
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+        used += gs_ledger_next(ledger, slot, 0) != NULL;
+    }
+    return used;
+}
+
+/* The source without entries that has the most later sources of the same board, or GS_NO_SOURCE. Reusing a slot forgets what was
+   removed from it, and that source's removals have had the longest time to spread. */
+static uint8_t stalest_empty_slot(const gs_ledger_t *ledger)
+{
+    const gs_source_t *sources = ledger->sources;
+    uint8_t stalest = GS_NO_SOURCE;
+    uint32_t most = 0;
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+        uint32_t later = 0;
+        for (uint8_t other = 0; other < GS_SOURCES_MAX; ++other) {
+            later += sources[other].board == sources[slot].board && sources[other].life > sources[slot].life;
+        }
+        if ((stalest == GS_NO_SOURCE || later > most) && !gs_ledger_next(ledger, slot, 0)) {
+            stalest = slot;
+            most = later;
+        }
+    }
+    return stalest;
 }
 
 uint8_t gs_ledger_room(const gs_ledger_t *ledger, uint16_t board, uint32_t life, bool has_entries)
@@ -55,14 +68,16 @@ uint8_t gs_ledger_room(const gs_ledger_t *ledger, uint16_t board, uint32_t life,
         if (!ledger->sources[slot].have) {
             return slot;
         }
-        greatest = key_at(ledger, slot) > key_at(ledger, greatest) ? slot : greatest;
+        greatest = gs_ledger_key(ledger, slot) > gs_ledger_key(ledger, greatest) ? slot : greatest;
     }
-    for (uint8_t slot = 0; has_entries && slot < GS_SOURCES_MAX; ++slot) {
-        if (!gs_ledger_next(ledger, slot, 0)) {
-            return slot;
-        }
+    if (!has_entries) {
+        return GS_NO_SOURCE;
     }
-    return has_entries && gs_source_key(board, life) < key_at(ledger, greatest) ? greatest : GS_NO_SOURCE;
+    const uint8_t empty = stalest_empty_slot(ledger);
+    if (empty != GS_NO_SOURCE) {
+        return empty;
+    }
+    return gs_source_key(board, life) < gs_ledger_key(ledger, greatest) ? greatest : GS_NO_SOURCE;
 }
 
 const gs_entry_t *gs_ledger_next(const gs_ledger_t *ledger, uint8_t source, uint32_t after)
@@ -77,7 +92,7 @@ const gs_entry_t *gs_ledger_next(const gs_ledger_t *ledger, uint8_t source, uint
     return next;
 }
 
-static bool holds_version(const gs_ledger_t *ledger, uint8_t source, uint32_t version)
+bool gs_ledger_holds(const gs_ledger_t *ledger, uint8_t source, uint32_t version)
 {
     const gs_entry_t *entry = gs_ledger_next(ledger, source, version - 1);
     return entry && entry->version == version;
@@ -110,8 +125,7 @@ gs_offer_t gs_ledger_offer(const gs_ledger_t *ledger, const gs_entry_t *entry)
 
 /* --- writing ---------------------------------------------------------------------------------------------------- */
 
-/* After a failure the flash lags behind, so the next start would use this source's versions again: it ends here. */
-static void give_up_flash(gs_ledger_t *ledger)
+void gs_ledger_give_up_flash(gs_ledger_t *ledger)
 {
     ledger->is_mounted = false;
     ledger->own = GS_NO_SOURCE;
@@ -120,8 +134,16 @@ static void give_up_flash(gs_ledger_t *ledger)
 void gs_ledger_store_record(gs_ledger_t *ledger, uint8_t kind, const void *data, size_t len)
 {
     if (ledger->is_mounted && gs_log_add(&ledger->log, kind, data, len) != GS_OK) {
-        give_up_flash(ledger);
+        gs_ledger_give_up_flash(ledger);
     }
+}
+
+static uint8_t mark_of(const gs_ledger_t *ledger, uint8_t slot)
+{
+    if (slot >= GS_DRAFTS) {
+        return slot == GS_DRAFTS ? OF_DRAFTS : OF_RESCUED;
+    }
+    return slot == ledger->own ? OF_OWN : OF_OTHER;
 }
 
 static uint8_t *begin_record(gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint32_t upto)
@@ -129,7 +151,7 @@ static uint8_t *begin_record(gs_ledger_t *ledger, uint8_t slot, uint32_t after, 
     uint8_t *record = ledger->record;
     gs_store_u32(record + AT_FRONT, ledger->owner.front_crc);
     gs_store_u16(record + AT_BOARD, ledger->sources[slot].board);
-    record[AT_OWN] = slot == GS_DRAFTS ? OF_DRAFTS : slot == ledger->own ? OF_OWN : OF_OTHER;
+    record[AT_OWN] = mark_of(ledger, slot);
     record[AT_QUIET] = 0;
     gs_store_u32(record + AT_LIFE, ledger->sources[slot].life);
     gs_store_u32(record + AT_AFTER, after);
@@ -139,13 +161,14 @@ static uint8_t *begin_record(gs_ledger_t *ledger, uint8_t slot, uint32_t after, 
 
 void gs_ledger_store_entry(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *offer)
 {
+    gs_ledger_store_gaps(ledger, slot, offer->after, offer->version - 1, offer->replaces, offer->version - 1);
     uint8_t *record = begin_record(ledger, slot, offer->after, offer->version);
     record[AT_QUIET] = offer->quiet;
     gs_store_u32(record + AT_REPLACES, offer->replaces);
     gs_store_u32(record + AT_CLASS,
                  offer->label == GS_ASIDE ? offer->name : gs_load_u32(ledger->owner.names + 4 * offer->label));
     memcpy(record + ENTRY_HEAD_BYTES, offer->features, ledger->owner.config->row_bytes);
-    gs_ledger_store_record(ledger, RECORD_ENTRY, record, entry_bytes(ledger->owner.config));
+    gs_ledger_store_record(ledger, RECORD_ENTRY, record, gs_ledger_entry_bytes(ledger->owner.config));
 }
 
 static void tell_change(gs_ledger_t *ledger, uint32_t place)
@@ -172,22 +195,24 @@ static void free_places(gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint3
     ledger->held = kept;
 }
 
-/* Remove those entries for good, and set the source's `have`. */
-static void remove_entries(gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint32_t upto, uint32_t have)
+void gs_ledger_remove(gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint32_t upto, uint32_t have)
 {
+    gs_ledger_store_gaps(ledger, slot, after, upto, 0, have);
     uint8_t *record = begin_record(ledger, slot, after, upto);
     gs_store_u32(record + AT_HAVE, have);
     gs_ledger_store_record(ledger, RECORD_REMOVAL, record, REMOVAL_BYTES);
     free_places(ledger, slot, after, upto);
-    ledger->sources[slot].have = have;
+    const bool is_freed = slot >= GS_RESCUED ? !gs_ledger_next(ledger, slot, 0) : have == 0;
+    ledger->sources[slot].have = is_freed ? 0 : have;
     ledger->sources[slot].dropped = upto;
-    ledger->own = !have && slot == ledger->own ? GS_NO_SOURCE : ledger->own;
+    ledger->own = is_freed && slot == ledger->own ? GS_NO_SOURCE : ledger->own;
+    ledger->heir = is_freed && slot == ledger->heir ? GS_NO_SOURCE : ledger->heir;
     ++ledger->changes;
 }
 
 void gs_ledger_remove_range(gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint32_t upto)
 {
-    remove_entries(ledger, slot, after, upto, ledger->sources[slot].have);
+    gs_ledger_remove(ledger, slot, after, upto, ledger->sources[slot].have);
 }
 
 void gs_ledger_remove_entry(gs_ledger_t *ledger, const gs_entry_t *entry)
@@ -196,18 +221,17 @@ void gs_ledger_remove_entry(gs_ledger_t *ledger, const gs_entry_t *entry)
 }
 
 /* Skip more than 65,536 versions, to a round number: boards that forget at the same time then agree on it. */
-static void forget_source(gs_ledger_t *ledger, uint8_t slot)
+static void forget_source(gs_ledger_t *ledger, uint8_t slot, uint32_t have)
 {
-    const uint32_t have = ledger->sources[slot].have;
     const uint32_t upto = have < VERSION_END ? ((have >> 16) + 2) << 16 : UINT32_MAX;
-    remove_entries(ledger, slot, 0, upto, upto);
+    gs_ledger_remove(ledger, slot, 0, upto, upto);
 }
 
-static void drop_drafts(gs_ledger_t *ledger)
+void gs_ledger_drop_drafts(gs_ledger_t *ledger)
 {
     const uint32_t have = ledger->sources[GS_DRAFTS].have; /* it stays, so that old records never match a new draft */
     if (gs_ledger_next(ledger, GS_DRAFTS, 0)) {
-        remove_entries(ledger, GS_DRAFTS, 0, have, have);
+        gs_ledger_remove(ledger, GS_DRAFTS, 0, have, have);
     }
 }
 
@@ -221,7 +245,7 @@ uint8_t gs_ledger_admit(gs_ledger_t *ledger, uint16_t board, uint32_t life, bool
     ledger->is_crowded |= has_entries && (slot == GS_NO_SOURCE || gs_ledger_next(ledger, slot, 0));
     if (slot != GS_NO_SOURCE) {
         if (ledger->sources[slot].have) {
-            remove_entries(ledger, slot, 0, UINT32_MAX, 0);
+            gs_ledger_remove(ledger, slot, 0, UINT32_MAX, 0);
         }
         ledger->sources[slot] = (gs_source_t){.life = life, .board = board};
     }
@@ -234,35 +258,47 @@ bool gs_ledger_is_older(const gs_ledger_t *ledger, const gs_entry_t *entry, cons
         return entry->version < other->version;
     }
     return other->source == GS_DRAFTS ||
-           (entry->source != GS_DRAFTS && key_at(ledger, entry->source) < key_at(ledger, other->source));
+           (entry->source != GS_DRAFTS && gs_ledger_key(ledger, entry->source) < gs_ledger_key(ledger, other->source));
+}
+
+/* Whether an entry gives way before the present victim, whose group is as large and whose label is not greater. */
+static bool wins_tie(const gs_ledger_t *ledger, const gs_entry_t *entry, const gs_entry_t *victim)
+{
+    const uint16_t board = ledger->sources[entry->source].board;
+    const uint16_t victim_board = ledger->sources[victim->source].board;
+    if (board != victim_board) {
+        return board > victim_board;
+    }
+    return entry->label != victim->label || gs_ledger_is_older(ledger, entry, victim);
 }
 
 /* The oldest entry of the largest group with one board and one label. Ties go by the groups' names, so ledgers drop the same
-   entries in whatever order these arrive. */
-static const gs_entry_t *choose_victim(const gs_ledger_t *ledger)
+   entries in whatever order these arrive. Only the slots from `first` on count; NULL if they have no entry. */
+static const gs_entry_t *choose_victim(const gs_ledger_t *ledger, uint8_t first)
 {
     const gs_source_t *sources = ledger->sources;
-    uint8_t groups[GS_DRAFTS + 1] = {0}; /* the first slot with the same board */
-    for (uint8_t slot = 0; slot <= GS_DRAFTS; ++slot) {
+    uint8_t groups[GS_SLOTS] = {0}; /* the first slot with the same board */
+    for (uint8_t slot = 0; slot < GS_SLOTS; ++slot) {
         while (sources[groups[slot]].board != sources[slot].board) {
             ++groups[slot];
         }
     }
-    const gs_entry_t *victim = gs_ledger_entry_at(ledger, 0);
+    const gs_entry_t *victim = NULL;
     uint32_t most = 0;
     for (uint32_t begin = 0, end = 0; begin < ledger->held; begin = end) {
-        uint16_t counts[GS_DRAFTS + 1] = {0};
+        uint16_t counts[GS_SLOTS] = {0};
         for (; end < ledger->held && gs_ledger_entry_at(ledger, end)->label == gs_ledger_entry_at(ledger, begin)->label;
              ++end) {
-            ++counts[groups[gs_ledger_entry_at(ledger, end)->source]];
+            const uint8_t slot = gs_ledger_entry_at(ledger, end)->source;
+            if (slot >= first) {
+                ++counts[groups[slot]];
+            }
         }
         for (uint32_t rank = begin; rank < end; ++rank) {
             const gs_entry_t *entry = gs_ledger_entry_at(ledger, rank);
             const uint8_t group = groups[entry->source];
-            const bool wins_tie = group != groups[victim->source]
-                                      ? sources[group].board > sources[victim->source].board
-                                      : entry->label != victim->label || gs_ledger_is_older(ledger, entry, victim);
-            if (counts[group] > most || (counts[group] == most && wins_tie)) {
+            if (entry->source >= first &&
+                (counts[group] > most || (counts[group] == most && wins_tie(ledger, entry, victim)))) {
                 most = counts[group];
                 victim = entry;
             }
@@ -271,10 +307,11 @@ static const gs_entry_t *choose_victim(const gs_ledger_t *ledger)
     return victim;
 }
 
-void gs_ledger_make_room(gs_ledger_t *ledger)
+/* If the ledger holds too many entries, remove one of the slots from `first` on. */
+static void evict(gs_ledger_t *ledger, uint8_t first)
 {
-    if (ledger->held > ledger->owner.config->shard_max) {
-        const gs_entry_t *victim = choose_victim(ledger);
+    const gs_entry_t *victim = ledger->held > ledger->owner.config->shard_max ? choose_victim(ledger, first) : NULL;
+    if (victim) {
         if (ledger->is_loading) {
             ledger->lost |= GS_KEEP_FEWER_PLACES;
         } else {
@@ -282,6 +319,11 @@ void gs_ledger_make_room(gs_ledger_t *ledger)
         }
         gs_ledger_remove_entry(ledger, victim);
     }
+}
+
+void gs_ledger_make_room(gs_ledger_t *ledger)
+{
+    evict(ledger, 0);
 }
 
 static bool sorts_after(const gs_ledger_t *ledger, uint32_t place, const gs_offer_t *offer)
@@ -334,7 +376,10 @@ void gs_ledger_take(gs_ledger_t *ledger, const gs_offer_t *offer)
     if (slot != GS_NO_SOURCE) {
         ledger->own = slot == ledger->own ? GS_NO_SOURCE : ledger->own; /* the flash is an old copy */
         gs_ledger_store_entry(ledger, slot, offer);
-        (void)gs_ledger_insert(ledger, slot, offer);
+        gs_ledger_drop_twin(ledger, gs_ledger_insert(ledger, slot, offer));
+        gs_ledger_drop_rescued(ledger, slot);
+        evict(ledger,
+              GS_RESCUED); /* A rescued entry may have been removed elsewhere, so it must not push out another. */
         gs_ledger_make_room(ledger);
     }
 }
@@ -361,15 +406,15 @@ bool gs_ledger_restrict(gs_ledger_t *ledger, uint16_t board, uint32_t life, uint
     if (board == ledger->owner.board && source->have && count == 0 && have - source->have >= FORGET_SKIPS) {
         /* This board was forgotten, with all that it was taught before it heard of that. */
         const uint32_t before = ledger->held;
-        drop_drafts(ledger);
+        gs_ledger_drop_drafts(ledger);
         if (ledger->own != GS_NO_SOURCE && ledger->own != slot && gs_ledger_next(ledger, ledger->own, 0)) {
-            forget_source(ledger, ledger->own);
+            forget_source(ledger, ledger->own, ledger->sources[ledger->own].have);
         }
         ledger->was_forgotten |= ledger->held < before;
     }
     for (const gs_entry_t *entry; (entry = gs_ledger_next(ledger, slot, after)) && entry->version <= upto;) {
         if (count == 0) {
-            remove_entries(ledger, slot, after, upto, have);
+            gs_ledger_remove(ledger, slot, after, upto, have);
         } else if (is_listed(entry->crc, crcs, count)) {
             ++held;
             after = entry->version;
@@ -378,8 +423,9 @@ bool gs_ledger_restrict(gs_ledger_t *ledger, uint16_t board, uint32_t life, uint
         }
     }
     if (held == count && have > source->have) {
-        remove_entries(ledger, slot, have, have, have);
+        gs_ledger_remove(ledger, slot, have, have, have);
     }
+    gs_ledger_drop_rescued(ledger, slot);
     return held == count;
 }
 
@@ -387,11 +433,21 @@ uint32_t gs_ledger_forget(gs_ledger_t *ledger, uint16_t board)
 {
     const uint32_t before = ledger->count;
     if (board == ledger->owner.board) {
-        drop_drafts(ledger);
+        gs_ledger_drop_drafts(ledger);
     }
     for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
         if (ledger->sources[slot].have && ledger->sources[slot].board == board) {
-            forget_source(ledger, slot);
+            forget_source(ledger, slot, ledger->sources[slot].have);
+        }
+    }
+    for (uint8_t rescued = GS_RESCUED; rescued < GS_SLOTS; ++rescued) {
+        const gs_source_t source = ledger->sources[rescued];
+        if (source.have && source.board == board) {
+            const uint8_t slot = gs_ledger_admit(ledger, board, source.life, false);
+            if (slot != GS_NO_SOURCE && ledger->sources[slot].have < source.have) {
+                forget_source(ledger, slot, source.have);
+            }
+            gs_ledger_remove_range(ledger, rescued, 0, UINT32_MAX);
         }
     }
     return before - ledger->count;
@@ -402,159 +458,6 @@ void gs_ledger_drop_aside(gs_ledger_t *ledger)
     while (ledger->held > ledger->count) {
         gs_ledger_remove_entry(ledger, gs_ledger_entry_at(ledger, ledger->held - 1));
     }
-}
-
-/* --- opening ---------------------------------------------------------------------------------------------------- */
-
-static bool is_of_ledger(const gs_ledger_t *ledger, uint8_t kind, const uint8_t *data, size_t len)
-{
-    const bool has_its_length = kind == RECORD_ENTRY ? len == entry_bytes(ledger->owner.config)
-                                                     : kind == RECORD_REMOVAL && len == REMOVAL_BYTES;
-    return has_its_length && gs_load_u32(data + AT_FRONT) == ledger->owner.front_crc;
-}
-
-/* A removal follows the last copy of its entries, so it is only needed for the `have` in it. */
-static bool ledger_needs(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
-{
-    const gs_ledger_t *ledger = ctx;
-    if (!is_of_ledger(ledger, kind, data, len)) {
-        return (kind == RECORD_START && len == sizeof ledger->stamp && memcmp(data, &ledger->stamp, len) == 0) ||
-               (kind == RECORD_ROSTER && len == sizeof ledger->roster && memcmp(data, &ledger->roster, len) == 0) ||
-               (kind == RECORD_LESSON && len == sizeof ledger->lesson && memcmp(data, &ledger->lesson, len) == 0);
-    }
-    const uint8_t slot = data[AT_OWN] == OF_DRAFTS
-                             ? GS_DRAFTS
-                             : gs_ledger_find(ledger, gs_load_u16(data + AT_BOARD), gs_load_u32(data + AT_LIFE));
-    const uint32_t upto = gs_load_u32(data + AT_UPTO);
-    if (slot == GS_NO_SOURCE) {
-        return false;
-    }
-    const gs_source_t *source = &ledger->sources[slot];
-    return kind == RECORD_ENTRY ? holds_version(ledger, slot, upto)
-                                : gs_load_u32(data + AT_HAVE) == source->have && upto == source->dropped;
-}
-
-static void load_entry(gs_ledger_t *ledger, uint8_t slot, const uint8_t *data)
-{
-    gs_offer_t offer = {.after = gs_load_u32(data + AT_AFTER),
-                        .version = gs_load_u32(data + AT_UPTO),
-                        .replaces = gs_load_u32(data + AT_REPLACES),
-                        .label = GS_ASIDE,
-                        .quiet = data[AT_QUIET] != 0,
-                        .features = data + ENTRY_HEAD_BYTES,
-                        .name = gs_load_u32(data + AT_CLASS)};
-    for (uint8_t label = 0; label < ledger->owner.config->model.classes; ++label) {
-        offer.label = memcmp(ledger->owner.names + 4 * label, data + AT_CLASS, 4) ? offer.label : label;
-    }
-    if (offer.version && !holds_version(ledger, slot, offer.version)) { /* a record that moved comes again */
-        gs_ledger_make_room(ledger); /* only now: the removal that made room may have followed the previous entry */
-        (void)gs_ledger_insert(ledger, slot, &offer);
-    }
-}
-
-static void load_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
-{
-    gs_ledger_t *ledger = ctx;
-    ledger->is_foreign |= kind < RECORD_ENTRY;
-    if (kind == RECORD_START && len == sizeof ledger->stamp) {
-        memcpy(&ledger->stamp, data, len);
-        ledger->is_foreign = false;
-    }
-    if (kind == RECORD_ROSTER && len == sizeof ledger->roster) {
-        memcpy(&ledger->roster, data, len);
-        ledger->has_roster = true;
-    }
-    if (kind == RECORD_LESSON && len == sizeof ledger->lesson) {
-        memcpy(&ledger->lesson, data, len);
-    }
-    if (!is_of_ledger(ledger, kind, data, len)) {
-        return;
-    }
-    const uint8_t slot = data[AT_OWN] == OF_DRAFTS
-                             ? GS_DRAFTS
-                             : gs_ledger_admit(ledger, gs_load_u16(data + AT_BOARD), gs_load_u32(data + AT_LIFE), true);
-    if (slot == GS_NO_SOURCE) {
-        return;
-    }
-    if (data[AT_OWN] == OF_OWN && ledger->sources[slot].board == ledger->owner.board) {
-        ledger->own = slot;
-    }
-    if (kind == RECORD_ENTRY) {
-        load_entry(ledger, slot, data);
-        return;
-    }
-    const uint32_t had = ledger->sources[slot].have;
-    const uint32_t have = gs_load_u32(data + AT_HAVE);
-    remove_entries(ledger, slot, gs_load_u32(data + AT_AFTER), gs_load_u32(data + AT_UPTO),
-                   have && have < had ? had : have);
-}
-
-/* Drop what the image has no use for. The stamp follows, so a power cut only makes this happen again. */
-static void carry_over(gs_ledger_t *ledger)
-{
-    const bool is_other_front = ledger->stamp.front_crc != ledger->owner.front_crc;
-    if (ledger->is_foreign || is_other_front) {
-        ledger->lost = ledger->is_foreign ? GS_KEEP_OTHER_LEARNER : GS_KEEP_OTHER_FRONT;
-    }
-    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
-        const uint32_t have = ledger->sources[slot].have;
-        if (have && (ledger->is_foreign || is_other_front)) {
-            remove_entries(ledger, slot, 0, UINT32_MAX, 0); /* what is left of an earlier time is incomplete */
-        } else if (have && ledger->lost) {
-            remove_entries(ledger, slot, have, have, have); /* the entry that implied it may be gone */
-        }
-    }
-    if (ledger->is_foreign || is_other_front) {
-        drop_drafts(ledger);
-    }
-    ledger->lost |= ledger->held > ledger->count ? GS_KEEP_SET_ASIDE : 0;
-}
-
-static void store_stamp(gs_ledger_t *ledger, uint32_t reserved)
-{
-    const gs_ledger_stamp_t stamp = {ledger->owner.config->image_crc, ledger->owner.front_crc, reserved};
-    gs_ledger_store_record(ledger, RECORD_START, &stamp, sizeof stamp);
-    ledger->stamp = stamp; /* after the write: until then the log has to move the old one along */
-}
-
-void gs_ledger_reserve(gs_ledger_t *ledger, uint32_t until)
-{
-    store_stamp(ledger, until);
-}
-
-void gs_ledger_open(gs_ledger_t *ledger, const gs_ledger_owner_t *owner, const gs_flash_driver_t *driver, void *memory)
-{
-    const gs_config_t *config = owner->config;
-    const size_t places = config->shard_max + 1;
-    memset(ledger, 0, sizeof *ledger);
-    ledger->owner = *owner;
-    ledger->entries = memory;
-    ledger->order = (uint16_t *)(ledger->entries + places);
-    ledger->features = (uint8_t *)(ledger->order + places);
-    ledger->record = ledger->features + places * config->row_bytes;
-    ledger->own = GS_NO_SOURCE;
-    ledger->stamp = (gs_ledger_stamp_t){config->image_crc, owner->front_crc, 0};
-    ledger->sources[GS_DRAFTS].board = owner->board;
-    ledger->is_loading = true;
-    const gs_log_owner_t log_owner = {ledger, ledger_needs, ledger->record + entry_bytes(config), entry_bytes(config)};
-    ledger->is_mounted = gs_log_mount(&ledger->log, driver, &log_owner, load_record) == GS_OK;
-    if (ledger
-            ->has_roster) { /* the marks of entries are less sure, as those of an earlier source may have moved ahead */
-        ledger->own = gs_ledger_find(ledger, owner->board, ledger->roster.life);
-    }
-    ledger->own = ledger->is_mounted ? ledger->own : GS_NO_SOURCE;
-    ledger->is_updated = ledger->is_foreign || ledger->stamp.image_crc != config->image_crc;
-    const bool has_overflowed = ledger->lost & GS_KEEP_FEWER_PLACES;
-    carry_over(ledger);
-    gs_ledger_make_room(ledger);
-    /* What was dropped while reading has no record of its removal, and must not be read again. */
-    if (has_overflowed && ledger->is_mounted && gs_log_compact(&ledger->log) != GS_OK) {
-        give_up_flash(ledger);
-    }
-    if (ledger->is_updated || ledger->stamp.reserved == 0) {
-        store_stamp(ledger, ledger->stamp.reserved ? ledger->stamp.reserved : 1);
-    }
-    ledger->is_loading = false;
 }
 
 #endif

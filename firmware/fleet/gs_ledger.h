@@ -5,11 +5,16 @@
    seen everything: an entry up to there that it does not hold was removed, and is never taken again. So correcting, forgetting
    and making room are all removals, and ledgers that compare notes end up equal in whatever order they do so.
 
-   Whatever a ledger lacks therefore counts as removed for the whole fleet, and two rules keep it from lacking an entry by accident:
+   Whatever a ledger lacks therefore counts as removed for the whole fleet, and three rules keep it from lacking an entry by
+   accident:
    - An entry whose class the image does not have is *set aside*: it is stored and shared like any other, but not learned from.
-   - A flash may be an old copy, whose source has gone on elsewhere. So the first label after a start begins a new source, while
-     slots are plentiful. Until the neighbours have vouched for the ledger, new samples are *drafts*, which no other board hears
-     of: a board on its own then uses up no slots, and one that must keep its source knows that this is safe.
+   - A flash may be an old copy, whose source has gone on elsewhere. So the first sample after a start begins a new source, and
+     when slots get scarce, the board's earlier sources are merged into that one (gs_ledger_copies.c). Until a neighbour has
+     *vouched* for the ledger by having an equal one, new samples are *drafts*, which no other board hears of: a board on its own
+     then uses up no slots.
+   - A flash may lose records. So it holds a checksum of the versions that were removed from each source, and a source that
+     lacks other versions is given up. Its remaining entries are *rescued*: they are learned from, but not shared, until the
+     neighbours have supplied them again or have turned out not to know them (gs_ledger_rescue.c).
 
    Every change is one record, which is written before anybody hears of it. Only the learning task may call. */
 #ifndef GS_LEDGER_H
@@ -19,8 +24,11 @@
 #include "gs_log.h"
 
 #define GS_NO_SOURCE 255u
-#define GS_DRAFTS GS_SOURCES_MAX /* the slot of the drafts, behind those that are shared */
-#define GS_ASIDE 255u            /* the label of an entry that is set aside */
+#define GS_DRAFTS GS_SOURCES_MAX    /* the slot of the drafts, behind those that are shared */
+#define GS_RESCUED (GS_DRAFTS + 1u) /* The slots of rescued sources begin here. */
+#define GS_SLOTS (GS_RESCUED + GS_SOURCES_MAX)
+#define GS_COPIES_ABOVE 0x80000000u /* The versions of a source that begins with copies are greater. */
+#define GS_ASIDE 255u               /* the label of an entry that is set aside */
 
 typedef struct {
     uint32_t life;    /* random: tells a board from the one that had its number before */
@@ -31,7 +39,7 @@ typedef struct {
 
 typedef struct {
     uint32_t version;  /* 0: the place is free */
-    uint32_t replaces; /* the version that it corrects, or 0 */
+    uint32_t replaces; /* the version that it corrects, or 0; in a copy, the identity of the original */
     uint32_t crc;      /* of version, label, mark and features */
     union {
         uint32_t number; /* of a sample that this board took since its start, or 0 */
@@ -75,6 +83,14 @@ typedef struct {
     uint32_t crc;     /* of the features of its last sample */
 } gs_ledger_lesson_t;
 
+/* A checksum of the versions up to `have` that a source does not hold; little-endian words. */
+typedef struct {
+    uint32_t board;
+    uint32_t life;
+    uint32_t count;
+    uint32_t cubes; /* the sum of the versions' cubes */
+} gs_ledger_gaps_t;
+
 typedef struct {
     const gs_config_t *config;
     const uint8_t *names; /* a u32 CRC per class, in the image */
@@ -87,7 +103,7 @@ typedef struct {
 
 typedef struct {
     gs_ledger_owner_t owner;
-    gs_source_t sources[GS_DRAFTS + 1];
+    gs_source_t sources[GS_SLOTS];
     gs_entry_t *entries; /* and the features: by place; there is one place more than `shard_max` */
     uint8_t *features;
     uint16_t *order;    /* the places in use, by label and then by features */
@@ -95,13 +111,17 @@ typedef struct {
     uint32_t count;     /* of those that are not set aside, which come first */
     uint32_t changes;   /* counts the changes of entries and of sources */
     uint8_t own;        /* the slot of this board's source, or GS_NO_SOURCE */
+    uint8_t heir;       /* the slot of the source that receives copies of rescued entries, or GS_NO_SOURCE */
     uint8_t lost;       /* GS_KEEP_...: what a new image cost */
     bool is_updated;    /* the flash was of another image */
     bool is_crowded;    /* a source found no slot */
     bool is_vouched;    /* no other board can have versions of `own` that this one has not seen */
     bool is_own_new;    /* the source began after this start */
     bool was_forgotten; /* this board, which cost samples that the others had not seen; the owner clears it */
+    bool was_damaged;   /* the flash, at this start */
+    bool is_merging;    /* this board's earlier sources into `own` */
     bool has_roster;
+    bool has_checksums; /* false while the flash is that of firmware before 0.6.0 */
     bool is_loading;
     bool is_mounted; /* false: changes last until the power goes */
     bool is_foreign; /* another learner wrote to the flash last */
@@ -110,7 +130,9 @@ typedef struct {
     gs_ledger_lesson_t lesson;
     bool begins_lesson; /* the next sample that is not quiet does; the owner sets it */
     bool is_lesson_unsaved;
-    uint64_t present; /* the boards that are there */
+    uint64_t present;      /* the boards that are there */
+    uint64_t incomplete;   /* a bit per slot whose source may have lost entries; 0 once the ledger is open */
+    gs_ledger_gaps_t gaps; /* the checksum that was stored last */
     uint8_t *record;
     gs_log_t log;
 } gs_ledger_t;
@@ -137,6 +159,12 @@ static inline uint64_t gs_source_key(uint16_t board, uint32_t life)
 
 /* Compare two entries of one board: by life, then by version. Drafts are the newest. */
 bool gs_ledger_is_older(const gs_ledger_t *ledger, const gs_entry_t *entry, const gs_entry_t *other);
+
+/* Whether an entry is a copy of one in an older source of the same board, whose place it takes. */
+static inline bool gs_ledger_is_copy(const gs_entry_t *entry)
+{
+    return entry->version > GS_COPIES_ABOVE && entry->replaces > 0 && entry->replaces < GS_COPIES_ABOVE;
+}
 
 /* The slot of a source, or GS_NO_SOURCE. */
 uint8_t gs_ledger_find(const gs_ledger_t *ledger, uint16_t board, uint32_t life);
@@ -189,8 +217,13 @@ bool gs_ledger_knows_only(const gs_ledger_t *ledger, uint64_t boards);
 /* End the time of drafts. The `vouchers` have nothing that this ledger lacks. If another board might, the source ends. */
 void gs_ledger_vouch(gs_ledger_t *ledger, uint64_t vouchers);
 
-/* After that, make one draft an entry of this board's source; returns whether there was any. */
+/* After that, make one draft an entry of this board's source, or merge one older entry into it first. Returns whether there was
+   anything to do. */
 bool gs_ledger_publish(gs_ledger_t *ledger, uint32_t random);
+
+/* Share one rescued entry as a copy; returns whether there was any, and a slot for it. Call this only while the ledger has all
+   that the neighbours have, or an entry that was withdrawn could return. */
+bool gs_ledger_share_rescued(gs_ledger_t *ledger, uint32_t random);
 
 /* Remove all entries that are set aside. */
 void gs_ledger_drop_aside(gs_ledger_t *ledger);

@@ -8,19 +8,7 @@
 
 #define PUBLISHED UINT32_MAX /* the number of a draft from before the start, once it is an entry */
 
-#define LIFE_STEPS 0x100000u /* from one life to the next at most */
-/* A new source is always safe, but must not crowd out other boards. Below so many sources with entries, one is begun: */
-#define SOURCES_TO_SPARE 24u /* for the first label after a start */
-#define SOURCES_IN_DOUBT 32u /* if a board that may know the old one has not vouched */
-
-static uint32_t sources_in_use(const gs_ledger_t *ledger)
-{
-    uint32_t used = 0;
-    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
-        used += gs_ledger_next(ledger, slot, 0) != NULL;
-    }
-    return used;
-}
+#define SOURCES_TO_MERGE 24u /* From so many sources with entries on, a new one takes over its board's earlier ones. */
 
 static uint64_t roster_boards(const gs_ledger_t *ledger)
 {
@@ -50,26 +38,40 @@ bool gs_ledger_knows_only(const gs_ledger_t *ledger, uint64_t boards)
 
 void gs_ledger_vouch(gs_ledger_t *ledger, uint64_t vouchers)
 {
-    if (!gs_ledger_knows_only(ledger, vouchers) && sources_in_use(ledger) < SOURCES_IN_DOUBT) {
+    if (!gs_ledger_knows_only(ledger, vouchers) && gs_ledger_sources_in_use(ledger) < SOURCES_CROWDED) {
         ledger->own = GS_NO_SOURCE;
     }
     ledger->is_vouched = true;
 }
 
-/* A life follows the board's earlier ones, so that these give way first in a full store. */
-static uint32_t draw_life(const gs_ledger_t *ledger, uint32_t random)
+/* Whether the slots would suffice if every board began a new source at the same moment. */
+static bool has_spare_slots(const gs_ledger_t *ledger)
 {
-    const gs_source_t *last = NULL;
-    for (const gs_source_t *source = ledger->sources; source < ledger->sources + GS_SOURCES_MAX; ++source) {
-        if (source->have && source->board == ledger->owner.board && (!last || source->life > last->life)) {
-            last = source;
+    uint32_t sources = 0;
+    uint64_t boards = 0;
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+        if (gs_ledger_next(ledger, slot, 0)) {
+            const uint64_t bit = gs_ledger_bit(ledger->sources[slot].board);
+            sources += boards & bit ? 1 : 2;
+            boards |= bit;
         }
     }
-    uint32_t life = last ? last->life + 1 + random % LIFE_STEPS : random;
-    while (gs_ledger_find(ledger, ledger->owner.board, life) != GS_NO_SOURCE) {
-        ++life;
+    return sources <= GS_SOURCES_MAX;
+}
+
+/* End a source from before the start: the flash may be an old copy, and other boards may hold the versions that would follow. */
+static void end_old_source(gs_ledger_t *ledger)
+{
+    if (!ledger->is_own_new && ledger->own != GS_NO_SOURCE && has_spare_slots(ledger)) {
+        ledger->own = GS_NO_SOURCE;
     }
-    return life;
+}
+
+/* Whether the next entry would begin a source that has to take over this board's earlier entries first. */
+static bool must_merge(const gs_ledger_t *ledger)
+{
+    return ledger->own == GS_NO_SOURCE && gs_ledger_oldest(ledger, ledger->owner.board, 0, GS_SOURCES_MAX) &&
+           gs_ledger_sources_in_use(ledger) >= SOURCES_TO_MERGE && gs_ledger_sources_in_use(ledger) < GS_SOURCES_MAX;
 }
 
 /* Make sure that this board has a source with versions left; returns whether there is room for one. */
@@ -77,7 +79,8 @@ static bool has_own_source(gs_ledger_t *ledger, uint32_t random)
 {
     while (ledger->own == GS_NO_SOURCE || ledger->sources[ledger->own].have >= VERSION_END) {
         ledger->own = GS_NO_SOURCE;
-        ledger->own = gs_ledger_admit(ledger, ledger->owner.board, draw_life(ledger, random), true);
+        const uint32_t life = gs_ledger_draw_life(ledger, ledger->owner.board, random);
+        ledger->own = gs_ledger_admit(ledger, ledger->owner.board, life, true);
         if (ledger->own == GS_NO_SOURCE) {
             return false;
         }
@@ -91,9 +94,6 @@ static bool has_own_source(gs_ledger_t *ledger, uint32_t random)
 static gs_entry_t *append(gs_ledger_t *ledger, gs_offer_t offer, bool is_draft, const gs_entry_t *old, uint32_t random)
 {
     uint8_t slot;
-    if (!is_draft && !offer.quiet && !old && !ledger->is_own_new && sources_in_use(ledger) < SOURCES_TO_SPARE) {
-        ledger->own = GS_NO_SOURCE;
-    }
     do { /* a second time only if the flash fails, which is then left alone */
         slot = is_draft ? GS_DRAFTS : ledger->own;
         if (old && (old->source != slot || ledger->sources[slot].have >= VERSION_END)) {
@@ -116,7 +116,11 @@ gs_entry_t *gs_ledger_add(gs_ledger_t *ledger, uint8_t label, bool quiet, const 
                           const gs_entry_t *old, uint32_t random)
 {
     const gs_offer_t offer = {.label = label, .quiet = quiet, .features = features};
-    const bool is_draft = !ledger->is_vouched && (ledger->own != GS_NO_SOURCE || gs_ledger_next(ledger, GS_DRAFTS, 0));
+    if (ledger->is_vouched) {
+        end_old_source(ledger);
+    }
+    const bool is_draft = (!ledger->is_vouched && ledger->own != GS_NO_SOURCE) || ledger->is_merging ||
+                          must_merge(ledger) || gs_ledger_next(ledger, GS_DRAFTS, 0);
     gs_entry_t *entry = append(ledger, offer, is_draft, old, random);
     if (!quiet) {
         const uint32_t samples = ledger->begins_lesson ? 1 : ledger->lesson.samples + 1;
@@ -197,19 +201,43 @@ static bool was_published(const gs_ledger_t *ledger, const gs_entry_t *draft, co
     return false;
 }
 
+/* Replace this board's oldest entry by a copy in its present source; returns whether there was one in an earlier source. */
+static bool merge_oldest(gs_ledger_t *ledger)
+{
+    const gs_entry_t *oldest = gs_ledger_oldest(ledger, ledger->owner.board, 0, GS_SOURCES_MAX);
+    if (!oldest || ledger->own == GS_NO_SOURCE || ledger->sources[ledger->own].have >= VERSION_END ||
+        gs_ledger_key(ledger, oldest->source) >= gs_ledger_key(ledger, ledger->own)) {
+        return false;
+    }
+    (void)gs_ledger_copy(ledger, oldest, ledger->own);
+    gs_ledger_remove_entry(ledger, oldest);
+    return true;
+}
+
 bool gs_ledger_publish(gs_ledger_t *ledger, uint32_t random)
 {
     const gs_entry_t *draft = ledger->is_vouched ? gs_ledger_next(ledger, GS_DRAFTS, 0) : NULL;
     if (!draft) {
+        ledger->is_merging = false;
         return false;
     }
     const gs_offer_t offer = gs_ledger_offer(ledger, draft);
-    gs_entry_t *entry =
-        was_published(ledger, draft, offer.features) ? NULL : append(ledger, offer, false, NULL, random);
-    if (entry && entry->label != GS_ASIDE) {
-        entry->number = draft->number ? draft->number : PUBLISHED;
+    if (!was_published(ledger, draft, offer.features)) {
+        end_old_source(ledger);
+        if (must_merge(ledger)) {
+            ledger->is_merging = has_own_source(ledger, random);
+        }
+        if (ledger->is_merging && merge_oldest(ledger)) {
+            return true;
+        }
+        ledger->is_merging = false;
+        gs_entry_t *entry = append(ledger, offer, false, NULL, random);
+        if (entry && entry->label != GS_ASIDE) {
+            entry->number = draft->number ? draft->number : PUBLISHED;
+        }
     }
-    gs_ledger_remove_entry(ledger, draft);
+    /* The range includes the earlier drafts, so that none returns if the record of its removal is lost. */
+    gs_ledger_remove_range(ledger, GS_DRAFTS, 0, draft->version);
     return true;
 }
 

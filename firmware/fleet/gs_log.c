@@ -10,8 +10,9 @@
 #define SECTOR_HEAD_BYTES 12u
 #define PIECE_BYTES 64u /* read at once; the stack is small */
 
-/* A record: u16 length, u8 kind, u8 FORMAT, u32 CRC of these and the data; then the data, up to a multiple of 4. What a power cut
-   tore is passed over in steps of 4, until a record is whole again. */
+/* A record: u16 length, u8 kind, u8 FORMAT, u32 CRC of these and the data; then the data, up to a multiple of 4. Whatever is
+   not a record is passed over in steps of 4. Mounting overwrites a record that a power cut tore with zeros, so any other bytes
+   between records are damage. */
 
 static uint32_t bytes_of(size_t len)
 {
@@ -91,6 +92,51 @@ static bool next_record(const gs_log_t *log, uint32_t sector, uint32_t end, uint
     return false;
 }
 
+/* Whether a sector has a record, whatever its head says. */
+static bool has_record(const gs_log_t *log, uint32_t sector)
+{
+    uint32_t at = SECTOR_HEAD_BYTES;
+    uint8_t kind;
+    size_t len;
+    return next_record(log, sector, end_of(log, sector), &at, &kind, &len);
+}
+
+/* The size of what stands at a place, if it is a word of zeros or an intact record of any length; otherwise 0. A record that is
+   too long for the owner's room was written for another image. */
+static uint32_t intact_bytes(const gs_log_t *log, uint32_t sector, uint32_t at)
+{
+    uint8_t head[GS_LOG_HEAD_BYTES];
+    uint8_t piece[PIECE_BYTES];
+    if (read_at(log, sector, at, head, 4) == GS_OK && gs_load_u32(head) == 0) {
+        return 4;
+    }
+    if (at + sizeof head > GS_FLASH_SECTOR_BYTES || read_at(log, sector, at, head, sizeof head)) {
+        return 0;
+    }
+    const uint32_t len = gs_load_u16(head);
+    if (head[3] != FORMAT || at + bytes_of(len) > GS_FLASH_SECTOR_BYTES) {
+        return 0;
+    }
+    uint32_t crc = gs_crc32(0, head, 4);
+    for (uint32_t done = 0; done < len; done += PIECE_BYTES) {
+        const uint32_t some = len - done < PIECE_BYTES ? len - done : PIECE_BYTES;
+        if (read_at(log, sector, at + GS_LOG_HEAD_BYTES + done, piece, some)) {
+            return 0;
+        }
+        crc = gs_crc32(crc, piece, some);
+    }
+    return crc == gs_load_u32(head + 4) ? bytes_of(len) : 0;
+}
+
+/* Return the first place from `at` on that is not intact, or a place from `end` on if there is none. */
+static uint32_t skip_intact(const gs_log_t *log, uint32_t sector, uint32_t at, uint32_t end)
+{
+    for (uint32_t bytes; at < end && (bytes = intact_bytes(log, sector, at)) > 0;) {
+        at += bytes;
+    }
+    return at;
+}
+
 static gs_err_t write_record(gs_log_t *log, uint8_t kind, const uint8_t *data, size_t len)
 {
     uint8_t head[GS_LOG_HEAD_BYTES] = {0};
@@ -129,7 +175,7 @@ static bool has_moved(const gs_log_t *log, uint32_t ahead, uint32_t ahead_at)
 static gs_err_t clear_ahead(gs_log_t *log, bool again)
 {
     const uint32_t ahead = after(log, log->sector);
-    const uint32_t end = log->owner.is_needed && sequence_of(log, ahead) ? end_of(log, ahead) : 0;
+    const uint32_t end = log->owner.is_needed ? end_of(log, ahead) : 0;
     uint8_t kind;
     size_t len;
     for (uint32_t at = SECTOR_HEAD_BYTES; next_record(log, ahead, end, &at, &kind, &len); at += bytes_of(len)) {
@@ -163,6 +209,7 @@ static gs_err_t turn(gs_log_t *log)
 /* Find the newest sector; returns whether there is one. */
 static bool find_newest(gs_log_t *log)
 {
+    log->sector = log->sectors - 1;
     for (uint32_t sector = 0; sector < log->sectors; ++sector) {
         const uint32_t sequence = sequence_of(log, sector);
         if (sequence > log->sequence) {
@@ -170,11 +217,83 @@ static bool find_newest(gs_log_t *log)
             log->sector = sector;
         }
     }
+    /* Newer sectors may have lost their heads. The oldest sector looks the same after an interrupted erasure, but the one
+       after that has a head. */
+    for (uint32_t found = 1; found < log->sectors && log->owner.is_needed; ++found) {
+        const uint32_t ahead = after(log, log->sector);
+        if (sequence_of(log, ahead) || sequence_of(log, after(log, ahead)) || !has_record(log, ahead)) {
+            break;
+        }
+        log->sector = ahead;
+        ++log->sequence;
+    }
     return log->sequence > 0;
 }
 
-gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_log_owner_t *owner,
-                      void (*visit)(void *ctx, uint8_t kind, const uint8_t *data, size_t len))
+/* Visit the records of a sector up to `end`, and set *stop to the place at which the intact bytes after the last one end.
+   Returns whether everything between the records is intact. */
+static bool visit_sector(const gs_log_t *log, uint32_t sector, uint32_t end, gs_log_visit_t visit, uint32_t *stop)
+{
+    bool is_intact = true;
+    uint32_t checked = SECTOR_HEAD_BYTES;
+    uint8_t kind;
+    size_t len;
+    for (uint32_t at = checked; next_record(log, sector, end, &at, &kind, &len); at = checked) {
+        is_intact = is_intact && skip_intact(log, sector, checked, at) == at;
+        checked = at + bytes_of(len);
+        if (visit) {
+            visit(log->owner.ctx, kind, log->owner.room, len);
+        }
+    }
+    *stop = skip_intact(log, sector, checked, end);
+    return is_intact;
+}
+
+/* Visit the records of all sectors but the newest; returns whether these sectors are intact. The first of them is the sector
+   ahead, which counts only if the power went before it was erased. */
+static bool visit_older_sectors(const gs_log_t *log, gs_log_visit_t visit)
+{
+    bool is_intact = true;
+    uint32_t sector = log->sector;
+    for (uint32_t age = log->sectors - 1; age > 0; --age) {
+        sector = after(log, sector);
+        const uint32_t sequence = sequence_of(log, sector);
+        const bool is_in_use = age < log->sequence && age < log->sectors - 1;
+        const uint32_t end = sequence > 0 || age < log->sequence ? end_of(log, sector) : 0;
+        uint32_t stop;
+        const bool has_no_gap = visit_sector(log, sector, end, visit, &stop) && stop >= end;
+        is_intact = is_intact && (!is_in_use || (has_no_gap && sequence == log->sequence - age));
+    }
+    return is_intact;
+}
+
+/* Visit the records of the newest sector, and find the place for the next one. Returns whether the sector is intact. */
+static bool resume_newest(gs_log_t *log, gs_log_visit_t visit)
+{
+    static const uint8_t zeros[PIECE_BYTES];
+    const uint32_t end = end_of(log, log->sector);
+    uint32_t stop;
+    const bool has_no_gap = visit_sector(log, log->sector, end, visit, &stop);
+    log->at = stop > end ? stop : end;
+    if (log->at - stop > bytes_of(log->owner.room_bytes)) {
+        return false; /* A power cut tears only one record. */
+    }
+    for (; stop < end && log->owner.is_needed; stop += PIECE_BYTES) {
+        /* A failure leaves the torn record, which the next start takes for damage. */
+        (void)write_at(log, log->sector, stop, zeros, end - stop < PIECE_BYTES ? end - stop : PIECE_BYTES);
+    }
+    return has_no_gap && sequence_of(log, log->sector) == log->sequence;
+}
+
+/* Whether something has overwritten the sector ahead, which may have been the newest. After the first lap, this shows as a
+   missing sector instead. A record in the newest sector proves that the one ahead was erased, apart from a torn head. */
+static bool is_ahead_overwritten(const gs_log_t *log)
+{
+    return log->sequence < log->sectors && end_of(log, after(log, log->sector)) > SECTOR_HEAD_BYTES &&
+           has_record(log, log->sector);
+}
+
+gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_log_owner_t *owner, gs_log_visit_t visit)
 {
     *log = (gs_log_t){.driver = *driver, .owner = *owner, .sectors = driver->bytes / GS_FLASH_SECTOR_BYTES};
     if (log->sectors < 4) {
@@ -182,24 +301,19 @@ gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_l
     }
     if (!find_newest(log)) {
         const gs_err_t err = driver->erase(driver->ctx, 0);
-        log->sector = log->sectors - 1;
         return err ? err : turn(log);
     }
-    for (uint32_t i = 0, sector = log->sector; i < log->sectors; ++i) {
-        uint8_t kind;
-        size_t len;
-        sector = after(log, sector); /* the newest is the last */
-        const uint32_t end = sequence_of(log, sector) ? end_of(log, sector) : 0;
-        log->at = SECTOR_HEAD_BYTES;
-        for (uint32_t at = log->at; next_record(log, sector, end, &at, &kind, &len); at += bytes_of(len)) {
-            if (visit) {
-                visit(owner->ctx, kind, owner->room, len);
-            }
-            log->at = at + bytes_of(len);
-        }
-        log->at = end > log->at ? end : log->at;
-    }
+    const bool are_older_intact = visit_older_sectors(log, visit);
+    const bool is_newest_intact = resume_newest(log, visit);
+    log->is_damaged = owner->is_needed && (!are_older_intact || !is_newest_intact || is_ahead_overwritten(log));
     return clear_ahead(log, true);
+}
+
+void gs_log_read(const gs_log_t *log, gs_log_visit_t visit)
+{
+    uint32_t stop;
+    (void)visit_older_sectors(log, visit);
+    (void)visit_sector(log, log->sector, log->at, visit, &stop);
 }
 
 gs_err_t gs_log_compact(gs_log_t *log)
@@ -208,6 +322,7 @@ gs_err_t gs_log_compact(gs_log_t *log)
     for (uint32_t turns = 1; turns < log->sectors && !err; ++turns) {
         err = turn(log);
     }
+    log->is_damaged = log->is_damaged && err != GS_OK;
     return err;
 }
 

@@ -26,15 +26,26 @@ typedef struct {
     uint32_t sectors;
     uint32_t sequence; /* of the newest sector; 0: there is none */
     uint32_t sector;
-    uint32_t at; /* in the sector */
+    uint32_t at;     /* in the sector */
+    bool is_damaged; /* Mounting found damage that no power cut explains, and the log has not been compacted since. */
 } gs_log_t;
 
+typedef void (*gs_log_visit_t)(void *ctx, uint8_t kind, const uint8_t *data, size_t len);
+
 /* Read all records, oldest first; a record that moved comes again. Then the log is ready. `visit` may be NULL.
+
+   Every intact record is read, even in a sector whose head is damaged. If the owner has `is_needed`, then `is_damaged` tells
+   whether records may be missing. It cannot show damage to the last record, nor damage that leaves exactly an earlier state of
+   the log, nor whole records that became zeros or, at the end of a sector, ones.
+
    GS_ERR_CHECKPOINT: the region has less than four sectors, or cannot be written. */
 gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_log_owner_t *owner,
-                      void (*visit)(void *ctx, uint8_t kind, const uint8_t *data, size_t len));
+                      gs_log_visit_t visit);
 
-/* Erase every sector once, so that only the records that are needed remain. This takes seconds. */
+/* Read all records of a mounted log again. `visit` must not add any. */
+void gs_log_read(const gs_log_t *log, gs_log_visit_t visit);
+
+/* Erase every sector once, so that only the records that are needed remain, and no damage. This takes seconds. */
 gs_err_t gs_log_compact(gs_log_t *log);
 
 /* Add a record. GS_ERR_CHECKPOINT: it is too long, what is needed leaves no room, or the flash is broken. */

@@ -5,6 +5,8 @@
 #include "gs_lesson.c"
 #include "gs_show.c"
 
+#define DAMAGE_SHOWN_MS (2u * GS_HERE_MS) /* The board has time to join its broker and report the damage. */
+
 void gs_owner_log(const gs_fleet_t *fleet, const char *form, uint32_t first, uint32_t second)
 {
     char text[176];
@@ -127,7 +129,8 @@ void gs_owner_show(gs_fleet_t *fleet)
 {
     const uint32_t now_ms = gs_fleet_now(fleet);
     const uint32_t over = (now_ms - fleet->twin_ms > GS_GONE_MS ? GS_TROUBLE_TWIN : 0) |
-                          (now_ms - fleet->stranger_ms > GS_GONE_MS ? GS_TROUBLE_STRANGER : 0);
+                          (now_ms - fleet->stranger_ms > GS_GONE_MS ? GS_TROUBLE_STRANGER : 0) |
+                          (now_ms - fleet->damaged_ms > DAMAGE_SHOWN_MS ? GS_TROUBLE_DAMAGED : 0);
     const uint32_t before = fleet->shown.trouble;
     const uint32_t lessons = fleet->shown.lesson.count;
     gs_fleet_enter(fleet);

@@ -10,7 +10,8 @@
 #define RETRY_MS 600u
 #define LOOK_MS 250u
 #define VOUCH_MS 10000u /* from the first voucher until the others count as absent */
-#define KNOWS_ASIDE 1u  /* the round of the frames; 0 in those of firmware that cannot set entries aside */
+#define KNOWS_ASIDE 1u  /* The round of a frame tells what its sender can do: set entries aside, */
+#define KNOWS_COPIES 2u /* and also replace an entry by its copy. */
 #define BURST 8u        /* entries per answer, and their bytes: both fit a default inbox */
 #define BURST_BYTES 3072u
 
@@ -106,7 +107,7 @@ static size_t unseal(gs_sync_t *sync, const gs_frame_t *way, const uint8_t *seal
 /* Send so many bytes of `said`. */
 static void say(gs_sync_t *sync, uint16_t to, size_t len)
 {
-    const gs_frame_t way = {.type = GS_MESSAGE_LEDGER, .src = sync->fleet->id, .dst = to, .round = KNOWS_ASIDE};
+    const gs_frame_t way = {.type = GS_MESSAGE_LEDGER, .src = sync->fleet->id, .dst = to, .round = KNOWS_COPIES};
     const uint32_t bytes = (uint32_t)gs_sync_seal(sync, GS_MESSAGE_LEDGER, to, sync->said, len, sync->sealed);
     gs_seal_send(sync->fleet, way, sync->sealed, bytes, sync->frame);
 }
@@ -177,6 +178,7 @@ typedef struct {
     uint32_t have[GS_SOURCES_MAX]; /* its own, by this ledger's slots; UINT32_MAX: it has no room for the source */
     uint64_t differs;              /* a bit per slot: it holds other entries up to there */
     bool has_more;
+    bool may_have_copies; /* that this ledger lacks */
 } compared_t;
 
 static void compare(const gs_ledger_t *ledger, const uint8_t *sources, uint32_t count, compared_t *theirs)
@@ -191,12 +193,14 @@ static void compare(const gs_ledger_t *ledger, const uint8_t *sources, uint32_t 
         const uint64_t key = digest ? gs_source_key(board, life) : UINT64_MAX;
         const uint8_t slot = gs_ledger_find(ledger, board, life);
         admits_below = key > admits_below ? key : admits_below;
+        const bool has_more = slot == GS_NO_SOURCE ? gs_ledger_room(ledger, board, life, digest != 0) != GS_NO_SOURCE
+                                                   : have > ledger->sources[slot].have;
+        theirs->has_more |= has_more;
+        theirs->may_have_copies |= has_more && have > GS_COPIES_ABOVE;
         if (slot == GS_NO_SOURCE) {
-            theirs->has_more |= gs_ledger_room(ledger, board, life, digest != 0) != GS_NO_SOURCE;
             continue;
         }
         theirs->have[slot] = have;
-        theirs->has_more |= have > ledger->sources[slot].have;
         if (have <= ledger->sources[slot].have && gs_ledger_digest(ledger, slot, have) != digest) {
             theirs->differs |= (uint64_t)1 << slot;
         }
@@ -210,13 +214,36 @@ static void compare(const gs_ledger_t *ledger, const uint8_t *sources, uint32_t 
     }
 }
 
+static uint32_t entries_per_answer(const gs_sync_t *sync)
+{
+    const uint32_t fit = BURST_BYTES / (ENTRY_BYTES + sync->fleet->config->row_bytes);
+    return fit < BURST ? fit : BURST;
+}
+
+/* Copies go before removals, or a board would drop the originals first, and lack those samples if the contact then broke off.
+   Send a neighbour the copies that it lacks, on request; returns whether removals have to wait for copies in either direction. */
+static bool send_copies_first(gs_sync_t *sync, uint16_t to, const compared_t *theirs, bool pulls)
+{
+    uint32_t entries = pulls ? entries_per_answer(sync) : 0;
+    bool lacks_copies = false;
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+        const gs_entry_t *next = gs_ledger_next(sync->ledger, slot, theirs->have[slot]);
+        lacks_copies |= next && gs_ledger_is_copy(next);
+        for (; next && gs_ledger_is_copy(next) && entries > 0; --entries) {
+            say_entry(sync, to, next, 0);
+            next = gs_ledger_next(sync->ledger, slot, next->version);
+        }
+    }
+    /* A board that pulls always gets an answer, or two boards could wait for each other. */
+    return lacks_copies || (theirs->may_have_copies && !pulls);
+}
+
 /* Tell a neighbour of removals, and on request of new entries; returns whether it lacks either. Entries wait until both agree
    on removals, or they could push samples out of a store that only seems to be full. */
 static bool help(gs_sync_t *sync, uint16_t to, const compared_t *theirs, bool pulls)
 {
     const gs_ledger_t *ledger = sync->ledger;
-    const uint32_t fit = BURST_BYTES / (ENTRY_BYTES + sync->fleet->config->row_bytes);
-    uint32_t entries = !pulls || theirs->differs ? 0 : fit < BURST ? fit : BURST;
+    uint32_t entries = !pulls || theirs->differs ? 0 : entries_per_answer(sync);
     uint32_t lists = BURST;
     bool lacks = theirs->differs != 0;
     for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
@@ -307,17 +334,25 @@ void gs_sync_vouch(gs_sync_t *sync)
     }
 }
 
-static void hear_summary(gs_sync_t *sync, uint16_t from, uint32_t count)
+bool gs_sync_has_caught_up(const gs_sync_t *sync)
 {
+    return sync->vouchers && gs_fleet_now(sync->fleet) - sync->vouched_ms >= VOUCH_MS && sync->peers_count > 0 &&
+           !sync->unsettled;
+}
+
+static void hear_summary(gs_sync_t *sync, const gs_frame_t *frame, uint32_t count)
+{
+    const uint16_t from = frame->src;
     const uint8_t flags = sync->heard[1];
     const uint64_t bit = bit_of(sync, from);
     compared_t theirs;
     notice_changes(sync);
     compare(sync->ledger, sync->heard + 2, count, &theirs);
-    if (!help(sync, from, &theirs, flags & PULLS) && !theirs.has_more) {
+    const bool awaits_copies = frame->round >= KNOWS_COPIES && send_copies_first(sync, from, &theirs, flags & PULLS);
+    if (!awaits_copies && !help(sync, from, &theirs, flags & PULLS) && !theirs.has_more) {
         sync->unsettled &= ~bit;
         sync->due &= ~bit;
-        if (!sync->ledger->is_vouched) {
+        if (!sync->ledger->is_vouched || !sync->vouchers) {
             add_voucher(sync, from);
         }
     } else if (bit & ~sync->unsettled) {
@@ -376,15 +411,15 @@ static bool hear_range(gs_sync_t *sync, uint16_t from, size_t len)
 }
 
 /* Returns whether the message makes sense. */
-static bool hear_message(gs_sync_t *sync, uint16_t from, size_t len)
+static bool hear_message(gs_sync_t *sync, const gs_frame_t *frame, size_t len)
 {
     if (len < 2 || sync->heard[0] != SUMMARY) {
-        return len >= RANGE_BYTES && hear_range(sync, from, len);
+        return len >= RANGE_BYTES && hear_range(sync, frame->src, len);
     }
     if (len > SUMMARY_BYTES || (len - 2) % SOURCE_BYTES || sync->heard[1] > PULLS) {
         return false;
     }
-    hear_summary(sync, from, (uint32_t)(len - 2) / SOURCE_BYTES);
+    hear_summary(sync, frame, (uint32_t)(len - 2) / SOURCE_BYTES);
     return true;
 }
 
@@ -411,7 +446,7 @@ bool gs_sync_hear(gs_sync_t *sync, const uint8_t *bytes, size_t len)
     if (frame.type == GS_MESSAGE_LEDGER && frame.round < KNOWS_ASIDE) {
         gs_ledger_drop_aside(sync->ledger); /* that board has dropped them, and would take them for nonsense */
     }
-    if (frame.type != GS_MESSAGE_LEDGER || !hear_message(sync, frame.src, unseal(sync, &frame, sealed, sealed_len))) {
+    if (frame.type != GS_MESSAGE_LEDGER || !hear_message(sync, &frame, unseal(sync, &frame, sealed, sealed_len))) {
         sync->nonsense_ms = gs_fleet_now(fleet);
         gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE, true);
         return false;

@@ -51,6 +51,9 @@ bool gs_sync_hear(gs_sync_t *sync, const uint8_t *bytes, size_t len);
 /* Before a sample is added or a draft is published: end the ledger's time of drafts, if the neighbours allow it. */
 void gs_sync_vouch(gs_sync_t *sync);
 
+/* Whether every neighbour had an equal ledger when it last said so, and those that start late have had time to appear. */
+bool gs_sync_has_caught_up(const gs_sync_t *sync);
+
 /* Send a new entry to all neighbours without being asked, unless it is a draft. */
 void gs_sync_announce(gs_sync_t *sync, const gs_entry_t *entry);
 

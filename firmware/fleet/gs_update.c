@@ -22,6 +22,17 @@ uint32_t gs_update_front_crc(const gs_fleet_t *fleet)
     return front_crc(&fleet->fleet);
 }
 
+void gs_update_tell_damage(gs_fleet_t *fleet, bool is_shared)
+{
+    fleet->damaged_ms = gs_fleet_now(fleet);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_DAMAGED, true);
+    gs_fleet_log(fleet, is_shared
+                            ? "the stored samples were damaged; the intact ones are kept, and the neighbours will "
+                              "supply the others that they have"
+                            : "the stored samples were damaged; the intact ones are kept, so teach again what is no "
+                              "longer recognized");
+}
+
 gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memory)
 {
     const gs_config_t *config = fleet->config;
@@ -37,6 +48,9 @@ gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memo
     const gs_err_t err = gs_keep_open_for(keep, config, fleet->id, features, memory, &fleet->port.samples, &now);
     fleet->samples = keep->count;
     fleet->last_number = keep->newest;
+    if (keep->log.is_damaged) {
+        gs_update_tell_damage(fleet, false);
+    }
     if (!keep->has_stamp && names) {
         /* Firmware that wrote no stamps ran images that end with the fleet's block. Assume this one, cut there. */
         const uint8_t *body = fleet->image + GS_IMAGE_HEADER_BYTES;
@@ -149,7 +163,7 @@ gs_err_t gs_update_finish(gs_fleet_t *fleet)
                             : is_same_model ? "new image: there are no saved weights to keep"
                                             : "new image: the weights are reset, because the model changed");
         tell_samples(fleet, is_same_model);
-    } else if (fleet->port.log && !keep->has_stamp && keep->newest > 0 && fleet->round == 0) {
+    } else if (fleet->port.log && !keep->has_stamp && !keep->log.is_damaged && keep->newest > 0 && fleet->round == 0) {
         fleet->port.log(fleet->port.ctx,
                         "the flash is from earlier firmware and has no weights for this image; samples "
                         "that fit are kept unchecked, with classes by position");

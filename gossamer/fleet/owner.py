@@ -28,6 +28,7 @@ TROUBLES: Final = {
     Trouble.SENSOR: "silent sensor",
     Trouble.TWIN: "another board has its number",
     Trouble.SAMPLES: "flash keeps no samples",
+    Trouble.DAMAGED: "stored samples were damaged",
     Trouble.CHECKPOINTS: "flash keeps no checkpoints",
     Trouble.FULL: "store is full, so old samples give way",
     Trouble.CROWDED: "too many boards teach",

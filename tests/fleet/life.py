@@ -9,11 +9,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from gossamer.spec.constants import Trouble
-from tests.fleet.sharing import ASIDE, House
+from tests.fleet.sharing import ASIDE, ERASED, RANDOM, SECTOR_BYTES, House
 
 CLASSES = ["a", "b", "c", "d"]
 WRAP_MS = 2**32
 TICK_MS = 100
+FEATURES = 12
+CHECKPOINT_SECTORS = 8
 
 
 @dataclass(frozen=True)
@@ -31,6 +33,7 @@ class Lesson:
     must_go: bool = False
     was_withdrawn: bool = False  # a backup may bring the sample back, and another one the news of its withdrawal
     may_repeat: bool = False
+    first_name: str | None = None  # This wrong label was corrected.
 
 
 class Backup(NamedTuple):
@@ -46,6 +49,7 @@ class Board:
     is_on: bool = False
     holds: set[bytes] = field(default_factory=set)  # when it was last seen running
     is_being_forgotten: bool = False
+    may_be_damaged: bool = False
     backup: Backup | None = None
 
 
@@ -67,7 +71,9 @@ class Life:
         self.was_full = [False for _ in self.numbers]
         self.story: list[str] = []
         self.house.say("tick", TICK_MS)
-        self.house.say("sectors", 4 if self.keep == 12 else 8)  # few, so that the log wraps
+        self.sectors = 4 if self.keep == 12 else 8  # few, so that the log wraps
+        self.rescued: set[bytes] = set()  # A damaged board may share these before it hears of their withdrawal.
+        self.house.say("sectors", self.sectors)
         self.house.say("clock", WRAP_MS - self.draw.randrange(1, 1500) * TICK_MS)
         for number in self.numbers:
             self._start(number)
@@ -75,6 +81,7 @@ class Life:
     def live(self, steps: int) -> None:
         events = {
             self.teach: 30,
+            self.teach_after_restarts: 1,
             self.wait: 12,
             self.cut_power: 6,
             self.switch: 6,
@@ -82,6 +89,9 @@ class Life:
             self.divide: 6,
             self.forget: 1,
             self.erase: 3,
+            self.damage_bytes: 3,
+            self.erase_sector: 1,
+            self.run_other_program: 1,
             self.back_up: 6,
             self.restore: 6,
             self.flash_wrong: 3,
@@ -110,7 +120,8 @@ class Life:
         if self.has_classes and board.image.gain == 1 and self.draw.random() < 0.25:  # after a wrong label
             self.house.show(number, features)
             assert self.house.say("label", number, label - 1 if label else 1, 5) == ["0"]
-            lesson.names.add(board.image.classes[label - 1 if label else 1])
+            lesson.first_name = board.image.classes[label - 1 if label else 1]
+            lesson.names.add(lesson.first_name)
             self.corrected.append((lesson, set(lesson.names)))
             answer = self.house.say("label", number, label, 5)
         else:
@@ -122,6 +133,14 @@ class Life:
             lesson.names = {board.image.classes[label]}
         else:
             lesson.may_go = True  # the power went while it was written
+
+    def teach_after_restarts(self, number: int) -> None:
+        """Each of these lessons begins a source, so that a long life has to merge them."""
+        for _ in range(8 if self.is_shared else 0):
+            self._start(number)
+            self.house.run(1500)
+            self.teach(number)
+            self._look()
 
     def wait(self, number: int) -> None:
         self.house.run(self.draw.choice([300, 2000, 15_000]))
@@ -152,7 +171,7 @@ class Life:
         self._withdraw(about)
         self.house.run(500)
         if self.house.state(number).is_on and self.boards[number].image.gain == 1:
-            held = (self.lessons[features] for features in self.boards[number].holds)
+            held = (self.lessons[features] for features in self.boards[number].holds - self.rescued)
             self.withdrawn += (lesson for lesson in held if lesson.teacher == about)
 
     def erase(self, number: int) -> None:
@@ -160,6 +179,23 @@ class Life:
         self._lose_flash(number, set())
         self.house.say("erase", number)
         self._start(number, self.release)
+
+    def damage_bytes(self, number: int) -> None:
+        """Some bytes in or near a record or a sector's head become zeros, ones or noise."""
+        heads = [sector * SECTOR_BYTES for sector in range(self.sectors)]
+        offset = self.draw.choice([record.offset for record in self.house.records(number)] + heads)
+        offset += self.draw.choice([0, 0, self.draw.randrange(30)])
+        count = min(self.draw.choice([1, 1, 48, 96, 500]), self.sectors * SECTOR_BYTES - offset)
+        self._damage(number, offset, count, self.draw.choice([RANDOM, RANDOM, 0, ERASED]))
+
+    def erase_sector(self, number: int) -> None:
+        used = sorted({record.offset // SECTOR_BYTES for record in self.house.records(number)})
+        self._damage(number, self.draw.choice(used or [0]) * SECTOR_BYTES, SECTOR_BYTES, ERASED)
+
+    def run_other_program(self, number: int) -> None:
+        """Another program is written over the beginning of the samples, or over the checkpoints too."""
+        sectors = self.draw.choice([1, 1, 2, 3, self.sectors + CHECKPOINT_SECTORS])
+        self._damage(number, 0, sectors * SECTOR_BYTES - self.draw.randrange(SECTOR_BYTES), RANDOM)
 
     def back_up(self, number: int) -> None:
         board = self.boards[number]
@@ -222,6 +258,7 @@ class Life:
             lesson.must_go = True
         self.withdrawn.clear()
         self.corrected.clear()
+        self.rescued.clear()
         self._look()
         self._check_samples()
         for board in self.boards:
@@ -259,6 +296,26 @@ class Life:
             lesson.may_go |= lesson.teacher == about
             lesson.was_withdrawn |= lesson.teacher == about
 
+    def _damage(self, number: int, offset: int, count: int, value: int) -> None:
+        """Damage a board's flash, and start the board. Only the samples whose records were hit may be lost."""
+        self.story[-1] += f" at {offset}: {count} bytes of {value}"
+        before = self.house.records(number)
+        self.house.damage(number, offset, count, value)
+        destroyed = {record.data[-FEATURES:] for record in set(before) - set(self.house.records(number))}
+        self._lose_flash(number, self.boards[number].holds - destroyed)
+        self.boards[number].may_be_damaged = True
+        for features in {record.data[-FEATURES:] for record in before} & self.lessons.keys():
+            # The record of a withdrawal or a correction may be gone as well.
+            lesson = self.lessons[features]
+            lesson.must_go = False
+            self.rescued.add(features)
+            if lesson.first_name:
+                lesson.names.add(lesson.first_name)
+                lesson.may_repeat = True
+        if self.draw.random() < 0.3:
+            self.house.say("cut", number, self.draw.randint(1, 60))  # The power goes while the board recovers.
+        self._start(number)
+
     def _lose_flash(self, number: int, left: set[bytes]) -> None:
         """Samples may go with their last copy."""
         self.house.say("off", number)
@@ -273,6 +330,9 @@ class Life:
     def _look(self) -> None:
         """No sample has vanished from the whole fleet without a reason."""
         for number, board in enumerate(self.boards):
+            assert board.may_be_damaged or not self.house.damage_reports(number), (
+                "a report of damage that there was not"
+            )
             board.is_on = self.house.state(number).is_on
             if board.is_on:
                 samples, was_full = self.house.samples(number)

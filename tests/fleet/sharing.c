@@ -352,6 +352,18 @@ static void show(board_t *board, const char *hex)
            guess.round);
 }
 
+/* Overwrite bytes of the flash, given as "OFFSET COUNT VALUE". The value 256 stands for random bytes that differ from the old ones. */
+static void damage(board_t *board, const char *arguments)
+{
+    uint32_t offset, count, value;
+    CHECK(sscanf(arguments, "%u %u %u", &offset, &count, &value) == 3 && offset + count <= FLASH_BYTES);
+    for (uint8_t *byte = board->flash + offset; byte < board->flash + offset + count; ++byte) {
+        *byte = (uint8_t)(value < 256 ? value : *byte ^ (1 + draw(255)));
+    }
+    ++board->wipes;
+    board->counter = 0;
+}
+
 static void obey(const char *verb, uint32_t a, const char *rest)
 {
     board_t *board = &boards[a % BOARDS];
@@ -371,6 +383,10 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         memcpy(board->flash, board->backup, FLASH_BYTES);
         ++board->wipes;
         board->counter = 0;
+    } else if (!strcmp(verb, "damage")) {
+        damage(board, rest);
+    } else if (!strcmp(verb, "flash")) {
+        print_hex(board->flash, samples_bytes);
     } else if (!strcmp(verb, "nonce")) {
         ++board->wipes;
     } else if (!strcmp(verb, "clock")) {

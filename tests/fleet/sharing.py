@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
+import zlib
 from collections import defaultdict
 from collections.abc import Sequence
 from functools import cache
@@ -35,6 +37,8 @@ LEARNERS = {
     "anomaly": FLEET.format(model='kind = "anomaly"', classes='classes = ["normal", "anomaly"]'),
 }
 ASIDE = 255  # the label of a sample whose class the image lacks
+SECTOR_BYTES = 4096
+ERASED, RANDOM = 255, 256  # values for House.damage
 
 
 @cache
@@ -50,6 +54,12 @@ class State(NamedTuple):
     samples: int
     trouble: Trouble
     weights: bytes
+
+
+class Record(NamedTuple):
+    offset: int
+    kind: int
+    data: bytes  # A sample's record ends with its features.
 
 
 class Guess(NamedTuple):
@@ -108,6 +118,25 @@ class House:
         was_full, *samples = self.say("samples", board)
         pairs = (sample.split(":") for sample in samples)
         return sorted((int(label), bytes.fromhex(features)) for label, features in pairs), was_full == "1"
+
+    def records(self, board: int) -> list[Record]:
+        """Return the intact records in a board's samples, by offset."""
+        flash = bytes.fromhex(self.say("flash", board)[0])
+        records = []
+        for found in re.finditer(rb"(?=(..)(.)\x01(....))", flash, re.DOTALL):
+            at = found.start()
+            data = flash[at + 8 : at + 8 + int.from_bytes(found[1], "little")]
+            if at % 4 == 0 and zlib.crc32(flash[at : at + 4] + data) == int.from_bytes(found[3], "little"):
+                records.append(Record(at, found[2][0], data))
+        return records
+
+    def damage(self, board: int, offset: int, count: int, value: int = RANDOM) -> None:
+        """Switch a board off, and overwrite bytes of its samples, which its checkpoints follow."""
+        self.say("off", board)
+        self.say("damage", board, offset, count, value)
+
+    def damage_reports(self, board: int) -> int:
+        return sum("were damaged" in line for line in self.logs[board])
 
     def heard(self, board: int) -> set[int]:
         """Return the boards whose data frames a board has accepted since the last call."""

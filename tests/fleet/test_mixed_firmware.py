@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+import zlib
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -29,11 +30,19 @@ classes = ["quiet", "shaken", "spare"]
 front = { kind = "motion", channels = 1, rate_hz = 50, window = 32, step = 16 }
 scaling = "traces"
 """
+ENTRY_RECORD = bytes([16, 1])  # its kind and format
+
+
+def is_intact(record: bytes) -> bool:
+    return zlib.crc32(record[:4] + record[8:]) == int.from_bytes(record[4:8], "little")
 
 
 @pytest.fixture(
     scope="module",
-    params=[*(pytest.param(older, marks=pytest.mark.slow) for older in ("13c47dc", "18049c45")), "d5b42ebf"],
+    params=[
+        *(pytest.param(older, marks=pytest.mark.slow) for older in ("13c47dc", "18049c45", "d5b42ebf")),
+        "3e352fd4",
+    ],
 )
 def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("released")
@@ -77,6 +86,19 @@ class Mixed(Air):
         if image:
             (board.folder / "experiment.bin").write_bytes(image)
         self.start(board)
+
+    def damage(self, number: int, entry: int) -> None:
+        """Switch a board off, and change a byte in the record of one of its stored examples."""
+        self.stop(self.boards[number])
+        path = self.boards[number].folder / "flash.bin"
+        flash = bytearray(path.read_bytes())
+        starts = [
+            at
+            for at in range(0, len(flash), 4)
+            if flash[at + 2 : at + 4] == ENTRY_RECORD and is_intact(flash[at : at + 8 + flash[at]])
+        ]
+        flash[starts[entry] + 20] ^= 1
+        path.write_bytes(flash)
 
     def reports(self, number: int) -> Iterator[Metrics]:
         return map(Metrics.parse, notes_of(self.boards[number].folder, Note.REPORT))
@@ -138,3 +160,29 @@ def test_older_firmware_passes_an_undo_on_and_reads_the_flash_after_it(released:
         air.wait(65)
         assert [(here.samples, here.trouble & Trouble.NONSENSE) for here in air.heres.values()] == [(11, 0)] * 3
         assert len(air.solutions()) == 1
+        air.old.clear()
+        air.restart(2)  # Its flash has a removal, but no checksums.
+        air.wait(5)
+        assert (air.heres[2].samples, air.heres[2].trouble & Trouble.DAMAGED) == (11, 0)
+
+
+def test_older_firmware_takes_the_copies_of_a_damaged_board_and_ends_with_each_sample_once(
+    released: Path, tmp_path: Path
+) -> None:
+    file = write_fleet(tmp_path / "fleet", 80, labelled=(0,), boards=3)
+    file.write_text(EXAMPLES)
+    with Mixed(released, {0, 1, 2}, file, tmp_path / "run") as air:
+        air.wait(85)  # board 0 gets 12 lessons
+        solutions = air.solutions()
+        air.stop(air.boards[0])
+        air.damage(1, entry=3)
+        air.old.remove(1)
+        air.restart(2, erased=True)
+        air.start(air.boards[1])
+        air.wait(65)
+        assert [air.heres[board].samples for board in (1, 2)] == [11, 11]
+        assert air.heres[1].trouble & Trouble.DAMAGED
+        air.start(air.boards[0])
+        air.wait(65)
+        assert [(here.samples, here.trouble & Trouble.NONSENSE) for here in air.heres.values()] == [(12, 0)] * 3
+        assert air.solutions() == solutions

@@ -33,6 +33,7 @@ static constexpr struct {
     {GS_TROUBLE_SENSOR, "The input has been silent or full of gaps for a minute; check its wiring and configuration"},
     {GS_TROUBLE_TWIN, "Another board has the same number, so this one stops sharing; set `board:` on one of them"},
     {GS_TROUBLE_SAMPLES, "The flash does not keep the examples, so a restart loses them"},
+    {GS_TROUBLE_DAMAGED, "The stored examples were damaged; teach again what is no longer recognized"},
     {GS_TROUBLE_STRANGER,
      "A board with another key, classes, input or backbone (speech model) is ignored, and both keep "
      "their examples; if it belongs to this fleet, give both the same `gossamer:` block"},

@@ -1,0 +1,232 @@
+/* Noticing that the flash has lost entries, and saving the others (SPEC.md 15.12).
+
+   A lost entry looks like a removed one, and the neighbours would remove it too. So before a change removes versions of a source,
+   the flash gets a checksum of all versions that the source will then lack. A source that matches a stored checksum, or lacks
+   nothing, is in a state that was once true, and is safe to share whatever has happened to the flash.
+
+   Any other source is *incomplete*. Its entries move to a slot that no message mentions, and the ledger forgets the source, so that
+   the neighbours supply it again. As it grows, the rescued entries up to its `have` are dropped. Those that remain exist nowhere
+   within reach, and are shared as copies. Each step can be repeated after a power cut. */
+#include "gs_crc.h"
+#include "gs_ledger_internal.h"
+
+#include <string.h>
+
+#ifdef GS_PARTS /* a part of gs_keep.c */
+
+/* --- checksums -------------------------------------------------------------------------------------------------- */
+
+static bool is_incomplete(const gs_ledger_t *ledger, uint8_t slot)
+{
+    return ledger->incomplete >> slot & 1;
+}
+
+/* The arguments are those of gs_ledger_store_gaps. */
+static gs_ledger_gaps_t gaps_after(const gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint32_t upto,
+                                   uint32_t replaced, uint32_t have)
+{
+    /* The cubes of 1 to n add up to the square of their sum. */
+    const uint32_t sum = (uint32_t)(have * ((uint64_t)have + 1) / 2);
+    gs_ledger_gaps_t gaps = {ledger->sources[slot].board, ledger->sources[slot].life, have, sum * sum};
+    for (uint32_t rank = 0; rank < ledger->held; ++rank) {
+        const gs_entry_t *entry = gs_ledger_entry_at(ledger, rank);
+        const uint32_t version = entry->version;
+        if (entry->source == slot && version != replaced && (version <= after || version > upto)) {
+            --gaps.count;
+            gaps.cubes -= version * version * version;
+        }
+    }
+    return gaps;
+}
+
+static gs_ledger_gaps_t gaps_of(const gs_ledger_t *ledger, uint8_t slot)
+{
+    return gaps_after(ledger, slot, 0, 0, 0, ledger->sources[slot].have);
+}
+
+static void store_checksum(gs_ledger_t *ledger, gs_ledger_gaps_t gaps)
+{
+    ledger->gaps = gaps;
+    gs_ledger_store_record(ledger, RECORD_GAPS, &gaps, sizeof gaps);
+}
+
+void gs_ledger_store_gaps(gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint32_t upto, uint32_t replaced,
+                          uint32_t have)
+{
+    if (!ledger->is_mounted || slot >= GS_SOURCES_MAX || is_incomplete(ledger, slot)) {
+        return;
+    }
+    const gs_ledger_gaps_t gaps = gaps_after(ledger, slot, after, upto, replaced, have);
+    if (gaps.count > gaps_of(ledger, slot).count) {
+        store_checksum(ledger, gaps);
+    }
+}
+
+/* The slot of the source that has a stored checksum, or GS_NO_SOURCE. */
+static uint8_t matching_slot(const gs_ledger_t *ledger, const gs_ledger_gaps_t *stored)
+{
+    const uint8_t slot = gs_ledger_find(ledger, (uint16_t)stored->board, stored->life);
+    if (slot == GS_NO_SOURCE) {
+        return slot;
+    }
+    const gs_ledger_gaps_t gaps = gaps_of(ledger, slot);
+    return memcmp(&gaps, stored, sizeof gaps) == 0 ? slot : GS_NO_SOURCE;
+}
+
+/* The record that counts nothing is the mark of a flash with checksums. The change that follows the last checksum may still be
+   on its way. */
+bool gs_ledger_needs_gaps(const gs_ledger_t *ledger, const uint8_t *data, size_t len)
+{
+    gs_ledger_gaps_t stored;
+    if (len != sizeof stored) {
+        return false;
+    }
+    memcpy(&stored, data, len);
+    return stored.count == 0 || memcmp(&stored, &ledger->gaps, len) == 0 ||
+           matching_slot(ledger, &stored) != GS_NO_SOURCE;
+}
+
+static void check_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
+{
+    gs_ledger_t *ledger = ctx;
+    gs_ledger_gaps_t stored;
+    if (kind == RECORD_GAPS && len == sizeof stored) {
+        memcpy(&stored, data, len);
+        const uint8_t slot = matching_slot(ledger, &stored);
+        ledger->incomplete &= slot == GS_NO_SOURCE ? UINT64_MAX : ~((uint64_t)1 << slot);
+    }
+}
+
+void gs_ledger_find_incomplete(gs_ledger_t *ledger, bool has_shrunk)
+{
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+        ledger->incomplete |= (uint64_t)(gaps_of(ledger, slot).count > 0) << slot;
+    }
+    if (ledger->incomplete) {
+        gs_log_read(&ledger->log, check_record);
+    }
+    if (ledger->log.is_damaged || (ledger->has_checksums && !has_shrunk)) {
+        return;
+    }
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+        if (is_incomplete(ledger, slot)) {
+            store_checksum(ledger, gaps_of(ledger, slot));
+        }
+    }
+    ledger->incomplete = 0;
+}
+
+void gs_ledger_mark_checksums(gs_ledger_t *ledger)
+{
+    if (!ledger->has_checksums) {
+        store_checksum(ledger, (gs_ledger_gaps_t){0});
+        ledger->has_checksums = true;
+    }
+}
+
+/* --- rescued entries -------------------------------------------------------------------------------------------- */
+
+uint8_t gs_ledger_find_rescued(const gs_ledger_t *ledger, uint16_t board, uint32_t life)
+{
+    for (uint8_t slot = GS_RESCUED; slot < GS_SLOTS; ++slot) {
+        if (ledger->sources[slot].have && gs_ledger_key(ledger, slot) == gs_source_key(board, life)) {
+            return slot;
+        }
+    }
+    return GS_NO_SOURCE;
+}
+
+uint8_t gs_ledger_admit_rescued(gs_ledger_t *ledger, uint16_t board, uint32_t life)
+{
+    uint8_t found = gs_ledger_find_rescued(ledger, board, life);
+    for (uint8_t slot = GS_RESCUED; slot < GS_SLOTS && found == GS_NO_SOURCE; ++slot) {
+        if (!ledger->sources[slot].have) {
+            ledger->sources[slot] = (gs_source_t){.life = life, .board = board};
+            found = slot;
+        }
+    }
+    return found;
+}
+
+static void rescue_source(gs_ledger_t *ledger, uint8_t slot)
+{
+    const uint8_t rescued = gs_ledger_admit_rescued(ledger, ledger->sources[slot].board, ledger->sources[slot].life);
+    for (const gs_entry_t *entry; (entry = gs_ledger_next(ledger, slot, 0));) {
+        if (rescued != GS_NO_SOURCE && !gs_ledger_holds(ledger, rescued, entry->version)) {
+            gs_offer_t offer = gs_ledger_offer(ledger, entry);
+            offer.after = offer.version - 1;
+            gs_ledger_store_entry(ledger, rescued, &offer);
+            (void)gs_ledger_insert(ledger, rescued, &offer);
+        }
+        gs_ledger_remove_entry(ledger, entry);
+    }
+}
+
+void gs_ledger_rescue(gs_ledger_t *ledger)
+{
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+        if (is_incomplete(ledger, slot)) {
+            rescue_source(ledger, slot);
+        }
+    }
+}
+
+void gs_ledger_free_incomplete(gs_ledger_t *ledger)
+{
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+        if (is_incomplete(ledger, slot)) {
+            gs_ledger_remove(ledger, slot, 0, UINT32_MAX, 0);
+        }
+    }
+    ledger->incomplete = 0;
+}
+
+void gs_ledger_drop_rescued(gs_ledger_t *ledger, uint8_t slot)
+{
+    const gs_source_t *source = &ledger->sources[slot];
+    const uint8_t rescued = gs_ledger_find_rescued(ledger, source->board, source->life);
+    const gs_entry_t *first = rescued == GS_NO_SOURCE ? NULL : gs_ledger_next(ledger, rescued, 0);
+    if (first && first->version <= source->have && !is_incomplete(ledger, slot)) {
+        gs_ledger_remove_range(ledger, rescued, 0, source->have);
+    }
+}
+
+/* The next rescued entry to share. A board's entries go into one source, so they are taken board by board. */
+static const gs_entry_t *next_rescued(const gs_ledger_t *ledger)
+{
+    const gs_entry_t *next = NULL;
+    if (ledger->heir != GS_NO_SOURCE) {
+        next = gs_ledger_oldest(ledger, ledger->sources[ledger->heir].board, GS_RESCUED, GS_SLOTS);
+    }
+    for (uint8_t slot = GS_RESCUED; slot < GS_SLOTS && !next; ++slot) {
+        if (ledger->sources[slot].have) {
+            next = gs_ledger_oldest(ledger, ledger->sources[slot].board, GS_RESCUED, GS_SLOTS);
+        }
+    }
+    return next;
+}
+
+bool gs_ledger_share_rescued(gs_ledger_t *ledger, uint32_t random)
+{
+    const gs_entry_t *entry = next_rescued(ledger);
+    if (!entry) {
+        ledger->heir = GS_NO_SOURCE;
+        return false;
+    }
+    const uint16_t board = ledger->sources[entry->source].board;
+    if (ledger->heir == GS_NO_SOURCE || ledger->sources[ledger->heir].board != board ||
+        ledger->sources[ledger->heir].have >= VERSION_END) {
+        if (gs_ledger_sources_in_use(ledger) >= SOURCES_CROWDED) {
+            return false;
+        }
+        /* Several boards may do this at once, and must not choose the same life even if their nonces are poor. */
+        const uint32_t draw = gs_crc32(random, &ledger->owner.board, sizeof ledger->owner.board);
+        ledger->heir = gs_ledger_admit(ledger, board, gs_ledger_draw_life(ledger, board, draw), true);
+    }
+    const gs_entry_t *copy = gs_ledger_copy(ledger, entry, ledger->heir);
+    gs_ledger_remove_entry(ledger, entry);
+    gs_ledger_drop_twin(ledger, copy);
+    return true;
+}
+
+#endif
