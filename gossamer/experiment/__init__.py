@@ -28,6 +28,7 @@ from gossamer.experiment._fleets.speech_entry import with_speech_entry
 from gossamer.experiment._fleets.traces import TracesSection
 from gossamer.experiment._fleets.weights import SOURCES, WEIGHTS_FILE
 from gossamer.experiment._free_checks import FREE_POLICIES
+from gossamer.experiment._idle import idle_in_fleet, idle_options, shared_idle_options
 from gossamer.experiment._layers import LayerSection
 from gossamer.experiment._learning import choose_roles, describe_choices, describe_untrained, why_not_frugal
 from gossamer.experiment._load import OtherLoader, Tables, frozen_tables, load_data, load_experiment, place_problems

@@ -15,6 +15,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.rules import _c_policy as c_policy
     from gossamer.rules._c_class import built_in
     from gossamer.rules._layout import option_count
+    from gossamer.rules._option_readers import option_readers
     from gossamer.rules._sharing import (
         DPSGD,
         ONE,

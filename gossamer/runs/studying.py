@@ -11,7 +11,7 @@ from pathlib import Path
 
 from gossamer._measuring.place import callbacks_of, measured
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError, close_it
-from gossamer.experiment import BOX_FORMATS, WHITE_BACKGROUND, Experiment, rules_warnings
+from gossamer.experiment import BOX_FORMATS, WHITE_BACKGROUND, Experiment, idle_options, rules_warnings
 from gossamer.place import tell_nobody
 from gossamer.processors import processors
 from gossamer.report import write_page
@@ -243,7 +243,7 @@ def find_problems(experiment: Experiment) -> tuple[list[Problem], tuple[str, ...
         return list(error.problems), ()
     except GossamerError as error:
         return [Problem(error.where or "", "", error.what, error.mend)], ()
-    later = set(rules_warnings(experiment))  # told only beside the results
+    later = {*rules_warnings(experiment), *idle_options(experiment).values()}  # These are told beside the results.
     return misfits(job), (*(text for text in experiment.warnings() if text not in later), *job.warnings)
 
 

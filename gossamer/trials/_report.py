@@ -10,6 +10,7 @@ from html import escape
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.experiment import shared_idle_options
 from gossamer.report import (
     COLORS,
     MODELLED,
@@ -97,8 +98,11 @@ def warnings_of(found: Found) -> list[str]:
     """Say which cases may not have done what was meant; of a case's seeds, the first with a kind of warning speaks."""
     lines: list[str] = []
     speakers: dict[tuple[str, str, str], int] = {}
-    for trial, outcome in found:
+    shared = shared_idle_options(trial.experiment for trial, _ in found)
+    for (trial, outcome), needless in zip(found, shared, strict=True):
         for text in (*trial.experiment.warnings(), *outcome.warnings(trial.experiment)):
+            if text in needless:
+                continue
             kind = re.sub(r"nodes?|[^a-z]", "", text)  # without counts and lists of nodes
             if speakers.setdefault((trial.case, trial.where, kind), trial.seed) == trial.seed:
                 lines.append(f"{trial.label}: {text}")

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from gossamer.experiment import SPEECH_MODELS, Fleet, load_fleet
+from gossamer.experiment import SPEECH_MODELS, Fleet, idle_in_fleet, load_fleet
 from gossamer.fleet._building.wear import wear_warnings
 from gossamer.fleet.folder import FleetFolder
 
@@ -32,6 +32,8 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
         yield f"hint: for a power meter or another slow sensor, {options} work better"
     if fleet.learner.learns_normal and "hold_s" not in fleet.own.model_fields_set:
         yield "hint: every brief anomaly raises an alarm; set hold_s = 15 under [fleet] to report only those that last"
+    for warning in idle_in_fleet(fleet.rules).values():
+        yield f"warning: {warning}"
     yield from wear_warnings(fleet, image, boards)
     yield from _speech_hint(fleet)
 

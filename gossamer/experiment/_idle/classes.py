@@ -1,0 +1,130 @@
+"""Find the options of rule classes that have no effect: in any class by what reads them, and in published methods."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Set
+from typing import TYPE_CHECKING, Final
+
+from gossamer.experiment._assumptions import assumed_by
+from gossamer.experiment._idle.findings import Idle, if_given
+from gossamer.experiment._idle.sections import takes_one_step
+from gossamer.experiment._own_rules import TAGS, split
+from gossamer.experiment._setup import Setup
+
+if TYPE_CHECKING:
+    from gossamer.rules import Program
+
+
+def in_classes(e: Setup) -> Iterator[Idle]:
+    """Yield what has no effect in the classes of [policy] and [schedule]."""
+    for name in TAGS:
+        if (program := getattr(e, name).program) is not None:
+            unread = " ".join(read_only_by(program, set()))
+            yield from if_given(e, name, unread, f"in {program.name}, which never reads it")
+    if e.policy.program is not None and e.policy.robust != "none":
+        weights = read_only_by(e.policy.program, {"message_weight", "own_weight"})
+        why = "in a robust merge, which does not weight neighbours"
+        yield from if_given(e, "policy", " ".join(weights), why, 'set policy.robust = "none"')
+    if find := _IN_METHODS.get(method_of(e) or ""):
+        yield from find(e)
+
+
+def read_only_by(program: Program, entries: Set[str]) -> list[str]:
+    """List a class's options that matter only if the node calls one of these methods."""
+    from gossamer.rules import option_readers
+
+    return [option for option, readers in option_readers(program.read).items() if readers <= entries]
+
+
+def method_of(e: Setup) -> str | None:
+    """Return the name of the published method whose behaviour the class of [policy] has, also if it is a copy."""
+    from gossamer.rules import load
+    from gossamer.rules.methods import METHODS, source_of
+
+    if (program := e.policy.program) is None:
+        return None
+    for name, source in METHODS.items():
+        if split(source)[1] == program.name and load(source_of(name)).hash == program.hash:
+            return name
+    return None
+
+
+def _in_attacks(e: Setup) -> Iterator[Idle]:
+    values = e.own_values("policy")
+    assert e.policy.program is not None
+    if not e.faults.liars:
+        if "liars" not in assumed_by(e.policy.program):  # That assumption has its own warning.
+            yield from if_given(e, "policy", "alie ipm", "without liars", "set faults.liars above 0")
+    elif values["alie"] or values["ipm"]:
+        if e.faults.lie != "none":
+            why = "while policy.alie or policy.ipm is above 0, since the liars then carry out that attack"
+            yield from if_given(e, "faults", "lie lie_factor", why, "set both to 0")
+    elif e.faults.lie == "none":
+        what = 'is "none", and policy.alie and policy.ipm are 0, so no node attacks'
+        yield Idle("faults.lie", what, "raise one of them, or choose a lie")
+
+
+def _in_clipped_gossip(e: Setup) -> Iterator[Idle]:
+    yield from _in_attacks(e)
+    if e.own_values("policy")["radius"]:
+        yield from if_given(e, "policy", "suspects", "with a fixed radius", "set policy.radius = 0")
+
+
+def _in_fedprox(e: Setup) -> Iterator[Idle]:
+    if e.own_values("policy")["mu"] and takes_one_step(e):
+        what = "has no effect with one local step, which begins at the round's first model"
+        yield Idle("policy.mu", what, "raise train.local_steps, or choose dpsgd")
+
+
+def _in_dfedavgm(e: Setup) -> Iterator[Idle]:
+    if e.own_values("policy")["theta"] and takes_one_step(e):
+        what = "has no effect with one local step, since the momentum restarts in every round"
+        yield Idle("policy.theta", what, "raise train.local_steps, or choose dpsgd")
+
+
+def _in_quasi_global(e: Setup) -> Iterator[Idle]:
+    values = e.own_values("policy")
+    if values["beta"] == 0:
+        yield from if_given(e, "policy", "mu", "with beta = 0, which leaves out the momentum", "raise policy.beta")
+    elif values["mu"] == 1:
+        yield from if_given(e, "policy", "beta", "with mu = 1, since the momentum stays 0", "lower policy.mu")
+
+
+def _in_dispfl(e: Setup) -> Iterator[Idle]:
+    if (density := e.own_values("policy")["density"]) in (0, 1):
+        why = f"with density = {density:g}, since the mask cannot move"
+        yield from if_given(e, "policy", "drop", why, "set policy.density between 0 and 1")
+
+
+def _in_dp_gaussian(e: Setup) -> Iterator[Idle]:
+    if e.own_values("policy")["bound"] == 0:
+        yield from if_given(e, "policy", "noise", "with bound = 0, of which it is a multiple", "raise policy.bound")
+
+
+def _in_pens(e: Setup) -> Iterator[Idle]:
+    values = e.own_values("policy")
+    sampled = min(values["sampled"], e.experiment.nodes - 1)
+    if values["search_rounds"] == 0:
+        yield from if_given(e, "policy", "sampled top", "without a search", "raise policy.search_rounds")
+    elif 0 < sampled <= values["top"]:
+        what = f"is {values['top']}, but a node samples only {sampled}, so the search picks them all"
+        yield Idle("policy.top", what, "lower it, or raise policy.sampled or experiment.nodes")
+    if sampled == 1:
+        yield from if_given(e, "policy", "search_rounds", "with one model to choose from", "raise policy.sampled")
+    if values["search_rounds"] > (rounds := e.experiment.rounds):
+        why = f"beyond the run's {rounds} rounds, so the search never ends"
+        yield from if_given(e, "policy", "search_rounds", why, "lower it")
+
+
+_IN_METHODS: Final[dict[str, Callable[[Setup], Iterator[Idle]]]] = {
+    "alie": _in_attacks,
+    "ipm": _in_attacks,
+    "krum": _in_attacks,
+    "clipped_gossip": _in_clipped_gossip,
+    "fedprox": _in_fedprox,
+    "dfedavgm": _in_dfedavgm,
+    "quasi_global": _in_quasi_global,
+    "dispfl": _in_dispfl,
+    "dp_gaussian": _in_dp_gaussian,
+    "pens": _in_pens,
+}

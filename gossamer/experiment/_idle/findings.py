@@ -1,0 +1,45 @@
+"""Describe an option without effect, and tell whether an experiment gives it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from gossamer.experiment._own_rules import OwnRules
+from gossamer.experiment._setup import Setup
+
+
+class Idle(NamedTuple):
+    """An option's full name, such as `policy.bits`, what is wrong with it, and the fix."""
+
+    key: str
+    what: str
+    fix: str
+
+
+def value_of(experiment: Setup, key: str) -> Any:
+    """Return an option's value, or None if the section has no such option."""
+    name, _, option = key.partition(".")
+    section = getattr(experiment, name)
+    if isinstance(section, OwnRules) and option in section.own:
+        return section.own[option]
+    return getattr(section, option, None)
+
+
+def is_given(experiment: Setup, key: str) -> bool:
+    """Tell whether an experiment has this option, with another value than its default."""
+    name, _, option = key.partition(".")
+    section = getattr(experiment, name)
+    if field := type(section).model_fields.get(option):
+        return bool(getattr(section, option) != field.default)
+    if not isinstance(section, OwnRules) or option not in section.own:
+        return False
+    defaults = getattr(experiment, name).program.values({}, rounds=experiment.experiment.rounds)
+    return bool(experiment.own_values(name)[option] != defaults[option])
+
+
+def if_given(experiment: Setup, section: str, options: str, why: str, fix: str | None = None) -> Iterator[Idle]:
+    """Yield those of the options, separated by spaces, that are given. `why` completes "has no effect"."""
+    for option in options.split():
+        if is_given(experiment, key := f"{section}.{option}"):
+            yield Idle(key, f"has no effect {why}", f"{fix}, or remove it" if fix else "remove it")
