@@ -6,6 +6,7 @@ import json
 import math
 import subprocess
 from collections.abc import Sequence
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -17,6 +18,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet._building.cautions import cautions
 from gossamer.fleet._building.recordings import read_recordings
+from gossamer.fleet._traces.reading import Wanted, read_recording
 from gossamer.fleet._trying.notices import judge_notices, teach_run
 from gossamer.fleet.boards import Event
 from gossamer.fleet.image import build_fleet_image
@@ -121,6 +123,73 @@ def test_hourly_means_and_another_name_get_a_warning(tmp_path: Path) -> None:
     assert mentions(said, "4 rows", "purge_keep_days", "sensor.leistung")
 
 
+HOURLY = [(3600 * hour - 420, 5 + hour) for hour in range(-2000, 3)]
+CLIMATE = "current_temperature,hvac_action,target_temp_high,target_temp_low,temperature"
+WATER_HEATER = "current_temperature,operation_mode,temperature"
+
+
+@pytest.mark.parametrize("options", [[], ["fleet.traces.channels=[]"]])
+@pytest.mark.parametrize("name", ["plug_power", "leistung"])
+def test_another_sensor_with_only_hourly_means_does_no_harm(name: str, options: list[str], tmp_path: Path) -> None:
+    trace, said = read(tmp_path, export(total_energy=HOURLY, **{name: [(0, 7), (2, 80)]}), *options)
+    assert watts_of(trace)[:3] == [7, 7, 80] and trace.began_s == START_S
+    assert ("sensor.total_energy" in said) == (name == "leistung" or bool(options)), "unless the fleet names another"
+
+
+def with_appliances(count: int) -> str:
+    """Return an export in which only the appliances' rows have cells for attributes, up to their last one."""
+    header, *plug = export(plug_power=[(at_s, 7 + at_s) for at_s in range(9)]).splitlines()
+    rows = [f"{header},{CLIMATE},action,current_humidity,humidity,{WATER_HEATER}"]
+    for at_s in range(count):
+        time = f"2026-03-01T10:07:{at_s:02}.000Z"
+        rows.append(f"climate.hall,heat,{time},{20 + at_s},heating,,,22")
+        rows.append(f"humidifier.cellar,on,{time},,,,,,drying,{60 + at_s}")
+        rows.append(f"water_heater.tank,eco,{time},,,,,,,,,{50 + at_s},eco,55")
+    return "\n".join([*rows, *plug, 'sensor.program,"Cotton, 40",2026-03-01T10:07:00.000Z'])
+
+
+@pytest.mark.parametrize("count", [2, 30])
+@pytest.mark.parametrize(
+    ("channel", "first"),
+    [
+        ("power", 7),
+        ("climate.hall.current_temperature", 20),
+        ("humidity", 60),
+        ("water_heater.tank.current_temperature", 50),
+    ],
+)
+def test_attributes_have_columns_that_other_rows_lack(count: int, channel: str, first: int, tmp_path: Path) -> None:
+    trace, said = read(tmp_path, with_appliances(count), f'fleet.traces.channels=["{channel}"]')
+    assert (watts_of(trace)[:2], said) == ([first, first + 1], "")
+
+
+def test_the_only_sensor_is_taken_beside_a_thermostat(tmp_path: Path) -> None:
+    trace, said = read(tmp_path, with_appliances(2).replace("plug_power", "leistung"))
+    assert watts_of(trace)[:2] == [7, 8] and mentions(said, "only sensor", "sensor.leistung")
+
+
+def test_an_export_that_a_spreadsheet_saved_keeps_its_decimals(tmp_path: Path) -> None:
+    text = export(power=[(0, 1.75), (1, 2000.25), (2, 3)]).replace(",", ";").replace(".75", ",75").replace(".25", ",25")
+    trace, said = read(tmp_path, f"Washer\r\n\r\n{text}")
+    assert (watts_of(trace)[:3], said) == ([2, 2000, 3], "")
+
+
+@pytest.mark.parametrize("missing", [1, 11, 26])
+def test_a_last_line_that_was_cut_off_is_skipped(missing: int, tmp_path: Path) -> None:
+    trace, said = read(tmp_path, export(power=[(0, 1), (1, 2), (2, 300)])[:-missing])
+    assert set(watts_of(trace)) == {1, 2} and trace.began_s == START_S and mentions(said, "line 4", "incomplete")
+
+
+def test_of_a_longer_export_the_last_49_days_are_played(tmp_path: Path) -> None:
+    day_s = 86_400
+    (tmp_path / "history.csv").write_text(export(power=[(0, 1), (5 * day_s, 2), (20 * day_s, 3), (60 * day_s, 4)]))
+    recording = read_recording(tmp_path / "history.csv", replace(Wanted.of(meter()), rate_hz=None))
+    assert recording.began_s == START_S + 11 * day_s
+    assert recording.rows["ms"].tolist() == [0, 9000 * day_s, 49_000 * day_s]
+    assert recording.rows["readings"][:, 0].tolist() == [2, 3, 4]
+    assert mentions("\n".join(recording.notes), "60 days", "last 49")
+
+
 @pytest.mark.parametrize(
     ("text", "options", "words"),
     [
@@ -130,8 +199,16 @@ def test_hourly_means_and_another_name_get_a_warning(tmp_path: Path) -> None:
         (export(power=[(0, 1)]) + "\nsensor.power,2,1/3/26 10:08", [], ["history.csv:3", "last_changed"]),
         (export(power=phases((0, 9), (2.1, 40), (0, 9))), [], ["no run", "counts_per_unit = 1000"]),
         (export(power=phases((0, 9), *WASH, (0, 9))), ["fleet.traces.teach=2"], ["1 run", "fleet.traces.teach"]),
+        (export(power=HOURLY, voltage=[(0, 230)]), [], ["hourly", "sensor.power"]),
+        (export(power=[(0, "unavailable")], voltage=[(0, 230)]), [], ["sensor.power", "unavailable"]),
+        (export(power=[(0, 1.125)]).replace(",", ";"), [], ["1.125", "fleet.traces.decimal"]),
+        (with_appliances(2), ['fleet.traces.channels=["temperature"]'], ["climate.hall.temperature"]),
+        ("time,power\n2026-01-01T00:00:00,1\n2026-03-01T00:00:00,2\n", [], ["59 days", "split the file"]),
     ],
-    ids=["hourly", "no numbers", "two plugs", "saved by a spreadsheet", "kilowatts", "no such run"],
+    ids=[
+        *("hourly", "no numbers", "two plugs", "saved by a spreadsheet", "kilowatts", "no such run"),
+        *("hourly beside another", "offline beside another", "thousands or decimals", "two attributes", "long table"),
+    ],
 )
 def test_an_unusable_history_is_refused(text: str, options: list[str], words: list[str], tmp_path: Path) -> None:
     with pytest.raises(RunError) as refusal:

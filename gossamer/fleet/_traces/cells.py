@@ -14,7 +14,7 @@ from gossamer.fleet._traces.columns import Column
 from gossamer.fleet._traces.rows import NOBODY
 from gossamer.models.files import MISSING, Block, Mark, folded, number, numbers
 
-_NO_STATE: Final = ("unavailable", "unknown")  # as Home Assistant has a sensor without a value
+NO_STATE: Final = ("unavailable", "unknown")  # as Home Assistant has a sensor without a value
 
 
 @dataclass(frozen=True)
@@ -35,7 +35,7 @@ class Page:
         if isinstance(cells, np.ndarray):
             return cells
         found: Sequence[float | None] = numbers(cells, self.mark) or []
-        found = found or [np.nan if cell.strip() in _NO_STATE else number(cell, self.mark) for cell in cells]
+        found = found or [np.nan if cell.strip() in NO_STATE else number(cell, self.mark) for cell in cells]
         if None in found:
             row = found.index(None)
             raise self.wrong(row, f"{column} is {cells[row].strip()!r}", fix)

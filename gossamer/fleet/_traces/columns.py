@@ -129,7 +129,7 @@ def column_of(place: int, name: str, unit_below: str = "") -> Column:
     return Column(place, name, folded(bare), unit)
 
 
-def _alike(name: str, columns: Sequence[Column]) -> list[Column]:
+def alike(name: str, columns: Sequence[Column]) -> list[Column]:
     """Return the columns with this name; else without regard to case and unit; else those that end in this word."""
     key = folded(_split_unit(name)[0])
     return (
@@ -140,7 +140,7 @@ def _alike(name: str, columns: Sequence[Column]) -> list[Column]:
 
 
 def _named(name: str, columns: Sequence[Column], option: str, where: str) -> Column:
-    found = _alike(name, columns)
+    found = alike(name, columns)
     if not found:
         fix = meant(name, [column.name for column in columns])
         raise RunError(f"has no column {name!r}, which fleet.traces.{option} names", where, fix)
@@ -174,7 +174,7 @@ def _channels(
             if reason and column.key != "absolute acceleration":  # Phyphox always adds it
                 findings.note(f"column {column.name!r} {reason}: left out")
     if len(found) > count and reference:
-        matches = [_alike(column.name, found) for column in reference.channels]
+        matches = [alike(column.name, found) for column in reference.channels]
         if all(len(match) == 1 for match in matches):
             found = [column for column in found if [column] in matches]
     if len(found) != count:
@@ -218,7 +218,7 @@ def _matched(channels: list[Column], reference: Reference, findings: Findings) -
     if [column.key for column in channels] == [column.key for column in reference.channels]:
         return channels
     matches = [
-        _alike(wanted.name, channels) or [column for column in channels if _alike(column.name, [wanted])]
+        alike(wanted.name, channels) or [column for column in channels if alike(column.name, [wanted])]
         for wanted in reference.channels
     ]
     if all(len(match) == 1 for match in matches) and len({match[0] for match in matches}) == len(channels):

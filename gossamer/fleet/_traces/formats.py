@@ -12,6 +12,7 @@ from typing import Any, Final
 import numpy as np
 
 from gossamer.errors import RunError
+from gossamer.fleet._traces.history import open_history
 from gossamer.fleet._traces.logs import log_table
 from gossamer.models.files import (
     BLOCK_ROWS,
@@ -67,6 +68,8 @@ def open_table(path: Path, wanted: frozenset[str], findings: Findings, classes: 
     if kind == ".json":
         return _edge_impulse(path)
     text = find_text(lambda: open_unpacked(path), findings, is_noisy=kind == ".log")
+    if export := open_history(text, findings):
+        return export
     if log := log_table(text, wanted, findings, kind in CAPTURES):
         return log
     sheet = find_sheet(text, wanted)

@@ -1,62 +1,253 @@
-"""Read slow sensors, which report only changes: Home Assistant's history export, and readings that last."""
+"""Read what the button "Download data" of Home Assistant's History panel saves.
+
+The export has one row per change, entity after entity: `entity_id,state,last_changed`. A thermostat, a humidifier or a
+water heater adds headings for its attributes, which may repeat, and only its own rows have cells below them. For the
+days that the recorder has purged, a sensor has hourly means instead of its changes.
+"""
 
 from __future__ import annotations
 
+import csv
 import math
+import re
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import datetime
+from functools import cached_property
+from itertools import islice
 from typing import Final
 
 import numpy as np
 
 from gossamer.errors import RunError
-from gossamer.fleet._traces.rates import F64, happenings
-from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, SPAN_ROWS, Rows, Spool
-from gossamer.models.files import BLOCK_ROWS, Block, Findings, Table, number
+from gossamer.experiment import TracesSection
+from gossamer.fleet._traces.cells import NO_STATE
+from gossamer.fleet._traces.columns import alike, column_of
+from gossamer.fleet._traces.rates import F64
+from gossamer.fleet._traces.rows import MS_MAX
+from gossamer.models.files import (
+    BLOCK_ROWS,
+    Block,
+    Findings,
+    Mark,
+    Row,
+    Sheet,
+    Table,
+    Text,
+    in_blocks,
+    is_number,
+    marks,
+    number,
+)
 from gossamer.words import counted
 
-HISTORY_TAIL_MS: Final = 1_800_000  # an export ends with the last change, so its last state is played for this long
+HISTORY_TAIL_MS: Final = 1_800_000  # An export ends with the last change, so its last state is played for this long.
 _COLUMNS: Final = ("entity_id", "state", "last_changed")
+_HEADER_LINES: Final = 20  # A title may stand above the headings.
 _HOUR_S: Final = 3600
-_HOURLY_MIN: Final = 3  # rows; the first row of any export may be at a full hour
+_DAY_S: Final = 86_400
+_DAYS_MAX: Final = MS_MAX // 1000 // _DAY_S
+_HOURLY_MIN: Final = 3  # Fewer rows prove nothing, since the first row of any export may be at a full hour.
+_PURGED: Final = "Home Assistant keeps single readings only for the recorder's purge_keep_days, by default 10"
 
 
 def is_history(table: Table) -> bool:
-    """Tell whether a table is what the button "Download data" of Home Assistant's History panel saves."""
-    return table.names[:3] == _COLUMNS
+    """Tell whether a table has the columns of an export."""
+    return _are_headings(table.names)
 
 
-def history_table(export: Table, channels: Sequence[str], findings: Findings) -> Table:
+def _are_headings(names: Sequence[str]) -> bool:
+    return {name.strip().casefold() for name in names}.issuperset(_COLUMNS)
+
+
+def open_history(text: Text, findings: Findings) -> Table | None:
+    """Return the table of an export, with short rows filled up; None if the text is none."""
+    with text.open() as stream:
+        head = list(islice(stream, _HEADER_LINES))
+    for line, written in enumerate(head, 1):
+        for separator in ",;\t|" if _COLUMNS[0] in written.casefold() else ():
+            header = next(csv.reader([written], delimiter=separator))
+            if _are_headings(header):
+                sheet = Sheet(text, separator, tuple(map(str.strip, header)), header, frozenset(), line, ())
+                return _padded_table(sheet, findings)
+    return None
+
+
+def _padded_table(sheet: Sheet, findings: Findings) -> Table:
+    width = len(sheet.names)
+    time = [name.casefold() for name in sheet.names].index("last_changed")
+
+    def padded() -> Iterator[Row]:
+        for line, cells in sheet.rows():
+            yield line, [*cells, *[""] * width][:width]
+
+    def whole_rows() -> Iterator[Row]:
+        held: list[Row] = []  # The last two rows show whether the file was cut off.
+        for row in padded():
+            held.append(row)
+            if len(held) > 2:
+                yield held.pop(0)
+        if len(held) == 2 and not sheet.text.is_ended and _is_cut_off(held[1][1][time], held[0][1][time]):
+            findings.note(f"line {held.pop()[0]}, the last, is incomplete and was skipped")
+        yield from held
+
+    return Table(sheet.names, lambda: in_blocks(whole_rows()), sheet=sheet)
+
+
+def _is_cut_off(time: str, previous: str) -> bool:
+    """Tell whether a time is only the beginning of one in the form of the previous row's."""
+    form, whole_form = (re.sub(r"\d", "0", cell.strip()) for cell in (time, previous))
+    return not form or (whole_form.endswith("Z") and form != whole_form and whole_form.startswith(form))
+
+
+@dataclass(frozen=True)
+class _Series:
+    """The states of one entity, or the values of one of its attributes, as the file has them."""
+
+    lines: Sequence[int]
+    times: Sequence[str]
+    cells: Sequence[str]
+    is_state: bool
+    where: str
+
+    @cached_property
+    def times_s(self) -> F64:
+        """The Unix time of each row. Raises RunError."""
+        rows = zip(self.times, self.lines, strict=True)
+        return np.array([_seconds(time, f"{self.where}:{line}") for time, line in rows])
+
+    @cached_property
+    def hourly_rows(self) -> int:
+        """The number of the earliest rows that are hourly means."""
+        is_hourly = np.sort(self.times_s) % _HOUR_S == 0
+        count = len(is_hourly) if is_hourly.all() else int(is_hourly.argmin())
+        return count if count >= _HOURLY_MIN else 0
+
+    @property
+    def has_readings(self) -> bool:
+        """Whether it has more than hourly means."""
+        return self.hourly_rows < len(self.lines)
+
+
+def history_table(export: Table, options: TracesSection, findings: Findings) -> Table:
     """Return an export with a column of Unix times, and one per sensor. A state that is no number becomes NaN.
 
-    `channels` are the names that the fleet asks for. Raises RunError.
+    Raises RunError.
     """
-    changes: dict[str, list[tuple[float, float, int]]] = defaultdict(list)
-    for block in export.blocks():
-        for line, entity, state, changed in zip(block.lines, *block.columns[:3], strict=True):
-            value = number(str(state), ".")
-            at_s = _seconds(str(changed), f"{findings.where}:{line}")
-            changes[str(entity)].append((at_s, math.nan if value is None else value, line))
-    read = {name: np.array(sorted(own, key=lambda change: change[0])) for name, own in changes.items()}
-    sensors = {name: _detailed(own, findings) for name, own in read.items() if np.isfinite(own[:, 1]).any()}
-    if not sensors:
-        what = f"has no numbers in the states of {', '.join(changes) or 'any entity'}"
-        raise RunError(what, findings.where, "export the history of a sensor that measures, such as a plug's power")
-    names = tuple(sensors)
-    if len(names) == len(channels) == 1 and not names[0].endswith(channels[0]):
-        findings.note(f"its only sensor, {names[0]}, is taken as the channel {channels[0]!r}")
-    names = tuple(channels) if len(names) == len(channels) == 1 else names
-    merged = np.concatenate(list(sensors.values()))
+    chosen = _choose(_all_series(export, findings.where), options.channels, findings)
+    is_by_program = export.sheet is None or export.sheet.separator != ";"
+    sensors = []
+    for series in chosen.values():
+        mark = _mark(series, is_by_program) if options.decimal == "auto" else options.decimal
+        sensors.append(_changes(series, mark, findings))
+    names = list(chosen)
+    if len(names) == len(options.channels) == 1 and not alike(options.channels[0], [column_of(0, names[0])]):
+        findings.note(f"its only sensor, {names[0]}, is taken as the channel {options.channels[0]!r}")
+        names = list(options.channels)
+    merged = np.concatenate(sensors)
     times_s, first = np.unique(merged[:, 0], return_index=True)
-    columns = [np.append(np.nan, own[:, 1])[np.searchsorted(own[:, 0], times_s, "right")] for own in sensors.values()]
+    lines = merged[first, 2].astype(int)
+    if 1000 * (times_s[-1] - times_s[0]) > MS_MAX:
+        days = math.ceil((times_s[-1] - times_s[0]) / _DAY_S)
+        what = f"covers {days} days, but a trace lasts {_DAYS_MAX} at most, so only the last {_DAYS_MAX} are played"
+        findings.note(f"{what}; export the earlier days separately to try those")
+        start_s = times_s[-1] - _DAYS_MAX * _DAY_S
+        current = int(np.searchsorted(times_s, start_s, "right")) - 1  # This change still holds at the new start.
+        times_s = np.append(start_s, times_s[current + 1 :])
+        lines = lines[current:]
+    columns = [np.append(np.nan, rows[:, 1])[np.searchsorted(rows[:, 0], times_s, "right")] for rows in sensors]
 
     def blocks() -> Iterator[Block]:
         for at in range(0, len(times_s), BLOCK_ROWS):
-            own = slice(at, at + BLOCK_ROWS)
-            yield Block(merged[first[own], 2].astype(int).tolist(), [column[own] for column in (times_s, *columns)])
+            part = slice(at, at + BLOCK_ROWS)
+            yield Block(lines[part].tolist(), [column[part] for column in (times_s, *columns)])
 
     return Table(("time", *names), blocks, units=("s",))
+
+
+def _all_series(export: Table, where: str) -> dict[str, _Series]:
+    """Return the states of each entity under its id, and its attributes under ID.ATTRIBUTE."""
+    headings = [name.casefold() for name in export.names]
+    entity, state, time = map(headings.index, _COLUMNS)
+    attributes = [place for place in range(max(entity, state, time) + 1, len(headings)) if headings[place]]
+    by_entity: dict[str, list[Row]] = defaultdict(list)
+    for block in export.blocks():
+        for line, *cells in zip(block.lines, *block.columns, strict=True):
+            by_entity[str(cells[entity]).strip()].append((line, list(map(str, cells))))
+    found = {}
+    for name, rows in by_entity.items():
+        lines, cells_by_row = zip(*rows, strict=True)
+        columns = list(zip(*cells_by_row, strict=True))
+        found[name] = _Series(lines, columns[time], columns[state], True, where)
+        for place in attributes:
+            if any(columns[place]):
+                found[f"{name}.{headings[place]}"] = _Series(lines, columns[time], columns[place], False, where)
+    return found
+
+
+def _choose(found: Mapping[str, _Series], channels: Sequence[str], findings: Findings) -> dict[str, _Series]:
+    """Return the series that the channels name, or all candidates if they name none.
+
+    Nothing that is wrong with an entity matters unless it is a candidate. Raises RunError.
+    """
+    numeric = {name: series for name, series in found.items() if any(map(is_number, series.cells))}
+    if not numeric:
+        what = f"has no numbers in the states of {', '.join(found) or 'any entity'}"
+        raise RunError(what, findings.where, "export the history of a sensor that measures, such as a plug's power")
+    named = [_named(channel, found, numeric, findings.where) for channel in channels]
+    if channels and all(named):
+        return {name: numeric[name] for names in named for name in _with_readings(names, numeric, findings)}
+    states = [name for name, series in numeric.items() if series.is_state]
+    names = _with_readings(states or list(numeric), numeric, findings)
+    if channels and not len(names) == len(channels) == 1:
+        return dict(numeric)  # A channel is missing, and the error about it lists all that there is.
+    return {name: numeric[name] for name in names}
+
+
+def _named(channel: str, found: Mapping[str, _Series], numeric: Mapping[str, _Series], where: str) -> list[str]:
+    """List the series with numbers that a channel's name may mean; states go before attributes. Raises RunError."""
+    offline = [name for name, series in found.items() if all(cell.strip() in NO_STATE for cell in series.cells)]
+    for names in ([name for name in numeric if numeric[name].is_state], list(numeric), offline):
+        matches = [column.name for column in alike(channel, [column_of(0, name) for name in names])]
+        if matches and names is offline:
+            raise RunError(f"{matches[0]} is unavailable throughout", where, "export days on which it has readings")
+        if matches:
+            return matches
+    return []
+
+
+def _with_readings(names: Sequence[str], numeric: Mapping[str, _Series], findings: Findings) -> list[str]:
+    """Leave out the series that have only hourly means. Raises RunError if none remains."""
+    hourly = [name for name in names if not numeric[name].has_readings]
+    if len(hourly) == len(names):
+        what = f"has only hourly means of {', '.join(hourly)}"
+        raise RunError(what, findings.where, f"export more recent days; {_PURGED}")
+    if hourly:
+        findings.note(f"has only hourly means of {', '.join(hourly)}: left out; {_PURGED}")
+    return [name for name in names if name not in hourly]
+
+
+def _mark(series: _Series, is_by_program: bool) -> Mark:
+    """Return the decimal mark, which a spreadsheet may have changed. Raises RunError if it cannot be told."""
+    proven, either = marks(series.cells)
+    if len(proven) == 1:
+        return next(iter(proven))
+    if not proven and (either is None or (is_by_program and "," not in either)):
+        return "."
+    what = f"has the numbers {' and '.join(proven.values())}" if proven else f"has the number {either}"
+    fix = 'use the file as Home Assistant saved it, or set fleet.traces.decimal to "." or ","'
+    raise RunError(f"{what}, so its decimal separator is unclear", series.where, fix)
+
+
+def _changes(series: _Series, mark: Mark, findings: Findings) -> F64:
+    """Return time, value and line of each change, [n, 3], in the order of time and without hourly means."""
+    values = np.array([number(cell, mark) for cell in series.cells], np.float64)  # None becomes NaN.
+    changes = np.stack([series.times_s, values, series.lines], axis=1)[np.argsort(series.times_s, kind="stable")]
+    if not series.hourly_rows or not series.has_readings:
+        return changes
+    findings.note(f"its first {counted(series.hourly_rows, 'row')} are hourly means, and are left out; {_PURGED}")
+    return changes[series.hourly_rows :]
 
 
 def _seconds(cell: str, where: str) -> float:
@@ -65,40 +256,3 @@ def _seconds(cell: str, where: str) -> float:
     except ValueError:
         fix = "use the file as Home Assistant saved it, with times such as 2026-03-01T10:00:00.000Z"
         raise RunError(f"last_changed is {cell!r}", where, fix) from None
-
-
-def _detailed(changes: F64, findings: Findings) -> F64:
-    """Drop the hourly means that an export has for the days which Home Assistant's recorder has purged."""
-    is_hourly = changes[:, 0] % _HOUR_S == 0
-    hourly = len(changes) if is_hourly.all() else int(is_hourly.argmin())
-    if hourly < _HOURLY_MIN:
-        return changes
-    fix = "Home Assistant keeps single readings only for the recorder's purge_keep_days, by default 10"
-    if hourly == len(changes):
-        raise RunError("has only hourly means", findings.where, f"export more recent days; {fix}")
-    findings.note(f"its first {counted(hourly, 'row')} are hourly means, and are left out; {fix}")
-    return changes[hourly:]
-
-
-def hold_readings(rows: Rows, rate_hz: int, tail_ms: int) -> Rows:
-    """Return rows at `rate_hz`, in which each reading lasts until the next, and the last one for `tail_ms`.
-
-    A row without a reading begins a gap, unless it is there for a label or a pin.
-    """
-    others = happenings(rows, slice(0, len(rows)))
-    is_other = (rows["said"] != NOBODY) | (rows["pins"] != np.append(np.uint64(RELEASED), rows["pins"][:-1]))
-    reading_at = np.maximum.accumulate(np.where(rows["is_read"] | ~is_other, np.arange(len(rows)), 0))
-    times_ms, spool = rows["ms"].astype(np.int64), Spool(rows.dtype)
-    ticks = min(int(times_ms[-1]) + tail_ms, MS_MAX) * rate_hz // 1000 + 1
-    for first in range(0, ticks, SPAN_ROWS):
-        end = min(first + SPAN_ROWS, ticks)
-        ms = np.arange(first, end) * 1000 // rate_hz
-        newest = np.searchsorted(times_ms, ms, "right") - 1
-        held = rows[newest]
-        held["ms"], held["said"] = ms, NOBODY
-        for field in ("readings", "is_read"):
-            held[field] = rows[field][reading_at[newest]]
-        is_own = (ms[0] <= others["ms"]) & (others["ms"].astype(np.int64) < end * 1000 // rate_hz)
-        merged = np.concatenate([held, others[is_own]], dtype=rows.dtype)
-        spool.add(merged[np.argsort(merged["ms"], kind="stable")])
-    return spool.array()

@@ -20,7 +20,8 @@ from gossamer.fleet._traces.cells import Page
 from gossamer.fleet._traces.columns import HEADER_WORDS, Layout, Reference, find_layout
 from gossamer.fleet._traces.counts import Counts
 from gossamer.fleet._traces.formats import is_imported, open_table
-from gossamer.fleet._traces.history import HISTORY_TAIL_MS, history_table, hold_readings, is_history
+from gossamer.fleet._traces.history import HISTORY_TAIL_MS, history_table, is_history
+from gossamer.fleet._traces.holding import hold_readings
 from gossamer.fleet._traces.plain import plain_layout, plain_table
 from gossamer.fleet._traces.rates import F64, Rate, measure_rate, resample
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, Rows, Spool, blank_rows, is_gap, spans
@@ -114,7 +115,7 @@ def _read(path: Path, wanted: Wanted, reference: Reference | None, plain: Layout
         header = HEADER_WORDS | {name.casefold() for name in options.channels}
         table = plain_table(path, wanted.classes) if plain else open_table(path, header, findings, wanted.classes)
         if is_export := is_history(table):
-            table = history_table(table, options.channels, findings)
+            table = history_table(table, options, findings)
         blocks = table.blocks()
         if (head := next(blocks, None)) is None:
             raise RunError("has no rows", str(path))

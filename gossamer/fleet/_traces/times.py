@@ -49,7 +49,9 @@ class Clock:
         self._last = float(times[-1])
         ms = (times - self.first) * MS_PER[self.unit]
         if ms[-1] > MS_MAX:
-            fix = f"a trace lasts 49 days at most; if the unit is not {self.unit}, set fleet.traces.time_unit"
+            fix = "a trace lasts 49 days at most, so split the file"
+            if not self._is_text:
+                fix += f"; if the unit is not {self.unit}, set fleet.traces.time_unit"
             raise page.wrong(int((ms > MS_MAX).argmax()), f"{name} is {ms[-1] / 1000 / _DAY_S:,.0f} days on", fix)
         return ms
 
