@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import gzip
 import io
+import shutil
 import struct
+import subprocess
+import tracemalloc
 from pathlib import Path
 
 import numpy as np
@@ -13,6 +16,8 @@ from numpy.typing import NDArray
 from PIL import Image
 
 from gossamer.errors import RunError
+from gossamer.fleet._traces import audio as audio_module
+from gossamer.fleet._traces import entries
 from gossamer.fleet._traces.audio import Audio, read_audio
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.pictures import read_picture
@@ -92,6 +97,53 @@ def test_stereo_is_mixed_unless_that_loses_the_sound(tmp_path: Path, right: floa
 def test_faulty_audio_gets_a_warning(tmp_path: Path, content: bytes, fault: str) -> None:
     (found,) = heard(tmp_path, content).faults
     assert fault in found
+
+
+@pytest.mark.parametrize(("rate_hz", "block"), [(8000, 700), (48_000, 4096), (44_100, 1000), (4000, 999), (11_025, 64)])
+def test_audio_in_many_blocks_has_no_seams(
+    tmp_path: Path, rate_hz: int, block: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The first block alone is too quiet to show that the file must be scaled, or which channel is the loudest."""
+    swelling = tone(440, rate_hz, level=4) * np.linspace(0, 1, rate_hz // 2) ** 4
+    content = wav(np.stack([tone(100, rate_hz, level=0.01), swelling], axis=1), rate_hz, 32, FLOAT)
+    whole = heard(tmp_path, content)
+    monkeypatch.setattr(audio_module, "_BLOCK_SAMPLES", block)
+    in_blocks = heard(tmp_path, content)
+    assert (in_blocks.changes, in_blocks.faults) == (whole.changes, whole.faults) and "channel 2" in whole.changes[1]
+    assert in_blocks.samples.shape == (4000, 1)
+    assert np.abs(in_blocks.samples.astype(int) - whole.samples)[40:-40].max() <= 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["a.flac", "a.wav", "a.wav.gz", "a.aiff", "a.m4a"])
+def test_memory_does_not_grow_with_the_length_of_audio(
+    tmp_path: Path, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A minute of stereo at 48 kHz has 11.5 MB as it is, 23 MB as floats, and 1 MB when it is converted."""
+    soundfile = pytest.importorskip("soundfile")
+    values = np.tile(tone(440, 48_000), (2, 120)).T
+    path = tmp_path / name
+    if name == "a.m4a":
+        if not shutil.which("ffmpeg"):
+            pytest.skip("ffmpeg is missing: apt install ffmpeg")
+        command = ["ffmpeg", "-v", "error", "-i", "-", "-c:a", "alac", path]
+        subprocess.run(command, input=wav(values, 48_000), check=True)
+    elif name == "a.wav.gz":
+        path.write_bytes(gzip.compress(wav(values, 48_000), 1))
+    else:
+        soundfile.write(path, values, 48_000)
+    heard(tmp_path, wav(tone(440, 48_000), 48_000))  # This imports the libraries.
+    monkeypatch.setattr(audio_module, "_BLOCK_SAMPLES", 1 << 16)
+    monkeypatch.setattr(entries, "_HELD_BYTES", 1 << 16)
+    monkeypatch.setattr(entries, "_PIECE_BYTES", 1 << 16)
+    tracemalloc.start()
+    try:
+        samples = read_audio(Entry(path), 8000, 1).samples
+        peak_bytes = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert peak_bytes < 6 << 20
+    assert np.abs(samples[:, 0] - 32768 * np.tile(tone(440), 120))[50:-50].max() < 16
 
 
 def test_a_recording_from_a_pipe_has_no_length_and_is_whole(tmp_path: Path) -> None:

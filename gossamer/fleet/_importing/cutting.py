@@ -78,7 +78,7 @@ class Cutter:
         examples, seen = [], dict[bytes, str]()
         for one, track, is_alone in ((*pair, len(own) == 1) for own in shelves.values() for pair in spread(own, most)):
             for example in self._read(one, track, is_alone):
-                digest = hashlib.sha256(example.values[example.first : example.end].tobytes()).digest()
+                digest = hashlib.sha256(np.ascontiguousarray(example.values[example.first : example.end]).data).digest()
                 if digest in seen and example.name:  # a copy could be both taught and judged
                     self.notes.append((str(one.entry), "repeats another example exactly: left out"))
                 else:

@@ -13,6 +13,7 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
+from gossamer.fleet._traces.audio import in_frames
 from gossamer.words import counted
 
 _FRAMES_PER_S: Final = 50  # the times below are in these frames
@@ -84,11 +85,17 @@ def split_memo(samples: NDArray[np.int16], rate_hz: int, longest: int) -> Memo:
 
 
 def _levels(samples: NDArray[np.int16], frame: int, rate_hz: int) -> Levels:
-    frames = samples[: len(samples) // frame * frame].mean(axis=1, dtype=np.float32).reshape(-1, frame)
+    powers = np.concatenate([_powers(frames, rate_hz) for frames in in_frames(samples, frame)])
+    return np.asarray(10 * np.log10(_nearby(powers, 1).mean(axis=1) + 0.1))
+
+
+def _powers(batch: NDArray[np.int16], rate_hz: int) -> NDArray[np.float64]:
+    """Return the power above the lowest frequencies in each frame of a batch [frames, frame, channels]."""
+    frames = batch.mean(axis=2, dtype=np.float32)
+    frame = frames.shape[1]
     spectra = np.fft.rfft((frames - frames.mean(axis=1, keepdims=True)) * np.hanning(frame).astype(np.float32))
     lowest = min(_LOWEST_HZ * frame // rate_hz, frame // 8)
-    powers = np.square(np.abs(spectra[:, lowest:]), dtype=np.float64).sum(axis=1) / frame**2
-    return np.asarray(10 * np.log10(_nearby(powers, 1).mean(axis=1) + 0.1))
+    return np.asarray(np.square(np.abs(spectra[:, lowest:]), dtype=np.float64).sum(axis=1) / frame**2)
 
 
 def _nearby(values: Levels, reach: int) -> Levels:

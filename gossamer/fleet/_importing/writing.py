@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 from gossamer.errors import RunError
 from gossamer.fleet._importing.dealing import Lessons
 from gossamer.fleet._importing.target import Example, Sense, Target
+from gossamer.fleet._traces.audio import deviation, in_frames
 from gossamer.fleet._traces.formats import IMPORTED
 from gossamer.fleet._traces.lessons import SAID_MS, SETTLE_MS
 from gossamer.fleet._traces.pictures import COLUMNS, INDEX, write_picture
@@ -72,7 +73,8 @@ class _Sound(_Writer):
                     file.writeframesraw(bytes(2 * channels * pause))
                 before, after = self._padding(example)
                 filler = _filler(example.values, before + after, rate_hz, draw)
-                file.writeframesraw(np.concatenate([filler[:before], example.values, filler[before:]]).tobytes())
+                for batch in (filler[:before], *in_frames(example.values, 1), filler[before:]):
+                    file.writeframesraw(batch.tobytes())
                 if example.name:
                     begin_s, end_s = ((start + before + at) / rate_hz for at in (example.first, example.end))
                     true.append(Span(begin_s, end_s, example.name))
@@ -84,8 +86,8 @@ class _Sound(_Writer):
 def _filler(samples: NDArray[np.int16], count: int, rate_hz: int, draw: np.random.Generator) -> NDArray[np.int16]:
     """Return noise to put around a clip: far below it, no louder than its quietest part, and with its offset."""
     frame = min(len(samples), max(2, rate_hz // 50))
-    quietest = samples[: len(samples) // frame * frame].reshape(-1, frame, samples.shape[1]).std(axis=1).min()
-    level = max(1.0, min(float(quietest), float(samples.std()) / _FILLER_BELOW))
+    quietest = min(frames.std(axis=1).min() for frames in in_frames(samples, frame))
+    level = max(1.0, min(float(quietest), deviation(samples) / _FILLER_BELOW))
     noise = np.rint(draw.normal(samples.mean(axis=0), level, (count, samples.shape[1])))
     return np.asarray(noise.clip(-32768, 32767), np.int16)
 

@@ -9,8 +9,10 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
-from typing import Final
+from typing import IO, Final
 
 from gossamer.errors import RunError
 
@@ -32,28 +34,33 @@ class NoDecoderError(RunError):
     """Report a file whose decoder is not installed; the fix is the command that installs it."""
 
 
-def needs_ffmpeg(content: bytes, kind: str) -> bool:
+def needs_ffmpeg(content: IO[bytes], kind: str) -> bool:
     """Tell whether libsndfile cannot read a file. It reads Opus, but not an M4A that was renamed."""
-    return content[4:8] == b"ftyp" or (kind in PHONE_AUDIO and not content.startswith(b"OggS"))
+    head = content.read(8)
+    content.seek(0)
+    return head[4:] == b"ftyp" or (kind in PHONE_AUDIO and not head.startswith(b"OggS"))
 
 
-def decode_with_ffmpeg(content: bytes, where: str) -> tuple[bytes, list[str]]:
-    """Return a file's first audio stream as a 16-bit WAV file, and warnings. Raises RunError."""
+@contextmanager
+def decode_with_ffmpeg(content: IO[bytes], where: str) -> Iterator[tuple[IO[bytes], list[str]]]:
+    """Yield a file's first audio stream as a temporary 16-bit WAV file, and warnings. Raises RunError."""
     if (program := shutil.which("ffmpeg")) is None:
         usual = _INSTALLERS[{"darwin": "brew", "win32": "winget"}.get(sys.platform, "apt-get")]
         command = next((line for tool, line in _INSTALLERS.items() if shutil.which(tool)), usual)
         raise NoDecoderError("needs ffmpeg", where, f"run `{command}`, or convert it to WAV")
     with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:  # an M4A's index may be at its end, so no pipe
-        Path(folder, "in").write_bytes(content)
+        with Path(folder, "in").open("wb") as copy:
+            shutil.copyfileobj(content, copy)
         options = ["-nostdin", "-v", "error", "-protocol_whitelist", "file", "-format_whitelist", _CONTAINERS]
-        line = [program, *options, "-i", "in", "-map", "0:a:0", "-c:a", "pcm_s16le", "out.wav"]
+        line = [program, *options, "-i", "in", "-map", "0:a:0", "-c:a", "pcm_s16le", "-rf64", "auto", "out.wav"]
         done = subprocess.run(line, cwd=folder, capture_output=True, text=True, errors="replace", check=False)
         if done.returncode:
             reason = (done.stderr.strip().splitlines() or ["no reason given"])[0].rpartition("] ")[2]
             what = f"cannot be read as audio (ffmpeg: {reason.removeprefix('in: ')})"
             raise RunError(what, where, "copy it again, or export it as WAV")
         faults = ["is damaged, so parts of it may be missing; copy it again"] if done.stderr.strip() else []
-        return Path(folder, "out.wav").read_bytes(), faults
+        with Path(folder, "out.wav").open("rb") as decoded:
+            yield decoded, faults
 
 
 def heif_formats(content: bytes, where: str) -> tuple[str, ...]:
