@@ -19,6 +19,7 @@ from gossamer.fleet import (
     RadioReport,
     count_text,
     has_events,
+    in_plain_words,
     notice_rows,
     score_notes,
     score_rows,
@@ -120,7 +121,7 @@ def _tell(event: Event, fleet: Fleet) -> None:
     at = f"{event.ms / 1000:9.2f} s  board {event.board}"
     match event.kind, event.values:
         case "T", (text,):
-            print(f"{at}  {text}")
+            print(f"{at}  {in_plain_words(text, fleet.own.classes)}")
         case "L", (label, err, _):
             name = fleet.own.classes[label] if label < len(fleet.own.classes) else str(label)
             outcome = (

@@ -106,7 +106,8 @@ def test_a_starter_learns_and_its_commands_work(
         assert printed.err.count("machine: anomaly, at") == 2, "once per board, and not when the speed changes"
     else:
         assert last["found"] >= 12 and last["alarms"] <= 2 if kind == "words" else last["right"] >= 32
-    assert {"words": "heard word 3", "camera": "sees class 3", "machine": "anomaly, at"}[kind] in printed.err
+    assert {"words": "heard 'stop'", "camera": "sees 'ball'", "machine": "anomaly, at"}[kind] in printed.err
+    assert "XIAO's LED off" in printed.err and "gpio:" not in printed.err
     assert main(replay) == main(["fleet", "fetch", "runs/mine-try", "-o", "fetched"]) == main(build) == 0
     assert read_run(Path("fetched")).rounds > 0
     inside = "the backbone takes" if kind == "camera" else "a board needs"  # a camera's examples are in PSRAM

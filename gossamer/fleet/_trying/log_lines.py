@@ -1,0 +1,25 @@
+"""Put what a board logs during `fleet try` into words that its owner knows."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+# A board does not know the names of its classes, so the starters log their numbers, from 1.
+_NUMBERED: Final = re.compile(r"(I \w+: (?:heard|say|sees|show) )(?:word|class) (\d+)( now)?")
+_PIN: Final = re.compile(r"I gpio: pin (\d+) is ([01])")  # The stand-in for ESP-IDF logs this.
+_XIAO_LED: Final = 21  # The starters' LED is lit while this pin is low.
+
+
+def in_plain_words(line: str, classes: Sequence[str]) -> str:
+    """Return a line of a board's log with the name of a class for its number, and with the meaning of a pin's level."""
+    if (found := _NUMBERED.fullmatch(line)) and 1 <= int(found[2]) <= len(classes):
+        return f"{found[1]}{classes[int(found[2]) - 1]!r}{found[3] or ''}"
+    if found := _PIN.fullmatch(line):
+        is_high = found[2] == "1"
+        change = f"sets pin {found[1]} {'high' if is_high else 'low'}"
+        if int(found[1]) == _XIAO_LED:
+            return f"{change}, which switches a XIAO's LED {'off' if is_high else 'on'}"
+        return change
+    return line
