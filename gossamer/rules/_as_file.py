@@ -5,15 +5,22 @@ from __future__ import annotations
 import ast
 import textwrap
 from types import ModuleType
-from typing import Any
+from typing import Any, Final
 
 import numpy as np
 
-from gossamer import rules
+from gossamer.rules import declare, functions
 from gossamer.rules._read_class import _find_text
 from gossamer.rules.author import Rules
 from gossamer.rules.errors import RulesError, RulesProblem
 from gossamer.rules.program import Role, load
+
+# A class may use these names of `gossamer.rules`.
+_LANGUAGE: Final = {
+    "Rules": Rules,
+    **{name: getattr(declare, name) for name in ("Array", "f32", "kept", "option", "rounds", "scratch", "u16", "u32")},
+    **{name: getattr(functions, name) for name in ("below", "exp", "finite", "log", "mul_div", "sqrt", "unit")},
+}
 
 
 def as_file(cls: type[Rules], role: Role = "policy") -> str:
@@ -45,11 +52,13 @@ def as_file(cls: type[Rules], role: Role = "policy") -> str:
 
 def _line(name: str, value: Any) -> str:
     """Return what a file writes to know a name; "" for what a class cannot read anyway."""
-    if value is rules or (isinstance(value, ModuleType) and value.__name__ == "gossamer"):
-        return "import gossamer.rules" if value is not rules else f"from gossamer import rules as {name}"
-    for own in rules.__all__:
-        if getattr(rules, own) is value:
-            return f"from gossamer.rules import {own}" + (f" as {name}" if own != name else "")
+    if isinstance(value, ModuleType):
+        lines = {"gossamer": "import gossamer.rules", "gossamer.rules": f"from gossamer import rules as {name}"}
+        return lines.get(value.__name__, "")
+    for offered, meaning in _LANGUAGE.items():
+        if meaning is value:
+            line = f"from gossamer.rules import {offered}"
+            return line if offered == name else f"{line} as {name}"
     if isinstance(value, np.generic):
         value = value.item()
     return f"{name} = {value!r}" if isinstance(value, bool | int | float) else ""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -22,15 +21,14 @@ from gossamer.fleet._traces.folders import Listing, is_held_out, list_recordings
 from gossamer.fleet._traces.formats import split_name
 from gossamer.fleet._traces.lessons import Clip, deal_clips
 from gossamer.fleet._traces.media import is_media, list_media, read_media
+from gossamer.fleet._traces.notes import say_once
 from gossamer.fleet._traces.reading import Recording, Wanted, read_recording
 from gossamer.fleet._traces.rows import Spool, spans
 from gossamer.fleet.trace import Trace, trace_of
-from gossamer.words import counted
 
 F32 = NDArray[np.float32]
 Say = Callable[[str], None]
 _LEAST_SPREAD: Final = 0.5  # what hardly changes where the traces were made may well do so elsewhere
-_WARNINGS_SHOWN: Final = 12
 _GRAVITY_ROWS, _GRAVITY_RATIO = 2000, 5
 _BATCH_NUMBERS: Final = 1 << 20
 _MEDIA_WINDOWS: Final = 512  # they give a mean to within 5 % of the spread
@@ -117,17 +115,6 @@ class TraceReader:
     def warn(self, say: Say) -> None:
         say_once(self.notes, say)
         self.notes.clear()
-
-
-def say_once(notes: Iterable[tuple[Path | str, str]], say: Say, kind: str = "warning") -> None:
-    """Say each warning once, however many files it is about."""
-    paths = defaultdict(list)
-    for path, note in dict.fromkeys(notes):
-        paths[note].append(path)
-    for note, (first, *others) in list(paths.items())[:_WARNINGS_SHOWN]:
-        say(f"{kind}: {first}{f' and {len(others):,} more' if others else ''}: {note}")
-    if len(paths) > _WARNINGS_SHOWN:
-        say(f"{kind}: there are {counted(len(paths) - _WARNINGS_SHOWN, f'more {kind}')} about the traces")
 
 
 def _to_stderr(text: str) -> None:

@@ -17,6 +17,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import Fleet
+from gossamer.fleet._importing.command import ImportRequest, import_recordings
 from gossamer.fleet._traces.tracks import Span, format_track
 from gossamer.spec import RATE_HZ
 
@@ -43,8 +44,6 @@ def lacks_recordings(fleet: Fleet) -> bool:
 @contextmanager
 def synthetic_traces(fleet: Fleet) -> Iterator[Path]:
     """Yield a temporary folder of traces, as `gossamer fleet traces` makes them of four voices. Raises RunError."""
-    from gossamer.fleet._importing.command import ImportRequest, import_recordings  # it imports this module's user
-
     with tempfile.TemporaryDirectory(prefix="gossamer-") as name:
         voices, traces = Path(name, "voices"), Path(name, "traces")
         voices.mkdir()

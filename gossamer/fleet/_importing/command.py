@@ -12,7 +12,6 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._building.recordings import say_once
 from gossamer.fleet._importing.cutting import Cutter
 from gossamer.fleet._importing.dealing import Lessons, Shares, deal
 from gossamer.fleet._importing.finding import Found, Namer, find_files
@@ -22,6 +21,7 @@ from gossamer.fleet._importing.writing import write_traces
 from gossamer.fleet._traces.cells import need_class
 from gossamer.fleet._traces.formats import CAPTURES
 from gossamer.fleet._traces.media import listens
+from gossamer.fleet._traces.notes import say_once
 from gossamer.spec.constants import PICTURE_COPIES
 
 _VIDEOS: Final = (".mp4", ".3gp", ".webm")  # they may hold sound, or lie beside photos and tables
