@@ -207,7 +207,7 @@ def _survey(source: _Source) -> _Survey:
                 raise RunError("has samples that are not numbers", source.where, _EXPORT)
             magnitudes = np.abs(values)
             peak = max(peak, float(magnitudes.max()))
-            clipped += np.count_nonzero(magnitudes >= _FULL)
+            clipped += int(np.count_nonzero(magnitudes >= _FULL))
             by_channel = np.ascontiguousarray(values.T, np.float64)
             sums += by_channel.sum(axis=1)
             products += np.einsum("an,bn->ab", by_channel, by_channel)
