@@ -140,13 +140,16 @@ def test_the_options_of_each_policy(name: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", policies(quick="fedavg"))
 def test_the_common_options_with_each_policy(name: str, tmp_path: Path) -> None:
     changes = {f"policy.{option}": CHANGED[option] for option in COMMON}
-    changes |= {"topology.redraw": True, "faults.liars": 1, "link.loss": 0.5}
+    changes |= {"topology.redraw": True, "faults.liars": 1}
+    if name != "local":
+        changes["link.loss"] = 0.5
     found = []
     for situation in FOR_COMMON:
         is_alone = "experiment.nodes" in situation
         if is_alone and name == "fedavg":
             continue  # A single node still has its server, and the rounding of what it sends decides.
-        graph = {} if is_alone or name == "local" else {"topology.kind": "star"}  # These two must name some graph.
+        # Every experiment must name some graph, and a baseline keeps that of what it is compared with.
+        graph = {} if is_alone or name in ("local", "fedavg") else {"topology.kind": "star"}
         found += misjudged(tmp_path, {"policy.name": name, **situation}, changes | graph)
     assert not found, "\n".join(found)
 

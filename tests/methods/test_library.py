@@ -92,7 +92,7 @@ def test_a_run_from_python_keeps_the_file_and_resumes(tmp_path: Path) -> None:
         ("beer", {"topology": {"kind": "regular", "degree": 2, "redraw": True}}, "the links change"),
         ("gradient_tracking", {"topology": {"kind": "ring", "directed": True}}, "the topology is directed"),
         ("quasi_global", {"train": {"optimizer": "adam"}}, "train.optimizer is 'adam'"),
-        ("dfedavgm", {"train": {"momentum": 0.5}}, "train.momentum is 0.5"),
+        ("dfedavgm", {"train": {"momentum": 0.5, "local_steps": 2}}, "train.momentum is 0.5"),
         ("gradient_tracking", {"train": {"local_steps": 2}}, "train.local_steps is 2"),
         ("d2", {"policy": {"bits": 8}}, "policy.bits is 8"),
         ("alie", {}, "faults.liars is 0"),

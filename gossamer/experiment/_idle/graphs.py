@@ -27,20 +27,25 @@ _NOT_CHOSEN: Final = ("name", "hash", "everybody", "asks", "fifo", "reassembly")
 
 
 def in_graph(e: Setup) -> Iterator[Idle]:
-    """Yield what has no effect with these nodes and links."""
+    """Yield what has no effect with these nodes and links.
+
+    The baselines local and fedavg are meant to run on the same network as what they are compared with, so neither the
+    kind of graph nor [link] is held against them.
+    """
     if e.policy.name == "local":
         yield from _without_messages(e, "with the policy local, which shares nothing", "choose another policy")
     elif e.experiment.nodes == 1 and e.policy.name != "fedavg":
         yield from _without_messages(e, "on a single node", "raise experiment.nodes")
+        options = " ".join(option for option in type(e.link).model_fields if option not in _NOT_CHOSEN)
+        yield from if_given(e, "link", options, "on a single node", "raise experiment.nodes")
     else:
         yield from _in_topology(e)
         yield from _beyond_peers(e)
 
 
 def _without_messages(e: Setup, why: str, fix: str) -> Iterator[Idle]:
-    for name in ("policy", "link"):
-        options = [option for option in type(getattr(e, name)).model_fields if option not in _NOT_CHOSEN]
-        yield from if_given(e, name, " ".join(options), why, fix)
+    options = [option for option in type(e.policy).model_fields if option not in _NOT_CHOSEN]
+    yield from if_given(e, "policy", " ".join(options), why, fix)
     yield from if_given(e, "topology", "redraw", why, fix)
     program = e.policy.program
     method = method_of(e)
@@ -55,9 +60,8 @@ def _without_messages(e: Setup, why: str, fix: str) -> Iterator[Idle]:
 def _in_topology(e: Setup) -> Iterator[Idle]:
     kind = e.topology.kind
     name = e.policy.program.name if e.policy.program else e.policy.name
-    if kind != "full" and (e.policy.name in ("fedavg", "epidemic") or value_of(e, "policy.everybody")):
-        peers = "only a server" if e.policy.name == "fedavg" else "all other nodes"
-        what = f'is "{kind}", which has no effect, since the nodes of {name} exchange models with {peers}'
+    if kind != "full" and (e.policy.name == "epidemic" or value_of(e, "policy.everybody")):
+        what = f'is "{kind}", which has no effect, since {name} lets every node turn to any other'
         yield Idle("topology.kind", what, 'set it to "full", or choose another policy')
     if kind not in topology.RANDOM_KINDS:
         fix = f"choose one of {', '.join(sorted(topology.RANDOM_KINDS))}"
