@@ -208,6 +208,23 @@ def test_an_interrupted_run_continues_to_the_same_record(places: Places, capsys:
     assert main(command.split()) == 0  # nothing is left to do
 
 
+@pytest.mark.skipif(not hasattr(signal, "SIGHUP"), reason="Windows has no SIGHUP")
+@pytest.mark.parametrize(("handler", "status"), [("SIG_DFL", 130), ("SIG_IGN", 0)])
+def test_a_closed_terminal_ends_a_run_in_order_unless_under_nohup(handler: str, status: int, places: Places) -> None:
+    class HungUp(FakePlace):
+        def start(self, committed: int) -> int:
+            assert signal.getsignal(signal.SIGHUP) != signal.SIG_DFL  # which would end the tests
+            signal.raise_signal(signal.SIGHUP)
+            return super().start(committed)
+
+    places.change = HungUp
+    before = signal.signal(signal.SIGHUP, getattr(signal, handler))
+    try:
+        assert run("--out", "a") == status
+    finally:
+        signal.signal(signal.SIGHUP, before)
+
+
 def test_the_second_interrupt_aborts_without_losing_rounds(places: Places, capsys: pytest.CaptureFixture[str]) -> None:
     places.change = interrupting(2)
     assert run("--out", "a") == 130

@@ -31,7 +31,7 @@ class Progress(Protocol):
 
 
 class Stop:
-    """Turn the first interrupt or termination into a request; the second aborts. A context manager.
+    """Turn the first interrupt, termination or hangup into a request; the second aborts. A context manager.
 
     Before the first round there is nothing to finish: the first aborts. Only the main thread hears signals.
     """
@@ -43,8 +43,14 @@ class Stop:
         self._before: dict[int, Any] = {}
 
     def __enter__(self) -> Self:
-        heard = threading.current_thread() is threading.main_thread()
-        for number in (signal.SIGINT, signal.SIGTERM) if heard else ():
+        if threading.current_thread() is not threading.main_thread():
+            return self
+        numbers = [signal.SIGINT, signal.SIGTERM]
+        # Closing the terminal would otherwise leave the run key in emulated flash files. Under nohup, the run goes on.
+        hangup = getattr(signal, "SIGHUP", None)
+        if hangup is not None and signal.getsignal(hangup) == signal.SIG_DFL:
+            numbers.append(hangup)
+        for number in numbers:
             self._before[number] = signal.signal(number, self._handle)
         return self
 
