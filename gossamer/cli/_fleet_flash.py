@@ -96,7 +96,7 @@ def flash(request: FlashRequest, *, agrees: bool, as_json: bool) -> None:
 
 
 def _keeps_data(placement: Placement) -> bool:
-    return placement.keeps and not placement.losses and not placement.is_damaged
+    return placement.keeps and not (placement.losses or placement.is_damaged or placement.board.is_erased)
 
 
 def _boards(request: FlashRequest, result: FlashResult) -> list[dict[str, Any]]:

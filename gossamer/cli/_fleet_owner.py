@@ -68,7 +68,7 @@ def watch_boards(
         watcher.statuses.offers = requests_of(built.fleet)
         end_s = time.monotonic() + (seconds or math.inf)
         with suppress(KeyboardInterrupt), ending_on_signals():
-            print(f"watching {built.boards} boards; in a browser: gossamer live {out}", flush=True)
+            print(f"watching {counted(built.boards, 'board')}; in a browser: gossamer live {out}", flush=True)
             _explain_home(built.fleet)
             met.watch(watcher, lambda: time.monotonic() > end_s, _say)
         print(f"{len(watcher.there)} of {built.boards} boards are online")
@@ -158,7 +158,7 @@ def announce_boards(folder: Path, broker: str, name: str | None, prefix: str, ab
         raise RunError(f"{prefix!r} is not a valid topic", "--prefix", "give Home Assistant's discovery prefix")
     with closing(FleetBroker(broker, _name(built, name))) as met:
         met.announce(built, prefix, about_ms, remove)
-    print(f"{'removed' if remove else 'announced'} {built.boards} boards under {prefix}/device/")
+    print(f"{'removed' if remove else 'announced'} {counted(built.boards, 'board')} under {prefix}/device/")
 
 
 def build_partitions(
@@ -174,11 +174,10 @@ def build_partitions(
 ) -> None:
     """Write the partitions of a fleet's boards, and how to flash them; what is not given stays as the folder has it."""
     fleet = load_fleet(file, overrides)
-    if out is None:
-        out = Path(OUT)
-        given = {"--new-key": new_key, "--rescale": rescale, "--flash-mb": flash_mb, "--replace": replace}
-        for line in check_build_folder(fleet, [option for option, value in given.items() if value]):
-            print(line)
+    given = {"--new-key": new_key, "--rescale": rescale, "--flash-mb": flash_mb, "--replace": replace}
+    for line in check_build_folder(fleet, out, [option for option, value in given.items() if value]):
+        print(line)
+    out = out or Path(OUT)
     for line in build_folder(fleet, out, boards, flash_mb, replace=replace, rescale=rescale, new_key=new_key):
         print(line)
 
@@ -309,7 +308,8 @@ def forget_board(folder: Path, board: int, broker: str, name: str | None, timeou
     with closing(FleetBroker(broker, _name(built, name))) as met:
         met.converse(asker, is_done)
     if not asker.there:
-        raise RunError("no board of this fleet is online", broker, "switch one on, or give its `run` as --name")
+        fix = "switch one on, or give its name at the broker as --name"
+        raise RunError("no board of this fleet is online", broker, fix)
     if not asker.withdrawn:
         raise RunError("no board answers", broker, "the broker's ACL must allow do/+ and tell/+; or raise --timeout")
     samples = counted(max(asker.withdrawn.values()), "sample")

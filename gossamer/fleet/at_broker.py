@@ -78,7 +78,8 @@ class FleetBroker:
             elif (board, False) in others:
                 what, mend = _STRANGER, "name the folder that it was flashed from"
             else:
-                what, mend = "is not online", "switch it on, name others with --node, or give its `run` as --name"
+                what = "is not online"
+                mend = "switch it on, name others with --node, or give its name at the broker as --name"
             if missed is None or not fetcher.answers:
                 raise RunError(f"board {board} {what}", f"{self._client.address}, {self._client.prefix}", mend)
             missed(f"board {board} {what}")

@@ -20,6 +20,7 @@ from typing import Any, Final, Self
 from gossamer.errors import RunError
 from gossamer.experiment import STORED_BACKBONE, Fleet, load_stored_fleet
 from gossamer.files import write_together
+from gossamer.fleet._building.project import OUT
 from gossamer.fleet.image import data_key, fleet_words
 from gossamer.formats import check_format
 from gossamer.keys import read_key
@@ -70,7 +71,8 @@ class FleetFolder:
     def read(cls, path: Path) -> Self:
         """Read a folder, without running its rule file. Raises RunError, ExperimentError, OSError."""
         if not is_fleet_folder(path):
-            raise RunError("is not a fleet folder", str(path), _GIVE)
+            built = (path.parent if path.is_file() else path) / OUT
+            raise RunError("is not a fleet folder", str(path), f"name {built}" if is_fleet_folder(built) else _GIVE)
         try:
             info = json.loads((path / _INFO).read_text("utf-8"))
             check_format(info["format"], FORMAT, path / _INFO)

@@ -16,7 +16,7 @@ from gossamer.experiment import Fleet
 from gossamer.files import partial_files, write_together
 from gossamer.fleet._building.cautions import cautions, settle_bits
 from gossamer.fleet._building.changes import Cost, Harm, compare
-from gossamer.fleet._building.fingerprints import EARLIER, FINGERPRINT, check_key, fingerprint_file, recorded_in
+from gossamer.fleet._building.fingerprints import EARLIER, FINGERPRINT, doubt_about_key, fingerprint_file, recorded_in
 from gossamer.fleet._building.fit import check_backbone, check_fit
 from gossamer.fleet._building.given import describe_start, image_of
 from gossamer.fleet._building.profiles import fleet_module_files, module_advice
@@ -173,8 +173,8 @@ def _write(
     if before is not None:
         lines += _review(before, fleet, image, replace)
     key = new_secret() if new_key else _key_of(new, before)
-    if not new_key and (out / KEY).exists():
-        lines += check_key(out, key)
+    if not new_key and (doubt := doubt_about_key(out)) and not quiet:  # `fleet flash` asks about it instead
+        lines.append(f"warning: {doubt}")
     if new_key and before is None:
         lines.append(f"warning: {out} held no fleet, so --new-key revokes nothing; name the boards' folder with --out")
     if dry_run:

@@ -270,6 +270,90 @@ def test_samples_of_unknown_origin_are_neither_cleared_nor_adopted_unasked(is_le
 
 
 @long
+@pytest.mark.parametrize("has_tag", [True, False])
+def test_another_fleets_samples_are_not_adopted_after_an_interrupted_clearing(has_tag: bool, board: Board) -> None:
+    washers_tag = bytes(board.flash[TAG : TAG + SECTOR])
+    board.run("flash", DRYER, "--yes")
+    board.teach()
+    if not has_tag:  # release 0.5.0 has flashed it for the dryer, and left that sector alone
+        board.put(TAG, washers_tag)
+    board.put(NVS, b"settings")
+    board.cut_at = NVS
+    assert "is lost" not in board.run("flash", WASHER, "--yes", code=2) and board.is_taught
+    assert "another fleet" in board.run("flash", WASHER, "--yes")
+    assert board.flash.startswith(ERASED, SAMPLES) and board.flash.startswith(ERASED, CHECKPOINTS)
+
+
+@long
+def test_a_board_without_a_tag_keeps_its_samples_after_a_loan_to_an_experiment(board: Board) -> None:
+    board.put(TAG, ERASED)
+    board.put(0, b"\xe9" * 0x20000)
+    board.put(IDENTITY, pack_identity(5, 100, bytes(32)).ljust(SECTOR, b"\xff"))
+    assert "which fleet" in board.run("flash", WASHER, code=2)
+    board.run("flash", WASHER, "--yes")
+    assert board.flash.startswith(LESSONS, SAMPLES) and board.flash.startswith(ERASED, CHECKPOINTS)
+
+
+@long
+def test_an_outdated_copy_of_the_folder_asks_before_it_brings_back_a_revoked_key(board: Board) -> None:
+    shutil.copytree("washer", "copy")
+    board.run("build", WASHER, "--out", str(OUT), "--new-key")
+    board.run("flash", WASHER)
+    before = bytes(board.flash)
+    assert mentions(board.run("flash", "copy/fleet.toml", code=2), "another copy", "--new-key")
+    assert board.flash == before
+
+
+@long
+def test_a_key_from_another_fleets_backup_needs_consent(board: Board) -> None:
+    board.run("flash", DRYER, "--yes")
+    board.teach()
+    shutil.copyfile("dryer/out/fleet.key", OUT / "fleet.key")
+    assert mentions(board.run("flash", WASHER, code=2), "is not the key", "--yes")
+    assert board.run("flash", WASHER, "--dry-run").count("is not the key") == 1
+
+
+@long
+def test_a_missing_key_is_reported_before_any_question(board: Board) -> None:
+    board.put(TAG, ERASED)
+    for name in "fleet.key", "owner.key", "key-fingerprint.txt":  # a clone of a project that release 0.5.0 made
+        (OUT / name).unlink()
+    said = board.run("flash", WASHER, code=2)
+    assert "is missing" in said and "--yes" not in said
+
+
+@long
+def test_a_board_that_has_lost_its_network_settings_is_not_left_alone_in_silence(board: Board) -> None:
+    board.run("flash", WASHER, *NETWORK)
+    (OUT / "network.json").unlink()  # as in a second checkout
+    board.lend(SAMPLES)
+    assert "learn alone" not in board.run("flash", WASHER, "--yes")
+    board.lend(SAMPLES)
+    board.put(NVS, ERASED)
+    assert "learn alone: 0" in board.run("flash", WASHER, "--yes")
+    board.put(0, ERASED * 1024)
+    said = board.run("flash", WASHER, "--json")
+    assert "learn alone: 0" in said and "been erased" in said and '"keeps_data": false' in said
+
+
+@long
+def test_a_new_key_in_a_folder_without_boards_names_the_right_one(board: Board) -> None:
+    board.run("build", WASHER)
+    said = board.run("build", WASHER, "--out=out", "--new-key")
+    assert mentions(said.splitlines(), "warning", "keep their key", f"--out {OUT}")
+    assert "keep their key" not in board.run("build", WASHER, "--out", str(OUT), "--new-key")
+
+
+@long
+def test_a_second_fleet_does_not_block_the_projects_own_folder(board: Board, monkeypatch: pytest.MonkeyPatch) -> None:
+    board.run("flash", WASHER, "--out=garage", "--yes")
+    key = (OUT / "fleet.key").read_bytes()
+    monkeypatch.chdir("washer")
+    assert mentions(board.run("build", "fleet.toml", "--new-key").splitlines(), "warning", "--out ../garage")
+    assert Path("out/fleet.key").read_bytes() != key
+
+
+@long
 def test_options_for_an_existing_fleet_do_not_start_a_second_one(board: Board) -> None:
     key = (OUT / "fleet.key").read_bytes()
     for option in "--new-key", "--rescale", "--flash-mb=8", "--replace":
@@ -318,6 +402,12 @@ def test_broker_commands_use_the_name_that_the_boards_have(board: Board, monkeyp
         register.write('1 = "34:85:18:00:00:02"\n')
     assert "keep the name shaker at the broker: 1" in board.run("flash", WASHER, *settings, "--name=cellar")
     assert b"cellar\0" in board.flash[NVS : NVS + SECTOR] and is_used("cellar")
+
+
+@long
+def test_naming_the_project_instead_of_its_folder_is_explained(board: Board) -> None:
+    for path in "washer", WASHER:
+        assert f"name {OUT}" in board.run("announce", path, NETWORK[1], code=2)
 
 
 def test_the_extra_for_boards_brings_a_client_for_their_broker() -> None:

@@ -405,6 +405,23 @@ def test_a_board_without_its_sensor_does_not_count_as_running(
             start(monkeypatch, log)
 
 
+@pytest.mark.parametrize(("first_ms", "fails"), [(4412, True), (412, False)])
+def test_a_port_that_returns_late_waits_for_the_sensors_next_attempt(
+    first_ms: int, fails: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def lines(bench: UsbBench, port: Port, is_over: Callable[[], bool]) -> Iterator[str]:
+        yield f"I ({first_ms}) gossamer: board 2 runs"
+        clock.monotonic.return_value = 6.5
+        if not is_over():
+            yield "W (10900) gossamer: the sensor cannot be opened; check its wiring"
+
+    clock = Mock(**{"monotonic.return_value": 0.0})
+    monkeypatch.setattr(console, "time", clock)
+    monkeypatch.setattr(console, "lines_after_restart", lines)
+    with pytest.raises(console.SensorError) if fails else nullcontext():
+        console.await_start(cast(UsbBench, None), cast(Port, None), 2, print)
+
+
 @pytest.mark.parametrize(
     "logs",
     [

@@ -18,15 +18,21 @@ from gossamer.fleet._building.register import Register
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 
 
-def check_build_folder(fleet: Fleet, changes: Sequence[str]) -> list[str]:
-    """Return the warnings for a `fleet build` without --out.
+def check_build_folder(fleet: Fleet, out: Path | None, changes: Sequence[str]) -> list[str]:
+    """Return the warnings for a `fleet build` with this --out, or without one.
 
-    `changes` are the options given that are meant for an existing fleet. Raises RunError if they would miss it.
+    `changes` are the options given that are meant for an existing fleet. Raises RunError if the default would miss it.
     """
     default = Path(OUT)
-    if (found := _rival(fleet, default)) is None:
+    if (found := _rival(fleet, out or default)) is None:
         return []
-    if changes and (_has_boards(found) or not is_fleet_folder(default)):
+    if out is not None:
+        if "--new-key" not in changes or _has_boards(out) or not _has_boards(found):
+            return []
+        what = f"no board was flashed from {out}, so the boards keep their key"
+        return [f"warning: {what}; to revoke it, repeat this with {quoted('--out', found)}"]
+    is_in_use = default.resolve() == (fleet.path.parent / OUT).resolve() and _has_boards(default)
+    if changes and not is_in_use and (_has_boards(found) or not is_fleet_folder(default)):
         what = f"would not reach the fleet in {found}, because this command writes ./{OUT}"
         raise RunError(f"{what}\nNothing was written. {_choice(found, default)}", changes[0])
     return [f"warning: this writes ./{OUT}, but {fleet.path} has a fleet in {found}. {_choice(found, default)}"]

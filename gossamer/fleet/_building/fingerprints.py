@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.errors import RunError
-from gossamer.fleet.folder import KEY, is_fleet_folder
+from gossamer.fleet.folder import KEY, is_fleet_folder, read_fleet_key
 from gossamer.keys import read_key
 
 FINGERPRINT: Final = "key-fingerprint.txt"
@@ -49,12 +49,16 @@ def fingerprints_by_folder(out: Path) -> list[set[bytes]]:
     return found
 
 
-def check_key(out: Path, key: bytes) -> list[str]:
-    """Return a warning if a folder's key is not the recorded one. Raises RunError if it has been revoked."""
+def doubt_about_key(out: Path) -> str | None:
+    """Say so if a folder's key is not the recorded one. Raises RunError if it has been revoked, or is damaged."""
     recorded = recorded_in(out)
-    if not recorded or fingerprint_of(key) in recorded:
-        return []
+    if not recorded or not (out / KEY).exists():
+        return None
+    key = read_fleet_key(out)
+    if fingerprint_of(key) in recorded:
+        return None
     fix = f"copy the fleet's current {KEY} here; if you replaced it on purpose, delete {out / FINGERPRINT}"
     if any(fingerprint_of(key) in recorded_in(folder) for folder in out.glob(f"{EARLIER}/*/")):
         raise RunError("was revoked with --new-key in another copy of this folder", str(out / KEY), fix)
-    return [f"warning: {out / KEY} is not the key that this fleet was built with; {fix}"]
+    what = "is not the key that this fleet was built with, and may be that of another fleet, whose boards it lets in"
+    return f"{out / KEY} {what}; {fix}"

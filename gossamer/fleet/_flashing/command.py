@@ -12,7 +12,7 @@ from typing import Protocol
 from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.fleet._building.fingerprints import fingerprint_of
+from gossamer.fleet._building.fingerprints import doubt_about_key, fingerprint_of
 from gossamer.fleet._building.project import link_project
 from gossamer.fleet._building.register import Register
 from gossamer.fleet._building.sdkconfig import RADIO
@@ -35,7 +35,7 @@ from gossamer.hil.usb import UsbBench
 
 @dataclass(frozen=True)
 class FlashRequest:
-    """Hold the command's options."""
+    """The command's options."""
 
     fleet: Fleet
     out: Path
@@ -102,6 +102,8 @@ def flash_fleet(request: FlashRequest, dialog: Dialog) -> FlashResult:
         if not result.placements:
             return result
         if concerns:
+            if is_fleet_folder(out):  # the owner is not asked about something that the build would then refuse
+                list(_build_folder(replace(request, dry_run=True), register, result.placements))
             dialog.confirm(concerns)
         if network is not None:
             network = network.with_logins((placement.number for placement in result.placements), dialog.ask_secret)
@@ -208,7 +210,10 @@ def _plan(
             break
     for placement in result.placements:
         dialog.say(placement.describe(may_lose=request.replace))
-    return [concern for placement in result.placements for concern in placement.concerns]
+    concerns = [concern for placement in result.placements for concern in placement.concerns]
+    if result.placements and (doubt := doubt_about_key(request.out)):
+        return [doubt, *concerns]
+    return concerns
 
 
 def _with_losses(out: Path, placements: Sequence[Placement]) -> list[Placement]:
@@ -245,7 +250,7 @@ def _settle_network(
     name = flashed_name(request.out)
     absent = sorted(register.macs.keys() - {placement.number for placement in placements})
     if network is not None and name not in (None, network.run) and absent:
-        boards = ", ".join(map(str, absent))
+        boards = _listed(absent)
         dialog.say(f"warning: until you flash them too, these boards keep the name {name} at the broker: {boards}")
     if network is not None and not request.dry_run:
         if name is not None:  # it holds until a board has got the new one
@@ -254,10 +259,16 @@ def _settle_network(
     if request.broker is not None and leave_radio(project, dry_run=request.dry_run):
         change = f"{'would set' if request.dry_run else 'set'} CONFIG_{RADIO}=n in {project / 'sdkconfig.defaults'}"
         dialog.say(f"{change}: boards on ESP-NOW need flashing again")
-    new = [_variant(request, placement.number) for placement in placements if not placement.keeps]
-    if network is None and any(variant.settings().get(RADIO) != "y" for variant in new):
-        mend = f"add --wifi and --broker, or set CONFIG_{RADIO}=y in sdkconfig.defaults for ESP-NOW"
-        dialog.say(f"warning: new boards cannot reach any others, and learn alone; {mend}")
+    unset = [one.number for one in placements if not one.keeps or one.board.has_lost_settings]
+    alone = [number for number in unset if _variant(request, number).settings().get(RADIO) != "y"]
+    if network is None and alone:
+        what = f"without network settings, these boards cannot reach any others, and learn alone: {_listed(alone)}"
+        fix = f"add --wifi and --broker, or set CONFIG_{RADIO}=y in sdkconfig.defaults for ESP-NOW"
+        dialog.say(f"warning: {what}; {fix}")
+
+
+def _listed(numbers: Sequence[int]) -> str:
+    return ", ".join(map(str, numbers))
 
 
 def _build_programs(request: FlashRequest, idf: Idf, result: FlashResult, dialog: Dialog) -> None:
@@ -294,7 +305,7 @@ def _write(
         identity = (request.out / f"identity-{placement.number}.bin").read_bytes()
         install[port] = installing(placement, program, image, identity, Tag(placement.number, fingerprint), network)
         if not placement.keeps:
-            clear[port] = clearing(program.table)
+            clear[port] = clearing(placement.board, program.table)
 
     def write(verb: str, parts: Mapping[Port, Parts], port: Port) -> None:
         number = placements[port].number
@@ -302,7 +313,9 @@ def _write(
         try:
             write_in_order(port, placements[port].board.mac, parts[port], on_progress, starts=parts is install)
         except RunError as error:
-            again = "repeat the command to finish; nothing that the board has learned is lost"
+            again = "repeat the command to finish"
+            if placements[port].keeps:
+                again += "; nothing that the board has learned is lost"
             raise RunError(error.what, f"board {number} at {port.path}", f"{error.mend}, and {again}") from error
 
     result.attempt(partial(write, "clearing", clear), list(clear))

@@ -17,6 +17,11 @@ from gossamer.hil.usb import UsbBench
 START_S: float = 30.0  # for a board to say that it runs; the trial of a release comes first
 RUNS: Final = re.compile(r"gossamer: board (\d+) runs")
 _AFTER_S: Final = 2.0  # for a sensor to fail; a camera's driver probes for its sensor first
+# A board says that it runs, and again after 4 s for a USB port that returns late. By then the first complaint about
+# its sensor has passed unheard, and the next comes 10 s after the first.
+_REPEAT_MS: Final = 4000
+_AFTER_REPEAT_S: Final = 6.0 + _AFTER_S
+_TIME_MS: Final = re.compile(r"I \((\d+)\) ")
 _JOIN_S: Final = 20.0  # for a board that runs to join the Wi-Fi network and reach its broker
 _JOINED: Final = "gossamer: broker: connected"
 # The numbers are ESP-IDF's wifi_err_reason_t.
@@ -146,7 +151,9 @@ class _Start:
         self.broker_advice = next(advice, self.broker_advice)
         if (found := RUNS.search(line)) and int(found[1]) == self.number and not self.runs:
             self.runs = True
-            self.end_s = time.monotonic() + _AFTER_S
+            stamp = _TIME_MS.match(line)
+            has_missed_start = not self.has_left_rom and stamp is not None and int(stamp[1]) >= _REPEAT_MS
+            self.end_s = time.monotonic() + (_AFTER_REPEAT_S if has_missed_start else _AFTER_S)
 
     def conclude(self) -> None:
         """Raise RunError unless the board runs with its sensor, and warn if it has not reached its broker."""

@@ -27,6 +27,7 @@ _TICKET: Final = struct.Struct("<4s4xI12x32s")  # of `OwnerKey.ticket`: the magi
 _TAG: Final = struct.Struct("<4sI16s")  # the magic, the number and the fingerprint; their CRC follows
 HEAD_BYTES: Final = 256  # that are read of a partition
 _STORES: Final = ("samples", "checkpoints", "journal")
+_NAMESPACE: Final = b"gossamer\0"  # the fleet's namespace in NVS
 
 
 @dataclass(frozen=True)
@@ -112,6 +113,21 @@ class Board:
     def was_lent(self) -> bool:
         """Tell whether other firmware has been on it; an interrupted write only leaves the partition table erased."""
         return self.has_other_firmware and bool(self.heads["table"].strip(b"\xff"))
+
+    @property
+    def runs_experiment(self) -> bool:
+        """Tell whether its identity is that of an experiment's node, which says nothing about its samples."""
+        return self.was_lent and self.identity is not None and not self.identity.owner
+
+    @property
+    def is_erased(self) -> bool:
+        """Tell whether it has no program, identity or samples, as after `esptool erase-flash`."""
+        return not (self.table or self.has_other_firmware or self.identity or self.has_learned)
+
+    @property
+    def has_lost_settings(self) -> bool:
+        """Tell whether other firmware or an erasure has left it without a fleet's network settings."""
+        return (self.was_lent or self.is_erased) and _NAMESPACE not in self.heads["nvs"]
 
     @property
     def has_learned(self) -> bool:

@@ -60,7 +60,7 @@ class Marks:
         identity = board.identity
         if identity is not None and not self.is_foreign(identity):
             return identity.number
-        if identity is not None and (identity.owner or not board.was_lent):  # a fleet's, and not an experiment's
+        if identity is not None and not board.runs_experiment:
             return None
         tag = board.tag
         return tag.number if tag is not None and tag.fingerprint in self.fingerprints else None
@@ -69,9 +69,16 @@ class Marks:
         """Tell whether the register has a board whose flash neither proves nor disproves that it is of this fleet."""
         if (number := register.number_of(board.mac)) is None or board.tag is not None:
             return False
-        if (identity := board.identity) is None:
+        if (identity := board.identity) is None or board.runs_experiment:
             return True
         return self.has_unknown_key and identity.number == number and identity.image_crc in self.image_crcs
+
+    def lacks_key_of(self, board: Board) -> bool:
+        """Tell whether a board takes this folder's releases, but got its key from another copy of the folder."""
+        identity = board.identity
+        if identity is None or identity.owner != self.owner or fingerprint_of(identity.key) in self.fingerprints:
+            return False
+        return board.tag is not None or not self.has_unknown_key  # a key that is in a tag has a recorded fingerprint
 
     def is_foreign(self, identity: Identity | None) -> bool:
         """Tell whether there is an identity, and it has none of the fleet's keys."""
@@ -102,6 +109,8 @@ class Placement:
         """Say what becomes of the board; it `may_lose` its samples if the fleet is replaced."""
         if not self.keeps:
             outcome = "is new"
+        elif self.board.is_erased:
+            outcome = "has been erased, and keeps only its number"
         elif self.losses:
             outcome = f"still has release {self.board.newest_release}, and loses {', and also '.join(self.losses)}"
         elif self.is_damaged and not self.board.stores["samples"].in_use:
@@ -146,8 +155,8 @@ def place_boards(
         number = numbers[board.mac]
         keeps = proven[board.mac] is not None or marks.may_own(board, register)
         is_ahead = keeps and not marks.has_release_of(board)
-        concerns = tuple(_concerns(board, proven[board.mac], number, keeps, is_ahead))
-        ran_experiment = proven[board.mac] is not None and marks.is_foreign(board.identity)
+        concerns = tuple(_concerns(board, marks, number, keeps, is_ahead))
+        ran_experiment = keeps and board.runs_experiment and marks.is_foreign(board.identity)
         replaced = register.macs.get(number, "") if board is substitute else None
         placements.append(Placement(board, number, keeps, concerns, replaced, is_ahead, ran_experiment=ran_experiment))
     return sorted(placements, key=lambda placement: placement.number)
@@ -170,8 +179,9 @@ def _substitute(boards: Sequence[Board], numbers: dict[str, int], register: Regi
     return strangers[0]
 
 
-def _concerns(board: Board, proven: int | None, number: int, keeps: bool, is_ahead: bool) -> Iterator[str]:
-    """Yield what the owner must agree to. `proven` is the number that the board is known to have in this fleet."""
+def _concerns(board: Board, marks: Marks, number: int, keeps: bool, is_ahead: bool) -> Iterator[str]:
+    """Yield what the owner must agree to."""
+    proven = marks.proven_number(board)
     stranger = None if keeps else board.identity or board.tag
     if stranger is not None:
         yield (
@@ -189,6 +199,11 @@ def _concerns(board: Board, proven: int | None, number: int, keeps: bool, is_ahe
         yield (
             f"{board} is in the register, but its flash does not show which fleet taught it, and it will keep its "
             "samples (if it has been in another fleet since, clear it first with `esptool erase-flash`)"
+        )
+    if marks.lacks_key_of(board):
+        yield (
+            f"{board} has a key from another copy of this folder, and will bring its samples to the boards with this "
+            "folder's key (if that copy has revoked a board with --new-key, update this folder and its fleet.key first)"
         )
     if proven is not None and proven != number:
         yield (

@@ -11,7 +11,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from gossamer.errors import RunError
-from gossamer.fleet._flashing.contents import HEAD_BYTES, Table, Tag, tag_offset
+from gossamer.fleet._building.fingerprints import fingerprint_of
+from gossamer.fleet._flashing.contents import HEAD_BYTES, Board, Table, Tag, tag_offset
 from gossamer.fleet._flashing.network import Network, has_entries
 from gossamer.fleet._flashing.plan import Placement
 from gossamer.fleet._flashing.program import Program
@@ -20,7 +21,6 @@ from gossamer.fleet._flashing.sectors import SECTOR_BYTES
 Parts = list[tuple[int, bytes]]  # offsets and contents, in the order of writing
 
 _LEARNED: Final = {"samples": "samples", "checkpoints": "weights"}
-_NAMESPACE: Final = b"gossamer\0"  # the fleet's namespace in NVS
 
 
 def check_layout(placement: Placement, table: Table) -> None:
@@ -32,12 +32,17 @@ def check_layout(placement: Placement, table: Table) -> None:
         raise RunError(what, str(board), "add --replace to go ahead")
 
 
-def clearing(table: Table) -> Parts:
-    """Return what removes the data of a board's earlier use, which the fleet's program could take for its own."""
+def clearing(board: Board, table: Table) -> Parts:
+    """Return what removes the data of a board's earlier use, which the fleet's program could take for its own.
+
+    Until the samples are gone, the tag names the fleet of the identity, so a repeated command does not adopt them.
+    """
     whole = [table[name] for name in ("identity", "nvs", *_LEARNED, "journal") if name in table]
     heads = (table["experiment"][0], SECTOR_BYTES), _second_head(table)
-    # The tag goes first, so that it never vouches for the samples of another fleet.
-    return [*_tagging(table, b"\xff" * SECTOR_BYTES), *(_erased(*place) for place in (*whole, *heads))]
+    parts = [_erased(*place) for place in (*whole, *heads)]
+    if (identity := board.identity) is not None:
+        parts = _tagging(table, Tag(identity.number, fingerprint_of(identity.key)).packed()) + parts
+    return parts + _tagging(table, b"\xff" * SECTOR_BYTES)
 
 
 def installing(
@@ -77,7 +82,7 @@ def _leftovers(placement: Placement, table: Table) -> Iterator[tuple[int, int]]:
             yield sectors.place  # an experiment's node writes checkpoints in the same format
         else:
             yield from sectors.unused()
-    if _NAMESPACE not in board.heads["nvs"]:  # otherwise the network settings may still be there
+    if board.has_lost_settings:
         yield table["nvs"]
 
 

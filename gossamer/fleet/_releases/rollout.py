@@ -143,7 +143,7 @@ class Rollout:
 
         self._wait(converse, have_all)
         if not boards & courier.samples.keys():
-            mend = "switch one on, or give its `run` as --name"
+            mend = "switch one on, or give its name at the broker as --name"
             raise RunError("no board of this fleet is online", str(self._built.path), mend)
         if (twin := self._other_with_this_number()) is not None:
             what = f"board {twin} runs another release {self._release.number}"
