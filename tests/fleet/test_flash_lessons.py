@@ -370,6 +370,7 @@ def test_options_for_an_existing_fleet_do_not_start_a_second_one(board: Board) -
 @long
 def test_the_folder_of_the_last_flash_is_not_forgotten(board: Board, monkeypatch: pytest.MonkeyPatch) -> None:
     board.run("flash", DRYER, "--out=else where", "--yes")
+    assert "Nothing was written" in board.run("flash", DRYER, "--out=typo", code=2)
     monkeypatch.chdir("dryer")
     for words in ["build", "fleet.toml", "--new-key"], ["flash", "fleet.toml", "--yes"]:
         assert "--out '../else where'" in board.run(*words, code=2)

@@ -13,7 +13,7 @@ from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.fingerprints import doubt_about_key, fingerprint_of
-from gossamer.fleet._building.project import link_project
+from gossamer.fleet._building.project import link_project, linked_folder
 from gossamer.fleet._building.register import Register
 from gossamer.fleet._building.sdkconfig import RADIO
 from gossamer.fleet._flashing.broker_name import flashed_name, save_name
@@ -93,7 +93,8 @@ def flash_fleet(request: FlashRequest, dialog: Dialog) -> FlashResult:
         raise RunError("has no CMakeLists.txt beside it", str(fleet.path), mend)
     if request.dry_run:
         return _rehearse(request, dialog)
-    link_project(fleet.path, out)
+    last_used = linked_folder(project, fleet.path.name)  # it stays linked until there is a fleet in `out`
+    link_project(fleet.path, last_used if is_fleet_folder(last_used) and not is_fleet_folder(out) else out)
     result = FlashResult(idf := find_idf())
     with _only_one(project), closing(UsbBench(request.ports)) as bench:
         ports = connected(bench, request.ports)
@@ -109,6 +110,7 @@ def flash_fleet(request: FlashRequest, dialog: Dialog) -> FlashResult:
             network = network.with_logins((placement.number for placement in result.placements), dialog.ask_secret)
         for line in _build_folder(request, register, result.placements):
             dialog.say(line)
+        link_project(fleet.path, out)
         result.placements = _with_losses(out, result.placements)  # now with the release that was just built
         _settle_network(request, network, register, result.placements, dialog)
         _build_programs(request, idf, result, dialog)
