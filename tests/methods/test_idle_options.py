@@ -13,7 +13,7 @@ import pytest
 import gossamer as gs
 from gossamer import twin_sim
 from gossamer.errors import ExperimentError
-from gossamer.experiment import Experiment, RulesPolicy, load_experiment, load_fleet
+from gossamer.experiment import Experiment, RulesPolicy, load_experiment, load_fleet, shared_idle_options
 from gossamer.experiment._policies import BuiltInPolicy
 from gossamer.experiment._sections import ScheduleSection
 from gossamer.fleet import cautions
@@ -174,6 +174,10 @@ def test_every_option_has_a_value_to_try() -> None:
 
 
 ATTACK = {"policy.name": "krum", "policy.alie": 1.0}
+DPSGD = {"policy.name": "dpsgd"}
+ALIE = {"policy.name": "alie", "faults.liars": 1}
+REDRAWN = DPSGD | {"topology.redraw": True}
+RING = [[node, (node + 1) % 6] for node in range(6)]
 
 
 @pytest.mark.parametrize(
@@ -194,11 +198,56 @@ ATTACK = {"policy.name": "krum", "policy.alie": 1.0}
         ({"policy.name": "pens", "policy.search_rounds": 5}, ("policy.search_rounds", "4 rounds")),
         ({"policy.name": "dpsgd", "churn.span": 3}, ("churn.span", "churn.away")),
         ({"policy.name": "dpsgd", "schedule.policy": "adastair", "schedule.milestones": [0.9]}, ("never lowers",)),
+        (DPSGD | {"churn.leave": [{"node": 2, "from": 4, "to": 6}]}, ("churn.leave", "node 2", "experiment.rounds")),
+        (DPSGD | {"topology.kind": "ring", "link.between": [{"nodes": [0, 3], "loss": 0.9}]}, ("0 and 3",)),
+        (REDRAWN | {"topology.kind": "regular", "topology.degree": 5}, ("topology.redraw", "degree = 5")),
+        (REDRAWN | {"topology.kind": "watts_strogatz", "topology.rewire": 0.0}, ("topology.redraw", "rewire = 0")),
+        (REDRAWN | {"topology.kind": "erdos_renyi", "topology.probability": 1.0}, ("probability = 1",)),
+        (DPSGD | {"topology.kind": "file", "topology.sequence": [RING, RING], "topology.every": 4}, ("first graph",)),
+        (DPSGD | {"experiment.nodes": 2, "policy.robust": "median"}, ("policy.robust", "one value")),
+        (DPSGD | {"experiment.pace": "free", "churn.span": 3}, ("churn.span", "churn.down_s")),
+        (DPSGD | {"emu.memory_mib": 64}, ("emu.memory_mib", "docker")),
+        (DPSGD | {"experiment.rounds": 1, "schedule.policy": "cosine"}, ("schedule.policy", "single round")),
+        (DPSGD | {"experiment.rounds": 1, "policy.bits": 4, "policy.error_feedback": True}, ("error_feedback",)),
+        (ALIE | {"experiment.rounds": 1}, ("policy.alie", "single round")),
+        (ALIE | {"experiment.nodes": 2}, ("policy.alie", "spread")),
+        (ALIE | {"faults.liars": 6}, ("faults.liars", "every node")),
     ],
 )
 def test_one_warning_names_the_fix(options: Options, words: tuple[str, ...], tmp_path: Path) -> None:
     (warning,) = experiment_of(tmp_path, options).warnings()
     assert mentions(warning, *words)
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        DPSGD | {"churn.leave": [{"node": 2, "from": 3, "to": 6}]},
+        DPSGD | {"topology.kind": "ring", "topology.directed": True, "link.between": [{"nodes": [1, 0], "loss": 0.9}]},
+        REDRAWN | {"topology.kind": "regular", "topology.degree": 2, "link.between": [{"nodes": [0, 3], "loss": 0.9}]},
+        DPSGD | {"experiment.nodes": 3, "policy.robust": "median"},
+        DPSGD | {"emu.memory_mib": 64, "emu.backend": "docker"},
+        ALIE | {"experiment.nodes": 3, "experiment.rounds": 2},
+    ],
+)
+def test_an_option_that_just_has_an_effect_gets_no_warning(options: Options, tmp_path: Path) -> None:
+    assert [text for text in experiment_of(tmp_path, options).warnings() if "symmetric" not in text] == []
+
+
+@pytest.mark.parametrize(
+    ("idle", "other", "is_shared"),
+    [
+        ({"policy.name": "epidemic", "topology.kind": "ring"}, "dpsgd", True),
+        ({"policy.name": "epidemic", "topology.kind": "ring"}, "local", False),
+        ({"policy.name": "epidemic", "topology.kind": "ring"}, "fedavg", False),
+        (ATTACK, "alie", False),
+    ],
+)
+def test_a_case_without_use_for_a_value_does_not_hide_its_warning(
+    idle: Options, other: str, is_shared: bool, tmp_path: Path
+) -> None:
+    cases = [experiment_of(tmp_path, options) for options in (idle, idle | {"policy.name": other})]
+    assert bool(shared_idle_options(cases)[0]) == is_shared
 
 
 def test_a_recorded_experiment_gives_its_defaults_without_a_warning(tmp_path: Path) -> None:

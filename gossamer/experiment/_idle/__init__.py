@@ -11,9 +11,10 @@ from collections.abc import Iterable
 from itertools import chain
 from typing import Final
 
-from gossamer.experiment._idle.classes import in_classes
+from gossamer.experiment._idle.classes import has_attacks, in_classes
 from gossamer.experiment._idle.findings import Idle, value_of
 from gossamer.experiment._idle.graphs import in_graph
+from gossamer.experiment._idle.lengths import after_the_end
 from gossamer.experiment._idle.sections import in_sections
 from gossamer.experiment._setup import Setup
 
@@ -22,7 +23,9 @@ _NOT_IN_FLEETS: Final = ("faults.liars", "adastair", "adaloss")
 
 def idle_options(experiment: Setup) -> dict[str, str]:
     """Return a warning for each such option, by its full name."""
-    return _warnings(chain(in_graph(experiment), in_classes(experiment), in_sections(experiment)))
+    return _warnings(
+        chain(in_graph(experiment), in_classes(experiment), in_sections(experiment), after_the_end(experiment))
+    )
 
 
 def idle_in_fleet(rules: Setup) -> dict[str, str]:
@@ -47,8 +50,22 @@ def shared_idle_options(experiments: Iterable[Setup]) -> list[set[str]]:
     """
     found = [(experiment, idle_options(experiment)) for experiment in experiments]
     keys = {key for _, idle in found for key in idle}
-    in_use = {(key, repr(value_of(experiment, key))) for experiment, idle in found for key in keys - idle.keys()}
+    in_use = {
+        (key, repr(value_of(experiment, key)))
+        for experiment, idle in found
+        for key in keys - idle.keys()
+        if not _is_excused(experiment, key)
+    }
     return [
         {text for key, text in idle.items() if (key, repr(value_of(experiment, key))) in in_use}
         for experiment, idle in found
     ]
+
+
+def _is_excused(experiment: Setup, key: str) -> bool:
+    """Tell whether an experiment has no use for an option, although it gets no warning about it."""
+    if key.startswith("topology.") or key == "link.between":
+        return experiment.policy.name in ("local", "fedavg")
+    if key.startswith("link."):
+        return experiment.policy.name == "local"
+    return key in ("policy.alie", "policy.ipm") and has_attacks(experiment) and not experiment.faults.liars

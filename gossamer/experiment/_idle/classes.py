@@ -49,6 +49,11 @@ def method_of(e: Setup) -> str | None:
     return None
 
 
+def has_attacks(e: Setup) -> bool:
+    """Tell whether the policy is one of the published attacks or defences, whose options set an attack's strength."""
+    return method_of(e) in ("alie", "ipm", "krum", "clipped_gossip")
+
+
 def _in_attacks(e: Setup) -> Iterator[Idle]:
     values = e.own_values("policy")
     assert e.policy.program is not None
@@ -56,6 +61,9 @@ def _in_attacks(e: Setup) -> Iterator[Idle]:
         if "liars" not in assumed_by(e.policy.program):  # That assumption has its own warning.
             yield from if_given(e, "policy", "alie ipm", "without liars", "set faults.liars above 0")
     elif values["alie"] or values["ipm"]:
+        if e.faults.liars >= e.experiment.nodes:
+            what = "includes every node, so the attack has no honest models to start from"
+            yield Idle("faults.liars", what, "lower it")
         if e.faults.lie != "none":
             why = "while policy.alie or policy.ipm is above 0, since the liars then carry out that attack"
             yield from if_given(e, "faults", "lie lie_factor", why, "set both to 0")

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from gossamer.experiment._idle.classes import method_of, read_only_by
+from gossamer.experiment._graphs import all_arcs
+from gossamer.experiment._idle.classes import has_attacks, method_of, read_only_by
 from gossamer.experiment._idle.findings import Idle, if_given, is_given, value_of
 from gossamer.experiment._policies import SegmentedGossipPolicy
 from gossamer.experiment._setup import Setup
@@ -41,6 +42,7 @@ def in_graph(e: Setup) -> Iterator[Idle]:
     else:
         yield from _in_topology(e)
         yield from _beyond_peers(e)
+        yield from _in_single_links(e)
 
 
 def _without_messages(e: Setup, why: str, fix: str) -> Iterator[Idle]:
@@ -66,6 +68,10 @@ def _in_topology(e: Setup) -> Iterator[Idle]:
     if kind not in topology.RANDOM_KINDS:
         fix = f"choose one of {', '.join(sorted(topology.RANDOM_KINDS))}"
         yield from if_given(e, "topology", "redraw", f'on the graph "{kind}", which is not random', fix)
+    for option, value in (("degree", e.experiment.nodes - 1), ("probability", 1), ("rewire", 0)):
+        if value_of(e, f"topology.{option}") == value:
+            why = f"with {option} = {value}, which always gives the same graph"
+            yield from if_given(e, "topology", "redraw", why, f"change topology.{option}")
     if value_of(e, "topology.clusters") == 1:
         yield from if_given(e, "topology", "bridges", "with a single cluster", "raise topology.clusters")
 
@@ -76,11 +82,30 @@ def _beyond_peers(e: Setup) -> Iterator[Idle]:
         yield Idle(key, f"is {asked}, but no node has more than {counted(most, 'peer')}", f"lower it to {most}")
     if e.policy.name == "gist" and is_given(e, "policy.spread") and _most_peers(e) == 1:
         yield from if_given(e, "policy", "spread", "where no node has more than one peer", "add links")
-    if is_given(e, "policy.trim") and e.experiment.pace == "lockstep":
+    if has_attacks(e) and e.faults.liars and e.own_values("policy")["alie"] and e.plan().peers_max == 1:
+        what = "scales the spread of a liar's honest neighbours, which is 0 where no node has more than one"
+        yield Idle("policy.alie", what, "add links, or use policy.ipm")
+    if e.policy.robust in ("median", "trimmed") and e.experiment.pace == "lockstep":
         values = e.policy.pulls if isinstance(e.policy, SegmentedGossipPolicy) else fifo_places(e, e.plan().peers_max)
+        if values == 1:
+            what = f'is "{e.policy.robust}", but a node receives at most one value of each weight, so none is left out'
+            yield Idle("policy.robust", what, 'let nodes hear more peers, or choose "clipped"')
         if e.policy.trim > (most := max(1, values // 2)):
             what = f"is {e.policy.trim}, but a node receives at most {counted(values, 'value')} of each weight"
             yield Idle("policy.trim", what, f"lower it to {most}")
+
+
+def _in_single_links(e: Setup) -> Iterator[Idle]:
+    if not e.link.between or e.policy.name in ("epidemic", "fedavg") or value_of(e, "policy.everybody"):
+        return
+    plan = e.plan()
+    if plan.topology.is_drawn_anew:
+        return
+    linked = {frozenset(arc) for arc in all_arcs(plan).tolist()}
+    for first, second in (link.nodes for link in e.link.between):
+        if frozenset((first, second)) not in linked:
+            what = f"the entry for nodes {first} and {second} has no effect, since the topology does not link them"
+            yield Idle("link.between", what, "name two neighbours, or remove it")
 
 
 def _most_peers(e: Setup) -> int:

@@ -27,10 +27,14 @@ def in_sections(e: Setup) -> Iterator[Idle]:
         yield from _in_gist(e, e.policy)
     if isinstance(e.schedule, ScheduleSection):
         yield from _in_schedule(e, e.schedule)
-    if not e.churn.away:
+    if e.experiment.pace == "free":
+        yield from if_given(e, "churn", "span", 'with pace = "free"', "set churn.up_s and churn.down_s instead")
+    elif not e.churn.away:
         yield from if_given(e, "churn", "span", "without random absences", "set churn.away above 0")
     if not e.faults.event:
         yield from if_given(e, "faults", "groups", "without events", "add a [[faults.event]]")
+    if e.emu.backend == "process":
+        yield from if_given(e, "emu", "memory_mib cpus image", "without containers", 'set emu.backend = "docker"')
 
 
 def takes_one_step(e: Setup) -> bool:
