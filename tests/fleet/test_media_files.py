@@ -16,6 +16,7 @@ from numpy.typing import NDArray
 from PIL import Image
 
 from gossamer.errors import RunError
+from gossamer.fleet._importing.memos import Memo
 from gossamer.fleet._traces import audio as audio_module
 from gossamer.fleet._traces import entries
 from gossamer.fleet._traces.audio import Audio, read_audio
@@ -144,6 +145,17 @@ def test_memory_does_not_grow_with_the_length_of_audio(
         tracemalloc.stop()
     assert peak_bytes < 6 << 20
     assert np.abs(samples[:, 0] - 32768 * np.tile(tone(440), 120))[50:-50].max() < 16
+
+
+def test_powers_and_the_deviation_count_every_batch(monkeypatch: pytest.MonkeyPatch) -> None:
+    samples = np.array([[1], [-1], [2], [-2], [3], [-3], [4], [-4], [5], [-5], [0]], np.int16)
+    monkeypatch.setattr(audio_module, "_BATCH_SAMPLES", 4)
+    assert audio_module.frame_powers(samples, 2).tolist() == [1, 4, 9, 16, 25]
+    assert audio_module.deviation(samples) == pytest.approx(10**0.5)
+
+
+def test_a_memo_of_equal_examples_is_described_with_one_length() -> None:
+    assert Memo([(0, 4000), (8000, 12_100)]).describe(8000).endswith("2 examples of 0.5 s")
 
 
 def test_a_recording_from_a_pipe_has_no_length_and_is_whole(tmp_path: Path) -> None:

@@ -136,6 +136,32 @@ def test_another_sensor_with_only_hourly_means_does_no_harm(name: str, options: 
     assert ("sensor.total_energy" in said) == (name == "leistung" or bool(options)), "unless the fleet names another"
 
 
+@pytest.mark.parametrize(
+    "washer",
+    [{"washer_power_2": [(0, 9)]}, {"plug_power_2": [(0, 9)]}, {"leistung": [(0, 9)]}, {"a_power": [(0, "unknown")]}],
+)
+def test_a_sensor_that_is_picked_among_several_devices_is_named(washer: dict[str, Changes], tmp_path: Path) -> None:
+    text = export(plug_power=[(0, 70)], **washer)
+    trace, said = read(tmp_path, text)
+    assert watts_of(trace)[0] == 70 and mentions(said, "sensor.plug_power", "fleet.traces.channels")
+    assert read(tmp_path, text, 'fleet.traces.channels=["sensor.plug_power"]')[1] == ""
+
+
+def test_numbers_that_a_spreadsheet_turned_into_dates_get_a_warning(tmp_path: Path) -> None:
+    text = export(power=[(0, 2000.6), (1, "01. Mai"), (2, "Mrz 25"), (3, "unknown"), (4, 140.2)]).replace(",", ";")
+    trace, said = read(tmp_path, text)
+    assert watts_of(trace)[:5] == [2001, None, None, None, 140] and mentions(said, "2 rows", "01. Mai", "line 3")
+
+
+def test_hourly_means_in_joined_exports_are_not_played(tmp_path: Path) -> None:
+    """The later export's first two means overlap the earlier one's readings, and its next three follow them."""
+    means = [(3600 * hour - 420, 500) for hour in range(1, 6)]
+    text = export(power=[(0, 1), (5000, 2), (8000, 3)]) + "\n" + export(power=[*means, (20_000, 4)])
+    trace, said = read(tmp_path, text)
+    assert watts_of(trace) == [*[1] * 5000, *[2] * 3000, *[3] * 2380, *[None] * 9620, *[4] * 1801]
+    assert mentions(said, "5 rows", "hourly")
+
+
 def with_appliances(count: int) -> str:
     """Return an export in which only the appliances' rows have cells for attributes, up to their last one."""
     header, *plug = export(plug_power=[(at_s, 7 + at_s) for at_s in range(9)]).splitlines()
@@ -199,6 +225,9 @@ def test_of_a_longer_export_the_last_49_days_are_played(tmp_path: Path) -> None:
         (export(power=[(0, 1)]) + "\nsensor.power,2,1/3/26 10:08", [], ["history.csv:3", "last_changed"]),
         (export(power=phases((0, 9), (2.1, 40), (0, 9))), [], ["no run", "counts_per_unit = 1000"]),
         (export(power=phases((0, 9), *WASH, (0, 9))), ["fleet.traces.teach=2"], ["1 run", "fleet.traces.teach"]),
+        (export(power=[*HOURLY, (9000, "unavailable")]), [], ["only hourly", "sensor.power"]),
+        (export(a_power=[(0, 1)], a_apparent_power=[(0, 1)]), [], ['channels = ["sensor.a_power"]']),
+        (export(volt_2=[(0, 1)], power_2=[(0, 1)]), [], ["sensor.volt_2", 'channels = ["sensor.power_2"]']),
         (export(power=HOURLY, voltage=[(0, 230)]), [], ["hourly", "sensor.power"]),
         (export(power=[(0, "unavailable")], voltage=[(0, 230)]), [], ["sensor.power", "unavailable"]),
         (export(power=[(0, 1.125)]).replace(",", ";"), [], ["1.125", "fleet.traces.decimal"]),
@@ -207,6 +236,7 @@ def test_of_a_longer_export_the_last_49_days_are_played(tmp_path: Path) -> None:
     ],
     ids=[
         *("hourly", "no numbers", "two plugs", "saved by a spreadsheet", "kilowatts", "no such run"),
+        *("hourly and then offline", "apparent power", "numbered ids"),
         *("hourly beside another", "offline beside another", "thousands or decimals", "two attributes", "long table"),
     ],
 )

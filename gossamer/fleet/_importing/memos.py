@@ -48,7 +48,8 @@ class Memo:
     def describe(self, rate_hz: int) -> str:
         """Say what was found, so that the owner can compare it with what was said."""
         lengths = [(end - first) / rate_hz for first, end in self.spans]
-        found = f"{counted(len(lengths), 'example')} of {min(lengths):.1f} to {max(lengths):.1f} s"
+        extremes = dict.fromkeys(f"{length:.1f}" for length in (min(lengths), max(lengths)))
+        found = f"{counted(len(lengths), 'example')} of {' to '.join(extremes)} s"
         others = {"click": self.clicks, "overlong sound": self.too_long}
         left_out = " and ".join(counted(count, name) for name, count in others.items() if count)
         return f"is split at its pauses into {found}" + (f", without {left_out}" if left_out else "")

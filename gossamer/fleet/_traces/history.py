@@ -15,10 +15,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from functools import cached_property
-from itertools import islice
+from itertools import compress, islice
 from typing import Final
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gossamer.errors import RunError
 from gossamer.experiment import TracesSection
@@ -105,6 +106,7 @@ def _is_cut_off(time: str, previous: str) -> bool:
 class _Series:
     """The states of one entity, or the values of one of its attributes, as the file has them."""
 
+    name: str
     lines: Sequence[int]
     times: Sequence[str]
     cells: Sequence[str]
@@ -118,16 +120,41 @@ class _Series:
         return np.array([_seconds(time, f"{self.where}:{line}") for time, line in rows])
 
     @cached_property
-    def hourly_rows(self) -> int:
-        """The number of the earliest rows that are hourly means."""
-        is_hourly = np.sort(self.times_s) % _HOUR_S == 0
-        count = len(is_hourly) if is_hourly.all() else int(is_hourly.argmin())
-        return count if count >= _HOURLY_MIN else 0
+    def is_mean(self) -> NDArray[np.bool_]:
+        """Which rows are hourly means. Exports that were joined also have them after and among readings."""
+        is_full_hour = self.times_s % _HOUR_S == 0
+        order = np.argsort(self.times_s, kind="stable")
+        is_mean = _in_stretches(is_full_hour)
+        is_mean[order] |= _in_stretches(is_full_hour[order])
+        return is_mean
 
     @property
     def has_readings(self) -> bool:
-        """Whether it has more than hourly means."""
-        return self.hourly_rows < len(self.lines)
+        """Whether it has a number that is no hourly mean."""
+        return any(map(is_number, compress(self.cells, ~self.is_mean)))
+
+    @property
+    def seems_to_measure(self) -> bool:
+        """Whether it has readings. Unlike `has_readings`, this accepts a sensor whose times cannot be read."""
+        if not any(map(is_number, self.cells)):
+            return False
+        try:
+            return self.has_readings
+        except RunError:
+            return True
+
+    @property
+    def is_offline(self) -> bool:
+        """Whether it never has a state."""
+        return all(cell.strip() in NO_STATE for cell in self.cells)
+
+
+def _in_stretches(is_full_hour: NDArray[np.bool_]) -> NDArray[np.bool_]:
+    """Tell which rows belong to a stretch of full hours that is too long to be chance."""
+    found = np.zeros_like(is_full_hour)
+    for first, end in np.flatnonzero(np.diff(is_full_hour, prepend=False, append=False)).reshape(-1, 2):
+        found[first:end] = end - first >= _HOURLY_MIN
+    return found
 
 
 def history_table(export: Table, options: TracesSection, findings: Findings) -> Table:
@@ -179,10 +206,11 @@ def _all_series(export: Table, where: str) -> dict[str, _Series]:
     for name, rows in by_entity.items():
         lines, cells_by_row = zip(*rows, strict=True)
         columns = list(zip(*cells_by_row, strict=True))
-        found[name] = _Series(lines, columns[time], columns[state], True, where)
+        found[name] = _Series(name, lines, columns[time], columns[state], True, where)
         for place in attributes:
             if any(columns[place]):
-                found[f"{name}.{headings[place]}"] = _Series(lines, columns[time], columns[place], False, where)
+                attribute = f"{name}.{headings[place]}"
+                found[attribute] = _Series(attribute, lines, columns[time], columns[place], False, where)
     return found
 
 
@@ -197,17 +225,54 @@ def _choose(found: Mapping[str, _Series], channels: Sequence[str], findings: Fin
         raise RunError(what, findings.where, "export the history of a sensor that measures, such as a plug's power")
     named = [_named(channel, found, numeric, findings.where) for channel in channels]
     if channels and all(named):
-        return {name: numeric[name] for names in named for name in _with_readings(names, numeric, findings)}
+        chosen = [_only(channel, names, numeric, findings) for channel, names in zip(channels, named, strict=True)]
+        for channel, name in zip(channels, chosen, strict=True):
+            others = [series for series in found.values() if series.name not in chosen]
+            if found[name].is_state and _is_guess(channel, name, others):
+                what = f"has sensors of several devices, and {name} is taken as the channel {channel!r}"
+                findings.note(f"{what}; {_how_to_choose(name)}")
+        return {name: numeric[name] for name in chosen}
     states = [name for name, series in numeric.items() if series.is_state]
     names = _with_readings(states or list(numeric), numeric, findings)
     if channels and not len(names) == len(channels) == 1:
-        return dict(numeric)  # A channel is missing, and the error about it lists all that there is.
+        missing = channels[named.index([])]
+        example = next((name for name in numeric if missing in name), names[0])
+        what = f"has no sensor {missing!r}, but {', '.join(numeric)}"
+        raise RunError(what, findings.where, _how_to_choose(example))
     return {name: numeric[name] for name in names}
+
+
+def _how_to_choose(example: str) -> str:
+    return f'choose by the whole id, as in fleet.traces.channels = ["{example}"]'
+
+
+def _only(channel: str, names: Sequence[str], numeric: Mapping[str, _Series], findings: Findings) -> str:
+    """Return the one series with readings among those that a channel may mean. Raises RunError."""
+    usable = _with_readings(names, numeric, findings)
+    if len(usable) > 1:
+        what = f"fleet.traces.channels names {channel!r}, which may be any of {', '.join(usable)}"
+        raise RunError(what, findings.where, _how_to_choose(usable[0]))
+    return usable[0]
+
+
+def _is_guess(channel: str, name: str, others: Sequence[_Series]) -> bool:
+    """Tell whether a channel names a sensor only by its last word, while another device's might be the one meant.
+
+    The ids of one device's sensors begin alike, and Home Assistant appends a number to an id that is already taken.
+    """
+    if channel.casefold() == name.casefold():
+        return False
+    device = name[: -len(channel)]
+    return any(
+        series.is_offline or series.seems_to_measure
+        for series in others
+        if series.is_state and (not series.name.startswith(device) or re.search(r"_\d+$", series.name))
+    )
 
 
 def _named(channel: str, found: Mapping[str, _Series], numeric: Mapping[str, _Series], where: str) -> list[str]:
     """List the series with numbers that a channel's name may mean; states go before attributes. Raises RunError."""
-    offline = [name for name, series in found.items() if all(cell.strip() in NO_STATE for cell in series.cells)]
+    offline = [name for name, series in found.items() if series.is_offline]
     for names in ([name for name in numeric if numeric[name].is_state], list(numeric), offline):
         matches = [column.name for column in alike(channel, [column_of(0, name) for name in names])]
         if matches and names is offline:
@@ -242,12 +307,25 @@ def _mark(series: _Series, is_by_program: bool) -> Mark:
 
 def _changes(series: _Series, mark: Mark, findings: Findings) -> F64:
     """Return time, value and line of each change, [n, 3], in the order of time and without hourly means."""
-    values = np.array([number(cell, mark) for cell in series.cells], np.float64)  # None becomes NaN.
-    changes = np.stack([series.times_s, values, series.lines], axis=1)[np.argsort(series.times_s, kind="stable")]
-    if not series.hourly_rows or not series.has_readings:
+    values = [number(cell, mark) for cell in series.cells]
+    if words := [
+        row for row, value in enumerate(values) if value is None and series.cells[row].strip() not in NO_STATE
+    ]:
+        example = f"{series.cells[words[0]].strip()!r} in line {series.lines[words[0]]}"
+        what = f"{series.name} has no number in {counted(len(words), 'row')}, such as {example}: taken as unavailable"
+        findings.note(f"{what}; if a spreadsheet changed the file, use it as Home Assistant saved it")
+    order = np.argsort(series.times_s, kind="stable")
+    changes = np.stack([series.times_s, np.array(values, np.float64), series.lines], axis=1)[order]  # None becomes NaN.
+    is_mean = series.is_mean[order]
+    if not is_mean.any():
         return changes
-    findings.note(f"its first {counted(series.hourly_rows, 'row')} are hourly means, and are left out; {_PURGED}")
-    return changes[series.hourly_rows :]
+    findings.note(
+        f"{counted(int(is_mean.sum()), 'row')} of {series.name} are hourly means, and are left out; {_PURGED}"
+    )
+    # Where means stand in for readings, the last reading must not be held across them.
+    is_gap = _in_stretches(is_mean) & np.logical_or.accumulate(~is_mean)
+    changes[is_gap, 1] = np.nan
+    return changes[is_gap | ~is_mean]
 
 
 def _seconds(cell: str, where: str) -> float:
