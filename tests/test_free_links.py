@@ -39,7 +39,9 @@ OTHERS = ("dpsgd", "star"), ("gist", "full"), ("topk", "star"), ("epidemic", "ri
 )
 def test_no_message_is_dropped_on_perfect_links(policy: str, topology: str, tmp_path: Path) -> None:
     done = run(tmp_path, policy, topology, link={"mtu_bytes": 128})
-    assert (total(done, "dropped_reassembly"), total(done, "messages_evicted"), done.warnings) == (0, 0, [])
+    assert (total(done, "dropped_reassembly"), total(done, "messages_evicted")) == (0, 0)
+    ignored = ["topology.kind"] if policy in ("epidemic", "divshare") else []  # These send to any node.
+    assert [warning.partition(":")[0] for warning in done.warnings] == ignored
     assert total(done, "frames_received") > 0.7 * total(done, "frames_sent")  # but for those of the last round
 
 
