@@ -8,6 +8,7 @@ import shutil
 import struct
 import subprocess
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -130,6 +131,26 @@ def test_what_is_required_does_not_hang_on_the_configuration() -> None:
     for changes, _ in CONFIGURATIONS.values():
         said = registered(NODE, kconfig() | changes)
         assert (said["REQUIRES"], said["PRIV_REQUIRES"]) == (asked["REQUIRES"], asked["PRIV_REQUIRES"])
+
+
+@needs_cmake
+@pytest.mark.parametrize(
+    ("name", "folder"), [("gossamer_node", "core"), ("gossamer_fleet", "fleet"), ("gossamer_fleet", "q8")]
+)
+def test_an_existing_build_finds_a_source_that_an_upgrade_adds(name: str, folder: str, tmp_path: Path) -> None:
+    component = tmp_path / "firmware/port/esp_idf/components" / name
+    component.mkdir(parents=True)
+    shutil.copy(NODE.with_name(name) / "CMakeLists.txt", component)
+    added = tmp_path / "firmware" / folder / "gs_added.c"
+    added.parent.mkdir()
+    (tmp_path / "CMakeLists.txt").write_text(
+        f'cmake_minimum_required(VERSION 3.16)\nproject(owner NONE)\ninclude("{STUBS / "component.cmake"}")\n'
+    )
+    run = partial(subprocess.check_output, cwd=tmp_path, text=True, timeout=60)
+    run(["cmake", f"-DCOMPONENT={component}", "-DGOSSAMER_BACKBONE=out/backbone.c", "-B", "build"])
+    assert "SRCS=" not in run(["cmake", "--build", "build"])
+    added.touch()
+    assert str(added) in run(["cmake", "--build", "build"])
 
 
 def test_cmake_keeps_the_bits() -> None:

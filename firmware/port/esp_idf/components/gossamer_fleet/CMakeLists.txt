@@ -3,7 +3,13 @@ set(here "${CMAKE_CURRENT_LIST_DIR}")
 get_filename_component(firmware "${here}/../../../.." ABSOLUTE)
 set(node "${here}/../gossamer_node")
 
-file(GLOB fleet "${firmware}/fleet/*.c")
+# An upgrade can add sources, so every build looks for them again. CMake refuses that while this file runs as a script.
+set(recheck)
+if(NOT CMAKE_SCRIPT_MODE_FILE)
+    set(recheck CONFIGURE_DEPENDS)
+endif()
+
+file(GLOB fleet ${recheck} "${firmware}/fleet/*.c")
 
 # The backbone of the front end, as `gossamer fleet build` writes it. fleet.cmake sets GOSSAMER_BACKBONE to its backbone.c.
 # The linker leaves out the kernels that it does not call.
@@ -12,7 +18,7 @@ set(kernels "${firmware}/q8" "${firmware}/f32" "${firmware}/signal")
 if(GOSSAMER_BACKBONE)
     get_filename_component(definition "${GOSSAMER_BACKBONE}" ABSOLUTE BASE_DIR "${CMAKE_SOURCE_DIR}")
     get_filename_component(generated "${definition}" DIRECTORY)
-    file(GLOB backbone "${firmware}/q8/*.c" "${firmware}/f32/*.c" "${firmware}/signal/*.c")
+    file(GLOB backbone ${recheck} "${firmware}/q8/*.c" "${firmware}/f32/*.c" "${firmware}/signal/*.c")
     list(APPEND backbone "${definition}" "${generated}/backbone_net.c" "${generated}/backbone_net_vector.S")
 endif()
 

@@ -5,8 +5,14 @@
 set(here "${CMAKE_CURRENT_LIST_DIR}")
 get_filename_component(firmware "${here}/../../../.." ABSOLUTE)
 
+# An upgrade can add sources, so every build looks for them again. CMake refuses that while this file runs as a script.
+set(recheck)
+if(NOT CMAKE_SCRIPT_MODE_FILE)
+    set(recheck CONFIGURE_DEPENDS)
+endif()
+
 # All of the core but what leads to the kernels of int8 inference in ../q8, which no node needs.
-file(GLOB core "${firmware}/core/*.c")
+file(GLOB core ${recheck} "${firmware}/core/*.c")
 list(FILTER core EXCLUDE REGEX "/gs_q8[^/]*\\.c$")
 
 set(sources
