@@ -117,8 +117,8 @@ void gs_update_open_store(gs_fleet_t *fleet, void *memory);
 uint32_t gs_update_front_crc(const gs_fleet_t *fleet);
 void gs_update_tell_samples(const gs_fleet_t *fleet, uint32_t changes);
 
-/* Report that the stored samples were found damaged. `is_shared` tells whether the neighbours have them too. */
-void gs_update_tell_damage(gs_fleet_t *fleet, bool is_shared);
+/* Report damage to the stored samples, if there is any. `is_shared` tells whether the neighbours have them too. */
+void gs_update_tell_damage(gs_fleet_t *fleet, const gs_log_t *log, bool is_damaged, bool is_shared);
 
 /* After WELCOME: take over the weights of the previous image if they fit, say what was kept, and stamp the flash. */
 gs_err_t gs_update_finish(gs_fleet_t *fleet);

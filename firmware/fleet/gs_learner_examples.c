@@ -177,9 +177,7 @@ static gs_err_t examples_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES]
     fleet->ranges = own->range;
     fleet->samples = own->ledger.count;
     own->quiet_ms = gs_fleet_now(fleet);
-    if (own->ledger.was_damaged) {
-        gs_update_tell_damage(fleet, true);
-    }
+    gs_update_tell_damage(fleet, &own->ledger.log, own->ledger.was_damaged, true);
     if (own->ledger.is_updated) {
         gs_update_tell_samples(fleet, own->ledger.lost);
     }

@@ -41,21 +41,26 @@ uint32_t gs_ledger_sources_in_use(const gs_ledger_t *ledger)
     return used;
 }
 
-/* The source without entries that has the most later sources of the same board, or GS_NO_SOURCE. Reusing a slot forgets what was
-   removed from it, and that source's removals have had the longest time to spread. */
+static bool has_withdrawals(const gs_source_t *source)
+{
+    return source->marks & GS_SOURCE_UNDONE || source->have % GS_COPIES_ABOVE >= FORGET_SKIPS;
+}
+
+/* The source without entries whose slot is reused first, or GS_NO_SOURCE. Reusing a slot forgets what was removed from it, so
+   withdrawals stay longest. Then the source with the most later ones of its board goes, as its removals have spread farthest. */
 static uint8_t stalest_empty_slot(const gs_ledger_t *ledger)
 {
     const gs_source_t *sources = ledger->sources;
     uint8_t stalest = GS_NO_SOURCE;
     uint32_t most = 0;
     for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
-        uint32_t later = 0;
+        uint32_t staleness = has_withdrawals(&sources[slot]) ? 1 : 1 + GS_SOURCES_MAX;
         for (uint8_t other = 0; other < GS_SOURCES_MAX; ++other) {
-            later += sources[other].board == sources[slot].board && sources[other].life > sources[slot].life;
+            staleness += sources[other].board == sources[slot].board && sources[other].life > sources[slot].life;
         }
-        if ((stalest == GS_NO_SOURCE || later > most) && !gs_ledger_next(ledger, slot, 0)) {
+        if (staleness > most && !gs_ledger_next(ledger, slot, 0)) {
             stalest = slot;
-            most = later;
+            most = staleness;
         }
     }
     return stalest;
@@ -138,20 +143,12 @@ void gs_ledger_store_record(gs_ledger_t *ledger, uint8_t kind, const void *data,
     }
 }
 
-static uint8_t mark_of(const gs_ledger_t *ledger, uint8_t slot)
-{
-    if (slot >= GS_DRAFTS) {
-        return slot == GS_DRAFTS ? OF_DRAFTS : OF_RESCUED;
-    }
-    return slot == ledger->own ? OF_OWN : OF_OTHER;
-}
-
 static uint8_t *begin_record(gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint32_t upto)
 {
     uint8_t *record = ledger->record;
     gs_store_u32(record + AT_FRONT, ledger->owner.front_crc);
     gs_store_u16(record + AT_BOARD, ledger->sources[slot].board);
-    record[AT_OWN] = mark_of(ledger, slot);
+    record[AT_OWN] = slot == GS_DRAFTS ? OF_DRAFTS : slot == ledger->own ? OF_OWN : OF_OTHER;
     record[AT_QUIET] = 0;
     gs_store_u32(record + AT_LIFE, ledger->sources[slot].life);
     gs_store_u32(record + AT_AFTER, after);
@@ -161,14 +158,18 @@ static uint8_t *begin_record(gs_ledger_t *ledger, uint8_t slot, uint32_t after, 
 
 void gs_ledger_store_entry(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *offer)
 {
-    gs_ledger_store_gaps(ledger, slot, offer->after, offer->version - 1, offer->replaces, offer->version - 1);
+    const uint32_t before = offer->version - 1;
+    gs_ledger_store_gaps(
+        ledger, slot,
+        (gs_ledger_change_t){.after = offer->after, .upto = before, .replaced = offer->replaces, .have = before});
     uint8_t *record = begin_record(ledger, slot, offer->after, offer->version);
     record[AT_QUIET] = offer->quiet;
     gs_store_u32(record + AT_REPLACES, offer->replaces);
     gs_store_u32(record + AT_CLASS,
                  offer->label == GS_ASIDE ? offer->name : gs_load_u32(ledger->owner.names + 4 * offer->label));
     memcpy(record + ENTRY_HEAD_BYTES, offer->features, ledger->owner.config->row_bytes);
-    gs_ledger_store_record(ledger, RECORD_ENTRY, record, gs_ledger_entry_bytes(ledger->owner.config));
+    gs_ledger_store_record(ledger, slot < GS_RESCUED ? RECORD_ENTRY : RECORD_RESCUED_ENTRY, record,
+                           gs_ledger_entry_bytes(ledger->owner.config));
 }
 
 static void tell_change(gs_ledger_t *ledger, uint32_t place)
@@ -197,10 +198,10 @@ static void free_places(gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint3
 
 void gs_ledger_remove(gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint32_t upto, uint32_t have)
 {
-    gs_ledger_store_gaps(ledger, slot, after, upto, 0, have);
+    gs_ledger_store_gaps(ledger, slot, (gs_ledger_change_t){.after = after, .upto = upto, .have = have});
     uint8_t *record = begin_record(ledger, slot, after, upto);
     gs_store_u32(record + AT_HAVE, have);
-    gs_ledger_store_record(ledger, RECORD_REMOVAL, record, REMOVAL_BYTES);
+    gs_ledger_store_record(ledger, slot < GS_RESCUED ? RECORD_REMOVAL : RECORD_RESCUED_REMOVAL, record, REMOVAL_BYTES);
     free_places(ledger, slot, after, upto);
     const bool is_freed = slot >= GS_RESCUED ? !gs_ledger_next(ledger, slot, 0) : have == 0;
     ledger->sources[slot].have = is_freed ? 0 : have;
@@ -273,8 +274,9 @@ static bool wins_tie(const gs_ledger_t *ledger, const gs_entry_t *entry, const g
 }
 
 /* The oldest entry of the largest group with one board and one label. Ties go by the groups' names, so ledgers drop the same
-   entries in whatever order these arrive. Only the slots from `first` on count; NULL if they have no entry. */
-static const gs_entry_t *choose_victim(const gs_ledger_t *ledger, uint8_t first)
+   entries in whatever order these arrive. Only the slots from `first` on count. Sets *size to that of the group, which is 0 if
+ they have no entry. */
+static const gs_entry_t *choose_victim(const gs_ledger_t *ledger, uint8_t first, uint32_t *size)
 {
     const gs_source_t *sources = ledger->sources;
     uint8_t groups[GS_SLOTS] = {0}; /* the first slot with the same board */
@@ -304,26 +306,38 @@ static const gs_entry_t *choose_victim(const gs_ledger_t *ledger, uint8_t first)
             }
         }
     }
+    *size = most;
     return victim;
 }
 
-/* If the ledger holds too many entries, remove one of the slots from `first` on. */
-static void evict(gs_ledger_t *ledger, uint8_t first)
+static void evict(gs_ledger_t *ledger, const gs_entry_t *victim)
 {
-    const gs_entry_t *victim = ledger->held > ledger->owner.config->shard_max ? choose_victim(ledger, first) : NULL;
-    if (victim) {
-        if (ledger->is_loading) {
-            ledger->lost |= GS_KEEP_FEWER_PLACES;
-        } else {
-            ledger->owner.on_evict(ledger->owner.ctx, ledger->sources[victim->source].board, victim->label);
-        }
-        gs_ledger_remove_entry(ledger, victim);
+    if (ledger->is_loading) {
+        ledger->lost |= GS_KEEP_FEWER_PLACES;
+    } else {
+        ledger->owner.on_evict(ledger->owner.ctx, ledger->sources[victim->source].board, victim->label);
     }
+    gs_ledger_remove_entry(ledger, victim);
 }
 
 void gs_ledger_make_room(gs_ledger_t *ledger)
 {
-    evict(ledger, 0);
+    uint32_t size;
+    if (ledger->held > ledger->owner.config->shard_max) {
+        evict(ledger, choose_victim(ledger, 0, &size));
+    }
+}
+
+/* Rescued entries may have been withdrawn elsewhere, so they give way first, unless they are of a rare class. */
+static void make_room_for_offer(gs_ledger_t *ledger)
+{
+    uint32_t size;
+    uint32_t rescued_size;
+    if (ledger->held > ledger->owner.config->shard_max) {
+        const gs_entry_t *victim = choose_victim(ledger, 0, &size);
+        const gs_entry_t *rescued = choose_victim(ledger, GS_RESCUED, &rescued_size);
+        evict(ledger, 2 * rescued_size > size ? rescued : victim);
+    }
 }
 
 static bool sorts_after(const gs_ledger_t *ledger, uint32_t place, const gs_offer_t *offer)
@@ -378,9 +392,7 @@ void gs_ledger_take(gs_ledger_t *ledger, const gs_offer_t *offer)
         gs_ledger_store_entry(ledger, slot, offer);
         gs_ledger_drop_twin(ledger, gs_ledger_insert(ledger, slot, offer));
         gs_ledger_drop_rescued(ledger, slot);
-        evict(ledger,
-              GS_RESCUED); /* A rescued entry may have been removed elsewhere, so it must not push out another. */
-        gs_ledger_make_room(ledger);
+        make_room_for_offer(ledger);
     }
 }
 

@@ -1,6 +1,6 @@
 /* The samples of all boards, as one board holds them in memory and in flash (SPEC.md 15.12).
 
-   The ledger is an observed-remove set without tombstones. A *source* is a board between two erasures of its flash. It numbers
+   The ledger is an observed-remove set without tombstones. A *source* is a board during one of its *lives*. It numbers
    its entries with ascending versions, and an entry never changes. A ledger knows, per source, the version up to which it has
    seen everything: an entry up to there that it does not hold was removed, and is never taken again. So correcting, forgetting
    and making room are all removals, and ledgers that compare notes end up equal in whatever order they do so.
@@ -16,7 +16,7 @@
      lacks other versions is given up. Its remaining entries are *rescued*: they are learned from, but not shared, until the
      neighbours have supplied them again or have turned out not to know them (gs_ledger_rescue.c).
 
-   Every change is one record, which is written before anybody hears of it. Only the learning task may call. */
+   Every change takes effect with one record, which is written before anybody hears of it. Only the learning task may call. */
 #ifndef GS_LEDGER_H
 #define GS_LEDGER_H
 
@@ -30,11 +30,14 @@
 #define GS_COPIES_ABOVE 0x80000000u /* The versions of a source that begins with copies are greater. */
 #define GS_ASIDE 255u               /* the label of an entry that is set aside */
 
+enum { GS_SOURCE_COPIED = 1, GS_SOURCE_UNDONE = 2 };
+
 typedef struct {
     uint32_t life;    /* random: tells a board from the one that had its number before */
     uint32_t have;    /* all versions up to this one were seen; 0: the slot is free */
     uint32_t dropped; /* names the newest record of a removal */
     uint16_t board;
+    uint16_t marks; /* why this board removed entries of it: GS_SOURCE_... */
 } gs_source_t;
 
 typedef struct {
@@ -85,7 +88,8 @@ typedef struct {
 
 /* A checksum of the versions up to `have` that a source does not hold; little-endian words. */
 typedef struct {
-    uint32_t board;
+    uint16_t board;
+    uint16_t marks; /* those of the source, which are only stored here */
     uint32_t life;
     uint32_t count;
     uint32_t cubes; /* the sum of the versions' cubes */
@@ -115,7 +119,7 @@ typedef struct {
     uint8_t lost;       /* GS_KEEP_...: what a new image cost */
     bool is_updated;    /* the flash was of another image */
     bool is_crowded;    /* a source found no slot */
-    bool is_vouched;    /* no other board can have versions of `own` that this one has not seen */
+    bool is_vouched;    /* The time of drafts is over. */
     bool is_own_new;    /* the source began after this start */
     bool was_forgotten; /* this board, which cost samples that the others had not seen; the owner clears it */
     bool was_damaged;   /* the flash, at this start */
@@ -180,6 +184,9 @@ uint32_t gs_ledger_digest(const gs_ledger_t *ledger, uint8_t source, uint32_t up
 
 /* Describe an entry for others. */
 gs_offer_t gs_ledger_offer(const gs_ledger_t *ledger, const gs_entry_t *entry);
+
+/* Whether the ledger holds the original or a copy of an offered entry, so that taking it would need no room. */
+bool gs_ledger_has_twin(const gs_ledger_t *ledger, const gs_offer_t *offer);
 
 /* Take an entry of another ledger, if it is the next of its source. */
 void gs_ledger_take(gs_ledger_t *ledger, const gs_offer_t *offer);

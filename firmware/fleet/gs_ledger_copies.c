@@ -44,46 +44,63 @@ const gs_entry_t *gs_ledger_oldest(const gs_ledger_t *ledger, uint16_t board, ui
     return oldest;
 }
 
-static uint32_t identity_of(const gs_ledger_t *ledger, const gs_entry_t *entry)
+static uint32_t identity_of(uint32_t life, uint32_t version, uint32_t replaces)
 {
-    const uint32_t words[] = {ledger->sources[entry->source].life, entry->version};
-    return gs_ledger_is_copy(entry) ? entry->replaces : gs_crc32(0, words, sizeof words) % GS_COPIES_ABOVE | 1;
+    const uint32_t words[] = {life, version};
+    const gs_entry_t entry = {.version = version, .replaces = replaces};
+    return gs_ledger_is_copy(&entry) ? replaces : gs_crc32(0, words, sizeof words) % GS_COPIES_ABOVE | 1;
 }
 
 const gs_entry_t *gs_ledger_copy(gs_ledger_t *ledger, const gs_entry_t *entry, uint8_t slot)
 {
     gs_offer_t offer = gs_ledger_offer(ledger, entry);
+    offer.replaces = identity_of(offer.life, offer.version, offer.replaces);
     offer.after = ledger->sources[slot].have;
     offer.version = (offer.after ? offer.after : GS_COPIES_ABOVE) + 1;
-    offer.replaces = identity_of(ledger, entry);
     gs_ledger_store_entry(ledger, slot, &offer);
     return gs_ledger_insert(ledger, slot, &offer);
 }
 
-static bool are_twins(const gs_ledger_t *ledger, const gs_entry_t *entry, const gs_entry_t *other)
+/* Find the original or a copy of an offered entry among the slots from `first` to before `end`, other than `except`. */
+static const gs_entry_t *find_twin(const gs_ledger_t *ledger, const gs_offer_t *offer, uint8_t except, uint8_t first,
+                                   uint8_t end)
 {
-    const uint8_t *features = gs_ledger_features(ledger, (uint32_t)(entry - ledger->entries));
-    const uint8_t *other_features = gs_ledger_features(ledger, (uint32_t)(other - ledger->entries));
-    return entry->source != other->source && other->source != GS_DRAFTS &&
-           ledger->sources[entry->source].board == ledger->sources[other->source].board &&
-           memcmp(features, other_features, ledger->owner.config->row_bytes) == 0 &&
-           identity_of(ledger, entry) == identity_of(ledger, other);
+    const uint32_t identity = identity_of(offer->life, offer->version, offer->replaces);
+    for (uint32_t rank = 0; rank < ledger->held; ++rank) {
+        const gs_entry_t *entry = gs_ledger_entry_at(ledger, rank);
+        const gs_source_t *source = &ledger->sources[entry->source];
+        const uint8_t *features = gs_ledger_features(ledger, ledger->order[rank]);
+        if (entry->source != except && entry->source >= first && entry->source < end && source->board == offer->board &&
+            memcmp(features, offer->features, ledger->owner.config->row_bytes) == 0 &&
+            identity_of(source->life, entry->version, entry->replaces) == identity) {
+            return entry;
+        }
+    }
+    return NULL;
+}
+
+bool gs_ledger_has_twin(const gs_ledger_t *ledger, const gs_offer_t *offer)
+{
+    return find_twin(ledger, offer, GS_DRAFTS, 0, GS_SLOTS) != NULL;
+}
+
+void gs_ledger_remove_original(gs_ledger_t *ledger, const gs_entry_t *entry)
+{
+    ledger->sources[entry->source].marks |= GS_SOURCE_COPIED;
+    gs_ledger_remove_entry(ledger, entry);
 }
 
 void gs_ledger_drop_twin(gs_ledger_t *ledger, const gs_entry_t *entry)
 {
-    for (uint32_t rank = 0; rank < ledger->held; ++rank) {
-        const gs_entry_t *other = gs_ledger_entry_at(ledger, rank);
-        if (!are_twins(ledger, entry, other)) {
-            continue;
-        }
-        if (gs_ledger_is_older(ledger, other, entry)) {
-            gs_ledger_remove_entry(ledger, other);
-            --rank;                             /* The next entry now has this rank. */
-        } else if (other->source < GS_DRAFTS) { /* No other board knows of a rescued entry, so it replaces none. */
-            gs_ledger_remove_entry(ledger, entry);
-            return;
-        }
+    const gs_offer_t offer = gs_ledger_offer(ledger, entry);
+    /* No other board knows of a rescued entry, so it replaces none. */
+    const gs_entry_t *rescued = find_twin(ledger, &offer, entry->source, GS_RESCUED, GS_SLOTS);
+    if (rescued && gs_ledger_is_older(ledger, rescued, entry)) {
+        gs_ledger_remove_entry(ledger, rescued);
+    }
+    const gs_entry_t *shared = find_twin(ledger, &offer, entry->source, 0, GS_SOURCES_MAX);
+    if (shared) {
+        gs_ledger_remove_original(ledger, gs_ledger_is_older(ledger, shared, entry) ? shared : entry);
     }
 }
 

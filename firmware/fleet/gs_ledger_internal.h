@@ -10,6 +10,9 @@
 #define RECORD_ROSTER 19u
 #define RECORD_LESSON 20u
 #define RECORD_GAPS 21u
+/* These two are laid out as ENTRY and REMOVAL. Older firmware must not apply them to the shared source of the same name. */
+#define RECORD_RESCUED_ENTRY 22u
+#define RECORD_RESCUED_REMOVAL 23u
 #define VERSION_END 0xFFF00000u /* a source that comes this far is replaced */
 #define SOURCES_CROWDED 56u     /* From so many sources with entries on, none is begun without need. */
 
@@ -17,7 +20,7 @@
 enum { AT_FRONT = 0, AT_BOARD = 4, AT_OWN = 6, AT_QUIET = 7, AT_LIFE = 8, AT_AFTER = 12, AT_UPTO = 16 };
 enum { AT_REPLACES = 20, AT_CLASS = 24, ENTRY_HEAD_BYTES = 28 };
 enum { AT_HAVE = 20, REMOVAL_BYTES = 24 };
-enum { OF_OTHER, OF_OWN, OF_DRAFTS, OF_RESCUED }; /* at AT_OWN */
+enum { OF_OTHER, OF_OWN, OF_DRAFTS }; /* at AT_OWN */
 
 static inline size_t gs_ledger_entry_bytes(const gs_config_t *config)
 {
@@ -75,21 +78,35 @@ const gs_entry_t *gs_ledger_oldest(const gs_ledger_t *ledger, uint16_t board, ui
    one entry larger until the caller has removed the original. */
 const gs_entry_t *gs_ledger_copy(gs_ledger_t *ledger, const gs_entry_t *entry, uint8_t slot);
 
+/* Remove an entry whose place a copy has taken. */
+void gs_ledger_remove_original(gs_ledger_t *ledger, const gs_entry_t *entry);
+
 /* If another source has the original or a copy of a shared entry, remove the older of the two. */
 void gs_ledger_drop_twin(gs_ledger_t *ledger, const gs_entry_t *entry);
 
 /* --- gs_ledger_rescue.c ----------------------------------------------------------------------------------------- */
 
-/* Before a change, store the checksum of the versions that the source will lack: the change removes those above `after` and up to
-   `upto`, and `replaced`, and sets `have`. */
-void gs_ledger_store_gaps(gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint32_t upto, uint32_t replaced,
-                          uint32_t have);
+/* A change to a source, which removes the versions above `after` and up to `upto`, and `replaced` unless that is 0. */
+typedef struct {
+    uint32_t after;
+    uint32_t upto;
+    uint32_t replaced;
+    uint32_t have; /* afterwards, without an entry that the change adds */
+} gs_ledger_change_t;
+
+/* Before a change, store the checksum of the versions that the source will lack. */
+void gs_ledger_store_gaps(gs_ledger_t *ledger, uint8_t slot, gs_ledger_change_t change);
 
 bool gs_ledger_needs_gaps(const gs_ledger_t *ledger, const uint8_t *data, size_t len);
 
-/* After loading, set `incomplete` to the sources that match none of the stored checksums. None can match if the flash has no
-   checksums yet, or if the ledger `has_shrunk` to a lower `keep`. Then an undamaged flash is trusted, and gets the checksums. */
-void gs_ledger_find_incomplete(gs_ledger_t *ledger, bool has_shrunk);
+/* After loading, set `incomplete` to the sources that match none of the stored checksums, and read the marks of the others. */
+void gs_ledger_find_incomplete(gs_ledger_t *ledger);
+
+/* Take those sources for complete, and store their checksums. */
+void gs_ledger_trust_incomplete(gs_ledger_t *ledger);
+
+/* After damage, add the sources whose entries were replaced by copies. Those may be lost, while a neighbour has the originals. */
+void gs_ledger_doubt_copied(gs_ledger_t *ledger);
 
 /* Record that the flash has checksums, unless it says so already. */
 void gs_ledger_mark_checksums(gs_ledger_t *ledger);

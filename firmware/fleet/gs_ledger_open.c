@@ -5,30 +5,42 @@
 
 #ifdef GS_PARTS /* a part of gs_keep.c */
 
+static bool is_entry(uint8_t kind)
+{
+    return kind == RECORD_ENTRY || kind == RECORD_RESCUED_ENTRY;
+}
+
+static bool is_rescued(uint8_t kind)
+{
+    return kind == RECORD_RESCUED_ENTRY || kind == RECORD_RESCUED_REMOVAL;
+}
+
+/* Whether a record is an entry or a removal of the present front end. */
 static bool is_of_ledger(const gs_ledger_t *ledger, uint8_t kind, const uint8_t *data, size_t len)
 {
-    const bool has_its_length = kind == RECORD_ENTRY ? len == gs_ledger_entry_bytes(ledger->owner.config)
-                                                     : kind == RECORD_REMOVAL && len == REMOVAL_BYTES;
+    const bool is_removal = kind == RECORD_REMOVAL || kind == RECORD_RESCUED_REMOVAL;
+    const bool has_its_length =
+        is_entry(kind) ? len == gs_ledger_entry_bytes(ledger->owner.config) : is_removal && len == REMOVAL_BYTES;
     return has_its_length && gs_load_u32(data + AT_FRONT) == ledger->owner.front_crc;
 }
 
 /* The slot of the source that an entry or a removal belongs to, or GS_NO_SOURCE. */
-static uint8_t slot_of_record(const gs_ledger_t *ledger, const uint8_t *data)
+static uint8_t slot_of_record(const gs_ledger_t *ledger, uint8_t kind, const uint8_t *data)
 {
     const uint16_t board = gs_load_u16(data + AT_BOARD);
     const uint32_t life = gs_load_u32(data + AT_LIFE);
-    if (data[AT_OWN] == OF_RESCUED) {
+    if (is_rescued(kind)) {
         return gs_ledger_find_rescued(ledger, board, life);
     }
     return data[AT_OWN] == OF_DRAFTS ? GS_DRAFTS : gs_ledger_find(ledger, board, life);
 }
 
 /* Likewise, but give an unknown source a slot. */
-static uint8_t admit_record(gs_ledger_t *ledger, const uint8_t *data)
+static uint8_t admit_record(gs_ledger_t *ledger, uint8_t kind, const uint8_t *data)
 {
     const uint16_t board = gs_load_u16(data + AT_BOARD);
     const uint32_t life = gs_load_u32(data + AT_LIFE);
-    if (data[AT_OWN] == OF_RESCUED) {
+    if (is_rescued(kind)) {
         return gs_ledger_admit_rescued(ledger, board, life);
     }
     return data[AT_OWN] == OF_DRAFTS ? GS_DRAFTS : gs_ledger_admit(ledger, board, life, true);
@@ -46,15 +58,14 @@ static bool ledger_needs(void *ctx, uint8_t kind, const uint8_t *data, size_t le
                (kind == RECORD_ROSTER && len == sizeof ledger->roster && memcmp(data, &ledger->roster, len) == 0) ||
                (kind == RECORD_LESSON && len == sizeof ledger->lesson && memcmp(data, &ledger->lesson, len) == 0);
     }
-    const uint8_t slot = slot_of_record(ledger, data);
+    const uint8_t slot = slot_of_record(ledger, kind, data);
     const uint32_t upto = gs_load_u32(data + AT_UPTO);
     if (slot == GS_NO_SOURCE) {
         return false;
     }
     const gs_source_t *source = &ledger->sources[slot];
-    return kind == RECORD_ENTRY
-               ? gs_ledger_holds(ledger, slot, upto)
-               : slot < GS_RESCUED && gs_load_u32(data + AT_HAVE) == source->have && upto == source->dropped;
+    return is_entry(kind) ? gs_ledger_holds(ledger, slot, upto)
+                          : slot < GS_RESCUED && gs_load_u32(data + AT_HAVE) == source->have && upto == source->dropped;
 }
 
 static void load_entry(gs_ledger_t *ledger, uint8_t slot, const uint8_t *data)
@@ -94,14 +105,14 @@ static void load_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len
     if (!is_of_ledger(ledger, kind, data, len)) {
         return;
     }
-    const uint8_t slot = admit_record(ledger, data);
+    const uint8_t slot = admit_record(ledger, kind, data);
     if (slot == GS_NO_SOURCE) {
         return;
     }
     if (data[AT_OWN] == OF_OWN && ledger->sources[slot].board == ledger->owner.board) {
         ledger->own = slot;
     }
-    if (kind == RECORD_ENTRY) {
+    if (is_entry(kind)) {
         load_entry(ledger, slot, data);
         return;
     }
@@ -197,9 +208,18 @@ void gs_ledger_open(gs_ledger_t *ledger, const gs_ledger_owner_t *owner, const g
     const bool has_overflowed = ledger->lost & GS_KEEP_FEWER_PLACES;
     const bool starts_anew = is_of_other_front_or_learner(ledger);
     if (!starts_anew) {
-        gs_ledger_find_incomplete(ledger, has_overflowed && ledger->is_updated);
+        gs_ledger_find_incomplete(ledger);
+    }
+    /* No checksum can match if older firmware wrote the flash, or if a lower `keep` has dropped entries while they were read. */
+    if (!ledger->log.is_damaged && (!ledger->has_checksums || (has_overflowed && ledger->is_updated))) {
+        gs_ledger_trust_incomplete(ledger);
     }
     ledger->was_damaged = ledger->log.is_damaged || ledger->incomplete;
+    if (ledger->was_damaged) {
+        gs_ledger_doubt_copied(ledger);
+    }
+    /* An incomplete source gets no checksum until it is freed, so a start after a power cut finds it again. The mark that the flash
+       has checksums is stored first, because compacting removes all other signs of damage. */
     carry_over(ledger);
     gs_ledger_mark_checksums(ledger);
     finish_changes(ledger);

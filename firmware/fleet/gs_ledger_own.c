@@ -158,7 +158,7 @@ static const gs_entry_t *newest_taught(const gs_ledger_t *ledger, uint8_t slot, 
 const gs_entry_t *gs_ledger_last_taught(const gs_ledger_t *ledger)
 {
     const gs_entry_t *last = NULL;
-    for (uint8_t slot = 0; ledger->lesson.samples > 0 && slot <= GS_DRAFTS; ++slot) {
+    for (uint8_t slot = 0; ledger->lesson.samples > 0 && slot < GS_SLOTS; ++slot) {
         const bool is_own = ledger->sources[slot].have && ledger->sources[slot].board == ledger->owner.board;
         const gs_entry_t *entry = is_own ? newest_taught(ledger, slot, UINT32_MAX) : NULL;
         if (entry && entry->label != GS_ASIDE && (!last || gs_ledger_is_older(ledger, last, entry)) &&
@@ -180,9 +180,13 @@ void gs_ledger_undo(gs_ledger_t *ledger)
         const gs_entry_t *before = newest_taught(ledger, last->source, first->version - 1);
         first = before && before->label == last->label ? before : first;
     }
-    ledger->lesson.samples = 0;
-    ledger->is_lesson_unsaved = true;
-    gs_ledger_save_lesson(ledger); /* first, or a power cut could leave it to name an earlier, equal sample */
+    /* A rescued lesson can come back from a neighbour, and must then be there to undo again. */
+    if (last->source < GS_RESCUED) {
+        ledger->lesson.samples = 0;
+        ledger->is_lesson_unsaved = true;
+        gs_ledger_save_lesson(ledger); /* first, or a power cut could leave it to name an earlier, equal sample */
+    }
+    ledger->sources[last->source].marks |= GS_SOURCE_UNDONE;
     gs_ledger_remove_range(ledger, last->source, first->version - 1, last->version);
 }
 
@@ -210,7 +214,7 @@ static bool merge_oldest(gs_ledger_t *ledger)
         return false;
     }
     (void)gs_ledger_copy(ledger, oldest, ledger->own);
-    gs_ledger_remove_entry(ledger, oldest);
+    gs_ledger_remove_original(ledger, oldest);
     return true;
 }
 

@@ -21,17 +21,16 @@ static bool is_incomplete(const gs_ledger_t *ledger, uint8_t slot)
     return ledger->incomplete >> slot & 1;
 }
 
-/* The arguments are those of gs_ledger_store_gaps. */
-static gs_ledger_gaps_t gaps_after(const gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint32_t upto,
-                                   uint32_t replaced, uint32_t have)
+static gs_ledger_gaps_t gaps_after(const gs_ledger_t *ledger, uint8_t slot, gs_ledger_change_t change)
 {
+    const gs_source_t *source = &ledger->sources[slot];
     /* The cubes of 1 to n add up to the square of their sum. */
-    const uint32_t sum = (uint32_t)(have * ((uint64_t)have + 1) / 2);
-    gs_ledger_gaps_t gaps = {ledger->sources[slot].board, ledger->sources[slot].life, have, sum * sum};
+    const uint32_t sum = (uint32_t)(change.have * ((uint64_t)change.have + 1) / 2);
+    gs_ledger_gaps_t gaps = {source->board, source->marks, source->life, change.have, sum * sum};
     for (uint32_t rank = 0; rank < ledger->held; ++rank) {
         const gs_entry_t *entry = gs_ledger_entry_at(ledger, rank);
         const uint32_t version = entry->version;
-        if (entry->source == slot && version != replaced && (version <= after || version > upto)) {
+        if (entry->source == slot && version != change.replaced && (version <= change.after || version > change.upto)) {
             --gaps.count;
             gaps.cubes -= version * version * version;
         }
@@ -41,7 +40,7 @@ static gs_ledger_gaps_t gaps_after(const gs_ledger_t *ledger, uint8_t slot, uint
 
 static gs_ledger_gaps_t gaps_of(const gs_ledger_t *ledger, uint8_t slot)
 {
-    return gaps_after(ledger, slot, 0, 0, 0, ledger->sources[slot].have);
+    return gaps_after(ledger, slot, (gs_ledger_change_t){.have = ledger->sources[slot].have});
 }
 
 static void store_checksum(gs_ledger_t *ledger, gs_ledger_gaps_t gaps)
@@ -50,13 +49,12 @@ static void store_checksum(gs_ledger_t *ledger, gs_ledger_gaps_t gaps)
     gs_ledger_store_record(ledger, RECORD_GAPS, &gaps, sizeof gaps);
 }
 
-void gs_ledger_store_gaps(gs_ledger_t *ledger, uint8_t slot, uint32_t after, uint32_t upto, uint32_t replaced,
-                          uint32_t have)
+void gs_ledger_store_gaps(gs_ledger_t *ledger, uint8_t slot, gs_ledger_change_t change)
 {
     if (!ledger->is_mounted || slot >= GS_SOURCES_MAX || is_incomplete(ledger, slot)) {
         return;
     }
-    const gs_ledger_gaps_t gaps = gaps_after(ledger, slot, after, upto, replaced, have);
+    const gs_ledger_gaps_t gaps = gaps_after(ledger, slot, change);
     if (gaps.count > gaps_of(ledger, slot).count) {
         store_checksum(ledger, gaps);
     }
@@ -65,12 +63,12 @@ void gs_ledger_store_gaps(gs_ledger_t *ledger, uint8_t slot, uint32_t after, uin
 /* The slot of the source that has a stored checksum, or GS_NO_SOURCE. */
 static uint8_t matching_slot(const gs_ledger_t *ledger, const gs_ledger_gaps_t *stored)
 {
-    const uint8_t slot = gs_ledger_find(ledger, (uint16_t)stored->board, stored->life);
+    const uint8_t slot = gs_ledger_find(ledger, stored->board, stored->life);
     if (slot == GS_NO_SOURCE) {
         return slot;
     }
     const gs_ledger_gaps_t gaps = gaps_of(ledger, slot);
-    return memcmp(&gaps, stored, sizeof gaps) == 0 ? slot : GS_NO_SOURCE;
+    return gaps.count == stored->count && gaps.cubes == stored->cubes ? slot : GS_NO_SOURCE;
 }
 
 /* The record that counts nothing is the mark of a flash with checksums. The change that follows the last checksum may still be
@@ -82,8 +80,9 @@ bool gs_ledger_needs_gaps(const gs_ledger_t *ledger, const uint8_t *data, size_t
         return false;
     }
     memcpy(&stored, data, len);
+    const uint8_t slot = matching_slot(ledger, &stored);
     return stored.count == 0 || memcmp(&stored, &ledger->gaps, len) == 0 ||
-           matching_slot(ledger, &stored) != GS_NO_SOURCE;
+           (slot != GS_NO_SOURCE && !is_incomplete(ledger, slot));
 }
 
 static void check_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
@@ -93,11 +92,14 @@ static void check_record(void *ctx, uint8_t kind, const uint8_t *data, size_t le
     if (kind == RECORD_GAPS && len == sizeof stored) {
         memcpy(&stored, data, len);
         const uint8_t slot = matching_slot(ledger, &stored);
-        ledger->incomplete &= slot == GS_NO_SOURCE ? UINT64_MAX : ~((uint64_t)1 << slot);
+        if (slot != GS_NO_SOURCE) {
+            ledger->incomplete &= ~((uint64_t)1 << slot);
+            ledger->sources[slot].marks |= stored.marks;
+        }
     }
 }
 
-void gs_ledger_find_incomplete(gs_ledger_t *ledger, bool has_shrunk)
+void gs_ledger_find_incomplete(gs_ledger_t *ledger)
 {
     for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
         ledger->incomplete |= (uint64_t)(gaps_of(ledger, slot).count > 0) << slot;
@@ -105,9 +107,19 @@ void gs_ledger_find_incomplete(gs_ledger_t *ledger, bool has_shrunk)
     if (ledger->incomplete) {
         gs_log_read(&ledger->log, check_record);
     }
-    if (ledger->log.is_damaged || (ledger->has_checksums && !has_shrunk)) {
-        return;
+}
+
+void gs_ledger_doubt_copied(gs_ledger_t *ledger)
+{
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+        if (ledger->sources[slot].have && ledger->sources[slot].marks & GS_SOURCE_COPIED) {
+            ledger->incomplete |= (uint64_t)1 << slot;
+        }
     }
+}
+
+void gs_ledger_trust_incomplete(gs_ledger_t *ledger)
+{
     for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
         if (is_incomplete(ledger, slot)) {
             store_checksum(ledger, gaps_of(ledger, slot));

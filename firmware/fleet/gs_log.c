@@ -150,28 +150,28 @@ static gs_err_t write_record(gs_log_t *log, uint8_t kind, const uint8_t *data, s
     return err ? err : write_at(log, log->sector, at + GS_LOG_HEAD_BYTES, data, len);
 }
 
-/* Whether a record of the sector ahead stands in the one that is written to already: the power went while it was cleared.
-   A copy that the cut tore has the same head, and does not count. Otherwise the owner's room has the record again. */
-static bool has_moved(const gs_log_t *log, uint32_t ahead, uint32_t ahead_at)
+/* Whether a record also stands in another sector, before `end`. A copy that a power cut tore has the same head, and does not
+   count. Otherwise the owner's room has the record again. */
+static bool has_duplicate(const gs_log_t *log, uint32_t sector, uint32_t record_at, uint32_t other, uint32_t end)
 {
     uint8_t wanted[GS_LOG_HEAD_BYTES];
     uint8_t head[GS_LOG_HEAD_BYTES];
     uint8_t kind;
     size_t len;
-    if (read_at(log, ahead, ahead_at, wanted, sizeof wanted)) {
+    if (read_at(log, sector, record_at, wanted, sizeof wanted)) {
         return false;
     }
-    for (uint32_t at = SECTOR_HEAD_BYTES; at + sizeof head <= log->at; at += 4) {
-        if (read_at(log, log->sector, at, head, sizeof head) == GS_OK && memcmp(head, wanted, sizeof head) == 0 &&
-            read_record(log, log->sector, at, &kind, &len)) {
+    for (uint32_t at = SECTOR_HEAD_BYTES; at + sizeof head <= end; at += 4) {
+        if (read_at(log, other, at, head, sizeof head) == GS_OK && memcmp(head, wanted, sizeof head) == 0 &&
+            read_record(log, other, at, &kind, &len)) {
             return true;
         }
     }
-    (void)read_record(log, ahead, ahead_at, &kind, &len);
+    (void)read_record(log, sector, record_at, &kind, &len);
     return false;
 }
 
-/* Move what is needed from the sector ahead, and erase it. */
+/* Move what is needed from the sector ahead, and erase it. With `again`, some records may have moved before a power cut. */
 static gs_err_t clear_ahead(gs_log_t *log, bool again)
 {
     const uint32_t ahead = after(log, log->sector);
@@ -179,7 +179,8 @@ static gs_err_t clear_ahead(gs_log_t *log, bool again)
     uint8_t kind;
     size_t len;
     for (uint32_t at = SECTOR_HEAD_BYTES; next_record(log, ahead, end, &at, &kind, &len); at += bytes_of(len)) {
-        if (!log->owner.is_needed(log->owner.ctx, kind, log->owner.room, len) || (again && has_moved(log, ahead, at))) {
+        if (!log->owner.is_needed(log->owner.ctx, kind, log->owner.room, len) ||
+            (again && has_duplicate(log, ahead, at, log->sector, log->at))) {
             continue;
         }
         if (log->at + bytes_of(len) > GS_FLASH_SECTOR_BYTES) {
@@ -217,15 +218,20 @@ static bool find_newest(gs_log_t *log)
             log->sector = sector;
         }
     }
-    /* Newer sectors may have lost their heads. The oldest sector looks the same after an interrupted erasure, but the one
-       after that has a head. */
-    for (uint32_t found = 1; found < log->sectors && log->owner.is_needed; ++found) {
-        const uint32_t ahead = after(log, log->sector);
-        if (sequence_of(log, ahead) || sequence_of(log, after(log, ahead)) || !has_record(log, ahead)) {
+    /* Newer sectors may have lost their heads, and some of them all records. The oldest sector looks the same after an interrupted
+       erasure, but the one after that has a head. */
+    uint32_t sector = log->sector;
+    uint32_t sequence = log->sequence;
+    for (uint32_t steps = 1; steps < log->sectors && log->owner.is_needed; ++steps) {
+        sector = after(log, sector);
+        ++sequence;
+        if (sequence_of(log, sector) || sequence_of(log, after(log, sector)) || end_of(log, sector) == 0) {
             break;
         }
-        log->sector = ahead;
-        ++log->sequence;
+        if (has_record(log, sector)) {
+            log->sector = sector;
+            log->sequence = sequence;
+        }
     }
     return log->sequence > 0;
 }
@@ -267,30 +273,69 @@ static bool visit_older_sectors(const gs_log_t *log, gs_log_visit_t visit)
     return is_intact;
 }
 
+/* Whether the bytes from `at` to `end` of the newest sector are what a power cut leaves of one record. Its head is written first,
+   and struck out last. */
+static bool is_torn(const gs_log_t *log, uint32_t at, uint32_t end)
+{
+    uint8_t head[GS_LOG_HEAD_BYTES];
+    if (skip_intact(log, log->sector, at + GS_LOG_HEAD_BYTES, end) >= end) {
+        return true;
+    }
+    return read_at(log, log->sector, at, head, sizeof head) == GS_OK && head[3] == FORMAT &&
+           end - at <= bytes_of(gs_load_u16(head));
+}
+
+/* Overwrite bytes of the newest sector with zeros. A failure leaves bytes that a later start takes for damage. */
+static void strike_out(const gs_log_t *log, uint32_t at, uint32_t end)
+{
+    static const uint8_t zeros[PIECE_BYTES];
+    for (; at < end; at += PIECE_BYTES) {
+        (void)write_at(log, log->sector, at, zeros, end - at < PIECE_BYTES ? end - at : PIECE_BYTES);
+    }
+}
+
 /* Visit the records of the newest sector, and find the place for the next one. Returns whether the sector is intact. */
 static bool resume_newest(gs_log_t *log, gs_log_visit_t visit)
 {
-    static const uint8_t zeros[PIECE_BYTES];
     const uint32_t end = end_of(log, log->sector);
     uint32_t stop;
     const bool has_no_gap = visit_sector(log, log->sector, end, visit, &stop);
     log->at = stop > end ? stop : end;
-    if (log->at - stop > bytes_of(log->owner.room_bytes)) {
-        return false; /* A power cut tears only one record. */
+    if (!is_torn(log, stop, end)) {
+        return false;
     }
-    for (; stop < end && log->owner.is_needed; stop += PIECE_BYTES) {
-        /* A failure leaves the torn record, which the next start takes for damage. */
-        (void)write_at(log, log->sector, stop, zeros, end - stop < PIECE_BYTES ? end - stop : PIECE_BYTES);
+    if (log->owner.is_needed) {
+        const uint32_t data_at = stop + GS_LOG_HEAD_BYTES < end ? stop + GS_LOG_HEAD_BYTES : end;
+        strike_out(log, data_at, end);
+        strike_out(log, stop, data_at);
     }
     return has_no_gap && sequence_of(log, log->sector) == log->sequence;
 }
 
-/* Whether something has overwritten the sector ahead, which may have been the newest. After the first lap, this shows as a
-   missing sector instead. A record in the newest sector proves that the one ahead was erased, apart from a torn head. */
-static bool is_ahead_overwritten(const gs_log_t *log)
+static bool holds_only_duplicates(const gs_log_t *log)
 {
-    return log->sequence < log->sectors && end_of(log, after(log, log->sector)) > SECTOR_HEAD_BYTES &&
-           has_record(log, log->sector);
+    uint8_t kind;
+    size_t len;
+    for (uint32_t at = SECTOR_HEAD_BYTES; next_record(log, log->sector, log->at, &at, &kind, &len);
+         at += bytes_of(len)) {
+        if (!has_duplicate(log, log->sector, at, after(log, log->sector), GS_FLASH_SECTOR_BYTES)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Finish clearing the sector ahead. If repeated power cuts have left no room for its records, begin the newest sector again. */
+static gs_err_t finish_turn(gs_log_t *log)
+{
+    gs_err_t err = clear_ahead(log, true);
+    if (!err || !log->owner.is_needed || !holds_only_duplicates(log)) {
+        return err;
+    }
+    err = log->driver.erase(log->driver.ctx, log->sector * GS_FLASH_SECTOR_BYTES);
+    log->sector = (log->sector + log->sectors - 1) % log->sectors;
+    --log->sequence;
+    return err ? err : turn(log);
 }
 
 gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_log_owner_t *owner, gs_log_visit_t visit)
@@ -300,13 +345,18 @@ gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_l
         return GS_ERR_CHECKPOINT;
     }
     if (!find_newest(log)) {
+        log->had_other_data = end_of(log, 0) > SECTOR_HEAD_BYTES;
         const gs_err_t err = driver->erase(driver->ctx, 0);
         return err ? err : turn(log);
     }
     const bool are_older_intact = visit_older_sectors(log, visit);
     const bool is_newest_intact = resume_newest(log, visit);
-    log->is_damaged = owner->is_needed && (!are_older_intact || !is_newest_intact || is_ahead_overwritten(log));
-    return clear_ahead(log, true);
+    /* In the first lap, a record in the newest sector proves that the one ahead was erased. Whatever it has beyond a torn head was
+       then written over it, and it may have been the newest. In later laps, this shows as a missing sector. */
+    const bool was_ahead_erased = owner->is_needed && log->sequence < log->sectors && has_record(log, log->sector);
+    const uint32_t ahead_end = was_ahead_erased ? end_of(log, after(log, log->sector)) : 0;
+    log->is_damaged = owner->is_needed && (!are_older_intact || !is_newest_intact || ahead_end > SECTOR_HEAD_BYTES);
+    return was_ahead_erased && ahead_end == 0 ? GS_OK : finish_turn(log);
 }
 
 void gs_log_read(const gs_log_t *log, gs_log_visit_t visit)

@@ -28,13 +28,14 @@ typedef struct {
     uint32_t sector;
     uint32_t at;     /* in the sector */
     bool is_damaged; /* Mounting found damage that no power cut explains, and the log has not been compacted since. */
+    bool had_other_data; /* Mounting found no log, but other bytes where one would begin. */
 } gs_log_t;
 
 typedef void (*gs_log_visit_t)(void *ctx, uint8_t kind, const uint8_t *data, size_t len);
 
 /* Read all records, oldest first; a record that moved comes again. Then the log is ready. `visit` may be NULL.
 
-   Every intact record is read, even in a sector whose head is damaged. If the owner has `is_needed`, then `is_damaged` tells
+   Intact records are read even in a sector whose head is damaged. If the owner has `is_needed`, then `is_damaged` tells
    whether records may be missing. It cannot show damage to the last record, nor damage that leaves exactly an earlier state of
    the log, nor whole records that became zeros or, at the end of a sector, ones.
 

@@ -12,6 +12,7 @@
 #define VOUCH_MS 10000u /* from the first voucher until the others count as absent */
 #define KNOWS_ASIDE 1u  /* The round of a frame tells what its sender can do: set entries aside, */
 #define KNOWS_COPIES 2u /* and also replace an entry by its copy. */
+#define LACKS_ROOM 3u   /* Likewise, but it had no room for a copy, and needs the removals first. */
 #define BURST 8u        /* entries per answer, and their bytes: both fit a default inbox */
 #define BURST_BYTES 3072u
 
@@ -107,7 +108,8 @@ static size_t unseal(gs_sync_t *sync, const gs_frame_t *way, const uint8_t *seal
 /* Send so many bytes of `said`. */
 static void say(gs_sync_t *sync, uint16_t to, size_t len)
 {
-    const gs_frame_t way = {.type = GS_MESSAGE_LEDGER, .src = sync->fleet->id, .dst = to, .round = KNOWS_COPIES};
+    const uint32_t round = sync->has_refused_copy ? LACKS_ROOM : KNOWS_COPIES;
+    const gs_frame_t way = {.type = GS_MESSAGE_LEDGER, .src = sync->fleet->id, .dst = to, .round = round};
     const uint32_t bytes = (uint32_t)gs_sync_seal(sync, GS_MESSAGE_LEDGER, to, sync->said, len, sync->sealed);
     gs_seal_send(sync->fleet, way, sync->sealed, bytes, sync->frame);
 }
@@ -220,22 +222,32 @@ static uint32_t entries_per_answer(const gs_sync_t *sync)
     return fit < BURST ? fit : BURST;
 }
 
-/* Copies go before removals, or a board would drop the originals first, and lack those samples if the contact then broke off.
-   Send a neighbour the copies that it lacks, on request; returns whether removals have to wait for copies in either direction. */
-static bool send_copies_first(gs_sync_t *sync, uint16_t to, const compared_t *theirs, bool pulls)
+/* The next entry of a source that a neighbour lacks, if that is a copy. */
+static const gs_entry_t *next_copy(const gs_ledger_t *ledger, uint8_t slot, uint32_t after)
 {
-    uint32_t entries = pulls ? entries_per_answer(sync) : 0;
-    bool lacks_copies = false;
+    const gs_entry_t *next = gs_ledger_next(ledger, slot, after);
+    return next && gs_ledger_is_copy(next) ? next : NULL;
+}
+
+static bool lacks_copies(const gs_ledger_t *ledger, const compared_t *theirs)
+{
+    uint8_t slot = 0;
+    while (slot < GS_SOURCES_MAX && !next_copy(ledger, slot, theirs->have[slot])) {
+        ++slot;
+    }
+    return slot < GS_SOURCES_MAX;
+}
+
+/* While removals are pending, copies count as unasked, so that they push nothing out of a store that only seems to be full. */
+static void send_copies(gs_sync_t *sync, uint16_t to, const compared_t *theirs)
+{
+    uint32_t entries = entries_per_answer(sync);
     for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
-        const gs_entry_t *next = gs_ledger_next(sync->ledger, slot, theirs->have[slot]);
-        lacks_copies |= next && gs_ledger_is_copy(next);
-        for (; next && gs_ledger_is_copy(next) && entries > 0; --entries) {
-            say_entry(sync, to, next, 0);
-            next = gs_ledger_next(sync->ledger, slot, next->version);
+        const gs_entry_t *copy = next_copy(sync->ledger, slot, theirs->have[slot]);
+        for (; copy && entries > 0; copy = next_copy(sync->ledger, slot, copy->version), --entries) {
+            say_entry(sync, to, copy, theirs->differs ? UNASKED : 0);
         }
     }
-    /* A board that pulls always gets an answer, or two boards could wait for each other. */
-    return lacks_copies || (theirs->may_have_copies && !pulls);
 }
 
 /* Tell a neighbour of removals, and on request of new entries; returns whether it lacks either. Entries wait until both agree
@@ -260,6 +272,25 @@ static bool help(gs_sync_t *sync, uint16_t to, const compared_t *theirs, bool pu
         }
     }
     return lacks;
+}
+
+/* Answer a neighbour's summary; returns whether it lacks anything. Copies go before removals, or a board would drop the originals
+   first, and lack those samples if the contact then broke off. */
+static bool answer(gs_sync_t *sync, const gs_frame_t *frame, const compared_t *theirs, bool pulls)
+{
+    const bool are_copies_due = lacks_copies(sync->ledger, theirs);
+    if (frame->round < KNOWS_COPIES) {
+        /* Older firmware would keep a copy beside its original, so this board first fetches the originals, and removes them. */
+        return help(sync, frame->src, theirs, pulls && !(are_copies_due && theirs->has_more));
+    }
+    /* A board that pulls always gets an answer, or two boards could wait for each other. */
+    if (frame->round >= LACKS_ROOM || !(are_copies_due || (theirs->may_have_copies && !pulls))) {
+        return help(sync, frame->src, theirs, pulls);
+    }
+    if (pulls) {
+        send_copies(sync, frame->src, theirs);
+    }
+    return true;
 }
 
 static uint64_t bit_of(const gs_sync_t *sync, uint16_t board)
@@ -348,8 +379,7 @@ static void hear_summary(gs_sync_t *sync, const gs_frame_t *frame, uint32_t coun
     compared_t theirs;
     notice_changes(sync);
     compare(sync->ledger, sync->heard + 2, count, &theirs);
-    const bool awaits_copies = frame->round >= KNOWS_COPIES && send_copies_first(sync, from, &theirs, flags & PULLS);
-    if (!awaits_copies && !help(sync, from, &theirs, flags & PULLS) && !theirs.has_more) {
+    if (!answer(sync, frame, &theirs, flags & PULLS) && !theirs.has_more) {
         sync->unsettled &= ~bit;
         sync->due &= ~bit;
         if (!sync->ledger->is_vouched || !sync->vouchers) {
@@ -363,6 +393,7 @@ static void hear_summary(gs_sync_t *sync, const gs_frame_t *frame, uint32_t coun
         sync->pulled_at = sync->ledger->changes;
         sync->pulled_from = from;
         say_summary(sync, from, PULLS);
+        sync->has_refused_copy = false;
     } else if (flags) {
         say_summary(sync, from, 0);
     }
@@ -404,8 +435,11 @@ static bool hear_range(gs_sync_t *sync, uint16_t from, size_t len)
         offer.replaces >= offer.version) {
         return false;
     }
-    if (!(heard[1] & UNASKED) || sync->ledger->held < config->shard_max) { /* see `help` */
+    if (!(heard[1] & UNASKED) || sync->ledger->held < config->shard_max ||
+        gs_ledger_has_twin(sync->ledger, &offer)) { /* see `help` */
         gs_ledger_take(sync->ledger, &offer);
+    } else if (gs_ledger_is_copy(&(gs_entry_t){.version = offer.version, .replaces = offer.replaces})) {
+        sync->has_refused_copy = true;
     }
     return true;
 }

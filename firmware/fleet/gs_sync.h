@@ -29,6 +29,7 @@ typedef struct {
     uint32_t pulled_at;   /* at so many changes, */
     uint16_t pulled_from; /* of this board */
     uint32_t nonsense_ms;
+    bool has_refused_copy; /* The ledger has had no room for one since it last pulled. */
     gs_reassembly_t fragments;
     size_t message_bytes; /* of the longest message */
     uint8_t *heard;       /* a message, */

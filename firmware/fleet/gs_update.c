@@ -22,15 +22,22 @@ uint32_t gs_update_front_crc(const gs_fleet_t *fleet)
     return front_crc(&fleet->fleet);
 }
 
-void gs_update_tell_damage(gs_fleet_t *fleet, bool is_shared)
+void gs_update_tell_damage(gs_fleet_t *fleet, const gs_log_t *log, bool is_damaged, bool is_shared)
 {
-    fleet->damaged_ms = gs_fleet_now(fleet);
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_DAMAGED, true);
-    gs_fleet_log(fleet, is_shared
-                            ? "the stored samples were damaged; the intact ones are kept, and the neighbours will "
-                              "supply the others that they have"
-                            : "the stored samples were damaged; the intact ones are kept, so teach again what is no "
-                              "longer recognized");
+    if (log->had_other_data) {
+        /* This is no trouble, because a new board looks the same. */
+        gs_fleet_log(
+            fleet, "the stored samples were damaged beyond repair, or this board is new and its flash had other data");
+    }
+    if (is_damaged) {
+        fleet->damaged_ms = gs_fleet_now(fleet);
+        gs_fleet_set_trouble(fleet, GS_TROUBLE_DAMAGED, true);
+        gs_fleet_log(fleet,
+                     is_shared ? "the stored samples were damaged; the intact ones are kept, and the neighbours will "
+                                 "supply the others that they have"
+                               : "the stored samples were damaged; the intact ones are kept, so teach again what is no "
+                                 "longer recognized");
+    }
 }
 
 gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memory)
@@ -48,8 +55,11 @@ gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memo
     const gs_err_t err = gs_keep_open_for(keep, config, fleet->id, features, memory, &fleet->port.samples, &now);
     fleet->samples = keep->count;
     fleet->last_number = keep->newest;
-    if (keep->log.is_damaged) {
-        gs_update_tell_damage(fleet, false);
+    gs_update_tell_damage(fleet, &keep->log, keep->log.is_damaged, false);
+    if (keep->log.is_damaged && !keep->has_stamp && keep->count > 0) {
+        gs_fleet_log(fleet,
+                     "it is not known which image these samples were taught with; if its classes or front end were "
+                     "different, erase the board and teach it again");
     }
     if (!keep->has_stamp && names) {
         /* Firmware that wrote no stamps ran images that end with the fleet's block. Assume this one, cut there. */

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import pytest
@@ -34,10 +34,10 @@ def start(house: House, *boards: int) -> None:
     house.run(2000)
 
 
-def teach(house: House, board: int, count: int) -> list[Sample]:
+def teach(house: House, board: int, count: int, labels: Sequence[int] = range(4)) -> list[Sample]:
     taught = []
     for turn in range(count):
-        taught.append(house.teach(board, turn % 4))
+        taught.append(house.teach(board, labels[turn % len(labels)]))
         house.run(100)
     return taught
 
@@ -288,6 +288,68 @@ def test_a_flash_without_checksums_is_trusted_unless_it_is_damaged(house: House,
     )  # Damage also costs an undo that nobody heard of.
 
 
+def test_a_rare_class_that_only_the_damaged_board_has_outlasts_a_full_store(house: House) -> None:
+    house.build(*WIDE, "fleet.keep=24")
+    start(house, 0, 1)
+    house.say("group", 0, 1)
+    rare = teach(house, 0, 5, labels=[3])
+    teach(house, 1, 24, labels=[0, 1])
+    destroy(house, 0, rare.pop(1))
+    house.say("group", 0, 0)
+    start(house, 0)
+    house.run(30_000)
+    assert set(rare) <= set(house.samples(1)[0])
+
+
+def test_a_rescued_lesson_can_be_undone(house: House) -> None:
+    start(house, 0)
+    taught = teach(house, 0, 6)
+    destroy(house, 0, taught.pop(1))
+    start(house, 0)
+    house.say("undo", 0, 0)
+    check_all_have(house, [0], taught[:-1])
+
+
+def test_intact_records_are_found_behind_a_destroyed_sector(house: House) -> None:
+    start(house, 0)
+    taught = teach(house, 0, 40)
+    intact = [sample for sample in taught if record_of(house, 0, sample).offset > SECTOR_BYTES]
+    house.damage(0, 0, SECTOR_BYTES + 12)
+    start(house, 0)
+    assert intact
+    check_all_have(house, [0], intact)
+
+
+@pytest.mark.parametrize("house", ["examples", "network"], indirect=True)
+@pytest.mark.parametrize("what", ["everything", "the last records"])
+def test_a_loss_at_the_end_of_the_log_is_reported(house: House, what: str) -> None:
+    start(house, 0)
+    taught = teach(house, 0, 8)
+    last = house.records(0)[-1]
+    begin = 0 if what == "everything" else record_of(house, 0, taught[-2]).offset
+    house.damage(0, begin, last.offset + 8 + len(last.data) - begin)
+    start(house, 0)
+    assert house.damage_reports(0) == 1
+
+
+def test_repeated_power_cuts_during_the_recovery_leave_the_flash_usable(house: House) -> None:
+    house.say("sectors", 6)
+    start(house, 0, 1)
+    taught = teach(house, 1, 60)
+    house.run(2000)
+    house.say("off", 1)
+    house.damage(0, 4, 1)
+    house.say("backup", 0)
+    for first_cut in 20, 50, 80:
+        house.say("restore", 0)
+        for cut in first_cut, *[6] * 8, 0:
+            house.say("cut", 0, cut)
+            start(house, 0)
+        newest = teach(house, 0, 1)
+        start(house, 0)
+        assert house.samples(0)[0] == sorted(taught + newest)
+
+
 # --- a board's own samples ---
 
 
@@ -385,3 +447,52 @@ def test_the_power_may_go_while_sources_are_merged(house: House) -> None:
         assert not house.state(0).is_on
         start(house, 0)
         check_all_have(house, [0, 1], taught + newest)
+
+
+def test_copies_push_nothing_out_of_a_full_store_that_has_missed_a_withdrawal(house: House) -> None:
+    house.build("fleet.keep=48")
+    start(house, 0, 1, 2, 3)
+    teach(house, 2, 10)
+    kept = teach(house, 0, 17) + teach_in_periods(house, 0, 21)
+    house.say("off", 1)
+    house.say("off", 2)
+    house.say("forget", 0, 2)
+    kept += teach(house, 0, 7)
+    for _ in range(3):
+        kept += teach_in_periods(house, 0, 1)
+        house.run(15_000)
+    start(house, 1)
+    check_all_have(house, [0, 1, 3], kept)
+
+
+@pytest.mark.parametrize("lost", [slice(5, 6), slice(None)], ids=["one copy", "the whole source"])
+def test_lost_copies_do_not_take_the_originals_from_a_board_that_has_missed_the_merge(
+    house: House, lost: slice
+) -> None:
+    start(house, 0, 1)
+    taught = teach(house, 0, 8) + teach_in_periods(house, 0, 23)
+    start(house, 0)
+    house.say("off", 1)
+    taught += teach(house, 0, 1)
+    house.run(5000)
+    for sample in taught[lost]:
+        destroy(house, 0, sample)
+    start(house, 0, 1)
+    check_all_have(house, [0, 1], taught if lost.stop else taught[:-1])
+
+
+@pytest.mark.parametrize("how", ["undo", "forget"])
+def test_a_withdrawal_is_remembered_through_more_restarts_than_there_are_slots(house: House, how: str) -> None:
+    house.build()
+    start(house, 0, 1, 2)
+    kept = teach(house, 0, 4)
+    teach(house, 0, 1)
+    house.run(3000)
+    house.say("off", 2)
+    house.say(how, 0, 0)
+    house.run(2000)
+    kept = [*(kept if how == "undo" else []), *teach_in_periods(house, 0, 1)]
+    house.run(15_000)
+    kept += teach_in_periods(house, 0, 66)
+    start(house, 2)
+    check_all_have(house, [0, 1, 2], kept)

@@ -170,7 +170,7 @@ def test_older_firmware_takes_the_copies_of_a_damaged_board_and_ends_with_each_s
     released: Path, tmp_path: Path
 ) -> None:
     file = write_fleet(tmp_path / "fleet", 80, labelled=(0,), boards=3)
-    file.write_text(EXAMPLES)
+    file.write_text(EXAMPLES + "keep = 12")  # The store is full, so a doubled sample would push another out.
     with Mixed(released, {0, 1, 2}, file, tmp_path / "run") as air:
         air.wait(85)  # board 0 gets 12 lessons
         solutions = air.solutions()
@@ -182,7 +182,14 @@ def test_older_firmware_takes_the_copies_of_a_damaged_board_and_ends_with_each_s
         air.wait(65)
         assert [air.heres[board].samples for board in (1, 2)] == [11, 11]
         assert air.heres[1].trouble & Trouble.DAMAGED
+        air.stop(air.boards[2])  # Two older boards would give each other both the originals and the copies.
         air.start(air.boards[0])
+        air.wait(30)
+        air.start(air.boards[2])
         air.wait(65)
         assert [(here.samples, here.trouble & Trouble.NONSENSE) for here in air.heres.values()] == [(12, 0)] * 3
         assert air.solutions() == solutions
+        air.old.add(1)
+        air.restart(1)  # The older firmware must not misread the records of the recovery.
+        air.wait(65)
+        assert [here.samples for here in air.heres.values()] == [12] * 3

@@ -276,7 +276,7 @@ def test_nonsense_is_reported_and_the_boards_agree_after_it(house: House, mtu_by
     assert mentions(house.logs[0], "invalid", "same image")
     for board in range(3):
         lessons(house, board, 2)
-    house.run(310_000)
+    house.run(370_000)  # The invented boards leave after five minutes, and those that they displaced return in one.
     before = house.run(0)
     assert house.run(60_000) - before <= 2 * 6 * math.ceil(925 / (mtu_bytes - 38))  # only summaries
     states = [house.state(board) for board in range(3)]
