@@ -13,6 +13,7 @@ from gossamer.experiment import Fleet
 from gossamer.fleet._building.project import OUT, linked_folder
 from gossamer.fleet._building.register import Register
 from gossamer.fleet._flashing.console import RUNS, for_owner, plain
+from gossamer.fleet._trying.log_lines import in_plain_words
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.hil import Port
 from gossamer.link.lines import Stream
@@ -70,7 +71,7 @@ class Keyboard:
             if runs := RUNS.search(line):
                 self._numbers[port] = int(runs[1])
             if line and line != self._sent:  # the starters echo what they are sent
-                yield f"board {self._name(port)}  {for_owner(line, self._classes)}"
+                yield f"board {self._name(port)}  {in_plain_words(for_owner(line, self._classes), self._classes)}"
 
     def type(self, line: str, streams: Mapping[Port, Stream]) -> str:
         """Carry out a typed line, and return what to tell the owner."""
