@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Final
 
 # A board does not know the names of its classes, so the starters log their numbers, from 1.
-_NUMBERED: Final = re.compile(r"(I \w+: (?:heard|say|sees|show) )(?:word|class) (\d+)( now)?")
+_NUMBERED: Final = re.compile(r"((?:I )?\w+: (?:heard|say|sees|show) )(?:word|class) (\d+)( now)?")
 _PIN: Final = re.compile(r"I gpio: pin (\d+) is ([01])")  # The stand-in for ESP-IDF logs this.
 _XIAO_LED: Final = 21  # The starters' LED is lit while this pin is low.
 
