@@ -151,6 +151,19 @@ def test_an_override_of_the_old_policy_is_still_refused() -> None:
     assert mentions(problem, "--set policy.sends=3", "unknown key", "name, bits")
 
 
+@pytest.mark.parametrize(
+    ("overrides", "ending"),
+    [
+        (("policy.segments=3", "policy.name=dpsgd"), "; 'segments' is an option of gist, segmented_gossip"),
+        (("topology.kind=ring", "topology.rewire=0.1"), "; 'rewire' is an option of watts_strogatz"),
+    ],
+)
+def test_an_option_of_another_choice_names_that_choice(overrides: tuple[str, ...], ending: str) -> None:
+    (problem,) = problems(EXAMPLE, *overrides)
+    assert problem.endswith(ending)
+    assert "did you mean" not in problem
+
+
 @pytest.mark.parametrize(("text", "meant"), [("lr=0.3", "train.lr=0.3"), ("rounds=7", "experiment.rounds=7")])
 def test_an_override_without_its_section_is_told_which(text: str, meant: str) -> None:
     assert problems(EXAMPLE, text) == [f"--set {text}: not an override; write {meant}"]

@@ -63,11 +63,18 @@ def explain(key: Key, detail: Mapping[str, Any], tag: str | None) -> Finding:
     return key, f"is {_shown(given)}: {detail['msg'].lower()}", None
 
 
-def explain_unknown(key: Key, allowed: Sequence[str], everywhere: Sequence[str], noun: str) -> Finding:
-    """Report a key nobody knows; look for the one meant in its own table first, then in the whole file."""
+def explain_unknown(
+    key: Key, allowed: Sequence[str], everywhere: Sequence[str], noun: str, choices: Sequence[str] = ()
+) -> Finding:
+    """Report an unknown key; look for the one meant in its own table first, then in the whole file.
+
+    `choices` are the other policies or topologies that have this key, in which case it is not misspelled.
+    """
     name = str(key[-1])
     if key in _UNSUPPORTED:
         return key, f"unknown {noun}", _UNSUPPORTED[key]
+    if choices:
+        return key, f"unknown {noun}", f"{_allowed(allowed, [])}; '{name}' is an option of {', '.join(choices)}"
     close = get_close_matches(name, allowed, 1, 0.6)
     close = close or [k for k in everywhere if k.partition(".")[2] == name][:1]
     elsewhere = {k.partition(".")[2]: k for k in everywhere}
