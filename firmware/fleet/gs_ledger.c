@@ -7,8 +7,6 @@
 
 #ifdef GS_PARTS /* a part of gs_keep.c, with whose records it shares the partition */
 
-#define FORGET_SKIPS 0x10000u /* versions at least */
-
 size_t gs_ledger_bytes(const gs_config_t *config)
 {
     const size_t place_bytes = sizeof(gs_entry_t) + sizeof(uint16_t) + config->row_bytes;
@@ -275,7 +273,7 @@ static bool wins_tie(const gs_ledger_t *ledger, const gs_entry_t *entry, const g
 
 /* The oldest entry of the largest group with one board and one label. Ties go by the groups' names, so ledgers drop the same
    entries in whatever order these arrive. Only the slots from `first` on count. Sets *size to that of the group, which is 0 if
- they have no entry. */
+   they have no entry. */
 static const gs_entry_t *choose_victim(const gs_ledger_t *ledger, uint8_t first, uint32_t *size)
 {
     const gs_source_t *sources = ledger->sources;
@@ -404,6 +402,21 @@ static bool is_listed(uint32_t crc, const uint8_t *crcs, uint32_t count)
     return count > 0;
 }
 
+/* This board was forgotten, with all that it was taught before it heard of that. The source `known` is left to the caller. Sources
+   that this board got from neighbours stay, because they may be from after the request. */
+static void forget_own_lessons(gs_ledger_t *ledger, uint8_t known)
+{
+    const uint32_t before = ledger->held;
+    gs_ledger_drop_drafts(ledger);
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+        const gs_source_t *source = &ledger->sources[slot];
+        if (slot != known && source->have && source->marks & GS_SOURCE_BEGUN) {
+            forget_source(ledger, slot, source->have);
+        }
+    }
+    ledger->was_forgotten |= ledger->held < before;
+}
+
 bool gs_ledger_restrict(gs_ledger_t *ledger, uint16_t board, uint32_t life, uint32_t after, uint32_t upto,
                         const uint8_t *crcs, uint32_t count)
 {
@@ -415,14 +428,8 @@ bool gs_ledger_restrict(gs_ledger_t *ledger, uint16_t board, uint32_t life, uint
     const gs_source_t *source = &ledger->sources[slot];
     const uint32_t have = after <= source->have && upto > source->have ? upto : source->have;
     uint32_t held = 0;
-    if (board == ledger->owner.board && source->have && count == 0 && have - source->have >= FORGET_SKIPS) {
-        /* This board was forgotten, with all that it was taught before it heard of that. */
-        const uint32_t before = ledger->held;
-        gs_ledger_drop_drafts(ledger);
-        if (ledger->own != GS_NO_SOURCE && ledger->own != slot && gs_ledger_next(ledger, ledger->own, 0)) {
-            forget_source(ledger, ledger->own, ledger->sources[ledger->own].have);
-        }
-        ledger->was_forgotten |= ledger->held < before;
+    if (source->marks & GS_SOURCE_BEGUN && source->have && count == 0 && have - source->have >= FORGET_SKIPS) {
+        forget_own_lessons(ledger, slot);
     }
     for (const gs_entry_t *entry; (entry = gs_ledger_next(ledger, slot, after)) && entry->version <= upto;) {
         if (count == 0) {

@@ -1,9 +1,10 @@
 /* The samples of all boards, as one board holds them in memory and in flash (SPEC.md 15.12).
 
-   The ledger is an observed-remove set without tombstones. A *source* is a board during one of its *lives*. It numbers
-   its entries with ascending versions, and an entry never changes. A ledger knows, per source, the version up to which it has
-   seen everything: an entry up to there that it does not hold was removed, and is never taken again. So correcting, forgetting
-   and making room are all removals, and ledgers that compare notes end up equal in whatever order they do so.
+   The ledger is an observed-remove set without tombstones. A *source* is a board during one of its *lives*. It numbers its
+   entries with ascending versions, and an entry never changes. A ledger knows, per source, the version up to which it has
+   seen everything: an entry up to there that it does not hold was removed, and is not taken again while the source has a
+   slot. So correcting, forgetting and making room are all removals, and ledgers that compare notes end up equal in whatever
+   order they do so.
 
    Whatever a ledger lacks therefore counts as removed for the whole fleet, and three rules keep it from lacking an entry by
    accident:
@@ -30,14 +31,18 @@
 #define GS_COPIES_ABOVE 0x80000000u /* The versions of a source that begins with copies are greater. */
 #define GS_ASIDE 255u               /* the label of an entry that is set aside */
 
-enum { GS_SOURCE_COPIED = 1, GS_SOURCE_UNDONE = 2 };
+enum {
+    GS_SOURCE_COPIED = 1, /* This board removed entries of it because it had their copies. */
+    GS_SOURCE_UNDONE = 2, /* This board undid a lesson in it. */
+    GS_SOURCE_BEGUN = 4,  /* This board began it, and has held it ever since. */
+};
 
 typedef struct {
     uint32_t life;    /* random: tells a board from the one that had its number before */
     uint32_t have;    /* all versions up to this one were seen; 0: the slot is free */
     uint32_t dropped; /* names the newest record of a removal */
     uint16_t board;
-    uint16_t marks; /* why this board removed entries of it: GS_SOURCE_... */
+    uint16_t marks; /* GS_SOURCE_... */
 } gs_source_t;
 
 typedef struct {

@@ -14,6 +14,7 @@
 #define RECORD_RESCUED_ENTRY 22u
 #define RECORD_RESCUED_REMOVAL 23u
 #define VERSION_END 0xFFF00000u /* a source that comes this far is replaced */
+#define FORGET_SKIPS 0x10000u   /* Forgetting a source skips at least so many versions, to a multiple of this. */
 #define SOURCES_CROWDED 56u     /* From so many sources with entries on, none is begun without need. */
 
 /* The bytes of ENTRY and REMOVAL. ENTRY goes on with the features. A REMOVAL whose HAVE is 0 frees the source's slot. */
@@ -65,6 +66,11 @@ void gs_ledger_make_room(gs_ledger_t *ledger);
 
 /* Put an entry into memory. There is a free place, because there is one more than may stay in use. */
 gs_entry_t *gs_ledger_insert(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *offer);
+
+/* --- gs_ledger_own.c -------------------------------------------------------------------------------------------- */
+
+/* Remove the first draft if it has become an entry already. */
+void gs_ledger_drop_published(gs_ledger_t *ledger);
 
 /* --- gs_ledger_copies.c ----------------------------------------------------------------------------------------- */
 

@@ -111,6 +111,7 @@ static void load_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len
     }
     if (data[AT_OWN] == OF_OWN && ledger->sources[slot].board == ledger->owner.board) {
         ledger->own = slot;
+        ledger->sources[slot].marks |= GS_SOURCE_BEGUN;
     }
     if (is_entry(kind)) {
         load_entry(ledger, slot, data);
@@ -159,6 +160,9 @@ static void finish_changes(gs_ledger_t *ledger)
     for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
         gs_ledger_drop_rescued(ledger, slot);
     }
+    if (ledger->held > ledger->owner.config->shard_max) {
+        gs_ledger_drop_published(ledger);
+    }
     gs_ledger_make_room(ledger);
 }
 
@@ -178,6 +182,18 @@ static void compact(gs_ledger_t *ledger)
 {
     if (ledger->is_mounted && gs_log_compact(&ledger->log) != GS_OK) {
         gs_ledger_give_up_flash(ledger);
+    }
+}
+
+/* No checksum can match if older firmware wrote the flash, or if a lower `keep` has dropped entries while they were read. */
+static void judge_damage(gs_ledger_t *ledger, bool has_shrunk)
+{
+    if (!ledger->log.is_damaged && (!ledger->has_checksums || has_shrunk)) {
+        gs_ledger_trust_incomplete(ledger);
+    }
+    ledger->was_damaged = ledger->log.is_damaged || ledger->incomplete;
+    if (ledger->was_damaged) {
+        gs_ledger_doubt_copied(ledger);
     }
 }
 
@@ -210,14 +226,7 @@ void gs_ledger_open(gs_ledger_t *ledger, const gs_ledger_owner_t *owner, const g
     if (!starts_anew) {
         gs_ledger_find_incomplete(ledger);
     }
-    /* No checksum can match if older firmware wrote the flash, or if a lower `keep` has dropped entries while they were read. */
-    if (!ledger->log.is_damaged && (!ledger->has_checksums || (has_overflowed && ledger->is_updated))) {
-        gs_ledger_trust_incomplete(ledger);
-    }
-    ledger->was_damaged = ledger->log.is_damaged || ledger->incomplete;
-    if (ledger->was_damaged) {
-        gs_ledger_doubt_copied(ledger);
-    }
+    judge_damage(ledger, has_overflowed && ledger->is_updated);
     /* An incomplete source gets no checksum until it is freed, so a start after a power cut finds it again. The mark that the flash
        has checksums is stored first, because compacting removes all other signs of damage. */
     carry_over(ledger);

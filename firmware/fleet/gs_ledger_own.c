@@ -84,7 +84,9 @@ static bool has_own_source(gs_ledger_t *ledger, uint32_t random)
         if (ledger->own == GS_NO_SOURCE) {
             return false;
         }
-        ledger->is_vouched = ledger->is_own_new = true;
+        ledger->sources[ledger->own].marks |= GS_SOURCE_BEGUN;
+        ledger->is_vouched = true;
+        ledger->is_own_new = true;
         store_roster(ledger, ledger->present);
     }
     return true;
@@ -203,6 +205,14 @@ static bool was_published(const gs_ledger_t *ledger, const gs_entry_t *draft, co
         }
     }
     return false;
+}
+
+void gs_ledger_drop_published(gs_ledger_t *ledger)
+{
+    const gs_entry_t *draft = gs_ledger_next(ledger, GS_DRAFTS, 0);
+    if (draft && was_published(ledger, draft, gs_ledger_offer(ledger, draft).features)) {
+        gs_ledger_remove_range(ledger, GS_DRAFTS, 0, draft->version);
+    }
 }
 
 /* Replace this board's oldest entry by a copy in its present source; returns whether there was one in an earlier source. */

@@ -112,7 +112,9 @@ void gs_ledger_find_incomplete(gs_ledger_t *ledger)
 void gs_ledger_doubt_copied(gs_ledger_t *ledger)
 {
     for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
-        if (ledger->sources[slot].have && ledger->sources[slot].marks & GS_SOURCE_COPIED) {
+        const gs_source_t *source = &ledger->sources[slot];
+        const bool is_forgotten_or_free = source->have % FORGET_SKIPS == 0;
+        if (source->marks & GS_SOURCE_COPIED && !is_forgotten_or_free) {
             ledger->incomplete |= (uint64_t)1 << slot;
         }
     }

@@ -312,13 +312,14 @@ static bool resume_newest(gs_log_t *log, gs_log_visit_t visit)
     return has_no_gap && sequence_of(log, log->sector) == log->sequence;
 }
 
-static bool holds_only_duplicates(const gs_log_t *log)
+/* Whether every record of a sector also stands in the sector after it. */
+static bool holds_only_duplicates(const gs_log_t *log, uint32_t sector)
 {
+    const uint32_t end = end_of(log, sector);
     uint8_t kind;
     size_t len;
-    for (uint32_t at = SECTOR_HEAD_BYTES; next_record(log, log->sector, log->at, &at, &kind, &len);
-         at += bytes_of(len)) {
-        if (!has_duplicate(log, log->sector, at, after(log, log->sector), GS_FLASH_SECTOR_BYTES)) {
+    for (uint32_t at = SECTOR_HEAD_BYTES; next_record(log, sector, end, &at, &kind, &len); at += bytes_of(len)) {
+        if (!has_duplicate(log, sector, at, after(log, sector), GS_FLASH_SECTOR_BYTES)) {
             return false;
         }
     }
@@ -328,8 +329,13 @@ static bool holds_only_duplicates(const gs_log_t *log)
 /* Finish clearing the sector ahead. If repeated power cuts have left no room for its records, begin the newest sector again. */
 static gs_err_t finish_turn(gs_log_t *log)
 {
+    const uint32_t ahead = after(log, log->sector);
+    if (log->owner.is_needed && !sequence_of(log, ahead) && holds_only_duplicates(log, ahead)) {
+        return log->driver.erase(log->driver.ctx,
+                                 ahead * GS_FLASH_SECTOR_BYTES); /* The erasure below may have been cut short. */
+    }
     gs_err_t err = clear_ahead(log, true);
-    if (!err || !log->owner.is_needed || !holds_only_duplicates(log)) {
+    if (!err || !log->owner.is_needed || !holds_only_duplicates(log, log->sector)) {
         return err;
     }
     err = log->driver.erase(log->driver.ctx, log->sector * GS_FLASH_SECTOR_BYTES);

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -350,6 +351,23 @@ def test_repeated_power_cuts_during_the_recovery_leave_the_flash_usable(house: H
         assert house.samples(0)[0] == sorted(taught + newest)
 
 
+def test_a_half_erased_sector_of_duplicates_leaves_the_flash_usable(house: House) -> None:
+    house.say("sectors", 4)
+    start(house, 0)
+    kept = teach(house, 0, 29)
+    house.damage(0, 4, 1)
+    house.say("backup", 0)
+    for seed in range(8):
+        house.say("air", 0, 0, 0, seed)  # This also decides how far each interrupted write gets.
+        house.say("restore", 0)
+        for cut in 20, *random.Random(seed).choices(range(2, 8), k=60), 0:
+            house.say("cut", 0, cut)
+            start(house, 0)
+        newest = teach(house, 0, 1)
+        start(house, 0)
+        assert house.samples(0)[0] == sorted(kept + newest)
+
+
 # --- a board's own samples ---
 
 
@@ -496,3 +514,64 @@ def test_a_withdrawal_is_remembered_through_more_restarts_than_there_are_slots(h
     kept += teach_in_periods(house, 0, 66)
     start(house, 2)
     check_all_have(house, [0, 1, 2], kept)
+
+
+def test_a_forgotten_board_drops_what_it_has_merged_and_learned_before_it_heard_of_that(house: House) -> None:
+    start(house, 0, 1, 2)
+    teach_in_periods(house, 0, 24)
+    house.say("group", 1, 1)
+    house.say("forget", 1, 0)
+    for _ in range(2):
+        teach_in_periods(house, 0, 1)
+        house.run(15_000)
+    house.say("group", 1, 0)
+    check_all_have(house, [0, 1, 2], [])
+
+
+def test_an_old_request_to_forget_spares_the_new_lessons_of_an_erased_board(house: House) -> None:
+    start(house, 0, 1, 2)
+    teach(house, 0, 4)
+    house.run(2000)
+    house.say("off", 2)
+    house.say("forget", 1, 0)
+    house.run(2000)
+    house.say("off", 1)
+    house.say("erase", 0)
+    start(house, 0, 2)
+    start(house, 0)
+    taught = teach(house, 0, 5)
+    start(house, 1)
+    check_all_have(house, [0, 1, 2], taught)
+
+
+def test_damage_elsewhere_does_not_revive_the_originals_of_a_forgotten_board(house: House) -> None:
+    start(house, 0, 1, 2)
+    kept = teach(house, 1, 4)
+    teach_in_periods(house, 0, 23)
+    house.say("off", 2)
+    teach_in_periods(house, 0, 1)
+    house.run(15_000)
+    house.say("forget", 1, 0)
+    house.run(3000)
+    house.say("off", 1)
+    destroy(house, 0, kept[1])
+    start(house, 0, 2)
+    check_all_have(house, [0, 2], kept)
+
+
+def test_a_power_cut_while_a_draft_is_published_pushes_nothing_out_of_a_full_store(house: House) -> None:
+    house.build("fleet.keep=24")
+    start(house, 0)
+    teach(house, 0, 24)
+    teach_in_periods(house, 0, 1)
+    held = house.samples(0)[0]
+    house.say("backup", 0)
+    house.on(1)
+    for cut in range(1, 16):
+        house.say("erase", 1)
+        house.say("restore", 0)
+        house.say("cut", 0, cut)
+        start(house, 0, 1)
+        house.say("cut", 0, 0)
+        start(house, 0)
+        assert house.samples(0)[0] == held
