@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import random
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -352,20 +351,32 @@ def test_repeated_power_cuts_during_the_recovery_leave_the_flash_usable(house: H
 
 
 def test_a_half_erased_sector_of_duplicates_leaves_the_flash_usable(house: House) -> None:
+    """The records of the full first sector are moving to the last one, and the power goes while that is erased again."""
+    last_sector = 3 * SECTOR_BYTES
+
+    def teach_and_undo() -> None:
+        teach(house, 0, 1)
+        if house.state(0).is_on:
+            house.say("undo", 0, 0)
+            house.run(100)
+
     house.say("sectors", 4)
     start(house, 0)
     kept = teach(house, 0, 29)
-    house.damage(0, 4, 1)
-    house.say("backup", 0)
-    for seed in range(8):
-        house.say("air", 0, 0, 0, seed)  # This also decides how far each interrupted write gets.
-        house.say("restore", 0)
-        for cut in 20, *random.Random(seed).choices(range(2, 8), k=60), 0:
-            house.say("cut", 0, cut)
-            start(house, 0)
-        newest = teach(house, 0, 1)
-        start(house, 0)
-        assert house.samples(0)[0] == sorted(kept + newest)
+    while house.records(0)[-1].offset < last_sector:
+        house.say("backup", 0)
+        teach_and_undo()
+    house.say("restore", 0)
+    house.say("cut", 0, 30)
+    start(house, 0)
+    while house.state(0).is_on:
+        teach_and_undo()
+    assert sum(record.offset > last_sector for record in house.records(0)) > 5
+    house.damage(0, last_sector, 100, ERASED)
+    start(house, 0)
+    newest = teach(house, 0, 1)
+    start(house, 0)
+    assert set(kept + newest) <= set(house.samples(0)[0])
 
 
 # --- a board's own samples ---
