@@ -213,13 +213,14 @@ def _write(
         yield f"removed identity-{boards}.bin and all later identities; --boards {before.boards} writes them again"
     if before is not None and new_key:
         needed = "their identity and the image" if draft.is_key_new else "their identity"
-        yield f"the key is new: boards with the old key are excluded until you flash {needed} again"
+        yield f"the key is new: boards with the old key of {out} are excluded until you flash {needed} again"
     if quiet:
         if before is None:
             yield f"wrote {out}; back up its {KEY} and {OWNER_KEY}, which git ignores"
         return
     keys = f"{KEY} and {OWNER_KEY} (secret)"
-    yield f"wrote {out}: {_TABLE}, experiment.bin, {keys}, identity-0.bin to identity-{boards - 1}.bin"
+    identities = f"identity-0.bin to identity-{boards - 1}.bin" if boards > 1 else "identity-0.bin"
+    yield f"wrote {out}: {_TABLE}, experiment.bin, {keys}, {identities}"
     yield from module_advice(fleet)
     yield f"to put it on boards: gossamer fleet flash {quoted(str(fleet.path), *_repeated(fleet, out))}"
 
