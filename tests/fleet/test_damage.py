@@ -351,7 +351,7 @@ def test_repeated_power_cuts_during_the_recovery_leave_the_flash_usable(house: H
 
 
 def test_a_half_erased_sector_of_duplicates_leaves_the_flash_usable(house: House) -> None:
-    """The records of the full first sector are moving to the last one, and the power goes while that is erased again."""
+    """The full first sector is moving to the last one, and the power goes while that one is erased again."""
     last_sector = 3 * SECTOR_BYTES
 
     def teach_and_undo() -> None:
