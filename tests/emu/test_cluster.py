@@ -184,7 +184,7 @@ def test_the_run_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         given_key()
     file = tmp_path / "key"
     monkeypatch.setenv(KEY_FILE_VARIABLE, str(file))
-    for text, says in ((None, "No such file"), ("xyz", "not hexadecimal"), ("00ff", "has 2 bytes")):
+    for text, says in ((None, "key is missing"), ("xyz", "not hexadecimal"), ("00ff", "has 2 bytes")):
         if text is not None:
             file.write_text(text)
         with pytest.raises(RunError, match=says) as caught:
