@@ -116,6 +116,9 @@ def read_fetched(run: Run, node: int | None) -> tuple[F32, F32]:
 
 def calibration(run: Run, node: int, counts: Iterable[int], ranges: F32) -> F32:
     """Put the input's range ahead of a board's [layers, 2]; `counts` are its samples by class. Raises RunError."""
+    if run.experiment.network.classes == 1:
+        what = "belongs to a fleet with one class, which an exported classifier would answer to everything"
+        raise RunError(what, str(run.folder), "add a second class to the fleet, and teach it")
     if sum(count > 0 for count in counts) < 2:
         what = f"node {node} has samples of fewer than two classes, too few to calibrate with"
         raise RunError(what, str(run.folder), "choose a board that was taught, with --node")

@@ -73,7 +73,7 @@ def test_the_distance_is_one_less_the_cosine() -> None:
         ("fleet.held_out=0.5", "fleet.held_out: does not apply to the learner 'examples'"),
         ("fleet.keep=2000", "fleet.keep: is 2000; allowed at most 1024 samples of 12 features"),
         ("fleet.unknown_below=70", "fleet.unknown_below: "),
-        ('fleet.classes=["lights"]', "fleet.classes: has one class"),
+        ('fleet.classes=["lights"]', "has one class, which boards would answer to everything; set fleet.unknown_below"),
         ("model.kind=network", 'model.layers: is missing; add it, or set kind = "examples"'),
     ],
 )

@@ -61,7 +61,7 @@ class FleetSection(LearnerOptions):
 
     classes: Annotated[tuple[Annotated[str, Field(min_length=1)], ...], Field(min_length=1, max_length=255)]
     """Names of the classes. The application uses their positions: 0, 1, and so on. Required unless `learn_normal_s` is
-    set."""
+    set. A single class needs the learner `examples` and `unknown_below`."""
     front: FrontSection
     scaling: Annotated[str, Field(min_length=1)] = "traces"
     """Folder of traces, relative to the fleet file. The first build computes the feature scaling from them, unless the
@@ -264,9 +264,8 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
     """Return the problems within [fleet], and between it and the model, if that is valid."""
     found: list[Finding] = []
     front, classes = fleet.front, len(fleet.classes)
-    if classes == 1:
-        fix = 'add another, such as "other"; with kind = "examples" and unknown_below it needs no samples'
-        return [(("fleet", "classes"), "has one class", fix)]
+    if classes == 1 and isinstance(model, FleetModel) and (fix := _fix_for_one_class(fleet, model)):
+        return [(("fleet", "classes"), "has one class, which boards would answer to everything", fix)]
     if len(set(fleet.classes)) < classes:
         found.append((("fleet", "classes"), "names a class twice", "name each once"))
     elif len(set(map(class_crc, fleet.classes))) < classes:
@@ -298,6 +297,20 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
             what = f"is {layers}, but windows have {front.features} features, and there are {classes} classes"
             found.append((("model", "layers"), what, f"write {wanted}"))
     return found
+
+
+def _fix_for_one_class(fleet: FleetSection, model: FleetModel) -> str | None:
+    """Return what a fleet with one class must change so that its boards can answer "unknown", if anything."""
+    learner = learner_class(model.number)
+    if learner.learns_normal:
+        return None  # `_check_learner` refuses its classes.
+    if learner.trains:
+        return 'add another, such as "other", or set model.kind = "examples" and fleet.unknown_below'
+    if fleet.background is not None:
+        return "add another, or remove fleet.background"
+    if not fleet.unknown_below:
+        return "set fleet.unknown_below, such as 0.7, or add another class"
+    return None
 
 
 def _check_learner(fleet: FleetSection, model: FleetModel) -> list[Finding]:

@@ -45,7 +45,8 @@ def deal(examples: Sequence[Example], target: Target, shares: Shares, where: str
     """Return the lessons of each board. No reading is in both a taught and a judged example. Raises RunError."""
     examples = _long_enough(_of_classes(examples, target, where, notes), target, where, notes)
     groups = _by(lambda example: example.group, (example for example in examples if example.name))
-    is_apart = len(groups) > 1 and all(target.learn_s or len(_names(own)) > 1 for own in groups.values())
+    has_one_class = bool(target.learn_s) or len(target.classes) == 1
+    is_apart = len(groups) > 1 and all(has_one_class or len(_names(group)) > 1 for group in groups.values())
     usual = 1 if target.learn_s else target.fleet.own.traces.boards if target.fleet else _BOARDS
     is_stated = target.fleet is not None and "boards" in target.fleet.own.traces.model_fields_set
     count = shares.boards or (len(groups) if is_apart and len(groups) <= _GROUPS_MAX and not is_stated else usual)
@@ -92,7 +93,7 @@ def _board_names(groups: Sequence[str], count: int) -> list[str]:
 
 
 def _of_classes(examples: Sequence[Example], target: Target, where: str, notes: Notes) -> list[Example]:
-    """Return the examples, with other classes than the fleet's as none. Raises RunError without two classes."""
+    """Return the examples, with other classes than the fleet's as none. Raises RunError if too few are known."""
     counts = Counter(example.name for example in examples if example.name)
     classes = target.classes or tuple(counts)
     if not counts:
@@ -102,11 +103,11 @@ def _of_classes(examples: Sequence[Example], target: Target, where: str, notes: 
     if target.learn_s and NORMAL not in known:
         fix = 'sort them into the folders normal and anomaly, or use --class "anomaly=PATTERN" --class "normal=*"'
         raise RunError(f"has no recordings of what is normal, only {found}", where, fix)
-    if not target.learn_s and len(known) < 2:
-        if len(counts) < 2:
-            raise RunError(
-                f"has only the class {next(iter(counts))!r}", where, "boards need two or more; record another"
-            )
+    needed = 1 if len(target.classes) == 1 else 2
+    if not target.learn_s and len(known) < needed:
+        if len(counts) < needed:
+            fix = "boards need two or more; record another, or use a fleet file that has only this class"
+            raise RunError(f"has only the class {next(iter(counts))!r}", where, fix)
         what = f"has {'only one' if known else 'none'} of fleet.classes ({', '.join(classes)})"
         raise RunError(what, where, f"write classes = {found} in the fleet file, or use --class NAME=PATTERN")
     absent = [name for name in classes if name not in counts]

@@ -248,7 +248,8 @@ def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms
     elif fleet.learner.trains and score.accuracy < 0:
         yield '"held-out" is missing, as none of its own samples is held out'
     elif not score.rounds:
-        yield "learned nothing: it needs samples of two classes, its own or its neighbours'"
+        needed = "a sample" if own.unknown_below else "samples of two classes"
+        yield f"learned nothing: it needs {needed}, its own or its neighbours'"
     if score.scored == SHORT_TRACE and span_ms[0] >= trace.ms[-1]:
         return  # `_short_time` has said why
     if not has_truth(trace) and score.by_limit:

@@ -105,8 +105,8 @@ def _class_name(value: Any) -> str:
 
 def _classes(value: Any) -> list[str]:
     names: list[str] = cv.ensure_list(_class_name)(value)
-    if not 2 <= len(names) <= 255 or len(set(names)) < len(names):
-        raise cv.Invalid("Name 2 to 255 different classes, such as [open, closed]")
+    if not 1 <= len(names) <= 255 or len(set(names)) < len(names):
+        raise cv.Invalid("Name 1 to 255 different classes, such as [open, closed]")
     return names
 
 
@@ -350,6 +350,9 @@ def _final_validate(config: ConfigType) -> None:
     else:
         has_words = CONF_MICROPHONE in config
         unknown_below = config.get(CONF_UNKNOWN_BELOW, _words_limit(bundle) if has_words else 0.0)
+        if len(classes) == 1 and not unknown_below:
+            fix = "set `unknown_below`, such as 70%, or add another class"
+            raise cv.Invalid(f"With one class, the board would answer it to everything; {fix}", [CONF_CLASSES])
         fleet = _image.Fleet(classes, front, has_words, keep, unknown_below, nearest=CONF_LEVELS in config)
     if CONF_HOLD in config:
         fleet = replace(fleet, hold_ms=config[CONF_HOLD].total_milliseconds)
