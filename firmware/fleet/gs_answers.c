@@ -64,3 +64,4 @@ void gs_answers_merge(gs_fleet_t *fleet)
 
 #define GS_PARTS
 #include "gs_discriminant.c"
+#include "gs_typed.c"

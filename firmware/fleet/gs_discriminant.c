@@ -14,23 +14,24 @@
 
 enum { CENTRE, NEXT_CLASS, TURN, SOLVED };
 
-size_t gs_discriminant_bytes(const gs_config_t *config)
+size_t gs_discriminant_bytes(const gs_config_t *config, const gs_given_t *given)
 {
-    const size_t floats = 2 * (size_t)config->model.parameters + 4 * (size_t)config->row_bytes + config->shard_max;
+    const size_t floats =
+        2 * (size_t)config->model.parameters + 4 * (size_t)config->row_bytes + gs_pool_most(config, given);
     return sizeof(float) * floats + (size_t)config->model.classes * config->row_bytes;
 }
 
-const gs_head_t *gs_discriminant_open(gs_discriminant_t *solver, const gs_ledger_t *ledger, void *memory)
+const gs_head_t *gs_discriminant_open(gs_discriminant_t *solver, gs_pool_t *pool, void *memory)
 {
-    const gs_config_t *config = ledger->owner.config;
+    const gs_config_t *config = pool->ledger->owner.config;
     const size_t features = config->row_bytes;
     float *weights = memory;
-    *solver = (gs_discriminant_t){.ledger = ledger, .centre = weights + 2 * config->model.parameters, .stage = SOLVED};
+    *solver = (gs_discriminant_t){.pool = pool, .centre = weights + 2 * config->model.parameters, .stage = SOLVED};
     solver->residual = solver->centre + features;
     solver->direction = solver->residual + features;
     solver->product = solver->direction + features;
     solver->dots = solver->product + features;
-    solver->means = (int8_t *)(solver->dots + config->shard_max);
+    solver->means = (int8_t *)(solver->dots + gs_pool_most(config, &pool->given));
     solver->heads[0] = (gs_head_t){weights, 0};
     solver->heads[1] = (gs_head_t){weights + config->model.parameters, 0};
     solver->head = solver->heads;
@@ -47,24 +48,24 @@ void gs_discriminant_begin(gs_discriminant_t *solver)
 
 static uint32_t features_of(const gs_discriminant_t *solver)
 {
-    return solver->ledger->owner.config->row_bytes;
+    return solver->pool->given.features;
+}
+
+static const gs_model_t *model_of(const gs_discriminant_t *solver)
+{
+    return &solver->pool->ledger->owner.config->model;
 }
 
 static const uint8_t *sample_at(const gs_discriminant_t *solver, uint32_t rank)
 {
-    return gs_ledger_features(solver->ledger, solver->ledger->order[rank]);
-}
-
-static uint32_t label_at(const gs_ledger_t *ledger, uint32_t rank)
-{
-    return ledger->entries[ledger->order[rank]].label;
+    return gs_pool_features(solver->pool, rank);
 }
 
 /* The rank after the last sample of the class that begins at a rank. */
-static uint32_t end_of_class(const gs_ledger_t *ledger, uint32_t begin)
+static uint32_t end_of_class(const gs_pool_t *pool, uint32_t begin)
 {
     uint32_t end = begin + 1;
-    while (end < ledger->count && label_at(ledger, end) == label_at(ledger, begin)) {
+    while (end < pool->count && gs_pool_label(pool, end) == gs_pool_label(pool, begin)) {
         ++end;
     }
     return end;
@@ -106,7 +107,7 @@ static const float *class_mean(const gs_discriminant_t *solver, uint32_t begin, 
 static void find_dots(const gs_discriminant_t *solver)
 {
     const uint32_t features = features_of(solver);
-    const uint32_t count = solver->ledger->count;
+    const uint32_t count = solver->pool->count;
     for (uint32_t rank = 0; rank < count; rank += SIDE_BY_SIDE) {
         const uint8_t *x[SIDE_BY_SIDE];
         float sums[SIDE_BY_SIDE] = {0};
@@ -132,7 +133,7 @@ static void add_samples(const gs_discriminant_t *solver)
     const uint32_t features = features_of(solver);
     float *restrict product = solver->product;
     uint32_t rank = 0;
-    for (; rank + SIDE_BY_SIDE <= solver->ledger->count; rank += SIDE_BY_SIDE) {
+    for (; rank + SIDE_BY_SIDE <= solver->pool->count; rank += SIDE_BY_SIDE) {
         const uint8_t *x[] = {sample_at(solver, rank), sample_at(solver, rank + 1), sample_at(solver, rank + 2),
                               sample_at(solver, rank + 3)};
         const float u[] = {solver->dots[rank], solver->dots[rank + 1], solver->dots[rank + 2], solver->dots[rank + 3]};
@@ -141,7 +142,7 @@ static void add_samples(const gs_discriminant_t *solver)
             product[i] = half + (float)(x[2][i] - 128) * u[2] + (float)(x[3][i] - 128) * u[3];
         }
     }
-    for (; rank < solver->ledger->count; ++rank) {
+    for (; rank < solver->pool->count; ++rank) {
         const uint8_t *x = sample_at(solver, rank);
         for (uint32_t i = 0; i < features; ++i) {
             product[i] = product[i] + (float)(x[i] - 128) * solver->dots[rank];
@@ -159,9 +160,9 @@ static void find_product(const gs_discriminant_t *solver)
     for (uint32_t i = 0; i < features; ++i) {
         product[i] = (float)PRIOR * SPREAD * SPREAD * solver->direction[i];
     }
-    for (uint32_t begin = 0, end; begin < solver->ledger->count; begin = end) {
+    for (uint32_t begin = 0, end; begin < solver->pool->count; begin = end) {
         float sum = 0.0f;
-        end = end_of_class(solver->ledger, begin);
+        end = end_of_class(solver->pool, begin);
         for (uint32_t rank = begin; rank < end; ++rank) {
             sum = sum + solver->dots[rank];
         }
@@ -177,8 +178,8 @@ static void begin_class(gs_discriminant_t *solver)
 {
     const uint32_t features = features_of(solver);
     solver->begin = solver->end;
-    solver->end = end_of_class(solver->ledger, solver->begin);
-    solver->label = label_at(solver->ledger, solver->begin);
+    solver->end = end_of_class(solver->pool, solver->begin);
+    solver->label = gs_pool_label(solver->pool, solver->begin);
     const float *mean = class_mean(solver, solver->begin, solver->end);
     for (uint32_t i = 0; i < features; ++i) {
         solver->direction[i] = solver->residual[i] = mean[i] - solver->centre[i];
@@ -210,14 +211,14 @@ static void take_turn(gs_discriminant_t *solver)
 
 static float *biases_of(const gs_discriminant_t *solver)
 {
-    return solver->head->weights + solver->ledger->owner.config->model.classes * features_of(solver);
+    return solver->head->weights + model_of(solver)->classes * features_of(solver);
 }
 
 /* The scatter is a sum; times the count of samples, the scores are those of a covariance, and so logarithms of odds. */
 static void end_class(gs_discriminant_t *solver)
 {
     const uint32_t features = features_of(solver);
-    const float samples = (float)(solver->ledger->count + PRIOR);
+    const float samples = (float)(solver->pool->count + PRIOR);
     float *w = solver->head->weights + solver->label * features;
     const float of_mean = dot(class_mean(solver, solver->begin, solver->end), w, features);
     const float of_centre = dot(solver->centre, w, features);
@@ -232,10 +233,10 @@ static void end_class(gs_discriminant_t *solver)
 /* Averaged over the samples' classes, any window scores at least -widest, so these classes never win. */
 static void rule_out_absent(gs_discriminant_t *solver)
 {
-    const gs_ledger_t *ledger = solver->ledger;
-    for (uint32_t label = 0, rank = 0; ledger->count > 0 && label < ledger->owner.config->model.classes; ++label) {
-        if (rank < ledger->count && label_at(ledger, rank) == label) {
-            rank = end_of_class(ledger, rank);
+    const gs_pool_t *pool = solver->pool;
+    for (uint32_t label = 0, rank = 0; pool->count > 0 && label < model_of(solver)->classes; ++label) {
+        if (rank < pool->count && gs_pool_label(pool, rank) == label) {
+            rank = end_of_class(pool, rank);
         } else {
             biases_of(solver)[label] = -solver->widest - MARGIN;
         }
@@ -244,24 +245,24 @@ static void rule_out_absent(gs_discriminant_t *solver)
 
 static void begin_head(gs_discriminant_t *solver)
 {
-    const gs_config_t *config = solver->ledger->owner.config;
-    memset(solver->head->weights, 0, sizeof(float) * config->model.parameters);
+    gs_pool_sort(solver->pool);
+    memset(solver->head->weights, 0, sizeof(float) * model_of(solver)->parameters);
     solver->head->classes = solver->end = 0;
     solver->widest = 0.0f;
-    if (solver->ledger->count > 0) {
-        find_mean(solver, 0, solver->ledger->count, solver->centre);
+    if (solver->pool->count > 0) {
+        find_mean(solver, 0, solver->pool->count, solver->centre);
     }
 }
 
 const gs_head_t *gs_discriminant_work(gs_discriminant_t *solver)
 {
-    const uint32_t pass = solver->ledger->count * features_of(solver);
+    const uint32_t pass = (solver->pool->ledger->count + solver->pool->given.examples) * features_of(solver);
     for (uint32_t products = 0; products < PIECE_PRODUCTS && solver->stage != SOLVED;) {
         if (solver->stage == CENTRE) {
             begin_head(solver);
             products += pass;
             solver->stage = NEXT_CLASS;
-        } else if (solver->stage == NEXT_CLASS && solver->end == solver->ledger->count) {
+        } else if (solver->stage == NEXT_CLASS && solver->end == solver->pool->count) {
             rule_out_absent(solver);
             solver->stage = SOLVED;
         } else if (solver->stage == NEXT_CLASS) {
@@ -281,35 +282,38 @@ const gs_head_t *gs_discriminant_work(gs_discriminant_t *solver)
 
 void gs_discriminant_set_means(gs_discriminant_t *solver)
 {
-    const gs_ledger_t *ledger = solver->ledger;
+    const gs_pool_t *pool = solver->pool;
     const uint32_t features = features_of(solver);
-    memset(solver->means, 0, (size_t)ledger->owner.config->model.classes * features);
-    for (uint32_t begin = 0, end; begin < ledger->count; begin = end) {
-        end = end_of_class(ledger, begin);
+    memset(solver->means, 0, (size_t)model_of(solver)->classes * features);
+    for (uint32_t begin = 0, end; begin < pool->count; begin = end) {
+        end = end_of_class(pool, begin);
         const float *mean = class_mean(solver, begin, end);
-        int8_t *rounded = solver->means + label_at(ledger, begin) * features;
+        int8_t *rounded = solver->means + gs_pool_label(pool, begin) * features;
         for (uint32_t i = 0; i < features; ++i) {
             rounded[i] = (int8_t)gs_rintf(mean[i]);
         }
     }
 }
 
-float gs_discriminant_distance(const gs_discriminant_t *solver, const uint8_t *features, uint32_t label)
+float gs_cosine_distance(const uint8_t *features, const int8_t *direction, uint32_t count)
 {
-    const uint32_t count = features_of(solver);
-    const int8_t *mean = solver->means + label * count;
     int32_t both = 0;
-    int32_t own = 0;
-    int32_t other = 0;
+    int32_t window_squared = 0;
+    int32_t direction_squared = 0;
     for (uint32_t i = 0; i < count; ++i) {
         const int32_t x = features[i] - 128;
-        /* Not x * mean[i]: for processors with VNNI, gcc 12.2 takes x for an unsigned byte in that product. */
-        both += features[i] * mean[i] - 128 * mean[i];
-        own += x * x;
-        other += mean[i] * mean[i];
+        /* Not x * direction[i]: for processors with VNNI, gcc 12.2 takes x for an unsigned byte in that product. */
+        both += features[i] * direction[i] - 128 * direction[i];
+        window_squared += x * x;
+        direction_squared += direction[i] * direction[i];
     }
-    const float lengths = gs_sqrtf((float)own * (float)other);
+    const float lengths = gs_sqrtf((float)window_squared * (float)direction_squared);
     return lengths > 0.0f ? 1.0f - (float)both / lengths : 1.0f;
+}
+
+float gs_discriminant_distance(const gs_discriminant_t *solver, const uint8_t *features, uint32_t label)
+{
+    return gs_cosine_distance(features, solver->means + label * features_of(solver), features_of(solver));
 }
 
 #endif

@@ -1,9 +1,9 @@
-/* A linear discriminant of a ledger's samples, solved class by class with conjugate gradients (SPEC.md 15.13). It keeps no
+/* A linear discriminant of a pool's samples, solved class by class with conjugate gradients (SPEC.md 15.13). It keeps no
    matrix: a turn goes through the samples twice. The result depends only on the set of samples. */
 #ifndef GS_DISCRIMINANT_H
 #define GS_DISCRIMINANT_H
 
-#include "gs_ledger.h"
+#include "gs_given.h"
 
 typedef struct {
     float *weights;   /* of a dense layer: [classes][features], then the biases */
@@ -11,7 +11,7 @@ typedef struct {
 } gs_head_t;
 
 typedef struct {
-    const gs_ledger_t *ledger;
+    gs_pool_t *pool;
     gs_head_t heads[2];
     gs_head_t *head; /* that is being solved; the other one answers */
     int8_t *means;   /* [classes][features] of the head that answers, rounded, as bytes less 128 */
@@ -30,12 +30,12 @@ typedef struct {
     uint8_t stage;
 } gs_discriminant_t;
 
-size_t gs_discriminant_bytes(const gs_config_t *config);
+size_t gs_discriminant_bytes(const gs_config_t *config, const gs_given_t *given);
 
 /* `memory` has gs_discriminant_bytes, zeroed and aligned to 4. Returns the head that answers, which has learned nothing. */
-const gs_head_t *gs_discriminant_open(gs_discriminant_t *solver, const gs_ledger_t *ledger, void *memory);
+const gs_head_t *gs_discriminant_open(gs_discriminant_t *solver, gs_pool_t *pool, void *memory);
 
-/* Begin anew. Call it after every change of the ledger's entries. */
+/* Begin anew. Call it after every change of the ledger's entries. The next piece of work sorts the pool. */
 void gs_discriminant_begin(gs_discriminant_t *solver);
 
 /* Do a piece of work: 131,072 products and at most one more turn. Returns the head once it is solved, and NULL before. From
@@ -46,7 +46,10 @@ const gs_head_t *gs_discriminant_work(gs_discriminant_t *solver);
    them, so nobody may ask for a distance meanwhile. */
 void gs_discriminant_set_means(gs_discriminant_t *solver);
 
-/* 1 - the cosine between a window's features and the mean of a class. */
+/* 1 - the cosine between a window's features, less 128, and a direction. It is 1 if either has no length. */
+float gs_cosine_distance(const uint8_t *features, const int8_t *direction, uint32_t count);
+
+/* The same for the mean of a class. */
 float gs_discriminant_distance(const gs_discriminant_t *solver, const uint8_t *features, uint32_t label);
 
 #endif

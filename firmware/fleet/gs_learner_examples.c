@@ -5,6 +5,7 @@
 #include "gs_nearest.h"
 #include "gs_nn.h"
 #include "gs_sync.h"
+#include "gs_typed.h"
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 
@@ -15,7 +16,9 @@
 
 typedef struct {
     gs_ledger_t ledger;
+    gs_pool_t pool;
     gs_discriminant_t solver;
+    gs_typed_t typed;
     gs_sync_t sync;
     gs_nearest_t nearest;
     bool is_solving;
@@ -29,13 +32,15 @@ typedef struct {
     float range[2];       /* of the scores of the samples that were measured for the owner */
 } examples_t;
 
-enum { EXAMPLES_STATE, EXAMPLES_LEDGER, EXAMPLES_SOLVER, EXAMPLES_SYNC, EXAMPLES_PARTS };
+enum { EXAMPLES_STATE, EXAMPLES_LEDGER, EXAMPLES_POOL, EXAMPLES_SOLVER, EXAMPLES_TYPED, EXAMPLES_SYNC, EXAMPLES_PARTS };
 
-static size_t list_examples_parts(const gs_config_t *config, size_t parts[EXAMPLES_PARTS])
+static size_t list_examples_parts(const gs_config_t *config, const gs_given_t *given, size_t parts[EXAMPLES_PARTS])
 {
     parts[EXAMPLES_STATE] = sizeof(examples_t);
     parts[EXAMPLES_LEDGER] = gs_ledger_bytes(config);
-    parts[EXAMPLES_SOLVER] = gs_discriminant_bytes(config);
+    parts[EXAMPLES_POOL] = gs_pool_bytes(config, given);
+    parts[EXAMPLES_SOLVER] = gs_discriminant_bytes(config, given);
+    parts[EXAMPLES_TYPED] = gs_typed_bytes(given);
     parts[EXAMPLES_SYNC] = gs_sync_bytes(config);
     return gs_parts_align(parts, EXAMPLES_PARTS);
 }
@@ -51,14 +56,17 @@ static size_t examples_bytes(const gs_config_t *config, const gs_learning_t *lea
     const gs_model_t *model = &config->model;
     size_t parts[EXAMPLES_PARTS];
     size_t names_bytes;
+    gs_given_t given;
     (void)gs_config_block(config, GS_BLOCK_CLASSES, &names_bytes);
     const bool is_dense = model->layers == 1 && gs_model_is_perceptron(model) && model->classes <= EXAMPLES_FREE;
     const bool fits = config->shard_max <= GS_EXAMPLES_MAX && config->row_bytes <= GS_FLASH_SECTOR_BYTES / 2;
-    const bool is_taken = is_dense && fits && names_bytes == 4 * (size_t)model->classes;
-    if (!is_taken || (learning->options_bytes && !examples_is_nearest(learning))) {
+    const bool is_taken =
+        is_dense && fits && names_bytes == 4 * (size_t)model->classes && gs_given_load(&given, config);
+    if (!is_taken || (learning->options_bytes && (!examples_is_nearest(learning) || given.wordings > 0))) {
         return 0;
     }
-    return list_examples_parts(config, parts) + (examples_is_nearest(learning) ? gs_nearest_bytes(config) : 0);
+    return list_examples_parts(config, &given, parts) +
+           (examples_is_nearest(learning) ? gs_nearest_bytes(config, &given) : 0);
 }
 
 /* --- journal and owner ------------------------------------------------------------------------------------------ */
@@ -167,12 +175,16 @@ static gs_err_t examples_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES]
                                      .on_change = examples_on_change,
                                      .on_evict = examples_on_evict};
     (void)key;
-    const size_t parts_bytes = list_examples_parts(fleet->config, parts);
+    (void)gs_given_load(&own->pool.given, fleet->config);
+    const size_t parts_bytes = list_examples_parts(fleet->config, &own->pool.given, parts);
     own->nearest.rows = examples_is_nearest(&fleet->learning) ? (uint8_t *)own + parts_bytes : NULL;
     gs_parts_place(parts, EXAMPLES_PARTS, own, at);
     gs_ledger_open(&own->ledger, &owner, &fleet->port.samples, at[EXAMPLES_LEDGER]);
     gs_sync_open(&own->sync, fleet, &own->ledger, at[EXAMPLES_SYNC]);
-    const gs_head_t *head = gs_discriminant_open(&own->solver, &own->ledger, at[EXAMPLES_SOLVER]);
+    own->pool.ledger = &own->ledger;
+    own->pool.order = at[EXAMPLES_POOL];
+    gs_typed_open(&own->typed, &own->pool, at[EXAMPLES_TYPED]);
+    const gs_head_t *head = gs_discriminant_open(&own->solver, &own->pool, at[EXAMPLES_SOLVER]);
     fleet->learned = (gs_learned_t){.config = fleet->config, .weights = head->weights, .scratch = fleet->room};
     fleet->ranges = own->range;
     fleet->samples = own->ledger.count;
@@ -181,7 +193,7 @@ static gs_err_t examples_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES]
     if (own->ledger.is_updated) {
         gs_update_tell_samples(fleet, own->ledger.lost);
     }
-    if (own->ledger.count > 0) {
+    if (own->ledger.count > 0 || own->pool.given.rows) {
         own->is_solving = true;
         gs_discriminant_begin(&own->solver);
     }
@@ -278,20 +290,27 @@ static void examples_undo_lesson(gs_fleet_t *fleet, examples_t *own)
     }
 }
 
-/* Once the class means are up to date: warn if the last lesson's word is within the limit of another class. */
-static void examples_compare_lesson(gs_fleet_t *fleet, examples_t *own)
+static float examples_distance(const examples_t *own, const uint8_t *features, uint8_t label)
 {
-    const gs_entry_t *last = own->owes_comparison ? gs_ledger_last_taught(&own->ledger) : NULL;
-    own->owes_comparison = false;
-    if (!last || fleet->learning.unknown_below == 0.0f || !gs_lesson_is_of_sound(fleet, last->label)) {
+    return gs_typed_is_in_use(&own->typed, label) ? gs_typed_distance(&own->typed, features, label)
+                                                  : gs_discriminant_distance(&own->solver, features, label);
+}
+
+/* Once the class means are up to date: warn if the last lesson's word is within the limit of another class. Two typed
+   commands may be that close by design, so the lesson must then also fit the other's text better. */
+static void examples_compare_lesson(gs_fleet_t *fleet, examples_t *own, const gs_entry_t *last)
+{
+    if (fleet->learning.unknown_below == 0.0f || !gs_lesson_is_of_sound(fleet, last->label)) {
         return;
     }
     const uint8_t *features = gs_ledger_offer(&own->ledger, last).features;
     float least = 1.0f - fleet->learning.unknown_below;
     uint8_t closest = last->label;
     for (uint8_t label = 0; label < fleet->config->model.classes; ++label) {
-        const float distance = gs_discriminant_distance(&own->solver, features, label);
-        if (label != last->label && distance < least) {
+        const float distance = examples_distance(own, features, label);
+        const bool are_typed = gs_typed_is_in_use(&own->typed, label) && gs_typed_is_in_use(&own->typed, last->label);
+        const bool is_told_apart = are_typed && gs_typed_prefers(&own->typed, features, last->label, label);
+        if (label != last->label && distance < least && !is_told_apart) {
             least = distance;
             closest = label;
         }
@@ -355,29 +374,49 @@ static gossamer_err_t examples_undo(gs_fleet_t *fleet)
 
 /* --- work ------------------------------------------------------------------------------------------------------- */
 
+/* A new wording can be overruled by old lessons, so each start names the classes whose text has no effect. */
+static void examples_list_overruled(gs_fleet_t *fleet, const examples_t *own)
+{
+    for (uint8_t label = 0; label < fleet->config->model.classes; ++label) {
+        if (gs_typed_is_overruled(&own->typed, label)) {
+            gs_owner_log(fleet, "the @ class follows its lessons, which sound nothing like its text", label + 1u, 0);
+        }
+    }
+}
+
 static void examples_solve(gs_fleet_t *fleet, examples_t *own)
 {
-    const gs_ledger_t *ledger = &own->ledger;
+    const gs_pool_t *pool = &own->pool;
     const gs_head_t *head = gs_discriminant_work(&own->solver);
     if (!head) {
         return;
     }
     /* One class wins every window, so only a limit on the distance makes its answers mean anything. */
-    const bool is_alone = head->classes == 1 && fleet->learning.unknown_below == 0.0f;
+    const bool has_wordings = pool->given.wordings > 0;
+    const bool is_alone = head->classes == 1 && fleet->learning.unknown_below == 0.0f && !has_wordings;
+    const gs_entry_t *last = own->owes_comparison ? gs_ledger_last_taught(&own->ledger) : NULL;
+    const bool was_typed = last && gs_typed_is_in_use(&own->typed, last->label);
     own->is_solving = false;
+    own->owes_comparison = false;
     ++fleet->round;
     gs_fleet_enter(fleet);
     gs_discriminant_set_means(&own->solver);
+    gs_typed_refine(&own->typed, own->solver.product); /* The solver has finished with it. */
     if (own->nearest.rows) {
-        gs_nearest_copy(&own->nearest, ledger);
+        gs_nearest_copy(&own->nearest, pool);
     }
     fleet->learned.weights = head->weights;
-    fleet->learned.rounds = head->classes == 0 || is_alone ? 0 : fleet->round;
+    fleet->learned.rounds = (head->classes == 0 && !has_wordings) || is_alone ? 0 : fleet->round;
     gs_fleet_leave(fleet);
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_ONE_CLASS,
-                         is_alone && ledger->entries[ledger->order[0]].label != fleet->fleet.background);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_ONE_CLASS, is_alone && gs_pool_label(pool, 0) != fleet->fleet.background);
     gs_notes_report_solution(fleet, true);
-    examples_compare_lesson(fleet, own);
+    if (was_typed && gs_typed_is_overruled(&own->typed, last->label)) {
+        examples_tell_lesson(fleet, GS_LESSON_UNLIKE, last->label, 0);
+    } else if (last) {
+        examples_compare_lesson(fleet, own, last);
+    } else if (fleet->round == 1) {
+        examples_list_overruled(fleet, own);
+    }
     if (fleet->port.on_round) {
         fleet->port.on_round(fleet->port.ctx, fleet->round, -1.0f);
     }
@@ -431,6 +470,9 @@ static float examples_guess(const gs_fleet_t *fleet, const uint8_t *features, go
     }
     guess->label = (uint8_t)gs_node_guess(&fleet->learned, features, &guess->probability);
     guess->distance = gs_discriminant_distance(&own->solver, features, guess->label);
+    if (own->pool.given.wordings > 0 && guess->round > 0) {
+        gs_typed_guess(&own->typed, features, guess);
+    }
     return 1.0f - guess->distance;
 }
 

@@ -61,6 +61,8 @@ void gs_lesson_tell(gs_fleet_t *fleet)
         [GS_LESSON_NO_UNDO] = "this board has no lesson to undo; only the last one can be undone",
         [GS_LESSON_RATE] = "the lesson of the @ class is refused, as the audio has a wrong sample rate; check the "
                            "microphone's clock",
+        [GS_LESSON_UNLIKE] = "the lessons of the @ class sound nothing like its text, so only they count now; undo the "
+                             "last one if it was a mistake",
     };
     const gs_lesson_t *lesson = &fleet->shown.lesson;
     if (texts[lesson->outcome]) {

@@ -6,28 +6,28 @@
 #include <string.h>
 
 #include "gossamer.h"
-#include "gs_ledger.h"
+#include "gs_given.h"
 #include "gs_math.h"
 
 typedef struct {
-    uint8_t *rows; /* in the ledger's order, each a label and its features; NULL: the option is not set */
+    uint8_t *rows; /* in the pool's order, each a label and its features; NULL: the option is not set */
     uint32_t count;
     uint32_t features;
 } gs_nearest_t;
 
-static inline size_t gs_nearest_bytes(const gs_config_t *config)
+static inline size_t gs_nearest_bytes(const gs_config_t *config, const gs_given_t *given)
 {
-    return (config->shard_max + 1) * (1 + (size_t)config->row_bytes);
+    return (gs_pool_most(config, given) + 1) * (1 + (size_t)config->row_bytes);
 }
 
-static inline void gs_nearest_copy(gs_nearest_t *nearest, const gs_ledger_t *ledger)
+static inline void gs_nearest_copy(gs_nearest_t *nearest, const gs_pool_t *pool)
 {
-    nearest->count = ledger->count;
-    nearest->features = (uint32_t)ledger->owner.config->row_bytes;
+    nearest->count = pool->count;
+    nearest->features = pool->given.features;
     uint8_t *row = nearest->rows;
-    for (uint32_t rank = 0; rank < ledger->count; ++rank, row += 1 + nearest->features) {
-        row[0] = ledger->entries[ledger->order[rank]].label;
-        memcpy(row + 1, gs_ledger_features(ledger, ledger->order[rank]), nearest->features);
+    for (uint32_t rank = 0; rank < pool->count; ++rank, row += 1 + nearest->features) {
+        row[0] = gs_pool_label(pool, rank);
+        memcpy(row + 1, gs_pool_features(pool, rank), nearest->features);
     }
 }
 

@@ -19,7 +19,7 @@ from gossamer.fleet._building.front import front_block, front_tables
 from gossamer.fleet._building.recordings import measure_scaling as measure_scaling
 from gossamer.fleet._building.voters import asking_blocks, read_voters
 from gossamer.fleet.trace import Trace
-from gossamer.spec import Roles
+from gossamer.spec import GivenRows, Roles
 from gossamer.spec.constants import (
     FLEET_VERSION,
     FLEET_WORDS,
@@ -42,10 +42,12 @@ def build_fleet_image(
     read: Mapping[Path, Trace] = MappingProxyType({}),
     scaling: F32 | None = None,
     given: F32 | None = None,
+    rows: GivenRows | None = None,
 ) -> bytes:
     """Return the image, with a `scaling` as `scaling_of` gives it, or else that of the fleet's traces.
 
     `given` are the weights [P] of a fleet with `model.weights`; `_given.image_of` reads and checks them.
+    `rows` replace the examples and wordings that the fleet file makes boards start with.
     Raises RunError where the traces cannot be read.
     """
     own, front = fleet.own, fleet.own.front
@@ -91,6 +93,8 @@ def build_fleet_image(
     if own.drift_percent:
         behind += pack_block(Block.DRIFT, struct.pack("<I", own.drift_percent))
     behind += asking_blocks(fleet, voters)
+    if known := (rows or GivenRows()).pack():  # They do not count towards `model`, so boards may differ in them.
+        behind += pack_block(Block.GIVEN, known)
 
     def image_with(roles: Roles) -> bytes:
         return build_node_image(fleet, behind=behind + roles.block(), given=given)
@@ -130,6 +134,12 @@ def scaling_of(image: bytes) -> F32:
     """Return the mean and gain of an image's features, [2, features]."""
     parsed = parse_image(image)
     return np.frombuffer(parsed.blocks[Block.FLEET], "<f4", 2 * parsed.test_x.shape[1], _WORDS.size).reshape(2, -1)
+
+
+def given_rows_of(image: bytes) -> GivenRows:
+    """Return the examples and wordings that boards with an image start with."""
+    parsed = parse_image(image)
+    return GivenRows.parse(parsed.blocks.get(Block.GIVEN, b""), parsed.test_x.shape[1])
 
 
 def has_same_front(fleet: Fleet, image: bytes) -> bool:

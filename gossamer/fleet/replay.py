@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from gossamer.errors import RunError
 from gossamer.fleet._releases.editions import Editions
 from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import F32
+from gossamer.fleet.image import F32, given_rows_of
 from gossamer.fleet.journal import CHAPTER, SAMPLE, Entry, NoJournalError, read_journal
 from gossamer.fleet.twin import KEY, SolvingTwin, Twin, tensor_crcs
 from gossamer.spec.constants import Note
@@ -106,7 +106,7 @@ class _Life:
         fleet = self._edition.fleet
         if fleet.learner.trains:
             return Twin(self._edition.image, fleet.rules.network, self._made, self._edition.rules)
-        return SolvingTwin(fleet.learner, self._samples.values())
+        return SolvingTwin(fleet.learner, self._samples.values(), given_rows_of(self._edition.image).examples)
 
     def _follow(self, entry: Entry) -> str | None:
         """Do what a note says; return what differs."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import zlib
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from functools import cache
 from pathlib import Path
 from typing import Any, Final
@@ -14,7 +14,7 @@ from gossamer.errors import RunError
 from gossamer.fleet.image import F32
 from gossamer.fleet.journal import SAMPLE
 from gossamer.native import FAST, FIRMWARE, core_sources, declarations, shared_library
-from gossamer.spec import FleetLearner
+from gossamer.spec import FleetLearner, Row
 from gossamer.spec.constants import KEY_BYTES, Note
 from gossamer.spec.nn import Model
 
@@ -67,10 +67,15 @@ class Twin:
 
 
 class SolvingTwin:
-    """Follow the notes of a learner that solves its weights from `samples`, a view of its notes SAMPLE."""
+    """Follow the notes of a learner that solves its weights from `samples`, a view of its notes SAMPLE.
 
-    def __init__(self, learner: FleetLearner, samples: Collection[bytes]) -> None:
-        self._learner, self._samples = learner, samples
+    `given` are the examples that the board's image holds.
+    """
+
+    def __init__(self, learner: FleetLearner, samples: Collection[bytes], given: Sequence[Row] = ()) -> None:
+        self._learner = learner
+        self._samples = samples
+        self._given = b"".join(SAMPLE.pack(0, label, 0) + features for label, features in given)
 
     def follow(self, kind: Note, data: bytes) -> bool:
         """Return whether a board can have written a note."""
@@ -80,5 +85,6 @@ class SolvingTwin:
 
     def weights(self) -> F32 | None:
         """Return the weights [P]; None if the learner solves none."""
-        notes = np.frombuffer(b"".join(self._samples), np.uint8).reshape(-1, SAMPLE.size + self._learner.features)
+        content = self._given + b"".join(self._samples)
+        notes = np.frombuffer(content, np.uint8).reshape(-1, SAMPLE.size + self._learner.features)
         return self._learner.solve(notes[:, SAMPLE.size :], notes[:, 2])

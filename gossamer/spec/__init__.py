@@ -14,6 +14,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.spec._fronts.model import Model
     from gossamer.spec._fronts.words import LEVELS, Words
     from gossamer.spec._frugal import FrugalNodes
+    from gossamer.spec._given import GivenRows, Row
     from gossamer.spec._learners import FleetLearner, learner_class, learner_named
     from gossamer.spec._learners.anomaly import ANOMALY, NEAREST, NORMAL
     from gossamer.spec._learners.examples import SPREAD

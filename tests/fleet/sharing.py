@@ -16,6 +16,7 @@ import numpy as np
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet.image import build_fleet_image
 from gossamer.native import CHECKED, FIRMWARE, core_sources, executable
+from gossamer.spec import GivenRows
 from gossamer.spec._learners.examples import Examples
 from gossamer.spec.constants import Trouble
 
@@ -84,12 +85,12 @@ class House:
         self._process.communicate(timeout=60)
         assert self._process.returncode == 0
 
-    def build(self, *overrides: str, gain: float = 1) -> Fleet:
+    def build(self, *overrides: str, gain: float = 1, rows: GivenRows | None = None) -> Fleet:
         """Make the image with which boards start from now on; readings become features unchanged."""
         (self._folder / "fleet.toml").write_text(LEARNERS[self.learner])
         self.fleet = load_fleet(self._folder / "fleet.toml", overrides)
         scaling = np.repeat(np.array([[128], [gain]], np.float32), self.fleet.own.front.features, axis=1)
-        self._image.write_bytes(build_fleet_image(self.fleet, scaling=scaling))
+        self._image.write_bytes(build_fleet_image(self.fleet, scaling=scaling, rows=rows))
         return self.fleet
 
     def say(self, *words: object) -> list[str]:

@@ -56,7 +56,7 @@ def _lessons_added(before: Status, now: Status) -> int:
     new = now.outcomes - (before.outcomes if before.outcomes <= now.outcomes else 0)  # fewer after a restart
     if new and now.outcome in (Lesson.TAUGHT, Lesson.CLIPPED):
         return 1
-    if now.outcome == Lesson.CLOSE:
+    if now.outcome in (Lesson.CLOSE, Lesson.UNLIKE):
         return int(new > 1)
     return -1 if now.outcome == Lesson.UNDONE and new == 1 else 0
 

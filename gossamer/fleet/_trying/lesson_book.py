@@ -15,7 +15,11 @@ _WITHDRAWN: Final[dict[int, str]] = {
     Lesson.RATE: "refused: wrong sample rate",
     Lesson.UNDONE: "undone",
 }
-_DOUBTED: Final[dict[int, str]] = {Lesson.CLIPPED: "clipped", Lesson.CLOSE: "close to another class"}
+_DOUBTED: Final[dict[int, str]] = {
+    Lesson.CLIPPED: "clipped",
+    Lesson.CLOSE: "close to another class",
+    Lesson.UNLIKE: "unlike its text",
+}
 _ERRORS: Final = {1: "refused: too soon", 2: "refused: no readings"}  # by `gossamer_err_t`
 
 

@@ -347,6 +347,9 @@ static std::string describe_lesson(uint32_t outcome, const std::string &name, co
     case GS_LESSON_CLOSE:
         return "'" + name + "' sounds like '" + other +
                "'; undo it if it was a mistake, or choose words that differ more";
+    case GS_LESSON_UNLIKE:
+        return "The lessons of '" + name +
+               "' sound nothing like its text, so only they count now; undo the last one if it was a mistake";
     case GS_LESSON_UNDONE:
         return "Undid the last lesson, of '" + name + "'";
     case GS_LESSON_NO_UNDO:

@@ -1,0 +1,38 @@
+/* Typed commands: the prototype of each wording, refined by the lessons that sound like it (SPEC.md 15.22). */
+#ifndef GS_TYPED_H
+#define GS_TYPED_H
+
+#include "gossamer.h"
+#include "gs_given.h"
+
+typedef struct {
+    const gs_pool_t *pool;
+    int8_t *prototypes; /* [wordings][features] */
+    bool *is_overruled; /* [wordings]: the lessons of its class sound nothing like the text, and decide alone */
+    bool has_samples;   /* The pool had some when the prototypes were computed. */
+} gs_typed_t;
+
+size_t gs_typed_bytes(const gs_given_t *given);
+
+/* `memory` has gs_typed_bytes, zeroed. */
+void gs_typed_open(gs_typed_t *typed, const gs_pool_t *pool, void *memory);
+
+/* Compute the prototypes from a sorted pool. `scratch` has one float per feature. Nobody may use them meanwhile. */
+void gs_typed_refine(gs_typed_t *typed, float *scratch);
+
+/* Whether a class has wordings, and its lessons have not overruled them. */
+bool gs_typed_is_in_use(const gs_typed_t *typed, uint8_t label);
+
+/* Whether a class has wordings that its lessons have overruled. */
+bool gs_typed_is_overruled(const gs_typed_t *typed, uint8_t label);
+
+/* The distance from a window's features to a class whose wordings are in use. */
+float gs_typed_distance(const gs_typed_t *typed, const uint8_t *features, uint8_t label);
+
+/* Whether the features fit a text of class `label` at least as well as any text of class `other`, without lessons. */
+bool gs_typed_prefers(const gs_typed_t *typed, const uint8_t *features, uint8_t label, uint8_t other);
+
+/* Correct the discriminant's guess, in which `label`, `probability` and `distance` are set. */
+void gs_typed_guess(const gs_typed_t *typed, const uint8_t *features, gossamer_guess_t *guess);
+
+#endif
