@@ -20,9 +20,9 @@ gs_entry_t *gs_ledger_entry_at(const gs_ledger_t *ledger, uint32_t rank)
     return &ledger->entries[ledger->order[rank]];
 }
 
-uint8_t gs_ledger_find(const gs_ledger_t *ledger, uint16_t board, uint32_t life)
+uint8_t gs_ledger_find_among(const gs_ledger_t *ledger, uint16_t board, uint32_t life, uint8_t first, uint8_t end)
 {
-    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
+    for (uint8_t slot = first; slot < end; ++slot) {
         if (ledger->sources[slot].have && gs_ledger_key(ledger, slot) == gs_source_key(board, life)) {
             return slot;
         }

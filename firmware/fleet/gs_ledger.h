@@ -175,8 +175,14 @@ static inline bool gs_ledger_is_copy(const gs_entry_t *entry)
     return entry->version > GS_COPIES_ABOVE && entry->replaces > 0 && entry->replaces < GS_COPIES_ABOVE;
 }
 
-/* The slot of a source, or GS_NO_SOURCE. */
-uint8_t gs_ledger_find(const gs_ledger_t *ledger, uint16_t board, uint32_t life);
+/* The slot of a source among the slots from `first` to before `end`, or GS_NO_SOURCE. */
+uint8_t gs_ledger_find_among(const gs_ledger_t *ledger, uint16_t board, uint32_t life, uint8_t first, uint8_t end);
+
+/* The slot of a shared source, or GS_NO_SOURCE. */
+static inline uint8_t gs_ledger_find(const gs_ledger_t *ledger, uint16_t board, uint32_t life)
+{
+    return gs_ledger_find_among(ledger, board, life, 0, GS_SOURCES_MAX);
+}
 
 /* The slot that a new source would get, or GS_NO_SOURCE. One without entries only takes a free slot. */
 uint8_t gs_ledger_room(const gs_ledger_t *ledger, uint16_t board, uint32_t life, bool has_entries);

@@ -123,8 +123,7 @@ void gs_ledger_rescue(gs_ledger_t *ledger);
 /* Then forget those sources, so that the neighbours supply them again. */
 void gs_ledger_free_incomplete(gs_ledger_t *ledger);
 
-/* As gs_ledger_find and gs_ledger_admit, among the rescued sources. */
-uint8_t gs_ledger_find_rescued(const gs_ledger_t *ledger, uint16_t board, uint32_t life);
+/* As gs_ledger_admit, among the rescued sources. */
 uint8_t gs_ledger_admit_rescued(gs_ledger_t *ledger, uint16_t board, uint32_t life);
 
 /* Remove the rescued entries that a shared source has reached again: it either holds them, or knows that they were removed. */

@@ -30,7 +30,7 @@ static uint8_t slot_of_record(const gs_ledger_t *ledger, uint8_t kind, const uin
     const uint16_t board = gs_load_u16(data + AT_BOARD);
     const uint32_t life = gs_load_u32(data + AT_LIFE);
     if (is_rescued(kind)) {
-        return gs_ledger_find_rescued(ledger, board, life);
+        return gs_ledger_find_among(ledger, board, life, GS_RESCUED, GS_SLOTS);
     }
     return data[AT_OWN] == OF_DRAFTS ? GS_DRAFTS : gs_ledger_find(ledger, board, life);
 }

@@ -140,19 +140,9 @@ void gs_ledger_mark_checksums(gs_ledger_t *ledger)
 
 /* --- rescued entries -------------------------------------------------------------------------------------------- */
 
-uint8_t gs_ledger_find_rescued(const gs_ledger_t *ledger, uint16_t board, uint32_t life)
-{
-    for (uint8_t slot = GS_RESCUED; slot < GS_SLOTS; ++slot) {
-        if (ledger->sources[slot].have && gs_ledger_key(ledger, slot) == gs_source_key(board, life)) {
-            return slot;
-        }
-    }
-    return GS_NO_SOURCE;
-}
-
 uint8_t gs_ledger_admit_rescued(gs_ledger_t *ledger, uint16_t board, uint32_t life)
 {
-    uint8_t found = gs_ledger_find_rescued(ledger, board, life);
+    uint8_t found = gs_ledger_find_among(ledger, board, life, GS_RESCUED, GS_SLOTS);
     for (uint8_t slot = GS_RESCUED; slot < GS_SLOTS && found == GS_NO_SOURCE; ++slot) {
         if (!ledger->sources[slot].have) {
             ledger->sources[slot] = (gs_source_t){.life = life, .board = board};
@@ -198,7 +188,7 @@ void gs_ledger_free_incomplete(gs_ledger_t *ledger)
 void gs_ledger_drop_rescued(gs_ledger_t *ledger, uint8_t slot)
 {
     const gs_source_t *source = &ledger->sources[slot];
-    const uint8_t rescued = gs_ledger_find_rescued(ledger, source->board, source->life);
+    const uint8_t rescued = gs_ledger_find_among(ledger, source->board, source->life, GS_RESCUED, GS_SLOTS);
     const gs_entry_t *first = rescued == GS_NO_SOURCE ? NULL : gs_ledger_next(ledger, rescued, 0);
     if (first && first->version <= source->have && !is_incomplete(ledger, slot)) {
         gs_ledger_remove_range(ledger, rescued, 0, source->have);

@@ -27,7 +27,7 @@ enum { QUIET = 1, UNASKED = 2 }; /* of ENTRY */
 #define SUMMARY_BYTES (2u + SOURCE_BYTES * GS_SOURCES_MAX)
 #define HELD_MAX ((SUMMARY_BYTES - RANGE_BYTES) / 4)
 
-enum { HEARD, SAID, SEALED, FRAME, PLACES, FRAGMENTS, SYNC_PARTS };
+enum { HEARD, SAID, SEALED, PLACES, FRAGMENTS, SYNC_PARTS };
 
 static size_t message_bytes(const gs_config_t *config)
 {
@@ -42,9 +42,9 @@ static uint32_t fragment_places(const gs_config_t *config)
 
 static size_t list_sync_parts(const gs_config_t *config, size_t parts[SYNC_PARTS])
 {
-    parts[HEARD] = parts[SAID] = message_bytes(config);
-    parts[SEALED] = parts[SAID] + GS_SEAL_BYTES;
-    parts[FRAME] = GS_HEADER_BYTES + parts[SEALED] + GS_TAG_BYTES;
+    parts[HEARD] = message_bytes(config);
+    parts[SEALED] = parts[HEARD] + GS_SEAL_BYTES;
+    parts[SAID] = GS_HEADER_BYTES + parts[SEALED] + GS_TAG_BYTES;
     parts[PLACES] = fragment_places(config) * sizeof(gs_place_t);
     parts[FRAGMENTS] = fragment_places(config) * parts[SEALED];
     return gs_parts_align(parts, SYNC_PARTS);
@@ -72,8 +72,7 @@ void gs_sync_open(gs_sync_t *sync, gs_fleet_t *fleet, gs_ledger_t *ledger, void 
                         .message_bytes = message_bytes(fleet->config),
                         .heard = at[HEARD],
                         .said = at[SAID],
-                        .sealed = at[SEALED],
-                        .frame = at[FRAME]};
+                        .sealed = at[SEALED]};
     gs_seal_derive_key(fleet, sync->key);
     gs_reassembly_init(&sync->fragments, at[PLACES], at[FRAGMENTS], sync->message_bytes + GS_SEAL_BYTES,
                        fragment_places(fleet->config));
@@ -105,13 +104,13 @@ static size_t unseal(gs_sync_t *sync, const gs_frame_t *way, const uint8_t *seal
 
 /* --- saying ----------------------------------------------------------------------------------------------------- */
 
-/* Send so many bytes of `said`. */
+/* Send so many bytes of `said`. Once they are sealed, the frames are packed in their place, so the message is gone afterwards. */
 static void say(gs_sync_t *sync, uint16_t to, size_t len)
 {
     const uint32_t round = sync->has_refused_copy ? LACKS_ROOM : KNOWS_COPIES;
     const gs_frame_t way = {.type = GS_MESSAGE_LEDGER, .src = sync->fleet->id, .dst = to, .round = round};
     const uint32_t bytes = (uint32_t)gs_sync_seal(sync, GS_MESSAGE_LEDGER, to, sync->said, len, sync->sealed);
-    gs_seal_send(sync->fleet, way, sync->sealed, bytes, sync->frame);
+    gs_seal_send(sync->fleet, way, sync->sealed, bytes, sync->said);
 }
 
 static void say_summary(gs_sync_t *sync, uint16_t to, uint8_t flags)

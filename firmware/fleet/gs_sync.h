@@ -32,10 +32,9 @@ typedef struct {
     bool has_refused_copy; /* The ledger has had no room for one since it last pulled. */
     gs_reassembly_t fragments;
     size_t message_bytes; /* of the longest message */
-    uint8_t *heard;       /* a message, */
-    uint8_t *said;        /* another, */
-    uint8_t *sealed;      /* that one sealed, */
-    uint8_t *frame;       /* and a fragment of it */
+    uint8_t *heard;       /* the message that is being answered */
+    uint8_t *said;        /* the message that is being written, and then each of its frames */
+    uint8_t *sealed;      /* that message, encrypted */
 } gs_sync_t;
 
 size_t gs_sync_bytes(const gs_config_t *config);
