@@ -13,5 +13,6 @@ def asset(name: str) -> str:
     return (files("gossamer.report") / "assets" / name).read_text("utf-8")
 
 
-COLORS: Final = 6  # --c0 to --c5 in page.css
+COLORS: Final = 6  # --c0 to --c5 in colors.css
+STYLE: Final = asset("colors.css") + asset("page.css") + asset("boards.css")
 SCRIPT: Final = asset("tooltips.js") + asset("clips.js")

@@ -25,6 +25,10 @@ MODELLED: Final = "Modelled for the ESP32-S3, not measured."
 _SEVERAL_RADIOS: Final = (
     'one radio cannot send on so many links at once; radio.kind = "esp_now" or "wifi" models one shared channel'
 )
+_FLASH_REMEDY: Final = (
+    "the flash wears only while rounds go on, as each writes a checkpoint; for longer use, raise time.round_every_s"
+)
+_FLASH_ENOUGH_H: Final = 10 * 365 * 24
 _NODES_LISTED: Final = 16
 
 
@@ -96,6 +100,7 @@ def cost_lines(cost: Cost) -> list[str]:
         f"modelled, not measured: {duration(cost.seconds)} and {energy} per node over {cost.network}"
         + (f" ({causes})" if causes else ""),
         f"  at {figures['mean current']}, {battery}{flash}",
+        *([f"  {_FLASH_REMEDY}"] if flash and cost.flash_life_h[first] < _FLASH_ENOUGH_H else []),
         *([f"  {_SEVERAL_RADIOS}"] if cost.needs_several_radios else []),
     ]
 

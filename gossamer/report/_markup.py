@@ -26,6 +26,11 @@ def with_units(text: str) -> str:
     return re.sub(r"(?<=\d)(?:%| (s|min|h)\b)", lambda found: f"&nbsp;{found[1] or '%'}", escape(text))
 
 
+def with_code(text: str) -> str:
+    """Return a sentence as `with_units` does, with what stands between backticks marked as code."""
+    return re.sub(r"`([^`]+)`", r"<code>\1</code>", with_units(text))
+
+
 def card(title: str, note: str, inside: str, kind: str = "") -> str:
     """Return a box with a title; `inside` is markup, and `kind` a further CSS class."""
     below = f'<p class="note">{escape(note)}</p>' if note else ""

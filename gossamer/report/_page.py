@@ -7,7 +7,7 @@ from html import escape
 
 from gossamer._results.recorded import Recorded, read_events
 from gossamer.comparison import Comparison
-from gossamer.report._assets import COLORS, SCRIPT, asset
+from gossamer.report._assets import COLORS, SCRIPT, STYLE
 from gossamer.report._boards import boards_section, mend_ended, read_boards
 from gossamer.report._chart import Series, measured_chart, score_chart
 from gossamer.report._clips import clips_section
@@ -135,7 +135,7 @@ def document(title: str, body: str, *, style: str = "", script: str = "") -> str
     return (
         f'<!doctype html><html lang="en"><head><meta charset="utf-8"><title>{escape(title)} - Gossamer</title>'
         '<meta name="viewport" content="width=device-width,initial-scale=1"><link rel="icon" href="data:,">'
-        f"<style>{asset('page.css')}{style}</style></head><body><main>{body}</main>{ending}</body></html>\n"
+        f"<style>{STYLE}{style}</style></head><body><main>{body}</main>{ending}</body></html>\n"
     )
 
 

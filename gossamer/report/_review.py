@@ -13,7 +13,8 @@ from pydantic import TypeAdapter, ValidationError
 from gossamer.errors import RunError
 from gossamer.report._clips import ClipGroup
 from gossamer.report._files import read_stored
-from gossamer.report._markup import card, grid, tiles, with_units
+from gossamer.report._markup import card, grid, tiles, with_code, with_units
+from gossamer.report._spread import Spread, spread_card
 
 REVIEW: Final = "review.json"  # in a run folder; gossamer/fleet/_trying/review_file.py writes it
 REVIEW_FORMAT: Final = 1
@@ -45,6 +46,8 @@ class Review:
     limits: ScoreTable | None
     groups: list[ClipGroup]
     runs: ScoreTable | None = None  # of an appliance, with their notices
+    spread: Spread | None = None
+    caveat: str = ""  # Why the scores say little about real use.
 
 
 def read_review(folder: Path) -> Review | None:
@@ -68,7 +71,7 @@ def headline_tiles(headlines: Sequence[Headline]) -> str:
 
 
 def answers_section(review: Review) -> str:
-    """Return the headline figures, what to teach next, and the scores by board, by class and by limit."""
+    """Return the main result, the headline figures, what to teach next, and the tables of scores."""
     boards = _table_card("Score of each board", review.boards, left=(0, 1), most=_ROWS_LISTED)
     cards = [
         _table_card("Lessons and score of each class", review.classes, left=(0,)) if review.classes else "",
@@ -78,7 +81,10 @@ def answers_section(review: Review) -> str:
     tables = grid([boards, *cards], "lists") if is_narrow else boards + grid(cards, "lists")
     if review.runs:
         tables += _table_card("Notices", review.runs, left=range(len(review.runs.rows[0])), most=_ROWS_LISTED)
-    return headline_tiles(review.headlines) + _advice(review.teach_next, review.reason) + tables
+    caveat = _verdict("Not a real test", review.caveat) if review.caveat else ""
+    picture = spread_card(review.spread) if review.spread else ""
+    headlines = headline_tiles(review.headlines) if review.headlines else ""
+    return caveat + picture + headlines + _advice(review.teach_next, review.reason) + tables
 
 
 def unscored_section(status: Mapping[str, Any]) -> str:
@@ -98,7 +104,11 @@ def unscored_section(status: Mapping[str, Any]) -> str:
 
 def _advice(teach_next: str, reason: str) -> str:
     title = f"Teach next: {escape(teach_next)}" if teach_next else "Nothing to teach"
-    return f'<p class="card verdict other"><b>{title}</b><span>{with_units(reason)}</span></p>' if reason else ""
+    return _verdict(title, reason) if reason else ""
+
+
+def _verdict(title: str, text: str) -> str:
+    return f'<p class="card verdict other"><b>{title}</b><span>{with_code(text)}</span></p>'
 
 
 def _table_card(title: str, table: ScoreTable, left: Container[int], most: int | None = None) -> str:
@@ -114,6 +124,6 @@ def _table_card(title: str, table: ScoreTable, left: Container[int], most: int |
     lines = "".join(
         f"<tr{' class=marked' if at == table.marked else ''}>{cells(row, 'td')}</tr>" for at, row in enumerate(rows, 1)
     )
-    below = "".join(f'<p class="note">{with_units(note[:1].upper() + note[1:])}.</p>' for note in notes)
+    below = "".join(f'<p class="note">{with_code(note[:1].upper() + note[1:])}.</p>' for note in notes)
     inside = f'<div class="scroll"><table class="scores"><thead>{head}</thead><tbody>{lines}</tbody></table></div>'
     return card(title, table.basis, inside + below)

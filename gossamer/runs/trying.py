@@ -157,7 +157,7 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
             else:
                 score.notes += tuple(dict.fromkeys(watcher.lessons.get(board, ())))
         boards = list(zip(traces, events, scores, strict=True))
-        write_review(kept, fleet, boards, request.sure)
+        write_review(kept, fleet, boards, request.sure, _SYNTHETIC if read.is_synthetic else "")
         write_guesses(kept, fleet, boards, end_ms, request.sure)
         watcher.finish()
     asked = questions.judge(traces, events, end_ms, request.sure, watcher.asking)

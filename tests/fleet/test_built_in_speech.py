@@ -74,6 +74,7 @@ def test_editing_the_classes_is_enough(file: Path, tmp_path: Path, capfd: pytest
     found = json.loads(printed.out)
     assert [board["told"] for board in found["boards"]] == [6, 6, 6, 0] and found["boards"][3]["found"] > 0
     assert found["unknown_below"] is None, "made-up words must not lead to a limit"
+    assert json.loads((tmp_path / "run/review.json").read_text())["headlines"] == []
     assert mentions(printed.err, "synthetic", "fleet traces") and not re.search("silent|sounds like", printed.err)
 
 

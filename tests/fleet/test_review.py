@@ -123,6 +123,32 @@ def test_the_figures_and_the_advice_are_those_counted_by_hand(tmp_path: Path) ->
     assert "&lt;knock&gt;" in page and "<knock>" not in page and "left out" not in page
 
 
+def test_the_page_begins_with_the_boards_that_were_never_taught(tmp_path: Path) -> None:
+    taught = trace_of(TRUTH), answers_of(GUESS, LESSONS)
+    untaught = trace_of(TRUTH), answers_of(" " * 50 + "0   0   1   b   2".ljust(50))
+    fleet = fleet_of(tmp_path, LIMIT)
+    page = answers_section(reviewed(fleet, untaught, taught))
+    assert mentions(page, "Board 0 was never taught", "4 of 5", "--from:0;--to:1", "Board 1", "4 times", "2 of 5")
+    assert page.index("never taught") < page.index("events found")
+    crowd = answers_section(reviewed(fleet, *[taught] * 7, untaught, untaught))
+    assert mentions(crowd, "2 boards were never taught", "8 of 10", "6 of 9 boards")
+    assert re.findall(r"<b>Board (\d)", crowd) == list("012378")
+    assert "<figure" not in answers_section(reviewed(fleet, taught))
+
+
+def test_a_caveat_takes_the_place_of_the_headlines_and_the_advice(tmp_path: Path) -> None:
+    fleet = fleet_of(tmp_path, LIMIT)
+    trace = trace_of(TRUTH)
+    answers = answers_of(GUESS, LESSONS)
+    (score,) = judge_boards(fleet, [trace], [answers], 100_000, 0.5)
+    caveat = "the <voices> are synthetic; run `fleet traces`"
+    score.notes += (caveat,)
+    write_review(tmp_path, fleet, [(trace, answers, score)], 0.5, caveat)
+    page = answers_section(read_review(tmp_path))
+    assert mentions(page, "&lt;voices&gt;", "<code>fleet traces</code>", "Score of each board")
+    assert page.count("synthetic") == 1 and not re.search("tile|Teach next|Nothing to teach|`", page)
+
+
 def test_each_mistake_and_lesson_is_cut_where_it_was(tmp_path: Path) -> None:
     review = reviewed(fleet_of(tmp_path, LIMIT), (trace_of(TRUTH), answers_of(GUESS, LESSONS)))
 

@@ -34,8 +34,8 @@ def new(
             "--from",
             metavar="digits|csv|rules|sensor|words|camera|machine|meter",
             help="The template. Experiments: a built-in data set (digits), your own table (csv) or your own algorithm"
-            " (rules). Fleets: boards that learn knocks (sensor), spoken words (words), pictures (camera) or a"
-            " machine's vibration (machine).",
+            " (rules). Fleets: boards that learn knocks (sensor), spoken words (words), pictures (camera), a"
+            " machine's vibration (machine), or from a power meter when an appliance has finished (meter).",
         ),
     ] = "digits",
 ) -> None:

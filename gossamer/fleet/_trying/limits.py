@@ -74,11 +74,11 @@ def limit_in_use(fleet: Fleet, sure: float | None = None) -> Headline:
     if fleet.learner.learns_normal:
         return name, f"distance 1{held}", "each board learns its own scale"
     if own.unknown_below:
-        return name, f"{own.unknown_below:g}{held}", "unknown_below in the fleet file"
+        return name, f"{own.unknown_below:g}{held}", "less certain guesses count as unknown"
     if sure is not None and own.background and not follows_reports(fleet):
-        return name, f"{sure:g}{held}", "--sure; less probable guesses count as the background"
+        return name, f"{sure:g}{held}", "less probable guesses count as the background"
     if held:
-        return "hold time in use", duration_text(own.hold_s / 3600), "hold_s in the fleet file; there is no other limit"
+        return "hold time in use", duration_text(own.hold_s / 3600), "a state is reported once it has lasted so long"
     return name, "none", "the likeliest class always wins"
 
 

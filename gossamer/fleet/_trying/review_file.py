@@ -18,37 +18,70 @@ from gossamer.fleet._trying.score_table import count_text, score_notes, score_ro
 from gossamer.fleet._trying.scoring import Answers, count_lessons, has_events
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import NOBODY, Trace
-from gossamer.report import REVIEW, REVIEW_FORMAT, Headline, Review, ScoreTable
+from gossamer.report import REVIEW, REVIEW_FORMAT, Headline, Review, ScoreTable, Spread, SpreadBoard
 from gossamer.words import counted
 
 Pairs = Counter[tuple[int, int]]  # by true class and guess
 
 
-def write_review(folder: Path, fleet: Fleet, boards: Sequence[tuple[Trace, Answers, Score]], sure: float) -> None:
-    """Write the file. Raises OSError."""
+def write_review(
+    folder: Path, fleet: Fleet, boards: Sequence[tuple[Trace, Answers, Score]], sure: float, caveat: str = ""
+) -> None:
+    """Write the file. A `caveat` says why the scores mean little, and replaces headlines and advice. Raises OSError."""
     scores = [score for *_, score in boards]
     pairs = sum((confusion_of(fleet, score) for score in scores), Pairs())
     lessons = count_lessons(answers for _, answers, _ in boards)
     limits = weigh_limits(scores, fleet.own.unknown_below)
     rows = score_rows(fleet, [trace.name for trace, *_ in boards], scores)
     notices = {board: score.notices for board, score in enumerate(scores) if score.notices}
-    if fleet.learner.learns_normal:
+    if caveat:
+        advice = "", ""
+    elif fleet.learner.learns_normal:
         advice = _normal_next(scores)
     elif any(own.later for own in notices.values()):
         advice = _state_next(fleet, list(notices.values()))
     else:
         dark = sum((count_dark(fleet, answers, score) for _, answers, score in boards), Pairs())
         advice = _class_next(fleet, pairs - dark, lessons, has_dark=bool(dark))
+    notes = [note for note in score_notes(fleet, scores) if not (caveat and note.endswith(caveat))]
     review = Review(
-        [*_headlines(fleet, scores), limit_in_use(fleet, sure)],
+        [] if caveat else [*_headlines(fleet, scores), limit_in_use(fleet, sure)],
         *advice,
-        ScoreTable(rows, f"Guesses are scored {scored_time(scores)}.", score_notes(fleet, scores)),
+        ScoreTable(rows, f"Guesses are scored {scored_time(scores)}.", notes),
         None if fleet.learner.learns_normal else _class_table(fleet, pairs, lessons),
         None if limits is None else _limit_table(limits),
         choose_clips(fleet, boards),
         _notice_table(fleet, notices),
+        _spread(fleet, scores),
+        f"{caveat[0].upper()}{caveat[1:]}." if caveat else "",
     )
     write_whole(folder / REVIEW, json.dumps({"format": REVIEW_FORMAT, **asdict(review)}, separators=(",", ":")))
+
+
+def _spread(fleet: Fleet, scores: Sequence[Score]) -> Spread | None:
+    """Return who was taught and how the others did, or None if no lesson could pass from one board to another."""
+    works_alone = fleet.learner.learns_normal or (fleet.learner.trains and fleet.rules.policy.name == "local")
+    if works_alone or len(scores) < 2 or not any(score.told for score in scores):
+        return None
+    boards = [SpreadBoard(number, score.told, _achieved(fleet, [score])) for number, score in enumerate(scores)]
+    untaught = [board.number for board in boards if not board.lessons]
+    if not untaught:
+        return Spread(f"All {len(boards)} boards were taught", boards)
+    who = f"Board {untaught[0]} was" if len(untaught) == 1 else f"{len(untaught)} boards were"
+    achieved = _achieved(fleet, [scores[number] for number in untaught])
+    return Spread(f"{who} never taught, and {achieved}" if achieved else f"{who} never taught", boards)
+
+
+def _achieved(fleet: Fleet, scores: Sequence[Score]) -> str:
+    """Say what some boards got right, in words that follow their name; nothing if they were not scored."""
+    notices = [score.notices for score in scores if score.notices]
+    if runs := sum(board.later for board in notices):
+        return f"gave one right notice in {sum(board.right for board in notices):,} of {counted(runs, 'run')}"
+    if has_events(fleet):
+        events = sum(score.events for score in scores)
+        return f"found {sum(score.found for score in scores):,} of {counted(events, 'event')}" if events else ""
+    windows = sum(score.windows for score in scores)
+    return f"got {sum(score.right for score in scores):,} of {windows:,} {unit_of(fleet)} right" if windows else ""
 
 
 def _headlines(fleet: Fleet, scores: Sequence[Score]) -> list[Headline]:
