@@ -37,6 +37,7 @@ RELEASED = (
     "18049c45",
     "d5b42ebf",
     "3e352fd4",
+    "cc8d4d27",
 )
 PACKAGES = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil")
 ROOT = Path(__file__).parent.parent
