@@ -30,7 +30,7 @@ _NUMBERS = (
     "IMAGE_MAGIC", "IMAGE_HEADER_BYTES", "CANONICAL_NAN", "DATA_TYPE_MIN", "RULES_STEPS", "RULES_STEPS_EACH",
     "LOCAL_STEPS_MAX",
     "RELEASE_VERSION", "RELEASE_PIECE_BYTES", "RELEASE_WINDOW", "RELEASE_TRIAL_ROUNDS", "HERE_RELEASE_AT",
-    "FLEET_MAGIC", "FLEET_VERSION", "FRONT_BANDS",
+    "FLEET_MAGIC", "FLEET_VERSION", "FRONT_BANDS", "ACTIONS_MAX",
     "EXAMPLES_MAX", "WORDINGS_MAX", "SOURCES_MAX", "SEALED", "AEAD_NONCE_BYTES", "AEAD_TAG_BYTES", "SEAL_BYTES",
     "QUESTIONS_KEPT", "VOTERS_MAX", "PICTURE_COPIES", "DRIFT_PERCENT_MAX", "DRIFT_SAMPLES_MAX",
 )  # fmt: skip
@@ -63,6 +63,8 @@ _ENUMS: tuple[tuple[str, type[IntEnum] | type[IntFlag]], ...] = (
     ("ANSWER", constants.Answer),
     ("TROUBLE", constants.Trouble),
     ("LESSON", constants.Lesson),
+    ("EFFECT", constants.Effect),
+    ("OUTPUT", constants.Output),
     ("OWNER", constants.OwnerType),
     ("DELIVERY", constants.Delivery),
     ("VERDICT", constants.Verdict),

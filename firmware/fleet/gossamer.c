@@ -16,6 +16,7 @@
 #define AGAIN_US 10000000u /* between attempts to open the sensor, and between repeats of an error */
 #define FOR_GOOD_US 3600000000u
 #define UNFED_S 60u
+#define PULSE_WAIT_MS 60000u /* the longest sleep between two looks at the pulses */
 
 /* Where the build has no rules of an author. A linker takes nothing from a library for a weak symbol, so a build that has them
    in one defines GS_HAS_RULES. */
@@ -112,6 +113,16 @@ static void pass_answers(void *arg)
     }
 }
 
+/* Likewise, because a relay must not stay on while the board learns. */
+static void end_pulses(void *arg)
+{
+    (void)arg;
+    for (;;) {
+        const uint32_t wait_ms = gs_fleet_end_pulses(&fleet);
+        gs_os_sleep_until_us(gs_os_now_us() + 1000 * (uint64_t)(wait_ms < PULSE_WAIT_MS ? wait_ms : PULSE_WAIT_MS));
+    }
+}
+
 /* Why a board does not start although its image is valid; NULL: there is no such reason. */
 static const char *refusal(void)
 {
@@ -182,6 +193,9 @@ static void learn(void *arg)
     if (fleet.asking) {
         gs_os_start(pass_answers, false);
     }
+    if (gs_fleet_end_pulses(&fleet) != UINT32_MAX) {
+        gs_os_start(end_pulses, false);
+    }
     for (;;) {
         gs_os_item_t item;
         while (gs_os_receive(&item)) {
@@ -212,6 +226,22 @@ gossamer_err_t gossamer_label(uint8_t label, uint32_t last_ms)
     const gossamer_err_t err = runs ? gs_fleet_label(&fleet, label, last_ms) : GOSSAMER_NO_SAMPLE;
     gs_os_on_label(label, last_ms, err);
     return err;
+}
+
+gossamer_err_t gossamer_cue(uint32_t for_ms)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (board.on_cue) {
+        board.on_cue(for_ms);
+    }
+    return gs_fleet_cue(&fleet, for_ms);
+}
+
+gossamer_light_t gossamer_light(void)
+{
+    return runs ? gs_fleet_light(&fleet) : (gossamer_light_t){0};
 }
 
 uint8_t gossamer_class(const char *name)

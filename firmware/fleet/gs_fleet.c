@@ -195,7 +195,7 @@ static gossamer_err_t label_state(gs_fleet_t *fleet, gs_recent_window_t *livelie
     return GOSSAMER_OK;
 }
 
-gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms)
+static gossamer_err_t label_recent(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms)
 {
     if (label >= fleet->config->model.classes) {
         return GOSSAMER_BAD_LABEL;
@@ -223,6 +223,11 @@ gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms
     }
     gs_fleet_leave(fleet);
     return err;
+}
+
+gossamer_err_t gs_fleet_label(gs_fleet_t *fleet, uint8_t label, uint32_t last_ms)
+{
+    return gs_signals_result(fleet, label_recent(fleet, label, last_ms));
 }
 
 /* Whether a window may be of the background. One that looks like an event by now was one that nobody named, more often than

@@ -14,6 +14,7 @@
 #include "gs_recent.h"
 #include "gs_sense.h"
 #include "gs_show.h"
+#include "gs_signals.h"
 
 #define GS_PIECE_BYTES 280u /* of the longest piece of a note, with its head (SPEC.md 15.7) */
 
@@ -61,6 +62,9 @@ typedef struct {
     void *fast; /* as gs_port_t has it, where the board's memory is in PSRAM */
     size_t fast_bytes;
     const uint32_t *release; /* the number of the running release; NULL: this board takes none */
+    gs_set_pin_t set_pin;    /* called by gs_fleet_init, and then behind the guard; may be NULL */
+    /* In the learning task: tell home automation, once, that a class was recognized. May be NULL. */
+    void (*show_trigger)(void *ctx, const gs_status_t *status, uint8_t label);
 } gs_fleet_port_t;
 
 #define GS_FLEET_WISHES 8u
@@ -155,6 +159,8 @@ struct gs_fleet {
     gs_asking_t *asking; /* NULL: the board asks nobody */
     uint32_t used_until; /* the greatest number of a data frame that a neighbour remembers of this board */
     bool was_empty;      /* its flash knew of no data frame at the start */
+
+    gs_signals_t signals;
 };
 
 /* Bytes of memory that a board needs beside its gs_fleet_t. 0: the image is of no fleet; *bad_word as gs_fleet_config_load. */
@@ -188,6 +194,11 @@ void gs_fleet_guess(gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t
 gossamer_err_t gs_fleet_forget(gs_fleet_t *fleet, uint16_t board);
 gossamer_err_t gs_fleet_undo(gs_fleet_t *fleet);
 gossamer_err_t gs_fleet_normal(gs_fleet_t *fleet, uint32_t for_ms);
+gossamer_err_t gs_fleet_cue(gs_fleet_t *fleet, uint32_t for_ms);
+gossamer_light_t gs_fleet_light(gs_fleet_t *fleet);
+
+/* End the pulses that are due, from a task that learning cannot delay. Returns as gs_actions_end_pulses does. */
+uint32_t gs_fleet_end_pulses(gs_fleet_t *fleet);
 
 /* Behind the guard: queue a sample for the learning task, a new one if its number is 0. Returns its number; 0: no room. */
 uint32_t gs_fleet_wish(gs_fleet_t *fleet, gs_wish_t wish, const uint8_t *features);

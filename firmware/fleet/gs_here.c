@@ -6,6 +6,8 @@
 /* The words of HERE; the start's nonce follows, and in later formats more. */
 enum { FORMAT, IMAGE_CRC, ROUNDS, SAMPLES, TROUBLE, ASK_SEQ, HERE_WORDS };
 #define HERE_BYTES (4u * HERE_WORDS + GS_NONCE_BYTES)
+#define CUE_BYTES 2u      /* at the end of HERE, after whole words */
+#define CUE_AGAIN_MS 400u /* A broadcast is not acknowledged, so HERE is repeated during a cue. */
 
 void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, size_t len)
 {
@@ -23,8 +25,10 @@ void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, s
 
 bool gs_fleet_say_here(gs_fleet_t *fleet)
 {
-    uint8_t payload[HERE_BYTES + 4];
-    if (gs_fleet_now(fleet) - fleet->here_ms < GS_HERE_MS) {
+    uint8_t payload[HERE_BYTES + 4 + CUE_BYTES];
+    size_t len = HERE_BYTES;
+    const uint16_t cue_ms = gs_signals_cue_ms(fleet);
+    if (gs_fleet_now(fleet) - fleet->here_ms < (cue_ms ? CUE_AGAIN_MS : GS_HERE_MS)) {
         return false;
     }
     fleet->here_ms = gs_fleet_now(fleet);
@@ -37,8 +41,13 @@ bool gs_fleet_say_here(gs_fleet_t *fleet)
     memcpy(payload + 4 * HERE_WORDS, fleet->port.nonce, GS_NONCE_BYTES);
     if (fleet->port.release) {
         gs_store_u32(payload + GS_HERE_RELEASE_AT, *fleet->port.release);
+        len += 4;
     }
-    gs_fleet_publish(fleet, GS_MESSAGE_HELLO, payload, fleet->port.release ? sizeof payload : HERE_BYTES);
+    if (cue_ms) {
+        gs_store_u16(payload + len, cue_ms);
+        len += CUE_BYTES;
+    }
+    gs_fleet_publish(fleet, GS_MESSAGE_HELLO, payload, len);
     return true;
 }
 
@@ -80,6 +89,9 @@ static void hear_here(gs_fleet_t *fleet, const gs_frame_t *here)
     if (here->src != fleet->id) {
         hear_other(fleet, here->src, here->payload);
         fleet->is_new = fleet->is_new || (fleet->round == 0 && gs_load_u32(here->payload + 4 * ROUNDS) > GS_NEW_ROUNDS);
+        if ((here->len - HERE_BYTES) % 4 == CUE_BYTES) {
+            gs_signals_hear_cue(fleet, gs_load_u16(here->payload + here->len - CUE_BYTES));
+        }
     } else if (memcmp(here->payload + 4 * HERE_WORDS, fleet->port.nonce, GS_NONCE_BYTES) != 0) {
         fleet->twin_ms = gs_fleet_now(fleet);
         gs_fleet_set_trouble(fleet, GS_TROUBLE_TWIN, true);
@@ -97,6 +109,7 @@ bool gs_fleet_hear_data(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
     if (is_taken) {
         (void)gs_around_hear(&fleet->around, from, gs_fleet_now(fleet));
         gs_around_note(&fleet->around, from, seq);
+        gs_signals_arrival(fleet, false);
     }
     /* A fragment that is refused may have closed a message. */
     if (is_taken || counters[GS_METRIC_DROPPED_REASSEMBLY] + counters[GS_METRIC_DROPPED_MALFORMED] != refused) {

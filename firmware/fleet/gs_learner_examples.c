@@ -142,6 +142,11 @@ static void examples_on_change(void *ctx, uint32_t place)
     fleet->measured = 0;
     gs_discriminant_begin(&own->solver);
     examples_note_place(fleet, place);
+    const gs_entry_t *entry = &own->ledger.entries[place];
+    if (entry->version && !entry->quiet && !gs_ledger_is_copy(entry) &&
+        own->ledger.sources[entry->source].board != fleet->id) {
+        gs_signals_arrival(fleet, true);
+    }
 }
 
 static void examples_on_evict(void *ctx, uint16_t board, uint8_t label)

@@ -9,6 +9,7 @@
 void gs_lesson_note(gs_fleet_t *fleet, uint32_t outcome, uint8_t label, uint8_t other)
 {
     fleet->show.lesson = (gs_lesson_t){outcome, label, other, fleet->show.lesson.count + 1};
+    gs_signals_lesson(fleet, outcome);
 }
 
 gossamer_err_t gs_lesson_refuse(gs_fleet_t *fleet, uint8_t label, uint32_t why)

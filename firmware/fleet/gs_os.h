@@ -26,7 +26,8 @@ typedef struct {
     void (*on_normal)(uint32_t for_ms);
     gs_releases_t *releases; /* opened, and `image` is that of the running one; NULL: this board takes none */
     void (*on_answer)(const gossamer_guess_t *guess, uint32_t waited_ms);
-    void (*on_undo)(void); /* like on_forget */
+    void (*on_undo)(void);           /* like on_forget */
+    void (*on_cue)(uint32_t for_ms); /* likewise */
 } gs_os_board_t;
 
 /* Find out who the board is, and open its flash and its way to the others. False: it cannot run; why was said. */

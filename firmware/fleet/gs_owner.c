@@ -2,8 +2,11 @@
 #include "gs_fleet_internal.h"
 
 #define GS_PARTS
+#include "gs_actions.c"
+#include "gs_feedback.c"
 #include "gs_lesson.c"
 #include "gs_show.c"
+#include "gs_signals.c"
 
 #define DAMAGE_SHOWN_MS (2u * GS_HERE_MS) /* The board has time to join its broker and report the damage. */
 
@@ -145,4 +148,5 @@ void gs_owner_show(gs_fleet_t *fleet)
         gs_lesson_tell(fleet);
     }
     gs_show_publish(fleet, gs_fleet_say_here(fleet));
+    gs_signals_publish(fleet);
 }

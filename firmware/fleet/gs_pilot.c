@@ -66,6 +66,7 @@ static gs_err_t load(uint16_t id, gs_config_t *config, gs_fleet_config_t *fleet,
     err = err || config->model.task == GS_TASK_CLASSIFICATION ? err : GS_ERR_IMAGE_BLOCK; /* boards only classify */
     err = err ? err : gs_fleet_config_load(fleet, config, bad_word);
     err = err || (load_learning(learning, config) && takes_asking(learning, config)) ? err : GS_ERR_CONFIG;
+    err = err || gs_pins_load(&(gs_pins_t){0}, config, id) ? err : GS_ERR_IMAGE_BLOCK;
     if (!err && learners[learning->kind]->takes_copies) {
         fleet->copies = gs_front_get(fleet->front)->plan(fleet).copies;
     }
@@ -131,6 +132,7 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
     fleet->wished = at[PART_WISHED];
     fleet->guess = fleet->percent = -1;
     fleet->asked_for = GS_ASK_CHAPTER;
+    gs_signals_open(fleet);
     if (gs_fleet_open_sensing(fleet, at[PART_SENSING])) {
         return GS_ERR_CONFIG;
     }
@@ -214,5 +216,5 @@ gossamer_err_t gs_fleet_normal(gs_fleet_t *fleet, uint32_t for_ms)
     gs_fleet_enter(fleet);
     const gossamer_err_t err = fleet->learner->normal ? fleet->learner->normal(fleet, for_ms) : GOSSAMER_NO_USE;
     gs_fleet_leave(fleet);
-    return err;
+    return gs_signals_result(fleet, err);
 }

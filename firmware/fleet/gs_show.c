@@ -55,6 +55,7 @@ void gs_show_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
     const float distance = guess->distance < DISTANCE_MAX ? guess->distance : DISTANCE_MAX;
     show->distance = distance > 0.0f ? (uint32_t)(1000.0f * distance + 0.5f) : 0;
     fleet->guess = guess->round ? guess->label : -1;
+    gs_signals_window(fleet, guess);
 }
 
 gs_status_t gs_show_status(const gs_fleet_t *fleet)

@@ -41,7 +41,10 @@ _FLAGS: Final = ("-D_DEFAULT_SOURCE", *(f"-I{FIRMWARE / folder}" for folder in _
 
 @dataclass(frozen=True)
 class Event:
-    """Tell what a board did: W: a window, A: an answer, R: a round, L: a label, T: a text, X: a failed start."""
+    """Tell what a board did: W: a window, A: an answer, R: a round, L: a label, T: a text, X: a failed start.
+
+    O is a change of an output: its pin, whether it is on, and its level; `more` has the cause and the class.
+    """
 
     board: int
     kind: str
@@ -51,7 +54,8 @@ class Event:
 
 
 _VALUES: Final = {
-    kind: struct.Struct(form) for kind, form in {"W": "<BfIfBB", "A": "<BfIBB", "R": "<If", "L": "<BBI"}.items()
+    kind: struct.Struct(form)
+    for kind, form in {"W": "<BfIfBB", "A": "<BfIBB", "R": "<If", "L": "<BBI", "O": "<B??BB"}.items()
 }
 
 
@@ -254,7 +258,7 @@ class Air:
             if any(kind == b"Z" for kind, _ in said[board.number]):
                 self.stop(board)
                 self.start(board)
-        return events
+        return sorted(events, key=lambda event: event.ms)
 
     def _fate_of(self, frame: bytes) -> list[bytes]:
         return self.fate(frame) if Header.of(frame).type >= DATA_TYPE_MIN else [frame]

@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, boards_block, choose_roles, class_crc
+from gossamer.fleet._building.actions import actions_block
 from gossamer.fleet._building.fit import board_sizes, check_backbone
 from gossamer.fleet._building.front import front_block, front_tables
 from gossamer.fleet._building.recordings import measure_scaling as measure_scaling
@@ -92,7 +93,7 @@ def build_fleet_image(
         behind += pack_block(Block.HOLD, struct.pack("<I", own.hold_ms))
     if own.drift_percent:
         behind += pack_block(Block.DRIFT, struct.pack("<I", own.drift_percent))
-    behind += asking_blocks(fleet, voters)
+    behind += asking_blocks(fleet, voters) + actions_block(fleet)
     if known := (rows or GivenRows()).pack():  # They do not count towards `model`, so boards may differ in them.
         behind += pack_block(Block.GIVEN, known)
 

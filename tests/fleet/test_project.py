@@ -17,7 +17,7 @@ from tests.hil.idf.test_project import needs_cmake, registered
 pytestmark = needs_cmake
 
 # Where ESP-IDF 5.3 to 6 have their headers; the stubs have all in one folder.
-HOMES = {"bootloader_random.h": "bootloader_support", "esp_timer.h": "esp_timer"}
+HOMES = {"driver/gpio.h": "esp_driver_gpio", "bootloader_random.h": "bootloader_support", "esp_timer.h": "esp_timer"}
 FOR_ALL = ("esp_heap_caps.h", "esp_log.h", "esp_random.h", "esp_system.h", "freertos/")
 
 

@@ -59,6 +59,25 @@ typedef enum {
     GOSSAMER_REFUSED,   /* the lesson is silent, dark or at a wrong sample rate, and was not stored; see the log */
 } gossamer_err_t;
 
+/* What a board's LED tells its owner. */
+typedef enum {
+    GOSSAMER_SIGNAL_NONE,
+    GOSSAMER_SIGNAL_CUE,       /* speak or show the class now */
+    GOSSAMER_SIGNAL_STORED,    /* a lesson was stored or undone */
+    GOSSAMER_SIGNAL_REFUSED,   /* a lesson was not stored */
+    GOSSAMER_SIGNAL_NEIGHBOUR, /* a neighbour's lesson or weights have arrived */
+    GOSSAMER_SIGNAL_CLASS,     /* a class was recognized */
+    GOSSAMER_SIGNAL_ALARM,     /* an anomaly lasts */
+} gossamer_signal_t;
+
+/* The state of the LED at one moment. A plain LED is lit if any colour is not 0. */
+typedef struct {
+    gossamer_signal_t signal; /* it lasts through the dark parts of its rhythm */
+    uint8_t red;
+    uint8_t green;
+    uint8_t blue;
+} gossamer_light_t;
+
 /* Start the background tasks that sense, learn and share, without waiting for them to get ready. `app` must stay
    valid. Under ESP-IDF this call borrows the ADC for random numbers, so set up the ADC and Wi-Fi after it. */
 void gossamer_start(const gossamer_app_t *app);
@@ -67,6 +86,13 @@ void gossamer_start(const gossamer_app_t *app);
    Labelling the same time again corrects the label. A label that directly follows a sound waits up to half a window for
    the sound's middle; if it is refused then, only the log and the status say so. */
 gossamer_err_t gossamer_label(uint8_t label, uint32_t last_ms);
+
+/* Announce that the owner demonstrates a class during the next `for_ms` milliseconds, at most 30,000, which
+   `gossamer_label` then teaches. The LED shows the cue, and no board in range acts on the demonstration. 0 ends the cue. */
+gossamer_err_t gossamer_cue(uint32_t for_ms);
+
+/* Return what the LED should show now. Call it about every 20 ms, from any task. */
+gossamer_light_t gossamer_light(void);
 
 /* Return the label of the class with a name, such as one that the owner has typed. It is GOSSAMER_UNKNOWN if the board
    has not started, or has no such class that can be taught. */

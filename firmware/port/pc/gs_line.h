@@ -15,6 +15,7 @@
 #define GS_LINE_ANSWER 'A' /* as gs_line_tell_answer writes it */
 #define GS_LINE_ROUND 'R'  /* u32 round, f32 accuracy */
 #define GS_LINE_LABEL 'L'  /* u8 label, u8 error, u32 last ms */
+#define GS_LINE_PIN 'O'    /* the fields of gs_pin_change_t, a u8 each */
 #define GS_LINE_TEXT 'T'
 #define GS_LINE_ERROR 'E'  /* why the program ends */
 #define GS_LINE_NOTE 'N'   /* a piece for the journal */
@@ -30,6 +31,7 @@
 #define GS_CALL_ADD 'a'    /* u8 label, features */
 #define GS_CALL_FORGET 'x' /* u16 board */
 #define GS_CALL_NORMAL 'n' /* u32 ms */
+#define GS_CALL_CUE 'c'    /* u32 ms */
 #define GS_CALL_UNDO 'u'
 #define GS_CALL_FRAME 'f'
 #define GS_CALL_WORK 'w'

@@ -40,6 +40,7 @@ static uint32_t period_ms;
 
 static gs_fleet_config_t form;
 static gs_front_plan_t plan;
+static bool gives_cues;  /* before the lessons of the trace, as the starters for words and pictures do */
 static bool is_starting; /* from gs_os_open until the learning task first looks for frames */
 static char last_log[TEXT_BYTES];
 
@@ -188,6 +189,13 @@ static void on_note(void *ctx, const uint8_t *piece, size_t len)
     gs_line_tell(GS_LINE_NOTE, piece, len);
 }
 
+static void on_set_pin(void *ctx, const gs_pin_change_t *change)
+{
+    const uint8_t fields[] = {change->pin, change->is_on, change->is_high, (uint8_t)change->cause, change->label};
+    (void)ctx;
+    gs_line_tell(GS_LINE_PIN, fields, sizeof fields);
+}
+
 /* --- gs_os.h ---------------------------------------------------------------------------------------------------- */
 
 static void tell_call(char kind, const void *data, size_t len)
@@ -242,6 +250,16 @@ static bool on_aead(void *ctx, const gs_aead_t *job)
     return is_done;
 }
 
+/* Give the cue for a lesson that ends at a time. */
+static void cue_lesson(uint32_t end_ms, uint32_t for_ms)
+{
+    for_ms = for_ms < GS_CUE_MS_MAX ? for_ms : GS_CUE_MS_MAX;
+    if (end_ms - on_now_ms(NULL) > for_ms) {
+        gs_tasks_sleep_until_us(1000 * (uint64_t)(end_ms - for_ms));
+    }
+    (void)gossamer_cue(end_ms - on_now_ms(NULL));
+}
+
 /* Somebody who says what the trace says, in the place of a button. */
 static void speak(void *arg)
 {
@@ -249,6 +267,9 @@ static void speak(void *arg)
     (void)arg;
     for (uint32_t at = 0; gs_trace_row(at, &row); ++at) {
         if (row.said != GS_TRACE_NOBODY && row.ms >= on_now_ms(NULL)) {
+            if (gives_cues) {
+                cue_lesson(row.ms, row.said_ms);
+            }
             gs_tasks_sleep_until_us(1000 * (uint64_t)row.ms);
             (void)gossamer_label(row.said, row.said_ms);
         }
@@ -314,6 +335,13 @@ static void on_normal(uint32_t for_ms)
     tell_call(GS_CALL_NORMAL, word, sizeof word);
 }
 
+static void on_cue(uint32_t for_ms)
+{
+    uint8_t word[4];
+    gs_store_u32(word, for_ms);
+    tell_call(GS_CALL_CUE, word, sizeof word);
+}
+
 static void restart(void)
 {
     is_starting = false;
@@ -368,12 +396,14 @@ bool gs_os_open(gs_os_board_t *board)
                               &bad_word)) { /* otherwise the fleet refuses the image, and reads nothing */
         plan = gs_front_get(form.front)->plan(&form);
         kept_bytes = checkpoints_bytes(&config, board->id);
+        gives_cues = (plan.is_sound || plan.look) && gs_config_block(&config, GS_BLOCK_ACTIONS, &len);
     }
     board->has_trace = true;
     board->play = plan.is_sound || plan.look ? play : NULL;
     board->on_forget = on_forget;
     board->on_undo = on_undo;
     board->on_normal = on_normal;
+    board->on_cue = on_cue;
     board->on_answer = on_answer;
     open_flash(SAMPLES_BYTES + kept_bytes);
     board->port = (gs_fleet_port_t){.now_ms = on_now_ms,
@@ -381,6 +411,7 @@ bool gs_os_open(gs_os_board_t *board)
                                     .log = on_log,
                                     .note = on_note,
                                     .aead = on_aead,
+                                    .set_pin = on_set_pin,
                                     .samples = region(0, SAMPLES_BYTES),
                                     .checkpoints = region(SAMPLES_BYTES, kept_bytes)};
     gs_store_u32(board->port.nonce, start_number); /* not to be foreseen is for boards that have neighbours */

@@ -211,6 +211,9 @@ static uint32_t call(char kind, const uint8_t *data, size_t len)
     case GS_CALL_NORMAL:
         (void)gs_fleet_normal(&fleet, gs_load_u32(data));
         return PILOT;
+    case GS_CALL_CUE:
+        (void)gs_fleet_cue(&fleet, gs_load_u32(data));
+        return PILOT;
     case GS_CALL_CLOSE:
         close_question();
         return PILOT;

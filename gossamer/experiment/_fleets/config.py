@@ -15,6 +15,7 @@ from gossamer.experiment._boards import BoardsSection
 from gossamer.experiment._data import DataSection
 from gossamer.experiment._energy import EnergySection, FleetEnergy
 from gossamer.experiment._explain import Finding
+from gossamer.experiment._fleets.actions import ActionSection, check_actions
 from gossamer.experiment._fleets.ask import AskSection
 from gossamer.experiment._fleets.front import FrontSection, check_front
 from gossamer.experiment._fleets.learner import OPTIONS, LearnerName, LearnerOptions, options_of
@@ -100,6 +101,8 @@ class FleetSection(LearnerOptions):
     """Let the limit of anomalies rise with slow drift, by at most this fraction, in steps of 0.01. Only with
     `learn_normal_s`."""
     ask: AskSection | None = None
+    actions: tuple[ActionSection, ...] = ()
+    """Output pins that classes switch."""
 
     def learner(self, kind: Learner) -> FleetLearner:
         """Return a learner with these options."""
@@ -110,6 +113,11 @@ class FleetSection(LearnerOptions):
     def hold_ms(self) -> int:
         """Return the hold time as the image has it."""
         return round(1000 * self.hold_s)
+
+    @property
+    def has_states(self) -> bool:
+        """Whether actions follow states rather than events, as they do for pictures too."""
+        return self.labels == "state" or self.learn_normal_s is not None or self.front.definition.picture is not None
 
     @property
     def drift_percent(self) -> int:
@@ -283,6 +291,7 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
     elif fleet.hold_s and fleet.ask is not None:
         found.append((("fleet", "hold_s"), "does not apply to the answers of fleet.ask", "remove one of the two"))
     found += check_front(front)
+    found += check_actions(fleet.actions, fleet.classes, fleet.has_states, fleet.background)
     fits = _SAMPLES_BYTES // (front.features + _RECORD_BYTES) if front.features <= _ROW_BYTES_MAX else 0
     if fleet.keep > fits:
         what = f"is {fleet.keep} samples of {front.features} bytes; a board's flash has room for {fits}"

@@ -16,6 +16,7 @@ from gossamer.experiment._boards import BoardGroup, BoardsSection
 from gossamer.experiment._dump import as_toml_line
 from gossamer.experiment._energy import FleetEnergy, PowerTable
 from gossamer.experiment._explain import Key, explain_unknown
+from gossamer.experiment._fleets.actions import ActionSection
 from gossamer.experiment._fleets.ask import AskSection
 from gossamer.experiment._fleets.config import (
     NORMAL_CLASSES,
@@ -117,6 +118,7 @@ class FleetLoader(OtherLoader):
         ("boards", "groups"): list(BoardGroup.model_fields),
         ("energy", "power"): list(PowerTable.model_fields),
         ("fleet", "front"): list(FrontSection.model_fields),
+        ("fleet", "actions"): list(ActionSection.model_fields),
         ("fleet", "ask"): list(AskSection.model_fields),
         ("fleet", "traces"): list(TracesSection.model_fields),
     }
@@ -199,7 +201,8 @@ class FleetLoader(OtherLoader):
     def _drop_unknown(self, tables: Tables) -> None:
         """Report and remove the sections and keys that a fleet does not have."""
         for unknown in [section for section in tables if section not in _SECTIONS]:
-            self._note((unknown,), "is not a section of a fleet file", f"allowed name, {', '.join(_SECTIONS)}")
+            fix = "write [[fleet.actions]]" if unknown == "actions" else f"allowed name, {', '.join(_SECTIONS)}"
+            self._note((unknown,), "is not a section of a fleet file", fix)
             del tables[unknown]
         for section, kind in self.own.items():
             table, allowed = tables.get(section), list(kind.model_fields)

@@ -111,7 +111,7 @@ def build(folder: Path, changes: Mapping[str, str], app: Path | None = None, *fl
     files += [Path(flag) for flag in flags if flag.endswith(".c")]
     _, *words = command(folder, changes, "cc", *CHECKED)
     if app is not None:
-        files = [*(path for path in files if path.name != "main.c"), *fleet_sources(), app]
+        files = [*(path for path in files if path.name != "main.c"), *fleet_sources(), HERE / "gpio.c", app]
         words += FLEET_FOLDERS
     if "-DGS_HAS_PSA" in flags:
         words += [f"-Wl,--wrap={name}" for name in re.findall(r"__wrap_(\w+)", (STUBS / "psa.c").read_text("utf-8"))]

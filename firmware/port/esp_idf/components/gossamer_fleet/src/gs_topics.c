@@ -250,25 +250,40 @@ void gs_topics_send(const uint8_t *frame, size_t len)
     (void)esp_mqtt_client_publish(open, topic, (const char *)frame, (int)len, 0, is_here);
 }
 
-void gs_topics_show(const gs_status_t *status, uint32_t classes_crc)
+/* Publish the status with the JSON members in `more`. */
+static void publish_status(const gs_status_t *status, uint32_t classes_crc, const char *more, bool is_retained)
 {
     char topic[TOPIC_BYTES];
-    char text[304];
+    char text[320];
     const esp_mqtt_client_handle_t open = atomic_load(&client);
     if (!open) {
         return;
     }
     name_topic(topic, "state");
-    const int len =
-        snprintf(text, sizeof text,
-                 "{\"format\":%u,\"guess\":%d,\"accuracy\":%d,\"rounds\":%u,\"samples\":%u,\"trouble\":%u,"
-                 "\"distance\":%u,\"event\":%d,\"events\":%u,\"learning_s\":%u,\"classes\":%u,"
-                 "\"lesson\":%u,\"taught\":%u,\"resembles\":%u}",
-                 GS_FLEET_VERSION, (int)status->guess, (int)status->percent, (unsigned)status->rounds,
-                 (unsigned)status->samples, (unsigned)status->trouble, (unsigned)status->distance, (int)status->event,
-                 (unsigned)status->events, (unsigned)status->learning_s, (unsigned)classes_crc,
-                 (unsigned)status->lesson.outcome, (unsigned)status->lesson.label, (unsigned)status->lesson.other);
-    (void)esp_mqtt_client_publish(open, topic, text, len, 0, true);
+    const int len = snprintf(text, sizeof text,
+                             "{\"format\":%u,\"guess\":%d,\"accuracy\":%d,\"rounds\":%u,\"samples\":%u,\"trouble\":%u,"
+                             "\"distance\":%u,\"event\":%d,\"events\":%u,\"learning_s\":%u,\"classes\":%u,"
+                             "\"lesson\":%u,\"taught\":%u,\"resembles\":%u%s}",
+                             GS_FLEET_VERSION, (int)status->guess, (int)status->percent, (unsigned)status->rounds,
+                             (unsigned)status->samples, (unsigned)status->trouble, (unsigned)status->distance,
+                             (int)status->event, (unsigned)status->events, (unsigned)status->learning_s,
+                             (unsigned)classes_crc, (unsigned)status->lesson.outcome, (unsigned)status->lesson.label,
+                             (unsigned)status->lesson.other, more);
+    (void)esp_mqtt_client_publish(open, topic, text, len, 0, is_retained);
+}
+
+void gs_topics_show(const gs_status_t *status, uint32_t classes_crc)
+{
+    publish_status(status, classes_crc, "", true);
+}
+
+/* It uses the topic of the status, which the access lists of existing brokers allow. With QoS 0 and without being retained,
+   it arrives once at most. */
+void gs_topics_trigger(const gs_status_t *status, uint32_t classes_crc, uint8_t label)
+{
+    char member[16];
+    (void)snprintf(member, sizeof member, ",\"trigger\":%u", label);
+    publish_status(status, classes_crc, member, false);
 }
 
 #endif

@@ -24,4 +24,7 @@ void gs_topics_send(const uint8_t *frame, size_t len);
 /* Publish how the board is. `classes_crc` is of the image's block CLASSES: it says what the classes' numbers mean. */
 void gs_topics_show(const gs_status_t *status, uint32_t classes_crc);
 
+/* Publish it once more, with the class that was just recognized. It is lost while there is no connection. */
+void gs_topics_trigger(const gs_status_t *status, uint32_t classes_crc, uint8_t label);
+
 #endif

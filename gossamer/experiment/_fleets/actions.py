@@ -1,0 +1,107 @@
+"""The `fleet.actions` tables of a fleet file."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Annotated, Any, Final, Literal
+
+from pydantic import BeforeValidator, Field
+
+from gossamer.experiment._explain import Finding, Key, explain_choice
+from gossamer.experiment._section import NodeId, Section
+from gossamer.spec.constants import ACTIONS_MAX, Effect
+
+_KEY: Final = ("fleet", "actions")
+_EFFECTS: Final = {effect.name.lower(): effect for effect in Effect if effect is not Effect.NONE}
+
+
+def _as_tuple(value: Any) -> Any:
+    return (value,) if isinstance(value, str | int) else value
+
+
+_Names = Annotated[tuple[str, ...], BeforeValidator(_as_tuple, json_schema_input_type=str | tuple[str, ...])]
+_Boards = Annotated[
+    tuple[NodeId, ...],
+    Field(min_length=1, max_length=1024),
+    BeforeValidator(_as_tuple, json_schema_input_type=NodeId | tuple[NodeId, ...]),
+]
+
+
+class ActionSection(Section):
+    """An output pin, and the classes that switch it. Write one `[[fleet.actions]]` table per pin."""
+
+    pin: Annotated[int, Field(ge=0, le=48)]
+    """The GPIO number."""
+    on: _Names = ()
+    """Classes that switch the output on."""
+    off: _Names = ()
+    """Classes that switch it off."""
+    toggle: _Names = ()
+    """Classes that reverse it."""
+    pulse: _Names = ()
+    """Classes that switch it on for `pulse_s`."""
+    during: _Names = ()
+    """States in which it is on. It is off in all others, and while the state is unknown."""
+    pulse_s: Annotated[float, Field(ge=0.01, le=86400)] = 0.5
+    """Length of a pulse. Another pulse starts the time again."""
+    active_low: bool = False
+    """The pin is low while the output is on, as many relay modules need."""
+    start: Literal["off", "on"] = "off"
+    """The safe state, which the output takes after every reset and update."""
+    boards: _Boards | None = None
+    """The numbers of the boards that have this output. By default, all have it."""
+
+    @property
+    def effects(self) -> dict[str, Effect]:
+        """Return what each class that is named here does to the pin."""
+        return {name: effect for key, effect in _EFFECTS.items() for name in getattr(self, key)}
+
+    @property
+    def pulse_ms(self) -> int:
+        """Return the length of a pulse as the image has it, which is 0 for an output without pulses."""
+        return round(1000 * self.pulse_s) if self.pulse else 0
+
+
+def check_actions(
+    actions: Sequence[ActionSection], classes: Sequence[str], has_states: bool, background: str | None
+) -> Iterator[Finding]:
+    """Yield the problems of a fleet's actions, apart from pins that a kind of board cannot spare."""
+    for place, action in enumerate(actions):
+        key = (*_KEY, place)
+        yield from _check_classes(key, action, classes, None if has_states else background)
+        if action.during and not has_states:
+            yield (*key, "during"), "does not apply to events", "use on, off, toggle or pulse"
+        if "pulse_s" in action.model_fields_set and not action.pulse:
+            yield (*key, "pulse_s"), "has no effect without pulse", "remove it, or name a class in pulse"
+        if any(_share_a_pin(action, earlier) for earlier in actions[:place]):
+            fix = "merge the two tables, which can each name several classes, or give them different pins or boards"
+            yield (*key, "pin"), f"is {action.pin}, which an earlier action switches too", fix
+    named = Counter(board for action in actions for board in set(action.boards or ()))
+    most = sum(action.boards is None for action in actions) + max(named.values(), default=0)
+    if most > ACTIONS_MAX:
+        yield _KEY, f"gives a board {most} outputs", f"allowed {ACTIONS_MAX}"
+
+
+def _check_classes(
+    key: Key, action: ActionSection, classes: Sequence[str], unreported: str | None
+) -> Iterator[Finding]:
+    keys: dict[str, str] = {}
+    for option in _EFFECTS:
+        for name in getattr(action, option):
+            if name not in classes:
+                yield explain_choice((*key, option), name, classes)
+            elif name == unreported:
+                yield (*key, option), f"is {name!r}, the background, which is never an event", "name another class"
+            elif keys.setdefault(name, option) != option:
+                yield (*key, option), f"names {name!r}, as {keys[name]} does", "keep one of the two"
+    if not action.effects:
+        yield key, f"names no class for pin {action.pin}", f"add one of {', '.join(_EFFECTS)}"
+    elif action.during and len(action.effects) > len(set(action.during)):
+        yield (*key, "during"), "decides the pin in every state", "remove the other classes of this pin"
+
+
+def _share_a_pin(first: ActionSection, second: ActionSection) -> bool:
+    if first.pin != second.pin:
+        return False
+    return first.boards is None or second.boards is None or not set(first.boards).isdisjoint(second.boards)
