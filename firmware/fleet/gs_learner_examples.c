@@ -465,6 +465,18 @@ static bool examples_work(gs_fleet_t *fleet)
     return is_busy;
 }
 
+/* The sensor's newest window is answered together with those of the last quarter of a span. Other features stand alone. */
+static gs_typed_heard_t examples_heard(const gs_fleet_t *fleet, const uint8_t *features)
+{
+    gs_typed_heard_t heard = {.features = features, .recent = &fleet->recent};
+    const uint32_t held = gs_recent_held(&fleet->recent);
+    if (features == fleet->sense.features && held > 0) {
+        const uint32_t earlier = fleet->fleet.span / 4 / fleet->fleet.step;
+        heard.earlier = earlier < held ? earlier : held - 1;
+    }
+    return heard;
+}
+
 static float examples_guess(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess)
 {
     const examples_t *own = fleet->state;
@@ -476,7 +488,8 @@ static float examples_guess(const gs_fleet_t *fleet, const uint8_t *features, go
     guess->label = (uint8_t)gs_node_guess(&fleet->learned, features, &guess->probability);
     guess->distance = gs_discriminant_distance(&own->solver, features, guess->label);
     if (own->pool.given.wordings > 0 && guess->round > 0) {
-        gs_typed_guess(&own->typed, features, guess);
+        const gs_typed_heard_t heard = examples_heard(fleet, features);
+        gs_typed_guess(&own->typed, &heard, guess);
     }
     return 1.0f - guess->distance;
 }

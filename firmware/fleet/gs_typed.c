@@ -5,25 +5,43 @@
 
 #ifdef GS_PARTS /* a part of gs_answers.c */
 
-#define ALIKE_ABOVE 0.35f /* the cosine between a lesson and a text that it may refine */
+#define ALIKE_ABOVE 0.5f    /* A lesson may refine a text with which it has a greater cosine. */
+#define CLOSE_ABOVE 0.5f    /* Two texts with a greater cosine usually share a word. */
+#define LASTING_SCALE 0.77f /* This brings the greatest distance of several windows to the scale of a single one. */
 #define PROTOTYPE_LENGTH 127.0f
 #define FARTHEST 2.0f
 
+enum {
+    WORDING_UNTAUGHT,
+    WORDING_TAUGHT,
+    WORDING_OVERRULED /* The lessons of its class sound nothing like the text, and decide alone. */
+};
+
 size_t gs_typed_bytes(const gs_given_t *given)
 {
-    return given->wordings * (given->features + sizeof(bool));
+    return given->wordings * (given->features + sizeof(uint8_t));
 }
 
 void gs_typed_open(gs_typed_t *typed, const gs_pool_t *pool, void *memory)
 {
     int8_t *prototypes = memory;
     *typed = (gs_typed_t){.pool = pool, .prototypes = prototypes};
-    typed->is_overruled = (bool *)(prototypes + pool->given.wordings * pool->given.features);
+    typed->states = (uint8_t *)(prototypes + pool->given.wordings * pool->given.features);
 }
 
 static uint8_t wording_label(const gs_typed_t *typed, uint32_t wording)
 {
     return gs_given_wording(&typed->pool->given, wording)[0];
+}
+
+static const uint8_t *wording_text(const gs_typed_t *typed, uint32_t wording)
+{
+    return gs_given_wording(&typed->pool->given, wording) + 1;
+}
+
+static int8_t *wording_prototype(const gs_typed_t *typed, uint32_t wording)
+{
+    return typed->prototypes + wording * typed->pool->given.features;
 }
 
 static float cosine_of_bytes(const uint8_t *a, const uint8_t *b, uint32_t count)
@@ -72,12 +90,38 @@ static void make_unit(float *vector, uint32_t count)
     }
 }
 
-/* Add up the lessons that refine a wording. Returns whether most lessons of its class resemble none of its texts. */
-static bool sum_lessons(const gs_typed_t *typed, uint32_t wording, float *sum)
+/* Add a text to a vector, with the length `weight`. */
+static void add_text(const gs_typed_t *typed, uint32_t wording, float weight, float *vector)
+{
+    const uint8_t *text = wording_text(typed, wording);
+    const uint32_t count = typed->pool->given.features;
+    int32_t squares = 0;
+    for (uint32_t i = 0; i < count; ++i) {
+        squares += (text[i] - 128) * (text[i] - 128);
+    }
+    const float factor = squares > 0 ? weight / gs_sqrtf((float)squares) : 0.0f;
+    for (uint32_t i = 0; i < count; ++i) {
+        vector[i] = vector[i] + factor * (float)(text[i] - 128);
+    }
+}
+
+static void set_prototype(gs_typed_t *typed, uint32_t wording, float *vector)
+{
+    int8_t *prototype = wording_prototype(typed, wording);
+    make_unit(vector, typed->pool->given.features);
+    for (uint32_t i = 0; i < typed->pool->given.features; ++i) {
+        prototype[i] = (int8_t)gs_rintf(PROTOTYPE_LENGTH * vector[i]);
+    }
+}
+
+/* Set a wording's state, and mix its text with the lessons that are nearest to it. Those never outweigh the text, because
+   they may all be in one voice. */
+static void mix_with_lessons(gs_typed_t *typed, uint32_t wording, float *sum)
 {
     const gs_pool_t *pool = typed->pool;
     const uint8_t label = wording_label(typed, wording);
     int32_t unlike_lead = 0;
+    uint32_t lessons = 0;
     memset(sum, 0, sizeof(float) * pool->given.features);
     for (uint32_t rank = 0; rank < pool->count; ++rank) {
         if (gs_pool_label(pool, rank) != label) {
@@ -87,32 +131,57 @@ static bool sum_lessons(const gs_typed_t *typed, uint32_t wording, float *sum)
         uint32_t nearest;
         const bool is_alike = find_nearest_text(typed, features, label, &nearest) > ALIKE_ABOVE;
         unlike_lead += is_alike ? -1 : 1;
-        for (uint32_t i = 0; is_alike && nearest == wording && i < pool->given.features; ++i) {
-            sum[i] = sum[i] + (float)(features[i] - 128);
+        if (is_alike && nearest == wording) {
+            ++lessons;
+            for (uint32_t i = 0; i < pool->given.features; ++i) {
+                sum[i] = sum[i] + (float)(features[i] - 128);
+            }
         }
     }
-    return unlike_lead > 0;
+    typed->states[wording] = unlike_lead > 0 ? WORDING_OVERRULED : lessons > 0 ? WORDING_TAUGHT : WORDING_UNTAUGHT;
+    make_unit(sum, pool->given.features);
+    add_text(typed, wording, lessons > 0 ? (float)(lessons + 1) / (float)lessons : 1.0f, sum);
+    set_prototype(typed, wording, sum);
+}
+
+/* Move an untaught wording as the lessons have moved the closest taught one. If only "lights on" were moved towards the
+   teacher's voice, it would attract the teacher's "lights off" too. This way, the two still differ as their texts do. */
+static void follow_closest(gs_typed_t *typed, uint32_t wording, float *vector)
+{
+    const gs_given_t *given = &typed->pool->given;
+    float greatest = CLOSE_ABOVE;
+    uint32_t closest = wording;
+    for (uint32_t other = 0; other < given->wordings; ++other) {
+        if (typed->states[other] != WORDING_TAUGHT) {
+            continue;
+        }
+        const float cosine = cosine_of_bytes(wording_text(typed, wording), wording_text(typed, other), given->features);
+        if (cosine > greatest) {
+            greatest = cosine;
+            closest = other;
+        }
+    }
+    if (closest == wording) {
+        return;
+    }
+    for (uint32_t i = 0; i < given->features; ++i) {
+        vector[i] = greatest / PROTOTYPE_LENGTH * (float)wording_prototype(typed, closest)[i];
+    }
+    add_text(typed, closest, -greatest, vector);
+    add_text(typed, wording, 1.0f, vector);
+    set_prototype(typed, wording, vector);
 }
 
 void gs_typed_refine(gs_typed_t *typed, float *scratch)
 {
-    const gs_given_t *given = &typed->pool->given;
+    const uint32_t wordings = typed->pool->given.wordings;
     typed->has_samples = typed->pool->count > 0;
-    for (uint32_t wording = 0; wording < given->wordings; ++wording) {
-        const uint8_t *text = gs_given_wording(given, wording) + 1;
-        int32_t squares = 0;
-        typed->is_overruled[wording] = sum_lessons(typed, wording, scratch);
-        make_unit(scratch, given->features);
-        for (uint32_t i = 0; i < given->features; ++i) {
-            squares += (text[i] - 128) * (text[i] - 128);
-        }
-        const float length = gs_sqrtf((float)squares);
-        for (uint32_t i = 0; i < given->features; ++i) {
-            scratch[i] = scratch[i] * length + (float)(text[i] - 128);
-        }
-        make_unit(scratch, given->features);
-        for (uint32_t i = 0; i < given->features; ++i) {
-            typed->prototypes[wording * given->features + i] = (int8_t)gs_rintf(PROTOTYPE_LENGTH * scratch[i]);
+    for (uint32_t wording = 0; wording < wordings; ++wording) {
+        mix_with_lessons(typed, wording, scratch);
+    }
+    for (uint32_t wording = 0; wording < wordings; ++wording) {
+        if (typed->states[wording] == WORDING_UNTAUGHT) {
+            follow_closest(typed, wording, scratch);
         }
     }
 }
@@ -121,7 +190,7 @@ static bool has_wording(const gs_typed_t *typed, uint8_t label, bool is_overrule
 {
     for (uint32_t wording = 0; wording < typed->pool->given.wordings; ++wording) {
         if (wording_label(typed, wording) == label) {
-            return typed->is_overruled[wording] == is_overruled;
+            return (typed->states[wording] == WORDING_OVERRULED) == is_overruled;
         }
     }
     return false;
@@ -139,8 +208,21 @@ bool gs_typed_is_overruled(const gs_typed_t *typed, uint8_t label)
 
 static float wording_distance(const gs_typed_t *typed, const uint8_t *features, uint32_t wording)
 {
-    const uint32_t count = typed->pool->given.features;
-    return gs_cosine_distance(features, typed->prototypes + wording * count, count);
+    return gs_cosine_distance(features, wording_prototype(typed, wording), typed->pool->given.features);
+}
+
+/* A command that is said by itself fits every window that contains all of it. Running talk, and a command's first word
+   while the second is still to come, fit only for a moment. So the worst of several windows counts. */
+static float lasting_distance(const gs_typed_t *typed, const gs_typed_heard_t *heard, uint32_t wording)
+{
+    const gs_recent_t *recent = heard->recent;
+    float greatest = wording_distance(typed, heard->features, wording);
+    for (uint32_t age = 1; age <= heard->earlier; ++age) {
+        const gs_recent_window_t *window = &recent->windows[(recent->count - 1 - age) % recent->places];
+        const float distance = wording_distance(typed, gs_recent_features(recent, window), wording);
+        greatest = distance > greatest ? distance : greatest;
+    }
+    return heard->earlier > 0 ? LASTING_SCALE * greatest : greatest;
 }
 
 float gs_typed_distance(const gs_typed_t *typed, const uint8_t *features, uint8_t label)
@@ -160,14 +242,15 @@ bool gs_typed_prefers(const gs_typed_t *typed, const uint8_t *features, uint8_t 
     return find_nearest_text(typed, features, label, &nearest) >= find_nearest_text(typed, features, other, &nearest);
 }
 
-void gs_typed_guess(const gs_typed_t *typed, const uint8_t *features, gossamer_guess_t *guess)
+void gs_typed_guess(const gs_typed_t *typed, const gs_typed_heard_t *heard, gossamer_guess_t *guess)
 {
     const bool has_taught_class = typed->has_samples && !gs_typed_is_in_use(typed, guess->label);
     uint8_t label = guess->label;
     float least = has_taught_class ? guess->distance : FARTHEST;
     float second = FARTHEST;
     for (uint32_t wording = 0; wording < typed->pool->given.wordings; ++wording) {
-        const float distance = typed->is_overruled[wording] ? FARTHEST : wording_distance(typed, features, wording);
+        const float distance =
+            typed->states[wording] == WORDING_OVERRULED ? FARTHEST : lasting_distance(typed, heard, wording);
         const bool is_other = wording_label(typed, wording) != label;
         if (distance < least) {
             second = is_other ? least : second;

@@ -4,11 +4,12 @@
 
 #include "gossamer.h"
 #include "gs_given.h"
+#include "gs_recent.h"
 
 typedef struct {
     const gs_pool_t *pool;
     int8_t *prototypes; /* [wordings][features] */
-    bool *is_overruled; /* [wordings]: the lessons of its class sound nothing like the text, and decide alone */
+    uint8_t *states;    /* [wordings]: what the lessons have done to each */
     bool has_samples;   /* The pool had some when the prototypes were computed. */
 } gs_typed_t;
 
@@ -32,7 +33,14 @@ float gs_typed_distance(const gs_typed_t *typed, const uint8_t *features, uint8_
 /* Whether the features fit a text of class `label` at least as well as any text of class `other`, without lessons. */
 bool gs_typed_prefers(const gs_typed_t *typed, const uint8_t *features, uint8_t label, uint8_t other);
 
+/* The windows that a guess depends on. */
+typedef struct {
+    const uint8_t *features; /* The window to answer. */
+    const gs_recent_t *recent;
+    uint32_t earlier; /* A command must also fit so many windows before the newest one in `recent`. */
+} gs_typed_heard_t;
+
 /* Correct the discriminant's guess, in which `label`, `probability` and `distance` are set. */
-void gs_typed_guess(const gs_typed_t *typed, const uint8_t *features, gossamer_guess_t *guess);
+void gs_typed_guess(const gs_typed_t *typed, const gs_typed_heard_t *heard, gossamer_guess_t *guess);
 
 #endif

@@ -6,15 +6,19 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 from gossamer.spec._given import Row
 from gossamer.spec.nn import ordered_sum
 
-ALIKE_ABOVE: Final = np.float32(0.35)
+ALIKE_ABOVE: Final = np.float32(0.5)
+_CLOSE_ABOVE: Final = np.float32(0.5)
+_LASTING_SCALE: Final = np.float32(0.77)
 _PROTOTYPE_LENGTH: Final = np.float32(127)
 _FARTHEST: Final = np.float32(2)
 _I64 = NDArray[np.int64]
+_F32 = NDArray[np.float32]
 
 
 class Guess(NamedTuple):
@@ -27,8 +31,8 @@ class Guess(NamedTuple):
 
 def refine(wordings: Sequence[Row], samples: Sequence[Row]) -> list[tuple[int, _I64]]:
     """Return the label and the prototype of each wording that the samples have not overruled."""
-    prototypes = []
-    for label in dict.fromkeys(label for label, _ in wordings):
+    in_use = []
+    for label in sorted({label for label, _ in wordings}):
         texts = [_centred(features) for other, features in wordings if other == label]
         lessons = [_centred(features) for other, features in samples if other == label]
         cosines = np.array([[_cosine(lesson, text) for text in texts] for lesson in lessons]).reshape(-1, len(texts))
@@ -37,21 +41,31 @@ def refine(wordings: Sequence[Row], samples: Sequence[Row]) -> list[tuple[int, _
             continue
         for place, text in enumerate(texts):
             chosen = np.flatnonzero(is_alike & (cosines.argmax(axis=1) == place))
-            total = sum((lessons[at] for at in chosen), np.zeros_like(text)).astype(np.float32)
-            mixed = _unit(total) * np.sqrt(np.float32(text @ text)) + text.astype(np.float32)
-            prototypes.append((label, np.rint(_PROTOTYPE_LENGTH * _unit(mixed)).astype(np.int64)))
-    return prototypes
+            in_use.append((label, text, [lessons[at] for at in chosen]))
+    taught = [(text, _mix(text, lessons)) for _, text, lessons in in_use if lessons]
+    return [(label, _mix(text, lessons) if lessons else _follow(text, taught)) for label, text, lessons in in_use]
 
 
-def decide(prototypes: Sequence[tuple[int, _I64]], window: bytes, taught: Guess | None) -> Guess:
-    """Return the guess for a window's features. `taught` is the discriminant's, or None if there are no samples."""
+def lasting_distances(prototype: _I64, windows: NDArray[np.uint8], earlier: int) -> _F32:
+    """Return a prototype's distance at each of a sensor's windows [n, features], which counts `earlier` ones too."""
+    distances = np.float32(1) - _cosine(windows.astype(np.int64) - 128, prototype)
+    if earlier == 0:
+        return distances
+    greatest = sliding_window_view(np.pad(distances, (earlier, 0), "edge"), earlier + 1).max(axis=1)
+    greatest[1:] *= _LASTING_SCALE
+    return np.asarray(greatest)
+
+
+def decide(prototypes: Sequence[tuple[int, _I64]], windows: Sequence[bytes], taught: Guess | None) -> Guess:
+    """Return the guess for the last of the windows that count. `taught` is the discriminant's, if there are samples."""
     distances: dict[int, np.float32] = {}
     if taught is not None and all(label != taught.label for label, _ in prototypes):
         distances[taught.label] = taught.distance
     else:
         taught = None
+    rows = np.array([list(window) for window in windows], np.uint8)
     for label, prototype in prototypes:
-        distance = np.float32(1) - _cosine(_centred(window), prototype)
+        distance = lasting_distances(prototype, rows, len(rows) - 1)[-1]
         distances[label] = min(distance, distances.get(label, _FARTHEST))
     label = min(distances, key=distances.__getitem__)
     if taught is not None and label == taught.label:
@@ -65,11 +79,38 @@ def _centred(features: bytes) -> _I64:
     return np.frombuffer(features, np.uint8).astype(np.int64) - 128
 
 
-def _cosine(a: _I64, b: _I64) -> np.float32:
-    lengths = np.sqrt(np.float32(a @ a) * np.float32(b @ b))
-    return np.float32(np.float32(a @ b) / lengths if lengths > 0 else 0)
+def _mix(text: _I64, lessons: Sequence[_I64]) -> _I64:
+    total = np.add.reduce(lessons).astype(np.float32)
+    return _rounded(_unit(total) + _scaled(text, np.float32(len(lessons) + 1) / np.float32(len(lessons))))
 
 
-def _unit(vector: NDArray[np.float32]) -> NDArray[np.float32]:
+def _follow(text: _I64, taught: Sequence[tuple[_I64, _I64]]) -> _I64:
+    """Return the prototype of an untaught text, from the texts and prototypes of the taught wordings."""
+    direction = _scaled(text, np.float32(1))
+    cosines = [np.float32(_cosine(text, other)) for other, _ in taught]
+    greatest = max(cosines, default=_CLOSE_ABOVE)
+    if greatest <= _CLOSE_ABOVE:
+        return _rounded(direction)
+    closest, prototype = taught[cosines.index(greatest)]
+    moved = greatest / _PROTOTYPE_LENGTH * prototype.astype(np.float32) + _scaled(closest, -greatest)
+    return _rounded(moved + direction)
+
+
+def _scaled(text: _I64, length: np.float32) -> _F32:
+    squares = np.float32(text @ text)
+    return text.astype(np.float32) * (length / np.sqrt(squares) if squares > 0 else np.float32(0))
+
+
+def _rounded(vector: _F32) -> _I64:
+    return np.rint(_PROTOTYPE_LENGTH * _unit(vector)).astype(np.int64)
+
+
+def _cosine(a: _I64, b: _I64) -> _F32:
+    """Return the cosine of `b` with a vector or with each row. A length of 0 comes with a product of 0."""
+    lengths = np.sqrt(np.einsum("...i,...i", a, a).astype(np.float32) * np.float32(b @ b))
+    return np.asarray((a @ b).astype(np.float32) / np.maximum(lengths, np.float32(1)))
+
+
+def _unit(vector: _F32) -> _F32:
     length = np.sqrt(np.float32(ordered_sum(vector * vector)))
     return np.asarray(vector / length if length > 0 else vector, np.float32)
