@@ -29,7 +29,7 @@ from typing import Final
 
 ROOT: Final = Path(__file__).resolve().parents[1]
 WORK: Final = Path(os.environ.get("GOSSAMER_SYSTEMS") or ROOT / "build/systems")
-TOOLS: Final = WORK / "tools"  # not in our own environment, where Gossamer would find zig
+TOOLS: Final = WORK / "tools"
 PROJECT: Final = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
 PYTEST: Final = ("-m", "pytest", "-q", "-c", "pytest.ini", "--tb=short", "--durations=4", "-p", "no:cacheprovider")
 ZIG: Final = (str(TOOLS / "ziglang/zig"), "cc", "-fno-sanitize=undefined")  # as gossamer.native starts it

@@ -374,6 +374,7 @@ def test_a_missing_compiler_is_told_before_a_record_is_begun(
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.delenv("CC", raising=False)
+    monkeypatch.setattr("gossamer.native._compiler.find_zig", lambda: None)
     assert main(["run", str(EXAMPLE), "--out", str(tmp_path / "run"), *where]) == 2
     assert mentions(capfd.readouterr().err, "no C compiler", "cc, gcc, clang", "install")
     assert not (tmp_path / "run").exists()

@@ -1,14 +1,20 @@
-"""Do `gossamer live`."""
+"""Do `gossamer live` and `gossamer fleet try --live`."""
 
 from __future__ import annotations
 
+import os
 import signal
+import sys
 import threading
+import webbrowser
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from gossamer._system import WAIT_S
+from gossamer._system import IS_LINUX, WAIT_S
 from gossamer.errors import RunError
+from gossamer.experiment import load_fleet
+from gossamer.fleet import serve_fleet
 from gossamer.fleet.folder import is_fleet_folder
 from gossamer.live import LiveRun, LiveServer, LiveStudy, Subject
 from gossamer.record import RunReader, is_run
@@ -25,11 +31,31 @@ def show_live(path: Path, port: int, out: Path | None, cache: Path | None) -> No
         raise RunError(
             f"cannot be used: {error.strerror}", f"--port {port}", "leave it out to use any free port"
         ) from error
+    with server:
+        _wait_for_end(server.address)
+
+
+def try_live(file: Path, overrides: Sequence[str]) -> None:
+    """Serve the page on which a fleet's boards run in the browser, until an interrupt. Raises GossamerError."""
+    with serve_fleet(load_fleet(file, overrides), print) as address:
+        print("three boards run in the browser, with your microphone or camera; press Ctrl-C to stop serving the page")
+        if sys.stdout.isatty() and _has_desktop():
+            webbrowser.open(address)
+        _wait_for_end(address)
+
+
+def _has_desktop() -> bool:
+    """Tell whether a browser would open in a window, and not as a text browser in this terminal."""
+    return not IS_LINUX or bool(os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY"))
+
+
+def _wait_for_end(address: str) -> None:
+    """Print the address, and return at an interrupt."""
     ended = threading.Event()
     before = signal.signal(signal.SIGTERM, lambda *_: ended.set())
     try:
-        with server, suppress(KeyboardInterrupt):
-            print(server.address, flush=True)
+        with suppress(KeyboardInterrupt):
+            print(address, flush=True)
             while not ended.wait(WAIT_S):
                 pass
     finally:

@@ -25,6 +25,7 @@ from gossamer.native._inputs import Inputs
 from gossamer.native._rules import rules_file, rules_sources, rules_text
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.native._compiler import find_zig
     from gossamer.native._plan import memory_plan
 
 share_lazily(globals())

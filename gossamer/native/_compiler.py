@@ -73,12 +73,20 @@ def find_compiler(name: str | None = None) -> Compiler:
 
 
 def _usual() -> list[tuple[str, ...]]:
-    own: list[tuple[str, ...]] = [("gcc",)] if IS_WINDOWS else [("cc",), ("gcc",), ("clang",)]
+    installed: list[tuple[str, ...]] = [("gcc",)] if IS_WINDOWS else [("cc",), ("gcc",), ("clang",)]
+    zig = find_zig()
+    if zig is None:
+        return installed
+    return [*installed, zig.command] if IS_LINUX else [zig.command, *installed]
+
+
+def find_zig() -> Compiler | None:
+    """Return the compiler of the extra `cc`, if that is installed."""
     package = importlib.util.find_spec("ziglang")
     if package is None or package.origin is None:
-        return own
-    zig = (os.path.join(os.path.dirname(package.origin), f"zig{EXE}"), "cc", "-fno-sanitize=undefined")  # on at -O0
-    return [*own, zig] if IS_LINUX else [zig, *own]
+        return None
+    program = os.path.join(os.path.dirname(package.origin), f"zig{EXE}")
+    return Compiler((program, "cc", "-fno-sanitize=undefined"))  # Zig enables that sanitizer at -O0.
 
 
 def available() -> bool:

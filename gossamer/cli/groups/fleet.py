@@ -18,6 +18,7 @@ app = typer.Typer(
     "The boards of a fleet learn from their own sensors and teach each other.",
     rich_markup_mode=None,
 )
+_SURE = 0.8
 FleetFile = Annotated[Path, typer.Argument(metavar="FLEET.toml", help="The fleet file.", show_default=False)]
 Built = Annotated[Path, typer.Argument(metavar="BUILT", help="The output folder of `fleet build`.", show_default=False)]
 Broker = Annotated[
@@ -95,7 +96,7 @@ def try_fleet(
     ] = Machine.HERE,
     sure: Annotated[
         float, typer.Option(min=0, max=1, help="Minimum probability for a prediction to count as a detected event.")
-    ] = 0.8,
+    ] = _SURE,
     set_: Overrides = None,
     json_: Json = False,
     teacher: Annotated[
@@ -104,11 +105,32 @@ def try_fleet(
             metavar="FILE", help="Answer the boards' questions as `fleet answer --model` does.", show_default=False
         ),
     ] = None,
+    live: Annotated[
+        bool, typer.Option("--live", help="Run three boards in the browser instead, with your microphone or camera.")
+    ] = False,
 ) -> None:
     """Run a fleet on this PC, with recorded sensor data.
 
     Each board is one process. Its sensor readings and button presses come from a trace.
     """
+    if live:
+        from gossamer.cli._live import try_live
+
+        for_traces = {
+            "--app": app_ is not None,
+            "--trace": trace is not None,
+            "--speed": speed is not None,
+            "--seconds": seconds is not None,
+            "--out": out is not None,
+            "--on": on is not Machine.HERE,
+            "--sure": sure != _SURE,
+            "--json": json_,
+            "--teacher": teacher is not None,
+        }
+        if given := [name for name, is_given in for_traces.items() if is_given]:
+            raise typer.BadParameter(f"--live plays no traces and writes no results; leave out {', '.join(given)}")
+        try_live(fleet, set_ or [])
+        return
     from gossamer.cli._fleet import print_tried
     from gossamer.cli._judge import aside, print_object
     from gossamer.runs.trying import TryRequest

@@ -148,6 +148,12 @@ class FleetLoader(OtherLoader):
         settings = self._node_settings(config)
         return Fleet(config.name, self._path, settings, config.fleet, tuple(overrides), config.model.number)
 
+    def written(self, overrides: Sequence[str]) -> dict[str, Any]:
+        """Return the tables of a valid file as they would be with the overrides written into it, without defaults."""
+        tables: dict[str, Any] = dict(self._read())
+        self._override(tables, overrides)
+        return tables
+
     def _complete_front(self, tables: Tables) -> None:
         """Read the backbone, if there is one. Raises ExperimentError, as the other checks depend on it."""
         if findings := complete_front(tables.get("fleet"), self._path.parent, is_stored=not self._run_files):

@@ -1,0 +1,124 @@
+"""Describe a fleet for the runtime, which reads the result as fleet.json."""
+
+from __future__ import annotations
+
+import math
+import zlib
+from collections.abc import Iterator
+from enum import Enum
+from typing import Any, Final
+
+from gossamer.errors import RunError
+from gossamer.experiment import Fleet, FleetLoader, as_toml, dump
+from gossamer.fleet.image import scaling_of
+from gossamer.spec.constants import (
+    CONFIG_WORDS,
+    FLEET_WORDS,
+    IMAGE_HEADER_BYTES,
+    KEY_BYTES,
+    NONCE_BYTES,
+    Block,
+    Learner,
+    Lesson,
+    Trouble,
+)
+from gossamer.spec.image import pack_block, parse_image
+
+BOARDS: Final = 3
+_CLASSES_MAX: Final = 12  # A fleet file may have more, but the page adds none beyond this number.
+_FLASH_BYTES: Final = 0x40000  # The size of a board's partition `samples`.
+_TICK_MS: Final = 10
+_INSTEAD: Final = "leave out --live, and try it with traces"
+_CHANGED_IN_PAGE: Final = ("classes", "lessons")
+
+
+def check_runnable(fleet: Fleet) -> None:
+    """Raise RunError unless the page can run a fleet."""
+    front = fleet.own.front
+    where = str(fleet.path)
+    if not front.is_sound and front.picture is None:
+        raise RunError(f"a browser has a microphone and a camera, but fleet.front is {front.kind!r}", where, _INSTEAD)
+    if fleet.kind is not Learner.EXAMPLES:
+        what = f"the page runs only boards that share examples, but these have the learner {fleet.kind.name.lower()!r}"
+        raise RunError(what, where, _INSTEAD)
+
+
+def remarks(fleet: Fleet) -> Iterator[str]:
+    """Yield warnings about options that keep the page's boards from teaching each other."""
+    pairs = [pair for pair in fleet.own.pairs if pair[1] < BOARDS]
+    if fleet.own.links and len(pairs) < BOARDS - 1:
+        yield "warning: fleet.links does not connect the boards 0, 1 and 2 of the page; add --set 'fleet.links=[]'"
+    elif not fleet.own.links and fleet.own.peers == 0:
+        yield "warning: fleet.peers is 0, so the boards do not teach each other; add --set fleet.peers=2"
+
+
+def describe(fleet: Fleet, image: bytes) -> dict[str, Any]:
+    """Return all that the runtime needs to know about a fleet and its image."""
+    options = fleet.own
+    front = options.front
+    allows_one_class = options.background is None and options.unknown_below > 0
+    return {
+        "name": fleet.name,
+        "input": "sound" if front.is_sound else "pictures",
+        "rateHz": front.rate_hz,
+        "window": front.window,
+        "step": front.step,
+        "picture": front.picture and dict(zip(("height", "width", "colours"), front.picture, strict=True)),
+        "tickMs": math.lcm(_TICK_MS, 1000 // math.gcd(1000, front.rate_hz)) if front.is_sound else _TICK_MS,
+        "labels": options.labels,
+        "classes": [{"name": name, "say": []} for name in options.classes],
+        "background": options.background,
+        "canType": False,
+        "minClasses": 1 if allows_one_class else 2,
+        "maxClasses": max(_CLASSES_MAX, len(options.classes)),
+        "storageKey": _storage_key(fleet, image),
+        "flashBytes": _FLASH_BYTES,
+        "keyBytes": KEY_BYTES,
+        "nonceBytes": NONCE_BYTES,
+        "outcomes": {outcome.value: _name(outcome) for outcome in Lesson},
+        "troubles": {_name(trouble): trouble.value for trouble in Trouble},
+        "layout": _layout(fleet, image),
+        "download": _download(fleet),
+    }
+
+
+def _name(member: Enum) -> str:
+    return member.name.lower().replace("_", "-")
+
+
+def _storage_key(fleet: Fleet, image: bytes) -> str:
+    """Return a name that changes whenever boards would drop samples at an update (SPEC.md 15.10)."""
+    front = fleet.own.front
+    shape = repr((int(front.number), front.channels, front.rate_hz, front.window, fleet.own.keep)).encode()
+    crc = zlib.crc32(shape + scaling_of(image).tobytes() + parse_image(image).blocks.get(Block.FRONT, b""))
+    return f"{fleet.name}-{crc:08x}"
+
+
+def _layout(fleet: Fleet, image: bytes) -> dict[str, Any]:
+    """Return where image.js finds what depends on the classes."""
+    blocks = parse_image(image).blocks
+    return {
+        "headerBytes": IMAGE_HEADER_BYTES,
+        "classesAt": IMAGE_HEADER_BYTES + 4 * list(CONFIG_WORDS).index("layer0_outputs"),
+        "blocksAt": len(image) - sum(len(pack_block(tag, contents)) for tag, contents in blocks.items()),
+        "tags": {tag.name: tag.value for tag in Block},
+        "fleetWordsAt": {name: 4 * place for place, name in enumerate(FLEET_WORDS)},
+        "numbersAt": 4 * len(FLEET_WORDS),
+        "numbersEnd": len(blocks[Block.FLEET]) - 4 * len(fleet.own.pairs),
+        "learner": fleet.kind.name,
+        "features": fleet.own.front.features,
+    }
+
+
+def _download(fleet: Fleet) -> dict[str, Any]:
+    """Return the fleet file up to the options that the page appends, and a name for new lessons that is still free."""
+    tables = FleetLoader(fleet.path).written(fleet.overrides)
+    name = tables.pop("name")
+    last = {key: value for key, value in tables.pop("fleet").items() if key not in _CHANGED_IN_PAGE}
+    home = fleet.path.parent
+    folder = "lessons"
+    number = 1
+    while (home / folder).exists() or (home / f"{folder}.toml").exists():
+        number += 1
+        folder = f"lessons-{number}"
+    return {"folder": folder, "fileHead": f"name = {as_toml(name)}\n\n{dump({**tables, 'fleet': last})}"}

@@ -1,0 +1,105 @@
+// Pack the recordings of lessons as a trace folder (docs/fleets/traces.md), with a fleet file whose boards start with them.
+//
+// As in the page, every board senses all recordings, and is told the class of those that were taught on it. They are then
+// played once more without labels, because `gossamer fleet try` scores the second half of the time.
+import { concat, utf8 } from "./bytes.js";
+import { FleetError } from "./errors.js";
+import { png, wav, zip } from "./formats.js";
+
+const MARGIN_MS = 0.5; // A label's span is this much shorter at each end, so that rounding cannot move it by a row.
+
+/** Write a string as TOML and the label tracks read it. */
+function quoted(text) {
+  return JSON.stringify(text).replace(/[\x7f\x85\u2028\u2029]/g, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+
+function list(texts) {
+  return `[${texts.map(quoted).join(", ")}]`;
+}
+
+/** Return the span that makes `fleet try` give a label at the same time, and for the same windows, as the page did. */
+function spanMs({ rateHz, window, labels }, firstSample, { labelAt, lastMs }) {
+  const windowMs = (1000 * window) / rateHz;
+  const labelMs = (1000 * (firstSample + labelAt)) / rateHz;
+  if (labels === "state") return [labelMs - lastMs - windowMs, labelMs];
+  return [labelMs - lastMs - windowMs / 2, labelMs - windowMs / 2];
+}
+
+function track(spans) {
+  const lines = spans.map(({ beginMs, endMs, name }) => {
+    const times = [beginMs + MARGIN_MS, endMs - MARGIN_MS].map((ms) => (ms / 1000).toFixed(4));
+    return `${times.join("\t")}\t${/^[\p{L}\p{N}]([\p{L}\p{N} ]*[\p{L}\p{N}])?$/u.test(name) ? name : quoted(name)}\n`;
+  });
+  return utf8(lines.join(""));
+}
+
+function soundFiles(description, recordings, boards) {
+  const played = [...recordings, ...recordings];
+  const spans = [];
+  let samples = 0;
+  for (const recording of played) {
+    const [beginMs, endMs] = spanMs(description, samples, recording);
+    spans.push({ beginMs, endMs, name: recording.name, board: recording.board });
+    samples += recording.data.length / 2;
+  }
+  const sound = wav(concat(played.map(({ data }) => data)), description.rateHz);
+  return boards.flatMap((board) => [
+    [`${board}.wav`, sound],
+    [`${board}.txt`, track(spans)],
+    [`${board}.told.txt`, track(spans.slice(0, recordings.length).filter((span) => span.board === board))],
+  ]);
+}
+
+async function pictureFiles({ picture, rateHz }, recordings, boards) {
+  const pictures = await Promise.all(recordings.map(({ data }) => png(data, picture)));
+  const periodMs = Math.max(Math.round(1000 / rateHz), 20); // A trace needs 11 ms for a picture and its label.
+  return boards.flatMap((board) => {
+    const lines = [...recordings, ...recordings].map((recording, row) => {
+      const name = `"${recording.name.replaceAll('"', '""')}"`;
+      const isTold = row < recordings.length && recording.board === board;
+      return `${(row + 1) * periodMs},${row % recordings.length}.png,${isTold ? name : ""},${name}\n`;
+    });
+    return [
+      [`${board}/pictures.csv`, utf8(`ms,file,label,truth\n${lines.join("")}`)],
+      ...pictures.map((bytes, number) => [`${board}/${number}.png`, bytes]),
+    ];
+  });
+}
+
+function fleetFile({ download }, classes) {
+  const lines = [`classes = ${list(classes.map(({ name }) => name))}`];
+  return `${download.fileHead}${lines.join("\n")}\n`;
+}
+
+function readme({ input, download: { folder } }, hasRecordings) {
+  const starter = input === "sound" ? "words" : "camera";
+  const aboutRecordings = `
+To play the recordings to boards on this PC:
+
+    gossamer fleet try my-fleet/${folder}.toml --trace my-fleet/${folder}
+
+The boards are then tested on the recordings that they were taught with, so the score says nothing about new ones.
+`;
+  return `Unpack this file into the folder of your fleet file. If you have none yet, make one first:
+
+    gossamer new my-fleet --from ${starter}
+
+${folder}.toml is that fleet file with the classes and lessons from the browser. To put them on a board:
+
+    gossamer fleet flash my-fleet/${folder}.toml
+${hasRecordings ? aboutRecordings : ""}`;
+}
+
+/** Return `{name, bytes}` of the ZIP file. Throws FleetError if there is nothing to keep. */
+export async function packDownload(description, classes, recordings, boardCount) {
+  if (recordings.length === 0) throw new FleetError("empty", "There is nothing to download yet. Teach a board first.");
+  const { folder } = description.download;
+  const boards = Array.from({ length: boardCount }, (_, board) => board);
+  const traces = await (description.input === "sound" ? soundFiles : pictureFiles)(description, recordings, boards);
+  const files = [
+    [`${folder}.toml`, utf8(fleetFile(description, classes))],
+    [`${folder}.txt`, utf8(readme(description, true))],
+    ...traces.map(([path, bytes]) => [`${folder}/${path}`, bytes]),
+  ];
+  return { name: `${description.name}-lessons.zip`, bytes: zip(files) };
+}

@@ -1,0 +1,61 @@
+"""Write the static site on which fleets run in a browser."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import tempfile
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Final
+
+from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._browser.description import check_runnable, describe, remarks
+from gossamer.fleet._browser.module import board_module, need_zig
+from gossamer.fleet._building.given import image_of
+from gossamer.report import asset
+from gossamer.starts import STARTS, begin
+
+_HERE: Final = Path(__file__).parent
+_SHARED_WITH_REPORTS: Final = ("colors.css", "boards.css", "board.svg")
+_STARTERS: Final[dict[str, tuple[str, ...]]] = {"words": (), "camera": ()}  # Each has its overrides.
+
+
+def write_site(fleets: Sequence[Fleet], folder: Path, say: Callable[[str], None] = print) -> None:
+    """Write the page, the runtime and a folder for each fleet. `say` gets remarks. Raises GossamerError, OSError."""
+    for fleet in fleets:
+        check_runnable(fleet)
+    need_zig()
+    shutil.copytree(_HERE / "runtime", folder / "runtime", dirs_exist_ok=True, copy_function=shutil.copyfile)
+    if (_HERE / "page").exists():
+        shutil.copytree(_HERE / "page", folder, dirs_exist_ok=True, copy_function=shutil.copyfile)
+    for name in _SHARED_WITH_REPORTS:
+        (folder / name).write_text(asset(name), "utf-8", newline="\n")
+    listed = [_write_fleet(fleet, folder / str(number), say) for number, fleet in enumerate(fleets)]
+    (folder / "fleets.json").write_text(json.dumps({"fleets": listed}), "utf-8", newline="\n")
+
+
+def _write_fleet(fleet: Fleet, folder: Path, say: Callable[[str], None]) -> dict[str, str]:
+    """Write a fleet's files, and return its entry in fleets.json."""
+    for line in remarks(fleet):
+        say(line)
+    image = image_of(fleet, {})
+    description = describe(fleet, image)
+    folder.mkdir(exist_ok=True)
+    shutil.copyfile(board_module(fleet), folder / "board.wasm")
+    (folder / "experiment.bin").write_bytes(image)
+    (folder / "fleet.json").write_text(json.dumps(description), "utf-8", newline="\n")
+    return {"name": fleet.name, "input": description["input"], "path": f"{folder.name}/"}
+
+
+def starter_fleet(kind: str, folder: Path) -> Fleet:
+    """Make a starter's project in a folder, and return its fleet as the documentation site shows it."""
+    begin(folder / kind, kind)
+    return load_fleet(folder / kind / STARTS[kind].file, _STARTERS[kind])
+
+
+def write_starter_site(folder: Path) -> None:
+    """Write the site of the starters `words` and `camera`. Raises GossamerError, OSError."""
+    need_zig()
+    with tempfile.TemporaryDirectory() as projects:
+        write_site([starter_fleet(kind, Path(projects)) for kind in _STARTERS], folder)
