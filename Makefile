@@ -34,6 +34,8 @@ demo: setup ## Run one experiment as a simulation, as processes and emulated; co
 	gossamer codegen runs/demo-sim --name digits --out runs/demo-model </dev/null
 	@if gossamer toolchain install </dev/null; then $(MAKE) --no-print-directory demo-emu; \
 		else echo "demo: done, but for the emulated nodes (see above)"; fi
+	@echo "demo: to teach three boards with your own voice, in a browser:"
+	@echo "  .venv/bin/pip install -q -e '.[cc]' && .venv/bin/gossamer fleet try examples/start/words/words.toml --live"
 
 demo-emu: # of demo, where there is an emulator
 	@rm -rf runs/demo-emu*

@@ -4,7 +4,8 @@ Run: make docs
 
 The pages are written for a git host, so they link to files outside docs/, such as SPEC.md. Zensical reads only one
 folder. This script therefore copies the README and every file that links lead to into build/docs/source, at the same
-relative paths. The navigation is made from the headings and list items of docs/README.md.
+relative paths. The navigation is made from the headings and list items of docs/README.md. The page on which
+the starters run in a browser is built into try/.
 """
 
 from __future__ import annotations
@@ -21,10 +22,13 @@ from urllib.parse import unquote, urlsplit
 
 from markdown_it import MarkdownIt
 
+from gossamer.fleet._browser.site import write_starter_site
+
 ROOT: Final = Path(__file__).resolve().parents[1]
 BUILD: Final = ROOT / "build" / "docs"
 HOME: Final = Path("README.md")
 INDEX: Final = Path("docs/README.md")
+TRY: Final = Path("try/index.html")
 SETTINGS: Final = Path(__file__).with_name("docs.yml")
 STYLE: Final = Path(__file__).with_name("docs.css")
 
@@ -59,7 +63,7 @@ def collect_files() -> tuple[set[Path], list[str]]:
 
 def read_navigation() -> tuple[list[Any], set[Path]]:
     """Return the navigation in Zensical's form, and the pages in it."""
-    navigation: list[Any] = [{"Home": HOME.as_posix()}, {"Contents": INDEX.as_posix()}]
+    navigation: list[Any] = [{"Home": HOME.as_posix()}, {"Try it": TRY.as_posix()}, {"Contents": INDEX.as_posix()}]
     section = group = navigation
     pages = {HOME, INDEX}
     for line in (ROOT / INDEX).read_text("utf-8").splitlines():
@@ -92,11 +96,13 @@ def main() -> int:
         copy.parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(ROOT / file, copy)
     shutil.copy(STYLE, BUILD / "source")
+    write_starter_site(BUILD / "source" / TRY.parent)
     settings = BUILD / "mkdocs.yml"
     settings.write_text(f"{SETTINGS.read_text('utf-8')}nav: {json.dumps(navigation)}\n", "utf-8")
     status = subprocess.run([sys.executable, "-m", "zensical", "build", "--strict", "-f", settings]).returncode
     if status == 0:
-        print(f"open {BUILD / 'site/index.html'}; its search needs a server: python -m http.server -d {BUILD / 'site'}")
+        server = f"python -m http.server -b 127.0.0.1 -d {BUILD / 'site'}"
+        print(f"open {BUILD / 'site/index.html'}; its search and the page {TRY} need a server: {server}")
     return status
 
 

@@ -50,6 +50,8 @@ def demo() -> None:
     for line in DEMO:
         print(f"gossamer {line}", flush=True)
         python("-m", "gossamer.cli", *line.split())
+    print("demo: to teach three boards with your own voice, in a browser:")
+    print(f"  {PYTHON.relative_to(ROOT).with_name('gossamer')} fleet try examples/start/words/words.toml --live")
 
 
 def test() -> None:
