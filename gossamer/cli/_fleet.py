@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import asdict
+from functools import partial
 from typing import Any, Final
 
 from gossamer._quantities import duration, significant
@@ -16,10 +17,10 @@ from gossamer.fleet import (
     RADIO,
     REASSEMBLY,
     Draw,
+    Narrator,
     RadioReport,
     count_text,
     has_events,
-    in_plain_words,
     notice_rows,
     score_notes,
     score_rows,
@@ -32,7 +33,6 @@ from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
 from gossamer.runs import Asked
 from gossamer.runs.trying import TryRequest, try_boards
-from gossamer.spec import ANOMALY
 from gossamer.twin_emu import Costs
 from gossamer.words import counted
 
@@ -46,10 +46,13 @@ _CAUSES: Final = {
 
 def print_tried(request: TryRequest) -> dict[str, Any]:
     """Run boards with traces, print what they say and how well they answer; return it."""
-    tried = try_boards(request, print, _tell)
+    narrator = Narrator()
+    tried = try_boards(request, print, partial(_tell, narrator))
     print_scores(tried.fleet, tried.traces, tried.scores)
     limits = print_limits(tried.fleet, tried.scores)
     rows = [_row(trace, score) for trace, score in zip(tried.traces, tried.scores, strict=True)]
+    for number, row in enumerate(rows):
+        row["pins"] = narrator.pin_changes[number]
     for number, asked in enumerate(print_asked(tried.fleet, tried.asked)):
         rows[number]["asked"] = asked
     for number, took in enumerate(tried.costs):
@@ -117,30 +120,9 @@ def _print_costs(board: int, rounds: int, costs: Costs) -> None:
         print(f"  listening takes {costs.listening / 1e6:.1f} million instructions per second of sound")
 
 
-def _tell(event: Event, fleet: Fleet) -> None:
-    at = f"{event.ms / 1000:9.2f} s  board {event.board}"
-    match event.kind, event.values:
-        case "T", (text,):
-            print(f"{at}  {in_plain_words(text, fleet.own.classes)}")
-        case "L", (label, err, _):
-            name = fleet.own.classes[label] if label < len(fleet.own.classes) else str(label)
-            outcome = (
-                "",
-                ": too many labels at once",
-                ": no window at that time",
-                ": no such class",
-                "",
-                ": not used by this board",
-                ": refused",
-            )[err]
-            print(f"{at}  label: {name}{outcome}")
-        case "W", _ if fleet.learner.learns_normal and event.more[2] == ANOMALY:
-            print(f"{at}  anomaly, distance {event.more[0]:.2f}")
-        case "R", _ if fleet.learner.learns_normal:
-            print(f"{at}  has learned what is normal")
-        case "R", (rounds, accuracy) if fleet.learner.trains:
-            known = f", {accuracy:.0%} of held-out samples right" if accuracy >= 0 else ""
-            print(f"{at}  round {rounds}{known}")
+def _tell(narrator: Narrator, event: Event, fleet: Fleet) -> None:
+    if (line := narrator.line(event, fleet)) is not None:
+        print(line)
 
 
 def print_scores(fleet: Fleet, traces: Sequence[str], scores: Sequence[Score]) -> None:

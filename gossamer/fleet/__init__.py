@@ -54,7 +54,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._trying.following import Follower
     from gossamer.fleet._trying.guess_file import write_guesses
     from gossamer.fleet._trying.limits import weigh_limits
-    from gossamer.fleet._trying.log_lines import in_plain_words
+    from gossamer.fleet._trying.narration import Narrator
     from gossamer.fleet._trying.notices import notice_rows, teach_run
     from gossamer.fleet._trying.review_file import write_review
     from gossamer.fleet._trying.score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of

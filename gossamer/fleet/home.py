@@ -33,6 +33,7 @@ def discovery(fleet: Fleet, name: str, board: int, about_ms: int) -> tuple[str, 
     counted = {"state_class": "measurement"}
     components: dict[str, dict[str, Any]] = {
         "guess": _guess(fleet),
+        "trigger": _trigger(fleet, has_classes),
         "lesson": {"platform": "sensor"} if fleet.learner.learns_normal else _lesson(fleet),
         "accuracy": _sensor(
             "Accuracy", "value_json.accuracy if value_json.accuracy >= 0 else None", unit_of_measurement="%", **counted
@@ -97,6 +98,21 @@ def _guess(fleet: Fleet) -> dict[str, Any]:
     if fleet.own.unknown_below:
         classes, value = (*classes, _UNKNOWN), f"{_literal(_UNKNOWN)} if value_json.guess == {UNKNOWN} else ({value})"
     return _sensor("Guess", value, device_class="enum", options=classes)
+
+
+def _trigger(fleet: Fleet, has_classes: str) -> dict[str, Any]:
+    """Describe the event entity. Only a status with `trigger` fires it, since Home Assistant ignores an empty result.
+
+    Source: "MQTT Event" in its documentation, and `_event_received` in homeassistant/components/mqtt/event.py.
+    """
+    classes = fleet.own.classes
+    payload = f"{{'event_type': {_literal(classes)}[value_json.trigger]}} | tojson"
+    return {
+        "platform": "event",
+        "name": "Recognized",
+        "event_types": [name for name in classes if fleet.own.has_states or name != fleet.own.background],
+        "value_template": f"{{{{ {payload} if value_json.trigger is defined and {has_classes} else '' }}}}",
+    }
 
 
 def _lesson(fleet: Fleet) -> dict[str, Any]:

@@ -206,3 +206,11 @@ def test_announcing_again_removes_what_the_fleet_no_longer_has(file_of, tmp_path
 
         (tmp_path / "out/network.json").write_text('{"run": "hall"}')  # as `fleet flash --name hall` of 0.5.0 left it
         assert announce().keys() == {"hall-0", "hall-1", "words-1-0"}
+
+
+def test_only_a_trigger_of_the_announced_classes_fires_the_event_entity(file_of):
+    entity = device_of(file_of(THREE))["components"]["trigger"]
+    template = entity["value_template"]
+    assert (entity["platform"], entity["event_types"]) == ("event", THREE)
+    assert json.loads(render(template, trigger=0)) == {"event_type": "lights"}
+    assert render(template, event=2, events=1) == render(template, trigger=2, classes=1) == ""

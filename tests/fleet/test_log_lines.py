@@ -2,7 +2,7 @@
 
 import pytest
 
-from gossamer.fleet import in_plain_words
+from gossamer.fleet._trying.log_lines import in_plain_words
 
 
 @pytest.mark.parametrize(

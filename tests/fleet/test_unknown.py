@@ -248,6 +248,7 @@ def test_home_assistant_gets_the_entities_of_the_learner(
     assert {key for key, part in entities.items() if "value_template" in part} == {
         "guess",
         "samples",
+        "trigger",
         "trouble",
         *sensors,
     }

@@ -117,7 +117,7 @@ class FleetSection(LearnerOptions):
     @property
     def has_states(self) -> bool:
         """Whether actions follow states rather than events, as they do for pictures too."""
-        return self.labels == "state" or self.learn_normal_s is not None or self.front.definition.picture is not None
+        return self.labels == "state" or self.learn_normal_s is not None or self.front.picture is not None
 
     @property
     def drift_percent(self) -> int:

@@ -1,8 +1,9 @@
-"""Write a fleet's actions into its image (SPEC.md 15.23)."""
+"""Write a fleet's actions into its image (SPEC.md 15.23), and warn about those that may surprise their owner."""
 
 from __future__ import annotations
 
 import struct
+from collections.abc import Iterator
 
 from gossamer.experiment import Fleet
 from gossamer.spec.constants import Block, Effect, Output
@@ -21,3 +22,24 @@ def actions_block(fleet: Fleet) -> bytes:
         rows += bytes(action.effects.get(name, Effect.NONE) for name in fleet.own.classes)
         rows += bytes(-len(rows) % 4)
     return pack_block(Block.ACTIONS, rows) if rows else b""
+
+
+def action_warnings(fleet: Fleet, boards: int) -> Iterator[str]:
+    """Yield the warnings about the actions of a fleet that has so many boards."""
+    for action in fleet.own.actions:
+        if action.boards and min(action.boards) >= boards:
+            yield (
+                f"warning: no board switches pin {action.pin} yet, because they are numbered from 0 to {boards - 1}; "
+                "check `boards` in its action"
+            )
+    if fleet.own.actions and not fleet.learner.learns_normal and _teaches_without_cue(fleet):
+        yield (
+            "warning: the program in main does not call gossamer_cue, so on real boards a lesson can switch the pins; "
+            "call it when the time to speak or show begins, as the starters of `gossamer new` do"
+        )
+
+
+def _teaches_without_cue(fleet: Fleet) -> bool:
+    """Tell whether the project prompts for words or pictures as the starters did before they had cues."""
+    source = b"".join(path.read_bytes() for path in (fleet.path.parent / "main").glob("*.c"))
+    return b"controls_light(true)" in source and b"gossamer_cue" not in source

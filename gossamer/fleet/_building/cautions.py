@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.experiment import SPEECH_MODELS, Fleet, idle_in_fleet, load_fleet
+from gossamer.fleet._building.actions import action_warnings
 from gossamer.fleet._building.wear import wear_warnings
 from gossamer.fleet.folder import FleetFolder
 
@@ -34,6 +35,7 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
         yield "hint: every brief anomaly raises an alarm; set hold_s = 15 under [fleet] to report only those that last"
     for warning in idle_in_fleet(fleet.rules).values():
         yield f"warning: {warning}"
+    yield from action_warnings(fleet, boards)
     yield from wear_warnings(fleet, image, boards)
     yield from _speech_hint(fleet)
 

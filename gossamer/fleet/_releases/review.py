@@ -31,6 +31,7 @@ class Review:
     losses: list[str]
     kept: list[str]
     starts_untrained: bool
+    changes_actions: bool = False
 
 
 def _changes(store: Store, before: Release, after: Release) -> Changes:
@@ -76,7 +77,8 @@ def review(store: Store, before: Release, after: Release) -> Review:
     if tight and board_sizes(new.image)[0] > board_sizes(old.image)[0]:
         raise RunError(tight[0].what, where, tight[0].fix)  # Without Wi-Fi, the release could not be taken back.
     is_other_model = fleet_words(old.image)["model"] != fleet_words(new.image)["model"]
-    return Review(_losses(changes), _kept(changes), is_other_model and not parse_image(new.image).given.size)
+    starts_untrained = is_other_model and not parse_image(new.image).given.size
+    return Review(_losses(changes), _kept(changes), starts_untrained, "fleet.actions" in changes.options)
 
 
 def loses(store: Store, before: Release, after: Release) -> bool:

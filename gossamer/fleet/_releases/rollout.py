@@ -103,6 +103,8 @@ class Rollout:
             raise self._stopped(worse[0])
         judges = self._judges(statuses, waiting)
         before_sending()
+        if any(found.changes_actions for found in self._reviews.values()):
+            yield f"release {number} changes fleet.actions; each board's outputs begin in their safe states"
         for board in judges:
             tolerance = self._tolerance([self._reviews[statuses[board].image_crc]])
             if tolerance == _UNCOMPARED:

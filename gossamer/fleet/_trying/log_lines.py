@@ -8,8 +8,15 @@ from typing import Final
 
 # A board does not know the names of its classes, so the starters log their numbers, from 1.
 _NUMBERED: Final = re.compile(r"((?:I )?\w+: (?:heard|say|sees|show) )(?:word|class) (\d+)( now)?")
+_RECOGNIZED: Final = re.compile(r"I \w+: (?:heard word|sees class) (\d+)")
 _PIN: Final = re.compile(r"I gpio: pin (\d+) is ([01])")  # The stand-in for ESP-IDF logs this.
-_XIAO_LED: Final = 21  # The starters' LED is lit while this pin is low.
+_XIAO_LED: Final = 21  # Projects from before 0.7.0 drive their LED themselves; it is lit while this pin is low.
+
+
+def recognized_class(line: str, classes: Sequence[str]) -> int | None:
+    """Return the position of the class that a starter's line reports, or None for any other line."""
+    found = _RECOGNIZED.fullmatch(line)
+    return int(found[1]) - 1 if found and 1 <= int(found[1]) <= len(classes) else None
 
 
 def in_plain_words(line: str, classes: Sequence[str]) -> str:

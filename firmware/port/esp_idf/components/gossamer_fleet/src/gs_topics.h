@@ -3,7 +3,7 @@
        gossamer/FLEET/to/M/from/N   frames of board N for board M
        gossamer/FLEET/here/N        board N is there: its last HERE, retained; emptied when it is gone
        gossamer/FLEET/tell/N, do/N  frames of board N for its owner, and of the owner for it
-       gossamer/FLEET/state/N       how it is, as JSON, retained
+       gossamer/FLEET/state/N       how it is, as JSON, retained unless it reports a trigger
        gossamer/FLEET/label/N       "CLASS MS": what its last milliseconds were; "undo"; "normal MS"; "forget BOARD" */
 #ifndef GS_TOPICS_H
 #define GS_TOPICS_H

@@ -1,0 +1,99 @@
+"""Tell what the boards of `gossamer fleet try` do, in plain words and by the names of classes."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import Any, Final
+
+from gossamer.experiment import Fleet
+from gossamer.fleet._trying.log_lines import in_plain_words, recognized_class
+from gossamer.fleet.boards import Event
+from gossamer.spec import ANOMALY, UNKNOWN
+
+_CAUSES: Final = ("start", "class", "pulse_end")  # These are in the order of gs_pin_cause_t.
+_LIGHT: Final = "I board_light: "  # The stand-in for a board logs each blink, which only its log file keeps.
+_OUTCOMES: Final = (  # These are in the order of gossamer_err_t.
+    "",
+    ": too many labels at once",
+    ": no window at that time",
+    ": no such class",
+    "",
+    ": not used by this board",
+    ": refused",
+)
+
+
+class Narrator:
+    """Turn events into lines. `pin_changes` collects each board's changes of outputs, as `--json` gives them."""
+
+    def __init__(self) -> None:
+        self.pin_changes: defaultdict[int, list[dict[str, Any]]] = defaultdict(list)
+        self._named: dict[int, tuple[int, int]] = {}  # The time and the class of each board's last line about one.
+
+    def line(self, event: Event, fleet: Fleet) -> str | None:
+        """Take the next event, and return its line if it has one."""
+        text = self._text(event, fleet)
+        return None if text is None else f"{event.ms / 1000:9.2f} s  board {event.board}  {text}"
+
+    def _text(self, event: Event, fleet: Fleet) -> str | None:
+        classes = fleet.own.classes
+        match event.kind, event.values:
+            case "O", _:
+                return self._pin_change(event, fleet)
+            case "T", (text,) if (label := recognized_class(text, classes)) is not None:
+                return self._recognition(event, fleet, label)
+            case "T", (text,) if not text.startswith(_LIGHT):
+                return in_plain_words(text, classes)
+            case "L", (label, err, _):
+                return f"label: {classes[label] if label < len(classes) else label}{_OUTCOMES[err]}"
+            case "W", _ if fleet.learner.learns_normal and event.more[2] == ANOMALY:
+                return f"anomaly, distance {event.more[0]:.2f}"
+            case "W", _ if _switches(fleet, event.board, event.more[2]) and not fleet.own.has_states:
+                # A change of a pin would have come before its window, so the board must be muted.
+                text = self._recognition(event, fleet, event.more[2])
+                return text and f"{text} during a lesson, which switches nothing"
+            case "R", _ if fleet.learner.learns_normal:
+                return "has learned what is normal"
+            case "R", (rounds, accuracy) if fleet.learner.trains:
+                known = f", {accuracy:.0%} of held-out samples right" if accuracy >= 0 else ""
+                return f"round {rounds}{known}"
+        return None
+
+    def _recognition(self, event: Event, fleet: Fleet, label: int) -> str | None:
+        """Return the words for a class, unless the line before has named it."""
+        if self._named.get(event.board) == (event.ms, label):
+            return None
+        self._named[event.board] = event.ms, label
+        return _perception(fleet, label)
+
+    def _pin_change(self, event: Event, fleet: Fleet) -> str:
+        pin, is_on, is_high = event.values
+        cause = _CAUSES[event.more[0]]
+        label = event.more[1]
+        name = None if label == UNKNOWN else fleet.own.classes[label]
+        change = {"time_s": event.ms / 1000, "pin": pin, "on": is_on, "high": is_high, "cause": cause, "class": name}
+        self.pin_changes[event.board].append(change)
+        state = "on" if is_on else "off"
+        if is_on != is_high:
+            state += " (high)" if is_high else " (low)"
+        if cause == "start":
+            return f"starts with pin {pin} {state}"
+        if cause == "pulse_end":
+            return f"ends the pulse: pin {pin} {state}"
+        self._named[event.board] = event.ms, label
+        return f"{_perception(fleet, label)}: pin {pin} {state}"
+
+
+def _perception(fleet: Fleet, label: int) -> str:
+    name = "no known class" if label == UNKNOWN else repr(fleet.own.classes[label])
+    if fleet.own.front.is_sound:
+        return f"heard {name}"
+    return f"sees {name}" if fleet.own.front.picture else f"recognized {name}"
+
+
+def _switches(fleet: Fleet, board: int, label: int) -> bool:
+    """Tell whether a class has an action on a board."""
+    if label == UNKNOWN:
+        return False
+    actions = (action for action in fleet.own.actions if action.boards is None or board in action.boards)
+    return any(fleet.own.classes[label] in action.effects for action in actions)
