@@ -32,6 +32,7 @@ class Cuts:
     weights: NDArray[np.float64]  # in proportion to which they are drawn
     units: NDArray[np.int16]  # of every frame of the spectra; -1 for those that must not be heard
     kinds: int  # of units
+    phonemes: tuple[str, ...]  # Each unit's name in the dictionary, or "" for a letter and the pause.
 
 
 def list_cuts(
@@ -63,7 +64,7 @@ def list_cuts(
     weights = (1 + (lead > 2)) * (1 + (trail > 2)) / (last - first + 1)
     weights /= np.maximum(1, _times(texts) / 4) ** 0.7 * _times(speakers[:, None]).clip(1000) ** 0.5
     bounds = np.stack([begin[first] - lead, begin[first], end[last], end[last] + trail], axis=1)
-    return Cuts(bounds, texts, speakers, weights, units, spelled.units)
+    return Cuts(bounds, texts, speakers, weights, units, spelled.units, spelled.phonemes)
 
 
 def _barred(said: Sequence[tuple[str, tuple[int, ...]]], frames: I64, without: Collection[str]) -> NDArray[np.bool_]:

@@ -54,9 +54,9 @@ class Examples:
 
     def draw(self) -> Batch:
         """Return the next batch."""
-        single, first = _drawn(self._paired, _SINGLE_PAIRS), _drawn(self._short, _JOINED_PAIRS)
-        second, other = self._nearby(first), self._twins.of
-        alone = self._single(torch.cat([single, _drawn(self._any, _UNPAIRED), other(single)]))
+        single, first = drawn(self._paired, _SINGLE_PAIRS), drawn(self._short, _JOINED_PAIRS)
+        second, other = nearby(self._short, first), self._twins.of
+        alone = self._single(torch.cat([single, drawn(self._any, _UNPAIRED), other(single)]))
         joined = self._joined(torch.cat([first, other(first)]), torch.cat([second, other(second)]))
         commands, units, texts = (
             torch.cat([two[:_JOINED_PAIRS], one[:-_SINGLE_PAIRS], two[_JOINED_PAIRS:], one[-_SINGLE_PAIRS:]])
@@ -65,7 +65,7 @@ class Examples:
         parts = zip(self._in_talk(other(single), _IN_TALK), self._talk(TALK - _IN_TALK), strict=True)
         talk, talk_units = (torch.cat(part) for part in parts)
         levels = self._rooms.heard(commands, talk, self._noises(2 * NOISES), NOISES)
-        others = self._texts[_drawn(self._any, _OTHER_TEXTS + COMMANDS)].long()
+        others = self._texts[drawn(self._any, _OTHER_TEXTS + COMMANDS)].long()
         texts = torch.cat([texts, _near_misses(texts, others[:COMMANDS]), others[COMMANDS:]])
         return Batch(levels, torch.cat([units, talk_units])[:, UNIT_FRAMES], texts)
 
@@ -74,6 +74,18 @@ class Examples:
         talk = self._talk(count)[0]
         return self._rooms.heard(talk[:0], talk, self._noises(2 * NOISES), NOISES)[:count]
 
+    def alone(self, cuts: Tensor, frames: Tensor) -> Tensor:
+        """Return the levels of these cuts as commands of so many frames [n, 1], as rooms change them."""
+        return self._heard(self._placed(cuts, _start(frames), frames, self._voice(len(cuts)))[0])
+
+    def together(self, first: Tensor, second: Tensor) -> tuple[Tensor, Tensor]:
+        """Return the levels and the texts of commands that consist of two short cuts, as rooms change them."""
+        sound, _, texts = self._joined(first, second)
+        return self._heard(sound), texts
+
+    def _heard(self, commands: Tensor) -> Tensor:
+        return self._rooms.heard(commands, self._talk(TALK)[0], self._noises(2 * NOISES), NOISES)[: len(commands)]
+
     def _single(self, cuts: Tensor) -> tuple[Tensor, Tensor, Tensor]:
         """Return cuts, mostly slowed down, as commands are. Some long ones keep the words that do not fit."""
         count = len(cuts)
@@ -81,12 +93,6 @@ class Examples:
         overflows = (frames > 105) & chance(0.15, count, 1)
         sound, units = self._placed(cuts, _start(frames), frames, self._voice(count), overflows)
         return sound, units, self._texts[cuts].long()
-
-    def _nearby(self, cuts: Tensor) -> Tensor:
-        """Return a short cut for each of these, mostly by the same speaker."""
-        spread = 200 * self._short[-1] / len(self._short)
-        nearby = (self._short[cuts] + torch.randn(len(cuts)) * spread).clamp(min=0)
-        return torch.searchsorted(self._short, nearby).clamp(max=len(self._short) - 1)
 
     def _joined(self, first: Tensor, second: Tensor) -> tuple[Tensor, Tensor, Tensor]:
         """Return two cuts after one another, with a gap or without."""
@@ -155,8 +161,16 @@ def _powers(spectra: Spectra, frames: Tensor) -> Tensor:
     return torch.from_numpy(spectra.packed.take(frames.numpy(), axis=0)).view(torch.bfloat16).float()
 
 
-def _drawn(cumulative: Tensor, count: int) -> Tensor:
+def drawn(cumulative: Tensor, count: int) -> Tensor:
+    """Draw cuts, given the running sum of their weights."""
     return torch.searchsorted(cumulative, torch.rand(count, dtype=cumulative.dtype) * cumulative[-1])
+
+
+def nearby(cumulative: Tensor, cuts: Tensor) -> Tensor:
+    """Draw a cut near each of these, which is mostly by the same speaker."""
+    spread = 200 * cumulative[-1] / len(cumulative)
+    places = (cumulative[cuts] + torch.randn(len(cuts)) * spread).clamp(min=0)
+    return torch.searchsorted(cumulative, places).clamp(max=len(cumulative) - 1)
 
 
 def _start(frames: Tensor) -> Tensor:

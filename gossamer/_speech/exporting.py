@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
@@ -11,11 +11,12 @@ from typing import Final
 import numpy as np
 import torch
 from torch import Tensor as Values
+from torch.nn.functional import linear
 
 from gossamer._exporting import Layers
-from gossamer._speech.network import WINDOW, Ear
+from gossamer._speech.network import LAYERS, WINDOW, Ear
 from gossamer._speech.validation import Embed
-from gossamer.codegen import fitted, fold, measure_ranges, shapes, stream, to_int8, write_marked
+from gossamer.codegen import fitted, fold, measure_ranges, parse_model, shapes, stream, to_int8, write_marked
 from gossamer.codegen.ir import Activation, ConvOptions, DType, Graph, PoolOptions, Tensor
 from gossamer.experiment import read_backbone
 from gossamer.fleet import runnable
@@ -58,6 +59,24 @@ def embedder(content: bytes) -> Iterator[Embed]:
             return model(inputs.reshape(1, len(levels), -1))[0, WINDOW // levels.shape[1] :].astype(np.float32)
 
         yield embed
+
+
+def frozen(content: bytes) -> Callable[[Values], Values]:
+    """Return a function from levels [n, WINDOW, BANDS] to an exported model's features, much faster than its C."""
+    convolutions = [operator for operator in parse_model(content, _NAME).operators if operator.kind == "CONV_2D"]
+    constants = [(_real(operator.input(1)).flatten(1), _real(operator.input(2))) for operator in convolutions]
+
+    def features(levels: Values) -> Values:
+        x = levels.clamp(*LEVELS)
+        for layer, (weights, biases) in zip(LAYERS, constants, strict=False):
+            x = linear(layer.gathered(x), weights, biases).relu()
+        return linear(x[:, 0], *constants[-1])
+
+    return features
+
+
+def _real(tensor: Tensor) -> Values:
+    return torch.from_numpy((tensor.data * tensor.scaling()[0]).astype(np.float32))
 
 
 def _graph(ear: Ear) -> Graph:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import unicodedata
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
@@ -21,10 +21,12 @@ Dictionary = Mapping[str, tuple[str, ...]]
 
 @dataclass(frozen=True)
 class Spelled:
-    """Hold the units of every word of every utterance, numbered from 1."""
+    """The units of every word of every utterance, numbered from 1."""
 
     utterances: list[list[tuple[int, ...]]]
     units: int  # with the pause
+    # Each unit's name in the dictionary, or "". Stored alignments are keyed by the repr, and do not depend on this.
+    phonemes: tuple[str, ...] = field(repr=False)
 
 
 def read_dictionary(path: Path) -> Dictionary:
@@ -59,4 +61,4 @@ def spell(corpora: Sequence[Sequence[Utterance]], dictionary: Dictionary) -> Spe
     if len(numbers) > _UNITS_MAX:
         what = f"the transcripts have {len(numbers):,} different letters and phonemes, and the limit is {_UNITS_MAX}"
         raise GossamerError(what, None, "give the words' phonemes with --dictionary")
-    return Spelled(utterances, len(numbers) + 1)
+    return Spelled(utterances, len(numbers) + 1, ("", *(sign if is_phoneme else "" for sign, is_phoneme in numbers)))

@@ -33,6 +33,12 @@ class Layer:
     skips: bool = False  # adds its input to its output
     smooths: int = 1  # averages so many positions of its input first
 
+    def gathered(self, x: Tensor) -> Tensor:
+        """Return what each output sees of an input [n, positions, channels], side by side."""
+        if self.smooths > 1:
+            x = x.unfold(1, self.smooths, 1).mean(dim=3)
+        return _Taps.apply(x, self)
+
 
 # The strides multiply to the 8 frames of a step. The last layer sees the beginning, the middle and the end of the
 # window side by side, so the order of the sounds counts, and half a command differs from the whole.
@@ -69,9 +75,7 @@ class Ear(nn.Module):
         """Return the features, and for training the logits of the unit in every fourth frame."""
         x, outputs = (levels - _MIDDLE) / _SPREAD, []
         for layer, linear, norm in zip(LAYERS, self.linears, self.norms, strict=True):
-            if layer.smooths > 1:
-                x = x.unfold(1, layer.smooths, 1).mean(dim=3)
-            y = linear(_Taps.apply(x, layer))
+            y = linear(layer.gathered(x))
             y = norm(y.flatten(0, 1)).view(y.shape)
             x = (y + x[:, 1:-1] if layer.skips else y).relu()
             outputs.append(x)

@@ -1,0 +1,154 @@
+"""Fit the encoder of typed commands to a finished speech model. gossamer/_typed/encoding.py describes it and its file.
+
+The text encoder that the model was trained against would not do: the export moves the origin of the features, and that
+encoder knows nothing of how long a phoneme lasts.
+"""
+
+from __future__ import annotations
+
+import struct
+import zlib
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+import torch
+from torch import Tensor, nn
+from torch.nn.functional import dropout, normalize, pad
+
+from gossamer._speech.cuts import UNITS_MAX, Cuts
+from gossamer._speech.examples import Examples, drawn, nearby
+from gossamer._speech.exporting import frozen
+from gossamer._speech.network import FEATURES
+from gossamer._speech.progress import tracked
+from gossamer._speech.rooms import uniform
+from gossamer._speech.spectra import I64
+from gossamer._typed import PHONEMES
+from gossamer._typed.encoding import HEADER, KINDS, MAGIC, ONE, SHIFT, SLOT_STEPS, SLOTS, TAPS, positions
+
+_FRAME_MS: Final = 10
+_PAUSE_FRAMES: Final = 3  # A cut with this much silence on a side begins or ends at a real pause.
+_SHORT_FRAMES: Final = 65  # Cuts up to this length are joined in pairs.
+_ALONE: Final = 160  # A batch of commands has this many single cuts.
+_JOINED: Final = 96  # It also has this many pairs.
+_BATCH: Final = 256
+_RATE: Final = 6e-3
+_DECAY: Final = 0.1
+_DROPOUT: Final = 0.05
+
+
+@dataclass(frozen=True)
+class Timing:
+    """How long commands last: the sum of their phonemes' durations, and a constant. Unheard phonemes have 0."""
+
+    durations_ms: I64  # [KINDS]
+    added_ms: int
+
+
+def fit_encoder(model: bytes, examples: Examples, cuts: Cuts, steps: int, seed: int) -> bytes | None:
+    """Return the encoder's file for a .tflite file, or None if no cut is spelled in ARPAbet."""
+    kinds = np.array([PHONEMES.index(name) + 1 if name in PHONEMES else 0 for name in cuts.phonemes])
+    weights = cuts.weights * ((kinds[cuts.texts] > 0) == (cuts.texts > 0)).all(axis=1)
+    if not weights.any():
+        return None
+    torch.manual_seed(seed)
+    timing = _timing(cuts, kinds)
+    texts, heard = _commands(model, examples, cuts, kinds, weights, timing, batches=max(1, steps // 6))
+    return _file(_trained(texts, _places(texts, timing), heard, steps), timing, zlib.crc32(model))
+
+
+class _Network(nn.Module):
+    def __init__(self) -> None:
+        super().__init__()
+        self.context = nn.Linear(3 * KINDS, 128)
+        self.sound = nn.Linear(128, 64)
+        self.stretch = nn.Linear(TAPS * 64, 96)
+        self.whole = nn.Linear((SLOTS - TAPS + 1) * 96, 256)
+        self.output = nn.Linear(256, FEATURES)
+        nn.init.normal_(self.context.weight, std=0.3)
+
+    def forward(self, texts: Tensor, places: Tensor) -> Tensor:
+        """Return directions for phonemes [n, UNITS_MAX] at these positions."""
+        is_said = texts > 0
+        neighbours = pad(texts, (1, 1)).unfold(1, 3, 1)[is_said] + KINDS * torch.arange(3)
+        chosen = torch.zeros(len(neighbours), 3 * KINDS).scatter_(1, neighbours, 1)
+        sounds = torch.zeros(*texts.shape, self.sound.out_features)
+        sounds[is_said] = self.sound(self.context(chosen).relu()).relu()
+        shares = (1 - (places[:, None] / SLOT_STEPS - torch.arange(SLOTS)[:, None]).abs()).relu()
+        slots = shares @ sounds
+        rows = torch.cat([slots[:, tap : SLOTS - TAPS + 1 + tap] for tap in range(TAPS)], dim=2)
+        stretches = dropout(self.stretch(rows).relu().flatten(1), _DROPOUT, self.training)
+        return normalize(self.output(self.whole(stretches).relu()))
+
+
+def _timing(cuts: Cuts, kinds: I64) -> Timing:
+    """Take each phoneme's mean duration, and add what a short cut between two pauses typically takes longer."""
+    heard = kinds[cuts.units.clip(0)]
+    frames = np.bincount(heard, minlength=KINDS)
+    times = np.bincount(heard[np.diff(heard, prepend=0) != 0], minlength=KINDS)
+    durations_ms = _FRAME_MS * frames // times.clip(1)
+    durations_ms[0] = 0
+    sums_ms = durations_ms[kinds[cuts.texts]].sum(axis=1)
+    is_alone = (np.diff(cuts.frames)[:, ::2] >= _PAUSE_FRAMES).all(axis=1)
+    # Longer texts would mislead, because their slow recordings do not fit into a cut.
+    is_counted = is_alone & (sums_ms > 0) & (sums_ms <= _FRAME_MS * _SHORT_FRAMES)
+    extras_ms = (_FRAME_MS * (cuts.frames[:, 2] - cuts.frames[:, 1]) - sums_ms)[is_counted]
+    return Timing(durations_ms, max(0, int(np.median(extras_ms))) if len(extras_ms) else 0)
+
+
+@torch.no_grad()
+def _commands(
+    model: bytes, examples: Examples, cuts: Cuts, kinds: I64, weights: np.ndarray, timing: Timing, batches: int
+) -> tuple[Tensor, Tensor]:
+    """Return the phonemes of many commands, and the directions that the model gives them."""
+    features = frozen(model)
+    lengths = cuts.frames[:, 2] - cuts.frames[:, 1]
+    typical = (timing.durations_ms[kinds[cuts.texts]].sum(axis=1) + timing.added_ms) / _FRAME_MS
+    frames = torch.from_numpy(np.sqrt(lengths * typical)).float()[:, None]
+    short = np.flatnonzero((weights > 0) & (lengths <= _SHORT_FRAMES) & (cuts.texts[:, UNITS_MAX // 2] == 0))
+    any_summed = torch.from_numpy(np.cumsum(weights))
+    short_summed = torch.from_numpy(np.cumsum(weights[short]))
+    texts = []
+    heard = []
+    for _ in tracked(range(batches), "listening for the text encoder"):
+        alone = drawn(any_summed, _ALONE)
+        stretched = (frames[alone] * uniform(0.85, 1.35, _ALONE, 1)).minimum(uniform(95, 130, _ALONE, 1))
+        texts.append(torch.from_numpy(cuts.texts)[alone].long())
+        heard.append(features(examples.alone(alone, stretched)))
+        if len(short):
+            first = drawn(short_summed, _JOINED)
+            second = nearby(short_summed, first)
+            levels, joined = examples.together(torch.from_numpy(short)[first], torch.from_numpy(short)[second])
+            texts.append(joined)
+            heard.append(features(levels))
+    return torch.from_numpy(kinds)[torch.cat(texts)], normalize(torch.cat(heard))
+
+
+def _places(texts: Tensor, timing: Timing) -> Tensor:
+    """Return the position of each phoneme. Those of the zeros that fill up a text mean nothing."""
+    return torch.tensor([positions(row) for row in timing.durations_ms[texts.numpy()].tolist()])
+
+
+def _trained(texts: Tensor, places: Tensor, heard: Tensor, steps: int) -> _Network:
+    network = _Network()
+    optimizer = torch.optim.AdamW(network.parameters(), _RATE, (0.9, 0.98), weight_decay=_DECAY, fused=True)
+    for step in tracked(range(steps), "fitting the text encoder"):
+        optimizer.param_groups[0]["lr"] = _RATE * min((step + 1) / 100, 1 - step / steps)
+        batch = torch.randint(len(texts), (_BATCH,))
+        loss = -(network(texts[batch], places[batch]) * heard[batch]).sum(dim=1).mean()
+        optimizer.zero_grad()
+        loss.backward()
+        optimizer.step()
+    return network.eval()
+
+
+def _file(network: _Network, timing: Timing, model_crc: int) -> bytes:
+    content = HEADER.pack(MAGIC, model_crc, timing.added_ms, *timing.durations_ms[1:].tolist())
+    for layer in network.children():
+        weights = layer.weight.detach().numpy()
+        multipliers = np.ceil(np.abs(weights).max(axis=1) / 127 * 2**SHIFT).clip(1)
+        content += struct.pack("<2H", *weights.shape)
+        content += multipliers.astype("<i4").tobytes()
+        content += np.rint(layer.bias.detach().numpy() * ONE).astype("<i4").tobytes()
+        content += np.rint(weights * 2**SHIFT / multipliers[:, None]).astype(np.int8).tobytes()
+    return content + struct.pack("<I", zlib.crc32(content))
