@@ -9,6 +9,7 @@ import zlib
 import pytest
 
 from gossamer._typed import WordingError, built_in, pronounce
+from tests.fleet.browser import needs_node
 from tests.typed.test_encoding import MODELS, ROOT
 from tests.typed.test_pronouncing import READINGS, REFUSALS, SOUNDS, WRONG_CORRECTIONS
 
@@ -53,7 +54,7 @@ def in_python(wording, corrections, is_encoded):
 
 
 @pytest.mark.long
-@pytest.mark.skipif(not shutil.which("node"), reason="Node.js is not installed")
+@needs_node
 def test_javascript_agrees_with_python(tmp_path):
     draw = random.Random(1)
     mixtures = ["".join(draw.choices(PIECES, k=draw.randint(1, 8))) for _ in range(600)]
