@@ -214,6 +214,42 @@ def test_a_patched_image_is_the_one_that_python_builds(options: list[str], tmp_p
         assert bytes.fromhex(image) == image_of(fleet, {})
 
 
+def test_leds_and_pins_show_what_the_firmware_does(tmp_path: Path) -> None:
+    script = """
+        const events = collect(fleet, "light", "pin");
+        const seen = [];
+        const note = () => seen.push(events.splice(0));
+        fleet.idle(1000);
+        say(fleet, turns, 0, 0, 0);
+        fleet.idle(3000);
+        note();
+        say(fleet, turns, 3);
+        const pins = structuredClone(fleet.boards.map((board) => board.pins));
+        fleet.idle(3000);
+        note();
+        fleet.teach(1, 1);
+        fleet.idle(100);
+        note();
+        await fleet.setClasses([{ name: "b" }, { name: "x" }]);
+        return [seen, pins, fleet.actions, fleet.boards[2].pins];"""
+    lamp = '{pin = 4, on = "a", off = "b", active_low = true}'
+    actions = f'fleet.actions=[{lamp}, {{pin = 5, pulse = "a", boards = 2, pulse_s = 2}}]'
+    (taught, heard, cancelled), pins, actions_left, pins_left = run(site_of(tmp_path, [actions]), tmp_path, script)
+
+    def signals(events: list[dict[str, Any]], board: int) -> list[str]:
+        return list(dict.fromkeys(one["signal"] for one in events if one["board"] == board and "signal" in one))
+
+    assert signals(taught, 0) == ["cue", "none", "stored"] and signals(taught, 2) == ["neighbour", "none"]
+    lit = {(one["signal"], colour) for one in taught for colour in ("red", "green", "blue") if one[colour]}
+    assert lit == {("cue", "red"), ("cue", "green"), ("cue", "blue"), ("stored", "green"), ("neighbour", "blue")}
+    assert signals(heard, 2) == ["class", "none"] and signals(cancelled, 1) == []
+    changes = [(one["pin"], one["level"], one["atMs"]) for one in heard if one["board"] == 2 and "pin" in one]
+    began_ms = changes[0][2]
+    assert changes == [(4, True, began_ms), (5, True, began_ms), (5, False, began_ms + 2000)]
+    assert pins[0] == [{"pin": 4, "level": True}] and len(pins[2]) == 2
+    assert actions_left == [{"name": "b", "verb": "off", "pin": 4}] and pins_left == [{"pin": 4, "level": False}]
+
+
 def test_a_camera_takes_rgba_refuses_darkness_and_gives_up_without_a_picture(tmp_path: Path) -> None:
     picture = scenes([1])[0]
     np.dstack([picture, np.full((96, 96), 255, np.uint8)]).tofile(tmp_path / "rgba")

@@ -65,6 +65,12 @@ static void on_log(void *ctx, const char *text)
     gs_host_log(text);
 }
 
+static void on_set_pin(void *ctx, const gs_pin_change_t *change)
+{
+    (void)ctx;
+    gs_host_pin(change->pin, change->is_on);
+}
+
 /* Only the cipher sees what a frame carries, and the firmware sends a message as soon as it has sealed it. */
 static bool on_aead(void *ctx, const gs_aead_t *job)
 {
@@ -113,7 +119,8 @@ const char *gs_browser_start(uint16_t id, const uint8_t *key, const uint8_t *non
                             .samples = {flash, on_read, on_erase, on_program, flash_len},
                             .rules = &no_rules,
                             .backbone = &gs_backbone,
-                            .aead = on_aead};
+                            .aead = on_aead,
+                            .set_pin = on_set_pin};
     uint32_t bad_word = 0;
     memcpy(port.nonce, nonce, GS_NONCE_BYTES);
     const size_t bytes = gs_fleet_bytes_of(id, image, image_len, &bad_word);
@@ -131,6 +138,7 @@ const char *gs_browser_start(uint16_t id, const uint8_t *key, const uint8_t *non
 /* The status is read after each piece of work, because the next piece may replace a lesson's outcome. */
 void gs_browser_work(void)
 {
+    (void)gs_fleet_end_pulses(&fleet);
     for (bool has_more = true; has_more; told = fleet.shown) {
         has_more = gs_fleet_work(&fleet);
         const gs_lesson_t *lesson = &fleet.shown.lesson;
@@ -188,6 +196,11 @@ void gs_browser_feed_picture(const uint8_t *pixels)
     }
 }
 
+void gs_browser_cue(uint32_t for_ms)
+{
+    (void)gs_fleet_cue(&fleet, for_ms);
+}
+
 gossamer_err_t gs_browser_label(uint8_t label, uint32_t last_ms)
 {
     return gs_fleet_label(&fleet, label, last_ms);
@@ -201,6 +214,12 @@ gossamer_err_t gs_browser_undo(void)
 gossamer_err_t gs_browser_forget(uint16_t board)
 {
     return gs_fleet_forget(&fleet, board);
+}
+
+uint32_t gs_browser_light(void)
+{
+    const gossamer_light_t light = gs_fleet_light(&fleet);
+    return (uint32_t)light.signal << 24 | (uint32_t)light.red << 16 | (uint32_t)light.green << 8 | light.blue;
 }
 
 uint32_t gs_browser_samples_per_window(void)

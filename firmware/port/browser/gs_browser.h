@@ -28,6 +28,9 @@ GS_IMPORT(sample) void gs_host_sample(uint16_t place, uint8_t label);
 /* The board's GS_TROUBLE_... have changed. */
 GS_IMPORT(troubles) void gs_host_troubles(uint32_t troubles);
 
+/* An action, or the start, has switched an output on or off. */
+GS_IMPORT(pin) void gs_host_pin(uint8_t pin, bool is_on);
+
 /* The partition `samples` has been erased or programmed. */
 GS_IMPORT(flashChanged) void gs_host_flash_changed(void);
 
@@ -42,7 +45,7 @@ GS_EXPORT(start)
 const char *gs_browser_start(uint16_t id, const uint8_t *key, const uint8_t *nonce, const uint8_t *image,
                              size_t image_len, uint8_t *flash, uint32_t flash_len);
 
-/* Do the learning task's work until there is none left. */
+/* Do the learning task's work until there is none left, and end the pulses that are due. */
 GS_EXPORT(work) void gs_browser_work(void);
 
 /* Take a frame; say to the other boards that this one can be heard again; note that another board has left. */
@@ -53,9 +56,13 @@ GS_EXPORT(lose) void gs_browser_lose(uint16_t board);
 /* These are the calls of gossamer.h. */
 GS_EXPORT(feed) void gs_browser_feed(const int16_t *readings, size_t count);
 GS_EXPORT(feedPicture) void gs_browser_feed_picture(const uint8_t *pixels);
+GS_EXPORT(cue) void gs_browser_cue(uint32_t for_ms);
 GS_EXPORT(label) gossamer_err_t gs_browser_label(uint8_t label, uint32_t last_ms);
 GS_EXPORT(undo) gossamer_err_t gs_browser_undo(void);
 GS_EXPORT(forget) gossamer_err_t gs_browser_forget(uint16_t board);
+
+/* The LED as it is now, with one byte each for its signal, red, green and blue, from the most significant one. */
+GS_EXPORT(light) uint32_t gs_browser_light(void);
 
 /* The number of samples that one window of a lesson becomes. */
 GS_EXPORT(samplesPerWindow) uint32_t gs_browser_samples_per_window(void);

@@ -18,8 +18,10 @@ from gossamer.spec.constants import (
     KEY_BYTES,
     NONCE_BYTES,
     Block,
+    Effect,
     Learner,
     Lesson,
+    Output,
     Trouble,
 )
 from gossamer.spec.image import pack_block, parse_image
@@ -29,7 +31,7 @@ _CLASSES_MAX: Final = 12  # A fleet file may have more, but the page adds none b
 _FLASH_BYTES: Final = 0x40000  # The size of a board's partition `samples`.
 _TICK_MS: Final = 10
 _INSTEAD: Final = "leave out --live, and try it with traces"
-_CHANGED_IN_PAGE: Final = ("classes", "lessons")
+_CHANGED_IN_PAGE: Final = ("classes", "lessons", "actions")
 
 
 def check_runnable(fleet: Fleet) -> None:
@@ -68,6 +70,7 @@ def describe(fleet: Fleet, image: bytes) -> dict[str, Any]:
         "labels": options.labels,
         "classes": [{"name": name, "say": []} for name in options.classes],
         "background": options.background,
+        "actions": _actions(fleet),
         "canType": False,
         "minClasses": 1 if allows_one_class else 2,
         "maxClasses": max(_CLASSES_MAX, len(options.classes)),
@@ -84,6 +87,20 @@ def describe(fleet: Fleet, image: bytes) -> dict[str, Any]:
 
 def _name(member: Enum) -> str:
     return member.name.lower().replace("_", "-")
+
+
+def _actions(fleet: Fleet) -> list[dict[str, Any]]:
+    return [
+        {
+            "pin": action.pin,
+            "activeLow": action.active_low,
+            "start": action.start,
+            "boards": sorted(set(action.boards or ())),
+            "pulseMs": action.pulse_ms,
+            "effects": [{"name": name, "verb": _name(effect)} for name, effect in action.effects.items()],
+        }
+        for action in fleet.own.actions
+    ]
 
 
 def _storage_key(fleet: Fleet, image: bytes) -> str:
@@ -105,6 +122,8 @@ def _layout(fleet: Fleet, image: bytes) -> dict[str, Any]:
         "fleetWordsAt": {name: 4 * place for place, name in enumerate(FLEET_WORDS)},
         "numbersAt": 4 * len(FLEET_WORDS),
         "numbersEnd": len(blocks[Block.FLEET]) - 4 * len(fleet.own.pairs),
+        "effects": {_name(effect): effect.value for effect in Effect},
+        "outputs": {flag.name: flag.value for flag in Output},
         "learner": fleet.kind.name,
         "features": fleet.own.front.features,
     }
@@ -121,4 +140,8 @@ def _download(fleet: Fleet) -> dict[str, Any]:
     while (home / folder).exists() or (home / f"{folder}.toml").exists():
         number += 1
         folder = f"lessons-{number}"
-    return {"folder": folder, "fileHead": f"name = {as_toml(name)}\n\n{dump({**tables, 'fleet': last})}"}
+    return {
+        "folder": folder,
+        "earlierFolders": fleet.own.lessons,
+        "fileHead": f"name = {as_toml(name)}\n\n{dump({**tables, 'fleet': last})}",
+    }

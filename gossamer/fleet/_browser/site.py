@@ -39,7 +39,7 @@ def _write_fleet(fleet: Fleet, folder: Path, say: Callable[[str], None]) -> dict
     """Write a fleet's files, and return its entry in fleets.json."""
     for line in remarks(fleet):
         say(line)
-    image = image_of(fleet, {})
+    image = image_of(fleet, {}, say=say)
     description = describe(fleet, image)
     folder.mkdir(exist_ok=True)
     shutil.copyfile(board_module(fleet), folder / "board.wasm")

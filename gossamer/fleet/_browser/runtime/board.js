@@ -3,6 +3,7 @@ import { bytesOf } from "./bytes.js";
 import { FleetError } from "./errors.js";
 
 export const UNKNOWN = 255;
+const SIGNALS = ["none", "cue", "stored", "refused", "neighbour", "class", "alarm"]; // These are gossamer_signal_t.
 
 export class Board {
   #calls;
@@ -11,6 +12,7 @@ export class Board {
   #inboxBytes = 0;
   #flashAt = 0;
   #flashBytes = 0;
+  #light = null;
 
   /** Return a board that is switched off. This is the only asynchronous step. */
   static async create(module) {
@@ -47,6 +49,14 @@ export class Board {
     return this.#calls.samplesPerWindow();
   }
 
+  /** Return `{signal, red, green, blue}` if the LED has changed since the last call, or else null. */
+  takeLight() {
+    const light = this.#calls.light();
+    if (light === this.#light) return null;
+    this.#light = light;
+    return { signal: SIGNALS[light >> 24], red: (light >> 16) & 255, green: (light >> 8) & 255, blue: light & 255 };
+  }
+
   work() {
     this.#calls.work();
   }
@@ -73,6 +83,10 @@ export class Board {
 
   feedPicture(pixels) {
     this.#calls.feedPicture(this.#put(pixels));
+  }
+
+  cue(forMs) {
+    this.#calls.cue(forMs);
   }
 
   /** Return a gossamer_err_t, as do `undo` and `forget`. */

@@ -44,3 +44,8 @@ export function concat(parts) {
   }
   return joined;
 }
+
+/** Append zeros up to a multiple of four bytes. */
+export function padded(bytes) {
+  return concat([bytes, new Uint8Array(-bytes.length & 3)]);
+}

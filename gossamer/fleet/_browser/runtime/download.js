@@ -2,6 +2,7 @@
 //
 // As in the page, every board senses all recordings, and is told the class of those that were taught on it. They are then
 // played once more without labels, because `gossamer fleet try` scores the second half of the time.
+import { actionsFor } from "./actions.js";
 import { concat, utf8 } from "./bytes.js";
 import { FleetError } from "./errors.js";
 import { png, wav, zip } from "./formats.js";
@@ -66,9 +67,26 @@ async function pictureFiles({ picture, rateHz }, recordings, boards) {
   });
 }
 
-function fleetFile({ download }, classes) {
-  const lines = [`classes = ${list(classes.map(({ name }) => name))}`];
-  return `${download.fileHead}${lines.join("\n")}\n`;
+function actionLines({ pin, activeLow, start, boards, pulseMs, effects }) {
+  const lines = ["", "[[fleet.actions]]", `pin = ${pin}`];
+  for (const verb of new Set(effects.map((effect) => effect.verb))) {
+    lines.push(`${verb} = ${list(effects.filter((effect) => effect.verb === verb).map(({ name }) => name))}`);
+  }
+  if (pulseMs > 0) lines.push(`pulse_s = ${pulseMs / 1000}`);
+  if (activeLow) lines.push("active_low = true");
+  if (start === "on") lines.push('start = "on"');
+  if (boards.length > 0) lines.push(`boards = [${boards.join(", ")}]`);
+  return lines;
+}
+
+function fleetFile(description, classes) {
+  const { fileHead, folder, earlierFolders } = description.download;
+  const lines = [
+    `classes = ${list(classes.map(({ name }) => name))}`,
+    `lessons = ${list([...earlierFolders, folder])}`,
+    ...actionsFor(description, classes).flatMap(actionLines),
+  ];
+  return `${fileHead}${lines.join("\n")}\n`;
 }
 
 function readme({ input, download: { folder } }, hasRecordings) {

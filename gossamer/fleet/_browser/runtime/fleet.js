@@ -13,13 +13,16 @@
 //   send       {to, bytes, kind, lost}                    A frame has left; `to` is null if it is for all boards.
 //   receive    {from, bytes, kind}                        `kind` is "lesson" if the frame carries a sample, or else "other".
 //   samples    {counts}                                   The board's samples per class have changed.
-//   light      {red, green, blue}                         The LED has changed; each colour is from 0 to 255.
-//   pin        {pin, level}                               An action has changed a pin.
+//   light      {signal, red, green, blue}                 The LED has changed; colours are from 0 to 255. The signal is
+//                                                         "none", "cue", "stored", "refused", "neighbour" or "class".
+//   pin        {pin, level}                               An output was switched. `level` is true for on, even if it is
+//                                                         active low. A restart puts all outputs into their safe states.
 //   status     {troubles}                                 The names of the board's troubles, such as "clipped".
 //   log        {text}                                     A line of the board's console.
 //   change     {}                                         `save` would now return something else.
 //
 // A FleetError has one of the codes "load", "damaged", "other-fleet", "classes", "wording", "input", "busy" and "empty".
+import { actionsFor } from "./actions.js";
 import { Board, UNKNOWN } from "./board.js";
 import { checkedClasses } from "./classes.js";
 import { FleetError } from "./errors.js";
@@ -181,7 +184,13 @@ class Fleet {
         this.#running[id].receive(frame);
       }
     }
-    for (const board of this.#running) board.work();
+    this.#running.forEach((board, id) => {
+      board.work();
+      const light = board.takeLight();
+      if (!light) return;
+      this.boards[id].light = [light.red, light.green, light.blue];
+      this.#emit("light", { board: id, ...light });
+    });
   }
 
   /** Cut or restore a board's radio. The others learn of it at once, as they would from an MQTT broker. */
@@ -206,6 +215,7 @@ class Fleet {
     if (!this.boards[board] || !this.classes[label]) throw new FleetError("classes", "There is no such board or class.");
     const untilMs = this.nowMs + this.#sense.labelAfterMs;
     this.#lesson = { board, label, beganMs: this.nowMs, untilMs, isListening: true, isLabelled: false };
+    this.#running[board].cue(this.#sense.cueMs);
     this.#emit("listening", { board, label, active: true });
     this.#flush();
   }
@@ -240,7 +250,7 @@ class Fleet {
   #followSoundLesson() {
     const lesson = this.#lesson;
     if (!lesson || lesson.isLabelled) return;
-    if (this.nowMs >= lesson.beganMs + this.#sense.listenMs) this.#stopListening();
+    if (this.nowMs >= lesson.beganMs + this.#sense.cueMs) this.#stopListening();
     if (this.nowMs >= lesson.untilMs && !this.#sense.isAtWindowEnd) this.#label();
   }
 
@@ -264,6 +274,7 @@ class Fleet {
     if (!this.#lesson) return;
     const { board, label } = this.#lesson;
     const stored = STORED.includes(outcome);
+    if (!this.#lesson.isLabelled) this.#running[board].cue(0);
     this.#stopListening();
     this.#lesson = null;
     if (stored) {
@@ -336,9 +347,10 @@ class Fleet {
 
   #switchOver(running, classes, image, { flashes, recordings }) {
     const stores = running.map(() => new Map());
+    const pins = running.map(() => []);
     running.forEach((board, id) => {
       const nonce = crypto.getRandomValues(new Uint8Array(this.#description.nonceBytes));
-      board.start({ id, key: this.#key, nonce, image, flash: flashes[id] }, this.#hostOf(id, stores[id]));
+      board.start({ id, key: this.#key, nonce, image, flash: flashes[id] }, this.#hostOf(id, stores[id], pins[id]));
     });
     this.#endLesson("cancelled");
     if (this.input === "sound") this.#sense.pause();
@@ -349,14 +361,20 @@ class Fleet {
     this.#hasChanged = true;
     this.classes = classes;
     this.image = image;
-    for (const { id } of this.boards) this.#onTroubles(id, 0);
+    this.actions = actionsFor(this.#description, classes).flatMap(({ pin, effects }) =>
+      effects.map((effect) => ({ ...effect, pin })),
+    );
+    for (const board of this.boards) {
+      board.pins = pins[board.id];
+      this.#onTroubles(board.id, 0);
+    }
     this.#work();
     this.#flush();
   }
 
   // --- what the boards report ----------------------------------------------------------------------------------------
 
-  #hostOf(board, store) {
+  #hostOf(board, store, pins) {
     return {
       nowMs: () => this.nowMs,
       log: (text) => this.#emit("log", { board, text }),
@@ -367,6 +385,7 @@ class Fleet {
       },
       lesson: (outcome, label, other) => this.#onLesson(board, this.#description.outcomes[outcome], label, other),
       sample: (place, label) => store.set(place, label),
+      pin: (pin, isOn) => this.#onPin(board, pins, pin, Boolean(isOn)),
       troubles: (bits) => this.#onTroubles(board, bits),
       flashChanged: () => (this.#hasChanged = true),
     };
@@ -376,6 +395,13 @@ class Fleet {
     const lost = !this.boards[from].radio;
     this.#emit("send", { board: from, to, bytes: frame.length, kind, lost });
     if (!lost) this.#air.push({ from, to, frame, kind });
+  }
+
+  #onPin(board, pins, pin, level) {
+    if (!pins.some((output) => output.pin === pin)) pins.push({ pin, level: null });
+    const output = pins.find((one) => one.pin === pin);
+    if (output.level !== level) this.#emit("pin", { board, pin, level });
+    output.level = level;
   }
 
   #onTroubles(board, bits) {

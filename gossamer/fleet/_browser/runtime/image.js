@@ -1,8 +1,10 @@
 // Give a fleet's image other classes, as gossamer/fleet/image.py would have built it (SPEC.md 11, 15.1).
 // `layout` comes from fleet.json, and says where the words are.
-import { concat, crc32, u32, utf8, viewOf } from "./bytes.js";
+import { actionsBlock } from "./actions.js";
+import { concat, crc32, padded, u32, utf8, viewOf } from "./bytes.js";
 
 const BLOCK_HEAD_BYTES = 8;
+const GIVEN_HEAD_BYTES = 8;
 const LENGTH_AT = 8;
 const CRC_AT = 12;
 
@@ -33,6 +35,22 @@ function modelNumber(blocks, layout, names) {
   return crc32(concat([utf8([layout.learner, ...names].join("\0")), shape, numbers, options]));
 }
 
+/** Return the given examples of the fleet file as `{label, features}`, with the labels that their classes have now. */
+function givenExamples(block, description, names) {
+  const rowBytes = 1 + description.layout.features;
+  const rows = Array.from({ length: block ? viewOf(block).getUint32(0, true) : 0 }, (_, row) => {
+    const at = GIVEN_HEAD_BYTES + row * rowBytes;
+    return { label: names.indexOf(description.classes[block[at]].name), features: block.subarray(at + 1, at + rowBytes) };
+  });
+  return rows.filter(({ label }) => label >= 0).sort((a, b) => a.label - b.label); // Within a class, they stay sorted.
+}
+
+/** Return the contents of the block GIVEN (SPEC.md 15.21). */
+function givenBlock(examples, wordings) {
+  const rows = [...examples, ...wordings].flatMap(({ label, features }) => [Uint8Array.of(label), features]);
+  return rows.length > 0 ? padded(concat([u32(examples.length, wordings.length), ...rows])) : new Uint8Array();
+}
+
 function pack(head, blocks, layout) {
   const packed = [...blocks].flatMap(([tag, contents]) => [u32(tag, BLOCK_HEAD_BYTES + contents.length), contents]);
   const image = concat([head, ...packed]);
@@ -42,7 +60,7 @@ function pack(head, blocks, layout) {
 }
 
 /** Return the image of the fleet file with these classes, given the image and description of the unchanged file. */
-export function withClasses(image, description, classes) {
+export function withClasses(image, description, classes, wordings = []) {
   const { layout, background } = description;
   const names = classes.map(({ name }) => name);
   const head = image.slice(0, layout.blocksAt);
@@ -52,5 +70,14 @@ export function withClasses(image, description, classes) {
   fleet.setUint32(layout.fleetWordsAt.model, modelNumber(blocks, layout, names), true);
   fleet.setUint32(layout.fleetWordsAt.background, background === null ? names.length : names.indexOf(background), true);
   blocks.set(layout.tags.CLASSES, u32(...names.map((name) => crc32(utf8(name)))));
+  const examples = givenExamples(blocks.get(layout.tags.GIVEN), description, names);
+  const optional = [
+    [layout.tags.ACTIONS, actionsBlock(description, classes)],
+    [layout.tags.GIVEN, givenBlock(examples, wordings)],
+  ];
+  for (const [tag, contents] of optional) {
+    if (contents.length > 0) blocks.set(tag, contents); // GIVEN is the only block that may be new, and it comes last.
+    else blocks.delete(tag);
+  }
   return pack(head, blocks, layout);
 }

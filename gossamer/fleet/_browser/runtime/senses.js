@@ -19,7 +19,7 @@ export class Hearing {
     this.#block = new Int16Array((rateHz * tickMs) / 1000);
     this.#ring = new Int16Array(Math.ceil((rateHz * LISTEN_MS) / 1000) + 4 * (window + step + this.#block.length));
     this.isLive = false;
-    this.listenMs = LISTEN_MS;
+    this.cueMs = LISTEN_MS;
     this.labelAfterMs = LISTEN_MS + (500 * window) / rateHz; // A window ends half its length after the word in its middle.
     this.lastMs = LISTEN_MS;
   }
@@ -54,13 +54,14 @@ export class Hearing {
     this.#labelledAt = this.#heard;
   }
 
-  /** Return the sound of the lesson that has just been stored. Its length is in whole steps, and so its windows stay
-   *  the same behind other recordings. `labelAt` is the sample at which the label was given. */
+  /** Return the sound of the lesson that has just been stored, from one window before its cue. It consists of whole steps,
+   *  so its windows stay the same behind other recordings. `labelAt` is the sample at which the label was given. */
   recording() {
     const { rateHz, window, step } = this.#front;
-    const first = step * Math.floor((this.#labelledAt - (rateHz * this.labelAfterMs) / 1000 - window) / step);
+    const cuedAt = this.#labelledAt - (rateHz * this.labelAfterMs) / 1000;
+    const first = Math.max(0, step * Math.floor((cuedAt - window) / step));
     const samples = new Int16Array(step * Math.ceil((this.#heard - first) / step));
-    for (let at = Math.max(first, 0); at < this.#heard; ++at) samples[at - first] = this.#ring[at % this.#ring.length];
+    for (let at = first; at < this.#heard; ++at) samples[at - first] = this.#ring[at % this.#ring.length];
     return { labelAt: this.#labelledAt - first, lastMs: this.lastMs, data: bytesOf(samples) };
   }
 }
@@ -72,6 +73,7 @@ export class Sight {
 
   constructor({ picture, rateHz }) {
     this.#picture = picture;
+    this.cueMs = POSE_MS + Math.ceil(1000 / rateHz);
     this.labelAfterMs = POSE_MS;
     this.giveUpAfterMs = POSE_MS + WAIT_MS;
     this.lastMs = 0; // Only the picture that has just come is meant.
