@@ -18,6 +18,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._building.front import front_sources, runnable_front
     from gossamer.fleet._building.given import check_output, describe_start, given_for, image_of
     from gossamer.fleet._building.project import OUT, link_project
+    from gossamer.fleet._building.recorded_lessons import lesson_warnings
     from gossamer.fleet._building.recordings import (
         Recordings,
         TraceReader,

@@ -32,6 +32,7 @@ from gossamer.fleet import (
     front_sources,
     image_of,
     judge_boards,
+    lesson_warnings,
     mark,
     read_radio_options,
     read_recordings,
@@ -100,9 +101,10 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
     app = request.app or fleet.path.parent / "main"
     check_backbone(fleet)
     read = read_recordings(fleet, request.traces, say)
-    image, traces = image_of(fleet, read), teach_run(fleet, list(read.values()), say)
+    image = image_of(fleet, read, say=say)
+    traces = teach_run(fleet, list(read.values()), say)
     check_boards(fleet, len(traces))
-    for line in describe_start(fleet):
+    for line in *describe_start(fleet), *lesson_warnings(fleet, request.traces):
         say(line)
     say(check_fit(fleet, image, len(traces)).report())
     for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces)):

@@ -74,6 +74,9 @@ class FleetSection(LearnerOptions):
     """Class for unlabelled windows. By default, boards learn only from labelled windows."""
     keep: Annotated[int, Field(ge=4, le=65535)] = 200
     """Number of samples that a board stores, balanced by class. With `examples`, it counts those of all boards."""
+    lessons: tuple[Annotated[str, Field(min_length=1)], ...] = ()
+    """Folders of traces, relative to the fleet file, whose labels all boards start with as if they had been taught.
+    These examples are part of the image, and do not count towards `keep`. Only for the learner `examples`."""
     held_out: Annotated[float, Field(ge=0, lt=1)] = 0.2
     """Fraction of the samples that is used to measure accuracy instead of training, in steps of 0.001."""
     round_new: Count = 5
@@ -327,6 +330,8 @@ def _check_learner(fleet: FleetSection, model: FleetModel) -> list[Finding]:
     others = {*OPTIONS, "learn_normal_s"} - options_of(model.number).keys()
     unused = [("fleet", name) for name in sorted(fleet.model_fields_set & {*others, *learner.unused})]
     found: list[Finding] = []
+    if fleet.lessons and model.number is not Learner.EXAMPLES:
+        unused.append(("fleet", "lessons"))
     if not learner.trains:
         unused += [("model", name) for name in sorted(model.model_fields_set - {"kind"})]
         unused += [("fleet", "ask")] * (fleet.ask is not None)

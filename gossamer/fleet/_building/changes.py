@@ -13,6 +13,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import fleet_words, has_same_front, scaling_of
+from gossamer.spec import GivenRows
 from gossamer.spec.constants import Block
 from gossamer.spec.image import Image, parse_image
 
@@ -163,7 +164,12 @@ def _changed_options(before: Fleet, fleet: Fleet, old: Image, new: Image) -> lis
 
 def _file_contents(image: Image) -> dict[str, Any]:
     """Return the options that name files by what the files hold, since their paths do not matter to a board."""
-    return {"model.weights": image.given.tobytes(), "fleet.ask.models": image.blocks.get(Block.VOTERS)}
+    examples = GivenRows.parse(image.blocks.get(Block.GIVEN, b""), image.test_x.shape[1]).examples
+    return {
+        "model.weights": image.given.tobytes(),
+        "fleet.ask.models": image.blocks.get(Block.VOTERS),
+        "fleet.lessons": sorted(features for _, features in examples),
+    }
 
 
 def _options(fleet: Fleet) -> dict[str, Any]:

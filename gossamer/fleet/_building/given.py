@@ -12,7 +12,8 @@ import numpy as np
 from gossamer._results.recorded import is_run, recorded_reading
 from gossamer.errors import RunError
 from gossamer.experiment import SOURCES, Fleet, as_toml_line
-from gossamer.fleet._building.recordings import _LEAST_SPREAD, measure_scaling
+from gossamer.fleet._building.recorded_lessons import with_lessons
+from gossamer.fleet._building.recordings import _LEAST_SPREAD, Say, measure_scaling, to_stderr
 from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, F32, WEIGHTS_FILE, Given, front_of, mean_of
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet.image import FEATURE_OFFSET, build_fleet_image, scaling_of
@@ -33,10 +34,10 @@ def source_of(fleet: Fleet) -> Path | None:
     return None if name is None else fleet.path.parent / name
 
 
-def image_of(fleet: Fleet, read: Mapping[Path, Trace], scaling: F32 | None = None) -> bytes:
+def image_of(fleet: Fleet, read: Mapping[Path, Trace], scaling: F32 | None = None, say: Say = to_stderr) -> bytes:
     """Return a fleet's image. Given weights bring their own scaling, which replaces `scaling`. Raises RunError."""
     if (given := read_given(fleet)) is None:
-        return build_fleet_image(fleet, read, scaling)
+        return with_lessons(fleet, build_fleet_image(fleet, read, scaling), say)
     if given.front is None or (fleet.path.parent / fleet.own.scaling).exists():
         _check_units(fleet, given, measure_scaling(fleet, read))
     return build_fleet_image(fleet, read, given.scaling, given.weights)

@@ -65,12 +65,12 @@ class TraceReader:
         self._folder, self._spare = folder, found.spare
         return found
 
-    def read(self, paths: Iterable[Path]) -> dict[Path, Trace]:
-        """Read files of the last listing. Raises RunError."""
+    def read(self, paths: Iterable[Path], *, with_labels: bool = True) -> dict[Path, Trace]:
+        """Read files of the last listing; those of sound and pictures can be read without labels. Raises RunError."""
         traces = {}
         for path in paths:
             try:
-                traces[path] = self._trace(path)
+                traces[path] = self._trace(path, with_labels)
             except RunError as error:
                 if path not in self._spare:
                     raise
@@ -79,11 +79,11 @@ class TraceReader:
         self.notes += [(path, what) for path in traces if path in self._spare]
         return traces
 
-    def _trace(self, path: Path) -> Trace:
+    def _trace(self, path: Path, with_labels: bool) -> Trace:
         if not is_media(path):
             recording = self._read(path)
             return replace(trace_of(split_name(path)[0], recording.rows), began_s=recording.began_s)
-        trace, notes = read_media(self._fleet, path)
+        trace, notes = read_media(self._fleet, path, with_labels=with_labels)
         self.notes += [(path, note) for note in notes]
         return trace
 
@@ -117,11 +117,11 @@ class TraceReader:
         self.notes.clear()
 
 
-def _to_stderr(text: str) -> None:
+def to_stderr(text: str) -> None:
     print(text, file=sys.stderr)
 
 
-def read_recordings(fleet: Fleet, folder: Path | None, say: Say) -> Recordings:
+def read_recordings(fleet: Fleet, folder: Path | None, say: Say, *, with_scaling: bool = True) -> Recordings:
     """Return one trace per board from a folder, by default `fleet.scaling`; `say` gets warnings. Raises RunError."""
     reader, home = TraceReader(fleet), fleet.path.parent / fleet.own.scaling
     if folder is None and lacks_recordings(fleet):
@@ -132,7 +132,8 @@ def read_recordings(fleet: Fleet, folder: Path | None, say: Say) -> Recordings:
         return made_up
     folder = folder or home
     is_home = folder.resolve() == home.resolve()
-    scaling = {} if is_home or fleet.own.front.definition.scaling() is not None else _for_scaling(fleet, reader, {})
+    needs_scaling = with_scaling and not is_home and fleet.own.front.definition.scaling() is None
+    scaling = _for_scaling(fleet, reader, {}) if needs_scaling else {}
     listing = reader.listing(folder)
     files = reader.read(listing.files)
     scaling = files if is_home else scaling
@@ -174,10 +175,11 @@ def _for_scaling(fleet: Fleet, reader: TraceReader, read: Mapping[Path, Trace]) 
         return _read_voices(fleet)
     paths = reader.listing(folder).files
     known = {path: read[path] for path in paths if path in read}
-    return known | reader.read(path for path in paths if path not in read)
+    # Lessons may bring other classes than these traces have, and the scaling does not depend on labels.
+    return known | reader.read((path for path in paths if path not in read), with_labels=not fleet.own.lessons)
 
 
-def measure_scaling(fleet: Fleet, read: Mapping[Path, Trace], say: Say = _to_stderr) -> tuple[F32, F32]:
+def measure_scaling(fleet: Fleet, read: Mapping[Path, Trace], say: Say = to_stderr) -> tuple[F32, F32]:
     """Return mean and gain of each feature over all windows of the traces, unless they are fixed. Raises RunError.
 
     `read` are traces that were read already; `say` gets the warnings about the others.

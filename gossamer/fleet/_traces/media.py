@@ -56,7 +56,7 @@ def list_media(fleet: Fleet, folder: Path) -> Listing | None:
     )
 
 
-def read_media(fleet: Fleet, path: Path) -> tuple[Trace, list[str]]:
+def read_media(fleet: Fleet, path: Path, *, with_labels: bool = True) -> tuple[Trace, list[str]]:
     """Return the trace in an audio file or a folder of pictures, and warnings. Raises RunError."""
     shape = fleet.own.front.picture
     if path.is_dir() != bool(shape):
@@ -64,4 +64,6 @@ def read_media(fleet: Fleet, path: Path) -> tuple[Trace, list[str]]:
             "has pictures, but fleet.front takes none" if path.is_dir() else "is audio, but fleet.front takes pictures"
         )
         raise RunError(what, str(path), "use traces of the fleet's sensor")
-    return read_picture_trace(path, shape, fleet.own.classes) if shape else read_sound_trace(fleet, path)
+    if shape:
+        return read_picture_trace(path, shape, fleet.own.classes, with_labels=with_labels)
+    return read_sound_trace(fleet, path, with_labels=with_labels)

@@ -65,7 +65,9 @@ def encode_picture(pixels: NDArray[np.uint8]) -> tuple[str, bytes]:
     return "image/jpeg", file.getvalue()
 
 
-def read_picture_trace(folder: Path, shape: Shape, classes: Sequence[str]) -> tuple[Trace, list[str]]:
+def read_picture_trace(
+    folder: Path, shape: Shape, classes: Sequence[str], *, with_labels: bool = True
+) -> tuple[Trace, list[str]]:
     """Return a trace with a row per picture and one per label, and warnings. Raises RunError."""
     spool, notes, said_ms = Spool(blank_rows(0, int(np.prod(shape))).dtype), list[str](), list[int]()
     free_ms = 0
@@ -76,7 +78,8 @@ def read_picture_trace(folder: Path, shape: Shape, classes: Sequence[str]) -> tu
             raise RunError(f"ms is {cells['ms']!r}", where, fix)
         if not (folder / cells["file"]).is_file():
             raise RunError(f"there is no file {cells['file']!r}", where, f"name a picture in {folder}")
-        said, truth = (need_class(cells[key], classes, where) if cells.get(key) else NOBODY for key in COLUMNS[2:])
+        names = [cells[key] if with_labels else "" for key in COLUMNS[2:]]
+        said, truth = (need_class(name, classes, where) if name else NOBODY for name in names)
         rows = blank_rows(1 if said == NOBODY else 2, int(np.prod(shape)))
         rows["readings"][0] = read_picture(Entry(folder / cells["file"]), shape, notes).ravel()
         rows["ms"][0], rows["is_read"][0], rows["truth"][0] = ms, True, truth

@@ -26,14 +26,17 @@ _ROW_MS: Final = 10
 _EVENT_S: Final = 2.0  # a board remembers its windows for a few seconds only
 
 
-def read_sound_trace(fleet: Fleet, path: Path) -> tuple[Trace, list[str]]:
+def read_sound_trace(fleet: Fleet, path: Path, *, with_labels: bool = True) -> tuple[Trace, list[str]]:
     """Return a trace with a block of samples per row, and warnings. Raises RunError."""
     front, name = fleet.own.front, split_name(path)[0]
     audio = read_audio(Entry(path), front.rate_hz, front.channels)
     notes, duration_s = [*audio.changes, *audio.faults], len(audio.samples) / front.rate_hz
     tracks = [path.with_name(name + ending) for ending in (TRUTH, TOLD)]
     classes = fleet.own.classes
-    true, told = (read_track(Entry(track), duration_s, notes, classes) if track.exists() else [] for track in tracks)
+    true, told = (
+        read_track(Entry(track), duration_s, notes, classes) if with_labels and track.exists() else []
+        for track in tracks
+    )
     row_ms = math.lcm(_ROW_MS, 1000 // math.gcd(1000, front.rate_hz))  # whole samples, in whole milliseconds
     block = front.rate_hz * row_ms // 1000
     if not (count := len(audio.samples) // block):

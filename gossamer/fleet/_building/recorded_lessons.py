@@ -1,0 +1,103 @@
+"""Turn the labels in the trace folders of `fleet.lessons` into examples that boards start with (SPEC.md 15.21).
+
+Which windows a label means, and whether it is refused, is decided by the firmware. So the traces are played to boards
+on this PC, and the examples are what those boards have stored afterwards.
+"""
+
+from __future__ import annotations
+
+import re
+import tempfile
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from gossamer.errors import RunError
+from gossamer.experiment import Fleet
+from gossamer.fleet._building.front import front_sources
+from gossamer.fleet._building.recordings import Say, read_recordings
+from gossamer.fleet.boards import Air, Event, build_board
+from gossamer.fleet.folder import JOURNAL
+from gossamer.fleet.image import build_fleet_image, scaling_of
+from gossamer.fleet.journal import SAMPLE, read_journal
+from gossamer.fleet.trace import NOBODY
+from gossamer.native import FIRMWARE
+from gossamer.spec import GivenRows
+from gossamer.spec.constants import EXAMPLES_MAX, KEY_BYTES, Block, Note
+from gossamer.spec.image import parse_image
+
+Row = tuple[int, bytes]
+_IDLE_APP: Final = FIRMWARE / "port/pc/idle"
+_SETTLE_MS: Final = 3000  # A label may wait for further windows.
+_SLOW_STEP_MS: Final = 60_000  # A slow sensor's traces last for days.
+_EXPLAINED: Final = (0, 6)  # These are GOSSAMER_OK, and GOSSAMER_REFUSED, whose reason a board logs.
+_ABOUT_LESSONS: Final = re.compile("the (lessons? of|store is full).*")
+
+
+def _folders(fleet: Fleet) -> list[Path]:
+    return [fleet.path.parent / name for name in fleet.own.lessons]
+
+
+def lesson_warnings(fleet: Fleet, played: Path | None) -> Iterator[str]:
+    """Yield a warning if `fleet try` is to score boards on recordings that they start with."""
+    folder = played or fleet.path.parent / fleet.own.scaling
+    if folder.resolve() in [lessons.resolve() for lessons in _folders(fleet)]:
+        yield f"warning: the boards start with the lessons of {folder}, so their score there is too good for new data"
+
+
+def with_lessons(fleet: Fleet, image: bytes, say: Say) -> bytes:
+    """Return a fleet's image with the examples of `fleet.lessons`; `say` gets warnings. Raises RunError, BuildError."""
+    for folder in _folders(fleet):
+        rows = GivenRows.parse(parse_image(image).blocks.get(Block.GIVEN, b""), fleet.own.front.features)
+        examples = [*rows.examples, *_learn(fleet, image, folder, say)]
+        if len(examples) > EXAMPLES_MAX:
+            what = f"fleet.lessons gives {len(examples):,} examples, but an image holds {EXAMPLES_MAX:,}"
+            raise RunError(what, str(fleet.path), "name fewer folders, or remove labels")
+        image = build_fleet_image(fleet, scaling=scaling_of(image), rows=rows._replace(examples=examples))
+    return image
+
+
+def _learn(fleet: Fleet, image: bytes, folder: Path, say: Say) -> list[Row]:
+    """Return the samples that boards with an image hold after the labels of a folder."""
+    if not folder.exists():
+        raise RunError("does not exist", str(folder), "unpack or record the lessons there, or correct fleet.lessons")
+    recordings = read_recordings(fleet, folder, say, with_scaling=False)
+    traces = [trace for trace in recordings.values() if (trace.said != NOBODY).any()]
+    if not traces:
+        fix = "add a label column or NAME.told.txt to its traces, or remove the folder from fleet.lessons"
+        raise RunError("has no labels, so it teaches nothing", str(folder), fix)
+    end_ms = max(int(trace.ms[trace.said != NOBODY][-1]) for trace in traces) + _SETTLE_MS
+    program = build_board(_IDLE_APP, front_sources(fleet.own.front))
+    with tempfile.TemporaryDirectory(prefix="gossamer-") as scratch:
+        with Air(program, image, bytes(KEY_BYTES), traces, Path(scratch)) as air:
+            air.idle_step_ms = _SLOW_STEP_MS if fleet.own.front.definition.is_slow else 0
+            for event in air.run(end_ms):
+                if complaint := _complaint(event, fleet):
+                    say(f"warning: {folder / traces[event.board].name}, at {event.ms / 1000:.1f} s: {complaint}")
+        rows: Counter[Row] = Counter()
+        for board in air.boards:
+            rows |= _stored(board.folder / JOURNAL)  # Each board also holds the samples of those that it has heard.
+    if not rows:
+        raise RunError("teaches nothing, because boards refuse all its lessons", str(folder), "see the warnings")
+    return list(rows.elements())
+
+
+def _complaint(event: Event, fleet: Fleet) -> str | None:
+    """Return what a board says about a lesson that went wrong, if the event is that. Raises RunError."""
+    if event.kind == "X":
+        raise RunError(f"boards do not start: {event.values[0]}", str(fleet.path))
+    if event.kind == "L" and event.values[1] not in _EXPLAINED:
+        return f"the label {fleet.own.classes[event.values[0]]!r} is ignored, because the board has no window for it"
+    if event.kind == "T" and (found := _ABOUT_LESSONS.search(event.values[0])):
+        return found[0]
+    return None
+
+
+def _stored(journal: Path) -> Counter[Row]:
+    places = {}
+    for entry in read_journal(journal).entries:
+        if entry.kind is Note.SAMPLE:
+            place, label, _ = SAMPLE.unpack_from(entry.data)
+            places[place] = label, entry.data[SAMPLE.size :]
+    return Counter(row for row in places.values() if row[1])  # A place without features was freed.

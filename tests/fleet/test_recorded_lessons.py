@@ -1,0 +1,197 @@
+"""The page's download, and boards that start with the lessons of trace folders (`fleet.lessons`)."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import wave
+import zipfile
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from gossamer.cli import main
+from gossamer.errors import ExperimentError, RunError
+from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet import image_of
+from gossamer.fleet._browser.site import write_site
+from gossamer.spec import GivenRows
+from gossamer.spec.constants import Block
+from gossamer.spec.image import parse_image
+from tests.fleet.browser import RATE_HZ, needs_node, needs_zig, run_script, scenes, starter, starter_site, turns
+from tests.messages import mentions
+
+FILE = """name = "mine"
+[model]
+kind = "examples"
+[fleet]
+classes = ["a", "b", "c"]
+front = { kind = "words", file = "english_2" }
+"""
+ACTIONS = """[[fleet.actions]]
+pin = 4
+pulse = "a"
+off = ["b", "c"]
+pulse_s = 1.5
+active_low = true
+start = "on"
+boards = [2, 0]
+[[fleet.actions]]
+pin = 5
+pulse = "c"
+pulse_s = 3
+toggle = "b"
+[[fleet.actions]]
+pin = 6
+on = "c"
+"""
+NAMES = ["b", ' "Tür", <b>\t\\ ', "a"]
+
+
+def unpacked(folder: Path) -> Fleet:
+    with zipfile.ZipFile(folder / "download.zip") as download:
+        assert download.testzip() is None
+        download.extractall(folder)
+    return load_fleet(folder / "lessons.toml")
+
+
+def without_times(guesses: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    return [{key: value for key, value in guess.items() if key != "atMs"} for guess in guesses]
+
+
+@pytest.mark.long
+@needs_zig
+@needs_node
+def test_boards_that_start_with_downloaded_words_answer_as_those_that_were_taught(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "mine.toml").write_text(FILE + ACTIONS)
+    write_site([load_fleet(tmp_path / "mine.toml", ["fleet.keep=30"])], tmp_path / "site")
+    turns([0, 1, 3, 2, 0, 1, 2, 3]).tofile(tmp_path / "turns")
+    test = """
+        fleet.idle(3000);
+        const guesses = collect(fleet, "guess");
+        fleet.hear((await sound("turns")).subarray(4 * 32000));"""
+    script = f"""
+        const fleet = await load();
+        const turns = await sound("turns");
+        await fleet.setClasses(given.names.map((name) => ({{ name }})));
+        fleet.teach(0, 0); // This lesson begins together with the sound.
+        fleet.hear(turns.subarray(8000, 32000 + 240));
+        say(fleet, turns, 1, 1, 1);
+        say(fleet, turns, 2, 1, 0);
+        fleet.undo(1);
+        fleet.hear(turns.subarray(0, 400)); // The next label would come at the end of a window.
+        say(fleet, turns, 3, 0, 2);
+        {test}
+        await writeFile("download.zip", (await fleet.download()).bytes);
+        return [guesses, Buffer.from(fleet.image).toString("hex")];"""
+    taught, patched = run_script(tmp_path / "site", tmp_path, script, names=NAMES)
+    fleet = unpacked(tmp_path)
+    assert (fleet.own.classes, fleet.own.keep) == (tuple(NAMES), 30)
+    assert image_of(load_fleet(fleet.path, ["fleet.lessons=[]"]), {}) == bytes.fromhex(patched)
+
+    write_site([fleet], tmp_path / "again")
+    script = f"""
+        const fleet = await load();
+        {test}
+        await fleet.setClasses([given.names[2], "new", given.names[0]].map((name) => ({{ name }})));
+        return [guesses, Buffer.from(fleet.image).toString("hex")];"""
+    started, reordered = run_script(tmp_path / "again", tmp_path, script, names=NAMES)
+    assert without_times(started) == without_times(taught) and {0, 1, 2} < {guess["label"] for guess in taught}
+    first, _, last = examples_of((tmp_path / "again/0/experiment.bin").read_bytes())
+    assert examples_of(bytes.fromhex(reordered)) == [(0, last[1]), (2, first[1])]
+    download = json.loads((tmp_path / "again/0/fleet.json").read_text())["download"]
+    assert (download["folder"], download["earlierFolders"]) == ("lessons-2", ["lessons"])
+
+    capfd.readouterr()
+    app = Path(__file__).parents[2] / "firmware/port/pc/idle"
+    command = [
+        "fleet",
+        "try",
+        fleet.path,
+        "--trace",
+        tmp_path / "lessons",
+        "--app",
+        app,
+        "-o",
+        tmp_path / "run",
+        "--json",
+    ]
+    assert main(list(map(str, command))) == 0
+    printed = capfd.readouterr()
+    assert [(board["told"], board["found"]) for board in json.loads(printed.out)["boards"]] == [(2, 3), (1, 3), (0, 3)]
+    assert mentions(printed.err, "warning", "start with the lessons", "score")
+
+
+def examples_of(image: bytes) -> list[tuple[int, bytes]]:
+    return list(GivenRows.parse(parse_image(image).blocks[Block.GIVEN], 96).examples)
+
+
+@pytest.mark.long
+@needs_zig
+@needs_node
+def test_boards_that_start_with_downloaded_pictures_answer_as_those_that_were_taught(tmp_path: Path) -> None:
+    shutil.copytree(starter("camera").path.parent, tmp_path, dirs_exist_ok=True)
+    scenes([0, 1, 2, 1, 0, 1, 2]).tofile(tmp_path / "pictures")
+    script = """
+        const fleet = await load(given.path);
+        const pictures = await read("pictures");
+        const show = (number) => fleet.see(pictures.subarray(number * 27648, (number + 1) * 27648));
+        await fleet.setClasses(given.names.map((name) => ({ name })));
+        for (const [number, label] of given.labels.entries()) {
+            fleet.teach(number % 2, label);
+            fleet.idle(2000);
+            show(number);
+        }
+        if (fleet.recordings) await writeFile("download.zip", (await fleet.download()).bytes);
+        fleet.idle(3000);
+        const guesses = collect(fleet, "guess");
+        [4, 5, 6].forEach(show);
+        return guesses;"""
+    taught = run_script(starter_site(), tmp_path, script, path="1/", names=NAMES, labels=[0, 1, 2, 1])
+    write_site([unpacked(tmp_path)], tmp_path / "again")
+    started = run_script(tmp_path / "again", tmp_path, script, path="0/", names=NAMES, labels=[])
+    assert without_times(started) == without_times(taught) and len({guess["label"] for guess in taught}) > 1
+
+
+def write_lessons(folder: Path, words: list[int | None], names: str) -> None:
+    folder.mkdir()
+    with wave.open(str(folder / "me.wav"), "wb") as file:
+        file.setparams((1, 2, RATE_HZ, 0, "NONE", ""))
+        file.writeframes(turns(words).tobytes())
+    lines = [f"{4 * turn + 1}\t{4 * turn + 3}\t{name}\n" for turn, name in enumerate(names)]
+    (folder / "me.told.txt").write_text("".join(lines))
+
+
+@pytest.mark.long
+def test_folders_add_up_and_a_refused_lesson_is_named(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    file = tmp_path / "mine.toml"
+    write_lessons(tmp_path / "first", [0, None, 1], "cab")
+    write_lessons(tmp_path / "second", [2], "c")
+    command = ["fleet", "build", str(file), "-o", str(tmp_path / "out"), "--replace"]
+    file.write_text(f'{FILE}lessons = ["first", "second"]\n')
+    assert main(command) == 0
+    assert [label for label, _ in examples_of((tmp_path / "out/experiment.bin").read_bytes())] == [1, 2, 2]
+    assert mentions(capfd.readouterr().err, "warning", str(tmp_path / "first/me"), "refused")
+    (tmp_path / "first/me.told.txt").write_text("1\t3\tc\n")
+    assert main(command) == 0
+    assert mentions(capfd.readouterr().out, "changed: fleet.lessons")
+
+
+@pytest.mark.long(after=2)
+@pytest.mark.parametrize(
+    ("folder", "words"), [("absent", "does not exist"), ("unlabelled", "no labels"), ("silent", "refuse")]
+)
+def test_a_folder_that_teaches_nothing_is_an_error(folder: str, words: str, tmp_path: Path) -> None:
+    write_lessons(tmp_path / "unlabelled", [0], "")
+    write_lessons(tmp_path / "silent", [None], "a")
+    (tmp_path / "mine.toml").write_text(f'{FILE}lessons = ["{folder}"]\n')
+    with pytest.raises(RunError, match=words):
+        image_of(load_fleet(tmp_path / "mine.toml"), {})
+
+
+def test_only_boards_that_share_examples_take_lessons() -> None:
+    with pytest.raises(ExperimentError, match="fleet.lessons.*does not apply to the learner 'network'"):
+        load_fleet(Path(__file__).parents[2] / "examples/door/door.toml", ['fleet.lessons=["traces"]'])
