@@ -55,6 +55,7 @@ from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSe
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.experiment._fleets.front import SPEECH_MODELS
+    from gossamer.experiment._fleets.typed import text_encoder
     from gossamer.experiment._named_files import named_files, with_files
     from gossamer.experiment._placement import (
         ACTIVATIONS,

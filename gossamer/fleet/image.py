@@ -17,6 +17,7 @@ from gossamer.experiment import Fleet, boards_block, choose_roles, class_crc
 from gossamer.fleet._building.actions import actions_block
 from gossamer.fleet._building.fit import board_sizes, check_backbone
 from gossamer.fleet._building.front import front_block, front_tables
+from gossamer.fleet._building.given_examples import given_rows
 from gossamer.fleet._building.recordings import measure_scaling as measure_scaling
 from gossamer.fleet._building.voters import asking_blocks, read_voters
 from gossamer.fleet.trace import Trace
@@ -94,7 +95,7 @@ def build_fleet_image(
     if own.drift_percent:
         behind += pack_block(Block.DRIFT, struct.pack("<I", own.drift_percent))
     behind += asking_blocks(fleet, voters) + actions_block(fleet)
-    if known := (rows or GivenRows()).pack():  # They do not count towards `model`, so boards may differ in them.
+    if known := (rows or given_rows(fleet)).pack():  # They do not count towards `model`, so boards may differ in them.
         behind += pack_block(Block.GIVEN, known)
 
     def image_with(roles: Roles) -> bytes:

@@ -25,6 +25,7 @@ from gossamer.starts import begin
 from tests.fleet.sensing import RATE_HZ, STEP
 from tests.fleet.test_front_models import image_of
 from tests.fleet.test_sensing import SOUND, assert_streams_agree
+from tests.fleet.words_starter import only_teach
 from tests.messages import mentions
 from tests.outside import outside
 
@@ -36,6 +37,7 @@ Said = list[tuple[NDArray[np.float64], str]]
 @pytest.fixture
 def file(tmp_path: Path) -> Path:
     begin(tmp_path / "mine", "words")
+    only_teach(tmp_path / "mine/words.toml", COMMANDS)
     return tmp_path / "mine/words.toml"
 
 

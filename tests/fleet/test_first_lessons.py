@@ -16,19 +16,21 @@ from scipy.signal import resample_poly
 from gossamer.cli import main
 from tests.fleet.test_media_traces import write_wav
 from tests.fleet.test_memos import needs_ffmpeg
+from tests.fleet.words_starter import only_teach
 from tests.messages import mentions
 from tests.outside import outside
 
 pytestmark = pytest.mark.long
 
 RATE_HZ = 8000
-WORDS = {"lights": "computer", "blinds": "jarvis", "stop": "snowboy"}  # the starter's classes, and what is said
+WORDS = {"lights": "computer", "blinds": "jarvis", "stop": "snowboy"}  # the classes, and what is said
 
 
 @pytest.fixture(autouse=True)
 def starter(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     monkeypatch.chdir(tmp_path)
     assert main(["new", "mine", "--from", "words"]) == 0
+    only_teach(Path("mine/words.toml"), WORDS)
     Path("home").mkdir()
     capsys.readouterr()
 

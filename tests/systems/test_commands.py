@@ -109,7 +109,7 @@ def use_models():
 def make_fleets():
     run("new", "words", "--from", "words")
     text = Path("words/words.toml").read_text("utf-8")
-    write("words/words.toml", text.replace('"lights", "blinds", "stop"', '"con", "Küche: an?"'))
+    write("words/words.toml", text.replace('"lights on", "lights off", "open the blinds"', '"con", "Küche: an?"'))
     source = Path("words/main/main.c").read_text("utf-8")
     write("words/main/main.c", "#include <stdio.h>\n" + source.replace(MAIN, MAIN + 'printf("one\\ntwo\\n");'))
     write(

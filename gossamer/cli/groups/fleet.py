@@ -171,7 +171,11 @@ def import_traces(
     ] = None,
     labels: Annotated[
         int | None,
-        typer.Option(min=1, help="Labels per class for each of the other boards [default: 3].", show_default=False),
+        typer.Option(
+            min=0,
+            help="Labels per class for each of the other boards; 0 tests typed commands alone [default: 3].",
+            show_default=False,
+        ),
     ] = None,
     judged: Annotated[int, typer.Option(min=1, help="Maximum number of test examples per class and board.")] = 30,
     class_: Annotated[

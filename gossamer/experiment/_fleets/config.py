@@ -9,8 +9,9 @@ import zlib
 from collections import Counter
 from typing import Annotated, Any, Final, Literal
 
-from pydantic import Field, WithJsonSchema
+from pydantic import BeforeValidator, Field, WithJsonSchema
 
+from gossamer._typed.commands import Commands
 from gossamer.experiment._boards import BoardsSection
 from gossamer.experiment._data import DataSection
 from gossamer.experiment._energy import EnergySection, FleetEnergy
@@ -19,7 +20,7 @@ from gossamer.experiment._fleets.actions import ActionSection, check_actions
 from gossamer.experiment._fleets.ask import AskSection
 from gossamer.experiment._fleets.front import FrontSection, check_front
 from gossamer.experiment._fleets.learner import OPTIONS, LearnerName, LearnerOptions, options_of
-from gossamer.experiment._fleets.traces import TracesSection
+from gossamer.experiment._fleets.traces import TracesSection, listed
 from gossamer.experiment._layers import Layers
 from gossamer.experiment._policies import PolicySection
 from gossamer.experiment._section import (
@@ -55,6 +56,7 @@ NORMAL_CLASSES: Final = ("normal", "anomaly")  # of a fleet with `learn_normal_s
 _SAMPLES_BYTES: Final = 200_000
 _RECORD_BYTES: Final = 19
 _ROW_BYTES_MAX: Final = 1900
+_Wordings = Annotated[tuple[str, ...], BeforeValidator(listed, json_schema_input_type=str | tuple[str, ...])]
 
 
 class FleetSection(LearnerOptions):
@@ -63,6 +65,14 @@ class FleetSection(LearnerOptions):
     classes: Annotated[tuple[Annotated[str, Field(min_length=1)], ...], Field(min_length=1, max_length=255)]
     """Names of the classes. The application uses their positions: 0, 1, and so on. Required unless `learn_normal_s` is
     set. A single class needs the learner `examples` and `unknown_below`."""
+    typed: bool | None = None
+    """Boards know each class as a spoken command at their first start, by its English name. This needs the learner
+    `examples` and a speech model with a text encoder, such as `english_2`."""
+    say: dict[str, _Wordings] = {}
+    """What is said for a class instead of its name, such as `{ lamp = ["lights on", "lamp on"] }`. A class with `[]`
+    is only taught."""
+    pronounce: dict[str, str] = {}
+    """Phonemes in ARPAbet for words whose pronunciation is guessed wrongly, such as `{ luna = "L UW N AH" }`."""
     front: FrontSection
     scaling: Annotated[str, Field(min_length=1)] = "traces"
     """Folder of traces, relative to the fleet file. The first build computes the feature scaling from them, unless the
@@ -111,6 +121,11 @@ class FleetSection(LearnerOptions):
         """Return a learner with these options."""
         given = self.model_dump(include=set(options_of(kind)), exclude_none=True)
         return learner_class(kind)(self.front.features, len(self.classes), self.keep, **given)
+
+    @property
+    def commands(self) -> Commands:
+        """Return the options about typed commands."""
+        return Commands(self.classes, bool(self.typed), self.say, self.pronounce, self.background)
 
     @property
     def hold_ms(self) -> int:

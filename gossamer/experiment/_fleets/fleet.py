@@ -31,6 +31,7 @@ from gossamer.experiment._fleets.config import (
 from gossamer.experiment._fleets.config import FleetSection as FleetSection
 from gossamer.experiment._fleets.front import FrontSection, complete_front
 from gossamer.experiment._fleets.traces import TracesSection
+from gossamer.experiment._fleets.typed import check_typed
 from gossamer.experiment._fleets.weights import SOURCES, layers_of
 from gossamer.experiment._free_checks import FREE_POLICIES
 from gossamer.experiment._learning import given_options
@@ -252,7 +253,10 @@ class FleetLoader(OtherLoader):
         """Check the sections that are valid by themselves."""
         fleet, schedule, link = (sections[name] for name in ("fleet", "schedule", "link"))
         if isinstance(fleet, FleetSection):
-            for finding in check_fleet(fleet, sections["model"]):
+            findings = check_fleet(fleet, sections["model"])
+            if not findings and self._run_files:  # A stored fleet has its prototypes in its image.
+                findings = check_typed(fleet, sections["model"])
+            for finding in findings:
                 self._note(*finding)
         if isinstance(schedule, FleetSchedule):
             for finding in schedule.problems():

@@ -6,14 +6,15 @@ from typing import Annotated, Literal
 
 from pydantic import BeforeValidator, Field
 
-from gossamer.experiment._section import Count, Section
+from gossamer.experiment._section import U32_MAX, Count, Section
 
 _Name = Annotated[str, Field(min_length=1)]
 _Factor = Annotated[float, Field(gt=0)]
 _Factors = tuple[_Factor, ...]
 
 
-def _listed(value: object) -> object:
+def listed(value: object) -> object:
+    """Let an option that takes a list also take one value."""
     return value if isinstance(value, tuple) else (value,)
 
 
@@ -22,7 +23,7 @@ class TracesSection(Section):
 
     channels: tuple[_Name, ...] = ()
     """Columns of the channels, in the order in which the board reads them. The default is the first file's order."""
-    counts_per_unit: Annotated[_Factors, BeforeValidator(_listed, json_schema_input_type=_Factor | _Factors)] = ()
+    counts_per_unit: Annotated[_Factors, BeforeValidator(listed, json_schema_input_type=_Factor | _Factors)] = ()
     """What the sensor driver returns per unit of the files: one number, or one per channel. By default, the files
     contain the driver's values."""
     time: _Name | None = None
@@ -39,5 +40,6 @@ class TracesSection(Section):
     """Number of boards among which recordings that are sorted by class are split."""
     teach: Count = 1
     """For the front end `levels` and traces without labels: which run of the appliance, such as a wash, is taught."""
-    labels_per_class: Count | None = None
-    """Maximum number of labels per class for each of these boards. By default, there is no limit."""
+    labels_per_class: Annotated[int, Field(ge=0, le=U32_MAX)] | None = None
+    """Maximum number of labels per class for each of these boards. By default, there is no limit. With 0, typed
+    commands are tested without any lesson."""

@@ -9,6 +9,7 @@ from typing import Final
 
 from gossamer.experiment import SPEECH_MODELS, Fleet, idle_in_fleet, load_fleet
 from gossamer.fleet._building.actions import action_warnings
+from gossamer.fleet._building.given_examples import describe_commands
 from gossamer.fleet._building.wear import wear_warnings
 from gossamer.fleet.folder import FleetFolder
 
@@ -38,6 +39,7 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
     yield from action_warnings(fleet, boards)
     yield from wear_warnings(fleet, image, boards)
     yield from _speech_hint(fleet)
+    yield from describe_commands(fleet)
 
 
 def _speech_hint(fleet: Fleet) -> Iterator[str]:

@@ -150,10 +150,24 @@ def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Iterator[str]
         yield f"firmware from before fleet.ask {refuses}"
     if _options(fleet)["fleet.nearest"] and not _options(before)["fleet.nearest"]:
         yield f"firmware from before fleet.nearest {refuses}"
+    if Block.GIVEN in added:
+        yield f"firmware from before version 0.7.0, which brought typed commands, {refuses}"
+    yield from _reworded(before, fleet)
     if Block.HOLD in added:
         yield f"firmware from before fleet.hold_s {refuses}"
     elif Block.DRIFT in added:
         yield f"firmware from before fleet.follow_drift {refuses}"
+
+
+def _reworded(before: Fleet, fleet: Fleet) -> Iterator[str]:
+    for name in before.own.classes:
+        old_texts = set(before.own.commands.texts_of(name))
+        new_texts = set(fleet.own.commands.texts_of(name))
+        if name in fleet.own.classes and new_texts and (not old_texts or old_texts - new_texts):
+            yield (
+                f"if the lessons of {name!r} sound nothing like its new wording, they decide; "
+                "rename the class to leave them behind"
+            )
 
 
 def _changed_options(before: Fleet, fleet: Fleet, old: Image, new: Image) -> list[str]:

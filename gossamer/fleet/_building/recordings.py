@@ -125,7 +125,8 @@ def read_recordings(fleet: Fleet, folder: Path | None, say: Say, *, with_scaling
     """Return one trace per board from a folder, by default `fleet.scaling`; `say` gets warnings. Raises RunError."""
     reader, home = TraceReader(fleet), fleet.path.parent / fleet.own.scaling
     if folder is None and lacks_recordings(fleet):
-        say(f"there is no folder {home}, so the boards hear synthetic voices, with a made-up word for each class")
+        words = "which say the typed commands" if fleet.own.commands.names else "with a made-up word for each class"
+        say(f"there is no folder {home}, so the boards hear synthetic voices, {words}")
         voices = _read_voices(fleet)
         made_up = Recordings(voices, voices)
         made_up.is_synthetic = True

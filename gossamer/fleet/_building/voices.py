@@ -1,7 +1,8 @@
 """Synthesize voices for a fleet that listens and has no recordings yet.
 
-Each class gets a made-up word, whatever its name. The scaling of older speech models is measured on these voices, so a
-change to them makes ESPHome boards drop their examples when such a model is exported again.
+A typed command is said as it is worded, and any other class gets a made-up word. The scaling of older speech models is
+measured on these voices, so a change to them makes ESPHome boards drop their examples when such a model is exported
+again.
 """
 
 from __future__ import annotations
@@ -16,7 +17,9 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._typed.commands import Wording
 from gossamer.experiment import Fleet
+from gossamer.fleet._building.formants import say
 from gossamer.fleet._importing.command import ImportRequest, import_recordings
 from gossamer.fleet._traces.tracks import Span, format_track
 from gossamer.spec import RATE_HZ
@@ -49,8 +52,9 @@ def synthetic_traces(fleet: Fleet) -> Iterator[Path]:
         voices.mkdir()
         model = fleet.own.front.file
         seed = _DISTINCT_SEED if model and model.speech else _WORDS_SEED
+        wordings = fleet.own.commands.wordings()
         for voice in range(_VOICES):
-            _write_voice(voices / f"synthetic{voice}.wav", fleet.own.classes, voice, seed)
+            _write_voice(voices / f"synthetic{voice}.wav", fleet.own.classes, voice, seed, wordings)
         overrides = (*fleet.overrides, 'fleet.traces.files="*"')  # the fleet's own pattern chooses among the traces
         import_recordings(ImportRequest([voices], traces, fleet.path, overrides), lambda warning: None)
         yield traces
@@ -79,14 +83,21 @@ def _noise(draw: np.random.Generator) -> _Audio:
     return np.asarray(sound / sound.std() * np.exp(-time_s * draw.uniform(2, 20)))
 
 
-def _write_voice(path: Path, classes: Sequence[str], voice: int, seed: int) -> None:
+def _write_voice(path: Path, classes: Sequence[str], voice: int, seed: int, wordings: Sequence[Wording] = ()) -> None:
     """Write one recording, and its labels as Audacity exports them."""
     draw = np.random.default_rng([3, voice])
     words = [np.random.default_rng([seed, place]).permutation(len(_SOUNDS))[:5] for place in range(len(classes))]
     parts, labels = [np.zeros(RATE_HZ)], []
     for turn in range(_TIMES * len(classes) + 12):
         is_command = turn < _TIMES * len(classes)
-        sound = _spoken(words[turn % len(classes)], voice, draw) if is_command else _noise(draw)
+        sounds = [wording.phonemes for wording in wordings if wording.label == turn % len(classes)]
+        if is_command and sounds:
+            pitch_hz = (105 + 15 * voice) * draw.uniform(0.9, 1.1)
+            sound = say(
+                sounds[turn // len(classes) % len(sounds)], pitch_hz, 1 + 0.03 * voice, draw.uniform(0.9, 1.1), draw
+            )
+        else:
+            sound = _spoken(words[turn % len(classes)], voice, draw) if is_command else _noise(draw)
         word = sound * draw.uniform(800, 2500)
         begin_s = sum(map(len, parts)) / RATE_HZ
         if is_command:

@@ -24,6 +24,7 @@ from gossamer.fleet._traces.media import listens
 from gossamer.fleet._traces.notes import say_once
 from gossamer.spec.constants import PICTURE_COPIES
 
+_LABELS: Final = 3
 _VIDEOS: Final = (".mp4", ".3gp", ".webm")  # they may hold sound, or lie beside photos and tables
 
 
@@ -67,7 +68,7 @@ def import_recordings(request: ImportRequest, say: Callable[[str], None]) -> Imp
     if fleet and fleet.own.front.kind == "levels" and [path.suffix for path in request.recordings] == [".csv"]:
         raise RunError("is one meter's history, which needs no import", where, f"use `fleet try --trace {where}`")
     check_output(request.out)
-    labels = request.labels or (fleet and fleet.own.traces.labels_per_class) or 3
+    labels = _labels_per_class(request, fleet)
     shares = Shares(request.boards, request.untaught, labels, request.judged)
     with ExitStack() as stack:
         files = find_files(request.recordings, stack)
@@ -100,6 +101,14 @@ def import_recordings(request: ImportRequest, say: Callable[[str], None]) -> Imp
     with replacing(request.out) as folder:
         seconds = write_traces(folder, [board for board in boards if board.taught or board.judged], target)
     return Imported(target, boards, seconds)
+
+
+def _labels_per_class(request: ImportRequest, fleet: Fleet | None) -> int:
+    if request.labels == 0 and not (fleet and fleet.own.commands.names):
+        fix = "give 1 or more, or set typed = true in a fleet for spoken commands"
+        raise RunError("is 0, so the boards would know no class", "--labels", fix)
+    stated = fleet.own.traces.labels_per_class if fleet else None
+    return next(labels for labels in (request.labels, stated, _LABELS) if labels is not None)
 
 
 def _find_fleet(request: ImportRequest) -> Fleet | None:

@@ -51,13 +51,14 @@ def deal(examples: Sequence[Example], target: Target, shares: Shares, where: str
     is_stated = target.fleet is not None and "boards" in target.fleet.own.traces.model_fields_set
     count = shares.boards or (len(groups) if is_apart and len(groups) <= _GROUPS_MAX and not is_stated else usual)
     untaught = 0 if target.learn_s else min(1, count - 1) if shares.untaught is None else shares.untaught
-    if untaught >= count:
+    if untaught >= count and not target.typed:
         raise RunError(
             f"leaves none of {counted(count, 'board')} to be taught", "--untaught", f"allowed 0 .. {count - 1}"
         )
+    untaught = min(untaught, count)
     pools = [[one for own in list(groups.values())[board::count] for one in own] for board in range(count)]
     known = _names(one for pool in pools[: count - untaught] for one in pool)
-    if is_apart and len(groups) >= count and known == _names(examples):
+    if is_apart and len(groups) >= count and _names(examples) <= {*known, *target.typed}:
         boards = [Lessons(name) for name in _board_names(list(groups), count)]
         for place, (board, pool) in enumerate(zip(boards, pools, strict=True)):
             _share(pool, [board], int(place < count - untaught), target, shares, where, notes)
@@ -103,7 +104,7 @@ def _of_classes(examples: Sequence[Example], target: Target, where: str, notes: 
     if target.learn_s and NORMAL not in known:
         fix = 'sort them into the folders normal and anomaly, or use --class "anomaly=PATTERN" --class "normal=*"'
         raise RunError(f"has no recordings of what is normal, only {found}", where, fix)
-    needed = 1 if len(target.classes) == 1 else 2
+    needed = 1 if len(target.classes) == 1 or target.typed else 2
     if not target.learn_s and len(known) < needed:
         if len(counts) < needed:
             fix = "boards need two or more; record another, or use a fleet file that has only this class"
@@ -158,8 +159,9 @@ def _share(
                 board.taught += chosen
             tests.append(rest)
             continue
-        chosen, rest = _split(own, taught * shares.labels, target)
-        if len(chosen) < taught * shares.labels:
+        wanted = 0 if name in target.typed and len(own) == 1 else taught * shares.labels
+        chosen, rest = _split(own, wanted, target)
+        if len(chosen) < wanted:
             place = own[0].group if len(boards) == 1 and own[0].group else where
             what = f"has too few examples of {name!r} for {shares.labels} labels per board and one test example"
             notes.append((place, f"{what}: {len(chosen)} taught, {len(rest)} judged"))

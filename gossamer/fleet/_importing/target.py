@@ -44,6 +44,11 @@ class Target:
     is_state: bool = False
     learn_s: int = 0  # above 0: the boards get no labels, and learn for so long what is normal
 
+    @property
+    def typed(self) -> list[str]:
+        """Return the classes that boards know without a lesson."""
+        return self.fleet.own.commands.names if self.fleet else []
+
     @classmethod
     def of(cls, fleet: Fleet, sense: Sense) -> Target:
         """Return what a fleet's file asks for. Pictures keep their colours, so that they also suit another model."""

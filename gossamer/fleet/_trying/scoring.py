@@ -95,7 +95,8 @@ def judge_boards(
 ) -> list[Score]:
     """Return each board's score on its test recordings if it has such, and otherwise once the boards have learned."""
     scores = []
-    taught_ms = _SETTLE_MS + max((event.ms for answers in events for event in answers.told), default=0)
+    labels_ms = [event.ms for answers in events for event in answers.told]
+    taught_ms = 0 if fleet.own.commands.names and not labels_ms else _SETTLE_MS + max(labels_ms, default=0)
     for trace, answers in zip(traces, events, strict=True):
         from_ms, scored, notes = _scored_time(fleet, trace, answers, taught_ms, end_ms)
         score = _judge_board(fleet, trace, answers, (from_ms, end_ms), sure)
@@ -108,7 +109,8 @@ def judge_boards(
             score.notes += tuple(notice_advice(fleet, score.notices))
         scores.append(score)
     was_answered = fleet.own.ask is not None and any(score.rounds for score in scores)
-    if not fleet.learner.learns_normal and not was_answered and not any(score.told for score in scores):
+    needs_labels = not (fleet.learner.learns_normal or was_answered or fleet.own.commands.names)
+    if needs_labels and not any(score.told for score in scores):
         for score in scores:
             score.notes += ("got no label, so nothing was learned; add a column label, or gpio0 for the button",)
     return scores
@@ -134,6 +136,8 @@ def _scored_time(
     last_ms = int(trace.ms[-1])
     if fleet.learner.learns_normal:
         return 0, "outside the learning times", []
+    if taught_ms == 0:
+        return 0, "with typed commands alone, as no board is taught", []
     if trace.tested_from_ms:
         return trace.tested_from_ms, "on the recordings that no board was taught", []
     if not fleet.learner.trains and taught_ms < end_ms // 2 and (taught_ms < last_ms or not has_truth(trace)):

@@ -1,0 +1,91 @@
+"""Warn about typed commands that will work badly. docs/results/senses.md has the measurements behind the limits."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from itertools import combinations
+from operator import mul
+from typing import Final
+
+from .commands import Wording
+from .encoding import TextEncoder
+
+SHORTEST_PHONEMES: Final = 5
+LONGEST_S: Final = 1.3
+CLOSEST_COSINE: Final = 0.93
+_VOWELS: Final = {
+    **{"AA": "ah", "AE": "a", "AH": "uh", "AO": "aw", "AW": "ow", "AY": "eye", "EH": "eh", "ER": "er"},
+    **{"EY": "ay", "IH": "ih", "IY": "ee", "OW": "oh", "OY": "oy", "UH": "uu", "UW": "oo"},
+}
+_CONSONANTS: Final = {"DH": "th", "HH": "h", "JH": "j"}  # The others are spelled as in ARPAbet.
+# Most of what people say to each other consists of these words.
+_COMMON: Final = frozenset(
+    """a about all am and are at be but can come did do don't for get go going good got have he hello here hey hi how i
+    i'm if in is it it's just know like me my no not now of oh ok okay please right see she so sorry thank thanks that
+    that's the there they think this to want was we well what what's with yeah yes you your""".split()
+)
+
+
+def guesses(wordings: Sequence[Wording]) -> list[tuple[str, str, str]]:
+    """List each word whose pronunciation is guessed, with its phonemes and a spelling of them that needs no key."""
+    words = {word.text: word.phonemes for wording in wordings for word in wording.words if word.is_guessed}
+    return [(text, " ".join(phonemes), f'"{_respelled(phonemes)}"') for text, phonemes in words.items()]
+
+
+def advise(wordings: Sequence[Wording], encoder: TextEncoder) -> Iterator[str]:
+    """Yield a sentence for each wording or pair of wordings that will work badly, with a better choice."""
+    for wording in wordings:
+        if problem := _problem(wording, encoder):
+            yield f"{wording.text!r} {problem}"
+    prototypes = [encoder.prototype(wording.phonemes) for wording in wordings]
+    for (first, one), (second, other) in combinations(zip(wordings, prototypes, strict=True), 2):
+        if first.label != second.label and _cosine(one, other) > CLOSEST_COSINE:
+            pair = f"{first.text!r} and {second.text!r}"
+            yield f"{pair} sound so alike that boards will confuse them; {_apart(first, second)}"
+
+
+def _problem(wording: Wording, encoder: TextEncoder) -> str | None:
+    words = [word.text for word in wording.words]
+    if (seconds := encoder.seconds(wording.phonemes)) > LONGEST_S:
+        shorter = _shortened(wording, encoder)
+        fix = f"shorten it, for example to {shorter!r}" if shorter else "choose a shorter word"
+        return f"takes about {seconds:.1f} s to say, so it does not fit the window and will be missed; {fix}"
+    if len(wording.phonemes) < SHORTEST_PHONEMES:
+        return f"is so short that other sounds will be taken for it; add a word, as in {_lengthened(words)!r}"
+    if all(word in _COMMON for word in words):
+        return f"is common in talk, so it will raise false alarms; add a rarer word, as in {_lengthened(words)!r}"
+    return None
+
+
+def _lengthened(words: Sequence[str]) -> str:
+    return " ".join(["robot", *words])
+
+
+def _shortened(wording: Wording, encoder: TextEncoder) -> str | None:
+    """Drop the common words, and then the first ones, until the rest fits."""
+    words = [word for word in wording.words if word.text not in _COMMON]
+    while words and encoder.seconds([phoneme for word in words for phoneme in word.phonemes]) > LONGEST_S:
+        del words[0]
+    return " ".join(word.text for word in words) or None
+
+
+def _apart(first: Wording, second: Wording) -> str:
+    """Suggest moving the word that differs to the front, which changes the whole rhythm of one command."""
+    shared = {word.text for word in first.words}
+    different = [word.text for word in second.words if word.text not in shared]
+    words = [word.text for word in second.words]
+    reordered = different + [word for word in words if word in shared]
+    if reordered == words:
+        reordered = [word for word in words if word in shared] + different
+    if reordered == words:
+        return "choose another word for one of them"
+    return f"reword one of them, for example as {' '.join(reordered)!r}"
+
+
+def _cosine(a: Sequence[int], b: Sequence[int]) -> float:
+    return float(sum(map(mul, a, b)) / (math.hypot(*a) * math.hypot(*b)))
+
+
+def _respelled(phonemes: Sequence[str]) -> str:
+    return "-".join((_VOWELS | _CONSONANTS).get(phoneme, phoneme.lower()) for phoneme in phonemes)

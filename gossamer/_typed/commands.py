@@ -1,0 +1,113 @@
+"""Turn the options `typed`, `say` and `pronounce` of a fleet into commands with prototypes."""
+
+from __future__ import annotations
+
+import difflib
+import json
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from .encoding import TextEncoder
+from .errors import TypedError, WordingError
+from .pronouncing import Word, pronounce
+from .reading import plain
+
+WORDINGS_MAX: Final = 255  # as in gossamer/spec/constants.py
+
+
+class CommandError(TypedError):
+    """A mistake in the option at `key`, such as ("say", "lamp")."""
+
+    def __init__(self, key: tuple[str, ...], what: str, fix: str) -> None:
+        super().__init__(what, fix)
+        self.key = key
+
+
+class Wording(NamedTuple):
+    """One way to say the command of a class."""
+
+    label: int
+    name: str
+    text: str
+    words: tuple[Word, ...]
+
+    @property
+    def phonemes(self) -> tuple[str, ...]:
+        """Return the sounds of all its words."""
+        return tuple(phoneme for word in self.words for phoneme in word.phonemes)
+
+
+@dataclass(frozen=True)
+class Commands:
+    """The options that say which classes are typed commands, and how these sound."""
+
+    classes: Sequence[str]
+    typed: bool = False
+    say: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    pronounce: Mapping[str, str] = field(default_factory=dict)
+    background: str | None = None
+
+    def texts_of(self, name: str) -> Sequence[str]:
+        """Return the wordings of a class as they were typed. A class without any can only be taught."""
+        return self.say.get(name, [name] if self.typed and name != self.background else [])
+
+    @property
+    def names(self) -> list[str]:
+        """Return the classes that have a wording."""
+        return [name for name in self.classes if self.texts_of(name)]
+
+    def wordings(self) -> list[Wording]:
+        """Return the wordings of all classes in order, without those that repeat a sound. Raises CommandError."""
+        self._check_names()
+        by_sound: dict[tuple[str, ...], Wording] = {}
+        spoken: set[str] = set()
+        for label, name in enumerate(self.classes):
+            for text in self.texts_of(name):
+                wording = Wording(label, name, text, self._words(name, text))
+                spoken.update(word.text for word in wording.words)
+                first = by_sound.setdefault(wording.phonemes, wording)
+                if first.label != label:
+                    what = f"{text!r} sounds the same as {first.text!r}, so no board can tell them apart"
+                    raise CommandError(self._key(name), what, "choose other words for one of them")
+        for word in self.pronounce:
+            if not spoken & {plain(word).lower(), f"{plain(word).lower()}'s"}:
+                raise CommandError(("pronounce", word), "is in no wording", _nearest(word, spoken) or "remove it")
+        if len(by_sound) > WORDINGS_MAX:
+            raise CommandError(("say",), f"has {len(by_sound)} wordings", f"allowed {WORDINGS_MAX}")
+        return list(by_sound.values())
+
+    def _check_names(self) -> None:
+        for name in self.say:
+            if name not in self.classes:
+                fix = _nearest(name, self.classes) or f"add it to classes, or use one of {', '.join(self.classes)}"
+                raise CommandError(("say", name), "is not a class", fix)
+            if name == self.background and self.say[name]:
+                raise CommandError(("say", name), "is the background, which is never reported", "remove it")
+        for word, phonemes in self.pronounce.items():
+            try:
+                pronounce(word, {word: phonemes})
+            except WordingError as error:
+                raise CommandError(("pronounce", word), error.what, error.fix) from error
+
+    def _words(self, name: str, text: str) -> tuple[Word, ...]:
+        try:
+            return pronounce(text, self.pronounce)
+        except WordingError as error:
+            fix = f"{error.fix}; a class is only taught if `say` has {json.dumps(name, ensure_ascii=False)} with []"
+            raise CommandError(self._key(name), error.what, fix) from error
+
+    def _key(self, name: str) -> tuple[str, ...]:
+        return ("say", name) if name in self.say else ("classes",)
+
+
+def wording_rows(wordings: Sequence[Wording], encoder: TextEncoder) -> list[tuple[int, bytes]]:
+    """Return each wording's label and prototype, as the block GIVEN holds them."""
+    return [
+        (wording.label, bytes(128 + value for value in encoder.prototype(wording.phonemes))) for wording in wordings
+    ]
+
+
+def _nearest(name: str, names: Collection[str]) -> str | None:
+    found = difflib.get_close_matches(name, sorted(names), 1)
+    return f"did you mean {found[0]!r}?" if found else None

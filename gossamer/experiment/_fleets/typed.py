@@ -1,0 +1,59 @@
+"""Check the typed commands of a fleet file, and find the text encoder of its speech model."""
+
+from __future__ import annotations
+
+from gossamer._typed import SUFFIX, EncoderError, TextEncoder, TypedError, beside, built_in
+from gossamer._typed.commands import CommandError, wording_rows
+from gossamer.experiment._explain import Finding
+from gossamer.experiment._fleets.config import FleetModel, FleetSection
+from gossamer.experiment._fleets.front import SPEECH_MODELS, FrontSection
+from gossamer.experiment._section import Section
+
+_BUILT_IN_FRONT = f'front = {{ kind = "words", file = "{SPEECH_MODELS[-1]}" }}'
+
+
+def text_encoder(front: FrontSection) -> TextEncoder:
+    """Return the encoder of a front end's speech model. Raises EncoderError, OSError."""
+    model = front.file
+    if model is None or model.speech is None:
+        raise EncoderError("the front end has no speech model with a text encoder", f"write {_BUILT_IN_FRONT}")
+    if front.features != model.outputs or front.mean_of > 1:
+        raise EncoderError("a text says nothing about the features of `mel` or `mean_of`", "remove that option")
+    encoder = built_in(SPEECH_MODELS[-1])
+    if encoder is None or encoder.model_crc != model.crc:  # A copy of the built-in model needs no file beside it.
+        encoder = beside(model.path)
+    if encoder is None:
+        fix = f"write {_BUILT_IN_FRONT}; boards must then be taught again"
+        if model.name not in SPEECH_MODELS:
+            name = model.path.with_suffix(SUFFIX).name
+            fix = f"put the {name} that `gossamer models speech` writes beside it, or {fix}"
+        raise EncoderError(f"the speech model {model.name} has no text encoder", fix)
+    return encoder
+
+
+def check_typed(fleet: FleetSection, model: Section | None) -> list[Finding]:
+    """Return the first reason why the typed commands of an otherwise valid fleet cannot work."""
+    commands = fleet.commands
+    key = ("fleet", "typed" if fleet.typed else "say")
+    if commands.names and isinstance(model, FleetModel) and (refusal := _refusal(fleet, model)):
+        return [(key, *refusal)]
+    try:
+        encoder = text_encoder(fleet.front) if commands.names else None
+        wordings = commands.wordings()
+        if encoder is not None:
+            wording_rows(wordings, encoder)
+    except CommandError as error:
+        return [(("fleet", *error.key), error.what, error.fix)]
+    except TypedError as error:
+        return [(key, f"cannot be used, because {error.what}", error.fix)]
+    return []
+
+
+def _refusal(fleet: FleetSection, model: FleetModel) -> tuple[str, str] | None:
+    if model.kind != "examples":
+        return f"does not apply to the learner '{model.kind}'", 'remove it, or set kind = "examples" under [model]'
+    if fleet.labels != "event":
+        return 'does not apply to labels = "state"', "remove one of the two"
+    if getattr(fleet, "nearest", None):
+        return "does not apply with fleet.nearest", "remove one of the two"
+    return None

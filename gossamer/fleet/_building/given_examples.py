@@ -1,0 +1,40 @@
+"""Collect what the boards of a fleet know at their first start, and describe it to their owner (SPEC.md 15.21)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from gossamer._typed.advice import advise, guesses
+from gossamer._typed.commands import wording_rows
+from gossamer.experiment import SPEECH_MODELS, Fleet, text_encoder
+from gossamer.spec import GivenRows
+
+
+def given_rows(fleet: Fleet) -> GivenRows:
+    """Return the rows of a fleet's block GIVEN."""
+    wordings = fleet.own.commands.wordings()
+    return GivenRows(wordings=wording_rows(wordings, text_encoder(fleet.own.front)) if wordings else ())
+
+
+def describe_commands(fleet: Fleet) -> Iterator[str]:
+    """Yield the guessed pronunciations and the warnings about typed commands, or a hint to type them."""
+    section = fleet.own
+    if wordings := section.commands.wordings():
+        for word, phonemes, sounds in guesses(wordings):
+            yield (
+                f"note: {word!r} is not in the dictionary, and is taken to sound like {sounds}; to correct that, "
+                f'change pronounce = {{ "{word}" = "{phonemes}" }} under [fleet]'
+            )
+        for warning in advise(wordings, text_encoder(section.front)):
+            yield f"warning: {warning}"
+    elif section.typed is None and not section.say and _could_be_typed(fleet):
+        yield (
+            "hint: with typed = true under [fleet], boards know each class by its English name without lessons, and "
+            "understand people who have not taught them; lessons are kept, and typed = false hides this hint"
+        )
+
+
+def _could_be_typed(fleet: Fleet) -> bool:
+    model = fleet.own.front.file
+    has_encoder = model is not None and model.name == SPEECH_MODELS[-1]
+    return has_encoder and fleet.learner.shares_samples and fleet.own.labels == "event"
