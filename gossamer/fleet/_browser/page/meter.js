@@ -1,0 +1,62 @@
+// The level meter, and the warning about a microphone that delivers nothing.
+
+import { byId } from "./dom.js";
+import { notify, withdraw } from "./notices.js";
+
+const FLOOR_DB = -70;
+const SEGMENTS = 30;
+const FALL_DB = 5; // The most that the meter falls from one block to the next.
+const CLIPPING = 32000;
+const MUTED_AFTER_S = 3;
+
+export class Meter {
+  #rateHz;
+  #levelDb = FLOOR_DB;
+  #segments = 0;
+  #zeros = 0; // The number of samples since the last one that was not 0.
+
+  constructor(rateHz) {
+    this.#rateHz = rateHz;
+  }
+
+  show(isShown) {
+    byId("level").hidden = !isShown;
+    this.#zeros = 0;
+    withdraw("muted");
+  }
+
+  /** Take a block of 16-bit samples. */
+  take(samples) {
+    let energy = 0;
+    let peak = 0;
+    for (let at = 0; at < samples.length; at++) {
+      energy += samples[at] ** 2;
+      peak = Math.max(peak, Math.abs(samples[at]));
+    }
+    const blockDb = 10 * Math.log10(energy / samples.length / 32768 ** 2);
+    this.#levelDb = Math.max(FLOOR_DB, blockDb, this.#levelDb - FALL_DB);
+    this.#draw(peak >= CLIPPING);
+    this.#watchForSilence(peak, samples.length);
+  }
+
+  #draw(isLoud) {
+    const meter = byId("level");
+    meter.classList.toggle("loud", isLoud);
+    const segments = Math.round(SEGMENTS * (1 - this.#levelDb / FLOOR_DB));
+    if (segments === this.#segments) return;
+    this.#segments = segments;
+    meter.style.setProperty("--level", segments / SEGMENTS);
+    meter.setAttribute("aria-valuenow", Math.round(this.#levelDb));
+  }
+
+  #watchForSilence(peak, count) {
+    const limit = MUTED_AFTER_S * this.#rateHz;
+    const wasMuted = this.#zeros >= limit;
+    this.#zeros = peak ? 0 : this.#zeros + count;
+    if (peak) {
+      withdraw("muted");
+    } else if (!wasMuted && this.#zeros >= limit) {
+      notify("muted", "The microphone delivers only silence. Unmute it, or choose another one in the browser's settings.");
+    }
+  }
+}
