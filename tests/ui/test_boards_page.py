@@ -1,0 +1,351 @@
+"""The page of the boards in Chromium. Its microphone and camera play recordings in real time."""
+
+from __future__ import annotations
+
+import base64
+import shutil
+import zipfile
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+from scipy.signal import firwin, resample_poly
+
+from gossamer.live import FileServer
+from tests.fleet.browser import needs_zig, starter_site
+from tests.ui.browser import needs_browser
+from tests.ui.visitor import Visitor, chromium, takes, write_camera, write_microphone
+
+pytestmark = [pytest.mark.long, needs_browser, needs_zig]
+
+WORD = "computer"
+MARKUP = '<img src=x onerror="window.ran = 1">'
+Visit = Callable[..., Visitor]
+Record = dict[str, Any]  # A stored fleet with its key, and with its bytes in Base64.
+
+_READ = """async () => {
+  const storage = await import("./storage.js");
+  return Promise.all((await storage.readKeys()).map(async (key) => {
+    const record = await storage.read(key);
+    return { ...record, key, bytes: btoa(Array.from(record.bytes, (byte) => String.fromCharCode(byte)).join("")) };
+  }));
+}"""
+_WRITE = """async ({ key, bytes, ...record }) => {
+  const storage = await import("./storage.js");
+  await storage.write(key, { ...record, bytes: Uint8Array.from(atob(bytes), (letter) => letter.charCodeAt(0)) });
+}"""
+
+
+@pytest.fixture(scope="module")
+def address() -> Iterator[str]:
+    with FileServer(starter_site()) as server:
+        yield server.address
+
+
+@pytest.fixture(scope="module")
+def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
+    folder = tmp_path_factory.mktemp("devices")
+    microphone = write_microphone(folder / "microphone.wav", takes(WORD)[:3])
+    with chromium(microphone, write_camera(folder / "camera.y4m", ["zero", "five"], seconds_each=6)) as browser:
+        yield browser
+
+
+@pytest.fixture(scope="module")
+def lesson(browser: Any, address: str) -> Record:
+    """Return what the browser stores after board 0 has had one lesson for WORD."""
+    with browser.new_context(permissions=["microphone"]) as profile:
+        visitor = Visitor(profile, address)
+        visitor.add(WORD)
+        visitor.teach(WORD)
+        visitor.boards_hold(1, 1, 1)
+        visitor.sees("#kept", "1 lesson stored")
+        (record,) = visitor.tab.evaluate(_READ)
+    return record
+
+
+@pytest.fixture
+def visit(browser: Any, address: str) -> Iterator[Visit]:
+    """Yield a function that opens a tab in a new profile. No script may fail, and no request may leave the site."""
+    visitors: list[Visitor] = []
+    with browser.new_context(permissions=["microphone", "camera"]) as profile:
+
+        def visit(stored: Record | None = None, script: str = "", query: str = "") -> Visitor:
+            if stored:
+                with profile.new_page() as tab:
+                    tab.goto(f"{address}fleets.json")
+                    tab.evaluate(_WRITE, stored)
+            visitors.append(Visitor(profile, address + query, script))
+            return visitors[-1]
+
+        yield visit
+    for visitor in visitors:
+        assert visitor.failures == []
+        assert all(request.startswith(address) for request in visitor.requests)
+
+
+def at_rate(rate_hz: int) -> str:
+    """Return a script that gives the page's sound the rate of another device."""
+    return (
+        f"AudioContext = class extends AudioContext {{ constructor(o) {{ super({{...o, sampleRate: {rate_hz}}}) }} }}"
+    )
+
+
+# --- what the page is for ---------------------------------------------------------------------------------------------
+
+
+def test_a_lesson_reaches_the_untaught_board_and_one_without_radio_catches_up(visit: Visit) -> None:
+    visitor = visit(script=at_rate(48_000))
+    visitor.add(WORD)
+    visitor.set_radio(2, False)
+    visitor.teach(WORD)
+    visitor.boards_show("held", ["1 lesson", "1 lesson", "0 lessons, missed 1"])
+    visitor.boards_show("answer", [WORD, WORD, "listening"])
+    visitor.sees("#announcer", "Boards 0, 1 recognized")
+    assert visitor.tab.evaluate("[...flights]") == ["0 to 1"]
+    settings = visitor.tab.evaluate("track.getSettings()")
+    assert not any(settings[name] for name in ("echoCancellation", "noiseSuppression", "autoGainControl"))
+
+    visitor.press("Stop")
+    assert visitor.tab.evaluate("track.readyState") == "ended"
+    visitor.set_radio(2, True)
+    visitor.boards_hold(1, 1, 1)
+    visitor.press("Start listening")
+    visitor.boards_show("answer", [WORD] * 3)
+    assert visitor.tab.locator("#steps li").count() == 3 and visitor.tab.evaluate("violations") == []
+
+    visitor.press("Undo lesson")
+    visitor.boards_hold(0, 0, 0)
+
+
+def test_a_lesson_survives_a_reload_works_at_another_rate_and_can_be_saved_and_deleted(
+    visit: Visit, lesson: Record, tmp_path: Path
+) -> None:
+    visitor = visit(lesson, at_rate(44_100))
+    visitor.boards_hold(1, 1, 1)
+    visitor.press("Start listening")
+    visitor.boards_show("answer", [WORD] * 3)
+    visitor.press("Stop")
+    with visitor.tab.expect_download() as download:
+        visitor.press("Save recordings")
+    download.value.save_as(tmp_path / "lessons.zip")
+    with zipfile.ZipFile(tmp_path / "lessons.zip") as archive:
+        (told,) = (archive.read(name).decode() for name in archive.namelist() if name.endswith("0.told.txt"))
+    assert told.split()[2:] == [WORD]
+
+    visitor.press("Delete all")
+    visitor.press("Keep them")
+    visitor.boards_hold(1, 1, 1)
+    visitor.press("Delete all")
+    visitor.press("Delete them")
+    visitor.sees("#outcome", "forgotten")
+    visitor.load()
+    visitor.boards_hold(0, 0, 0)
+
+
+def test_the_boards_learn_from_the_camera(visit: Visit) -> None:
+    visitor = visit(query="?fleet=camera")
+    visitor.teach("cup")
+    brightness = """() => {
+      const canvas = new OffscreenCanvas(8, 8).getContext("2d");
+      canvas.drawImage(document.querySelector("video"), 0, 0, 8, 8);
+      return canvas.getImageData(0, 0, 8, 8).data.reduce((sum, value) => sum + value);
+    }"""
+    first = visitor.tab.evaluate(brightness)
+    visitor.tab.wait_for_function(f"(first) => ({brightness})() !== first", arg=first, polling=100)
+    visitor.teach("ball")
+    visitor.boards_hold(2, 2, 2)
+    visitor.boards_show("answer", ["cup"] * 3)
+    visitor.boards_show("answer", ["ball"] * 3)
+
+
+def test_the_page_fits_a_phone_works_by_keyboard_and_cannot_reach_other_sites(visit: Visit) -> None:
+    visitor = visit()
+    tab = visitor.tab
+    tab.set_viewport_size({"width": 340, "height": 640})
+    assert tab.evaluate("document.documentElement.scrollWidth") <= 340
+    steps = tab.locator("#steps").bounding_box()
+    assert steps["y"] + steps["height"] <= 640
+    for _ in range(3):  # The two links come first.
+        tab.keyboard.press("Tab")
+    tab.keyboard.press("Enter")
+    tab.wait_for_function("() => Number(document.getElementById('level').ariaValueNow) > -30", polling=50)
+    tab.keyboard.press("Tab")
+    tab.keyboard.press("Space")
+    assert not tab.get_by_role("switch", name="Radio of board 0").is_checked()
+    policy = tab.locator("meta[http-equiv=Content-Security-Policy]").get_attribute("content")
+    sources = {source for rule in policy.split(";") for source in rule.split()[1:]}
+    assert "default-src 'none'" in policy and sources == {"'none'", "'self'", "'wasm-unsafe-eval'"}
+
+
+@pytest.mark.parametrize("rate_hz", [44_100, 48_000])
+def test_resampling_equals_that_of_scipy_in_blocks_of_any_length(browser: Any, address: str, rate_hz: int) -> None:
+    sound = np.random.default_rng(0).uniform(-0.5, 0.5, rate_hz // 10).astype(np.float32)
+    script = """async ([sound, rateHz]) => {
+      const resampler = new (await import("./resampler.js")).Resampler(rateHz, 8000);
+      const cuts = [0, 1, 2, 130, 130, 3000, sound.length];
+      return cuts.slice(1).flatMap((end, at) => [...resampler.push(Float32Array.from(sound.slice(cuts[at], end)))]);
+    }"""
+    with browser.new_page() as tab:
+        tab.goto(f"{address}fleets.json")
+        found = tab.evaluate(script, [sound.tolist(), rate_hz])
+    down = rate_hz // np.gcd(rate_hz, 8000)
+    taps = firwin(32 * down + 1, 1 / down, window=("kaiser", 7))
+    expected = 32768 * resample_poly(sound.astype(float), 8000, rate_hz, window=taps)
+    assert len(found) == 800 - 16  # The last outputs wait for more input.
+    assert np.abs(found - expected[: len(found)]).max() < 20, "the filters differ by more than -64 dB"
+
+
+# --- bad input --------------------------------------------------------------------------------------------------------
+
+
+def test_a_refused_or_missing_microphone_is_explained(visit: Visit, lesson: Record) -> None:
+    visitor = visit(lesson)
+    visitor.tab.context.clear_permissions()
+    visitor.tab.context.grant_permissions([])  # This denies all others.
+    visitor.press(f"Teach {WORD}")
+    visitor.is_told("may not use the microphone", "Allow")
+    # Chromium cannot hide the devices of the machine that runs the test, so this is its answer without any.
+    visitor.tab.evaluate(
+        "() => { navigator.mediaDevices.getUserMedia = () => Promise.reject(new DOMException('', 'NotFoundError')) }"
+    )
+    visitor.press("Start listening")
+    visitor.is_told("No microphone", "Connect")
+    assert visitor.tab.locator(".notice").count() == 1
+    visitor.boards_hold(1, 1, 1)
+
+
+def test_an_unplugged_microphone_or_a_hidden_tab_cancels_only_the_lesson_in_progress(
+    visit: Visit, lesson: Record
+) -> None:
+    visitor = visit(lesson)
+
+    def interrupt(action: str) -> None:
+        """Act in the page itself as soon as the lesson begins, however slow the test's process is."""
+        visitor.tab.evaluate(f"""() => new MutationObserver((_, observer) => {{
+          if (!document.querySelector("#prompt.now")) return;
+          observer.disconnect();
+          {action};
+        }}).observe(document.getElementById("prompt"), {{ attributes: true }})""")
+        visitor.press(f"Teach {WORD}")
+
+    interrupt("track.dispatchEvent(new Event('ended'))")
+    visitor.is_told("microphone was disconnected", "kept")
+    visitor.sees("#outcome", "cancelled")
+    visitor.sees("#power", "Start listening")
+
+    interrupt("setHidden(true)")
+    visitor.is_told("hidden", "Repeat the lesson")
+    assert visitor.tab.evaluate("track.enabled") is False
+    visitor.tab.evaluate("setHidden(false)")
+    visitor.boards_show("answer", [WORD] * 3)
+    visitor.boards_hold(1, 1, 1)
+
+
+def test_a_muted_microphone_is_named_and_teaches_nothing(visit: Visit, lesson: Record) -> None:
+    mute = """const open = navigator.mediaDevices.getUserMedia;
+    navigator.mediaDevices.getUserMedia = async (constraints) => {
+      const stream = await open(constraints);
+      track.enabled = false;
+      Object.defineProperty(track, "enabled", { set() {} });
+      return stream;
+    };"""
+    visitor = visit(lesson, mute)
+    visitor.press(f"Teach {WORD}")
+    visitor.sees("#outcome", "heard nothing")
+    visitor.is_told("silence", "Unmute")
+    visitor.boards_hold(1, 1, 1)
+
+
+def test_with_full_storage_a_lesson_stays_in_the_page_until_there_is_room(visit: Visit) -> None:
+    visitor = visit()
+    system = visitor.tab.context.new_cdp_session(visitor.tab)
+    origin = visitor.tab.evaluate("location.origin")
+    system.send("Storage.overrideQuotaForOrigin", {"origin": origin, "quotaSize": 1})
+    visitor.add(WORD)
+    visitor.teach(WORD)
+    visitor.is_told("storage is full", "Save recordings")
+    visitor.boards_hold(1, 1, 1)
+    system.send("Storage.overrideQuotaForOrigin", {"origin": origin})
+    visitor.press("Try again")
+    visitor.sees("#kept", "1 lesson stored")
+    visitor.load()
+    visitor.boards_hold(1, 1, 1)
+
+
+def test_without_storage_the_page_runs_and_says_so(visit: Visit) -> None:
+    visitor = visit(script="indexedDB.open = () => { throw new DOMException('forbidden', 'SecurityError') }")
+    visitor.is_told("storage", "not stored")
+    visitor.add(WORD)
+    visitor.sees("#outcome", "Press Teach")
+
+
+def test_damaged_lessons_are_set_aside_and_not_overwritten(visit: Visit, lesson: Record) -> None:
+    damaged = bytearray(base64.b64decode(lesson["bytes"]))
+    damaged[len(damaged) // 2] ^= 1
+    stored = lesson | {"bytes": base64.b64encode(damaged).decode()}
+    visitor = visit(stored)
+    visitor.is_told("damaged", "set aside")
+    visitor.boards_hold(0, 0, 0)
+    visitor.add(WORD)
+    visitor.tab.wait_for_function(f"() => ({_READ})().then((all) => (window.count = all.length)) && window.count == 2")
+    assert stored["bytes"] in [record["bytes"] for record in visitor.tab.evaluate(_READ)]
+    visitor.press("Delete all")
+    visitor.press("Delete them")
+    visitor.sees("#outcome", "forgotten")
+    assert [record["lessons"] for record in visitor.tab.evaluate(_READ)] == [0]
+
+
+def test_the_lessons_of_another_fleet_file_are_named_and_kept(visit: Visit, lesson: Record) -> None:
+    other = lesson | {"key": "other-0", "name": MARKUP}
+    visitor = visit(other)
+    visitor.is_told("another fleet file", MARKUP, "kept")
+    visitor.boards_hold(0, 0, 0)
+    visitor.press("Delete all")
+    visitor.press("Delete them")
+    visitor.sees("#outcome", "forgotten")
+    assert other in visitor.tab.evaluate(_READ)
+
+
+def test_a_second_tab_cannot_overwrite_the_first_and_takes_over_from_it(visit: Visit, lesson: Record) -> None:
+    first = visit(lesson)
+    second = visit()
+    second.is_told("another tab")
+    second.boards_hold(1, 1, 1)
+    assert second.tab.get_by_role("button", name=f"Teach {WORD}").is_disabled()
+    first.teach(WORD)
+    first.sees("#kept", "2 lessons stored")
+    first.tab.close()
+    second.boards_hold(2, 2, 2)
+    second.add("later")
+    second.sees("#outcome", "Press Teach")
+    assert second.tab.locator(".notice").count() == 0
+
+
+def test_names_stay_text_and_lessons_return_with_their_name(visit: Visit, lesson: Record) -> None:
+    visitor = visit(lesson)
+    name = visitor.tab.locator("#classes .name").last
+    name.fill(MARKUP)
+    name.press("Enter")
+    visitor.sees("#outcome", "set aside")
+    visitor.boards_hold(0, 0, 0)
+    visitor.add(MARKUP)
+    visitor.sees("#outcome", f"already a class “{MARKUP}”")
+    visitor.press(f"Teach {MARKUP}")
+    visitor.sees("#prompt", MARKUP)
+    visitor.boards_show("answer", [MARKUP] * 3)
+    assert visitor.tab.locator("main img, aside img").count() == 0 and visitor.tab.evaluate("violations") == []
+    visitor.press(f"Remove {MARKUP}")
+    visitor.boards_hold(0, 0, 0)
+    visitor.add(WORD)
+    visitor.boards_hold(1, 1, 1)
+
+
+def test_a_fleet_that_cannot_start_is_explained(browser: Any, tmp_path: Path) -> None:
+    site = Path(shutil.copytree(starter_site(), tmp_path / "site"))
+    (site / "0/board.wasm").write_bytes(b"not a module")
+    with FileServer(site) as server, browser.new_context() as profile:
+        visitor = Visitor(profile, server.address)
+        visitor.is_told("cannot start", "firmware")
+        assert visitor.tab.locator("main").is_hidden() and visitor.failures == []
