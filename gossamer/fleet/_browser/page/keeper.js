@@ -109,7 +109,7 @@ export class Keeper {
     };
     const names = [...new Set(others.values())].join(", ");
     const text = `This browser has lessons from another fleet file (${names}), which do not fit this one. They are kept for it.`;
-    notify("other-fleet", text, { text: "Delete them", run });
+    notify("other-fleet", text, { text: "Delete those", run });
   }
 
   #saveSoon() {
