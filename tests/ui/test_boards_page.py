@@ -243,6 +243,18 @@ def test_an_unplugged_microphone_or_a_hidden_tab_cancels_only_the_lesson_in_prog
     visitor.boards_hold(1, 1, 1)
 
 
+def test_a_microphone_that_never_delivers_is_given_up(visit: Visit) -> None:
+    stall = """AudioWorkletNode = class extends GainNode { port = {} };
+    const repeat = setInterval;
+    setInterval = (run, ms) => repeat(run, ms / 10);"""
+    visitor = visit(script=stall)
+    visitor.add(WORD)
+    visitor.press(f"Teach {WORD}")
+    visitor.is_told("Nothing arrives from the microphone")
+    visitor.sees("#outcome", "cancelled")
+    assert visitor.tab.evaluate("track.readyState") == "ended"
+
+
 def test_a_muted_microphone_is_named_and_teaches_nothing(visit: Visit, lesson: Record) -> None:
     mute = """const open = navigator.mediaDevices.getUserMedia;
     navigator.mediaDevices.getUserMedia = async (constraints) => {

@@ -16,7 +16,7 @@ export const camera = {
     const video = byId("preview");
     video.srcObject = stream;
     video.hidden = false;
-    // A failure to play needs no handling of its own: no picture comes, and a lesson then says so.
+    // A failure to play needs no handling of its own: no picture comes, and input.js notices that.
     video.play().catch(() => {});
 
     const timer = setInterval(() => {

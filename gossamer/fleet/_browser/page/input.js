@@ -8,6 +8,7 @@ import { notify, withdraw } from "./notices.js";
 
 const TICK_MS = 100;
 const TICK_MAX_MS = 1000; // After a sleep of the computer, the boards do not make up for the time.
+const STALLED_TICKS = 80; // A sensor that delivers nothing for so long is given up. A slow fleet's period is added.
 
 function explain(error, device) {
   switch (error.name) {
@@ -33,6 +34,7 @@ export class Input extends EventTarget {
   #stream = null;
   #disconnect = null;
   #starting = null;
+  #emptyTicks = 0;
 
   constructor(fleet) {
     super();
@@ -93,6 +95,7 @@ export class Input extends EventTarget {
   }
 
   #feed(data) {
+    this.#emptyTicks = 0;
     if (document.hidden) return;
     if (this.#meter) {
       this.#meter.take(data);
@@ -119,7 +122,16 @@ export class Input extends EventTarget {
       const isPaced = this.isOn && this.#sensor.pacesBoards && !document.hidden;
       if (!isPaced) this.#fleet.idle(Math.min(nowMs - lastMs, TICK_MAX_MS));
       lastMs = nowMs;
+      this.#watchForStall();
     }, TICK_MS);
+  }
+
+  /** A browser may open a device and then deliver nothing, for example if the system has no sound output. */
+  #watchForStall() {
+    this.#emptyTicks = this.isOn && !document.hidden ? this.#emptyTicks + 1 : 0;
+    if (this.#emptyTicks < STALLED_TICKS + 1000 / TICK_MS / this.#fleet.rateHz) return;
+    this.stop();
+    notify("input", `Nothing arrives from the ${this.#sensor.name}. Check the system's settings for it, and start again.`);
   }
 
   #changed() {

@@ -22,6 +22,7 @@ export const microphone = {
       const source = context.createMediaStreamSource(stream);
       capture.port.onmessage = ({ data }) => deliver(resampler.push(data));
       source.connect(capture);
+      context.resume().catch(() => {}); // A context may begin suspended. If it stays so, input.js notices the stall.
       context.onstatechange = () => {
         if (context.state !== "running") onLost(); // For example, a phone call has taken the microphone.
       };
