@@ -28,10 +28,11 @@ from gossamer.fleet._traces.audio import read_audio
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.tracks import read_track
 from gossamer.spec._learners.examples import distance
+from gossamer.spec._lessons import lesson_window
 from gossamer.spec.front import to_bytes
 
 RATE_HZ, LEVEL = 8000, 2500  # the RMS of every word, in counts
-STANDS_OUT = 1.41  # as in SPEC.md 15.19
+REACH = 37  # A label is about the windows of the last 3 s.
 ROOMS = {"quiet": (48, 0.0), "fan at 20 dB, echo": (20, 0.5), "fan at 10 dB": (10, 0.0)}  # dB, and reverberation in s
 FLEET = """
 name = "lessons"
@@ -70,26 +71,27 @@ def heard(parts: Sequence[Sound], room: str) -> NDArray[np.int16]:
     return np.asarray((sound + LEVEL * 10 ** (-below_db / 20) * rush / rush.std()).clip(-32768, 32767), np.int16)
 
 
-def lesson(fleet: Fleet, sound: NDArray[np.int16]) -> tuple[NDArray[np.uint8], bool]:
-    """Return the sample that a label at the end of a sound makes, and whether it is refused."""
+def lesson(fleet: Fleet, sound: NDArray[np.int16]) -> NDArray[np.uint8] | None:
+    """Return the sample that a label at the end of a sound makes, or None if it is refused."""
     front = runnable_front(fleet.own.front)
     features, lively = (part[0] for part in front.stream(sound.reshape(1, -1)))
-    chosen = len(lively) - 1 - int(lively[:-38:-1].argmax())  # of the last 3 s
-    return to_bytes(features[chosen], *front.scaling()), not lively[chosen] > STANDS_OUT * lively.min()
+    windows = to_bytes(features, *front.scaling())
+    chosen = lesson_window(windows, lively, REACH, is_speech=True)
+    return None if chosen is None else windows[chosen]
 
 
 def refusals(fleet: Fleet, groups: Sequence[Words], room: str) -> str:
     """Count the refused lessons among spoken and empty ones."""
     clips = [own[0] for words in groups for own in words.values()]
-    spoken = [lesson(fleet, heard([pause(2), clip, pause(1)], room))[1] for clip in clips]
-    empty = [lesson(fleet, heard([pause(11)], room))[1] for _ in range(20)]
+    spoken = [lesson(fleet, heard([pause(2), clip, pause(1)], room)) is None for clip in clips]
+    empty = [lesson(fleet, heard([pause(11)], room)) is None for _ in range(20)]
     return f"{sum(spoken)} of {len(spoken)} spoken and {sum(empty)} of {len(empty)} empty lessons are refused"
 
 
 def nearness(fleet: Fleet, words: Words) -> tuple[list[float], list[float]]:
     """Return the distances to the nearest other class: of proper lessons, and of a word taught under a second name."""
     samples = {
-        name: np.array([lesson(fleet, heard([pause(1), clip, pause(1)], "quiet"))[0] for clip in own[:5]])
+        name: np.array([lesson(fleet, heard([pause(2), clip, pause(1)], "quiet")) for clip in own[:5]])
         for name, own in words.items()
     }
     proper = [

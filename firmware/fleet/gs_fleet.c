@@ -218,8 +218,10 @@ static gossamer_err_t label_recent(gs_fleet_t *fleet, uint8_t label, uint32_t la
         if (err == GOSSAMER_OK) {
             gs_lesson_accept(fleet, liveliest, label);
         }
-    } else if (liveliest) { /* of pictures, which are not lively, an event is the newest */
-        err = label_event(fleet, fleet->sense.plan.look ? gs_recent_newest(&fleet->recent) : liveliest, label, last_ms);
+    } else if (liveliest && fleet->sense.plan.look) { /* Pictures have no liveliness, so an event is the newest. */
+        err = label_event(fleet, gs_recent_newest(&fleet->recent), label, last_ms);
+    } else if (liveliest) {
+        err = label_event(fleet, gs_lesson_choose(fleet, liveliest, label, now_ms, last_ms), label, last_ms);
     }
     gs_fleet_leave(fleet);
     return err;

@@ -16,6 +16,7 @@ typedef struct {
        the start and after a gap. Its features are used once it has seen `window` readings, a multiple of `step`. */
     bool streams;
     bool is_sound;            /* it streams one channel, whose level the board watches */
+    bool is_speech;           /* its features tell words from noise, however loud that is */
     uint32_t backbone_inputs; /* of fleet->backbone; 0: it needs none */
     uint32_t other_features;  /* how many of the features are not outputs of that backbone */
     /* Set if a reading is a picture of `channels` bytes: called in place of `read`. It writes gs_fleet_window_bytes. */

@@ -56,6 +56,7 @@ static gs_front_plan_t words_plan(const gs_fleet_config_t *fleet)
     const bool has_mel = words_has_mel(fleet);
     gs_front_plan_t plan = gs_sound_plan(fleet);
     plan.takes_window = plan.takes_window && fleet->step == WORDS_FRAMES * SOUND_HOP;
+    plan.is_speech = !has_mel;
     plan.features = fleet->features;
     plan.backbone_inputs = WORDS_FRAMES * SOUND_BANDS;
     plan.other_features = has_mel ? MEL_FEATURES : 0;

@@ -1,10 +1,16 @@
 #include "gs_lesson.h"
 
+#include "gs_cosine.h"
 #include "gs_fleet_internal.h"
 
 #ifdef GS_PARTS /* a part of gs_owner.c */
 
-#define STANDS_OUT 1.41f /* 3 dB; the windows of a steady noise differ by less than 1 dB */
+/* These are ratios to the liveliness of the quietest window. Those of a steady noise differ by less than 1 dB. */
+#define STANDS_OUT 1.41f  /* 3 dB */
+#define SPEECH_FAINT 1.1f /* Between this ratio and the next, a speech model's features decide. */
+#define SPEECH_CLEAR 3.0f
+/* A window of noise usually has a cosine above 0.7 with another one, and a word in that noise has about 0. */
+#define NOISE_LIKE 0.4f
 
 void gs_lesson_note(gs_fleet_t *fleet, uint32_t outcome, uint8_t label, uint8_t other)
 {
@@ -27,19 +33,59 @@ bool gs_lesson_is_of_sound(const gs_fleet_t *fleet, uint8_t label)
            label != form->background;
 }
 
-bool gs_lesson_is_silent(const gs_fleet_t *fleet, const gs_recent_window_t *window, uint8_t label)
+/* The window that shows the room's noise, or NULL if lessons of this class are not compared with one. */
+static const gs_recent_window_t *find_noise(const gs_fleet_t *fleet, uint8_t label)
 {
-    const uint32_t held = gs_recent_held(&fleet->recent);
+    const gs_recent_t *recent = &fleet->recent;
+    const uint32_t held = gs_recent_held(recent);
     /* Just after the start, a word may be in all the windows there are. */
-    if (!gs_lesson_is_of_sound(fleet, label) || window->number || held * fleet->fleet.step <= fleet->fleet.window) {
-        return false;
+    if (!gs_lesson_is_of_sound(fleet, label) || held * fleet->fleet.step <= fleet->fleet.window) {
+        return NULL;
     }
-    for (uint32_t place = 0; place < held; ++place) {
-        if (window->lively > STANDS_OUT * fleet->recent.windows[place].lively) {
-            return false;
+    const gs_recent_window_t *quietest = recent->windows;
+    for (uint32_t place = 1; place < held; ++place) {
+        if (recent->windows[place].lively < quietest->lively) {
+            quietest = &recent->windows[place];
         }
     }
-    return true;
+    return quietest;
+}
+
+/* Loudness alone misleads beside a fan: its hum can outweigh a word that the model hears well, and a gust is louder than
+   the quietest window although it holds no word. */
+static bool stands_out(const gs_fleet_t *fleet, const gs_recent_window_t *window, const gs_recent_window_t *noise)
+{
+    const gs_recent_t *recent = &fleet->recent;
+    if (!fleet->sense.plan.is_speech) {
+        return window->lively > STANDS_OUT * noise->lively;
+    }
+    if (window->lively > SPEECH_CLEAR * noise->lively) {
+        return true;
+    }
+    return window->lively > SPEECH_FAINT * noise->lively &&
+           gs_cosine_of_bytes(gs_recent_features(recent, window), gs_recent_features(recent, noise),
+                              fleet->fleet.features) < NOISE_LIKE;
+}
+
+gs_recent_window_t *gs_lesson_choose(const gs_fleet_t *fleet, gs_recent_window_t *liveliest, uint8_t label,
+                                     uint32_t now_ms, uint32_t last_ms)
+{
+    const gs_recent_window_t *noise = find_noise(fleet, label);
+    gs_recent_window_t *chosen = NULL;
+    for (uint32_t place = 0; noise && place < gs_recent_held(&fleet->recent); ++place) {
+        gs_recent_window_t *window = &fleet->recent.windows[place];
+        if (gs_recent_is_within(window, now_ms, last_ms) && (!chosen || window->lively > chosen->lively) &&
+            stands_out(fleet, window, noise)) {
+            chosen = window;
+        }
+    }
+    return chosen && !liveliest->number ? chosen : liveliest;
+}
+
+bool gs_lesson_is_silent(const gs_fleet_t *fleet, const gs_recent_window_t *window, uint8_t label)
+{
+    const gs_recent_window_t *noise = find_noise(fleet, label);
+    return noise && !window->number && !stands_out(fleet, window, noise);
 }
 
 void gs_lesson_accept(gs_fleet_t *fleet, const gs_recent_window_t *window, uint8_t label)

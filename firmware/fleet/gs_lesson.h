@@ -22,6 +22,11 @@ gossamer_err_t gs_lesson_refuse(gs_fleet_t *fleet, uint8_t label, uint32_t why);
 /* Whether a class stands for words or short sounds, which differ from what the board hears between them. */
 bool gs_lesson_is_of_sound(const gs_fleet_t *fleet, uint8_t label);
 
+/* Behind the guard: return the window that a label of an event is about. Of those that ended in the last `last_ms`, it is the
+   liveliest that stands out from the noise. It is `liveliest` if none does, or if that one is a sample already. */
+gs_recent_window_t *gs_lesson_choose(const gs_fleet_t *fleet, gs_recent_window_t *liveliest, uint8_t label,
+                                     uint32_t now_ms, uint32_t last_ms);
+
 /* Behind the guard: whether a lesson about this window is refused because nothing can be heard in it. */
 bool gs_lesson_is_silent(const gs_fleet_t *fleet, const gs_recent_window_t *window, uint8_t label);
 

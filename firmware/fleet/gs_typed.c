@@ -1,5 +1,6 @@
 #include "gs_typed.h"
 
+#include "gs_cosine.h"
 #include "gs_discriminant.h"
 #include "gs_math.h"
 
@@ -44,22 +45,6 @@ static int8_t *wording_prototype(const gs_typed_t *typed, uint32_t wording)
     return typed->prototypes + wording * typed->pool->given.features;
 }
 
-static float cosine_of_bytes(const uint8_t *a, const uint8_t *b, uint32_t count)
-{
-    int32_t both = 0;
-    int32_t a_squared = 0;
-    int32_t b_squared = 0;
-    for (uint32_t i = 0; i < count; ++i) {
-        const int32_t x = a[i] - 128;
-        const int32_t y = b[i] - 128;
-        both += x * y;
-        a_squared += x * x;
-        b_squared += y * y;
-    }
-    const float lengths = gs_sqrtf((float)a_squared * (float)b_squared);
-    return lengths > 0.0f ? (float)both / lengths : 0.0f;
-}
-
 /* Return the cosine with the nearest text of a class, or -1 if it has none, and set *nearest to that wording. */
 static float find_nearest_text(const gs_typed_t *typed, const uint8_t *features, uint8_t label, uint32_t *nearest)
 {
@@ -68,7 +53,7 @@ static float find_nearest_text(const gs_typed_t *typed, const uint8_t *features,
     *nearest = given->wordings;
     for (uint32_t wording = 0; wording < given->wordings; ++wording) {
         const uint8_t *row = gs_given_wording(given, wording);
-        const float cosine = row[0] == label ? cosine_of_bytes(features, row + 1, given->features) : -1.0f;
+        const float cosine = row[0] == label ? gs_cosine_of_bytes(features, row + 1, given->features) : -1.0f;
         if (cosine > best) {
             best = cosine;
             *nearest = wording;
@@ -155,7 +140,8 @@ static void follow_closest(gs_typed_t *typed, uint32_t wording, float *vector)
         if (typed->states[other] != WORDING_TAUGHT) {
             continue;
         }
-        const float cosine = cosine_of_bytes(wording_text(typed, wording), wording_text(typed, other), given->features);
+        const float cosine =
+            gs_cosine_of_bytes(wording_text(typed, wording), wording_text(typed, other), given->features);
         if (cosine > greatest) {
             greatest = cosine;
             closest = other;

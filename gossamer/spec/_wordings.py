@@ -35,7 +35,7 @@ def refine(wordings: Sequence[Row], samples: Sequence[Row]) -> list[tuple[int, _
     for label in sorted({label for label, _ in wordings}):
         texts = [_centred(features) for other, features in wordings if other == label]
         lessons = [_centred(features) for other, features in samples if other == label]
-        cosines = np.array([[_cosine(lesson, text) for text in texts] for lesson in lessons]).reshape(-1, len(texts))
+        cosines = np.array([[cosine(lesson, text) for text in texts] for lesson in lessons]).reshape(-1, len(texts))
         is_alike = cosines.max(axis=1) > ALIKE_ABOVE
         if 2 * is_alike.sum() < len(lessons):
             continue
@@ -48,7 +48,7 @@ def refine(wordings: Sequence[Row], samples: Sequence[Row]) -> list[tuple[int, _
 
 def lasting_distances(prototype: _I64, windows: NDArray[np.uint8], earlier: int) -> _F32:
     """Return a prototype's distance at each of a sensor's windows [n, features], which counts `earlier` ones too."""
-    distances = np.float32(1) - _cosine(windows.astype(np.int64) - 128, prototype)
+    distances = np.float32(1) - cosine(windows.astype(np.int64) - 128, prototype)
     if earlier == 0:
         return distances
     greatest = sliding_window_view(np.pad(distances, (earlier, 0), "edge"), earlier + 1).max(axis=1)
@@ -87,7 +87,7 @@ def _mix(text: _I64, lessons: Sequence[_I64]) -> _I64:
 def _follow(text: _I64, taught: Sequence[tuple[_I64, _I64]]) -> _I64:
     """Return the prototype of an untaught text, from the texts and prototypes of the taught wordings."""
     direction = _scaled(text, np.float32(1))
-    cosines = [np.float32(_cosine(text, other)) for other, _ in taught]
+    cosines = [np.float32(cosine(text, other)) for other, _ in taught]
     greatest = max(cosines, default=_CLOSE_ABOVE)
     if greatest <= _CLOSE_ABOVE:
         return _rounded(direction)
@@ -105,7 +105,7 @@ def _rounded(vector: _F32) -> _I64:
     return np.rint(_PROTOTYPE_LENGTH * _unit(vector)).astype(np.int64)
 
 
-def _cosine(a: _I64, b: _I64) -> _F32:
+def cosine(a: _I64, b: _I64) -> _F32:
     """Return the cosine of `b` with a vector or with each row. A length of 0 comes with a product of 0."""
     lengths = np.sqrt(np.einsum("...i,...i", a, a).astype(np.float32) * np.float32(b @ b))
     return np.asarray((a @ b).astype(np.float32) / np.maximum(lengths, np.float32(1)))
