@@ -8,7 +8,8 @@
 
 #define ALIKE_ABOVE 0.5f    /* A lesson may refine a text with which it has a greater cosine. */
 #define CLOSE_ABOVE 0.5f    /* Two texts with a greater cosine usually share a word. */
-#define LASTING_SCALE 0.77f /* This brings the greatest distance of several windows to the scale of a single one. */
+#define PLAIN_LENGTH 256.0f /* A text of this length leaves its distances as they are. */
+#define EQUAL_LESSONS 3u    /* From so many on, the lessons weigh as much as the text. */
 #define PROTOTYPE_LENGTH 127.0f
 #define FARTHEST 2.0f
 
@@ -75,16 +76,23 @@ static void make_unit(float *vector, uint32_t count)
     }
 }
 
+static float text_length(const gs_typed_t *typed, uint32_t wording)
+{
+    const uint8_t *text = wording_text(typed, wording);
+    int32_t squares = 0;
+    for (uint32_t i = 0; i < typed->pool->given.features; ++i) {
+        squares += (text[i] - 128) * (text[i] - 128);
+    }
+    return gs_sqrtf((float)squares);
+}
+
 /* Add a text to a vector, with the length `weight`. */
 static void add_text(const gs_typed_t *typed, uint32_t wording, float weight, float *vector)
 {
     const uint8_t *text = wording_text(typed, wording);
     const uint32_t count = typed->pool->given.features;
-    int32_t squares = 0;
-    for (uint32_t i = 0; i < count; ++i) {
-        squares += (text[i] - 128) * (text[i] - 128);
-    }
-    const float factor = squares > 0 ? weight / gs_sqrtf((float)squares) : 0.0f;
+    const float length = text_length(typed, wording);
+    const float factor = length > 0.0f ? weight / length : 0.0f;
     for (uint32_t i = 0; i < count; ++i) {
         vector[i] = vector[i] + factor * (float)(text[i] - 128);
     }
@@ -125,7 +133,8 @@ static void mix_with_lessons(gs_typed_t *typed, uint32_t wording, float *sum)
     }
     typed->states[wording] = unlike_lead > 0 ? WORDING_OVERRULED : lessons > 0 ? WORDING_TAUGHT : WORDING_UNTAUGHT;
     make_unit(sum, pool->given.features);
-    add_text(typed, wording, lessons > 0 ? (float)(lessons + 1) / (float)lessons : 1.0f, sum);
+    const bool has_few = lessons > 0 && lessons < EQUAL_LESSONS;
+    add_text(typed, wording, has_few ? (float)(EQUAL_LESSONS + 1) / (float)(lessons + 1) : 1.0f, sum);
     set_prototype(typed, wording, sum);
 }
 
@@ -208,7 +217,7 @@ static float lasting_distance(const gs_typed_t *typed, const gs_typed_heard_t *h
         const float distance = wording_distance(typed, gs_recent_features(recent, window), wording);
         greatest = distance > greatest ? distance : greatest;
     }
-    return heard->earlier > 0 ? LASTING_SCALE * greatest : greatest;
+    return greatest;
 }
 
 float gs_typed_distance(const gs_typed_t *typed, const uint8_t *features, uint8_t label)
@@ -228,29 +237,43 @@ bool gs_typed_prefers(const gs_typed_t *typed, const uint8_t *features, uint8_t 
     return find_nearest_text(typed, features, label, &nearest) >= find_nearest_text(typed, features, other, &nearest);
 }
 
+/* The wordings compete before their distances are scaled, or else the longer of two close commands would be favoured. */
 void gs_typed_guess(const gs_typed_t *typed, const gs_typed_heard_t *heard, gossamer_guess_t *guess)
 {
-    const bool has_taught_class = typed->has_samples && !gs_typed_is_in_use(typed, guess->label);
-    uint8_t label = guess->label;
-    float least = has_taught_class ? guess->distance : FARTHEST;
+    const uint32_t wordings = typed->pool->given.wordings;
+    uint32_t best = wordings;
+    float least = FARTHEST;
     float second = FARTHEST;
-    for (uint32_t wording = 0; wording < typed->pool->given.wordings; ++wording) {
-        const float distance =
-            typed->states[wording] == WORDING_OVERRULED ? FARTHEST : lasting_distance(typed, heard, wording);
-        const bool is_other = wording_label(typed, wording) != label;
-        if (distance < least) {
-            second = is_other ? least : second;
+    for (uint32_t wording = 0; wording < wordings; ++wording) {
+        if (typed->states[wording] == WORDING_OVERRULED) {
+            continue;
+        }
+        const float distance = lasting_distance(typed, heard, wording);
+        const bool is_first = best == wordings;
+        const bool is_rival = !is_first && wording_label(typed, wording) != wording_label(typed, best);
+        if (is_first || distance < least) {
+            second = is_rival ? least : second;
             least = distance;
-            label = wording_label(typed, wording);
-        } else if (is_other && distance < second) {
+            best = wording;
+        } else if (is_rival && distance < second) {
             second = distance;
         }
     }
-    if (!has_taught_class || label != guess->label) {
-        guess->label = label;
-        guess->distance = least;
-        guess->probability = second > 0.0f && least > 0.0f ? second / (least + second) : 1.0f;
+    if (best == wordings) {
+        return;
     }
+    const float scale = heard->earlier > 0 ? text_length(typed, best) / PLAIN_LENGTH : 1.0f;
+    least = scale * least;
+    second = scale * second;
+    if (typed->has_samples && !gs_typed_is_in_use(typed, guess->label)) {
+        if (guess->distance <= least) {
+            return;
+        }
+        second = guess->distance < second ? guess->distance : second;
+    }
+    guess->label = wording_label(typed, best);
+    guess->distance = least;
+    guess->probability = second > 0.0f && least > 0.0f ? second / (least + second) : 1.0f;
 }
 
 #endif

@@ -10,6 +10,7 @@ Numbers are little-endian.
 
 from __future__ import annotations
 
+import math
 import struct
 import zlib
 from collections.abc import Sequence
@@ -33,6 +34,12 @@ ONE: Final = 256  # This integer stands for an activation of 1.
 SHIFT: Final = 20  # A multiplier has so many bits after the point.
 _LAYERS: Final = 5
 _WINDOW_MS: Final = 900  # Phonemes that take longer than this are squeezed into the slots.
+# A board multiplies a command's distance by its prototype's length over 256 (SPEC.md 15.22). Talk seldom resembles a
+# long command, which also fills the window and so matches less exactly. These lengths even out the false alarms.
+_LENGTH_AT_0_MS: Final = 292
+_LENGTH_LOST_PER_S: Final = 120
+_LENGTH_MIN: Final = 160
+_LENGTH_MAX: Final = 236
 _RETRAIN: Final = "copy the file that `gossamer models speech` wrote together with the model"
 
 
@@ -47,6 +54,10 @@ def positions(durations_ms: Sequence[int]) -> list[int]:
         found.append(twice_middle_ms * (SLOTS - 1) * SLOT_STEPS // (2 * span_ms))
         elapsed_ms += duration_ms
     return found
+
+
+def _rescaled(values: Sequence[int], numerator: int, denominator: int) -> list[int]:
+    return [(2 * numerator * value + denominator) // (2 * denominator) for value in values]
 
 
 @dataclass(frozen=True)
@@ -94,7 +105,10 @@ class TextEncoder:
         return (self._added_ms + sum(self._durations_of(phonemes))) / 1000
 
     def prototype(self, phonemes: Sequence[str]) -> list[int]:
-        """Return the direction of the model's outputs less their zero point, peaking at 127. Raises WordingError."""
+        """Return the direction of the model's outputs less their zero point, from -127 to 127. Raises WordingError.
+
+        The greater its length is, the more exactly a board wants the command to be matched.
+        """
         context, sound, stretch, whole, output = self._layers
         places = positions(self._durations_of(phonemes))
         kinds = [0, *(PHONEMES.index(phoneme) + 1 for phoneme in phonemes), 0]
@@ -111,7 +125,10 @@ class TextEncoder:
             stretches += stretch.rectified(slots[first * width : (first + TAPS) * width])
         direction = output.linear(whole.rectified(stretches))
         peak = max(1, *map(abs, direction))
-        return [(254 * value + peak) // (2 * peak) for value in direction]
+        direction = _rescaled(direction, 127, peak)
+        spoken_ms = self._added_ms + sum(self._durations_of(phonemes))
+        wanted = min(max(_LENGTH_AT_0_MS - _LENGTH_LOST_PER_S * spoken_ms // 1000, _LENGTH_MIN), _LENGTH_MAX)
+        return _rescaled(direction, wanted, max(wanted, math.isqrt(sum(map(mul, direction, direction)))))
 
     def _durations_of(self, phonemes: Sequence[str]) -> list[int]:
         for phoneme in checked_phonemes(phonemes, "the command"):

@@ -14,7 +14,8 @@ from gossamer.spec.nn import ordered_sum
 
 ALIKE_ABOVE: Final = np.float32(0.5)
 _CLOSE_ABOVE: Final = np.float32(0.5)
-_LASTING_SCALE: Final = np.float32(0.77)
+_EQUAL_LESSONS: Final = 3
+_PLAIN_LENGTH: Final = np.float32(256)
 _PROTOTYPE_LENGTH: Final = np.float32(127)
 _FARTHEST: Final = np.float32(2)
 _I64 = NDArray[np.int64]
@@ -29,8 +30,16 @@ class Guess(NamedTuple):
     distance: np.float32
 
 
-def refine(wordings: Sequence[Row], samples: Sequence[Row]) -> list[tuple[int, _I64]]:
-    """Return the label and the prototype of each wording that the samples have not overruled."""
+class Prototype(NamedTuple):
+    """What a wording in use is compared with. Its text's length sets `scale`."""
+
+    label: int
+    direction: _I64
+    scale: np.float32
+
+
+def refine(wordings: Sequence[Row], samples: Sequence[Row]) -> list[Prototype]:
+    """Return the prototype of each wording that the samples have not overruled."""
     in_use = []
     for label in sorted({label for label, _ in wordings}):
         texts = [_centred(features) for other, features in wordings if other == label]
@@ -43,36 +52,37 @@ def refine(wordings: Sequence[Row], samples: Sequence[Row]) -> list[tuple[int, _
             chosen = np.flatnonzero(is_alike & (cosines.argmax(axis=1) == place))
             in_use.append((label, text, [lessons[at] for at in chosen]))
     taught = [(text, _mix(text, lessons)) for _, text, lessons in in_use if lessons]
-    return [(label, _mix(text, lessons) if lessons else _follow(text, taught)) for label, text, lessons in in_use]
+    return [
+        Prototype(label, _mix(text, lessons) if lessons else _follow(text, taught), _length(text) / _PLAIN_LENGTH)
+        for label, text, lessons in in_use
+    ]
 
 
-def lasting_distances(prototype: _I64, windows: NDArray[np.uint8], earlier: int) -> _F32:
-    """Return a prototype's distance at each of a sensor's windows [n, features], which counts `earlier` ones too."""
-    distances = np.float32(1) - cosine(windows.astype(np.int64) - 128, prototype)
-    if earlier == 0:
-        return distances
-    greatest = sliding_window_view(np.pad(distances, (earlier, 0), "edge"), earlier + 1).max(axis=1)
-    greatest[1:] *= _LASTING_SCALE
-    return np.asarray(greatest)
+def lasting_distances(prototypes: Sequence[Prototype], windows: NDArray[np.uint8], earlier: int) -> _F32:
+    """Return the distances [n, prototypes], before scaling, at each of a sensor's windows [n, features]."""
+    centred = windows.astype(np.int64) - 128
+    distances = np.stack([np.float32(1) - cosine(centred, prototype.direction) for prototype in prototypes], axis=1)
+    padded = np.pad(distances, ((earlier, 0), (0, 0)), "edge")
+    return np.asarray(sliding_window_view(padded, earlier + 1, axis=0).max(axis=2))
 
 
-def decide(prototypes: Sequence[tuple[int, _I64]], windows: Sequence[bytes], taught: Guess | None) -> Guess:
+def decide(prototypes: Sequence[Prototype], windows: Sequence[bytes], taught: Guess | None) -> Guess:
     """Return the guess for the last of the windows that count. `taught` is the discriminant's, if there are samples."""
-    distances: dict[int, np.float32] = {}
-    if taught is not None and all(label != taught.label for label, _ in prototypes):
-        distances[taught.label] = taught.distance
-    else:
-        taught = None
-    rows = np.array([list(window) for window in windows], np.uint8)
-    for label, prototype in prototypes:
-        distance = lasting_distances(prototype, rows, len(rows) - 1)[-1]
-        distances[label] = min(distance, distances.get(label, _FARTHEST))
-    label = min(distances, key=distances.__getitem__)
-    if taught is not None and label == taught.label:
+    if not prototypes:
+        assert taught is not None  # Only samples overrule wordings.
         return taught
-    least = distances.pop(label)
-    second = min(distances.values(), default=_FARTHEST)
-    return Guess(label, second / (least + second) if second > 0 and least > 0 else np.float32(1), least)
+    rows = np.array([list(window) for window in windows], np.uint8)
+    distances = lasting_distances(prototypes, rows, len(rows) - 1)[-1]
+    labels = np.array([prototype.label for prototype in prototypes])
+    best = prototypes[int(distances.argmin())]
+    scale = best.scale if len(rows) > 1 else np.float32(1)
+    least = scale * distances.min()
+    second = scale * distances[labels != best.label].min(initial=_FARTHEST)
+    if taught is not None and taught.label not in labels:
+        if taught.distance <= least:
+            return taught
+        second = min(second, taught.distance)
+    return Guess(best.label, second / (least + second) if second > 0 and least > 0 else np.float32(1), least)
 
 
 def _centred(features: bytes) -> _I64:
@@ -81,7 +91,8 @@ def _centred(features: bytes) -> _I64:
 
 def _mix(text: _I64, lessons: Sequence[_I64]) -> _I64:
     total = np.add.reduce(lessons).astype(np.float32)
-    return _rounded(_unit(total) + _scaled(text, np.float32(len(lessons) + 1) / np.float32(len(lessons))))
+    weight = np.float32(_EQUAL_LESSONS + 1) / np.float32(min(len(lessons), _EQUAL_LESSONS) + 1)
+    return _rounded(_unit(total) + _scaled(text, weight))
 
 
 def _follow(text: _I64, taught: Sequence[tuple[_I64, _I64]]) -> _I64:
@@ -96,9 +107,12 @@ def _follow(text: _I64, taught: Sequence[tuple[_I64, _I64]]) -> _I64:
     return _rounded(moved + direction)
 
 
+def _length(text: _I64) -> np.float32:
+    return np.float32(np.sqrt(np.float32(text @ text)))
+
+
 def _scaled(text: _I64, length: np.float32) -> _F32:
-    squares = np.float32(text @ text)
-    return text.astype(np.float32) * (length / np.sqrt(squares) if squares > 0 else np.float32(0))
+    return text.astype(np.float32) * (length / _length(text) if text.any() else np.float32(0))
 
 
 def _rounded(vector: _F32) -> _I64:

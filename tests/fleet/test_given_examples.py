@@ -118,7 +118,7 @@ def test_guesses_have_the_bits_of_the_specification(house):
             plain, guess = house.show(0, window), house.show(1, window)
             taught = _wordings.Guess(plain.likeliest, *np.float32(plain[2:4])) if samples else None
             assert guess[1:4] == _wordings.decide(prototypes, [window], taught)
-    assert [label for label, _ in prototypes] == [0, 0, 1]
+    assert [prototype.label for prototype in prototypes] == [0, 0, 1]
 
 
 def blend(*weights):
@@ -128,7 +128,7 @@ def blend(*weights):
 
 def test_teaching_one_of_two_close_commands_does_not_attract_the_other(house):
     # The sounds are "lights", "on", "off" and a voice. The teacher's "lights off" has a cosine of 0.745 with its text,
-    # and of 0.77 with the taught prototype of "lights on".
+    # and of 0.79 with the taught prototype of "lights on".
     wordings = [(0, blend(2, 1, 0, 0)), (1, blend(2, 0, 1, 0))]
     lessons = [(0, blend(2, 1, 0, 2))] * 3
     start(house, GivenRows(lessons, wordings), boards=[0])
@@ -146,7 +146,7 @@ def test_a_typed_command_must_fit_a_quarter_of_a_span_of_windows(house):
     start(house, GivenRows(wordings=[(0, high)]), "fleet.front.channels=1", "fleet.front.window=12", boards=[0])
     house.show(0, low)
     guess = house.show(0, high)
-    assert (guess.label, guess.distance) == (UNKNOWN, pytest.approx(_wordings._LASTING_SCALE * 0.5))
+    assert (guess.label, guess.distance) == (UNKNOWN, pytest.approx(0.5 * 60 * 12**0.5 / 256))
     windows = [low[:wrong] + high[wrong:] for wrong in (3, 2, 1, 0)]
     assert guess[1:4] == _wordings.decide(_wordings.refine([(0, high)], []), windows, None)
     assert house.show(0, high).label == 0

@@ -327,6 +327,10 @@ const SLOT_STEPS = 64;
 const ONE = 256;
 const SHIFT = 20;
 const LAYERS = 5;
+const LENGTH_AT_0_MS = 292;
+const LENGTH_LOST_PER_S = 120;
+const LENGTH_MIN = 160;
+const LENGTH_MAX = 236;
 const WINDOW_MS = 900;
 const RETRAIN = "copy the file that `gossamer models speech` wrote together with the model";
 
@@ -350,6 +354,10 @@ function positions(durationsMs) {
     elapsedMs += durationMs;
     return Math.floor((twiceMiddleMs * (SLOTS - 1) * SLOT_STEPS) / (2 * spanMs));
   });
+}
+
+function rescaled(values, numerator, denominator) {
+  return values.map((value) => Math.floor((2 * numerator * value + denominator) / (2 * denominator)));
 }
 
 class Layer {
@@ -407,7 +415,7 @@ export class CommandEncoder {
     return (this.#addedMs + sum(this.#durationsOf(phonemes))) / 1000;
   }
 
-  /** Return the direction of the model's outputs less their zero point, with a peak of 127. Throws WordingError. */
+  /** Return the direction of the model's outputs less their zero point, from -127 to 127. Throws WordingError. */
   prototype(phonemes) {
     const [context, sound, stretch, whole, output] = this.#layers;
     const kinds = [0, ...phonemes.map((phoneme) => PHONEMES.indexOf(phoneme) + 1), 0];
@@ -429,7 +437,11 @@ export class CommandEncoder {
     }
     const direction = output.linear(whole.rectified(stretches));
     const peak = Math.max(1, ...direction.map(Math.abs));
-    return Int8Array.from(direction, (value) => Math.floor((254 * value + peak) / (2 * peak)));
+    const peaked = rescaled(direction, 127, peak);
+    const lost = Math.floor((LENGTH_LOST_PER_S * (this.#addedMs + sum(this.#durationsOf(phonemes)))) / 1000);
+    const wanted = Math.min(Math.max(LENGTH_AT_0_MS - lost, LENGTH_MIN), LENGTH_MAX);
+    const length = Math.floor(Math.sqrt(sum(peaked.map((value) => value * value))));
+    return Int8Array.from(rescaled(peaked, wanted, Math.max(wanted, length)));
   }
 
   #durationsOf(phonemes) {
