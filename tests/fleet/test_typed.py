@@ -16,6 +16,7 @@ from gossamer.fleet._building.fit import board_sizes
 from gossamer.fleet._building.front import front_sources
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image, fleet_words, given_rows_of
+from gossamer.starts import begin
 from tests.fleet.releasing import Site, build, needs_mbedtls
 from tests.fleet.sensing import RATE_HZ
 from tests.fleet.test_built_in_speech import MODEL, write_trace
@@ -51,10 +52,11 @@ def messages(options):
     return list(cautions(fleet, build_fleet_image(fleet), 2))
 
 
-def try_fleet(capfd, *options):
+def try_fleet(capfd):
+    begin(Path("starter"), "words")
     capfd.readouterr()
-    assert main(["fleet", "try", "home.toml", "-o", "run", "--json", *options]) == 0
-    return json.loads(capfd.readouterr().out)["boards"]
+    assert main(["fleet", "try", "home.toml", "--app", "starter/main", "-o", "run", "--json"]) == 0
+    return capfd.readouterr()
 
 
 def test_a_class_is_said_as_it_is_named_unless_it_has_wordings():
@@ -125,7 +127,7 @@ def test_a_command_that_will_work_badly_gets_a_warning(classes, expected):
 
 def test_a_guessed_pronunciation_is_shown_and_can_be_corrected():
     options = 'classes = ["hey zorbly"]\ntyped = true\n'
-    assert [mentions(line, "'zorbly'", "Z AO R B", "pronounce") for line in messages(options)] == [True]
+    assert [mentions(line, "'zorbly'", "pronounce", "Z AO R B L") for line in messages(options)] == [True]
     corrected = options + 'pronounce = { Zorbly = "Z ER B L AY" }'
     assert messages(corrected) == [] and image_of(corrected) != image_of(options)
 
@@ -138,18 +140,14 @@ def test_ten_commands_take_under_2_kb_of_ram():
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("way", ["import", "folder"])
-def test_real_voices_are_understood_without_a_lesson(way, capfd):
+def test_real_voices_are_understood_without_a_lesson(capfd):
     write(WAKE_WORDS)
     for word in "computer", "jarvis", "snowboy":
         Path("clips", word).mkdir(parents=True)
         for number, clip in enumerate(clips(word)[:4]):
             write_wav(Path("clips", word, f"{number}.wav"), with_noise(np.pad(clip, RATE_HZ)), RATE_HZ)
-    if way == "import":
-        assert main(["fleet", "traces", "clips", "--labels=0", "--boards=1"]) == 0
-        [board] = try_fleet(capfd)
-    else:
-        [board] = try_fleet(capfd, "--trace=clips", "--set=fleet.traces={labels_per_class=0, boards=1}")
+    assert main(["fleet", "traces", "clips", "--labels=0", "--boards=1"]) == 0
+    [board] = json.loads(try_fleet(capfd).out)["boards"]
     assert (board["told"], board["events"], board["mistaken"], board["notes"]) == (0, 12, 0, [])
     assert board["found"] >= 10
     assert main(["fleet", "replay", "run"]) == 0
@@ -158,8 +156,7 @@ def test_real_voices_are_understood_without_a_lesson(way, capfd):
 @pytest.mark.long
 def test_synthetic_voices_say_the_typed_commands(capfd):
     write('classes = ["lights on", "lights off", "blinds", "licht"]\ntyped = true\nsay = { licht = [] }')
-    assert main(["fleet", "try", "home.toml", "-o", "run", "--json"]) == 0
-    printed = capfd.readouterr()
+    printed = try_fleet(capfd)
     untaught = json.loads(printed.out)["boards"][-1]
     assert untaught["told"] == 0 and untaught["found"] >= 0.9 * untaught["events"] > 0
     assert "nothing like" not in printed.err
@@ -171,8 +168,8 @@ def test_a_new_wording_and_a_new_command_reach_running_boards_which_keep_their_l
     options = 'classes = ["lamp", "blinds"]\nsay = { lamp = "lights on" }'
     file = write(options).resolve()
     Path("traces").mkdir()
-    write_trace(Path("traces/0"), [(clip, "blinds") for clip in clips("snowboy")[:3]], 2, [".txt", ".told.txt"])
-    later = [(clips(word)[turn], "lamp") for turn in (3, 4) for word in ("computer", "jarvis", "snowboy")]
+    write_trace(Path("traces/0"), [(clip, "blinds") for clip in clips("alexa")[:3]], 2, [".txt", ".told.txt"])
+    later = [(clips(word)[turn], "lamp") for turn in (3, 4) for word in ("computer", "jarvis", "alexa")]
     write_trace(Path("traces/1"), later, 100, [])
     build(file, tmp_path / "out")
     with Site(file, tmp_path / "out", front_sources(load_fleet(file).own.front)).switched_on(15_000) as site:

@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 
 from pydantic import BeforeValidator, Field
 
-from gossamer.experiment._section import U32_MAX, Count, Section
+from gossamer.experiment._section import Count, Section
 
 _Name = Annotated[str, Field(min_length=1)]
 _Factor = Annotated[float, Field(gt=0)]
@@ -40,6 +40,5 @@ class TracesSection(Section):
     """Number of boards among which recordings that are sorted by class are split."""
     teach: Count = 1
     """For the front end `levels` and traces without labels: which run of the appliance, such as a wash, is taught."""
-    labels_per_class: Annotated[int, Field(ge=0, le=U32_MAX)] | None = None
-    """Maximum number of labels per class for each of these boards. By default, there is no limit. With 0, typed
-    commands are tested without any lesson."""
+    labels_per_class: Count | None = None
+    """Maximum number of labels per class for each of these boards. By default, there is no limit."""

@@ -107,8 +107,9 @@ def _labels_per_class(request: ImportRequest, fleet: Fleet | None) -> int:
     if request.labels == 0 and not (fleet and fleet.own.commands.names):
         fix = "give 1 or more, or set typed = true in a fleet for spoken commands"
         raise RunError("is 0, so the boards would know no class", "--labels", fix)
-    stated = fleet.own.traces.labels_per_class if fleet else None
-    return next(labels for labels in (request.labels, stated, _LABELS) if labels is not None)
+    if request.labels is not None:
+        return request.labels
+    return (fleet and fleet.own.traces.labels_per_class) or _LABELS
 
 
 def _find_fleet(request: ImportRequest) -> Fleet | None:

@@ -46,8 +46,7 @@ def deal_clips(fleet: Fleet, clips: Sequence[Clip], where: str) -> tuple[list[Tr
     for label in sorted({clip.label for clip in clips}):
         taught, tested = _split(fleet, [clip for clip in clips if clip.label == label], where)
         pieces = [piece for readings in taught for piece in _pieces(fleet, readings)]
-        per_board = len(pieces) if options.labels_per_class is None else options.labels_per_class
-        most = min(len(pieces), options.boards * per_board)
+        most = min(len(pieces), options.boards * (options.labels_per_class or len(pieces)))
         for turn in range(most):  # spread over all recordings, and each class over the whole time
             board = (dealt + turn + turn // options.boards) % options.boards  # not always the same part of a recording
             lessons[board].append(((turn + 0.5) / most, label, pieces[turn * len(pieces) // most]))
@@ -80,8 +79,6 @@ def _split(fleet: Fleet, clips: Sequence[Clip], where: str) -> tuple[list[Readin
         raise RunError(what, where, "record longer ones, or lower fleet.front.window")
     taught = [readings for clip, readings in runs if not clip.is_held_out]
     tested = [readings for clip, readings in runs if clip.is_held_out]
-    if fleet.own.traces.labels_per_class == 0 or (len(runs) == 1 and name in fleet.own.commands.names):
-        return [], tested + taught  # A typed command needs no lesson.
     if taught and tested:
         return taught, tested
     every = taught or tested
