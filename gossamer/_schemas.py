@@ -21,6 +21,7 @@ from gossamer.experiment import (
     FREE_POLICIES,
     POLICY_DEFAULTS,
     BoardGroup,
+    BoardKind,
     BoardsSection,
     Experiment,
     ExperimentSection,
@@ -31,6 +32,7 @@ from gossamer.experiment import (
     RulesPolicy,
     Section,
     front_options,
+    named_boards,
 )
 from gossamer.rules.methods import METHODS
 from gossamer.spec import front_class, learner_class, task_of
@@ -121,6 +123,18 @@ def _front() -> Schema:
         required = ["file"] if "file" in properties else needed  # a backbone can supply the sizes
         variants.append(_object(cls, properties, [] if kind is Front.WORDS else required))  # its model is built in
     return {"description": in_one_line(FrontSection.__doc__), **_choice("kind", variants)}
+
+
+def _kinds_of_board() -> Schema:
+    """Describe `fleet.board`. Any option of a table may come from the board that it is `like`, so none is required."""
+    table = _table(BoardKind) | {"required": []}
+    options = table["properties"]
+    for name, part in options.items():
+        if "properties" in part:
+            forms = [_bare(part) | {"required": []}, {"const": False}]
+            options[name] = {"description": part["description"], "anyOf": forms}
+    entry = [{"enum": list(named_boards())}, table]
+    return {"anyOf": [*entry, {"type": "array", "items": {"anyOf": entry}}]}
 
 
 def _study(experiment: Schema) -> Schema:
@@ -254,6 +268,8 @@ def _unconstrained(kind: Any) -> Schema:
         return {}
     if origin is Literal:
         return {"const": arguments[0]} if len(arguments) == 1 else {"enum": list(arguments)}
+    if kind == tuple[BoardKind, ...]:
+        return _kinds_of_board()
     if origin is tuple and arguments[-1] is ...:
         return {"type": "array", "items": _type(arguments[0])}
     if origin is tuple and len(set(arguments)) == 1:

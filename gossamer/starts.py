@@ -6,11 +6,12 @@ import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from gossamer._start_boards import choose_boards, write_boards
 from gossamer._system import IS_WINDOWS, quoted, system
 from gossamer.errors import RunError, describe_ending
 from gossamer.files import bundled
@@ -25,7 +26,7 @@ class Start:
 
     In `commands`, what to do next, stand {file} for the experiment, {run} for the folder of its run, {folder}.
     `makes` is a program there that makes up data for it, and `prepares` one that runs before it.
-    `board` is a folder of examples/start with the files that starters for one board share.
+    `board` is a folder of examples/start with the files that several starters share.
     """
 
     about: str
@@ -78,11 +79,12 @@ STARTS: Final[Mapping[str, Start]] = {
 }
 
 
-def begin(folder: Path, kind: str) -> tuple[str, ...]:
-    """Write a new folder; return the commands to go on with. Raises RunError."""
+def begin(folder: Path, kind: str, boards: Sequence[str] = ()) -> tuple[str, ...]:
+    """Write a new folder, for these named `boards` if it is a fleet; return the next commands. Raises RunError."""
     start = STARTS.get(kind)
     if start is None:
         raise RunError(f"there is no starter {kind!r}", "--from", f"choose one of: {', '.join(STARTS)}")
+    kinds = choose_boards(kind, boards)
     system.refuse_name(folder)
     name = folder.resolve().name
     if not _NAME.fullmatch(name):
@@ -98,6 +100,8 @@ def begin(folder: Path, kind: str) -> tuple[str, ...]:
     file = folder / start.file
     text = file.read_text("utf-8")
     file.write_text(text.replace(f'name = "{start.example or kind}"', f'name = "{name}"', 1), "utf-8", newline="\n")
+    if kinds:
+        write_boards(file, kind, kinds)
     for program in filter(None, (start.prepares, start.makes)):
         if status := subprocess.run([sys.executable, folder / program], stdout=subprocess.DEVNULL).returncode:
             raise RunError(describe_ending(status), str(folder / program), "fix the cause, and run it again")

@@ -246,11 +246,13 @@ def check_macos() -> None:
         "cycles": ("port/cycles/*.c",),
         "board": (*board, "../examples/door/main/*.c"),
     }
+    from gossamer.fleet._building.board_files import pins_folder
+
     out = fresh("macos")
     for name, patterns in programs.items():
         own = [path for pattern in patterns for path in firmware.glob(pattern)]
         flags = [*(f"-I{firmware / room}" for room in rooms), *["-shared"] * name.endswith(".dylib")]
-        call(*target, *flags, *core, *own, "-o", out / name)
+        call(*target, *flags, f"-I{pins_folder()}", *core, *own, "-o", out / name)
 
 
 def make_reference() -> None:

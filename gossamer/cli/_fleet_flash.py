@@ -110,6 +110,7 @@ def _boards(request: FlashRequest, result: FlashResult) -> list[dict[str, Any]]:
                 "port": port.path,
                 "mac": placement.board.mac if placement else port.mac or None,
                 "number": placement.number if placement else None,
+                "board": placement.kind.name if placement and placement.kind else None,
                 "keeps_data": _keeps_data(placement) if placement else None,
                 "concerns": placement.concerns if placement else (),
                 "program_bytes": program.flash_bytes if program else None,

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import shutil
+from collections.abc import Sequence
 from pathlib import Path
 
+from gossamer._start_boards import board_notes
 from gossamer.files import bundled
 from gossamer.fleet import link_project
 from gossamer.starts import STARTS, begin
@@ -12,12 +14,14 @@ from gossamer.starts import STARTS, begin
 _KINDS = ("examples", "studies")  # as they lie beside each other: a study names its experiment
 
 
-def new(folder: Path, kind: str) -> None:
+def new(folder: Path, kind: str, boards: Sequence[str] = ()) -> None:
     """Write the folder and print what to do next."""
-    commands = begin(folder, kind)
+    commands = begin(folder, kind, boards)
     link_project(folder / STARTS[kind].file)
     for path in sorted(folder.iterdir()):
         print(path)
+    for line in board_notes(kind, boards):
+        print(line)
     if STARTS[kind].board:
         print(f"{folder / 'README.md'} says how to flash and teach boards.")
     print("next:", *(f"  {command}" for command in commands), sep="\n")

@@ -54,7 +54,15 @@ from gossamer.experiment._section import NonNegative, Section
 from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSection, RouteSection, TrainSection
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.experiment._fleets.board import CODECS, BoardKind, RegisterValue, Sense
     from gossamer.experiment._fleets.front import SPEECH_MODELS
+    from gossamer.experiment._fleets.named_boards import (
+        DEFAULT_BOARD,
+        missing_controls,
+        missing_part,
+        named_boards,
+        suggest_boards,
+    )
     from gossamer.experiment._fleets.typed import text_encoder
     from gossamer.experiment._named_files import named_files, with_files
     from gossamer.experiment._placement import (

@@ -107,9 +107,11 @@ _Nodes = Annotated[
     WithJsonSchema({"anyOf": [{"type": "string"}, _NUMBER, {"type": "array", "items": _NUMBER}]}),
 ]
 if TYPE_CHECKING:
-    _Module = str
+    ModuleName = str
 else:
-    _Module = Annotated[Literal[MODULES], BeforeValidator(_module_name)]
+    ModuleName = Annotated[Literal[MODULES], BeforeValidator(_module_name)]
+FlashSize = Annotated[_Size, _one_of(_FLASH_MIB)]
+PsramSize = Annotated[_Size, _one_of(_PSRAM_MIB)]
 
 
 @dataclass(frozen=True)
@@ -159,15 +161,15 @@ class BoardGroup(GroupLearning):
 
     nodes: _Nodes | None = None
     """The nodes of this group, such as `"4-15"`, or `"0, 8-"` without an end. By default, all that no other names."""
-    module: _Module | None = None
+    module: ModuleName | None = None
     """The ESP32-S3 module. `n16r8` has 16 MB of flash and 8 MB of PSRAM."""
     ram: Annotated[_Size, AfterValidator(_ram)] | None = None
     """Internal RAM that a node may use, in bytes or like `"48k"`. The default and the most is 300,000."""
-    psram: Annotated[_Size, _one_of(_PSRAM_MIB)] | None = None
+    psram: PsramSize | None = None
     """Size of the PSRAM, such as `"8M"`. It replaces the module's; 0 leaves the PSRAM unused."""
     psram_mode: Literal["quad", "octal"] | None = None
     """Interface of the PSRAM. By default it is `octal` from 8 MB on, as in Espressif's modules."""
-    flash: Annotated[_Size, _one_of(_FLASH_MIB)] | None = None
+    flash: FlashSize | None = None
     """Size of the flash, such as `"16M"`. It replaces the module's."""
 
     @property

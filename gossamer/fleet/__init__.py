@@ -12,6 +12,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._broker.status import requests_of
     from gossamer.fleet._browser.server import serve_fleet
     from gossamer.fleet._building.backbone import export_backbone, runnable
+    from gossamer.fleet._building.board_notes import describe_boards
     from gossamer.fleet._building.cautions import cautions, settle_bits
     from gossamer.fleet._building.default_folder import check_build_folder, check_flash_folder
     from gossamer.fleet._building.fit import board_sizes, check_backbone, check_fit

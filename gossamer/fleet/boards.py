@@ -14,7 +14,9 @@ from typing import Any, Final, Self
 
 from gossamer._system import system
 from gossamer.errors import RunError, describe_ending
+from gossamer.experiment import BoardKind
 from gossamer.fleet._broker.sealing import serve
+from gossamer.fleet._building.board_files import pins_folder
 from gossamer.fleet._trying.energy import Meter
 from gossamer.fleet._trying.espnow import RadioModel, Work
 from gossamer.fleet.folder import JOURNAL
@@ -59,10 +61,13 @@ _VALUES: Final = {
 }
 
 
-def build_board(app: Path, rules: Sequence[Path] = (), takes_releases: bool = False) -> Path:
+def build_board(
+    app: Path, rules: Sequence[Path] = (), takes_releases: bool = False, kind: BoardKind | None = None
+) -> Path:
     """Build a board's program from an application (a .c file or a folder of them) and generated C files.
 
     `rules` are those of custom rules and of a backbone. A program that `takes_releases` needs Mbed TLS.
+    The `kind` of board gives the application its pins; the default is the XIAO ESP32S3 Sense.
     Raises RunError, BuildError.
     """
     own = sorted(app.glob("*.c")) if app.is_dir() else [app]
@@ -70,9 +75,12 @@ def build_board(app: Path, rules: Sequence[Path] = (), takes_releases: bool = Fa
         raise RunError("has no .c file with app_main()", str(app), "name the main/ of an ESP-IDF project")
     parts = [*(FIRMWARE / "fleet").glob("*.c"), *(FIRMWARE / "port/pc").glob("*.c")]
     sources = [*core_sources(), *sorted(parts), FIRMWARE / "port/bare/gs_flash.c", _IDF / "gs_identity.c", *own]
-    sources += [FIRMWARE / "port/pc/releases/gs_releases.c"] * takes_releases
+    flags = [*FAST, *_FLAGS, f"-I{pins_folder(kind)}"]
+    if takes_releases:
+        sources.append(FIRMWARE / "port/pc/releases/gs_releases.c")
+        flags.append("-lmbedcrypto")
     try:
-        return executable("board", [*sources, *rules], (*FAST, *_FLAGS, *["-lmbedcrypto"] * takes_releases))
+        return executable("board", [*sources, *rules], flags)
     except BuildError as error:
         if not any(word in error.what for word in ("error:", "undefined reference")):
             raise  # there is no compiler, or no room

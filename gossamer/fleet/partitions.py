@@ -14,6 +14,7 @@ from gossamer._system import quoted
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.files import partial_files, write_together
+from gossamer.fleet._building.board_files import board_files, board_variables
 from gossamer.fleet._building.cautions import cautions, settle_bits
 from gossamer.fleet._building.changes import Cost, Harm, compare
 from gossamer.fleet._building.fingerprints import EARLIER, FINGERPRINT, doubt_about_key, fingerprint_file, recorded_in
@@ -254,7 +255,7 @@ def _tidy(out: Path, public: Container[str], exposed: list[str]) -> Iterator[str
 
 
 def _generated(fleet: Fleet, image: bytes) -> dict[str, bytes]:
-    """Return the C files of a fleet's rules and backbone, and the file that names them to fleet.cmake."""
+    """Return the files of a fleet's rules, backbone and boards, and the file that names them to fleet.cmake."""
     files, sources = {}, {}
     if (rules := rules_text(fleet, image)) is not None:
         files[_RULES], sources["GOSSAMER_RULES"] = rules.encode(), _RULES
@@ -266,7 +267,7 @@ def _generated(fleet: Fleet, image: bytes) -> dict[str, bytes]:
 
         files |= export_backbone(backbone, for_chip=True, updatable=fleet.own.updatable_backbone).files
         sources["GOSSAMER_BACKBONE"] = DEFINITION
-    return files | {PROGRAM_CMAKE: program_cmake(sources)}
+    return files | board_files(fleet) | {PROGRAM_CMAKE: program_cmake(sources, board_variables(fleet))}
 
 
 def _review(before: FleetFolder, fleet: Fleet, image: bytes, replace: bool) -> list[str]:

@@ -22,7 +22,7 @@ from gossamer.native._build import (
 )
 from gossamer.native._compiler import NATIVE, BuildError, Compiler, available, find_compiler
 from gossamer.native._inputs import Inputs
-from gossamer.native._rules import rules_file, rules_sources, rules_text
+from gossamer.native._rules import generated_file, rules_file, rules_sources, rules_text
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.native._compiler import find_zig

@@ -36,9 +36,14 @@ def rules_sources(job: Job) -> tuple[Path, ...]:
 
 def rules_file(text: str) -> Path:
     """Return the file in the cache that has this C. If it is there already, the cache may be read-only."""
-    # A folder of its own for each: who compiles a file includes its folder, and reads the headers there.
+    return generated_file("rules.c", text)
+
+
+def generated_file(name: str, text: str) -> Path:
+    """Return a file with this name and text in the cache. If it is there already, the cache may be read-only."""
+    # Each file has a folder of its own, because compiling it puts that folder on the include path.
     folder = cache_folder() / "rules" / hashlib.sha256(text.encode()).hexdigest()[:24]
-    path = folder / "rules.c"
+    path = folder / name
     if not (reuse(folder) and path.exists()):
         make_cache_folder(BuildError)
         folder.mkdir(parents=True, exist_ok=True)

@@ -25,6 +25,7 @@ from gossamer.fleet import (
     check_fit,
     check_output,
     describe_asking,
+    describe_boards,
     describe_start,
     emptied,
     explain_troubles,
@@ -109,8 +110,10 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
     say(check_fit(fleet, image, len(traces)).report())
     for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces)):
         say(line)
+    for line in describe_boards(fleet, app):
+        say(line)
     rules = rules_sources(fleet, image)
-    program = build_board(app, (*rules, *front_sources(fleet.own.front)))
+    program = build_board(app, (*rules, *front_sources(fleet.own.front)), kind=next(iter(fleet.own.board), None))
     if request.emulate:
         rules += front_sources(fleet.own.front, for_chip=True)
         board_image(rules)  # before anything is deleted

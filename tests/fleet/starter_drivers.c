@@ -68,6 +68,11 @@ esp_err_t i2s_channel_enable(i2s_chan_handle_t channel)
     return has_failed ? ESP_ERR_NO_MEM : ESP_OK;
 }
 
+esp_err_t i2s_channel_disable(i2s_chan_handle_t channel)
+{
+    return ESP_OK;
+}
+
 esp_err_t i2s_channel_read(i2s_chan_handle_t channel, void *into, size_t bytes, size_t *read, uint32_t timeout_ms)
 {
     assert(bytes == dma_bytes);
@@ -237,16 +242,6 @@ esp_err_t usb_serial_jtag_driver_install(usb_serial_jtag_driver_config_t *config
 
 void usb_serial_jtag_vfs_use_driver(void)
 {
-}
-
-esp_err_t gpio_reset_pin(gpio_num_t pin)
-{
-    return ESP_OK;
-}
-
-esp_err_t gpio_set_direction(gpio_num_t pin, gpio_mode_t mode)
-{
-    return ESP_OK;
 }
 
 esp_err_t gpio_set_level(gpio_num_t pin, uint32_t level)

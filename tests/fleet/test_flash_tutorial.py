@@ -13,6 +13,8 @@ from types import SimpleNamespace
 import pytest
 
 from gossamer.cli import _hil, main
+from gossamer.experiment import load_fleet
+from gossamer.fleet._building.board_files import pins_folder
 from gossamer.fleet.partitions import table_of
 from gossamer.hil import usb
 from tests.fleet.flashing import SAMPLES, Chip, install_idf, plugged
@@ -87,8 +89,9 @@ def test_one_command_flashes_four_boards_and_the_keyboard_teaches_them(
     assert main(printed("new")) == 0
     Path("air").mkdir()
     drivers = str(Path(__file__).with_name("door_drivers.c")), "-Wl,--wrap=stub_log", "-Wno-unused-parameter"
+    pins = f"-I{pins_folder(load_fleet(Path('doors/door.toml')).own.board[0])}"
     quickly = "-O0", "-g0", "-fno-sanitize=all"  # test_idf.py runs the same firmware under sanitizers
-    program = build(tmp_path, SERIAL | RADIO, Path("doors/main/main.c"), *drivers, *quickly)
+    program = build(tmp_path, SERIAL | RADIO, Path("doors/main/main.c"), *drivers, pins, *quickly)
     doors = [Door(tmp_path, program, name) for name in range(4)]
     on_usb = [SimpleNamespace(device=str(d.path), serial_number=d.mac, location="", vid=ESPRESSIF) for d in doors]
     monkeypatch.setattr(usb, "_list_ports", lambda: on_usb)

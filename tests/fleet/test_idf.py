@@ -18,6 +18,7 @@ import pytest
 from gossamer.broker import Address
 from gossamer.cli import _fleet_owner, main
 from gossamer.experiment import load_fleet
+from gossamer.fleet._building.board_files import pins_folder
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.journal import read_journal
 from gossamer.fleet.partitions import places_of, table_of
@@ -42,7 +43,7 @@ EXAMPLES = Path(__file__).parents[2] / "examples"
 def test_examples_are_whole_and_compile_with_the_names_of_esp_idf(name: str, tmp_path: Path) -> None:
     assert load_fleet(EXAMPLES / name / f"{name}.toml").name == name
     words = command(tmp_path, {}, "gcc", *FLEET_FOLDERS, "-fsyntax-only", warnings=(*WARNINGS, "-Wno-unused-parameter"))
-    subprocess.run([*words, EXAMPLES / name / "main/main.c"], check=True, timeout=60)
+    subprocess.run([*words, f"-I{pins_folder()}", EXAMPLES / name / "main/main.c"], check=True, timeout=60)
 
 
 def run_checks(name: str, folder: Path, changes: dict[str, str], *sources: str) -> None:

@@ -16,6 +16,7 @@ import pytest
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
+from gossamer.fleet._building.board_files import pins_folder
 from gossamer.fleet._building.cautions import cautions
 from gossamer.fleet._building.recordings import read_recordings
 from gossamer.fleet._traces.reading import Wanted, read_recording
@@ -278,7 +279,14 @@ def test_present_values_get_a_hint() -> None:
 
 @pytest.mark.long
 def test_the_clamp_measures_a_sine_and_comes_back_after_losing_power() -> None:
-    flags = ["-O1", f"-I{FIRMWARE / 'port/pc/include'}", f"-I{STARTER / 'main'}", "-Wno-unused-parameter", "-lm"]
+    flags = [
+        "-O1",
+        f"-I{FIRMWARE / 'port/pc/include'}",
+        f"-I{STARTER / 'main'}",
+        f"-I{pins_folder()}",
+        "-Wno-unused-parameter",
+        "-lm",
+    ]
     program = executable("clamp", [Path(__file__).with_name("clamp_mock.c"), STARTER / "main/clamp.c"], flags)
     found = subprocess.run([program], capture_output=True, check=True, timeout=60).stdout.split()
     assert list(map(int, found)) == pytest.approx([0, 46, 2300], rel=0.01)  # 0, 0.2 and 10 A at 230 V

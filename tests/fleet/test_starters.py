@@ -14,6 +14,8 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
+from gossamer.experiment import named_boards
+from gossamer.fleet._building.board_files import pins_folder
 from gossamer.native import FIRMWARE, executable
 from gossamer.record import read_run
 from tests.fleet.test_commands import needs_emulator
@@ -26,9 +28,13 @@ ROOM_BYTES = {"words": 184_096, "camera": 139_104, "machine": 204_800}  # measur
 
 
 def drive(what: str, given: bytes = b"", is_pdm: bool = True) -> bytes:
+    kind = named_boards()["xiao-esp32s3-sense"]
+    if not is_pdm:
+        kind = kind.model_copy(update={"microphone": named_boards()["xiao-esp32s3"].microphone})
     sources = [STARTS / name for name in DRIVERS]
     folders = [FIRMWARE / "port/pc/include", FIRMWARE / "fleet/include", *(path.parent for path in sources)]
-    flags = ["-O1", f"-DMICROPHONE_IS_PDM={is_pdm:d}", *(f"-I{folder}" for folder in folders), "-Wno-unused-parameter"]
+    folders.append(pins_folder(kind))
+    flags = ["-O1", *(f"-I{folder}" for folder in folders), "-Wno-unused-parameter"]
     program = executable("starter_drivers", [Path(__file__).with_name("starter_drivers.c"), *sources], flags)
     return subprocess.run([program, what], input=given, stdout=subprocess.PIPE, check=True, timeout=60).stdout
 

@@ -1,13 +1,12 @@
 /* Learns what a knock at the door is. BOOT button, short: "that was a knock"; long: "that was nothing". */
-#include "driver/gpio.h"
 #include "driver/i2c_master.h"
 #include "driver/usb_serial_jtag.h"
 #include "esp_log.h"
 #include "freertos/FreeRTOS.h"
 #include "freertos/task.h"
 #include "gossamer.h"
+#include "gossamer_board.h"
 
-#define BUTTON GPIO_NUM_0
 #define LONG_MS 800
 
 enum { NOTHING, KNOCK }; /* `classes` of door.toml */
@@ -16,8 +15,9 @@ static i2c_master_dev_handle_t mpu6050;
 
 static bool open_sensor(void *ctx)
 {
-    const i2c_master_bus_config_t pins = {.i2c_port = I2C_NUM_0, .sda_io_num = GPIO_NUM_8, .scl_io_num = GPIO_NUM_9,
-                                          .clk_source = I2C_CLK_SRC_DEFAULT, .glitch_ignore_cnt = 7};
+    const i2c_master_bus_config_t pins = {.i2c_port = I2C_NUM_0, .sda_io_num = BOARD_SENSOR_SDA,
+                                          .scl_io_num = BOARD_SENSOR_SCL, .clk_source = I2C_CLK_SRC_DEFAULT,
+                                          .glitch_ignore_cnt = 7};
     const i2c_device_config_t device = {.device_address = 0x68, .scl_speed_hz = 400000};
     const uint8_t wake[] = {0x6b, 0};
     i2c_master_bus_handle_t bus;
@@ -69,13 +69,13 @@ void app_main(void)
     static const gossamer_app_t app = {.open = open_sensor, .read = read_sensor, .on_window = on_window};
     usb_serial_jtag_driver_config_t console = USB_SERIAL_JTAG_DRIVER_CONFIG_DEFAULT();
     const bool has_keyboard = usb_serial_jtag_driver_install(&console) == ESP_OK;
-    gpio_set_direction(BUTTON, GPIO_MODE_INPUT);
+    board_open();
     gossamer_start(&app);
     for (uint32_t held_ms = 0;; vTaskDelay(pdMS_TO_TICKS(20))) {
         if (has_keyboard) {
             read_keyboard();
         }
-        if (gpio_get_level(BUTTON) == 0) {
+        if (board_is_pressed()) {
             held_ms += 20;
         } else if (held_ms > 0) {
             gossamer_label(held_ms < LONG_MS ? KNOCK : NOTHING, 3000 + held_ms);

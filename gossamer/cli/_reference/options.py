@@ -46,7 +46,8 @@ def _inner(option: Schema) -> Schema | None:
 def _table(kind: str, path: str, schema: Schema, option: Schema, is_required: bool = False) -> Iterator[str]:
     """Describe a table, its variants, and then the tables inside it."""
     level = "#" * (2 + path.count("."))
-    yield f"{level} `[{path}]`" if schema is option else f"{level} `[[{path}]]`"
+    is_single = schema is option or schema in option.get("anyOf", [])
+    yield f"{level} `[{path}]`" if is_single else f"{level} `[[{path}]]`"
     if (kind, path) == ("fleet", "model.layers"):
         yield "Fleets have the same [kinds of layers](experiment-options.md#modellayers) as experiments."
         return

@@ -268,11 +268,14 @@ def flash_fleet(
         bool, typer.Option("--dry-run", help="Read the boards and show the plan, but write nothing.")
     ] = False,
     json_: Json = False,
+    board: Annotated[
+        str | None, typer.Option(metavar="NAME", help="The kind of the new boards, if fleet.board lists several.")
+    ] = None,
 ) -> None:
     """Build the program, flash the connected boards, and wait until they run.
 
-    A known board keeps its number and what it has learned, and a new board gets the next number. The network settings
-    are remembered. If the command is interrupted, repeat it.
+    A known board keeps its number, its kind and what it has learned, and a new board gets the next number. The network
+    settings are remembered. If the command is interrupted, repeat it.
     """
     from gossamer.cli._fleet_flash import flash
     from gossamer.experiment import load_fleet
@@ -283,7 +286,7 @@ def flash_fleet(
         out = fleet.parent / OUT
         for line in check_flash_folder(loaded):
             print(line, file=sys.stderr)
-    request = FlashRequest(loaded, out, port or [], replaces, wifi, broker, name, replace, dry_run)
+    request = FlashRequest(loaded, out, port or [], replaces, wifi, broker, name, replace, dry_run, board)
     flash(request, agrees=yes, as_json=json_)
 
 

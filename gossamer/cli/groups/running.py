@@ -38,6 +38,15 @@ def new(
             " machine's vibration (machine), or from a power meter when an appliance has finished (meter).",
         ),
     ] = "digits",
+    board: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="NAME",
+            help="A fleet's kind of board, such as esp32-s3-box-3. Can be repeated. [default: xiao-esp32s3-sense;"
+            " esp32-s3-devkitc-1 for sensor]",
+            show_default=False,
+        ),
+    ] = None,
 ) -> None:
     """Create a project folder from a template.
 
@@ -45,7 +54,7 @@ def new(
     """
     from gossamer.cli._new import new as begin
 
-    begin(name, kind)
+    begin(name, kind, board or [])
 
 
 def run(

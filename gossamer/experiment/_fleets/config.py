@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import zlib
 from collections import Counter
+from collections.abc import Iterable, Iterator
 from typing import Annotated, Any, Final, Literal
 
 from pydantic import BeforeValidator, Field, WithJsonSchema
@@ -18,8 +19,11 @@ from gossamer.experiment._energy import EnergySection, FleetEnergy
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._fleets.actions import ActionSection, check_actions
 from gossamer.experiment._fleets.ask import AskSection
+from gossamer.experiment._fleets.board import BoardKind, Sense
 from gossamer.experiment._fleets.front import FrontSection, check_front
 from gossamer.experiment._fleets.learner import OPTIONS, LearnerName, LearnerOptions, options_of
+from gossamer.experiment._fleets.named_boards import missing_part, named_boards
+from gossamer.experiment._fleets.pins import PinProblem, check_board_pins, check_pins
 from gossamer.experiment._fleets.traces import TracesSection, listed
 from gossamer.experiment._layers import Layers
 from gossamer.experiment._policies import PolicySection
@@ -116,6 +120,8 @@ class FleetSection(LearnerOptions):
     ask: AskSection | None = None
     actions: tuple[ActionSection, ...] = ()
     """Output pins that classes switch."""
+    board: tuple[BoardKind, ...] = ()
+    """The kind of board, whose pins the starters use: a name, a table that describes it, or a list of these."""
 
     def learner(self, kind: Learner) -> FleetLearner:
         """Return a learner with these options."""
@@ -126,6 +132,23 @@ class FleetSection(LearnerOptions):
     def commands(self) -> Commands:
         """Return the options about typed commands."""
         return Commands(self.classes, bool(self.typed), self.say, self.pronounce, self.background)
+
+    @property
+    def sense(self) -> Sense:
+        """Return the part of a board that the fleet learns from."""
+        if self.front.is_sound:
+            return "microphone"
+        return "camera" if self.front.picture else "sensor"
+
+    def check_pins(self, uses: Iterable[tuple[int, str]]) -> Iterator[PinProblem]:
+        """Yield the problems of pins, each given with its purpose, on every kind of board in the fleet."""
+        return check_pins(self.board, self.sense, uses)
+
+    def check_board_pins(self) -> Iterator[PinProblem]:
+        """Yield the problems of the boards' own pins."""
+        for kind in self.board:
+            trusted = named_boards().get(kind.name) or named_boards().get(kind.like or "")
+            yield from check_board_pins(kind, self.sense, trusted)
 
     @property
     def hold_ms(self) -> int:
@@ -308,8 +331,9 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
         found.append((("fleet", "hold_s"), "does not apply to events", 'remove it, or set labels = "state"'))
     elif fleet.hold_s and fleet.ask is not None:
         found.append((("fleet", "hold_s"), "does not apply to the answers of fleet.ask", "remove one of the two"))
-    found += check_front(front)
     found += check_actions(fleet.actions, fleet.classes, fleet.has_states, fleet.background)
+    front_problems = check_front(front)
+    found += front_problems or _check_boards(fleet)
     fits = _SAMPLES_BYTES // (front.features + _RECORD_BYTES) if front.features <= _ROW_BYTES_MAX else 0
     if fleet.keep > fits:
         what = f"is {fleet.keep} samples of {front.features} bytes; a board's flash has room for {fits}"
@@ -338,6 +362,14 @@ def _fix_for_one_class(fleet: FleetSection, model: FleetModel) -> str | None:
     if not fleet.unknown_below:
         return "set fleet.unknown_below, such as 0.7, or add another class"
     return None
+
+
+def _check_boards(fleet: FleetSection) -> list[Finding]:
+    key = ("fleet", "board")
+    found: list[Finding] = [(key, one.what, one.fix) for one in fleet.check_board_pins() if not one.is_warning]
+    if fleet.sense != "sensor":  # An application may read any other sensor in a way of its own.
+        found += [(key, *missing) for kind in fleet.board if (missing := missing_part(kind, fleet.sense))]
+    return found
 
 
 def _check_learner(fleet: FleetSection, model: FleetModel) -> list[Finding]:

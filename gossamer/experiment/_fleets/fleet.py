@@ -30,6 +30,7 @@ from gossamer.experiment._fleets.config import (
 )
 from gossamer.experiment._fleets.config import FleetSection as FleetSection
 from gossamer.experiment._fleets.front import FrontSection, complete_front
+from gossamer.experiment._fleets.named_boards import complete_boards
 from gossamer.experiment._fleets.traces import TracesSection
 from gossamer.experiment._fleets.typed import check_typed
 from gossamer.experiment._fleets.weights import SOURCES, layers_of
@@ -135,6 +136,8 @@ class FleetLoader(OtherLoader):
         _add_normal_defaults(tables)
         self._drop_unknown(tables)
         self._complete_front(tables)
+        for finding in complete_boards(tables.get("fleet")):
+            self._note(*finding)
         _add_speech_defaults(tables)
         overrides = [*overrides, *self._complete_layers(tables)]
         self._refuse_training(tables)

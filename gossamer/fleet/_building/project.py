@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -17,11 +17,12 @@ PROGRAM_CMAKE: Final = "program.cmake"
 LINK: Final = "gossamer.cmake"
 
 
-def program_cmake(sources: Mapping[str, str]) -> bytes:
-    """Return the file that sets CMake variables to generated sources beside it, unless idf.py was given others."""
+def program_cmake(sources: Mapping[str, str], lists: Mapping[str, Sequence[str]]) -> bytes:
+    """Return the file that sets CMake `lists`, and variables for `sources` beside it unless idf.py was given others."""
     lines = ["# Written by `gossamer fleet build`: the generated sources that this fleet's program needs."]
     for variable, name in sources.items():
         lines += [f"if(NOT {variable})", f'    set({variable} "${{CMAKE_CURRENT_LIST_DIR}}/{name}")', "endif()"]
+    lines += [f'set({variable} "{";".join(items)}")' for variable, items in lists.items()]
     return "\n".join([*lines, ""]).encode()
 
 

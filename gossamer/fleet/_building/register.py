@@ -1,10 +1,11 @@
-"""Remember which board has which number, in a fleet folder's `register.toml`."""
+"""Remember which board has which number and kind, in a fleet folder's `register.toml`."""
 
 from __future__ import annotations
 
+import json
 import tomllib
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, Self
 
@@ -22,12 +23,21 @@ EMPTY_REGISTER: Final = (
 _RESTORE: Final = 'correct it, or restore it from git; each line has the form 0 = "34:85:18:aa:bb:cc"'
 
 
+@dataclass(frozen=True)
+class Flashed:
+    """The kind of board whose program a board got, and the checksum of that kind's pins, once the board has it."""
+
+    board: str
+    wiring: str = ""
+
+
 @dataclass
 class Register:
-    """Hold the MAC address of each number in use; it is empty where the board has not been seen yet."""
+    """The MAC address of each number in use, which is empty for a board that has not been seen, and its kind."""
 
     path: Path
     macs: dict[int, str]
+    kinds: dict[int, Flashed] = field(default_factory=dict)
 
     @classmethod
     def read(cls, out: Path) -> Self:
@@ -46,6 +56,8 @@ class Register:
             entries = tomllib.loads(path.read_text("utf-8-sig"))
         except ValueError as error:
             raise RunError(f"is damaged: {error}", str(path), _RESTORE) from error
+        tables = {key: entry for key, entry in entries.items() if _is_table(entry)}
+        entries |= {key: table["mac"] for key, table in tables.items()}
         for key, mac in entries.items():
             is_number = key.isdecimal() and key == str(int(key)) and int(key) < COORDINATOR
             if not is_number or not isinstance(mac, str) or (mac and not as_mac(mac)):
@@ -53,14 +65,34 @@ class Register:
         macs = {int(key): as_mac(mac) for key, mac in entries.items()}
         if twice := [mac for mac, count in Counter(macs.values()).items() if mac and count > 1]:
             raise RunError(f"gives {twice[0]} two numbers", str(path), _RESTORE)
-        return cls(path, macs)
+        kinds = {int(key): Flashed(table["board"], table.get("wiring", "")) for key, table in tables.items()}
+        return cls(path, macs, kinds)
 
     def number_of(self, mac: str) -> int | None:
         """Return a board's number, if it is registered."""
         return next((number for number, known in self.macs.items() if known == mac), None)
 
-    def enter(self, number: int, mac: str) -> None:
+    def kind_of(self, mac: str) -> str | None:
+        """Return the name of a board's kind, if it has been flashed as one."""
+        return next((kind.board for number, kind in self.kinds.items() if self.macs[number] == mac), None)
+
+    def enter(self, number: int, mac: str, kind: Flashed | None = None) -> None:
         """Give a number to a board, in place of any board that had it, and save that. Raises OSError."""
+        if self.macs.get(number) != mac:
+            self.kinds.pop(number, None)
         self.macs[number] = mac
-        lines = [f'{number} = "{mac}"\n' for number, mac in sorted(self.macs.items())]
-        write_whole(self.path, EMPTY_REGISTER + "".join(lines), durable=True)
+        if kind is not None:
+            self.kinds[number] = kind
+        write_whole(self.path, EMPTY_REGISTER + "".join(map(self._line, sorted(self.macs))), durable=True)
+
+    def _line(self, number: int) -> str:
+        value = json.dumps(self.macs[number])
+        if kind := self.kinds.get(number):
+            value = f"{{ mac = {value}, board = {json.dumps(kind.board)}, wiring = {json.dumps(kind.wiring)} }}"
+        return f"{number} = {value}\n"
+
+
+def _is_table(entry: object) -> bool:
+    if not isinstance(entry, dict) or not {"mac", "board"} <= entry.keys() <= {"mac", "board", "wiring"}:
+        return False
+    return all(isinstance(value, str) for value in entry.values())

@@ -11,15 +11,17 @@ from typing import Protocol
 
 from gossamer._system import system
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
+from gossamer.experiment import BoardKind, Fleet, missing_controls
+from gossamer.fleet._building.board_notes import check_application
 from gossamer.fleet._building.fingerprints import doubt_about_key, fingerprint_of
 from gossamer.fleet._building.project import link_project, linked_folder
-from gossamer.fleet._building.register import Register
+from gossamer.fleet._building.register import Flashed, Register
 from gossamer.fleet._building.sdkconfig import RADIO
 from gossamer.fleet._flashing.broker_name import flashed_name, save_name
 from gossamer.fleet._flashing.console import await_start
 from gossamer.fleet._flashing.contents import Board, Tag, connected, read_board
 from gossamer.fleet._flashing.idf import Idf, find_idf
+from gossamer.fleet._flashing.kinds import Kinds, named_kind
 from gossamer.fleet._flashing.network import AskSecret, Network, changed_network
 from gossamer.fleet._flashing.plan import Marks, Placement, place_boards
 from gossamer.fleet._flashing.program import Program, Variant, leave_radio
@@ -46,6 +48,7 @@ class FlashRequest:
     name: str | None = None
     replace: bool = False
     dry_run: bool = False
+    board: str | None = None  # the kind of the boards that the register does not know
 
 
 class Dialog(Protocol):
@@ -91,6 +94,9 @@ def flash_fleet(request: FlashRequest, dialog: Dialog) -> FlashResult:
     if not (project / "CMakeLists.txt").is_file():
         mend = "put it into a project that `gossamer new NAME --from sensor` has made"
         raise RunError("has no CMakeLists.txt beside it", str(fleet.path), mend)
+    named_kind(fleet, request.board)
+    for line in check_application(fleet, project / "main"):
+        dialog.say(line)
     if request.dry_run:
         return _rehearse(request, dialog)
     last_used = linked_folder(project, fleet.path.name)  # it stays linked until there is a fleet in `out`
@@ -115,14 +121,14 @@ def flash_fleet(request: FlashRequest, dialog: Dialog) -> FlashResult:
         _settle_network(request, network, register, result.placements, dialog)
         _build_programs(request, idf, result, dialog)
         _write(request, register, network, result, dialog)
-        numbers = {placement.board.port: placement.number for placement in result.placements}
+        placed = {placement.board.port: placement for placement in result.placements}
 
         def start(port: Port) -> None:
-            number = numbers[port]
-            joins = network is not None and _variant(request, number).settings().get(RADIO) != "y"
+            number = placed[port].number
+            joins = network is not None and _variant(request, placed[port]).settings().get(RADIO) != "y"
             await_start(bench, port, number, lambda line: dialog.say(f"board {number}  {line}"), joins=joins)
 
-        result.attempt(start, list(numbers))
+        result.attempt(start, list(placed))
     return result
 
 
@@ -169,8 +175,14 @@ def _only_one(project: Path) -> Iterator[None]:
         yield
 
 
-def _variant(request: FlashRequest, number: int) -> Variant:
-    return Variant(request.fleet.path.parent, request.out, request.fleet.rules.boards.declared(number))
+def _variant(request: FlashRequest, placement: Placement) -> Variant:
+    return _variant_for(request, placement.number, placement.kind)
+
+
+def _variant_for(request: FlashRequest, number: int, kind: BoardKind | None) -> Variant:
+    fleet = request.fleet
+    is_first = kind is None or kind == fleet.own.board[0]
+    return Variant(fleet.path.parent, request.out, fleet.rules.boards.declared(number), kind, is_first)
 
 
 def _plan(
@@ -183,14 +195,16 @@ def _plan(
 ) -> list[str]:
     """Read the boards, and place those that the program can run on; return what needs the owner's consent."""
     boards: dict[Port, Board] = {}
+    kinds = Kinds(request.fleet, register, named_kind(request.fleet, request.board))
 
     def read(port: Port) -> None:
         bench.take(port)
         boards[port] = read_board(port)
+        kinds.of(boards[port])  # A board whose kind is in doubt gets no number.
 
     def suits(board: Board, number: int) -> bool:
         with suppress(RunError):
-            _variant(request, number).check_board(board)
+            _variant_for(request, number, kinds.of(board)).check_board(board)
             return True
         return False
 
@@ -201,9 +215,10 @@ def _plan(
             placements = place_boards(usable, register, marks, request.replaces, suits)
         except RunError as error:  # the board that --replaces misses may be one that has failed
             raise RunError("\n".join(map(str, [*result.errors.values(), error]))) from error
+        placements = [_with_kind(placement, kinds) for placement in placements]
         for placement in placements:
             try:
-                _variant(request, placement.number).check_board(placement.board)
+                _variant(request, placement).check_board(placement.board)
             except RunError as error:
                 result.errors[placement.board.port] = error
                 break  # the number that it would have got is free again
@@ -212,10 +227,17 @@ def _plan(
             break
     for placement in result.placements:
         dialog.say(placement.describe(may_lose=request.replace))
+        for line in kinds.notes(placement.board):
+            dialog.say(line)
     concerns = [concern for placement in result.placements for concern in placement.concerns]
     if result.placements and (doubt := doubt_about_key(request.out)):
         return [doubt, *concerns]
     return concerns
+
+
+def _with_kind(placement: Placement, kinds: Kinds) -> Placement:
+    concerns = (*placement.concerns, *kinds.concerns(placement.board))
+    return replace(placement, kind=kinds.of(placement.board), concerns=concerns)
 
 
 def _with_losses(out: Path, placements: Sequence[Placement]) -> list[Placement]:
@@ -261,8 +283,8 @@ def _settle_network(
     if request.broker is not None and leave_radio(project, dry_run=request.dry_run):
         change = f"{'would set' if request.dry_run else 'set'} CONFIG_{RADIO}=n in {project / 'sdkconfig.defaults'}"
         dialog.say(f"{change}: boards on ESP-NOW need flashing again")
-    unset = [one.number for one in placements if not one.keeps or one.board.has_lost_settings]
-    alone = [number for number in unset if _variant(request, number).settings().get(RADIO) != "y"]
+    unset = [one for one in placements if not one.keeps or one.board.has_lost_settings]
+    alone = [one.number for one in unset if _variant(request, one).settings().get(RADIO) != "y"]
     if network is None and alone:
         what = f"without network settings, these boards cannot reach any others, and learn alone: {_listed(alone)}"
         fix = f"add --wifi and --broker, or set CONFIG_{RADIO}=y in sdkconfig.defaults for ESP-NOW"
@@ -278,11 +300,13 @@ def _build_programs(request: FlashRequest, idf: Idf, result: FlashResult, dialog
     if idf.needs_download:
         dialog.say("Docker first downloads Espressif's image, which has several gigabytes")
     for placement in result.placements:
-        variant = _variant(request, placement.number)
+        variant = _variant(request, placement)
         if variant.configured not in built:
             for line in variant.stale_settings():
                 dialog.say(line)
-            dialog.say(f"building the program{f' for {variant.profile}' if variant.profile else ''} with {idf}")
+            for line in missing_controls(variant.kind) if variant.kind else ():
+                dialog.say(line)
+            dialog.say(f"building the program{f' for {variant}' if str(variant) else ''} with {idf}")
             built[variant.configured] = variant.build(idf, partial(dialog.progress, "building"))
             dialog.say(built[variant.configured].describe())
         program = result.programs[placement.number] = built[variant.configured]
@@ -323,7 +347,12 @@ def _write(
     result.attempt(partial(write, "clearing", clear), list(clear))
     for port, placement in placements.items():
         if port not in result.errors:
-            register.enter(placement.number, placement.board.mac)
+            register.enter(placement.number, placement.board.mac, placement.kind and Flashed(placement.kind.name))
     result.attempt(partial(write, "writing", install), list(install))
+    for port, placement in placements.items():
+        if port not in result.errors and (kind := placement.kind) is not None:
+            register.enter(
+                placement.number, placement.board.mac, Flashed(kind.name, kind.wiring(request.fleet.own.sense))
+            )
     if network is not None and install.keys() - result.errors.keys():
         save_name(request.out, network.run)

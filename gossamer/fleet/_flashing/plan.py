@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Self
 
 from gossamer.errors import RunError
+from gossamer.experiment import BoardKind
 from gossamer.fleet._building.fingerprints import fingerprint_of, fingerprints_by_folder
 from gossamer.fleet._building.register import REGISTER, Register
 from gossamer.fleet._flashing.contents import Board, Identity
@@ -99,6 +100,7 @@ class Placement:
     is_ahead: bool = False  # it has a release that the folder lacks
     losses: tuple[str, ...] = ()  # of a board that keeps its data, but missed a release that drops some of it
     ran_experiment: bool = False  # it is of this fleet, but has the identity of an experiment's node
+    kind: BoardKind | None = None
 
     @property
     def is_damaged(self) -> bool:

@@ -12,8 +12,9 @@ from typing import Final
 
 from gossamer._system import quoted
 from gossamer.errors import RunError
-from gossamer.experiment import Profile
+from gossamer.experiment import BoardKind, Profile
 from gossamer.files import write_whole
+from gossamer.fleet._building.board_files import psram_options
 from gossamer.fleet._building.fit import board_sizes
 from gossamer.fleet._building.sdkconfig import RADIO, read_settings
 from gossamer.fleet._flashing.contents import Board, Table, parse_table
@@ -27,6 +28,7 @@ _USUAL_RAM_BYTES, _MOST_RAM_BYTES = 320_000, 340_000
 _STATIC: Final = re.compile(r"^\.(?:iram0\.(?:vectors|text)|dram0\.(?:data|bss)|noinit)\s+0x\w+\s+(0x\w+)", re.M)
 _TARGET: Final = "esp32s3"
 _FLASH_SIZE: Final = r"ESPTOOLPY_FLASHSIZE_(\d+)MB"
+_PSRAM_MODE: Final = r"SPIRAM_MODE_(OCT|QUAD)"
 _TABLE_FILE: Final = "PARTITION_TABLE_CUSTOM_FILENAME"
 _SIGNS_OF_SOURCES: Final = ("CMakeLists.txt", ".git", ".svn")  # idf.py does not clean a folder with these either
 _PARTITIONS: Final = ("nvs", "identity", "experiment", "samples", "checkpoints")
@@ -64,16 +66,31 @@ class Program:
 
 @dataclass(frozen=True)
 class Variant:
-    """Hold a project with its fleet folder, and the module of [[boards]] that it is built for, if there is one."""
+    """A project with its fleet folder, and the module of [[boards]] and the kind of board that it is built for, if any.
+
+    The first kind in `fleet.board` is built where a plain `idf.py build` builds it.
+    """
 
     project: Path
     out: Path
     profile: Profile | None = None
+    kind: BoardKind | None = None
+    is_first_kind: bool = True
+
+    def __str__(self) -> str:
+        """Name what the program is built for; this is empty if the fleet has neither kinds nor modules."""
+        return " with ".join(str(part) for part in (self.kind and self.kind.name, self.profile) if part)
+
+    @property
+    def _suffix(self) -> str:
+        """Return the end of its build folder's name, which is empty for the project's plain build."""
+        kind = self.kind.name if self.kind and not self.is_first_kind else ""
+        return "".join(f"-{part}" for part in (kind, self.profile and self.profile.hardware) if part)
 
     @property
     def configured(self) -> Path:
         """Return the file in which ESP-IDF keeps the configuration."""
-        return self.project / (f"build-{self.profile.hardware}/sdkconfig" if self.profile else "sdkconfig")
+        return self.project / (f"build{self._suffix}/sdkconfig" if self._suffix else "sdkconfig")
 
     def settings(self) -> dict[str, str]:
         """Return the options that the project sets, without their prefix; `configured` overrides the defaults."""
@@ -91,6 +108,7 @@ class Variant:
     def check_board(self, board: Board) -> None:
         """Raise RunError if a board has less flash or PSRAM than the program needs."""
         if self.profile is not None:
+            self._check_module_of_kind(self.profile, board)
             check_module(board.port, self.profile, {"flash_mb": board.flash_mb, "psram_mb": board.psram_mb})
             return
         settings = self.settings()
@@ -104,6 +122,8 @@ class Variant:
             raise RunError(what, str(board), fix)
         if settings.get("SPIRAM") != "y" or settings.get("SPIRAM_IGNORE_NOTFOUND") == "y" or board.psram_mb is None:
             return
+        if self.kind is not None and psram_options(self.kind):  # The kind's own memory has been checked.
+            return
         mode = "OCT" if board.psram_mb >= 8 else "QUAD"  # of the PSRAM in an ESP32-S3's package
         if board.psram_mb == 0:
             mend = "use a board with PSRAM; if this one has a separate chip, set CONFIG_SPIRAM_IGNORE_NOTFOUND=y"
@@ -112,19 +132,29 @@ class Variant:
             what = f"has {board.psram_mb} MB of PSRAM, which the program would start in the wrong mode"
             raise RunError(what, str(board), f"set CONFIG_SPIRAM_MODE_{mode}=y in sdkconfig.defaults, delete sdkconfig")
 
+    def _check_module_of_kind(self, profile: Profile, board: Board) -> None:
+        if self.kind is None or not (profile.psram_bytes and self.kind.profile.psram_bytes):
+            return
+        if (mode := self.kind.profile.psram_mode) != profile.psram_mode:
+            what = f"is declared with {profile.psram_mode} PSRAM in [[boards]], but that of {self.kind.name} is {mode}"
+            raise RunError(what, str(board), f'give it a group with psram_mode = "{mode}"')
+
     def build(self, idf: Idf, on_step: Callable[[int, int], None]) -> Program:
         """Build what is out of date. Raises RunError, OSError."""
         if (target := self.settings().get("IDF_TARGET", _TARGET).strip('"')) != _TARGET:
             mend = f"run `idf.py set-target {_TARGET}` in it"
             raise RunError(f"is configured for the {target}, but fleets need an ESP32-S3", str(self.project), mend)
         self._forget_old_layout()
-        module = self.profile.hardware if self.profile else ""
         # CMake cannot share a folder between this machine and a container.
-        folder = "-".join(filter(None, ["build", module, "" if idf.path else "docker"]))
+        folder = f"build{self._suffix}" if idf.path else f"build{self._suffix}-docker"
         options = ["-B", folder, f"-DGOSSAMER_OUT={self.out.resolve()}"]
-        if module:
+        if self.kind is not None:
+            options.append(f"-DGOSSAMER_BOARD={self.kind.name}")
+        if self.profile is not None:
+            options.append(f"-DGOSSAMER_MODULE={self.profile.hardware}")
+        if self._suffix:
             self.configured.parent.mkdir(exist_ok=True)
-            options += [f"-DGOSSAMER_MODULE={module}", f"-DSDKCONFIG={self.configured.resolve()}"]
+            options.append(f"-DSDKCONFIG={self.configured.resolve()}")
         try:
             idf.run(self.project, self.out, [*options, "build"], on_step)
         except StaleBuildError:
@@ -143,8 +173,10 @@ class Variant:
                 path.unlink()
 
     def _forget_old_layout(self) -> None:
-        """Remove a flash size or partition table that no longer fits from `configured`, so that the defaults apply."""
+        """Remove the options of flash and PSRAM that no longer fit from `configured`, so that the defaults apply."""
         now = _values(self.configured)
+        if self.kind is not None and any(now.get(option) == "n" for option in psram_options(self.kind)):
+            _replace_lines(self.configured, _PSRAM_MODE, "")
         if 0 < _flash_mb(now) < flash_mb_of(self.out) and self.profile is None:
             _replace_lines(self.configured, r"ESPTOOLPY_FLASHSIZE(_\d+MB)?", "")
         if _TABLE_FILE in now and not (self.project / now[_TABLE_FILE].strip('"')).exists():

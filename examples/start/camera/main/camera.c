@@ -1,28 +1,30 @@
 #include "camera.h"
 
 #include "esp_camera.h"
+#include "gossamer_board.h"
 #include "gs_picture.h"
 
 esp_err_t camera_open(void)
 {
     const camera_config_t config = {
-        .pin_pwdn = -1,
-        .pin_reset = -1,
-        .pin_xclk = 10,
-        .pin_sccb_sda = 40,
-        .pin_sccb_scl = 39,
-        .pin_d7 = 48,
-        .pin_d6 = 11,
-        .pin_d5 = 12,
-        .pin_d4 = 14,
-        .pin_d3 = 16,
-        .pin_d2 = 18,
-        .pin_d1 = 17,
-        .pin_d0 = 15,
-        .pin_vsync = 38,
-        .pin_href = 47,
-        .pin_pclk = 13,
-        .xclk_freq_hz = 20000000,
+        .pin_pwdn = BOARD_CAMERA_POWER_DOWN,
+        .pin_reset = BOARD_CAMERA_RESET,
+        .pin_xclk = BOARD_CAMERA_CLOCK,
+        .pin_sccb_sda = BOARD_CAMERA_SDA,
+        .pin_sccb_scl = BOARD_CAMERA_SCL,
+        .pin_d7 = BOARD_CAMERA_D7,
+        .pin_d6 = BOARD_CAMERA_D6,
+        .pin_d5 = BOARD_CAMERA_D5,
+        .pin_d4 = BOARD_CAMERA_D4,
+        .pin_d3 = BOARD_CAMERA_D3,
+        .pin_d2 = BOARD_CAMERA_D2,
+        .pin_d1 = BOARD_CAMERA_D1,
+        .pin_d0 = BOARD_CAMERA_D0,
+        .pin_vsync = BOARD_CAMERA_VSYNC,
+        .pin_href = BOARD_CAMERA_HREF,
+        .pin_pclk = BOARD_CAMERA_PCLK,
+        .sccb_i2c_port = BOARD_BUS_PORT, /* This applies if the camera has no SDA of its own. */
+        .xclk_freq_hz = BOARD_CAMERA_CLOCK_MHZ * 1000000,
         .ledc_timer = LEDC_TIMER_0,
         .ledc_channel = LEDC_CHANNEL_0,
         .pixel_format = PIXFORMAT_RGB565,
@@ -31,10 +33,20 @@ esp_err_t camera_open(void)
         .fb_location = CAMERA_FB_IN_PSRAM,
         .grab_mode = CAMERA_GRAB_WHEN_EMPTY,
     };
-    const esp_err_t err = esp_camera_init(&config);
+    esp_err_t err = board_open();
+    if (err == ESP_OK) {
+        err = esp_camera_init(&config);
+    }
     sensor_t *sensor = err == ESP_OK ? esp_camera_sensor_get() : NULL;
-    if (sensor && sensor->id.PID == OV3660_PID) {
-        sensor->set_vflip(sensor, 1); /* it starts upside down, and boards that teach each other must see alike */
+    if (!sensor) {
+        return err;
+    }
+    /* Boards that teach each other must see alike. An OV3660 starts flipped. */
+    if ((sensor->id.PID == OV3660_PID) != BOARD_CAMERA_UPSIDE_DOWN) {
+        sensor->set_vflip(sensor, 1);
+    }
+    if (BOARD_CAMERA_UPSIDE_DOWN) {
+        sensor->set_hmirror(sensor, 1);
     }
     return err;
 }

@@ -1,10 +1,9 @@
 #include "mpu6050.h"
 
 #include "driver/i2c_master.h"
+#include "gossamer_board.h"
 
-#define SDA GPIO_NUM_5 /* D4 */
-#define SCL GPIO_NUM_6 /* D5 */
-#define ADDRESS 0x68   /* with AD0 at ground or open */
+#define ADDRESS 0x68 /* with AD0 at ground or open */
 #define TIMEOUT_MS 20
 
 enum {
@@ -43,8 +42,8 @@ static bool configure(void)
 bool mpu6050_open(void *ctx)
 {
     const i2c_master_bus_config_t pins = {.i2c_port = I2C_NUM_0,
-                                          .sda_io_num = SDA,
-                                          .scl_io_num = SCL,
+                                          .sda_io_num = BOARD_SENSOR_SDA,
+                                          .scl_io_num = BOARD_SENSOR_SCL,
                                           .clk_source = I2C_CLK_SRC_DEFAULT,
                                           .glitch_ignore_cnt = 7,
                                           .flags.enable_internal_pullup = true};

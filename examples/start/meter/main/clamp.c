@@ -4,10 +4,9 @@
 
 #include "driver/i2c_master.h"
 #include "esp_timer.h"
+#include "gossamer_board.h"
 
-#define SDA GPIO_NUM_5 /* D4 */
-#define SCL GPIO_NUM_6 /* D5 */
-#define ADDRESS 0x48   /* with ADDR at ground */
+#define ADDRESS 0x48 /* with ADDR at ground */
 #define TIMEOUT_MS 20
 #define MEASURE_US 100000 /* whole periods of both 50 and 60 Hz */
 #define WATTS_PER_COUNT (1.024f / 32768 * CLAMP_AMPS_PER_VOLT * MAINS_VOLTS)
@@ -35,8 +34,8 @@ static bool configure(void)
 bool clamp_open(void *ctx)
 {
     const i2c_master_bus_config_t pins = {.i2c_port = I2C_NUM_0,
-                                          .sda_io_num = SDA,
-                                          .scl_io_num = SCL,
+                                          .sda_io_num = BOARD_SENSOR_SDA,
+                                          .scl_io_num = BOARD_SENSOR_SCL,
                                           .clk_source = I2C_CLK_SRC_DEFAULT,
                                           .glitch_ignore_cnt = 7,
                                           .flags.enable_internal_pullup = true};

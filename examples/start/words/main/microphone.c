@@ -5,20 +5,7 @@
 #include "driver/i2s_pdm.h"
 #include "driver/i2s_std.h"
 #include "esp_attr.h"
-
-/* 1: the PDM microphone of the XIAO ESP32S3 Sense. 0: an I2S microphone, such as the INMP441 with L/R at ground. */
-#ifndef MICROPHONE_IS_PDM
-#define MICROPHONE_IS_PDM 1
-#endif
-
-#define PDM_CLOCK GPIO_NUM_42
-#define PDM_DATA GPIO_NUM_41
-#define I2S_SCK GPIO_NUM_2 /* D1 */
-#define I2S_WS GPIO_NUM_3  /* D2 */
-#define I2S_SD GPIO_NUM_4  /* D3 */
-
-/* Speech at arm's length is about 60 dB below a microphone's full scale. Lower this if the board reports clipping. */
-#define GAIN 16.0f
+#include "gossamer_board.h"
 
 /* The microphone's clock is 64 times its rate. At 8 kHz that is too slow for many, so it runs at 16 kHz. */
 #define RAW_HZ 16000
@@ -36,7 +23,7 @@ static const float TAPS[] = {0.3172424f, -0.1029273f, 0.0584880f, -0.0384740f, 0
 static i2s_chan_handle_t channel;
 static volatile uint32_t overflows;
 
-#if MICROPHONE_IS_PDM
+#if defined(BOARD_MICROPHONE_PDM)
 
 typedef int16_t raw_t;
 #define RAW_PER_COUNT 1.0f
@@ -46,24 +33,35 @@ static esp_err_t set_mode(void)
     const i2s_pdm_rx_config_t config = {
         .clk_cfg = I2S_PDM_RX_CLK_DEFAULT_CONFIG(RAW_HZ),
         .slot_cfg = I2S_PDM_RX_SLOT_DEFAULT_CONFIG(I2S_DATA_BIT_WIDTH_16BIT, I2S_SLOT_MODE_MONO),
-        .gpio_cfg = {.clk = PDM_CLOCK, .din = PDM_DATA},
+        .gpio_cfg = {.clk = BOARD_MICROPHONE_CLOCK, .din = BOARD_MICROPHONE_DATA},
     };
     return i2s_channel_init_pdm_rx_mode(channel, &config);
 }
 
 #else
 
-typedef int32_t raw_t; /* the upper 24 bits are the sample */
+#if defined(BOARD_MICROPHONE_I2S)
+typedef int32_t raw_t; /* The upper 24 bits are the sample. */
 #define RAW_PER_COUNT 65536.0f
+#define RAW_BITS I2S_DATA_BIT_WIDTH_32BIT
+#else
+typedef int16_t raw_t; /* A codec sends 16 bits. */
+#define RAW_PER_COUNT 1.0f
+#define RAW_BITS I2S_DATA_BIT_WIDTH_16BIT
+#endif
 
 static esp_err_t set_mode(void)
 {
     i2s_std_config_t config = {
-        .clk_cfg = I2S_STD_CLK_DEFAULT_CONFIG(RAW_HZ),
-        .slot_cfg = I2S_STD_PHILIPS_SLOT_DEFAULT_CONFIG(I2S_DATA_BIT_WIDTH_32BIT, I2S_SLOT_MODE_MONO),
-        .gpio_cfg = {.mclk = I2S_GPIO_UNUSED, .bclk = I2S_SCK, .ws = I2S_WS, .dout = I2S_GPIO_UNUSED, .din = I2S_SD},
+        .clk_cfg = I2S_STD_CLK_DEFAULT_CONFIG(RAW_HZ), /* The master clock is 256 times as fast. */
+        .slot_cfg = I2S_STD_PHILIPS_SLOT_DEFAULT_CONFIG(RAW_BITS, I2S_SLOT_MODE_MONO),
+        .gpio_cfg = {.mclk = BOARD_MICROPHONE_MASTER_CLOCK,
+                     .bclk = BOARD_MICROPHONE_CLOCK,
+                     .ws = BOARD_MICROPHONE_WORD_SELECT,
+                     .dout = I2S_GPIO_UNUSED,
+                     .din = BOARD_MICROPHONE_DATA},
     };
-    config.slot_cfg.slot_mask = I2S_STD_SLOT_LEFT;
+    config.slot_cfg.slot_mask = BOARD_MICROPHONE_IS_RIGHT ? I2S_STD_SLOT_RIGHT : I2S_STD_SLOT_LEFT;
     return i2s_channel_init_std_mode(channel, &config);
 }
 
@@ -78,16 +76,20 @@ static IRAM_ATTR bool on_overflow(i2s_chan_handle_t handle, i2s_event_data_t *ev
 esp_err_t microphone_open(void)
 {
     const i2s_event_callbacks_t callbacks = {.on_recv_q_ovf = on_overflow};
-    i2s_chan_config_t config = I2S_CHANNEL_DEFAULT_CONFIG(I2S_NUM_0, I2S_ROLE_MASTER); /* only port 0 decodes PDM */
+    const i2s_role_t role = BOARD_MICROPHONE_IS_SECONDARY ? I2S_ROLE_SLAVE : I2S_ROLE_MASTER;
+    i2s_chan_config_t config = I2S_CHANNEL_DEFAULT_CONFIG(I2S_NUM_0, role); /* Only port 0 decodes PDM. */
     config.dma_desc_num = DMA_BLOCKS;
     config.dma_frame_num = RAW_BLOCK;
-    esp_err_t err = i2s_new_channel(&config, NULL, &channel);
-    if (err != ESP_OK) {
+    esp_err_t err = board_open();
+    if (err != ESP_OK || (err = i2s_new_channel(&config, NULL, &channel)) != ESP_OK) {
         return err;
     }
     if ((err = set_mode()) != ESP_OK ||
         (err = i2s_channel_register_event_callback(channel, &callbacks, NULL)) != ESP_OK ||
         (err = i2s_channel_enable(channel)) != ESP_OK) {
+        i2s_del_channel(channel);
+    } else if ((err = board_start_codec(RAW_HZ)) != ESP_OK) { /* A codec needs its clocks before it is set up. */
+        i2s_channel_disable(channel);
         i2s_del_channel(channel);
     }
     return err;
@@ -99,7 +101,7 @@ static void decimate(const raw_t raw[RAW_BLOCK], int16_t samples[MICROPHONE_BLOC
     static float offset;
     memmove(line, line + RAW_BLOCK, 2 * REACH * sizeof *line);
     for (int i = 0; i < RAW_BLOCK; ++i) {
-        const float value = (float)raw[i] * (GAIN / RAW_PER_COUNT) - offset;
+        const float value = (float)raw[i] * (BOARD_MICROPHONE_GAIN / RAW_PER_COUNT) - offset;
         offset += OFFSET_RATE * value;
         line[2 * REACH + i] = value;
     }

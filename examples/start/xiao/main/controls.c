@@ -4,17 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "driver/gpio.h"
 #include "driver/usb_serial_jtag.h"
 #include "driver/usb_serial_jtag_vfs.h"
 #include "esp_log.h"
 #include "freertos/FreeRTOS.h"
 #include "freertos/task.h"
+#include "gossamer_board.h"
 
-#define BUTTON GPIO_NUM_0
-#define LED GPIO_NUM_21 /* lit while the pin is low */
-#define POLL_MS 20      /* longer than a button bounces */
-#define SERIES_MS 600   /* a pause of this length ends a series of presses */
+#define POLL_MS 20    /* longer than a button bounces */
+#define SERIES_MS 600 /* a pause of this length ends a series of presses */
 #define FORGET "forget "
 
 static const char *const TAG = "controls";
@@ -23,11 +21,7 @@ static bool has_console;
 void controls_open(void)
 {
     usb_serial_jtag_driver_config_t console = USB_SERIAL_JTAG_DRIVER_CONFIG_DEFAULT();
-    gpio_reset_pin(BUTTON); /* this also switches the pull-up on */
-    gpio_set_direction(BUTTON, GPIO_MODE_INPUT);
-    gpio_reset_pin(LED);
-    controls_light(false);
-    gpio_set_direction(LED, GPIO_MODE_OUTPUT);
+    board_open();
     has_console = usb_serial_jtag_driver_install(&console) == ESP_OK;
     if (has_console) {
         usb_serial_jtag_vfs_use_driver();
@@ -36,7 +30,8 @@ void controls_open(void)
 
 void controls_light(bool is_on)
 {
-    gpio_set_level(LED, !is_on);
+    const uint8_t level = is_on ? UINT8_MAX : 0;
+    board_light(level, level, level);
 }
 
 void controls_report(gossamer_err_t err)
@@ -115,7 +110,7 @@ uint8_t controls_wait(void)
     uint8_t presses = 0;
     bool was_down = false;
     for (uint32_t up_ms = 0; presses == 0 || up_ms < SERIES_MS; vTaskDelay(pdMS_TO_TICKS(POLL_MS))) {
-        const bool is_down = gpio_get_level(BUTTON) == 0;
+        const bool is_down = board_is_pressed();
         const uint8_t typed = poll_console();
         if (typed) {
             return typed;

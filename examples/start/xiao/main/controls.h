@@ -1,4 +1,4 @@
-/* The BOOT button, the USB console and the LED of a XIAO ESP32S3. */
+/* The board's button, its USB console and its light. */
 #ifndef CONTROLS_H
 #define CONTROLS_H
 

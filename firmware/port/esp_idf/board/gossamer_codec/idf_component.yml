@@ -1,0 +1,2 @@
+dependencies:
+  espressif/esp_codec_dev: "~1.5.2"

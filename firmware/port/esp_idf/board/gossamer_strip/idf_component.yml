@@ -1,0 +1,2 @@
+dependencies:
+  espressif/led_strip: "^3.0.1"

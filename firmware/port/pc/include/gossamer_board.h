@@ -1,0 +1,42 @@
+/* The component gossamer_board, for this PC. These functions are inline, so that they take no name from an application
+   that does not include them. */
+#pragma once
+#include <stdbool.h>
+
+#include "driver/gpio.h"
+#include "gossamer_pins.h"
+
+#define BOARD_LIGHT_NONE 0
+#define BOARD_LIGHT_PLAIN 1
+#define BOARD_LIGHT_COLOUR 2
+
+#define BOARD_BUS_PORT 1
+
+static inline void board_light(uint8_t red, uint8_t green, uint8_t blue)
+{
+#if defined(BOARD_LED_PIN)
+    gpio_set_level(BOARD_LED_PIN, (red || green || blue) == BOARD_LED_LIT_LEVEL);
+#else
+    (void)red;
+    (void)green;
+    (void)blue;
+#endif
+}
+
+static inline esp_err_t board_open(void)
+{
+    board_light(0, 0, 0);
+    return ESP_OK;
+}
+
+/* Pin 0 of a trace is the button of every board, so that one trace serves them all. */
+static inline bool board_is_pressed(void)
+{
+    return gpio_get_level(GPIO_NUM_0) == 0;
+}
+
+static inline esp_err_t board_start_codec(uint32_t rate_hz)
+{
+    (void)rate_hz;
+    return ESP_OK;
+}
