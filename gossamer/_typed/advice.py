@@ -20,7 +20,7 @@ _VOWELS: Final = {
 }
 _CONSONANTS: Final = {"DH": "th", "HH": "h", "JH": "j"}  # The others are spelled as in ARPAbet.
 # Most of what people say to each other consists of these words.
-_COMMON: Final = frozenset(
+COMMON_WORDS: Final = frozenset(
     """a about all am and are at be but can come did do don't for get go going good got have he hello here hey hi how i
     i'm if in is it it's just know like me my no not now of oh ok okay please right see she so sorry thank thanks that
     that's the there they think this to want was we well what what's with yeah yes you your""".split()
@@ -53,7 +53,7 @@ def _problem(wording: Wording, encoder: TextEncoder) -> str | None:
         return f"takes about {seconds:.1f} s to say, so it does not fit the window and will be missed; {fix}"
     if len(wording.phonemes) < SHORTEST_PHONEMES:
         return f"is so short that other sounds will be taken for it; add a word, as in {_lengthened(words)!r}"
-    if all(word in _COMMON for word in words):
+    if all(word in COMMON_WORDS for word in words):
         return f"is common in talk, so it will raise false alarms; add a rarer word, as in {_lengthened(words)!r}"
     return None
 
@@ -64,7 +64,7 @@ def _lengthened(words: Sequence[str]) -> str:
 
 def _shortened(wording: Wording, encoder: TextEncoder) -> str | None:
     """Drop the common words, and then the first ones, until the rest fits."""
-    words = [word for word in wording.words if word.text not in _COMMON]
+    words = [word for word in wording.words if word.text not in COMMON_WORDS]
     while words and encoder.seconds([phoneme for word in words for phoneme in word.phonemes]) > LONGEST_S:
         del words[0]
     return " ".join(word.text for word in words) or None

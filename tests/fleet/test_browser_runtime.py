@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,7 @@ import pytest
 from gossamer.experiment import load_fleet
 from gossamer.fleet import image_of
 from gossamer.fleet._browser.site import write_site
+from gossamer.fleet._building.given_examples import describe_commands
 from tests.fleet.browser import needs_node, needs_zig, run_script, scenes, starter, starter_site, turns
 from tests.messages import mentions
 
@@ -212,6 +214,44 @@ def test_a_patched_image_is_the_one_that_python_builds(options: list[str], tmp_p
     for names, image in zip(lists, found, strict=True):
         fleet = load_fleet(tmp_path / "mine.toml", [*options, f"fleet.classes={json.dumps(names, ensure_ascii=False)}"])
         assert bytes.fromhex(image) == image_of(fleet, {})
+
+
+def test_typed_commands_give_the_image_and_the_warnings_of_the_downloaded_fleet_file(tmp_path: Path) -> None:
+    classes = {
+        "lights on": ["lights on"],
+        "lamp": ["Zorblat's lamp 2", "lamp on", "Lamp on!"],
+        "licht": [],
+        "short": ["go"],
+        "common": ["thank you"],
+        "long": ["please switch on the lights in the upstairs bathroom"],
+        "close": ["light son"],
+    }
+    script = """
+        const fleet = await load();
+        const classes = Object.entries(given.classes).map(([name, say]) => ({ name, say }));
+        await fleet.setClasses(classes);
+        const guessed = fleet.classes[1].pronounced[0];
+        await fleet.setClasses(fleet.classes, { pronounce: { Zorblat: "z ao1 r b l ah t", unused: "AH" } });
+        const refusals = [];
+        for (const [say, pronounce] of [[["Привет"]], [[" "]], [["LAMP ON"]], [["fan on"], { fan: "X" }]]) {
+            refusals.push(await refusal(() => fleet.setClasses([...classes, { name: "new", say }], { pronounce })));
+        }
+        const again = await load();
+        await again.restore(fleet.save());
+        await writeFile("download.zip", (await again.download()).bytes);
+        return [guessed, refusals, again.pronounce, again.classes, Buffer.from(again.image).toString("hex")];"""
+    site = site_of(tmp_path, ["fleet.say={ b = 'hey luna' }", "fleet.pronounce={ luna = 'L UW N AH' }"])
+    guessed, refusals, pronounce, found, image = run_script(site, tmp_path, script, classes=classes)
+    assert guessed["guessed"] and pronounce == {"zorblat": "Z AO R B L AH T"}
+    assert [code for code, _ in refusals] == ["wording"] * 4 and mentions(refusals[2][1], "LAMP ON", "lamp on")
+
+    shutil.unpack_archive(tmp_path / "download.zip", tmp_path)
+    fleet = load_fleet(tmp_path / "lessons.toml")
+    assert {name: list(fleet.own.commands.texts_of(name)) for name in fleet.own.classes} == classes
+    assert bytes.fromhex(image) == image_of(fleet, {})
+    at_build = [line for line in describe_commands(fleet) if line.startswith("warning")]
+    warned = [any(repr(text) in line for line in at_build for text in texts) for texts in classes.values()]
+    assert [bool(one["warnings"]) for one in found] == warned and sum(warned) >= 5
 
 
 def test_leds_and_pins_show_what_the_firmware_does(tmp_path: Path) -> None:

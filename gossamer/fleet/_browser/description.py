@@ -8,8 +8,10 @@ from collections.abc import Iterator
 from enum import Enum
 from typing import Any, Final
 
+from gossamer._typed import EncoderError, TextEncoder, advice
+from gossamer._typed.commands import WORDINGS_MAX
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet, FleetLoader, as_toml, dump
+from gossamer.experiment import Fleet, FleetLoader, as_toml, dump, text_encoder
 from gossamer.fleet.image import scaling_of
 from gossamer.spec.constants import (
     CONFIG_WORDS,
@@ -27,11 +29,13 @@ from gossamer.spec.constants import (
 from gossamer.spec.image import pack_block, parse_image
 
 BOARDS: Final = 3
+LETTERS_FILE: Final = "english.letters"
+ENCODER_FILE: Final = "encoder.text"
 _CLASSES_MAX: Final = 12  # A fleet file may have more, but the page adds none beyond this number.
 _FLASH_BYTES: Final = 0x40000  # The size of a board's partition `samples`.
 _TICK_MS: Final = 10
 _INSTEAD: Final = "leave out --live, and try it with traces"
-_CHANGED_IN_PAGE: Final = ("classes", "lessons", "actions")
+_CHANGED_IN_PAGE: Final = ("classes", "typed", "say", "pronounce", "lessons", "actions")
 
 
 def check_runnable(fleet: Fleet) -> None:
@@ -54,6 +58,16 @@ def remarks(fleet: Fleet) -> Iterator[str]:
         yield "warning: fleet.peers is 0, so the boards do not teach each other; add --set fleet.peers=2"
 
 
+def encoder_for(fleet: Fleet) -> TextEncoder | None:
+    """Return the text encoder of a fleet whose classes can have wordings. Raises OSError."""
+    if fleet.own.labels != "event" or getattr(fleet.own, "nearest", None):
+        return None
+    try:
+        return text_encoder(fleet.own.front)
+    except EncoderError:
+        return None
+
+
 def describe(fleet: Fleet, image: bytes) -> dict[str, Any]:
     """Return all that the runtime needs to know about a fleet and its image."""
     options = fleet.own
@@ -68,10 +82,11 @@ def describe(fleet: Fleet, image: bytes) -> dict[str, Any]:
         "picture": front.picture and dict(zip(("height", "width", "colours"), front.picture, strict=True)),
         "tickMs": math.lcm(_TICK_MS, 1000 // math.gcd(1000, front.rate_hz)) if front.is_sound else _TICK_MS,
         "labels": options.labels,
-        "classes": [{"name": name, "say": []} for name in options.classes],
+        "classes": [{"name": name, "say": options.commands.texts_of(name)} for name in options.classes],
         "background": options.background,
         "actions": _actions(fleet),
-        "canType": False,
+        "pronounce": options.pronounce,
+        "typing": _typing_limits() if encoder_for(fleet) else None,
         "minClasses": 1 if allows_one_class else 2,
         "maxClasses": max(_CLASSES_MAX, len(options.classes)),
         "storageKey": _storage_key(fleet, image),
@@ -87,6 +102,18 @@ def describe(fleet: Fleet, image: bytes) -> dict[str, Any]:
 
 def _name(member: Enum) -> str:
     return member.name.lower().replace("_", "-")
+
+
+def _typing_limits() -> dict[str, Any]:
+    return {
+        "lettersFile": LETTERS_FILE,
+        "encoderFile": ENCODER_FILE,
+        "wordingsMax": WORDINGS_MAX,
+        "longestS": advice.LONGEST_S,
+        "shortestPhonemes": advice.SHORTEST_PHONEMES,
+        "closestCosine": advice.CLOSEST_COSINE,
+        "commonWords": sorted(advice.COMMON_WORDS),
+    }
 
 
 def _actions(fleet: Fleet) -> list[dict[str, Any]]:

@@ -9,8 +9,16 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
+from gossamer._typed import letters
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._browser.description import check_runnable, describe, remarks
+from gossamer.fleet._browser.description import (
+    ENCODER_FILE,
+    LETTERS_FILE,
+    check_runnable,
+    describe,
+    encoder_for,
+    remarks,
+)
 from gossamer.fleet._browser.module import board_module, need_zig
 from gossamer.fleet._building.given import image_of
 from gossamer.report import asset
@@ -18,7 +26,15 @@ from gossamer.starts import STARTS, begin
 
 _HERE: Final = Path(__file__).parent
 _SHARED_WITH_REPORTS: Final = ("colors.css", "boards.css", "board.svg")
-_STARTERS: Final[dict[str, tuple[str, ...]]] = {"words": (), "camera": ()}  # Each has its overrides.
+# The starter `words` gets a lamp, and a class that boards do not know until one of them has been taught.
+_OVERRIDES: Final = {
+    "words": (
+        'fleet.classes=["lights on", "lights off", "open the blinds", "abracadabra"]',
+        "fleet.say={ abracadabra = [] }",
+        'fleet.actions=[{ pin = 4, on = "lights on", off = "lights off" }]',
+    ),
+    "camera": (),
+}
 
 
 def write_site(fleets: Sequence[Fleet], folder: Path, say: Callable[[str], None] = print) -> None:
@@ -44,6 +60,9 @@ def _write_fleet(fleet: Fleet, folder: Path, say: Callable[[str], None]) -> dict
     folder.mkdir(exist_ok=True)
     shutil.copyfile(board_module(fleet), folder / "board.wasm")
     (folder / "experiment.bin").write_bytes(image)
+    if (encoder := encoder_for(fleet)) is not None:
+        shutil.copyfile(letters.FILE, folder / LETTERS_FILE)
+        (folder / ENCODER_FILE).write_bytes(encoder.data)
     (folder / "fleet.json").write_text(json.dumps(description), "utf-8", newline="\n")
     return {"name": fleet.name, "input": description["input"], "path": f"{folder.name}/"}
 
@@ -51,11 +70,11 @@ def _write_fleet(fleet: Fleet, folder: Path, say: Callable[[str], None]) -> dict
 def starter_fleet(kind: str, folder: Path) -> Fleet:
     """Make a starter's project in a folder, and return its fleet as the documentation site shows it."""
     begin(folder / kind, kind)
-    return load_fleet(folder / kind / STARTS[kind].file, _STARTERS[kind])
+    return load_fleet(folder / kind / STARTS[kind].file, _OVERRIDES[kind])
 
 
 def write_starter_site(folder: Path) -> None:
     """Write the site of the starters `words` and `camera`. Raises GossamerError, OSError."""
     need_zig()
     with tempfile.TemporaryDirectory() as projects:
-        write_site([starter_fleet(kind, Path(projects)) for kind in _STARTERS], folder)
+        write_site([starter_fleet(kind, Path(projects)) for kind in _OVERRIDES], folder)

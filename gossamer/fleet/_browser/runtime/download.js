@@ -79,11 +79,27 @@ function actionLines({ pin, activeLow, start, boards, pulseMs, effects }) {
   return lines;
 }
 
-function fleetFile(description, classes) {
+function table(entries) {
+  return `{ ${entries.map(([key, value]) => `${quoted(key)} = ${value}`).join(", ")} }`;
+}
+
+function typingLines({ classes, pronounce }) {
+  if (!classes.some(({ say }) => say.length > 0)) return ["typed = false"];
+  const reworded = classes.filter(({ name, say }) => say.length !== 1 || say[0] !== name);
+  const corrections = Object.entries(pronounce);
+  const lines = ["typed = true"];
+  if (reworded.length > 0) lines.push(`say = ${table(reworded.map(({ name, say }) => [name, list(say)]))}`);
+  if (corrections.length > 0) lines.push(`pronounce = ${table(corrections.map(([word, sounds]) => [word, quoted(sounds)]))}`);
+  return lines;
+}
+
+function fleetFile(description, edition, hasRecordings) {
+  const { classes } = edition;
   const { fileHead, folder, earlierFolders } = description.download;
   const lines = [
     `classes = ${list(classes.map(({ name }) => name))}`,
-    `lessons = ${list([...earlierFolders, folder])}`,
+    ...(description.typing ? typingLines(edition) : []),
+    `lessons = ${list(hasRecordings ? [...earlierFolders, folder] : earlierFolders)}`,
     ...actionsFor(description, classes).flatMap(actionLines),
   ];
   return `${fileHead}${lines.join("\n")}\n`;
@@ -108,15 +124,20 @@ ${folder}.toml is that fleet file with the classes and lessons from the browser.
 ${hasRecordings ? aboutRecordings : ""}`;
 }
 
-/** Return `{name, bytes}` of the ZIP file. Throws FleetError if there is nothing to keep. */
-export async function packDownload(description, classes, recordings, boardCount) {
-  if (recordings.length === 0) throw new FleetError("empty", "There is nothing to download yet. Teach a board first.");
+/** Return `{name, bytes}` of the ZIP file. `edition` has `classes` and `pronounce`. Throws FleetError. */
+export async function packDownload(description, edition, recordings, boardCount) {
+  const hasRecordings = recordings.length > 0;
+  if (!hasRecordings && !edition.classes.some(({ say }) => say.length > 0)) {
+    throw new FleetError("empty", "There is nothing to download yet. Teach a board first.");
+  }
   const { folder } = description.download;
   const boards = Array.from({ length: boardCount }, (_, board) => board);
-  const traces = await (description.input === "sound" ? soundFiles : pictureFiles)(description, recordings, boards);
+  const traceFiles = description.input === "sound" ? soundFiles : pictureFiles;
+  const fleetText = fleetFile(description, edition, hasRecordings);
+  const traces = hasRecordings ? await traceFiles(description, recordings, boards) : [];
   const files = [
-    [`${folder}.toml`, utf8(fleetFile(description, classes))],
-    [`${folder}.txt`, utf8(readme(description, true))],
+    [`${folder}.toml`, utf8(fleetText)],
+    [`${folder}.txt`, utf8(readme(description, hasRecordings))],
     ...traces.map(([path, bytes]) => [`${folder}/${path}`, bytes]),
   ];
   return { name: `${description.name}-lessons.zip`, bytes: zip(files) };

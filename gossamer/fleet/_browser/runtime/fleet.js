@@ -25,6 +25,7 @@
 import { actionsFor } from "./actions.js";
 import { Board, UNKNOWN } from "./board.js";
 import { checkedClasses } from "./classes.js";
+import { Commands } from "./commands.js";
 import { FleetError } from "./errors.js";
 import { checkImage, withClasses } from "./image.js";
 import { erasedFlash, packSaved, unpackSaved } from "./saved.js";
@@ -64,7 +65,7 @@ export async function loadFleet(folder, { read = fetchBytes } = {}) {
   } catch (cause) {
     throw new FleetError("load", "The firmware is damaged, or this browser does not run WebAssembly.", { cause });
   }
-  const fleet = new Fleet(description, module, image);
+  const fleet = new Fleet(description, module, image, readFile);
   await fleet.reset();
   return fleet;
 }
@@ -73,6 +74,8 @@ class Fleet {
   #description;
   #module;
   #fileImage;
+  #readFile;
+  #commands = null;
   #key;
   #sense;
   #running = []; // The Board of each element of `boards`.
@@ -86,18 +89,22 @@ class Fleet {
   #events = [];
   #restarts = Promise.resolve();
 
-  constructor(description, module, image) {
+  constructor(description, module, image, readFile) {
     this.#description = description;
     this.#module = module;
     this.#fileImage = image;
+    this.#readFile = readFile;
     this.#key = crypto.getRandomValues(new Uint8Array(description.keyBytes));
     this.#sense = description.input === "sound" ? new Hearing(description) : new Sight(description);
-    for (const name of ["name", "input", "rateHz", "picture", "storageKey", "canType", "maxClasses"]) {
+    for (const name of ["name", "input", "rateHz", "picture", "storageKey", "maxClasses"]) {
       this[name] = description[name];
     }
-    this.classes = checkedClasses(description, description.classes);
-    this.actions = [];
-    this.image = image;
+    this.canType = description.typing !== null;
+    // Each class has `name`, its wordings in `say`, `warnings` about them, and their words in `pronounced`.
+    this.classes = description.classes;
+    this.pronounce = description.pronounce;
+    this.actions = []; // Each is {name, verb, pin}.
+    this.image = image; // This is experiment.bin as the boards have it now.
     this.nowMs = 0;
     this.boards = Array.from({ length: BOARDS }, (_, id) => ({
       id,
@@ -300,15 +307,17 @@ class Fleet {
 
   // --- restarts ------------------------------------------------------------------------------------------------------
 
-  /** Give the boards an image with other classes, each `{name, say}`. They keep their lessons by the classes' names. */
-  setClasses(classes) {
-    return this.#restart(() => classes, () => this.#state());
+  /** Give the boards an image with other classes, each `{name, say}`. They keep their lessons by the classes' names.
+   *  `pronounce` adds corrections such as `{luna: "L UW N AH"}` to the earlier ones, and an empty text removes one. */
+  setClasses(classes, { pronounce = {} } = {}) {
+    const merged = () => Object.entries({ ...this.pronounce, ...pronounce }).filter(([, sounds]) => sounds !== "");
+    return this.#restart(() => ({ classes, pronounce: Object.fromEntries(merged()) }), () => this.#state());
   }
 
   /** Delete all lessons and recordings. */
   reset() {
     const flashes = this.boards.map(() => erasedFlash(this.#description.flashBytes));
-    return this.#restart(() => this.classes, () => ({ flashes, recordings: [] }));
+    return this.#restart(() => this, () => ({ flashes, recordings: [] }));
   }
 
   /** Return the classes, the boards' flash and the recordings as a Uint8Array. */
@@ -319,33 +328,48 @@ class Fleet {
   /** Go back to what `save` returned. */
   async restore(saved) {
     const state = unpackSaved(this.#description, saved);
-    await this.#restart(() => state.classes, () => state);
+    await this.#restart(() => state, () => state);
   }
 
   /** Return `{name, bytes}` of a ZIP file with the recordings as a trace folder, and a fleet file that starts with them. */
   async download() {
     const { packDownload } = await import("./download.js");
-    return packDownload(this.#description, this.classes, this.#currentRecordings(), BOARDS);
+    return packDownload(this.#description, this, this.#currentRecordings(), BOARDS);
   }
 
   #state() {
-    return { classes: this.classes, flashes: this.#running.map((board) => board.flash), recordings: this.#recordings };
+    const flashes = this.#running.map((board) => board.flash);
+    return { classes: this.classes, pronounce: this.pronounce, flashes, recordings: this.#recordings };
   }
 
   /** Replace the boards, one restart after the other. The old ones run on while the new ones are being prepared, so the
    *  state is only asked for at the last moment. After an error nothing has changed. */
-  #restart(getClasses, getState) {
+  #restart(getWanted, getState) {
     const restart = this.#restarts.then(async () => {
-      const classes = checkedClasses(this.#description, getClasses());
-      const image = await withClasses(this.#fileImage, this.#description, classes);
+      const edition = await this.#prepare(getWanted());
       const running = await Promise.all(this.boards.map(() => Board.create(this.#module)));
-      this.#switchOver(running, classes, image, getState());
+      this.#switchOver(running, edition, getState());
     });
     this.#restarts = restart.catch(() => {});
     return restart;
   }
 
-  #switchOver(running, classes, image, { flashes, recordings }) {
+  /** Check the wanted `classes` and `pronounce`, and return them together with their image. */
+  async #prepare(wanted) {
+    const classes = checkedClasses(this.#description, wanted.classes);
+    let typed = { rows: [], notes: [], corrections: {} };
+    if (classes.some(({ say }) => say.length > 0)) {
+      this.#commands ??= await Commands.load(this.#description.typing, this.#readFile);
+      typed = this.#commands.interpret(classes, wanted.pronounce);
+    }
+    return {
+      classes: classes.map((one, label) => ({ ...one, pronounced: [], warnings: [], ...typed.notes[label] })),
+      pronounce: typed.corrections,
+      image: withClasses(this.#fileImage, this.#description, classes, typed.rows),
+    };
+  }
+
+  #switchOver(running, { classes, pronounce, image }, { flashes, recordings }) {
     const stores = running.map(() => new Map());
     const pins = running.map(() => []);
     running.forEach((board, id) => {
@@ -360,6 +384,7 @@ class Fleet {
     this.#air = [];
     this.#hasChanged = true;
     this.classes = classes;
+    this.pronounce = pronounce;
     this.image = image;
     this.actions = actionsFor(this.#description, classes).flatMap(({ pin, effects }) =>
       effects.map((effect) => ({ ...effect, pin })),

@@ -59,8 +59,9 @@ function pack(head, blocks, layout) {
   return image;
 }
 
-/** Return the image of the fleet file with these classes, given the image and description of the unchanged file. */
-export function withClasses(image, description, classes, wordings = []) {
+/** Return the image of the fleet file with these classes, given the image and description of the unchanged file.
+ *  `wordings` are the rows of the typed commands, each `{label, features}`. */
+export function withClasses(image, description, classes, wordings) {
   const { layout, background } = description;
   const names = classes.map(({ name }) => name);
   const head = image.slice(0, layout.blocksAt);

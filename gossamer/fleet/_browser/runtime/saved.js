@@ -17,13 +17,19 @@ function withoutErasedEnd(flash) {
   return flash.subarray(0, flash.findLastIndex((byte) => byte !== ERASED) + 1);
 }
 
-export function packSaved(description, { classes, flashes, recordings }) {
+/** Return what the fleet file says about all that the page can change. */
+function fileEdition({ classes, pronounce }) {
+  return { classes, pronounce };
+}
+
+export function packSaved(description, { classes, pronounce, flashes, recordings }) {
   const used = flashes.map(withoutErasedEnd);
   const text = utf8(
     JSON.stringify({
       storageKey: description.storageKey,
-      fileClasses: description.classes,
-      classes,
+      file: fileEdition(description),
+      classes: classes.map(({ name, say }) => ({ name, say })),
+      pronounce,
       flashBytes: used.map((flash) => flash.length),
       recordings: recordings.map(({ data, ...about }) => ({ ...about, bytes: data.length })),
     }),
@@ -60,6 +66,6 @@ export function unpackSaved(description, saved) {
     return flash;
   });
   const recordings = about.recordings.map(({ bytes, ...recording }) => ({ ...recording, data: take(bytes) }));
-  const isSameFile = JSON.stringify(about.fileClasses) === JSON.stringify(description.classes);
-  return { classes: isSameFile ? about.classes : description.classes, flashes, recordings };
+  const { classes, pronounce } = JSON.stringify(about.file) === JSON.stringify(fileEdition(description)) ? about : description;
+  return { classes, pronounce, flashes, recordings };
 }
