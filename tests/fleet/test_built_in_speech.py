@@ -115,15 +115,17 @@ def write_trace(path: Path, said: Said, wait_s: float, tracks: Sequence[str]) ->
 
 
 @pytest.mark.long
-def test_an_untaught_board_hears_all_who_taught_another(
-    file: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]
-) -> None:
-    """These three have different accents. If jackson alone teaches, only 11 of 30 commands of the others are found."""
+def test_an_untaught_board_hears_people_who_taught_nothing(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """These three have different accents. Without typing, jackson's lessons find only 11 of the others' 30 commands."""
+    begin(tmp_path / "mine", "words")
+    wordings = ", ".join(f'{name} = ["{" ".join(digits)}"]' for name, digits in COMMANDS.items())
+    options = ["--set", f"fleet.classes={json.dumps(list(COMMANDS))}", "--set", f"fleet.say={{ {wordings} }}"]
     (home := tmp_path / "home").mkdir()
     jackson, nicolas, george = (commands(speaker, 8) for speaker in ("jackson", "nicolas", "george"))
-    write_trace(home / "0", jackson[:9] + nicolas[:9] + george[:9], 2, [".txt", ".told.txt"])
-    write_trace(home / "1", nicolas[9:] + george[9:], 80, [".txt"])
-    assert main(["fleet", "try", str(file), "--trace", str(home), "-o", str(tmp_path / "run"), "--json"]) == 0
-    board = json.loads(capfd.readouterr().out)["boards"][1]
-    assert (board["told"], board["events"], board["alarms"]) == (0, 30, 0)
+    write_trace(home / "0", jackson[:9], 2, [".txt", ".told.txt"])
+    write_trace(home / "1", nicolas[9:] + george[9:], 35, [".txt"])
+    options += ["--trace", str(home), "-o", str(tmp_path / "run"), "--json"]
+    assert main(["fleet", "try", str(tmp_path / "mine/words.toml"), *options]) == 0
+    teacher, board = json.loads(capfd.readouterr().out)["boards"]
+    assert (teacher["told"], board["told"], board["events"], board["alarms"]) == (9, 0, 30, 0)
     assert board["found"] >= 23
