@@ -116,7 +116,7 @@ def write_trace(path: Path, said: Said, wait_s: float, tracks: Sequence[str]) ->
 
 @pytest.mark.long
 def test_an_untaught_board_hears_people_who_taught_nothing(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """These three have different accents. Without typing, jackson's lessons find only 11 of the others' 30 commands."""
+    """These three have different accents. Without typing, jackson's lessons find only 9 of the others' 30 commands."""
     begin(tmp_path / "mine", "words")
     wordings = ", ".join(f'{name} = ["{" ".join(digits)}"]' for name, digits in COMMANDS.items())
     options = ["--set", f"fleet.classes={json.dumps(list(COMMANDS))}", "--set", f"fleet.say={{ {wordings} }}"]
