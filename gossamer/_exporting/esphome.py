@@ -3,7 +3,7 @@
 The file is a zip archive with `model.tflite`, a folder of generated C for each target, and `model.json`. That has the
 format, the shape and quantization of `input` and `output`, and for each of the `targets` its files, the kernels that
 they call and its memory. A model of speech or pictures also has the `scaling` of its features, and `speech` if
-its file has the entry `gossamer.words`.
+its file has the entry `gossamer.words`. A text encoder that lies beside the model is added as `model.text`.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer._exporting.picture_scaling import picture_scaling
+from gossamer._typed import SUFFIX, EncoderError, beside
 from gossamer.codegen import parse_model
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet, read_backbone
@@ -58,6 +59,11 @@ def export_bundle(model: Path, out: Path, ram_limit: int | None = None) -> str:
         fix = "ESPHome runs int8 .tflite files with one input and one output; `gossamer codegen MODEL --quantize"
         raise GossamerError(error.what, str(model), f"{fix} INPUTS.npz --integer-ends` writes one") from error
     files, targets = {"model.tflite": model.read_bytes()}, {}
+    try:
+        if encoder := beside(model):
+            files["model.text"] = encoder.data
+    except EncoderError as error:
+        raise GossamerError(error.what, str(model.with_suffix(SUFFIX)), error.fix) from error
     for target in ("portable", "esp32s3"):
         name = f"net_{backbone.crc:08x}"
         code = export_backbone(backbone, for_chip=target == "esp32s3", name=name, ram_limit=ram_limit)

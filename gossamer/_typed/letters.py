@@ -45,7 +45,7 @@ def filter_bits(word: str, size: int) -> Iterator[int]:
     for _ in range(_HASHES):
         for byte in f"{word} ".encode():
             state = (state ^ byte) * 0x01000193 & 0xFFFFFFFF
-        yield state % size
+        yield state * size >> 32  # The low bits of this hash are poorly mixed.
 
 
 class Letters:

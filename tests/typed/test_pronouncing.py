@@ -1,8 +1,12 @@
 """Wordings are read as a person would read them. The expected phonemes are those of CMUdict."""
 
+import random
+import string
+
 import pytest
 
 from gossamer._typed import WordingError, pronounce
+from gossamer._typed.letters import english
 from tests.messages import mentions
 
 READINGS = {
@@ -71,8 +75,8 @@ def test_known_words_have_their_phonemes(wording, expected):
 
 
 def test_unknown_words_are_guessed_and_say_so():
-    assert sounds("blimp glorp XKB OBD") == "B L IH M P, G L AO R P, EH K S K EY B IY, OW B IY D IY"
-    assert [word.is_guessed for word in pronounce("blimp glorp XKB OBD", {})] == [False, True, True, True]
+    assert sounds("blimp snorp XKB OBD") == "B L IH M P, S N AO R P, EH K S K EY B IY, OW B IY D IY"
+    assert [word.is_guessed for word in pronounce("blimp snorp XKB OBD", {})] == [False, True, True, True]
 
 
 def test_corrections_win():
@@ -80,7 +84,7 @@ def test_corrections_win():
     assert (
         sounds("LUNA luna's LED Свет Max's", corrections) == "L UW N AH, L UW N AH Z, L EH D, S V EH T, M AA K S IH Z"
     )
-    assert not pronounce("glorp", {"glorp": "G L AA P"})[0].is_guessed
+    assert not pronounce("snorp", {"snorp": "S N AA P"})[0].is_guessed
 
 
 @pytest.mark.parametrize(("wording", "parts"), REFUSALS.items())
@@ -95,3 +99,10 @@ def test_a_wrong_correction_is_refused(corrections, parts):
     with pytest.raises(WordingError) as caught:
         pronounce("stop", corrections)
     assert mentions(str(caught.value), *parts)
+
+
+def test_few_unknown_words_pass_for_known():
+    """A Bloom filter with 8 bits per word and 6 hashes passes 2.2 %."""
+    draw = random.Random(1)
+    words = ["".join(draw.choices(string.ascii_lowercase, k=7)) for _ in range(3000)]
+    assert sum(map(english().knows, words)) < 0.03 * len(words)

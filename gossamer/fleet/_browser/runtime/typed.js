@@ -185,7 +185,7 @@ export class Letters {
       for (const letter of `${word} `) {
         state = Math.imul(state ^ letter.charCodeAt(0), 0x01000193) >>> 0;
       }
-      const bit = state % (8 * this.#filter.length);
+      const bit = Math.floor((state * 8 * this.#filter.length) / 2 ** 32);
       if (!((this.#filter[bit >> 3] >> bit % 8) & 1)) return false;
     }
     return true;
