@@ -165,7 +165,7 @@ def test_a_catch_up_is_one_signal(tmp_path: Path) -> None:
         list(air.run(40_000))
         air.start(air.boards[1])
         events = list(air.run(60_000))
-    assert signals(events, 1) == [NEIGHBOUR] and any(e.kind == "R" and e.board == 1 for e in events)
+    assert signals(events, 1) == [NEIGHBOUR] and flashes(events, 1, NEIGHBOUR) == [(120, "0000ff"), (600, "0000ff")]
 
 
 FOLLOWING = (
