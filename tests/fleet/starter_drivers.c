@@ -218,6 +218,11 @@ uint8_t gossamer_class(const char *name)
     return strcmp(name, "living room") == 0 ? 0 : strcmp(name, "7") == 0 ? 3 : GOSSAMER_UNKNOWN;
 }
 
+gossamer_light_t gossamer_light(void)
+{
+    return (gossamer_light_t){0};
+}
+
 gossamer_err_t gossamer_undo(void)
 {
     printf("[undoes]");
@@ -242,11 +247,6 @@ esp_err_t usb_serial_jtag_driver_install(usb_serial_jtag_driver_config_t *config
 
 void usb_serial_jtag_vfs_use_driver(void)
 {
-}
-
-esp_err_t gpio_set_level(gpio_num_t pin, uint32_t level)
-{
-    return ESP_OK;
 }
 
 static void obey(void)

@@ -15,12 +15,15 @@ import pytest
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
+from gossamer.fleet import front_sources, image_of, read_recordings
 from gossamer.fleet._building.actions import action_warnings, actions_block
+from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.image import fleet_words
 from gossamer.fleet.partitions import table_of
 from gossamer.fleet.trace import NOBODY
 from gossamer.link.broker import LocalBroker
 from gossamer.link.mqtt import Client
+from gossamer.starts import begin
 from tests.fleet.releasing import Site, build, needs_mbedtls
 from tests.fleet.test_home import render
 from tests.fleet.test_releases_idf import write_flash
@@ -31,6 +34,7 @@ from tests.link.test_mqtt import needs_mosquitto
 from tests.messages import mentions
 
 HERE = Path(__file__).parent
+XIAO = 'board = "xiao-esp32s3-sense"\n'
 SHAKEN = 'on = "shaken"'
 
 
@@ -57,6 +61,10 @@ def write(folder: Path, text: str) -> Path:
         (EVENTS + action(4, SHAKEN) + action(4, SHAKEN, "boards = 1"), ["pin", "4", "merge"]),
         (EVENTS + action(4, SHAKEN, "boards = [1, 2]") + action(4, SHAKEN, "boards = 2"), ["pin", "4", "merge"]),
         (EVENTS + "".join(action(pin, SHAKEN, "boards = 3") for pin in range(1, 18)), ["17 outputs", "16"]),
+        (EVENTS + action(19, SHAKEN), ["actions", "pin 19", "USB", "free pin"]),
+        (EVENTS + action(27, SHAKEN), ["pin 27", "flash"]),
+        (EVENTS + XIAO + action(4, SHAKEN) + action(21, SHAKEN), ["pin 21", "light of xiao"]),
+        (EVENTS + XIAO + action(35, SHAKEN), ["pin 35", "PSRAM"]),
         (EVENTS + "[[actions]]\npin = 4\n", ["[[fleet.actions]]"]),
     ],
     ids=lambda value: value[-1] if isinstance(value, list) else "",
@@ -75,12 +83,45 @@ def test_the_block_has_the_bytes_of_the_specification(tmp_path: Path) -> None:
     assert actions_block(load_fleet(write(tmp_path, STATES))) == b""
 
 
+def test_a_strapping_pin_gets_a_warning(tmp_path: Path) -> None:
+    file = write_shaker(tmp_path, EVENTS + action(45, SHAKEN) + action(4, SHAKEN), 8, [Life(SHAKES)])
+    (warning,) = (line for line in build(file, tmp_path / "out").splitlines() if "for an action" in line)
+    assert mentions(warning, "warning", "pin 45", "strapping")
+
+
 def test_an_absent_board_and_an_older_starter_get_warnings(tmp_path: Path) -> None:
     fleet = load_fleet(write(tmp_path, EVENTS + action(4, SHAKEN, "boards = [4]")))
     assert not list(action_warnings(fleet, 5)) and mentions(action_warnings(fleet, 4), "pin 4", "0 to 3")
     (tmp_path / "main").mkdir()
     (tmp_path / "main/main.c").write_text("void teach(void) { controls_light(true); }")
     assert mentions(action_warnings(fleet, 5), "gossamer_cue")
+
+
+@pytest.mark.long
+def test_the_lamp_of_the_starter_follows_a_command_but_not_a_lesson_of_its_button(tmp_path: Path) -> None:
+    begin(tmp_path / "lamp", "words")
+    file = tmp_path / "lamp/words.toml"
+    options, _, lamp = file.read_text().partition("# [[fleet.actions]]")
+    file.write_text(options + "[[fleet.actions]]" + lamp.replace("\n# ", "\n").replace("[0]", "[0, 1]"))
+    fleet = load_fleet(file)
+    read = read_recordings(fleet, None, print)
+    # Both boards hear "lights on" three times: as a lesson of the trace, as one of the button, and as a command.
+    trace = next(iter(read.values()))
+    first, second, third = map(int, trace.ms[trace.said == 0])
+    is_down = (second - 2600 <= trace.ms) & (trace.ms < second - 2400)
+    said = np.where(trace.ms == first, trace.said, NOBODY)
+    teacher = replace(trace, said=said, pins=np.where(is_down, np.uint64(0), trace.pins))
+    listener = replace(trace, said=np.full_like(said, NOBODY))
+    program = build_board(tmp_path / "lamp/main", front_sources(fleet.own.front))
+    with Air(program, image_of(fleet, read), bytes(32), [teacher, listener], tmp_path / "run") as air:
+        list(air.run(second - 2000))
+        lesson = list(air.run(second + 2000))
+        later = list(air.run(third + 2000))
+    assert {event.board for event in lesson if event.kind == "W" and event.more[2] == 0} == {0, 1}
+    assert not [event for event in lesson if event.kind == "O"]
+    shown = {(event.board, event.values[0]) for event in lesson if event.kind == "T"}
+    assert shown >= {(0, "I board_light: #ffffff"), (0, "I board_light: #00ff00"), (1, "I board_light: #0000ff")}
+    assert {event.board for event in later if event.kind == "O" and event.values == (4, True, True)} == {0, 1}
 
 
 @pytest.mark.long

@@ -113,7 +113,11 @@ def test_a_starter_learns_and_its_commands_work(
     else:
         assert last["found"] >= 12 and last["alarms"] <= 2 if kind == "words" else last["right"] >= 32
     assert {"words": "heard 'stop'", "camera": "sees 'ball'", "machine": "anomaly, at"}[kind] in printed.err
-    assert "XIAO's LED off" in printed.err and "gpio:" not in printed.err
+    colours = set(
+        re.findall(r"board_light: #(\w+)", "".join(map(Path.read_text, Path("runs/mine-try/nodes").iterdir())))
+    )
+    assert colours >= ({"ff0000"} if kind == "machine" else {"00ff00", "0000ff", "ffffff"})
+    assert "board_light" not in printed.err and "gpio:" not in printed.err
     assert main(replay) == main(["fleet", "fetch", "runs/mine-try", "-o", "fetched"]) == main(build) == 0
     assert read_run(Path("fetched")).rounds > 0
     inside = "the backbone takes" if kind == "camera" else "a board needs"  # a camera's examples are in PSRAM

@@ -64,6 +64,17 @@ static void read_keyboard(void)
     }
 }
 
+/* The LED tells of lessons and knocks. */
+static void show_light(void)
+{
+    static gossamer_light_t shown;
+    const gossamer_light_t light = gossamer_light();
+    if (light.red != shown.red || light.green != shown.green || light.blue != shown.blue) {
+        board_light(light.red, light.green, light.blue);
+        shown = light;
+    }
+}
+
 void app_main(void)
 {
     static const gossamer_app_t app = {.open = open_sensor, .read = read_sensor, .on_window = on_window};
@@ -72,6 +83,7 @@ void app_main(void)
     board_open();
     gossamer_start(&app);
     for (uint32_t held_ms = 0;; vTaskDelay(pdMS_TO_TICKS(20))) {
+        show_light();
         if (has_keyboard) {
             read_keyboard();
         }

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from typing import Annotated, Any, Final, Literal
+from typing import Annotated, Final, Literal
 
 from pydantic import BeforeValidator, Field
 
 from gossamer.experiment._explain import Finding, Key, explain_choice
+from gossamer.experiment._fleets.traces import listed
 from gossamer.experiment._section import NodeId, Section
 from gossamer.spec.constants import ACTIONS_MAX, Effect
 
@@ -16,15 +17,11 @@ _KEY: Final = ("fleet", "actions")
 _EFFECTS: Final = {effect.name.lower(): effect for effect in Effect if effect is not Effect.NONE}
 
 
-def _as_tuple(value: Any) -> Any:
-    return (value,) if isinstance(value, str | int) else value
-
-
-_Names = Annotated[tuple[str, ...], BeforeValidator(_as_tuple, json_schema_input_type=str | tuple[str, ...])]
+_Names = Annotated[tuple[str, ...], BeforeValidator(listed, json_schema_input_type=str | tuple[str, ...])]
 _Boards = Annotated[
     tuple[NodeId, ...],
     Field(min_length=1, max_length=1024),
-    BeforeValidator(_as_tuple, json_schema_input_type=NodeId | tuple[NodeId, ...]),
+    BeforeValidator(listed, json_schema_input_type=NodeId | tuple[NodeId, ...]),
 ]
 
 

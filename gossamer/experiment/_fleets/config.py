@@ -144,6 +144,10 @@ class FleetSection(LearnerOptions):
         """Yield the problems of pins, each given with its purpose, on every kind of board in the fleet."""
         return check_pins(self.board, self.sense, uses)
 
+    def check_action_pins(self) -> Iterator[PinProblem]:
+        """Yield the problems of the pins that actions switch. Actions of different boards may share a pin."""
+        return self.check_pins((pin, "an action") for pin in dict.fromkeys(action.pin for action in self.actions))
+
     def check_board_pins(self) -> Iterator[PinProblem]:
         """Yield the problems of the boards' own pins."""
         for kind in self.board:
@@ -369,6 +373,10 @@ def _check_boards(fleet: FleetSection) -> list[Finding]:
     found: list[Finding] = [(key, one.what, one.fix) for one in fleet.check_board_pins() if not one.is_warning]
     if fleet.sense != "sensor":  # An application may read any other sensor in a way of its own.
         found += [(key, *missing) for kind in fleet.board if (missing := missing_part(kind, fleet.sense))]
+    places = {action.pin: place for place, action in enumerate(fleet.actions)}
+    for problem in fleet.check_action_pins():
+        if not problem.is_warning:
+            found.append((("fleet", "actions", places[problem.pin], "pin"), problem.what, problem.fix))
     return found
 
 

@@ -34,7 +34,7 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
         yield f"hint: for a power meter or another slow sensor, {options} work better"
     if fleet.learner.learns_normal and "hold_s" not in fleet.own.model_fields_set:
         yield "hint: every brief anomaly raises an alarm; set hold_s = 15 under [fleet] to report only those that last"
-    for problem in fleet.own.check_board_pins():
+    for problem in (*fleet.own.check_board_pins(), *fleet.own.check_action_pins()):
         yield f"warning: {problem.what}; {problem.fix}"
     for warning in idle_in_fleet(fleet.rules).values():
         yield f"warning: {warning}"

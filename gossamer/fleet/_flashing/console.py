@@ -11,6 +11,7 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import class_crc
+from gossamer.fleet._trying.log_lines import name_ordinals
 from gossamer.hil import Port, restart_chip
 from gossamer.hil.usb import UsbBench
 
@@ -46,7 +47,6 @@ _LOGGED: Final = re.compile(r"([IWE]) \(\d+\) (?:(?:gossamer|controls): )?")
 _LEVELS: Final = {"I": "", "W": "warning: ", "E": "error: "}
 _OF_SYSTEM: Final = re.compile(r"I \(\d+\) (?!gossamer:)")
 _CLASS: Final = re.compile(r"class \d+ \[([0-9a-f]{8})\]")
-_ORDINAL: Final = re.compile(r"the (\d+)(?:st|nd|rd|th) class")  # as gs_lesson.c counts
 _NOT_TEXT: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9f\ufffd]")
 _POLL_S: Final = 0.02
 
@@ -66,12 +66,7 @@ def for_owner(line: str, classes: Sequence[str]) -> str:
         line = _LEVELS[prefix[1]] + line[prefix.end() :]
     line = re.sub(r"^board \d+ runs$", "is running", line)  # the caller puts the board's number in front
     names = {f"{class_crc(name):08x}": name for name in classes}
-    line = _ORDINAL.sub(lambda found: _nth(classes, int(found[1])) or found[0], line)
-    return _CLASS.sub(lambda found: names.get(found[1], found[0]), line)
-
-
-def _nth(classes: Sequence[str], ordinal: int) -> str:
-    return repr(classes[ordinal - 1]) if 0 < ordinal <= len(classes) else ""
+    return _CLASS.sub(lambda found: names.get(found[1], found[0]), name_ordinals(line, classes))
 
 
 def lines_after_restart(bench: UsbBench, port: Port, is_over: Callable[[], bool]) -> Iterator[str]:

@@ -6,7 +6,7 @@ from collections import defaultdict
 from typing import Any, Final
 
 from gossamer.experiment import Fleet
-from gossamer.fleet._trying.log_lines import in_plain_words, recognized_class
+from gossamer.fleet._trying.log_lines import in_plain_words, name_ordinals, recognized_class
 from gossamer.fleet.boards import Event
 from gossamer.spec import ANOMALY, UNKNOWN
 
@@ -43,7 +43,7 @@ class Narrator:
             case "T", (text,) if (label := recognized_class(text, classes)) is not None:
                 return self._recognition(event, fleet, label)
             case "T", (text,) if not text.startswith(_LIGHT):
-                return in_plain_words(text, classes)
+                return in_plain_words(name_ordinals(text, classes), classes)
             case "L", (label, err, _):
                 return f"label: {classes[label] if label < len(classes) else label}{_OUTCOMES[err]}"
             case "W", _ if fleet.learner.learns_normal and event.more[2] == ANOMALY:

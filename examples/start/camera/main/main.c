@@ -1,5 +1,5 @@
 /* Learns what is in front of the camera. To teach a class, press BOOT once for the first, twice for the second, and so on,
-   and hold the thing still until the LED goes out. */
+   and hold the thing still while the LED is lit. */
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -48,13 +48,13 @@ static void look_task(void *pixels)
 static void teach(uint8_t number)
 {
     ESP_LOGI(TAG, "show class %d now", number);
-    controls_light(true);
-    vTaskDelay(pdMS_TO_TICKS(POSE_MS));
+    gossamer_cue(POSE_MS);
+    controls_pause(POSE_MS);
     const unsigned before = pictures;
     for (int ms = 0; pictures == before && ms < WAIT_MS; ms += 20) {
-        vTaskDelay(pdMS_TO_TICKS(20));
+        gossamer_cue(100); /* it lasts until the picture has come */
+        controls_pause(20);
     }
-    controls_light(false);
     controls_report(gossamer_label((uint8_t)(number - 1), PERIOD_MS * 3 / 4)); /* only the picture that has just come */
 }
 

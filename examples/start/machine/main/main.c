@@ -20,7 +20,6 @@ static void on_window(void *ctx, const gossamer_guess_t *guess)
     if (guess->event == ANOMALY) {
         ESP_LOGW(TAG, "anomaly, at %d%% of the limit", (int)(100 * guess->distance));
     }
-    controls_light(guess->label == ANOMALY);
     was_learning = is_learning;
 }
 

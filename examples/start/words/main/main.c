@@ -12,7 +12,8 @@
 
 static const char *const TAG = "words";
 
-/* Act on commands here. `event` is a place in `classes` of words.toml, from 0. It is set once per spoken word. */
+/* Act on commands here, or switch pins in words.toml. `event` is a place in its `classes`, from 0. It is set once per
+   spoken word, even during a lesson. */
 static void on_window(void *ctx, const gossamer_guess_t *guess)
 {
     if (guess->event != GOSSAMER_UNKNOWN) {
@@ -35,10 +36,8 @@ static void listen_task(void *arg)
 static void teach(uint8_t number)
 {
     ESP_LOGI(TAG, "say word %d now", number);
-    controls_light(true);
-    vTaskDelay(pdMS_TO_TICKS(LISTEN_MS));
-    controls_light(false);
-    vTaskDelay(pdMS_TO_TICKS(HALF_WINDOW_MS));
+    gossamer_cue(LISTEN_MS);
+    controls_pause(LISTEN_MS + HALF_WINDOW_MS);
     controls_report(gossamer_label((uint8_t)(number - 1), LISTEN_MS));
 }
 

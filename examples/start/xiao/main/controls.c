@@ -1,5 +1,6 @@
 #include "controls.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +18,7 @@
 
 static const char *const TAG = "controls";
 static bool has_console;
+static atomic_bool is_lit;
 
 void controls_open(void)
 {
@@ -30,8 +32,30 @@ void controls_open(void)
 
 void controls_light(bool is_on)
 {
-    const uint8_t level = is_on ? UINT8_MAX : 0;
-    board_light(level, level, level);
+    is_lit = is_on;
+}
+
+static void show_light(void)
+{
+    static gossamer_light_t shown;
+    gossamer_light_t light = gossamer_light();
+    if (light.signal == GOSSAMER_SIGNAL_NONE && is_lit) {
+        light.red = UINT8_MAX;
+        light.green = UINT8_MAX;
+        light.blue = UINT8_MAX;
+    }
+    if (light.red != shown.red || light.green != shown.green || light.blue != shown.blue) {
+        board_light(light.red, light.green, light.blue);
+        shown = light;
+    }
+}
+
+void controls_pause(uint32_t ms)
+{
+    for (uint32_t passed_ms = 0; passed_ms < ms; passed_ms += POLL_MS) {
+        show_light();
+        vTaskDelay(pdMS_TO_TICKS(POLL_MS));
+    }
 }
 
 void controls_report(gossamer_err_t err)
@@ -46,10 +70,6 @@ void controls_report(gossamer_err_t err)
              : err == GOSSAMER_BUSY      ? "the board is busy or has not started; try again"
              : err == GOSSAMER_REFUSED   ? "the lesson was not stored; try again"
                                          : "this fleet cannot do that");
-    for (int turn = 1; turn <= 10; ++turn) {
-        controls_light(turn % 2);
-        vTaskDelay(pdMS_TO_TICKS(60));
-    }
 }
 
 /* Return the number that is all of a text, or -1 if it is none from 0 to `most`. */
@@ -109,7 +129,7 @@ uint8_t controls_wait(void)
 {
     uint8_t presses = 0;
     bool was_down = false;
-    for (uint32_t up_ms = 0; presses == 0 || up_ms < SERIES_MS; vTaskDelay(pdMS_TO_TICKS(POLL_MS))) {
+    for (uint32_t up_ms = 0; presses == 0 || up_ms < SERIES_MS; controls_pause(POLL_MS)) {
         const bool is_down = board_is_pressed();
         const uint8_t typed = poll_console();
         if (typed) {

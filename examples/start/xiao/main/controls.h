@@ -13,9 +13,13 @@ void controls_open(void);
    N, which is 1 to 255. Meanwhile the line "undo" withdraws the last lesson, and "forget N" what board N was taught. */
 uint8_t controls_wait(void);
 
+/* Wait for a time. The LED shows the board's signals only while this function or controls_wait runs. */
+void controls_pause(uint32_t ms);
+
+/* Choose whether the LED is lit between signals. Any task can call this. */
 void controls_light(bool is_on);
 
-/* Log the result of a lesson. The LED flickers if it has failed. */
+/* Log the result of a lesson. */
 void controls_report(gossamer_err_t err);
 
 #endif

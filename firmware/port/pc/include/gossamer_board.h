@@ -4,6 +4,7 @@
 #include <stdbool.h>
 
 #include "driver/gpio.h"
+#include "esp_log.h"
 #include "gossamer_pins.h"
 
 #define BOARD_LIGHT_NONE 0
@@ -12,20 +13,14 @@
 
 #define BOARD_BUS_PORT 1
 
+/* `gossamer fleet try` does not print this line, but keeps it in the board's log file. */
 static inline void board_light(uint8_t red, uint8_t green, uint8_t blue)
 {
-#if defined(BOARD_LED_PIN)
-    gpio_set_level(BOARD_LED_PIN, (red || green || blue) == BOARD_LED_LIT_LEVEL);
-#else
-    (void)red;
-    (void)green;
-    (void)blue;
-#endif
+    ESP_LOGI("board_light", "#%02x%02x%02x", red, green, blue);
 }
 
 static inline esp_err_t board_open(void)
 {
-    board_light(0, 0, 0);
     return ESP_OK;
 }
 
