@@ -218,6 +218,8 @@ def update_boards(
     """Send a release through a broker, or without one by cable. Raises RunError."""
     built = FleetFolder.read(folder)
     rollout = Rollout(built, plan, None if to is None else planned_release(built, to))
+    for line in rollout.warnings:
+        print(line, flush=True)
 
     def restore() -> None:  # last, so that a refused command leaves the folder as it was
         if to is not None and (number := restore_release(built, to)) != to:

@@ -53,7 +53,10 @@ def idf_py() -> None:
     rows = [(row[0], int(row[3], 0), int(row[4], 0)) for row in csv.reader(lines) if row[0][0] != "#"]
     files = {"0x0": "boot.bin", "0x8000": "table.bin", "0x200000": "app.bin"}
     folder.mkdir(exist_ok=True)
-    for name, contents in zip(files.values(), (b"bootloader..", table_bytes(rows), PROGRAM), strict=True):
+    program = (
+        defined["GOSSAMER_BOARD"].encode().ljust(64, b"\0") + PROGRAM[64:] if "GOSSAMER_BOARD" in defined else PROGRAM
+    )
+    for name, contents in zip(files.values(), (b"bootloader..", table_bytes(rows), program), strict=True):
         (folder / name).write_bytes(contents)
     (folder / "app.map").write_text(_MAP.format(bss=int(os.environ.get("IDF_BSS", 0x6000))))
     named = {"app": {"offset": "0x200000", "file": "app.bin"}, "partition-table": {"offset": "0x8000"}}

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import MIB, BoardKind, Fleet
 from gossamer.fleet._building.register import Register
 from gossamer.fleet._flashing.contents import Board
 
-_OCTAL_MB = 8  # The PSRAM in a chip's package is octal from this size on.
+_OCTAL_MB: Final = 8  # The PSRAM in a chip's package is octal from this size on.
 
 
 def named_kind(fleet: Fleet, name: str | None) -> BoardKind | None:

@@ -11,6 +11,7 @@ from gossamer.fleet._releases.courier import Courier, Status
 from gossamer.fleet._releases.review import Review, loses, review
 from gossamer.fleet._releases.signing import HEAD_BYTES, OWNER_KEY, OwnerKey, Parcel
 from gossamer.fleet._releases.store import IMAGE, WEIGHTS, Release, Store
+from gossamer.fleet._releases.wiring import check_wiring
 from gossamer.fleet.folder import FleetFolder, read_fleet_key
 from gossamer.fleet.image import image_crc
 from gossamer.spec.constants import Verdict
@@ -64,6 +65,11 @@ class Rollout:
             raise RunError(what, where, f"add --to {newest.number} to send that, or run `gossamer fleet build` again")
         if max(plan.nodes, default=0) >= built.boards:
             raise RunError(f"there is no board {max(plan.nodes)}", where, f"choose one of 0 to {built.boards - 1}")
+        fleet = built.fleet  # A change of its boards makes no new release, so the folder's own file may be newer.
+        if planned is not None:
+            with self._store.checked_out(planned) as stored:
+                fleet = stored.fleet
+        self.warnings = list(check_wiring(fleet, built.path, f"release {newest.number}"))
         self._key = OwnerKey.read(built.path / OWNER_KEY)
         self.courier = Courier(read_fleet_key(built.path), self._parcel)
         self._reviews: dict[int, Review] = {}  # by the CRC of the image that a board runs

@@ -4,6 +4,14 @@
 #include "gossamer_board.h"
 #include "gs_picture.h"
 
+/* Older releases make esp32-camera use the old I2C driver, and a program with both drivers stops at its start. */
+#if defined(BOARD_BUS_SDA) && defined(ESP_PLATFORM)
+#include "esp_idf_version.h"
+#if ESP_IDF_VERSION < ESP_IDF_VERSION_VAL(5, 4, 0)
+#error "the camera of this board needs ESP-IDF 5.4 or newer"
+#endif
+#endif
+
 esp_err_t camera_open(void)
 {
     const camera_config_t config = {

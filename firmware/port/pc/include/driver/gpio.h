@@ -57,6 +57,7 @@ typedef enum {
     GPIO_MODE_INPUT = 1,
     GPIO_MODE_OUTPUT = 2,
     GPIO_MODE_INPUT_OUTPUT = 3,
+    GPIO_MODE_OUTPUT_OD = 6,
 } gpio_mode_t;
 
 typedef enum { GPIO_PULLUP_DISABLE, GPIO_PULLUP_ENABLE } gpio_pullup_t;
