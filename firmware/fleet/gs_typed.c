@@ -206,18 +206,24 @@ static float wording_distance(const gs_typed_t *typed, const uint8_t *features, 
     return gs_cosine_distance(features, wording_prototype(typed, wording), typed->pool->given.features);
 }
 
-/* A command that is said by itself fits every window that contains all of it. Running talk, and a command's first word
-   while the second is still to come, fit only for a moment. So the worst of several windows counts. */
-static float lasting_distance(const gs_typed_t *typed, const gs_typed_heard_t *heard, uint32_t wording)
+/* A wording's distances from the windows that count. */
+typedef struct {
+    float mean;
+    float greatest;
+} wording_fit_t;
+
+static wording_fit_t fit_wording(const gs_typed_t *typed, const gs_typed_heard_t *heard, uint32_t wording)
 {
     const gs_recent_t *recent = heard->recent;
-    float greatest = wording_distance(typed, heard->features, wording);
+    float sum = wording_distance(typed, heard->features, wording);
+    float greatest = sum;
     for (uint32_t age = 1; age <= heard->earlier; ++age) {
         const gs_recent_window_t *window = &recent->windows[(recent->count - 1 - age) % recent->places];
         const float distance = wording_distance(typed, gs_recent_features(recent, window), wording);
+        sum = sum + distance;
         greatest = distance > greatest ? distance : greatest;
     }
-    return greatest;
+    return (wording_fit_t){sum / (float)(heard->earlier + 1), greatest};
 }
 
 float gs_typed_distance(const gs_typed_t *typed, const uint8_t *features, uint8_t label)
@@ -237,42 +243,47 @@ bool gs_typed_prefers(const gs_typed_t *typed, const uint8_t *features, uint8_t 
     return find_nearest_text(typed, features, label, &nearest) >= find_nearest_text(typed, features, other, &nearest);
 }
 
-/* The wordings compete before their distances are scaled, or else the longer of two close commands would be favoured. */
+/* The mean distance chooses among the wordings, since close commands differ only a little in each window. It is not scaled,
+   or else the longer of two close commands would be favoured.
+
+   The greatest distance says whether the winner was said at all. A command that is said by itself fits every window that
+   contains it, whereas running talk, or a first word whose second is still to come, fits only for a moment. */
 void gs_typed_guess(const gs_typed_t *typed, const gs_typed_heard_t *heard, gossamer_guess_t *guess)
 {
     const uint32_t wordings = typed->pool->given.wordings;
     uint32_t best = wordings;
-    float least = FARTHEST;
+    wording_fit_t best_fit = {FARTHEST, FARTHEST};
     float second = FARTHEST;
     for (uint32_t wording = 0; wording < wordings; ++wording) {
         if (typed->states[wording] == WORDING_OVERRULED) {
             continue;
         }
-        const float distance = lasting_distance(typed, heard, wording);
+        const wording_fit_t fit = fit_wording(typed, heard, wording);
         const bool is_first = best == wordings;
         const bool is_rival = !is_first && wording_label(typed, wording) != wording_label(typed, best);
-        if (is_first || distance < least) {
-            second = is_rival ? least : second;
-            least = distance;
+        if (is_first || fit.mean < best_fit.mean) {
+            second = is_rival ? best_fit.mean : second;
+            best_fit = fit;
             best = wording;
-        } else if (is_rival && distance < second) {
-            second = distance;
+        } else if (is_rival && fit.mean < second) {
+            second = fit.mean;
         }
     }
     if (best == wordings) {
         return;
     }
     const float scale = heard->earlier > 0 ? text_length(typed, best) / PLAIN_LENGTH : 1.0f;
-    least = scale * least;
+    const float distance = scale * best_fit.greatest;
+    const float least = scale * best_fit.mean;
     second = scale * second;
     if (typed->has_samples && !gs_typed_is_in_use(typed, guess->label)) {
-        if (guess->distance <= least) {
+        if (guess->distance <= distance) {
             return;
         }
         second = guess->distance < second ? guess->distance : second;
     }
     guess->label = wording_label(typed, best);
-    guess->distance = least;
+    guess->distance = distance;
     guess->probability = second > 0.0f && least > 0.0f ? second / (least + second) : 1.0f;
 }
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import reduce
 from typing import Final, NamedTuple
 
 import numpy as np
-from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 from gossamer.spec._given import Row
@@ -58,12 +58,12 @@ def refine(wordings: Sequence[Row], samples: Sequence[Row]) -> list[Prototype]:
     ]
 
 
-def lasting_distances(prototypes: Sequence[Prototype], windows: NDArray[np.uint8], earlier: int) -> _F32:
-    """Return the distances [n, prototypes], before scaling, at each of a sensor's windows [n, features]."""
+def fit(prototypes: Sequence[Prototype], windows: NDArray[np.uint8], earlier: int) -> tuple[_F32, _F32]:
+    """Return the mean and the greatest distance [n - earlier, prototypes] in each run of a sensor's windows."""
     centred = windows.astype(np.int64) - 128
     distances = np.stack([np.float32(1) - cosine(centred, prototype.direction) for prototype in prototypes], axis=1)
-    padded = np.pad(distances, ((earlier, 0), (0, 0)), "edge")
-    return np.asarray(sliding_window_view(padded, earlier + 1, axis=0).max(axis=2))
+    by_age = [distances[earlier - age : len(distances) - age] for age in range(earlier + 1)]
+    return reduce(np.add, by_age) / np.float32(earlier + 1), reduce(np.maximum, by_age)
 
 
 def decide(prototypes: Sequence[Prototype], windows: Sequence[bytes], taught: Guess | None) -> Guess:
@@ -72,17 +72,19 @@ def decide(prototypes: Sequence[Prototype], windows: Sequence[bytes], taught: Gu
         assert taught is not None  # Only samples overrule wordings.
         return taught
     rows = np.array([list(window) for window in windows], np.uint8)
-    distances = lasting_distances(prototypes, rows, len(rows) - 1)[-1]
+    means, greatest = (values[0] for values in fit(prototypes, rows, len(rows) - 1))
     labels = np.array([prototype.label for prototype in prototypes])
-    best = prototypes[int(distances.argmin())]
-    scale = best.scale if len(rows) > 1 else np.float32(1)
-    least = scale * distances.min()
-    second = scale * distances[labels != best.label].min(initial=_FARTHEST)
+    place = int(means.argmin())
+    label = prototypes[place].label
+    scale = prototypes[place].scale if len(rows) > 1 else np.float32(1)
+    distance = scale * greatest[place]
+    least = scale * means[place]
+    second = scale * means[labels != label].min(initial=_FARTHEST)
     if taught is not None and taught.label not in labels:
-        if taught.distance <= least:
+        if taught.distance <= distance:
             return taught
         second = min(second, taught.distance)
-    return Guess(best.label, second / (least + second) if second > 0 and least > 0 else np.float32(1), least)
+    return Guess(label, second / (least + second) if second > 0 and least > 0 else np.float32(1), distance)
 
 
 def _centred(features: bytes) -> _I64:

@@ -143,10 +143,11 @@ def test_a_typed_command_must_fit_a_quarter_of_a_span_of_windows(house):
     # Each reading ends a window of 12, so three earlier windows count. The first has 3 wrong signs: a cosine of 0.5.
     high = bytes([188] * 12)
     low = bytes([68] * 12)
-    start(house, GivenRows(wordings=[(0, high)]), "fleet.front.channels=1", "fleet.front.window=12", boards=[0])
+    wordings = [(0, high), (1, bytes([68, 68, 188, 188, 188, 188, 188, 188, 188, 188, 188, 68]))]
+    start(house, GivenRows(wordings=wordings), "fleet.front.channels=1", "fleet.front.window=12", boards=[0])
     house.show(0, low)
     guess = house.show(0, high)
-    assert (guess.label, guess.distance) == (UNKNOWN, pytest.approx(0.5 * 60 * 12**0.5 / 256))
+    assert (guess.label, guess.likeliest, guess.distance) == (UNKNOWN, 0, pytest.approx(0.5 * 60 * 12**0.5 / 256))
     windows = [low[:wrong] + high[wrong:] for wrong in (3, 2, 1, 0)]
-    assert guess[1:4] == _wordings.decide(_wordings.refine([(0, high)], []), windows, None)
+    assert guess[1:4] == _wordings.decide(_wordings.refine(wordings, []), windows, None)
     assert house.show(0, high).label == 0
