@@ -1,15 +1,18 @@
 """Measure the starter `words` with its defaults in simulated homes: commands found, and false alarms per hour.
 
-Run: python benchmarks/words.py --wake-words DIR --digits DIR --background DIR [DIR ...]
+Run: python benchmarks/words.py --wake-words DIR --digits DIR --on-off DIR --background DIR [DIR ...]
 
-docs/results/senses.md has the results, which were measured with --minutes 30. The commands are scored by the code of
-`gossamer fleet try`. The hours of background go through the front end only once, and each draw answers them in numpy
-from an untaught board's journal; its answers to the first minute must equal the firmware's.
+docs/results/senses.md has the results, which were measured with --minutes 30. Each set of commands is typed, taught, or
+both, and is scored by the code of `gossamer fleet try`. The hours of background go through the front end only once, and
+each draw answers them in numpy from an untaught board's journal; its answers to the first minute must equal the
+firmware's.
 
 The commands are the folder `audio` of Picovoice's wake-word benchmark, and `recordings` of the Free Spoken Digit
-Dataset, whose six speakers take turns to teach. The background was read English from LibriSpeech speakers who were left
-out of training, Czech game dialogue, telephone prompts, meetings, interviews and music. Only the first is of a kind
-that the model was trained on. Each recording is played as loud as a command nearby.
+Dataset, whose six speakers take turns to teach. For "on" and "off", two words of one speaker of Speech Commands are
+joined; the sample in vinsis/speech-commands-recognition was used. The background was read English from LibriSpeech
+speakers who were left out of training, English and Czech game dialogue, English and Italian telephone prompts, English
+coffee orders and music. Only the first is of a kind that the model was trained on. Each recording is played as loud as
+a command nearby.
 
 "Across the room" is a reverberation of 0.5 s that is as loud as the direct sound, a fan 20 dB below the speech, and
 20 dB less gain. The television is reverberant read English.
@@ -18,10 +21,12 @@ that the model was trained on. Each recording is played as loud as a command nea
 from __future__ import annotations
 
 import argparse
+import json
+import math
 import tempfile
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import numpy as np
@@ -33,6 +38,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet import AUDIO, Entry, measure_scaling, read_audio
 from gossamer.fleet._building.front import stream_features
+from gossamer.fleet._building.given_examples import given_rows
 from gossamer.fleet._traces.tracks import Span, format_track
 from gossamer.fleet._trying.events import LIMITS, rate_bound
 from gossamer.fleet.boards import Event
@@ -42,15 +48,43 @@ from gossamer.fleet.journal import SAMPLE
 from gossamer.fleet.replay import replay
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec import RATE_HZ, spot_events
+from gossamer.spec._wordings import fit, refine
 from gossamer.spec.front import to_bytes
 from gossamer.starts import begin
 
 STEP, WINDOW, SLOT, CLIP = 640, 10240, 32 * 640, 10000  # samples: of the front end, per command, and of its clip
 STEP_MS, WINDOW_MS = 1000 * STEP // RATE_HZ, 1000 * WINDOW // RATE_HZ
+EARLIER = WINDOW // 4 // STEP  # A typed command must fit so many earlier windows too.
 LEVEL, FLOOR = 2500, 10  # RMS counts of speech near a board, and of its microphone's noise
-WORDS, LESSONS, TAUGHT_S, CHECKED_S = 3, 3, 32, 60
-PAIRS = ((0, 4), (7, 2), (9, 6), (1, 5))  # the commands of two digits
+WORDS = 3  # The number of commands of a board, unless the task says otherwise.
+LESSONS = 3
+CHECKED_S = 60  # The firmware answers so much of the background too.
+DIGITS = ("zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine")
+PAIRS = ((0, 4), (7, 2), (9, 6), (1, 5))  # These commands of two digits have no word in common.
+CLOSE = (  # Each line has two commands that differ in one word.
+    ((0, 4), (0, 2)),
+    ((7, 2), (3, 2)),
+    ((9, 6), (9, 5)),
+    ((1, 5), (9, 5)),
+    ((3, 8), (3, 2)),
+    ((7, 6), (9, 6)),
+)
+TEN = (*PAIRS, (3, 8), (0, 2), (7, 6), (9, 5), (1, 4), (3, 2))  # Each has a word in common with one or two others.
+SWITCHED = ("right", "left", "house", "marvin", "sheila", "happy")  # These words come before "on" and "off".
 AROUND = (-10, -5, 0, 5, 10)  # the limits that are shown, in hundredths from the fleet's
+WAYS = {  # Whether the commands are typed, and how many of them are taught.
+    "typed": (True, 0),
+    "typed, one taught": (True, 1),
+    "typed and taught": (True, len(TEN)),
+    "only taught": (False, len(TEN)),
+}
+TASKS = {
+    "wake words": ("typed", "typed and taught", "only taught"),
+    "two digits": ("typed", "typed and taught", "only taught"),
+    "one word apart": ("typed", "typed, one taught", "typed and taught"),
+    "on and off": ("typed",),
+    "ten commands": ("typed", "typed and taught"),
+}
 
 Audio = NDArray[np.float64]
 Draw = np.random.Generator
@@ -80,6 +114,14 @@ def loudest(sound: Audio) -> Audio:
         return sound
     first = int(fftconvolve(sound**2, np.hanning(CLIP), "valid").argmax())
     return sound[first : first + CLIP]
+
+
+def trimmed(sound: Audio) -> Audio:
+    """Return a word without the silence around it, at the level of speech."""
+    power = sound[: len(sound) // 80 * 80].reshape(-1, 80).var(axis=1)
+    loud = np.flatnonzero(power > power.max() / 300)
+    word = sound[80 * max(loud[0] - 2, 0) : 80 * (loud[-1] + 3)]
+    return word * (LEVEL / word.std())
 
 
 def echo(sound: Audio, draw: Draw) -> Audio:
@@ -115,14 +157,15 @@ def sensed(sound: Audio, draw: Draw) -> NDArray[np.int16]:
 
 @dataclass(frozen=True)
 class Scene:
-    """Hold what is said to one board, and what the room does to it."""
+    """What is said to one board, and what the room does to it."""
 
     said: Said
     room: Callable[[Audio], Audio] = lambda sound: sound
 
-    def write(self, path: Path, classes: Sequence[str], draw: Draw, *, is_taught: bool = False) -> None:
-        """Write a trace with one clip per slot. Unless it is taught, it begins after the lessons."""
-        wait_s, sound, spans = 0 if is_taught else TAUGHT_S, np.zeros((len(self.said) + 1) * SLOT), []
+    def write(self, path: Path, classes: Sequence[str], draw: Draw, wait_s: int, *, is_taught: bool = False) -> None:
+        """Write a trace with one clip per slot, after a pause."""
+        sound = np.zeros((len(self.said) + 1) * SLOT)
+        spans = []
         for slot, (clip, label) in enumerate(self.said):
             first = slot * SLOT + 24 * STEP - len(clip) // 2 + draw.integers(STEP)
             sound[first : first + len(clip)] = clip * (LEVEL / clip.std())
@@ -137,46 +180,74 @@ def write_sound(path: Path, samples: NDArray[np.int16], wait_s: int) -> None:
     soundfile.write(path.with_suffix(".wav"), np.pad(samples, (wait_s * RATE_HZ, 0)), RATE_HZ)
 
 
-def wake_word_scenes(folder: Path, talk: Audio, asked: int, draw: Draw) -> tuple[Said, dict[str, Scene]]:
-    """Return the lessons and the tests of three wake words. Each clip is by another person."""
-    words = sorted(path for path in folder.iterdir() if path.is_dir())
-    clips = [shuffled(words[at], draw) for at in draw.choice(len(words), WORDS, replace=False)]
-    said = [(loudest(next(own)), label) for _ in range(LESSONS + asked) for label, own in enumerate(clips)]
-    lessons, tests = said[: WORDS * LESSONS], said[WORDS * LESSONS :]
-    return lessons, {
-        "nearby": Scene(tests),
-        "across the room": Scene(tests, lambda sound: across_the_room(sound, draw)),
+@dataclass(frozen=True)
+class Home:
+    """The commands of one draw, the lessons for them, and the scenes in which they are asked."""
+
+    classes: Sequence[str]
+    lessons: Said
+    scenes: Mapping[str, Scene]
+
+
+def near_and_far(who: str, said: Said, draw: Draw) -> dict[str, Scene]:
+    """Return the same clips nearby and across the room."""
+    return {who: Scene(said), f"{who}, across the room": Scene(said, lambda sound: across_the_room(sound, draw))}
+
+
+def wake_word_home(folder: Path, talk: Audio, asked: int, draw: Draw) -> Home:
+    """Draw three wake words. Each clip is by another person."""
+    folders = sorted(path for path in folder.iterdir() if path.is_dir())
+    words = [folders[at] for at in draw.choice(len(folders), WORDS, replace=False)]
+    clips = [shuffled(word, draw) for word in words]
+    said = [(loudest(next(takes)), label) for _ in range(LESSONS + asked) for label, takes in enumerate(clips)]
+    tests = said[WORDS * LESSONS :]
+    scenes = near_and_far("anybody", tests, draw) | {
         "television at 20 dB": Scene(tests, lambda sound: with_television(sound, talk, 20, draw)),
         "television at 10 dB": Scene(tests, lambda sound: with_television(sound, talk, 10, draw)),
     }
+    return Home([word.name for word in words], said[: WORDS * LESSONS], scenes)
 
 
-def digit_scenes(folder: Path, turn: int, asked: int, draw: Draw) -> tuple[Said, dict[str, Scene]]:
-    """Return the lessons and the tests of three commands of two digits. The speakers take turns to teach."""
+def digit_home(folder: Path, pairs: Sequence[tuple[int, int]], turn: int, asked: int, draw: Draw) -> Home:
+    """Draw the recordings for commands of two digits. The speakers take turns to teach."""
     speakers = sorted({path.name.split("_")[1] for path in folder.glob("*_*_*.wav")})
     teacher = speakers.pop(turn % len(speakers))
-    pairs = [PAIRS[at] for at in draw.choice(len(PAIRS), WORDS, replace=False)]
     takes = draw.permutation(len(list(folder.glob(f"0_{teacher}_*.wav"))))
 
     def say(speaker: str, take: int, part: slice = slice(None)) -> Said:
         digits = [[read(folder / f"{digit}_{speaker}_{takes[take]}.wav") for digit in pair[part]] for pair in pairs]
-        return [(np.concatenate(own)[:CLIP], label) for label, own in enumerate(digits)]
+        return [(np.concatenate(words)[:CLIP], label) for label, words in enumerate(digits)]
 
     tests = range(LESSONS, LESSONS + asked)
     others = [one for take in tests for one in say(speakers[take % len(speakers)], take)]
-    return [one for take in range(LESSONS) for one in say(teacher, take)], {
-        "the teacher": Scene([one for take in tests[::2] for one in say(teacher, take)]),
-        "another speaker": Scene(others),
-        "another, across the room": Scene(others, lambda sound: across_the_room(sound, draw)),
-        "half of a command": Scene(
-            [one for at, take in enumerate(tests[::2]) for one in say(teacher, take, slice(at % 2, at % 2 + 1))]
-        ),
-    }
+    scenes = {"the teacher": Scene([one for take in tests[::2] for one in say(teacher, take)])}
+    scenes |= near_and_far("another speaker", others, draw)
+    if len(pairs) == WORDS:
+        halves = [one for at, take in enumerate(tests[::2]) for one in say(teacher, take, slice(at % 2, at % 2 + 1))]
+        scenes["half of a command"] = Scene(halves)
+    lessons = [one for take in range(LESSONS) for one in say(teacher, take)]
+    return Home([f"{DIGITS[first]} {DIGITS[second]}" for first, second in pairs], lessons, scenes)
+
+
+def on_off_home(folder: Path, word: str, draw: Draw) -> Home:
+    """Join a word to "on" and to "off" for each speaker who says both parts. There are no lessons."""
+
+    def by_speaker(name: str) -> dict[str, Path]:
+        return {path.name.split("_")[0]: path for path in sorted((folder / name).glob("*.wav"))}
+
+    starts = by_speaker(word)
+    said = [
+        (np.concatenate([trimmed(read(starts[speaker])), trimmed(read(path))])[:CLIP], label)
+        for label, ending in enumerate(("on", "off"))
+        for speaker, path in by_speaker(ending).items()
+        if speaker in starts
+    ]
+    return Home([f"{word} on", f"{word} off"], [], near_and_far("anybody", said, draw))
 
 
 @dataclass(frozen=True)
 class Background:
-    """Hold the first minutes of a folder of talk or music, and the features of all its windows."""
+    """The first minutes of a folder of talk or music, and the features of all its windows."""
 
     name: str
     start: NDArray[np.int16]
@@ -202,55 +273,76 @@ class Background:
         return len(self.windows) * STEP_MS / 3_600_000
 
 
-def answering(run: Path, board: int) -> Callable[[NDArray[np.uint8]], NDArray[np.float32]]:
-    """Return a function from windows to the confidence that a board has in them, by its journal (SPEC.md 15.13)."""
-    folder = FleetFolder.read(run)
-    replayed, classes = replay(folder)[board], len(folder.fleet.own.classes)
-    assert replayed.difference is None and replayed.weights is not None
-    notes = np.array([list(note) for note in replayed.samples], np.uint8)
-    samples, labels = notes[:, SAMPLE.size :] - 128.0, notes[:, 2]
-    means = np.rint([samples[labels == label].mean(axis=0) for label in range(classes)])
-    weights, biases = replayed.weights[:-classes].reshape(classes, -1), replayed.weights[-classes:]
+def answering(run: Path, board: int, fleet: Fleet) -> Callable[[NDArray[np.uint8]], NDArray[np.float32]]:
+    """Return a function from a stream's windows to a board's distances, by its journal (SPEC.md 15.13, 15.22)."""
+    replayed = replay(FleetFolder.read(run))[board]
+    assert replayed.difference is None
+    samples = [(note[2], note[SAMPLE.size :]) for note in replayed.samples]
+    prototypes = refine(given_rows(fleet).wordings, samples)
+    classes = len(fleet.own.classes)
 
-    def confidence(windows: NDArray[np.uint8]) -> NDArray[np.float32]:
+    def taught_distances(windows: NDArray[np.uint8]) -> NDArray[np.float32]:
+        assert replayed.weights is not None
+        means = np.zeros((classes, windows.shape[1]))
+        for label in {label for label, _ in samples}:
+            means[label] = np.rint(np.mean([list(row) for other, row in samples if other == label], axis=0) - 128)
+        weights = replayed.weights[:-classes].reshape(classes, -1)
+        guessed = ((windows * FEATURE_SCALE + FEATURE_OFFSET) @ weights.T + replayed.weights[-classes:]).argmax(axis=1)
         x = windows - 128.0
-        mean = means[((windows * FEATURE_SCALE + FEATURE_OFFSET) @ weights.T + biases).argmax(axis=1)]
-        both, own, other = ((a * b).sum(axis=1).astype(np.float32) for a, b in ((x, mean), (x, x), (mean, mean)))
-        return both / np.maximum(np.sqrt(own * other), np.float32(1))
+        mean = means[guessed]
+        both, xx, mm = ((a * b).sum(axis=1).astype(np.float32) for a, b in ((x, mean), (x, x), (mean, mean)))
+        is_typed = np.isin(guessed, [prototype.label for prototype in prototypes])
+        return np.where(is_typed, np.float32(2), 1 - both / np.maximum(np.sqrt(xx * mm), np.float32(1)))
 
-    return confidence
+    def distances(windows: NDArray[np.uint8]) -> NDArray[np.float32]:
+        candidates = [taught_distances(windows)] if samples else []
+        if prototypes:
+            means, greatest = fit(prototypes, np.pad(windows, ((EARLIER, 0), (0, 0)), "edge"), EARLIER)
+            chosen = means.argmin(axis=1)
+            scales = np.array([prototype.scale for prototype in prototypes])
+            candidates.append(scales[chosen] * greatest[np.arange(len(chosen)), chosen])
+        return np.asarray(np.min(candidates, axis=0))
+
+    return distances
 
 
-def measure(
-    fleet: Fleet, lessons: Said, scenes: Mapping[str, Scene], backgrounds: Sequence[Background], draw: Draw
-) -> dict[str, list[float]]:
-    """Teach one board; return per limit the % of commands found in each scene, and each background's false alarms."""
-    limits, checked, distances = shown_limits(fleet), len(scenes) + 1, []
+def measure(fleet: Fleet, home: Home, backgrounds: Sequence[Background], draw: Draw) -> dict[str, list[float]]:
+    """Return per limit the % of commands that are found and confused in each scene, and each background's alarms."""
+    limits = shown_limits(fleet)
+    teachers = 1 if home.lessons else 0
+    checked = teachers + len(home.scenes)
+    wait_s = 2 * math.ceil((len(home.lessons) + 1) * SLOT / RATE_HZ / 2) + 6  # Two seconds are whole steps.
+    firmware = []
 
     def note(event: Event, _: Fleet) -> None:
         if event.kind == "W" and event.board == checked:
-            distances.append(event.more[0])
+            firmware.append(event.more[0])
 
     with tempfile.TemporaryDirectory() as name:
-        traces, run = Path(name, "traces"), Path(name, "run")
+        traces = Path(name, "traces")
+        run = Path(name, "run")
         traces.mkdir()
-        for board, scene in enumerate([Scene(lessons), *scenes.values()]):
-            scene.write(traces / str(board), fleet.own.classes, draw, is_taught=board == 0)
-        write_sound(traces / str(checked), backgrounds[0].start[: CHECKED_S * RATE_HZ], TAUGHT_S)
+        if home.lessons:
+            Scene(home.lessons).write(traces / "0", home.classes, draw, 0, is_taught=True)
+        for board, scene in enumerate(home.scenes.values(), teachers):
+            scene.write(traces / str(board), home.classes, draw, wait_s)
+        write_sound(traces / str(checked), backgrounds[0].start[: CHECKED_S * RATE_HZ], wait_s)
         request = TryRequest(fleet.path, fleet.overrides, None, traces, None, None, run, 0.0)
         scores = try_boards(request, lambda text: None, note).scores
-        confidence = answering(run, checked)
-    cosines = [confidence(background.windows) for background in backgrounds]
-    heard = slice(1, len(distances))  # the first window is silent
-    assert len(distances) > 100 and np.array_equal((1 - cosines[0])[heard], np.float32(distances)[heard])
+        answer = answering(run, checked, fleet)
+    distances = [answer(background.windows) for background in backgrounds]
+    heard = slice(1 + EARLIER, len(firmware))  # The first answers depend on the pause before the trace.
+    assert len(firmware) > 100 and np.array_equal(distances[0][heard], np.float32(firmware)[heard])
     figures = {}
-    for (name, scene), score in zip(scenes.items(), scores[1:], strict=False):
+    for (name, scene), score in zip(home.scenes.items(), scores[teachers:], strict=False):
         assert score.events == len(scene.said) and not score.told
         outcomes = [score.by_limit[LIMITS.index(limit)] for limit in limits]
-        figures[name] = [100 * outcome.found / score.events for outcome in outcomes]
-    for background, own in zip(backgrounds, cosines, strict=True):
-        ms = STEP_MS * np.arange(len(own))
-        alarms = [spot_events(ms, own >= np.float32(limit), own, WINDOW_MS, STEP_MS) for limit in limits]
+        figures[f"% found, {name}"] = [100 * outcome.found / score.events for outcome in outcomes]
+        figures[f"% confused, {name}"] = [100 * outcome.mistaken / score.events for outcome in outcomes]
+    for background, distance in zip(backgrounds, distances, strict=True):
+        ms = STEP_MS * np.arange(len(distance))
+        likeness = 1 - distance
+        alarms = [spot_events(ms, likeness >= np.float32(limit), likeness, WINDOW_MS, STEP_MS) for limit in limits]
         figures[f"/{background.name}"] = [len(one) for one in alarms]
     return figures
 
@@ -265,25 +357,42 @@ def report(task: str, fleet: Fleet, draws: Mapping[str, list[list[float]]], back
 
     def line(name: str, values: NDArray[np.float64]) -> None:
         each = ", ".join(f"{value:.3g}" for value in values[:, AROUND.index(0)])
-        print(f"  {name:44}{''.join(f'{mean:7.1f}' for mean in values.mean(axis=0))}   ({each})")
+        print(f"  {name:54}{''.join(f'{mean:7.1f}' for mean in values.mean(axis=0))}   ({each})")
 
-    print(f"{task + '; unknown_below:':46}{''.join(f'{limit:7.2f}' for limit in shown_limits(fleet))}   (the draws)")
+    print(f"{task + '; unknown_below:':56}{''.join(f'{limit:7.2f}' for limit in shown_limits(fleet))}   (the draws)")
     for name in (name for name in draws if not name.startswith("/")):
-        line(f"% found, {name}", np.array(draws[name]))
+        line(name, np.array(draws[name]))
     alarms = np.array([draws[f"/{background.name}"] for background in backgrounds])
-    for background, own in zip(backgrounds, alarms, strict=True):
-        line(f"alarms per hour, {background.name}, {60 * background.hours:.0f} min", own / background.hours)
+    for background, counts in zip(backgrounds, alarms, strict=True):
+        line(f"alarms per hour, {background.name}, {60 * background.hours:.0f} min", counts / background.hours)
     hours = sum(background.hours for background in backgrounds)
     line(f"alarms per hour, all {hours:.1f} h", alarms.sum(axis=0) / hours)
     most = rate_bound(alarms.sum(axis=0)[:, AROUND.index(0)].mean(), hours)
     print(f"  at most {most:.1f} per hour, with 95 % confidence", flush=True)
 
 
+def draw_home(task: str, given: argparse.Namespace, talk: Audio, turn: int, draw: Draw) -> Home:
+    """Return one draw of a task."""
+    if task == "wake words":
+        return wake_word_home(given.wake_words, talk, given.asked, draw)
+    if task == "on and off":
+        return on_off_home(given.on_off, SWITCHED[turn % len(SWITCHED)], draw)
+    if task == "one word apart":
+        return digit_home(given.digits, CLOSE[turn % len(CLOSE)], turn, given.asked, draw)
+    if task == "ten commands":
+        return digit_home(given.digits, TEN, turn, given.asked // 2, draw)
+    pairs = [PAIRS[at] for at in draw.choice(len(PAIRS), WORDS, replace=False)]
+    return digit_home(given.digits, pairs, turn, given.asked, draw)
+
+
 def main() -> None:
-    """Measure both kinds of commands."""
+    """Measure each task in each way."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--wake-words", type=Path, required=True, help="audio/ of Picovoice's wake-word benchmark")
     parser.add_argument("--digits", type=Path, required=True, help="recordings/ of the Free Spoken Digit Dataset")
+    parser.add_argument("--on-off", type=Path, required=True, help="the words' folders of Speech Commands")
+    parser.add_argument("--tasks", nargs="+", choices=TASKS, default=list(TASKS))
+    parser.add_argument("--ways", nargs="+", choices=WAYS, default=list(WAYS))
     parser.add_argument(
         "--background",
         type=Path,
@@ -303,17 +412,19 @@ def main() -> None:
         fleet = load_fleet(Path(name, "words/words.toml"), given.set)
         backgrounds = [Background.of(folder, given.minutes, fleet) for folder in given.background]
         talk = backgrounds[0].start.astype(np.float64)
-        tasks: dict[str, Callable[[int, Draw], tuple[Said, dict[str, Scene]]]] = {
-            "wake words": lambda turn, draw: wake_word_scenes(given.wake_words, talk, given.asked, draw),
-            "two digits": lambda turn, draw: digit_scenes(given.digits, turn, given.asked, draw),
-        }
-        for task, scenes_of in tasks.items():
+        chosen = [(task, way) for task in given.tasks for way in TASKS[task] if way in given.ways]
+        for task, way in chosen:
+            is_typed, taught_classes = WAYS[way]
             draws = defaultdict(list)
             for turn in range(given.draws):
                 draw = np.random.default_rng(turn)
-                for figure, values in measure(fleet, *scenes_of(turn, draw), backgrounds, draw).items():
+                home = draw_home(task, given, talk, turn, draw)
+                home = replace(home, lessons=[lesson for lesson in home.lessons if lesson[1] < taught_classes])
+                options = [f"fleet.classes={json.dumps(home.classes)}", f"fleet.typed={json.dumps(is_typed)}"]
+                figures = measure(load_fleet(fleet.path, [*given.set, *options]), home, backgrounds, draw)
+                for figure, values in figures.items():
                     draws[figure].append(values)
-            report(task, fleet, draws, backgrounds)
+            report(f"{task}, {way}", fleet, draws, backgrounds)
 
 
 if __name__ == "__main__":
