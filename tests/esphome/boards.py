@@ -22,15 +22,17 @@ PATIENCE_S = 90
 CXX = ("g++", "-std=gnu++20")
 
 
-def build(folder: Path, block: dict, python: Path = PYTHON) -> Path:
-    """Compile host.yaml with a block `gossamer:`. Builds in one folder share their objects."""
+def build(folder: Path, block: dict, python: Path = PYTHON, on_guess: str = "") -> Path:
+    """Compile host.yaml with a block `gossamer:` and further actions. Builds in one folder share their objects."""
     config = {
         "substitutions": {"components": str(COMPONENTS), "test_components": str(HERE / "components")},
         "gossamer": {"id": "fleet", "key": KEY, "journal": True, **block},
     }
     heard = "  on_guess:\n    - lambda: id(heard).publish_state(x);\n"
     options = "".join(f"  {name}: {json.dumps(value)}\n" for name, value in config["gossamer"].items())
-    text = f"substitutions: {json.dumps(config['substitutions'])}\ngossamer:\n{options}{heard}"
+    text = f"substitutions: {json.dumps(config['substitutions'])}\ngossamer:\n{options}{heard}{on_guess}"
+    if "microphone" in block:
+        text += f"packages: [!include {json.dumps(str(HERE / 'listening.yaml'))}]\n"
     (folder / "board.yaml").write_text(text + (HERE / "host.yaml").read_text())
     project = folder / ".esphome" / "build" / "board"
     if python != PYTHON:  # the newest ESPHome compiles for `host` without PlatformIO itself
@@ -106,6 +108,9 @@ class Board:
     @property
     def log(self) -> str:
         return (self.home / "log").read_text()
+
+    def values(self, entity: str) -> list:
+        return [value for name, value in self.history if name == entity]
 
     def press(self, button: str):
         print(json.dumps([button]), file=self._client.stdin)

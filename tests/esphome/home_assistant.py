@@ -2,7 +2,8 @@
 
 usage: home_assistant.py PORT
 
-Prints each state as a line of JSON, [name, value]. Reads lines of JSON: [button] presses, [action, data] calls.
+Prints each state or event as a line of JSON, [name, value].
+Reads lines of JSON: [button] presses, [action, data] calls.
 """
 
 import asyncio
@@ -22,7 +23,12 @@ async def main(port):
             await asyncio.sleep(0.1)
     entities, actions = await client.list_entities_services()
     names = {entity.key: entity.name for entity in entities}
-    client.subscribe_states(lambda state: print(json.dumps([names[state.key], state.state]), flush=True))
+
+    def show(state):
+        value = state.event_type if isinstance(state, aioesphomeapi.Event) else state.state
+        print(json.dumps([names[state.key], value]), flush=True)
+
+    client.subscribe_states(show)
     while line := await asyncio.to_thread(sys.stdin.readline):
         name, *data = json.loads(line)
         if data:

@@ -91,6 +91,10 @@ sensor:
 
 text_sensor:
   - { platform: template, id: heard, name: Heard }
+  - { platform: template, id: listening, name: Listening }
+
+switch:
+  - { platform: template, id: lights, name: Lights, optimistic: true }
 
 gossamer_model:
   model: rows.zip

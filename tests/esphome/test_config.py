@@ -19,6 +19,7 @@ from tests.esphome.conftest import COMPONENTS, KEY, ROOT, esphome
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("installed")]
 
 EXAMPLES = ROOT / "examples" / "esphome"
+NAMES = {path.stem for path in EXAMPLES.glob("*.yaml")} - {"board", "secrets", "secrets.example"}
 CHIP = "esp32: {variant: esp32s3, framework: {type: esp-idf}"
 HEAD = f"""esphome: {{name: board}}
 external_components: [{{source: {{type: local, path: "{COMPONENTS}"}}, components: [gossamer, gossamer_model]}}]
@@ -37,7 +38,16 @@ MACHINE = f"gossamer:\n  key: {KEY}\n  learn_normal: 5min\n  sensors: [fast]\n"
 MIC = """i2s_audio: {i2s_lrclk_pin: 42}
 microphone: [{platform: i2s_audio, id: mic, adc_type: external, i2s_din_pin: 41, pdm: true"""
 CAMERA = re.search(r"^psram:.*?(?=^gossamer:)", (EXAMPLES / "garage.yaml").read_text(), re.DOTALL | re.MULTILINE)[0]
+OLD_CAMERA = """esp32: {variant: esp32}
+psram:
+i2c: {id: bus, sda: 26, scl: 27}
+esp32_camera: {id: eye, i2c_id: bus, external_clock: {pin: 4}, data_pins: [13, 18, 19, 21, 36, 39, 34, 35],
+  vsync_pin: 25, href_pin: 23, pixel_clock_pin: 22}
+"""
 EYE = f"udp:\n{CAMERA}{GOOD}  camera: eye\n"
+WORDS = f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n  backbone: english_2\n"
+SPEAKER = "speaker: [{platform: i2s_audio, id: loud, dac_type: external, i2s_dout_pin: 15}]\n"
+STOP = "  on_guess:\n    - gossamer.stop_listening:\n"
 MODEL = "gossamer_model:\n  model: eye.zip\n"
 
 REFUSED = {
@@ -64,6 +74,8 @@ REFUSED = {
     "no effect without learn_normal": f"{FAST}  follow_drift: 12%\n",
     "at most 384 examples": f"{MACHINE}  follow_drift: 12%\n  keep: 400\n",
     "There is no class 'c'": f"{FAST}  on_guess:\n    - gossamer.label: c\n",
+    "gossamer.stop_listening needs a `microphone`": FAST + STOP,
+    "only for a microphone with `classes`": f"{FAST}  press_first: true\n",
     "The microphone runs at 44100 Hz": f"udp:\n{MIC}, sample_rate: 44100}}]\n{GOOD}  microphone: mic\n",
     "eye.zip is no speech embedding": f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n  backbone: eye.zip\n",
     "A camera needs a `backbone`": EYE,
@@ -82,7 +94,22 @@ REFUSED = {
     "choose an index up to 9": f"{CAMERA}{MODEL}  camera: eye\n  outputs: [{{name: Out, index: 10}}]\n",
     "needs ESPHome 2026.6 or newer, and this is 2025.12.1": f"# as 2025.12.1\n{FAST}",
 }
+
+
+def words_on(variant: str, options: str = "") -> str:
+    microphone = WORDS.replace("42", "4").replace("41, pdm: true", "5")
+    return f"{microphone}esp32: {{variant: {variant}, flash_size: 8MB{options}}}\n"
+
+
 ACCEPTED = {
+    "Speaker 'loud' cannot play": WORDS + SPEAKER,
+    "stays deaf until it restarts": WORDS + STOP + SPEAKER,
+    "`press_first: true` prevents that": f"{WORDS}  on_guess:\n    - delay: 1s\n",
+    "The ESP32-C6 has no floating-point unit, so listening takes about 76 %": words_on("esp32c6"),
+    "floating-point unit, so listening takes about 151 %": words_on("esp32c3", ", cpu_frequency: 80MHz"),
+    "The ESP32-S2 has no floating-point unit": words_on("esp32s2"),
+    "On the ESP32 a model runs without a vector unit": f"{OLD_CAMERA}{MODEL}  camera: eye\n",
+    "variant: ESP32C3\n": f"{FAST}esp32: {{variant: esp32c3}}\n",
     "add `levels: 2min` and `hold: 5min`": FAST.replace("[fast]", "[slow]"),
     "add a time such as `hold: 5min`": FAST,
     "write `backbone: english_2` and remove": f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n",
@@ -134,7 +161,7 @@ def answers(folder, python):
     cases = {expected: folder / f"case{number}.yaml" for number, expected in enumerate(REFUSED | ACCEPTED)}
     for expected, path in cases.items():
         text = (REFUSED | ACCEPTED)[expected]
-        path.write_text(text + HEAD + ("" if CHIP in text else f"{CHIP}}}\n"))
+        path.write_text(text + HEAD + ("" if "esp32: {" in text else f"{CHIP}}}\n"))
     done = esphome(str(Path(__file__).with_name("configure.py")), *cases.values(), cwd=folder, python=python)
     assert done.returncode == 0, done.stdout
     return {expected: Path(f"{path}.out").read_text() for expected, path in cases.items()}
@@ -145,9 +172,11 @@ def test_esphome_config(expected, answers):
     said = answers[expected]
     assert said.count(expected) == 1 and "Traceback" not in said, said
     assert said.split()[-1] == ("2" if expected in REFUSED else "0"), said
+    for warning in "floating-point unit", "vector unit", "cannot play":
+        assert (warning in said) == (warning in expected), said
 
 
-@pytest.mark.parametrize("name", ["washer", "vibration", "commands", "garage"])
+@pytest.mark.parametrize("name", sorted(NAMES))
 def test_an_example_generates_a_project(name, folder, python, tmp_path):
     shutil.copytree(EXAMPLES, tmp_path, dirs_exist_ok=True)
     board = tmp_path / "board.yaml"
@@ -159,7 +188,7 @@ def test_an_example_generates_a_project(name, folder, python, tmp_path):
         with (tmp_path / "washer.yaml").open("a") as file:
             file.write("  journal: true\n")
     done = esphome("compile", "--only-generate", f"{name}.yaml", cwd=tmp_path, python=python)
-    assert done.returncode == 0, done.stdout
+    assert done.returncode == 0 and "WARNING" not in done.stdout, done.stdout
     project = tmp_path / ".esphome" / "build" / name
     last = (project / "partitions.csv").read_text().splitlines()[-1]  # so that a journal does not move it
     assert re.match(r"gs_samples, 0x40, 0x0, *, 0x40000", last)

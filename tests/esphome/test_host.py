@@ -20,11 +20,13 @@ from gossamer.codegen.ir import DenseOptions
 from gossamer.spec.constants import COORDINATOR, MessageType
 from gossamer.spec.wire import Frame, pack_frame
 from tests.esphome.boards import Board, build, free_port
+from tests.esphome.conftest import ROOT
 from tests.outside import outside
 from tests.tflite.single import int8, one_operator, tflite_micro
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("installed")]
 
+MUTED_S = 2  # For so long after a lesson, boards do not act on a word.
 WEIGHTS = np.random.default_rng(1).integers(-127, 128, (3, 12))
 ROWS_MODEL = one_operator(
     "FULLY_CONNECTED",
@@ -150,20 +152,26 @@ def test_a_plug_that_reports_changes_gives_one_notice(folder, start):
     board.wait_for("Heard", "finished")
     assert time.monotonic() - ended_s > 3 and "outside its `range`" not in board.log
     assert [value for name, value in board.history[before:] if name == "Guess"] == ["finished"]
+    assert board.values("Recognized")[-1:] == ["finished"]
+
+
+def recording(folder, group, word, turn) -> str:
+    """Write one utterance as the host's microphone plays it, and return the file's path."""
+    recordings = outside("senses/data/wakewords")
+    sound, rate = soundfile.read(io.BytesIO(gzip.decompress((recordings / f"group{group}.wav.gz").read_bytes())))
+    rows = [line.split("\t") for line in (recordings / f"group{group}.txt").read_text().splitlines()]
+    begin, end = [(float(begin), float(end)) for begin, end, name in rows if name == word][turn]
+    doubled = resample_poly(sound[round(begin * rate) : round(end * rate)], 2, 1)
+    path = folder / f"{group}-{word}-{turn}"
+    np.rint(np.clip(doubled, -1, 1) * 32767).astype("<i2").tofile(path)
+    return str(path)
 
 
 def test_spoken_words_at_16_khz_through_a_backbone(folder, start, tmp_path, capsys):
-    recordings = outside("senses/data/wakewords")
     words = ("jarvis", "computer")
 
     def say(board, group, word, turn):
-        sound, rate = soundfile.read(io.BytesIO(gzip.decompress((recordings / f"group{group}.wav.gz").read_bytes())))
-        rows = [line.split("\t") for line in (recordings / f"group{group}.txt").read_text().splitlines()]
-        begin, end = [(float(begin), float(end)) for begin, end, name in rows if name == word][turn]
-        doubled = resample_poly(sound[round(begin * rate) : round(end * rate)], 2, 1)
-        path = tmp_path / f"{group}-{word}-{turn}"
-        np.rint(np.clip(doubled, -1, 1) * 32767).astype("<i2").tofile(path)
-        board.call("play_sound", path=str(path))
+        board.call("play_sound", path=recording(tmp_path, group, word, turn))
 
     project = build(folder, {"classes": words, "microphone": "mic", "backbone": "english_2"})
     boards = teacher, pupil = start(project, "a", 1), start(project, "b", 2)
@@ -175,11 +183,13 @@ def test_spoken_words_at_16_khz_through_a_backbone(folder, start, tmp_path, caps
         teacher.call("label", name=word)
         teacher.wait_for("Examples", count + 1)
     pupil.wait_for("Examples", 6)
+    time.sleep(MUTED_S)
     for word in words:
         say(pupil, 1, word, 0)  # another person
         pupil.wait_for("Guess", word)
         pupil.wait_for("Guess", "unknown")
     assert [value for name, value in pupil.history if name == "Heard" and value] == list(words)
+    assert pupil.values("Recognized") == list(words)
     teacher.call("undo")
     pupil.wait_for("Examples", 5)
     teacher.press("Undo last lesson")
@@ -192,6 +202,82 @@ def test_spoken_words_at_16_khz_through_a_backbone(folder, start, tmp_path, caps
     for board in boards:
         board.cut_power()
     assert min(replay(project, boards, tmp_path, capsys)) >= 2
+
+
+@pytest.fixture(scope="module")
+def relay(folder, tmp_path_factory):
+    """Build a board with the automation of the example relay.yaml. The recordings have other words than its classes."""
+    example = (ROOT / "examples" / "esphome" / "relay.yaml").read_text()
+    block = {"classes": ["lights on", "lights off"], "microphone": "mic", "backbone": "english_2", "press_first": True}
+    project = build(folder, block, on_guess=example.split("  on_guess:\n")[1])
+    copy = tmp_path_factory.mktemp("relay")
+    shutil.copy(project / "program", copy)
+    return copy
+
+
+def teach(board, name, path, in_earshot):
+    had = board.states["Examples"]
+    board.press(f"Teach {name}")
+    board.wait_for("Last lesson", f"Say '{name}' now")
+    for listener in in_earshot:
+        listener.call("play_sound", path=path)
+    board.wait_for("Examples", had + 1)
+    board.wait(lambda: board.states["Last lesson"].startswith(f"Taught '{name}'"))
+
+
+def test_a_word_switches_the_relay_unless_it_is_being_taught(relay, start, tmp_path):
+    boards = teacher, _ = start(relay, "a", 1), start(relay, "b", 2)
+    for board in boards:
+        board.wait_for("Peers", 1)
+    time.sleep(1.5)  # The first window fills.
+    for turn in range(3):
+        teach(teacher, "lights on", recording(tmp_path, 0, "jarvis", turn), boards)
+        time.sleep(MUTED_S)
+    for board in boards:
+        assert not board.values("Recognized") and not board.states["Lights"] and board.values("Guess") == ["unknown"]
+        board.call("play_sound", path=recording(tmp_path, 0, "jarvis", 1))
+        board.wait_for("Lights", True)
+        assert board.values("Recognized") == ["lights on"]
+
+
+def test_stopping_frees_the_microphone_and_drops_what_was_heard(relay, start, tmp_path):
+    board = start(relay, "a")
+    board.wait_for("Examples", 0)
+    word = recording(tmp_path, 0, "jarvis", 0)
+    time.sleep(1.5)
+    for turn in range(2):
+        teach(board, "lights on", recording(tmp_path, 0, "jarvis", turn), [board])
+    time.sleep(MUTED_S)
+    board.call("start_listening")  # It listens already, so one stop must still free the microphone.
+
+    def hear():
+        had = len(board.values("Recognized"))
+        began_s = time.monotonic()
+        board.call("play_sound", path=word)
+        board.wait(lambda: len(board.values("Recognized")) > had)
+        took_ms = round(1000 * (time.monotonic() - began_s))
+        time.sleep(1.5)
+        return took_ms
+
+    # The first stop cuts the word in two. At the second, its best window has passed, but it is not yet reported.
+    for after_ms in 350, hear() - 160:
+        board.call("play_and_stop", path=word, after_ms=after_ms)
+        board.wait_for("Listening", "stopped")
+        before = board.values("Recognized")
+        board.press("Teach lights off")
+        board.wait(lambda: "not listening" in board.states["Last lesson"])
+        board.call("start_listening")
+        board.call("label", name="lights off")  # It must not reach back to the word.
+        board.wait(lambda: "no complete window" in board.states["Last lesson"])
+        time.sleep(2.5)
+        assert board.values("Recognized") == before and board.states["Listening"] == "listens"
+    hear()
+
+    board.press("Teach lights off")
+    board.wait_for("Last lesson", "Say 'lights off' now")
+    board.call("play_and_stop", path=word, after_ms=100)
+    board.wait(lambda: "not listening" in board.states["Last lesson"])
+    assert board.states["Examples"] == 2
 
 
 @pytest.mark.slow

@@ -9,7 +9,8 @@
 
 namespace esphome::recording {
 
-// Plays files of 16-bit samples, and faint noise between them.
+// Plays files of 16-bit samples, and faint noise between them. Like an I2S microphone, it runs until each
+// start has had its stop.
 class Recording : public microphone::Microphone, public Component {
   public:
     explicit Recording(uint32_t rate_hz)
@@ -19,13 +20,16 @@ class Recording : public microphone::Microphone, public Component {
 
     void start() override
     {
+        ++listeners_;
         state_ = microphone::STATE_RUNNING;
         played_ms_ = millis();
     }
 
     void stop() override
     {
-        state_ = microphone::STATE_STOPPED;
+        if (--listeners_ == 0) {
+            state_ = microphone::STATE_STOPPED;
+        }
     }
 
     void play(const std::string &path)
@@ -54,6 +58,7 @@ class Recording : public microphone::Microphone, public Component {
   private:
     std::deque<int16_t> waiting_;
     uint32_t played_ms_{0};
+    int listeners_{0};
 };
 
 } // namespace esphome::recording

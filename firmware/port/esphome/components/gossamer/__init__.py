@@ -16,9 +16,9 @@ import esphome.codegen as cg
 import esphome.config_validation as cv
 import esphome.final_validate as fv
 from esphome import automation, loader
-from esphome.components import button, esp32, microphone, sensor, text_sensor
+from esphome.components import button, esp32, event, microphone, sensor, text_sensor
 from esphome.const import CONF_ID, CONF_KEY, CONF_MICROPHONE, CONF_NAME, CONF_SENSORS, CONF_UNIT_OF_MEASUREMENT
-from esphome.core import CORE, ID
+from esphome.core import CORE
 from esphome.helpers import sanitize, snake_case
 from esphome.types import ConfigType
 
@@ -28,14 +28,23 @@ loader.install_meta_finder(Path(__file__).parents[1], allowed_components=["gossa
 
 from ..gossamer_base import _inputs, check_platform
 from ..gossamer_base._bundle import Bundle, backbone_to_code, check_fit, read_bundle
+from ..gossamer_base._chips import warn_of_slow_chip
 from ..gossamer_base._inputs import CONF_CAMERA, CONF_RANGE
 from ..gossamer_base._sources import FIRMWARE, add_sources
-from . import _image, _plan
+from . import _actions, _image, _plan
+from ._actions import BOARD_NUMBER, CONF_BOARD, CONF_CLASS, Fleet, class_name, namespace
 
-AUTO_LOAD = ["gossamer_base", "sensor", "text_sensor", "button"]
+AUTO_LOAD = ["gossamer_base", "sensor", "text_sensor", "button", "event"]
 
-CONF_BACKBONE, CONF_BOARD, CONF_BUTTONS, CONF_CLASS, CONF_CLASSES = "backbone", "board", "buttons", "class", "classes"
-CONF_GUESS, CONF_JOURNAL, CONF_KEEP, CONF_LAST, CONF_ON_GUESS = "guess", "journal", "keep", "last", "on_guess"
+CONF_BACKBONE = "backbone"
+CONF_BUTTONS = "buttons"
+CONF_CLASSES = "classes"
+CONF_EVENT = "event"
+CONF_GUESS = "guess"
+CONF_JOURNAL = "journal"
+CONF_KEEP = "keep"
+CONF_ON_GUESS = "on_guess"
+CONF_PRESS_FIRST = "press_first"
 CONF_LEARN_NORMAL, CONF_TRANSPORT, CONF_UNKNOWN_BELOW = "learn_normal", "transport", "unknown_below"
 CONF_HOLD, CONF_LEVELS = "hold", "levels"
 CONF_LESSON, CONF_UNDO = "lesson", "undo"
@@ -43,10 +52,8 @@ CONF_LOW_LIGHT = "low_light"
 CONF_FOLLOW_DRIFT = "follow_drift"
 _CONF_IMAGE_ID, _CONF_KEY_ID = "image_id", "key_id"
 
-_namespace = cg.esphome_ns.namespace("gossamer")
-Fleet = _namespace.class_("Fleet", cg.Component)
-TeachButton = _namespace.class_("TeachButton", button.Button)
-UndoButton = _namespace.class_("UndoButton", button.Button)
+TeachButton = namespace.class_("TeachButton", button.Button)
+UndoButton = namespace.class_("UndoButton", button.Button)
 
 _TRANSPORTS: Final = {"udp": "UdpTransport", "espnow": "EspNowTransport", "mqtt": "MqttTransport"}
 _NORMAL_CLASSES: Final = ["normal", "anomaly"]
@@ -55,7 +62,6 @@ _KEEP_WITH_COPIES: Final = 300  # ten pictures of ten classes
 _MOTION_UNITS: Final = ("m/s²", "g", "°/s")
 _POWER_UNITS: Final = ("W", "kW", "A")
 _LOGGER: Final = logging.getLogger(__name__)
-_BOARD: Final = cv.int_range(0, 65533)
 _MEASUREMENT: Final = {"state_class": "measurement", "accuracy_decimals": 0}
 _SENSORS: Final = {
     "confidence": sensor.sensor_schema(unit_of_measurement="%", icon="mdi:gauge", **_MEASUREMENT),
@@ -94,17 +100,8 @@ def _key(value: Any) -> str:
     return text
 
 
-def _class_name(value: Any) -> str:
-    if isinstance(value, bool):
-        raise cv.Invalid('YAML reads on, off, yes and no as booleans; put the name in quotes, as in "on"')
-    name: str = cv.All(cv.string, cv.Length(min=1, max=60))(value)
-    if name in ("unknown", "unavailable"):
-        raise cv.Invalid(f"Home Assistant uses the state '{name}' itself; choose another name")
-    return name
-
-
 def _classes(value: Any) -> list[str]:
-    names: list[str] = cv.ensure_list(_class_name)(value)
+    names: list[str] = cv.ensure_list(class_name)(value)
     if not 1 <= len(names) <= 255 or len(set(names)) < len(names):
         raise cv.Invalid("Name 1 to 255 different classes, such as [open, closed]")
     return names
@@ -158,6 +155,8 @@ def _check_options(config: ConfigType) -> ConfigType:
         raise cv.Invalid("This is only for `sensors`; remove it", [CONF_LEVELS])
     if CONF_HOLD in config and CONF_MICROPHONE in config and CONF_CLASSES in config:
         raise cv.Invalid("Words and sounds are reported once each, and have no hold time; remove it", [CONF_HOLD])
+    if CONF_PRESS_FIRST in config and not (CONF_MICROPHONE in config and CONF_CLASSES in config):
+        raise cv.Invalid("This is only for a microphone with `classes`; remove it", [CONF_PRESS_FIRST])
     return config
 
 
@@ -181,6 +180,7 @@ CONFIG_SCHEMA = cv.All(
             cv.Optional(CONF_SENSORS): _inputs.sensors_schema(has_range=True),
             cv.Optional(CONF_MICROPHONE): microphone.microphone_source_schema(),
             cv.Optional(CONF_BACKBONE): cv.string_strict,
+            cv.Optional(CONF_PRESS_FIRST): cv.boolean,
             cv.Optional(CONF_LOW_LIGHT): cv.boolean,
             cv.Optional(CONF_UNKNOWN_BELOW): cv.percentage,
             cv.Optional(CONF_LEVELS): cv.All(
@@ -188,11 +188,12 @@ CONFIG_SCHEMA = cv.All(
             ),
             cv.Optional(CONF_HOLD): cv.All(cv.positive_time_period_milliseconds, cv.Range(max=cv.TimePeriod(days=1))),
             cv.Optional(CONF_KEEP): cv.int_range(min=6),
-            cv.Optional(CONF_BOARD): _BOARD,
+            cv.Optional(CONF_BOARD): BOARD_NUMBER,
             cv.Optional(CONF_TRANSPORT): cv.one_of(*_TRANSPORTS, "none", lower=True),
             cv.Optional(CONF_JOURNAL, default=False): cv.boolean,
             cv.Optional(CONF_GUESS, default={CONF_NAME: "Guess"}): text_sensor.text_sensor_schema(icon="mdi:brain"),
             **{cv.Optional(name, default={CONF_NAME: name.title()}): schema for name, schema in _SENSORS.items()},
+            cv.Optional(CONF_EVENT, default={CONF_NAME: "Recognized"}): event.event_schema(icon="mdi:brain"),
             cv.Optional(CONF_LESSON): text_sensor.text_sensor_schema(icon="mdi:school"),
             cv.Optional(CONF_UNDO): button.button_schema(UndoButton, icon="mdi:undo"),
             cv.Optional(CONF_BUTTONS): cv.valid,
@@ -291,15 +292,6 @@ def _camera_front(config: ConfigType, bundle: Bundle) -> _image.Front:
         raise cv.Invalid(str(error), [CONF_BACKBONE]) from None
 
 
-def _check_labels(part: Any, taught: list[str]) -> None:
-    """Find the actions `gossamer.label` in a part of the configuration, and refuse a class that cannot be taught."""
-    if isinstance(part, dict) and isinstance(label := part.get("gossamer.label"), dict):
-        if isinstance(name := label[CONF_CLASS], str) and name not in taught:
-            raise cv.Invalid(f"There is no class '{name}' for an action gossamer.label; it takes {', '.join(taught)}")
-    for inner in part.values() if isinstance(part, dict) else part if isinstance(part, list) else ():
-        _check_labels(inner, taught)
-
-
 def _read_backbone(name: str) -> Bundle:
     return read_bundle(name, Path(__file__).with_name(f"{name}.zip") if name in _plan.SPEECH_MODELS else None)
 
@@ -312,8 +304,14 @@ def _words_limit(bundle: Bundle | None) -> float:
     return bundle.speech[1] if bundle and bundle.speech else _WORDS_UNKNOWN_BELOW
 
 
+def _presses_first(config: ConfigType) -> bool:
+    return bool(config.get(CONF_PRESS_FIRST))
+
+
 def _final_validate(config: ConfigType) -> None:
-    _check_labels(fv.full_config.get(), config.get(CONF_CLASSES, _NORMAL_CLASSES[:1]))
+    _actions.check_labels(config.get(CONF_CLASSES, _NORMAL_CLASSES[:1]))
+    _actions.check_listening(config)
+    warn_of_slow_chip(config)
     with cv.prepend_path(CONF_BACKBONE):
         bundle = _read_backbone(config[CONF_BACKBONE]) if CONF_BACKBONE in config else None
     ranges, intervals, halves = [], [], False
@@ -349,6 +347,8 @@ def _final_validate(config: ConfigType) -> None:
             _LOGGER.info("Every brief anomaly raises an alarm; add `hold: 15s` to report only those that last")
     else:
         has_words = CONF_MICROPHONE in config
+        if has_words and CONF_ON_GUESS in config and not _presses_first(config) and CONF_PRESS_FIRST not in config:
+            _LOGGER.info("A word runs on_guess before you can press Teach; `press_first: true` prevents that")
         unknown_below = config.get(CONF_UNKNOWN_BELOW, _words_limit(bundle) if has_words else 0.0)
         if len(classes) == 1 and not unknown_below:
             fix = "set `unknown_below`, such as 70%, or add another class"
@@ -410,7 +410,7 @@ async def _transport_to_code(name: str) -> cg.MockObj:
     cg.add_define(f"USE_GOSSAMER_{name.upper()}")
     block = CORE.config[name]
     arguments = [await cg.get_variable((block[0] if isinstance(block, list) else block)[CONF_ID])]
-    return _namespace.class_(_TRANSPORTS[name]).new(*arguments, *["gossamer/esphome"] * (name == "mqtt"))
+    return namespace.class_(_TRANSPORTS[name]).new(*arguments, *["gossamer/esphome"] * (name == "mqtt"))
 
 
 def _default_last_ms(front: _image.Front) -> int:
@@ -438,6 +438,8 @@ async def to_code(config: ConfigType) -> None:
     for ends in plan.ranges:
         cg.add(fleet.add_range(*ends))
     cg.add(fleet.set_labels(CONF_MICROPHONE in config and CONF_CLASSES in config, _default_last_ms(plan.fleet.front)))
+    if _presses_first(config):
+        cg.add(fleet.set_press_first())
     if plan.fleet.hold_ms:
         cg.add(fleet.set_holds())
     if CONF_BOARD in config:
@@ -449,6 +451,7 @@ async def to_code(config: ConfigType) -> None:
     if plan.transport:
         cg.add(fleet.set_transport(await _transport_to_code(plan.transport)))
     cg.add(fleet.set_guess_text_sensor(await text_sensor.new_text_sensor(config[CONF_GUESS])))
+    cg.add(fleet.set_event(await event.new_event(config[CONF_EVENT], event_types=list(plan.fleet.classes))))
     for name in _SENSORS:
         cg.add(getattr(fleet, f"set_{name}_sensor")(await sensor.new_sensor(config[name])))
     if CONF_LESSON in config:
@@ -460,50 +463,3 @@ async def to_code(config: ConfigType) -> None:
     for entry in config.get(CONF_ON_GUESS, []):
         arguments = [(cg.std_string, "x"), (cg.float_, "confidence")]
         await automation.build_callback_automation(fleet, "add_on_guess_callback", arguments, entry)
-
-
-# --- actions ----------------------------------------------------------------------------------------------------------
-
-_ON_FLEET: Final = {cv.GenerateID(): cv.use_id(Fleet)}
-_LABEL: Final = {
-    cv.Required(CONF_CLASS): cv.templatable(_class_name),
-    cv.Optional(CONF_LAST): cv.templatable(cv.positive_time_period_milliseconds),
-}
-
-
-@automation.register_action(
-    "gossamer.label",
-    _namespace.class_("LabelAction", automation.Action),
-    cv.maybe_simple_value(_ON_FLEET | _LABEL, key=CONF_CLASS),
-    synchronous=True,
-)
-async def _label_to_code(config: ConfigType, id_: ID, template: cg.TemplateArguments, arguments: Any) -> cg.MockObj:
-    action = cg.new_Pvariable(id_, template)
-    await cg.register_parented(action, config[CONF_ID])
-    cg.add(action.set_name(await cg.templatable(config[CONF_CLASS], arguments, cg.std_string)))
-    if CONF_LAST in config:
-        cg.add(action.set_last(await cg.templatable(config[CONF_LAST], arguments, cg.uint32)))
-    return action
-
-
-@automation.register_action(
-    "gossamer.undo", _namespace.class_("UndoAction", automation.Action), cv.Schema(_ON_FLEET), synchronous=True
-)
-async def _undo_to_code(config: ConfigType, id_: ID, template: cg.TemplateArguments, arguments: Any) -> cg.MockObj:
-    action = cg.new_Pvariable(id_, template)
-    await cg.register_parented(action, config[CONF_ID])
-    return action
-
-
-@automation.register_action(
-    "gossamer.forget",
-    _namespace.class_("ForgetAction", automation.Action),
-    automation.maybe_conf(CONF_BOARD, _ON_FLEET | {cv.Optional(CONF_BOARD): cv.templatable(_BOARD)}),
-    synchronous=True,
-)
-async def _forget_to_code(config: ConfigType, id_: ID, template: cg.TemplateArguments, arguments: Any) -> cg.MockObj:
-    action = cg.new_Pvariable(id_, template)
-    await cg.register_parented(action, config[CONF_ID])
-    if CONF_BOARD in config:
-        cg.add(action.set_board(await cg.templatable(config[CONF_BOARD], arguments, cg.uint16)))
-    return action

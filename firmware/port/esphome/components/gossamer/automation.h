@@ -1,4 +1,4 @@
-// The actions and buttons of the block `gossamer:`.
+// The actions, the condition and the buttons of the block `gossamer:`.
 #pragma once
 
 #include "esphome/components/button/button.h"
@@ -40,6 +40,33 @@ template <typename... Ts> class ForgetAction : public Action<Ts...>, public Pare
     }
 };
 
+template <typename... Ts> class StartAction : public Action<Ts...>, public Parented<Fleet>
+{
+  public:
+    void play(const Ts &...) override
+    {
+        this->parent_->start_listening();
+    }
+};
+
+template <typename... Ts> class StopAction : public Action<Ts...>, public Parented<Fleet>
+{
+  public:
+    void play(const Ts &...) override
+    {
+        this->parent_->stop_listening();
+    }
+};
+
+template <typename... Ts> class IsListeningCondition : public Condition<Ts...>, public Parented<Fleet>
+{
+  public:
+    bool check(const Ts &...) override
+    {
+        return this->parent_->is_listening();
+    }
+};
+
 class TeachButton : public button::Button
 {
   public:
@@ -50,7 +77,7 @@ class TeachButton : public button::Button
   protected:
     void press_action() override
     {
-        fleet_->label(class_);
+        fleet_->teach(class_);
     }
 
   private:

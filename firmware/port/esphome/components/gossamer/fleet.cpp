@@ -22,8 +22,10 @@ static const char *const TAG = "gossamer";
 static const char *const UNKNOWN = "unknown";
 static constexpr float RANGE_COUNTS = 32768; // as in _plan.py: a sensor's range takes half of an int16
 static constexpr uint32_t BUSY_MS = 1, IDLE_MS = 50;
-static constexpr uint32_t EVENT_MS = 2000;    // for which a word is shown
-static constexpr uint32_t FIGURES_MS = 10000; // between updates of confidence and distance, while a state lasts
+static constexpr uint32_t EVENT_MS = 2000;      // for which a word is shown
+static constexpr uint32_t FIGURES_MS = 10000;   // between updates of confidence and distance, while a state lasts
+static constexpr uint32_t SPEAKING_MS = 3000;   // The time to say a word after pressing its button.
+static constexpr uint32_t HALF_WINDOW_MS = 640; // After this time, a word is in the middle of a window.
 static constexpr size_t FRAMES_PER_LOOP = 4, UNSENT_MAX = 64;
 
 static constexpr struct {
@@ -77,6 +79,16 @@ void Fleet::set_labels(bool are_events, uint32_t default_last_ms)
 void Fleet::set_holds()
 {
     holds_ = true;
+}
+
+void Fleet::set_press_first()
+{
+    presses_first_ = true;
+}
+
+void Fleet::set_event(event::Event *event)
+{
+    event_ = event;
 }
 
 void Fleet::set_board(uint16_t board)
@@ -138,7 +150,11 @@ const char *Fleet::open()
     };
     config_.on_window = [](void *ctx, const gossamer_guess_t *guess) {
         auto *self = static_cast<Fleet *>(ctx);
-        self->to_loop_.add([self, guess = *guess] { self->show_guess(guess); });
+        self->report([self, guess = *guess] { self->show_guess(guess); });
+    };
+    config_.on_trigger = [](void *ctx, uint8_t label) {
+        auto *self = static_cast<Fleet *>(ctx);
+        self->report([self, label] { self->show_trigger(label); });
     };
 #ifdef USE_HOST
     std::error_code ignored; // opening the files fails then
@@ -208,6 +224,22 @@ void Fleet::on_gap()
     gs_esphome_feed(nullptr, 0);
 }
 
+void Fleet::on_resume(uint32_t period)
+{
+    period_ = period;
+    gs_esphome_pause();
+}
+
+// Pass a result to the loop, which drops it if the board has stopped listening since it heard the sound.
+void Fleet::report(gossamer_base::Job job)
+{
+    to_loop_.add([this, period = period_, job = std::move(job)] {
+        if (period == input_->period()) {
+            job();
+        }
+    });
+}
+
 // --- ESPHome's loop -------------------------------------------------------------------------------------------------
 
 void Fleet::setup()
@@ -256,9 +288,63 @@ void Fleet::label(const std::string &name, uint32_t last_ms)
         ESP_LOGW(TAG, "There is no class '%s'; add it to `classes`", name.c_str());
         return;
     }
+    if (!is_listening()) {
+        warn_of_lesson("Refused '" + name + "', as the board is not listening; try again when it listens");
+        return;
+    }
     const auto label = static_cast<uint8_t>(found - classes_.begin());
     last_ms = last_ms ? last_ms : default_last_ms_;
+    if (input_->period() > 0) {
+        last_ms = std::min(last_ms, millis() - resumed_ms_);
+    }
     ask([label, last_ms] { return gs_esphome_label(label, last_ms); }, has_events_ ? "" : "Taught '" + name + "'");
+}
+
+void Fleet::teach(const std::string &name)
+{
+    if (!presses_first_ || !is_listening() || is_failed()) {
+        label(name);
+        return;
+    }
+    awaited_ = name;
+    ESP_LOGI(TAG, "Say '%s' now", name.c_str());
+    publish_lesson("Say '" + name + "' now");
+    ask([] { return gs_esphome_cue(SPEAKING_MS + HALF_WINDOW_MS); }, "");
+    // Another press replaces this timeout.
+    set_timeout("lesson", SPEAKING_MS + HALF_WINDOW_MS,
+                [this] { label(*std::exchange(awaited_, std::nullopt), SPEAKING_MS); });
+}
+
+void Fleet::start_listening()
+{
+    if (!is_listening()) {
+        ESP_LOGD(TAG, "Listening");
+        resumed_ms_ = millis();
+        input_->set_enabled(true);
+    }
+}
+
+void Fleet::stop_listening()
+{
+    if (!is_listening()) {
+        return;
+    }
+    ESP_LOGD(TAG, "Not listening");
+    input_->set_enabled(false);
+    to_worker_.add(gs_esphome_pause); // It completes a lesson that waits for more sound.
+    best_.label = GOSSAMER_UNKNOWN;
+    if (awaited_) {
+        cancel_timeout("lesson");
+        label(*std::exchange(awaited_, std::nullopt)); // It is refused, with the reason.
+    }
+    if (!has_events_) {
+        show_class(GOSSAMER_UNKNOWN, {});
+    }
+}
+
+bool Fleet::is_listening() const
+{
+    return input_->is_enabled();
 }
 
 void Fleet::undo()
@@ -273,7 +359,7 @@ void Fleet::forget(std::optional<uint16_t> board)
 }
 
 // Without `done`, the outcome is not known yet. It comes with the status, as does the reason for a refusal.
-static void log_answer(gossamer_err_t err, const std::string &done)
+void Fleet::show_answer(gossamer_err_t err, const std::string &done)
 {
     if (err == GOSSAMER_REFUSED || (err == GOSSAMER_OK && done.empty())) {
         return;
@@ -281,9 +367,9 @@ static void log_answer(gossamer_err_t err, const std::string &done)
     if (err == GOSSAMER_OK) {
         ESP_LOGI(TAG, "%s", done.c_str());
     } else if (err == GOSSAMER_NO_SAMPLE) {
-        ESP_LOGW(TAG, "Nothing was taught, as there is no complete window of input yet; try again shortly");
+        warn_of_lesson("Nothing was taught, as there is no complete window of input yet; try again shortly");
     } else if (err == GOSSAMER_BUSY) {
-        ESP_LOGW(TAG, "The board is busy, and took only a part of this or nothing; try again, or shorten `last`");
+        warn_of_lesson("The board is busy, and took only a part of this or nothing; try again, or shorten `last`");
     } else {
         ESP_LOGW(
             TAG,
@@ -293,11 +379,24 @@ static void log_answer(gossamer_err_t err, const std::string &done)
 
 void Fleet::ask(std::function<gossamer_err_t()> call, const std::string &done)
 {
-    const auto job = [this, call, done] { to_loop_.add([err = call(), done] { log_answer(err, done); }); };
+    const auto job = [this, call, done] { to_loop_.add([this, err = call(), done] { show_answer(err, done); }); };
     if (is_failed()) {
         ESP_LOGW(TAG, "The board does not run; the log of its start says why");
     } else if (!to_worker_.add(job)) {
-        log_answer(GOSSAMER_BUSY, done);
+        show_answer(GOSSAMER_BUSY, done);
+    }
+}
+
+void Fleet::warn_of_lesson(const std::string &text)
+{
+    ESP_LOGW(TAG, "%s", text.c_str());
+    publish_lesson(text);
+}
+
+void Fleet::publish_lesson(const std::string &text)
+{
+    if (lesson_text_sensor_) {
+        lesson_text_sensor_->publish_state(text);
     }
 }
 
@@ -308,11 +407,19 @@ void Fleet::show_guess(const gossamer_guess_t &guess)
         best_ = guess; // an event is reported some windows after its best one
     }
     if (has_events_ && guess.event != GOSSAMER_UNKNOWN) {
-        show_class(guess.event, best_.label == guess.event ? best_ : guess);
+        spotted_ = best_.label == guess.event ? best_ : guess;
         best_.label = GOSSAMER_UNKNOWN;
-        set_timeout("event", EVENT_MS, [this] { guess_text_sensor_->publish_state(UNKNOWN); });
     } else if (!has_events_ && (label != shown_ || millis() - figures_ms_ >= FIGURES_MS)) {
         show_class(label, guess);
+    }
+}
+
+void Fleet::show_trigger(uint8_t label)
+{
+    event_->trigger(classes_[label]);
+    if (has_events_) {
+        show_class(label, spotted_);
+        set_timeout("event", EVENT_MS, [this] { guess_text_sensor_->publish_state(UNKNOWN); });
     }
 }
 
@@ -331,13 +438,14 @@ void Fleet::show_class(uint8_t label, const gossamer_guess_t &guess)
     }
 }
 
-static std::string describe_lesson(uint32_t outcome, const std::string &name, const std::string &other)
+static std::string describe_lesson(uint32_t outcome, const std::string &name, const std::string &other,
+                                   bool presses_first)
 {
     switch (outcome) {
     case GS_LESSON_SILENT:
-        return "Refused '" + name +
-               "', as nothing stood out from the noise; say it closer, then press at once (steady sounds need "
-               "`unknown_below: 0%`)";
+        return "Refused '" + name + "', as nothing stood out from the noise; " +
+               (presses_first ? "press, then say it closer" : "say it closer, then press at once") +
+               " (steady sounds need `unknown_below: 0%`)";
     case GS_LESSON_DARK:
         return "Refused '" + name + "', as it is too dark; uncover the lens or add light";
     case GS_LESSON_RATE:
@@ -361,15 +469,14 @@ static std::string describe_lesson(uint32_t outcome, const std::string &name, co
 
 void Fleet::show_lesson(const gs_esphome_status_t &status)
 {
-    const std::string text = describe_lesson(status.lesson, classes_[status.taught], classes_[status.resembles]);
+    const std::string text =
+        describe_lesson(status.lesson, classes_[status.taught], classes_[status.resembles], presses_first_);
     if (status.lesson != GS_LESSON_TAUGHT && status.lesson != GS_LESSON_UNDONE) {
         ESP_LOGW(TAG, "%s", text.c_str());
     } else if (has_events_ || status.lesson == GS_LESSON_UNDONE) {
         ESP_LOGI(TAG, "%s", text.c_str());
     }
-    if (lesson_text_sensor_) {
-        lesson_text_sensor_->publish_state(text);
-    }
+    publish_lesson(text);
 }
 
 void Fleet::show_status(const gs_esphome_status_t &status)

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "esphome/components/event/event.h"
 #include "esphome/components/gossamer_base/input.h"
 #include "esphome/components/sensor/sensor.h"
 #include "esphome/components/text_sensor/text_sensor.h"
@@ -28,6 +29,8 @@ class Fleet : public Component, gossamer_base::Sink
     void add_range(float low, float high); // of the next sensor
     void set_labels(bool are_events, uint32_t default_last_ms);
     void set_holds(); // the image has a hold time
+    void set_press_first();
+    void set_event(event::Event *event);
     void set_board(uint16_t board);
     void set_backbone(const gs_backbone_t *backbone);
     void set_transport(Transport *transport);
@@ -48,6 +51,15 @@ class Fleet : public Component, gossamer_base::Sink
 
     // Teach that the last `last_ms` were of a class; 0 stands for a time that suits the input.
     void label(const std::string &name, uint32_t last_ms = 0);
+
+    // Do what a class's button does: call `label`, with `press_first` after giving the owner time to speak.
+    void teach(const std::string &name);
+
+    // Stopping frees the microphone, and nothing that it heard before is reported or taught afterwards.
+    // Both calls do nothing if the board is already in that state.
+    void start_listening();
+    void stop_listening();
+    bool is_listening() const;
 
     // Withdraw this board's last lesson, on all boards.
     void undo();
@@ -73,10 +85,16 @@ class Fleet : public Component, gossamer_base::Sink
     void on_sound(const int16_t *samples, size_t count) override;
     void on_picture(const uint8_t *pixels) override;
     void on_gap() override;
+    void on_resume(uint32_t period) override;
+    void report(gossamer_base::Job job);
 
     // In ESPHome's loop.
     void ask(std::function<gossamer_err_t()> call, const std::string &done);
+    void show_answer(gossamer_err_t err, const std::string &done);
+    void warn_of_lesson(const std::string &text);
+    void publish_lesson(const std::string &text);
     void show_guess(const gossamer_guess_t &guess);
+    void show_trigger(uint8_t label);
     void show_class(uint8_t label, const gossamer_guess_t &guess);
     void show_lesson(const gs_esphome_status_t &status);
     void show_status(const gs_esphome_status_t &status);
@@ -84,17 +102,22 @@ class Fleet : public Component, gossamer_base::Sink
     gs_esphome_config_t config_{};
     gossamer_base::Input *input_;
     Transport *transport_{nullptr};
+    event::Event *event_{nullptr};
     std::vector<const char *> classes_;
     std::vector<Range> ranges_;
     bool has_nonce_{false};
     bool has_board_{false};
     bool has_events_{false};
     bool holds_{false};
+    bool presses_first_{false};
     uint32_t default_last_ms_{0};
 
     gossamer_base::Jobs to_worker_;
     gossamer_base::Jobs to_loop_;
-    bool has_clamped_{false}; // of the worker task
+
+    // Only the worker task uses these two.
+    bool has_clamped_{false};
+    uint32_t period_{0};
 
     CallbackManager<void(std::string, float)> on_guess_;
     std::deque<std::vector<uint8_t>> unsent_;
@@ -102,9 +125,12 @@ class Fleet : public Component, gossamer_base::Sink
     uint8_t shown_{GOSSAMER_UNKNOWN};
     uint8_t announced_{GOSSAMER_UNKNOWN}; // to on_guess
     gossamer_guess_t best_{.label = GOSSAMER_UNKNOWN};
+    gossamer_guess_t spotted_{}; // The best window of the last word.
     uint32_t figures_ms_{0};
     uint32_t trouble_{0};
     uint32_t lessons_{0};
+    uint32_t resumed_ms_{0};
+    std::optional<std::string> awaited_; // The class that the owner is about to say.
 };
 
 } // namespace esphome::gossamer

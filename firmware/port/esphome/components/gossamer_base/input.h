@@ -23,6 +23,11 @@ class Sink
     {
     }                          // rows from the top, grey or RGB
     virtual void on_gap() = 0; // something is missing before what comes next
+
+    // What comes next is the first input since `Input::set_enabled(true)`.
+    virtual void on_resume(uint32_t period)
+    {
+    }
 };
 
 class Input : public Component
@@ -40,7 +45,26 @@ class Input : public Component
         jobs_ = jobs;
     }
 
+    // Stop or resume delivering; in ESPHome's loop. Stopping also drops the input that still waits for the sink.
+    void set_enabled(bool enabled);
+
+    bool is_enabled() const
+    {
+        return period_ % 2 == 0;
+    }
+
+    // Counts the stops and resumptions, so that results from before the last one can be recognized.
+    uint32_t period() const
+    {
+        return period_;
+    }
+
   protected:
+    // Switch the source on or off to match is_enabled().
+    virtual void apply_enabled()
+    {
+    }
+
     // Queue a call of the sink. A job that finds no room becomes a gap.
     void deliver(std::function<void(Sink &)> call, size_t bytes = 0);
     void deliver_gap();
@@ -49,6 +73,8 @@ class Input : public Component
     std::atomic<Jobs *> jobs_{nullptr};
     Sink *sink_{nullptr};
     std::atomic<bool> has_dropped_{false};
+    std::atomic<uint32_t> period_{0};
+    uint32_t delivered_period_{0}; // Only the worker task uses it.
 };
 
 } // namespace esphome::gossamer_base

@@ -12,12 +12,26 @@ static constexpr uint32_t WATCH_MS = 5000;
 void MicrophoneInput::setup()
 {
     source_->add_data_callback([this](const std::vector<uint8_t> &bytes) { take(bytes); });
-    source_->start();
+    is_set_up_ = true;
+    apply_enabled();
     set_interval(WATCH_MS, [this] {
         if (!source_->is_running()) {
             deliver_gap();
         }
     });
+}
+
+// ESPHome counts a microphone's listeners, and frees its I2S bus shortly after the last one has stopped.
+void MicrophoneInput::apply_enabled()
+{
+    if (!is_set_up_) {
+        return; // An automation under on_boot can run before the microphone is set up.
+    }
+    if (is_enabled()) {
+        source_->start();
+    } else {
+        source_->stop();
+    }
 }
 
 // In the microphone's task.

@@ -25,6 +25,7 @@ class MicrophoneInput : public Input
   private:
     static constexpr size_t TAPS = 23;
 
+    void apply_enabled() override;
     void take(const std::vector<uint8_t> &bytes);
     int16_t low_pass() const;
 
@@ -32,6 +33,7 @@ class MicrophoneInput : public Input
     bool halves_;
     std::array<int16_t, TAPS> last_{}; // samples, the oldest first
     bool is_odd_{false};
+    bool is_set_up_{false};
 };
 
 } // namespace esphome::gossamer_base

@@ -19,6 +19,7 @@ loader.install_meta_finder(Path(__file__).parents[1], allowed_components=["gossa
 
 from ..gossamer_base import _inputs, check_platform
 from ..gossamer_base._bundle import Bundle, backbone_to_code, check_fit, read_bundle
+from ..gossamer_base._chips import warn_of_slow_chip
 from ..gossamer_base._inputs import CONF_CAMERA
 
 AUTO_LOAD = ["gossamer_base", "sensor", "text_sensor"]
@@ -99,6 +100,7 @@ def _final_validate(config: ConfigType) -> None:
         _inputs.check_camera(config, bundle)
         _warn_of_pixel_range(bundle)
     _check_outputs(config, bundle)
+    warn_of_slow_chip(config)
     check_fit(bundle)
     _inputs.plans()[str(config[CONF_ID])] = bundle, intervals_ms
 

@@ -39,6 +39,12 @@ static void on_note(void *ctx, const uint8_t *piece, size_t len)
     (void)gs_log_add(&journal, 0, piece, len);
 }
 
+static void on_trigger(void *ctx, const gs_status_t *status, uint8_t label)
+{
+    (void)status;
+    given.on_trigger(ctx, label);
+}
+
 static bool open_journal(void)
 {
     static uint8_t room[GS_PIECE_BYTES];
@@ -57,6 +63,7 @@ const char *gs_esphome_open(const gs_esphome_config_t *config)
                             .send = on_send,
                             .log = on_log,
                             .note = given.has_journal ? on_note : NULL,
+                            .show_trigger = on_trigger,
                             .backbone = given.backbone,
                             .aead = gs_psa_aead};
     memcpy(port.nonce, given.nonce, sizeof port.nonce);
@@ -92,6 +99,16 @@ void gs_esphome_feed(const int16_t *readings, size_t count)
     }
 }
 
+void gs_esphome_pause(void)
+{
+    gs_esphome_feed(NULL, 0);
+    fleet.is_silent = false;
+    fleet.signals.trigger_count = 0;
+    if (!fleet.show.spot.is_state) {
+        fleet.show.spot.phase = GS_SPOT_IDLE;
+    }
+}
+
 void gs_esphome_look(const uint8_t *pixels)
 {
     gossamer_guess_t guess;
@@ -103,6 +120,11 @@ void gs_esphome_look(const uint8_t *pixels)
 gossamer_err_t gs_esphome_label(uint8_t label, uint32_t last_ms)
 {
     return gs_fleet_label(&fleet, label, last_ms);
+}
+
+gossamer_err_t gs_esphome_cue(uint32_t for_ms)
+{
+    return gs_fleet_cue(&fleet, for_ms);
 }
 
 gossamer_err_t gs_esphome_undo(void)

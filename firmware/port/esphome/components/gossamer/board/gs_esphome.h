@@ -16,7 +16,8 @@ typedef struct {
     void (*send)(void *ctx, const uint8_t *frame, size_t len); /* to all other boards; it may be lost */
     void (*log)(void *ctx, const char *text); /* anything but troubles and lessons, which the status has */
     void (*on_window)(void *ctx, const gossamer_guess_t *guess);
-    const uint8_t *image; /* aligned to 4; it stays in place */
+    void (*on_trigger)(void *ctx, uint8_t label); /* A word or a new state that was not caused by a lesson. */
+    const uint8_t *image;                         /* aligned to 4; it stays in place */
     size_t image_len;
     const uint8_t *key; /* 32 bytes */
     uint16_t id;
@@ -45,6 +46,12 @@ void gs_esphome_look(const uint8_t *pixels);
 gossamer_err_t gs_esphome_label(uint8_t label, uint32_t last_ms);
 gossamer_err_t gs_esphome_undo(void);
 gossamer_err_t gs_esphome_forget(uint16_t board);
+
+/* Keep this board and those that hear it from acting on a word that is taught during the next `for_ms`. */
+gossamer_err_t gs_esphome_cue(uint32_t for_ms);
+
+/* Mark a deliberate pause of the input. Unlike a gap, it is no trouble, and a word that is not yet reported is dropped. */
+void gs_esphome_pause(void);
 
 /* Take a packet from the network; those of other protocols, or for other boards, are ignored. */
 void gs_esphome_hear(const uint8_t *packet, size_t len);
