@@ -16,9 +16,9 @@ psram:
 gossamer:
   key: !secret fleet_key
   classes: [hey luna]
+  typed: true
   microphone: mic
   backbone: english_2
-  press_first: true
   on_guess:
     - voice_assistant.start:
         wake_word: !lambda return x;

@@ -1,4 +1,4 @@
-# Spoken commands on a XIAO ESP32S3 Sense. Say a word and press its "Teach" button within two seconds, three times each.
+# Spoken commands on a XIAO ESP32S3 Sense. The board knows them at once, and reports them to Home Assistant.
 esphome:
   name: commands
 
@@ -24,11 +24,9 @@ wifi:
 
 gossamer:
   key: !secret fleet_key
-  classes: [lights, blinds, stop]
+  classes: [lights on, lights off, blinds]
+  typed: true
+  say:
+    blinds: [open the blinds, blinds up]
   microphone: mic
   backbone: english_2 # the built-in speech model
-  on_guess:
-    - homeassistant.event:
-        event: esphome.spoken_command
-        data:
-          word: !lambda return x;

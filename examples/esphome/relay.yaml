@@ -35,9 +35,9 @@ udp:
 gossamer:
   key: !secret fleet_key
   classes: [lights on, lights off]
+  typed: true
   microphone: mic
   backbone: english_2
-  press_first: true
   on_guess:
     - if:
         condition:

@@ -24,9 +24,9 @@ psram:
 gossamer:
   key: !secret fleet_key
   classes: [hey luna]
+  typed: true
   microphone: { microphone: mic, channels: 1, gain_factor: 4 } # The original wake word uses this channel too.
   backbone: english_2
-  press_first: true
   on_guess:
     - voice_assistant.start:
         wake_word: !lambda return x;
@@ -119,7 +119,7 @@ light:
     id: ring
     pin: GPIO21
     chipset: WS2812
-    rgb_order: GRB
+    rgb_order: GRB # Newer versions of ESPHome call this channel_colors.
     num_leds: 12
     power_supply: ring_power
     default_transition_length: 0s

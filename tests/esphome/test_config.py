@@ -12,7 +12,9 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
+from gossamer.experiment import load_fleet
 from gossamer.fleet.folder import FleetFolder
+from gossamer.fleet.image import build_fleet_image, scaling_of
 from gossamer.models import zoo
 from tests.esphome.conftest import COMPONENTS, KEY, ROOT, esphome
 
@@ -46,9 +48,20 @@ esp32_camera: {id: eye, i2c_id: bus, external_clock: {pin: 4}, data_pins: [13, 1
 """
 EYE = f"udp:\n{CAMERA}{GOOD}  camera: eye\n"
 WORDS = f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n  backbone: english_2\n"
+TYPED = WORDS.replace("[a, b]", "[lights on, lights off]") + "  typed: true\n"
 SPEAKER = "speaker: [{platform: i2s_audio, id: loud, dac_type: external, i2s_dout_pin: 15}]\n"
 STOP = "  on_guess:\n    - gossamer.stop_listening:\n"
 MODEL = "gossamer_model:\n  model: eye.zip\n"
+# The fleet file that says what the example commands.yaml does.
+COMMANDS = """name = "commands"
+model.kind = "examples"
+link.mtu_bytes = 250
+[fleet]
+classes = ["lights on", "lights off", "blinds"]
+typed = true
+say = { blinds = ["open the blinds", "blinds up"] }
+front = { kind = "words", file = "english_2" }
+"""
 
 REFUSED = {
     "Sensor 'slow' is too slow: it updates every 60000 ms, and another every 20 ms": FAST.replace(
@@ -76,6 +89,13 @@ REFUSED = {
     "There is no class 'c'": f"{FAST}  on_guess:\n    - gossamer.label: c\n",
     "gossamer.stop_listening needs a `microphone`": FAST + STOP,
     "only for a microphone with `classes`": f"{FAST}  press_first: true\n",
+    "Typed commands need a `microphone`": f"{FAST}  typed: true\n",
+    "there is no speech model; write `backbone: english_2`": TYPED.replace("  backbone: english_2\n", ""),
+    "english_1 has no text encoder; write": TYPED.replace("english_2", "english_1"),
+    "mute.zip has no text encoder; run `gossamer models esphome` again": TYPED.replace("english_2", "mute.zip"),
+    "did you mean 'lights on'?": f"{TYPED}  say: {{light on: lamp on}}\n",
+    "or [] if it is only taught": f"{TYPED}  say: {{lights on: }}\n",
+    "sounds the same as 'lights on'": TYPED.replace("lights off", "Lights_On"),
     "The microphone runs at 44100 Hz": f"udp:\n{MIC}, sample_rate: 44100}}]\n{GOOD}  microphone: mic\n",
     "eye.zip is no speech embedding": f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n  backbone: eye.zip\n",
     "A camera needs a `backbone`": EYE,
@@ -103,6 +123,10 @@ def words_on(variant: str, options: str = "") -> str:
 
 ACCEPTED = {
     "Speaker 'loud' cannot play": WORDS + SPEAKER,
+    "With `typed: true`, boards know": WORDS,
+    "name: Teach lights off\n": TYPED,
+    "WARNING 'go' is so short": TYPED.replace("lights off", "go"),
+    "'zorblat' is not in the dictionary": TYPED.replace("lights off", "hey zorblat"),
     "stays deaf until it restarts": WORDS + STOP + SPEAKER,
     "`press_first: true` prevents that": f"{WORDS}  on_guess:\n    - delay: 1s\n",
     "The ESP32-C6 has no floating-point unit, so listening takes about 76 %": words_on("esp32c6"),
@@ -151,6 +175,7 @@ def folder(tmp_path_factory, installed):
     changed(folder, "tight.zip", ram_bytes=190_000)
     changed(folder, "half.zip", ram_bytes=150_000)
     changed(folder, "normalized.zip", input_={"scale": 0.02, "zero_point": -28})
+    shutil.copy(COMPONENTS / "gossamer" / "english_1.zip", folder / "mute.zip")
     (folder / "own.csv").write_text("app0, app, factory, , 2M\n# gs_samples, 0x40, 0, , 0x40000\n")
     (folder / "whole.csv").write_text("app0, app, factory, , 2M\ngs_samples, 0x40, 0, , 0x40000\n")
     return folder
@@ -176,6 +201,24 @@ def test_esphome_config(expected, answers):
         assert (warning in said) == (warning in expected), said
 
 
+def test_an_owners_speech_model_takes_typed_commands(tmp_path):
+    speech = ROOT / "models" / "speech"
+    # With one more byte the model is the same, but the built-in encoder no longer belongs to it.
+    model = (speech / "english_2.tflite").read_bytes() + b"\0"
+    encoder = (speech / "english_2.text").read_bytes()
+    encoder = encoder[:4] + zlib.crc32(model).to_bytes(4, "little") + encoder[8:-4]
+    (tmp_path / "mine.tflite").write_bytes(model)
+    (tmp_path / "mine.text").write_bytes(encoder + zlib.crc32(encoder).to_bytes(4, "little"))
+    assert main(["models", "esphome", str(tmp_path / "mine.tflite"), "-o", str(tmp_path / "mine.zip")]) == 0
+    (tmp_path / "board.yaml").write_text(f"{TYPED.replace('english_2', 'mine.zip')}{HEAD}{CHIP}}}\n")
+    done = esphome("compile", "--only-generate", "board.yaml", cwd=tmp_path)
+    assert done.returncode == 0, done.stdout
+    folder = tmp_path / ".esphome" / "build" / "board" / "gossamer-fleet"
+    fleet = FleetFolder.read(folder)
+    assert fleet.fleet.own.commands.names == ["lights on", "lights off"]
+    assert build_fleet_image(fleet.fleet, scaling=scaling_of(fleet.image)) == fleet.image
+
+
 @pytest.mark.parametrize("name", sorted(NAMES))
 def test_an_example_generates_a_project(name, folder, python, tmp_path):
     shutil.copytree(EXAMPLES, tmp_path, dirs_exist_ok=True)
@@ -188,7 +231,7 @@ def test_an_example_generates_a_project(name, folder, python, tmp_path):
         with (tmp_path / "washer.yaml").open("a") as file:
             file.write("  journal: true\n")
     done = esphome("compile", "--only-generate", f"{name}.yaml", cwd=tmp_path, python=python)
-    assert done.returncode == 0 and "WARNING" not in done.stdout, done.stdout
+    assert done.returncode == 0 and not re.search("cannot play|stays deaf|is so short", done.stdout), done.stdout
     project = tmp_path / ".esphome" / "build" / name
     last = (project / "partitions.csv").read_text().splitlines()[-1]  # so that a journal does not move it
     assert re.match(r"gs_samples, 0x40, 0x0, *, 0x40000", last)
@@ -198,3 +241,6 @@ def test_an_example_generates_a_project(name, folder, python, tmp_path):
     if name == "commands":
         fleet = FleetFolder.read(project / "gossamer-fleet").fleet.own
         assert fleet.unknown_below == fleet.front.file.speech.unknown_below and "built-in speech" not in done.stdout
+        (tmp_path / "commands.toml").write_text(COMMANDS)
+        expected = build_fleet_image(load_fleet(tmp_path / "commands.toml"))
+        assert (project / "gossamer-fleet" / "experiment.bin").read_bytes() == expected

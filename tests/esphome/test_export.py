@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 import zipfile
 
 import pytest
@@ -11,6 +12,7 @@ from gossamer.cli import main
 from gossamer.codegen._formats.write import write
 from gossamer.codegen.ir import DType, Options
 from gossamer.models import zoo
+from tests.esphome.conftest import ROOT
 from tests.tflite.single import one_operator, plain
 
 
@@ -25,6 +27,14 @@ def test_the_file_describes_the_model(tmp_path):
         assert archive.read("model.tflite") == model.read_bytes()
     assert (about["input"]["shape"], about["output"]["shape"]) == ([1, 64], [1, 10])
     assert "q8/gs_q8_dense.c" in about["targets"]["portable"]["kernels"]
+
+
+@pytest.mark.long
+def test_the_text_encoder_of_another_model_is_refused(tmp_path, capsys):
+    shutil.copy(ROOT / "models" / "speech" / "english_1.tflite", tmp_path / "mine.tflite")
+    shutil.copy(ROOT / "models" / "speech" / "english_2.text", tmp_path / "mine.text")
+    assert main(["models", "esphome", str(tmp_path / "mine.tflite"), "-o", str(tmp_path / "mine.zip")]) == 2
+    assert "mine.text belongs to another model" in capsys.readouterr().err
 
 
 @pytest.mark.long

@@ -206,36 +206,44 @@ def test_spoken_words_at_16_khz_through_a_backbone(folder, start, tmp_path, caps
 
 @pytest.fixture(scope="module")
 def relay(folder, tmp_path_factory):
-    """Build a board with the automation of the example relay.yaml. The recordings have other words than its classes."""
+    """Build a board with the automation of the example relay.yaml. Its classes are said as the recordings' words."""
     example = (ROOT / "examples" / "esphome" / "relay.yaml").read_text()
-    block = {"classes": ["lights on", "lights off"], "microphone": "mic", "backbone": "english_2", "press_first": True}
+    block = {"classes": ["lights on", "lights off"], "microphone": "mic", "backbone": "english_2"}
+    block["say"] = {"lights on": "jarvis", "lights off": ["lights off", "computer"]}
     project = build(folder, block, on_guess=example.split("  on_guess:\n")[1])
     copy = tmp_path_factory.mktemp("relay")
     shutil.copy(project / "program", copy)
     return copy
 
 
-def teach(board, name, path, in_earshot):
-    had = board.states["Examples"]
-    board.press(f"Teach {name}")
-    board.wait_for("Last lesson", f"Say '{name}' now")
-    for listener in in_earshot:
-        listener.call("play_sound", path=path)
-    board.wait_for("Examples", had + 1)
-    board.wait(lambda: board.states["Last lesson"].startswith(f"Taught '{name}'"))
+def test_typed_commands_switch_the_relay_at_the_first_start(relay, start, tmp_path):
+    board = start(relay, "a")
+    board.wait_for("Examples", 0)
+    time.sleep(1.5)  # The first window fills.
+    for group, word in (0, "alexa"), (0, "jarvis"), (0, "computer"), (1, "jarvis"):
+        board.call("play_sound", path=recording(tmp_path, group, word, 0))
+        time.sleep(3)
+    board.wait(lambda: board.values("Lights") == [False, True, False, True])
+    assert board.values("Recognized") == ["lights on", "lights off", "lights on"] and board.states["Examples"] == 0
+    assert 50 < board.states["Confidence"] <= 100
 
 
-def test_a_word_switches_the_relay_unless_it_is_being_taught(relay, start, tmp_path):
+def test_no_board_obeys_a_word_that_is_being_taught(relay, start, tmp_path):
     boards = teacher, _ = start(relay, "a", 1), start(relay, "b", 2)
     for board in boards:
         board.wait_for("Peers", 1)
     time.sleep(1.5)  # The first window fills.
-    for turn in range(3):
-        teach(teacher, "lights on", recording(tmp_path, 0, "jarvis", turn), boards)
-        time.sleep(MUTED_S)
+    teacher.press("Teach lights on")
+    teacher.wait_for("Last lesson", "Say 'lights on' now")
+    for board in boards:
+        board.call("play_sound", path=recording(tmp_path, 0, "jarvis", 0))
+    for board in boards:
+        board.wait_for("Examples", 1)
+    teacher.wait(lambda: teacher.states["Last lesson"].startswith("Taught 'lights on'"))
+    time.sleep(MUTED_S)
     for board in boards:
         assert not board.values("Recognized") and not board.states["Lights"] and board.values("Guess") == ["unknown"]
-        board.call("play_sound", path=recording(tmp_path, 0, "jarvis", 1))
+        board.call("play_sound", path=recording(tmp_path, 0, "jarvis", 0))
         board.wait_for("Lights", True)
         assert board.values("Recognized") == ["lights on"]
 
@@ -244,10 +252,7 @@ def test_stopping_frees_the_microphone_and_drops_what_was_heard(relay, start, tm
     board = start(relay, "a")
     board.wait_for("Examples", 0)
     word = recording(tmp_path, 0, "jarvis", 0)
-    time.sleep(1.5)
-    for turn in range(2):
-        teach(board, "lights on", recording(tmp_path, 0, "jarvis", turn), [board])
-    time.sleep(MUTED_S)
+    time.sleep(1.5)  # The first window fills.
     board.call("start_listening")  # It listens already, so one stop must still free the microphone.
 
     def hear():
@@ -277,7 +282,7 @@ def test_stopping_frees_the_microphone_and_drops_what_was_heard(relay, start, tm
     board.wait_for("Last lesson", "Say 'lights off' now")
     board.call("play_and_stop", path=word, after_ms=100)
     board.wait(lambda: "not listening" in board.states["Last lesson"])
-    assert board.states["Examples"] == 2
+    assert board.states["Examples"] == 0
 
 
 @pytest.mark.slow

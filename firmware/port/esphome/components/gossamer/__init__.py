@@ -31,7 +31,7 @@ from ..gossamer_base._bundle import Bundle, backbone_to_code, check_fit, read_bu
 from ..gossamer_base._chips import warn_of_slow_chip
 from ..gossamer_base._inputs import CONF_CAMERA, CONF_RANGE
 from ..gossamer_base._sources import FIRMWARE, add_sources
-from . import _actions, _image, _plan
+from . import _actions, _commands, _image, _plan
 from ._actions import BOARD_NUMBER, CONF_BOARD, CONF_CLASS, Fleet, class_name, namespace
 
 AUTO_LOAD = ["gossamer_base", "sensor", "text_sensor", "button", "event"]
@@ -157,6 +157,7 @@ def _check_options(config: ConfigType) -> ConfigType:
         raise cv.Invalid("Words and sounds are reported once each, and have no hold time; remove it", [CONF_HOLD])
     if CONF_PRESS_FIRST in config and not (CONF_MICROPHONE in config and CONF_CLASSES in config):
         raise cv.Invalid("This is only for a microphone with `classes`; remove it", [CONF_PRESS_FIRST])
+    _commands.check_input(config, CONF_CLASSES in config)
     return config
 
 
@@ -165,6 +166,7 @@ CONFIG_SCHEMA = cv.All(
     _add_lesson_entities,
     cv.COMPONENT_SCHEMA.extend(
         _inputs.INPUT_SCHEMA,
+        _commands.SCHEMA,
         {
             cv.GenerateID(): cv.declare_id(Fleet),
             cv.GenerateID(_CONF_IMAGE_ID): cv.declare_id(cg.uint32),
@@ -304,8 +306,16 @@ def _words_limit(bundle: Bundle | None) -> float:
     return bundle.speech[1] if bundle and bundle.speech else _WORDS_UNKNOWN_BELOW
 
 
-def _presses_first(config: ConfigType) -> bool:
-    return bool(config.get(CONF_PRESS_FIRST))
+def _presses_first(config: ConfigType, fleet: _image.Fleet) -> bool:
+    """Tell whether Teach is pressed before speaking. A typed command would be obeyed before a later press."""
+    return bool(config.get(CONF_PRESS_FIRST, fleet.wordings))
+
+
+def _with_words(fleet: _image.Fleet, config: ConfigType, bundle: Bundle | None) -> _image.Fleet:
+    fleet = _commands.with_commands(fleet, config, bundle)
+    if CONF_ON_GUESS in config and CONF_PRESS_FIRST not in config and not _presses_first(config, fleet):
+        _LOGGER.info("A word runs on_guess before you can press Teach; `press_first: true` prevents that")
+    return fleet
 
 
 def _final_validate(config: ConfigType) -> None:
@@ -347,17 +357,18 @@ def _final_validate(config: ConfigType) -> None:
             _LOGGER.info("Every brief anomaly raises an alarm; add `hold: 15s` to report only those that last")
     else:
         has_words = CONF_MICROPHONE in config
-        if has_words and CONF_ON_GUESS in config and not _presses_first(config) and CONF_PRESS_FIRST not in config:
-            _LOGGER.info("A word runs on_guess before you can press Teach; `press_first: true` prevents that")
         unknown_below = config.get(CONF_UNKNOWN_BELOW, _words_limit(bundle) if has_words else 0.0)
         if len(classes) == 1 and not unknown_below:
             fix = "set `unknown_below`, such as 70%, or add another class"
             raise cv.Invalid(f"With one class, the board would answer it to everything; {fix}", [CONF_CLASSES])
         fleet = _image.Fleet(classes, front, has_words, keep, unknown_below, nearest=CONF_LEVELS in config)
+        if has_words:
+            fleet = _with_words(fleet, config, bundle)
     if CONF_HOLD in config:
         fleet = replace(fleet, hold_ms=config[CONF_HOLD].total_milliseconds)
     _check_partitions(config)
-    check_fit(bundle, _plan.heap_bytes(front, len(classes), keep), sum(_partitions(config).values()))
+    heap_bytes = _plan.heap_bytes(front, len(classes), keep, len(fleet.wordings))
+    check_fit(bundle, heap_bytes, sum(_partitions(config).values()))
     _inputs.plans()[str(config[CONF_ID])] = _Plan(fleet, bundle, _transport(config), ranges, intervals, halves)
 
 
@@ -391,9 +402,12 @@ def _add_firmware(config: ConfigType) -> None:
 def _write_fleet_folder(plan: _Plan) -> None:
     folder = CORE.relative_build_path("gossamer-fleet")
     folder.mkdir(parents=True, exist_ok=True)
-    for name, content in (
-        plan.fleet.folder() | ({"backbone.tflite": plan.bundle.tflite} if plan.bundle else {})
-    ).items():
+    files = plan.fleet.folder()
+    if plan.bundle:
+        files["backbone.tflite"] = plan.bundle.tflite
+    if plan.bundle and plan.bundle.text_encoder:
+        files["backbone.text"] = plan.bundle.text_encoder
+    for name, content in files.items():
         (folder / name).write_bytes(content)
 
 
@@ -438,7 +452,7 @@ async def to_code(config: ConfigType) -> None:
     for ends in plan.ranges:
         cg.add(fleet.add_range(*ends))
     cg.add(fleet.set_labels(CONF_MICROPHONE in config and CONF_CLASSES in config, _default_last_ms(plan.fleet.front)))
-    if _presses_first(config):
+    if _presses_first(config, plan.fleet):
         cg.add(fleet.set_press_first())
     if plan.fleet.hold_ms:
         cg.add(fleet.set_holds())

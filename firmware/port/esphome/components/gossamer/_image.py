@@ -8,6 +8,7 @@ from __future__ import annotations
 import importlib.util
 import json
 import struct
+import sys
 import zlib
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -15,7 +16,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, Final
 
-_SPEC: Final = Path(__file__).resolve().parents[5] / "gossamer" / "spec"
+_PACKAGE: Final = Path(__file__).resolve().parents[5] / "gossamer"
 MTU_BYTES: Final = 250  # of ESP-NOW; the same for all transports, so that they can be changed
 _PEERS: Final = 4
 _BOARDS: Final = 65534
@@ -32,16 +33,20 @@ _WORDS: Final = {
 }
 
 
-def _load(name: str) -> ModuleType:
-    """Load a module of `gossamer.spec` by its path, because importing the package needs numpy."""
-    spec = importlib.util.spec_from_file_location(f"_gossamer_{Path(name).stem}", _SPEC / name)
+def load(path: str) -> ModuleType:
+    """Load a module or a subpackage of `gossamer` by its path, because importing all of it needs numpy."""
+    name = "_gossamer_" + path.removesuffix(".py").removesuffix("/__init__").replace("/", "_")
+    spec = importlib.util.spec_from_file_location(name, _PACKAGE / path)
     assert spec and spec.loader
     module = importlib.util.module_from_spec(spec)
+    sys.modules[name] = module  # Relative imports look for their package there.
     spec.loader.exec_module(module)
     return module
 
 
-constants, tables = _load("constants.py"), _load("_fronts/_tables.py")
+constants = load("spec/constants.py")
+tables = load("spec/_fronts/_tables.py")
+_given = load("spec/_given.py")
 
 
 @dataclass(frozen=True)
@@ -79,6 +84,8 @@ class Fleet:
     hold_ms: int = 0
     nearest: bool = False
     drift_percent: int = 0
+    command_options: dict[str, Any] = field(default_factory=dict)  # These are `typed`, `say` and `pronounce`.
+    wordings: Sequence[tuple[int, bytes]] = ()  # The label and the prototype of each typed wording.
 
     def image(self) -> bytes:
         """Return the image."""
@@ -119,13 +126,14 @@ class Fleet:
             "LEARNER": struct.pack("<If", learner, self.unknown_below) + own,
             "HOLD": struct.pack("<I", self.hold_ms) if self.hold_ms else b"",
             "DRIFT": struct.pack("<I", self.drift_percent) if self.drift_percent else b"",
+            "GIVEN": _given.GivenRows(wordings=self.wordings).pack(),
         }
 
     def fleet_file(self) -> str:
         """Return the fleet file of this fleet. It names a folder of traces that does not exist."""
         front = {name: getattr(self.front, name) for name in ("kind", "channels", "rate_hz", "window", "step")}
         front |= {"mean_of": self.front.mean_of, **self.front.options}
-        fleet: dict[str, Any] = {"scaling": "traces", "keep": self.keep}
+        fleet: dict[str, Any] = {"scaling": "traces", "keep": self.keep, **self.command_options}
         if self.learn_normal_s:
             fleet["learn_normal_s"] = self.learn_normal_s
         else:
@@ -146,7 +154,7 @@ class Fleet:
         lines = ['name = "esphome"']
         for name, section in sections.items():
             lines += ["", f"[{name}]"]
-            lines += [f"{key} = {json.dumps(value, ensure_ascii=False)}" for key, value in section.items()]
+            lines += [f"{key} = {_toml(value)}" for key, value in section.items()]
         return "\n".join(lines) + "\n"
 
     def folder(self) -> dict[str, bytes]:
@@ -157,6 +165,12 @@ class Fleet:
             "fleet-file.toml": self.fleet_file().encode(),
             "fleet.json": info.encode(),
         }
+
+
+def _toml(value: Any) -> str:
+    if isinstance(value, dict):
+        return "{" + ", ".join(f"{_toml(key)} = {_toml(entry)}" for key, entry in value.items()) + "}"
+    return json.dumps(value, ensure_ascii=False)
 
 
 def _floats(values: Sequence[float]) -> bytes:

@@ -132,9 +132,10 @@ def most_examples(features: int) -> int:
     return min(int(constants.EXAMPLES_MAX), 52 * max(0, 4084 // (36 + features + -features % 4) - 1))
 
 
-def heap_bytes(front: Front, classes: int, keep: int) -> int:
+def heap_bytes(front: Front, classes: int, keep: int, wordings: int = 0) -> int:
     """Estimate what a board allocates: examples, recent windows, the solver's floats, and the front end's room."""
     features, is_sound = len(front.mean), front.rate_hz == tables.RATE_HZ
     room = 12_000 if is_sound else front.channels if front.window == 1 else 4 * front.channels * front.window
     room += 41 * constants.PICTURE_COPIES * features if front.has_low_light else 0  # the copies of those windows
+    room += wordings * (features + 1)
     return (keep + (136 if is_sound else 40)) * (features + 40) + 4 * features * (2 * classes + 5) + room + 8000

@@ -20,6 +20,7 @@ from esphome.core import CORE
 from ._sources import FIRMWARE, add_sources
 
 _FORMAT: Final = 2
+_TEXT_ENCODER: Final = "model.text"
 _EXPORT: Final = "export it with `gossamer models esphome MODEL -o FILE.zip`"
 _UPDATE: Final = "comes from a newer Gossamer; update the component with `refresh: 0s` under external_components"
 _SIDE_MIN: Final = 8  # of a picture; [1, 128, 6, 1] is a window of six sensors
@@ -46,6 +47,7 @@ class Bundle:
     ram_bytes: int
     flash_bytes: int
     speech: tuple[int, float] | None = None  # of a speech model that states them: outputs to average, and its limit
+    text_encoder: bytes | None = None  # The file with which a speech model's commands can be typed.
 
     @property
     def crc(self) -> int:
@@ -97,6 +99,7 @@ def _bundle(name: str, archive: zipfile.ZipFile, about: dict[str, Any], target: 
         code["ram_bytes"],
         code["flash_bytes"],
         (speech["pooled"], speech["unknown_below"]) if speech else None,
+        archive.read(_TEXT_ENCODER) if _TEXT_ENCODER in archive.namelist() else None,
     )
 
 
