@@ -10,10 +10,12 @@ from typing import Final
 
 from .commands import Wording
 from .encoding import TextEncoder
+from .pronouncing import pronounce
 
 SHORTEST_PHONEMES: Final = 5
-LONGEST_S: Final = 1.3
-CLOSEST_COSINE: Final = 0.93
+LONGEST_S: Final = 1.15
+CLOSEST_COSINE: Final = 0.96
+_APART_COSINE: Final = 0.86
 _VOWELS: Final = {
     **{"AA": "ah", "AE": "a", "AH": "uh", "AO": "aw", "AW": "ow", "AY": "eye", "EH": "eh", "ER": "er"},
     **{"EY": "ay", "IH": "ih", "IY": "ee", "OW": "oh", "OY": "oy", "UH": "uu", "UW": "oo"},
@@ -22,8 +24,8 @@ _CONSONANTS: Final = {"DH": "th", "HH": "h", "JH": "j"}  # The others are spelle
 # Most of what people say to each other consists of these words.
 COMMON_WORDS: Final = frozenset(
     """a about all am and are at be but can come did do don't for get go going good got have he hello here hey hi how i
-    i'm if in is it it's just know like me my no not now of oh ok okay please right see she so sorry thank thanks that
-    that's the there they think this to want was we well what what's with yeah yes you your""".split()
+    i'm if in is it it's just know like me my no not now of oh ok okay please really right see she so sorry thank thanks
+    that that's the there they think this to want was we well what what's with yeah yes you your""".split()
 )
 
 
@@ -42,7 +44,7 @@ def advise(wordings: Sequence[Wording], encoder: TextEncoder) -> Iterator[str]:
     for (first, one), (second, other) in combinations(zip(wordings, prototypes, strict=True), 2):
         if first.label != second.label and _cosine(one, other) > CLOSEST_COSINE:
             pair = f"{first.text!r} and {second.text!r}"
-            yield f"{pair} sound so alike that boards will confuse them; {_apart(first, second)}"
+            yield f"{pair} sound so alike that boards will confuse them; {_apart(first, second, encoder)}"
 
 
 def _problem(wording: Wording, encoder: TextEncoder) -> str | None:
@@ -50,9 +52,9 @@ def _problem(wording: Wording, encoder: TextEncoder) -> str | None:
     if (seconds := encoder.seconds(wording.phonemes)) > LONGEST_S:
         shorter = _shortened(wording, encoder)
         fix = f"shorten it, for example to {shorter!r}" if shorter else "choose a shorter word"
-        return f"takes about {seconds:.1f} s to say, so it does not fit the window and will be missed; {fix}"
+        return f"takes about {seconds:.1f} s to say, so it will often not fit the window; {fix}"
     if len(wording.phonemes) < SHORTEST_PHONEMES:
-        return f"is so short that other sounds will be taken for it; add a word, as in {_lengthened(words)!r}"
+        return f"is so short that it will be missed, or heard in other sounds; add a word, as in {_lengthened(words)!r}"
     if all(word in COMMON_WORDS for word in words):
         return f"is common in talk, so it will raise false alarms; add a rarer word, as in {_lengthened(words)!r}"
     return None
@@ -70,17 +72,16 @@ def _shortened(wording: Wording, encoder: TextEncoder) -> str | None:
     return " ".join(word.text for word in words) or None
 
 
-def _apart(first: Wording, second: Wording) -> str:
-    """Suggest moving the word that differs to the front, which changes the whole rhythm of one command."""
-    shared = {word.text for word in first.words}
-    different = [word.text for word in second.words if word.text not in shared]
+def _apart(first: Wording, second: Wording, encoder: TextEncoder) -> str:
+    """Suggest a change to the second wording that fits the window, and that boards can tell from the first."""
     words = [word.text for word in second.words]
-    reordered = different + [word for word in words if word in shared]
-    if reordered == words:
-        reordered = [word for word in words if word in shared] + different
-    if reordered == words:
-        return "choose another word for one of them"
-    return f"reword one of them, for example as {' '.join(reordered)!r}"
+    rare = [word for word in words if word not in _COMMON]
+    kept = encoder.prototype(first.phonemes)
+    for text in " ".join(rare or words), _lengthened(words), _lengthened(words[-1:]):
+        changed = second._replace(text=text, words=pronounce(text, {}))
+        if not _problem(changed, encoder) and _cosine(kept, encoder.prototype(changed.phonemes)) < _APART_COSINE:
+            return f"reword the second, for example as {text!r}"
+    return "choose other words for one of them"
 
 
 def _cosine(a: Sequence[int], b: Sequence[int]) -> float:

@@ -108,7 +108,7 @@ export class Commands {
   #problem({ words, phonemes }) {
     const { longestS, shortestPhonemes, commonWords } = this.#limits;
     if (this.#encoder.seconds(phonemes) > longestS) return "takes too long to say, so boards will miss it. Shorten it.";
-    if (phonemes.length < shortestPhonemes) return "is so short that other sounds will be taken for it. Add a word.";
+    if (phonemes.length < shortestPhonemes) return "is so short that it will be missed, or heard in other sounds. Add a word.";
     if (words.every(({ text }) => commonWords.includes(text))) {
       return "is common in talk, so it will raise false alarms. Add a rarer word.";
     }
