@@ -43,8 +43,7 @@ def write_site(fleets: Sequence[Fleet], folder: Path, say: Callable[[str], None]
         check_runnable(fleet)
     need_zig()
     shutil.copytree(_HERE / "runtime", folder / "runtime", dirs_exist_ok=True, copy_function=shutil.copyfile)
-    if (_HERE / "page").exists():
-        shutil.copytree(_HERE / "page", folder, dirs_exist_ok=True, copy_function=shutil.copyfile)
+    shutil.copytree(_HERE / "page", folder, dirs_exist_ok=True, copy_function=shutil.copyfile)
     for name in _SHARED_WITH_REPORTS:
         (folder / name).write_text(asset(name), "utf-8", newline="\n")
     listed = [_write_fleet(fleet, folder / str(number), say) for number, fleet in enumerate(fleets)]
