@@ -144,6 +144,39 @@ def test_a_lesson_survives_a_reload_works_at_another_rate_and_can_be_saved_and_d
     visitor.boards_hold(0, 0, 0)
 
 
+def test_a_typed_command_needs_no_lesson_and_a_guessed_pronunciation_can_be_corrected(visit: Visit) -> None:
+    visitor = visit()
+    visitor.add(WORD, is_typed=True)
+    visitor.sees("#outcome", "All boards know")
+    visitor.press("Start listening")
+    visitor.boards_show("answer", [WORD] * 3)
+    visitor.boards_hold(0, 0, 0)
+    visitor.press("Stop")
+
+    visitor.add("привет", is_typed=True)
+    visitor.sees("#outcome", "alphabet")
+    visitor.add("go", is_typed=True)
+    visitor.sees("#classes .warning", "short")
+    visitor.add("hello zorblax", is_typed=True)
+    sounds = visitor.tab.get_by_label("“zorblax” is")
+    assert sounds.input_value().startswith("Z ")
+    sounds.fill("z ao r b l ey k s")
+    sounds.press("Enter")
+    visitor.sees("#outcome", "this pronunciation")
+    assert sounds.input_value() == "Z AO R B L EY K S"
+
+
+def test_the_leds_and_lamps_follow_the_firmware(visit: Visit) -> None:
+    visitor = visit()
+    visitor.boards_show("pins", ["pin 4 off"] * 3)
+    visitor.teach("lights on")
+    visitor.boards_show("pins", ["pin 4 on"] * 3)
+    # The teacher's LED is white while it listens and then green, and its neighbours' is blue when the lesson arrives.
+    teacher, *others = visitor.tab.evaluate("lights.map((colors) => [...colors])")
+    assert teacher[:2] == ["rgb(255 255 255)", "rgb(0 255 0)"]
+    assert all("rgb(0 0 255)" in colors and "rgb(0 255 0)" not in colors for colors in others)
+
+
 def test_the_boards_learn_from_the_camera(visit: Visit) -> None:
     visitor = visit(query="?fleet=camera")
     visitor.teach("cup")
@@ -244,7 +277,7 @@ def test_an_unplugged_microphone_or_a_hidden_tab_cancels_only_the_lesson_in_prog
 
 
 def test_a_microphone_that_never_delivers_is_given_up(visit: Visit) -> None:
-    stall = """AudioWorkletNode = class extends GainNode { port = {} };
+    stall = """AudioWorkletNode = function (context) { return Object.assign(new GainNode(context), { port: {} }) };
     const repeat = setInterval;
     setInterval = (run, ms) => repeat(run, ms / 10);"""
     visitor = visit(script=stall)

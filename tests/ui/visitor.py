@@ -37,11 +37,15 @@ window.setHidden = (value) => {
   document.dispatchEvent(new Event("visibilitychange"));
 };
 window.flights = new Set();
+window.lights = [new Set(), new Set(), new Set()];
 new MutationObserver(() => {
   for (const { style } of document.querySelectorAll(".link.moves")) {
     flights.add(`${style.getPropertyValue("--from")} to ${style.getPropertyValue("--to")}`);
   }
-}).observe(document, { childList: true, subtree: true });
+  document.querySelectorAll("#boards figure").forEach((figure, board) => {
+    if (figure.classList.contains("lit")) lights[board].add(figure.style.getPropertyValue("--led"));
+  });
+}).observe(document, { childList: true, attributes: true, subtree: true });
 """
 
 
@@ -141,7 +145,7 @@ class Visitor:
 
     def boards_show(self, part: str, texts: Sequence[str]) -> None:
         """Wait until this part of the three boards shows these texts at the same moment."""
-        shown = f"[...document.querySelectorAll('#boards .{part}')].map((part) => part.textContent)"
+        shown = f"[...document.querySelectorAll('#boards .{part}')].map((part) => part.textContent.trim())"
         try:
             self.tab.wait_for_function(f"(texts) => String({shown}) === String(texts)", arg=list(texts), polling=100)
         except Exception as error:

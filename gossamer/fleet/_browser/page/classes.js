@@ -1,7 +1,7 @@
 // The list of classes, in which the visitor adds, renames, removes and teaches them.
 
 import { lessonsOfClass } from "./counts.js";
-import { byId, classColor, counted, fromTemplate, quoted, setAvailable, setText } from "./dom.js";
+import { byId, classColor, counted, element, fromTemplate, quoted, setAvailable, setText } from "./dom.js";
 import { report } from "./teaching.js";
 
 export class ClassList {
@@ -57,7 +57,7 @@ export class ClassList {
     if (focused >= 0) (controls()[focused] ?? byId("new-name")).focus();
   }
 
-  #row({ name, pronounced = [] }, label) {
+  #row({ name, pronounced, warnings }, label) {
     const row = fromTemplate("class");
     row.style.setProperty("--class", classColor(label));
     const field = row.querySelector(".name");
@@ -74,6 +74,7 @@ export class ClassList {
     remove.setAttribute("aria-label", `Remove ${name}`);
     remove.onclick = () => this.#remove(name);
     row.append(...pronounced.filter(({ guessed, corrected }) => guessed || corrected).map((word) => this.#pronunciation(word)));
+    row.append(...warnings.map((text) => element("span", { className: "note warning", textContent: text })));
     return row;
   }
 

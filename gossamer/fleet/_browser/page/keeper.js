@@ -135,7 +135,9 @@ export class Keeper {
   #show(lessons = this.#fleet.recordings) {
     this.#hasFailed = false;
     withdraw("storage");
-    setText(byId("kept"), lessons ? `${counted(lessons, "lesson")} stored in this browser.` : "Lessons will be stored in this browser.");
+    const what = lessons ? `${counted(lessons, "lesson")} stored` : "Lessons are stored";
+    const recording = this.#fleet.input === "sound" ? "4 s of sound" : "a picture";
+    setText(byId("kept"), `${what} in this browser, with ${recording} each.`);
   }
 
   #fail(text, action) {

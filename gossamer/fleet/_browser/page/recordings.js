@@ -29,5 +29,5 @@ export function offerRecordings(fleet, keeper) {
     await keeper.deleteAll();
     report("The boards have forgotten all lessons.");
   };
-  return () => setAvailable(byId("download"), fleet.recordings > 0);
+  return () => setAvailable(byId("download"), fleet.recordings > 0 || fleet.classes.some(({ say }) => say.length));
 }

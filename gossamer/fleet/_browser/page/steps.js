@@ -11,7 +11,7 @@ function tour(fleet) {
   const typed = fleet.classes.find(({ say }) => say.length);
   const unknown = fleet.classes.find((_, label) => !isKnown(fleet, label));
   const steps = [["start", isSound ? "Start listening" : "Start the camera", "Allow it when the browser asks."]];
-  if (typed) steps.push(["recognize", `Say ${quoted(typed.say[0])}`, "The boards know it from its text. If they miss it, teach it."]);
+  if (typed) steps.push(["recognize", `Say ${quoted(typed.say[0])}`, "It is typed, so it needs no lesson."]);
   if (isSound) {
     steps.push(
       ["teach", unknown ? `Teach ${quoted(unknown.name)}` : "Teach a command", "Press Teach, and say it. Only one board is taught."],
@@ -27,8 +27,8 @@ function tour(fleet) {
     ["miss", "Switch a radio off, and teach", "That board misses the lesson."],
     ["catch up", "Switch the radio on again", "The board catches up by itself."],
     ["download", "Save your recordings", "You get a fleet file with your lessons."],
-    ["try", "Play them on your PC", ["gossamer fleet try FLEET.toml --trace FOLDER"]],
-    ["flash", "Flash real boards", ["gossamer fleet flash FLEET.toml"]],
+    ["try", "Play them on your PC", ["gossamer fleet try lessons.toml --trace lessons"]],
+    ["flash", "Flash real boards", ["gossamer fleet flash lessons.toml"]],
   );
   return steps;
 }
