@@ -18,6 +18,7 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -70,12 +71,27 @@ def chromium(*flags: str) -> Iterator[Any]:
             yield browser
 
 
+@cache
+def session_of(browser: Any) -> Any:
+    """Return a connection to the browser's developer tools."""
+    return browser.new_browser_cdp_session()
+
+
 def cpu_seconds(browser: Any) -> Counter[str]:
     """Return the CPU time so far, by kind of process."""
     seconds: Counter[str] = Counter()
-    for process in browser.new_browser_cdp_session().send("SystemInfo.getProcessInfo")["processInfo"]:
+    for process in session_of(browser).send("SystemInfo.getProcessInfo")["processInfo"]:
         seconds[process["type"]] += process["cpuTime"]
     return seconds
+
+
+def cpu_seconds_at_rest(browser: Any) -> Counter[str]:
+    """Wait until the browser has finished its own start, and return the CPU time of that."""
+    while True:
+        before = cpu_seconds(browser)
+        time.sleep(2)
+        if (cpu_seconds(browser) - before).total() < 0.05:
+            return cpu_seconds(browser)
 
 
 def measure_start(site: Path) -> None:
@@ -83,8 +99,7 @@ def measure_start(site: Path) -> None:
     for name in "words", "camera":
         with FileServer(site) as server, chromium() as browser:
             tab = browser.new_page()
-            time.sleep(3)  # The browser's own start is not counted.
-            before = cpu_seconds(browser)
+            before = cpu_seconds_at_rest(browser)
             tab.goto(f"{server.address}?fleet={name}")
             tab.wait_for_function("() => performance.getEntriesByName('ready').length", polling=100)
             cpu_s = (cpu_seconds(browser) - before).total()
@@ -165,7 +180,7 @@ def main() -> None:
         write_starter_site(folder / "starters")
         measure_start(folder / "starters")
         begin(folder / "words", "words")
-        overrides = [f"fleet.classes={[word.name for word in words]}", "fleet.typed=false"]
+        overrides = [f"fleet.classes={[word.name for word in words]}", "fleet.typed=false", "fleet.actions=[]"]
         fleet = load_fleet(folder / "words/words.toml", overrides)
         turns = record(said, fleet, folder)
         request = TryRequest(fleet.path, overrides, None, folder / "traces", None, None, folder / "run", 0.0)
