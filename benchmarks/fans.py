@@ -18,7 +18,7 @@ from collections import Counter
 from pathlib import Path
 
 import numpy as np
-from words import LESSONS, WORDS, Audio, Draw, Scene, digit_scenes, mixed, read
+from words import PAIRS, WORDS, Audio, Scene, digit_home, mixed, read
 
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet._trying.events import LIMITS
@@ -28,13 +28,14 @@ from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec import RATE_HZ
 from gossamer.starts import begin
 
+TAUGHT_S = 32  # The lessons are over after this time.
 ASKED = 10  # Of these takes, the teacher says every second one.
 
 
 def measure(fleet: Fleet, digits: Path, turn: int, fan: Audio | None, below_db: float) -> Counter[str]:
     """Count the lessons that one speaker gets stored, and the commands that an untaught board then finds."""
-    draw: Draw = np.random.default_rng(turn)
-    lessons, scenes = digit_scenes(digits, turn, ASKED, draw)
+    draw = np.random.default_rng(turn)
+    home = digit_home(digits, [PAIRS[at] for at in draw.choice(len(PAIRS), WORDS, replace=False)], turn, ASKED, draw)
 
     def room(sound: Audio) -> Audio:
         if fan is None:
@@ -46,14 +47,14 @@ def measure(fleet: Fleet, digits: Path, turn: int, fan: Audio | None, below_db: 
         traces = Path(name, "traces")
         run = Path(name, "run")
         traces.mkdir()
-        Scene(lessons, room).write(traces / "0", fleet.own.classes, draw, is_taught=True)
-        Scene(scenes["the teacher"].said, room).write(traces / "1", fleet.own.classes, draw)
+        Scene(home.lessons, room).write(traces / "0", fleet.own.classes, draw, 0, is_taught=True)
+        Scene(home.scenes["the teacher"].said, room).write(traces / "1", fleet.own.classes, draw, TAUGHT_S)
         request = TryRequest(fleet.path, fleet.overrides, None, traces, None, None, run, 0.0)
         score = try_boards(request, lambda text: None, lambda event, _: None).scores[1]
         stored = len(replay(FleetFolder.read(run))[1].samples) if score.rounds else 0
     outcome = score.by_limit[LIMITS.index(round(fleet.own.unknown_below, 2))]
     return Counter(
-        lessons=WORDS * LESSONS, stored=stored, said=score.events, found=outcome.found, alarms=outcome.alarms
+        lessons=len(home.lessons), stored=stored, said=score.events, found=outcome.found, alarms=outcome.alarms
     )
 
 

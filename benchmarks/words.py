@@ -80,6 +80,7 @@ WAYS = {  # Whether the commands are typed, and how many of them are taught.
 }
 TASKS = {
     "wake words": ("typed", "typed and taught", "only taught"),
+    "one wake word": ("typed", "typed and taught", "only taught"),
     "two digits": ("typed", "typed and taught", "only taught"),
     "one word apart": ("typed", "typed, one taught", "typed and taught"),
     "on and off": ("typed",),
@@ -206,6 +207,15 @@ def wake_word_home(folder: Path, talk: Audio, asked: int, draw: Draw) -> Home:
         "television at 10 dB": Scene(tests, lambda sound: with_television(sound, talk, 10, draw)),
     }
     return Home([word.name for word in words], said[: WORDS * LESSONS], scenes)
+
+
+def one_word_home(folder: Path, turn: int, asked: int, draw: Draw) -> Home:
+    """Draw the recordings for a board with a single class. The wake words take turns."""
+    folders = sorted(path for path in folder.iterdir() if path.is_dir())
+    word = folders[turn % len(folders)]
+    clips = shuffled(word, draw)
+    said = [(loudest(next(clips)), 0) for _ in range(LESSONS + asked)]
+    return Home([word.name], said[:LESSONS], near_and_far("anybody", said[LESSONS:], draw))
 
 
 def digit_home(folder: Path, pairs: Sequence[tuple[int, int]], turn: int, asked: int, draw: Draw) -> Home:
@@ -375,6 +385,8 @@ def draw_home(task: str, given: argparse.Namespace, talk: Audio, turn: int, draw
     """Return one draw of a task."""
     if task == "wake words":
         return wake_word_home(given.wake_words, talk, given.asked, draw)
+    if task == "one wake word":
+        return one_word_home(given.wake_words, turn, WORDS * given.asked, draw)
     if task == "on and off":
         return on_off_home(given.on_off, SWITCHED[turn % len(SWITCHED)], draw)
     if task == "one word apart":
