@@ -75,7 +75,7 @@ def _shortened(wording: Wording, encoder: TextEncoder) -> str | None:
 def _apart(first: Wording, second: Wording, encoder: TextEncoder) -> str:
     """Suggest a change to the second wording that fits the window, and that boards can tell from the first."""
     words = [word.text for word in second.words]
-    rare = [word for word in words if word not in _COMMON]
+    rare = [word for word in words if word not in COMMON_WORDS]
     kept = encoder.prototype(first.phonemes)
     for text in " ".join(rare or words), _lengthened(words), _lengthened(words[-1:]):
         changed = second._replace(text=text, words=pronounce(text, {}))
