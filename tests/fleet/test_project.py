@@ -68,3 +68,17 @@ def test_a_new_project_needs_no_variable_copy_or_option(tmp_path: Path) -> None:
         file.write("peers = 1\n")
     assert "camera.toml has changed" in " ".join(configure(project)[1].split())
     assert (project / "out/experiment.bin").read_bytes() == image  # boards may be running it
+
+
+@pytest.mark.long
+def test_a_build_takes_the_pins_and_the_psram_mode_of_its_kind_of_board(tmp_path: Path) -> None:
+    project = tmp_path / "mine"
+    assert main(["new", str(project), "--from", "words", "--board=esp32-s3-eye", "--board=m5stack-cores3"]) == 0
+    header = project / "gossamer_pins/gossamer_pins.h"  # For a script, the build folder is the working folder.
+    assert "SPIRAM_MODE_OCT" in configure(project)[0] and '"esp32-s3-eye"' in header.read_text()
+    settings, _ = configure(project, "-DGOSSAMER_BOARD=m5stack-cores3")
+    assert "SPIRAM_MODE_QUAD" in settings and "SPIRAM_MODE_OCT" not in settings
+    assert '"m5stack-cores3"' in header.read_text()
+    with pytest.raises(subprocess.CalledProcessError) as caught:
+        configure(project, "-DGOSSAMER_BOARD=esp32-s3-box-3")
+    assert "the fleet has no board esp32-s3-box-3" in " ".join(caught.value.stderr.split())
