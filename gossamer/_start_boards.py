@@ -73,9 +73,11 @@ def _described(starter: str, kind: BoardKind, heading: str) -> str:
         sentences.append(f"Teach it with {kind.button.label}.")
         if starter == "sensor" and kind.button.flag is not None:
             sentences.append("It cannot tell a long press, so type `nothing` in `gossamer board monitor` instead.")
-    if kind.light is not None:
-        sentences.append(f"It signals with {kind.light.label}.")
+    if kind.light is not None and "LED" not in kind.light.label:
+        sentences.append(f"In place of an LED, it signals with {kind.light.label}.")
     sentences += [line.replace(kind.name, "It", 1) for line in missing_controls(kind)]
+    if starter == "words" and kind.light is None and kind.button is not None:
+        sentences.append("Without the monitor, say the word a second after the last press.")
     microphone = kind.microphone
     if _SENSES[starter] == "microphone" and microphone is not None and microphone.external:
         pins = f"SCK to GPIO {microphone.clock}, WS to GPIO {microphone.word_select}, SD to GPIO {microphone.data}"

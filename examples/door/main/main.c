@@ -1,4 +1,4 @@
-/* Learns what a knock at the door is. BOOT button, short: "that was a knock"; long: "that was nothing". */
+/* Learns what a knock at the door is. The button, short: "that was a knock"; long: "that was nothing". */
 #include "driver/i2c_master.h"
 #include "driver/usb_serial_jtag.h"
 #include "esp_log.h"

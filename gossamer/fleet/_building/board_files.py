@@ -87,7 +87,6 @@ def _controls(kind: BoardKind) -> _Macros:
         yield "BUTTON_FLAG", _registers([button.flag])
     elif button is not None:
         yield "BUTTON_PIN", button.pin
-    yield "BUTTON_HOLDS", button is None or button.flag is None
     light = kind.light
     if light is None:
         yield "LIGHT", "BOARD_LIGHT_NONE"

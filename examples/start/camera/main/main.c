@@ -1,5 +1,5 @@
-/* Learns what is in front of the camera. To teach a class, press BOOT once for the first, twice for the second, and so on,
-   and hold the thing still while the LED is lit. */
+/* Learns what is in front of the camera. To teach a class, press the button once for the first, twice for the second,
+   and so on, and hold the thing still while the LED is lit. */
 #include <stdatomic.h>
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
-/* Learns how a machine normally vibrates, and reports when it does not. The LED is lit during an anomaly. Press BOOT to
-   say "this is normal, too": each press stands for a minute. */
+/* Learns how a machine normally vibrates, and reports when it does not. The LED is lit during an anomaly. Press the
+   button to say "this is normal, too": each press stands for a minute. */
 #include "controls.h"
 #include "esp_log.h"
 #include "gossamer.h"

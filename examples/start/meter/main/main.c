@@ -1,5 +1,5 @@
-/* Learns from a power meter when a washing machine has finished. Press BOOT once to say "it is running", and twice to say
-   "it has finished". The LED is lit while the machine runs. */
+/* Learns from a power meter when a washing machine has finished. Press the button once to say "it is running", and
+   twice to say "it has finished". The LED is lit while the machine runs. */
 #include "clamp.h"
 #include "controls.h"
 #include "esp_log.h"

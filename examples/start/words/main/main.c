@@ -1,5 +1,5 @@
-/* Learns spoken commands. To teach one, press BOOT once for the first, twice for the second, and so on, and say it while
-   the LED is lit. */
+/* Learns spoken commands. To teach one, press the button once for the first, twice for the second, and so on, and say
+   it while the LED is lit. */
 #include "controls.h"
 #include "esp_log.h"
 #include "freertos/FreeRTOS.h"

@@ -1,10 +1,10 @@
 /* The component gossamer_board, for this PC. These functions are inline, so that they take no name from an application
    that does not include them. */
 #pragma once
+#include <esp_log.h> /* Quotes would prefer the header beside this one to that of another port. */
 #include <stdbool.h>
 
 #include "driver/gpio.h"
-#include "esp_log.h"
 #include "gossamer_pins.h"
 
 #define BOARD_LIGHT_NONE 0

@@ -2,7 +2,7 @@
 
    `gossamer fleet build` writes gossamer_pins.h for each kind of board. Most of its macros are the board's options in
    capitals, such as BOARD_SENSOR_SDA. A part that the board lacks has none, and a pin that a part lacks is -1.
-   BOARD_LIGHT is one of the three values below. BOARD_BUTTON_HOLDS is 0 if a press has no duration. */
+   BOARD_LIGHT is one of the three values below. */
 #ifndef GOSSAMER_BOARD_H
 #define GOSSAMER_BOARD_H
 
@@ -30,7 +30,7 @@ esp_err_t board_open(void);
    interrupt: it can take a few milliseconds. */
 void board_light(uint8_t red, uint8_t green, uint8_t blue);
 
-/* Tell whether the button is down. Without BOARD_BUTTON_HOLDS, this is true once for each press. */
+/* Tell whether the button is down. For a button on the I2C bus, this is true once for each press. */
 bool board_is_pressed(void);
 
 /* Make the microphone's codec send 16-bit I2S, if there is one. Its master clock must already run at 256 times
