@@ -34,7 +34,7 @@ _CODEC_SOURCES = (
 
 def drive(board: str, *steps: str, fill: int = 0, absent: int = -1, codec_dev: Path | None = None) -> list[list[str]]:
     """Return the lines of each step. `codec_dev` is the folder of esp_codec_dev; without it, a mock takes its place."""
-    sources = [Path(__file__).with_suffix(".c"), MICROPHONE, COMPONENTS / "gossamer_board/gs_board_parts.c"]
+    sources = [Path(__file__).with_suffix(".c"), MICROPHONE, COMPONENTS / "gossamer_board/gossamer_board.c"]
     folders = [*sorted(COMPONENTS.glob("*/include")), pins_folder(named_boards()[board]), FIRMWARE / "port/pc/include"]
     folders.append(generated_file("sdkconfig.h", _SDKCONFIG).parent)
     flags = ["-O0", "-DGS_HAS_CODEC", "-Wno-unused-parameter"]

@@ -126,8 +126,9 @@ class Variant:
             return
         mode = "OCT" if board.psram_mb >= 8 else "QUAD"  # of the PSRAM in an ESP32-S3's package
         if board.psram_mb == 0:
-            mend = "use a board with PSRAM; if this one has a separate chip, set CONFIG_SPIRAM_IGNORE_NOTFOUND=y"
-            raise RunError("has no PSRAM, but the program needs it", str(board), mend)
+            options = "CONFIG_SPIRAM_IGNORE_NOTFOUND=y and its mode, such as CONFIG_SPIRAM_MODE_QUAD=y"
+            fix = f"use a board with PSRAM; if this one has a separate chip, set {options}"
+            raise RunError("has no PSRAM, but the program needs it", str(board), fix)
         if (mode == "OCT") != (settings.get("SPIRAM_MODE_OCT") == "y"):
             what = f"has {board.psram_mb} MB of PSRAM, which the program would start in the wrong mode"
             raise RunError(what, str(board), f"set CONFIG_SPIRAM_MODE_{mode}=y in sdkconfig.defaults, delete sdkconfig")

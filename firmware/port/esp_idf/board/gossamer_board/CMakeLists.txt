@@ -3,7 +3,7 @@
 set(optional $ENV{GOSSAMER_BOARD_COMPONENTS})
 
 idf_component_register(
-    SRCS "gs_board_parts.c"
+    SRCS "gossamer_board.c"
     INCLUDE_DIRS "include" "${CMAKE_BINARY_DIR}/gossamer_pins"
     PRIV_REQUIRES esp_driver_gpio esp_driver_i2c ${optional})
 
