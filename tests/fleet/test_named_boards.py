@@ -128,7 +128,8 @@ def test_a_strapping_pin_gets_a_warning_unless_the_maker_chose_it() -> None:
 )
 def test_a_further_pin_must_be_free_on_every_kind(board: str | None, sense: str, pin: int, found: str | None) -> None:
     problems = list(fleet_of(board, sense).own.check_pins([(pin, "a relay")]))
-    assert [(found in problem.what, problem.is_warning) for problem in problems] == ([(True, False)] if found else [])
+    assert len(problems) == (found is not None)
+    assert found is None or (found in problems[0].what and not problems[0].is_warning)
 
 
 def test_the_fix_names_pins_that_are_free() -> None:

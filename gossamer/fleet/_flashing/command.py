@@ -347,7 +347,8 @@ def _write(
     result.attempt(partial(write, "clearing", clear), list(clear))
     for port, placement in placements.items():
         if port not in result.errors:
-            register.enter(placement.number, placement.board.mac, placement.kind and Flashed(placement.kind.name))
+            flashed = Flashed(placement.kind.name) if placement.kind else None
+            register.enter(placement.number, placement.board.mac, flashed)
     result.attempt(partial(write, "writing", install), list(install))
     for port, placement in placements.items():
         if port not in result.errors and (kind := placement.kind) is not None:
