@@ -15,7 +15,9 @@ from gossamer.fleet.boards import Air, Event, build_board
 from gossamer.spec import UNKNOWN
 from gossamer.spec.constants import Block
 from gossamer.spec.image import build_image, pack_block, parse_image
+from gossamer.twin_emu import EmulatedAir
 from tests.fleet.sensors import parts_of
+from tests.fleet.test_commands import needs_emulator
 
 pytestmark = pytest.mark.long
 
@@ -157,6 +159,14 @@ def test_the_signals_differ_in_rhythm_and_not_only_in_colour(evening: list[Event
 
 def test_events_come_in_the_order_of_their_times(evening: list[Event]) -> None:
     assert all(first.ms <= second.ms for first, second in pairwise(evening))
+
+
+@needs_emulator
+def test_an_emulated_processor_announces_a_cue_with_the_same_frames(tmp_path: Path) -> None:
+    file = write_shaker(tmp_path, EVENTS + ACTIONS, 5, [Life([(2, 2.3)], {1.5: TEACH_SHAKEN})])
+    _, *parts = parts_of(file, tmp_path / "run")
+    with EmulatedAir(_program(), *parts) as air:
+        assert signals(list(air.run(5000)), 0) == [CUE, STORED]
 
 
 def test_a_catch_up_is_one_signal(tmp_path: Path) -> None:
