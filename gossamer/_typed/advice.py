@@ -16,6 +16,7 @@ SHORTEST_PHONEMES: Final = 5
 LONGEST_S: Final = 1.15
 CLOSEST_COSINE: Final = 0.96
 _APART_COSINE: Final = 0.86
+_PARTICLES: Final = ("on", "off", "up", "down")
 _VOWELS: Final = {
     **{"AA": "ah", "AE": "a", "AH": "uh", "AO": "aw", "AW": "ow", "AY": "eye", "EH": "eh", "ER": "er"},
     **{"EY": "ay", "IH": "ih", "IY": "ee", "OW": "oh", "OY": "oy", "UH": "uu", "UW": "oo"},
@@ -69,6 +70,8 @@ def _shortened(wording: Wording, encoder: TextEncoder) -> str | None:
     words = [word for word in wording.words if word.text not in COMMON_WORDS]
     while words and encoder.seconds([phoneme for word in words for phoneme in word.phonemes]) > LONGEST_S:
         del words[0]
+    if words and words[0].text in _PARTICLES:  # "turn on the kitchen lights" becomes "kitchen lights on".
+        words.append(words.pop(0))
     return " ".join(word.text for word in words) or None
 
 
@@ -77,7 +80,7 @@ def _apart(first: Wording, second: Wording, encoder: TextEncoder) -> str:
     words = [word.text for word in second.words]
     rare = [word for word in words if word not in COMMON_WORDS]
     kept = encoder.prototype(first.phonemes)
-    for text in " ".join(rare or words), _lengthened(words), _lengthened(words[-1:]):
+    for text in " ".join(rare or words), _lengthened(words):
         changed = second._replace(text=text, words=pronounce(text, {}))
         if not _problem(changed, encoder) and _cosine(kept, encoder.prototype(changed.phonemes)) < _APART_COSINE:
             return f"reword the second, for example as {text!r}"
