@@ -46,7 +46,7 @@ def macros(fleet: Fleet) -> dict[str, str]:
 def test_a_named_board_cites_its_maker_and_has_no_problem(name: str) -> None:
     kind = named_boards()[name]
     assert kind.title and kind.sources and not list(kind.problems())
-    assert all(re.fullmatch(r"[\w.-]+/[\w.-]+ [0-9a-f]{8} \S+", source) for source in kind.sources)
+    assert all(re.fullmatch(r"[\w.-]+/[\w.-]+/blob/[0-9a-f]{8}/\S+", source) for source in kind.sources)
     assert not list(fleet_of(f'"{name}"').own.check_board_pins())
     assert f"`{name}`" in (STARTS.parents[1] / "docs/fleets/starters.md").read_text("utf-8")
 
