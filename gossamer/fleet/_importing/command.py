@@ -73,7 +73,7 @@ def import_recordings(request: ImportRequest, say: Callable[[str], None]) -> Imp
     with ExitStack() as stack:
         files = find_files(request.recordings, stack)
         target = _target(fleet, files, where)
-        namer = Namer(target.classes, [_pattern(text, target) for text in request.patterns])
+        namer = Namer(target.classes, [_pattern(text, target) for text in request.patterns], target.typed)
         cutter = Cutter(target, namer)
         try:
             examples = cutter.cut(files, most=(request.boards or 16) * labels + request.judged)

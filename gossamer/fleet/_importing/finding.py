@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import zipfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
@@ -86,10 +86,14 @@ def _members(path: Path, above: tuple[str, ...], stack: ExitStack) -> Iterator[F
 
 @dataclass(frozen=True)
 class Namer:
-    """Tell the classes of files and labels. `patterns` are pairs of a class and a pattern for names."""
+    """Tell the classes of files and labels. `patterns` are pairs of a class and a pattern for names.
+
+    A typed class is also found by its name or one of its `wordings`, whatever separates the words.
+    """
 
     classes: Sequence[str]
     patterns: Sequence[tuple[str, str]]
+    wordings: Mapping[str, Sequence[str]] = field(default_factory=dict)
     _used: set[str] = field(default_factory=set)
 
     @property
@@ -103,8 +107,13 @@ class Namer:
             if fnmatchcase(word.casefold(), pattern.casefold()):
                 self._used.add(pattern)
                 return name
-        place = find_class(word, self.classes)
-        return None if place is None else self.classes[place]
+        if (place := find_class(word, self.classes)) is not None:
+            return self.classes[place]
+        if words := _words(word):
+            for name, texts in self.wordings.items():
+                if words in map(_words, (name, *texts)):
+                    return name
+        return None
 
     def is_held_out(self, file: Found) -> bool:
         """Tell whether the owner has set a file aside for testing."""
@@ -138,6 +147,10 @@ class Namer:
         if len(names) > 1:
             return names[-1], "/".join(names[:-1])
         return self.of_word(names[0]), ""
+
+
+def _words(text: str) -> list[str]:
+    return re.findall(r"[^\W_]+", text.casefold())
 
 
 def _beginnings(stem: str) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum
 from typing import Final
@@ -45,9 +46,12 @@ class Target:
     learn_s: int = 0  # above 0: the boards get no labels, and learn for so long what is normal
 
     @property
-    def typed(self) -> list[str]:
-        """Return the classes that boards know without a lesson."""
-        return self.fleet.own.commands.names if self.fleet else []
+    def typed(self) -> dict[str, Sequence[str]]:
+        """Return the classes that boards know without a lesson, with their wordings."""
+        if self.fleet is None:
+            return {}
+        commands = self.fleet.own.commands
+        return {name: commands.texts_of(name) for name in commands.names}
 
     @classmethod
     def of(cls, fleet: Fleet, sense: Sense) -> Target:
