@@ -17,6 +17,7 @@ LONGEST_S: Final = 1.15
 CLOSEST_COSINE: Final = 0.96
 _APART_COSINE: Final = 0.86
 _PARTICLES: Final = ("on", "off", "up", "down")
+_NO_COMMAND: Final = ("other", "unknown", "none", "nothing", "noise", "background")  # These usually name the rest.
 _VOWELS: Final = {
     **{"AA": "ah", "AE": "a", "AH": "uh", "AO": "aw", "AW": "ow", "AY": "eye", "EH": "eh", "ER": "er"},
     **{"EY": "ay", "IH": "ih", "IY": "ee", "OW": "oh", "OY": "oy", "UH": "uu", "UW": "oo"},
@@ -50,6 +51,8 @@ def advise(wordings: Sequence[Wording], encoder: TextEncoder) -> Iterator[str]:
 
 def _problem(wording: Wording, encoder: TextEncoder) -> str | None:
     words = [word.text for word in wording.words]
+    if wording.text == wording.name and wording.name.lower() in _NO_COMMAND:
+        return "is taken as a word to listen for; if this class stands for all other sounds, give it [] in `say`"
     if (seconds := encoder.seconds(wording.phonemes)) > LONGEST_S:
         shorter = _shortened(wording, encoder)
         fix = f"shorten it, for example to {shorter!r}" if shorter else "choose a shorter word"

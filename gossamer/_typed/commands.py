@@ -57,19 +57,27 @@ class Commands:
         """Return the classes that have a wording."""
         return [name for name in self.classes if self.texts_of(name)]
 
-    def wordings(self) -> list[Wording]:
-        """Return the wordings of all classes in order, without those that repeat a sound. Raises CommandError."""
+    def wordings(self, encoder: TextEncoder | None = None) -> list[Wording]:
+        """Return the wordings of all classes in order, without those that repeat a sound. Raises CommandError.
+
+        If an encoder is given, it must know all their phonemes.
+        """
         self._check_names()
         by_sound: dict[tuple[str, ...], Wording] = {}
         spoken: set[str] = set()
         for label, name in enumerate(self.classes):
             for text in self.texts_of(name):
                 wording = Wording(label, name, text, self._words(name, text))
+                if encoder is not None:
+                    self._check_phonemes(wording, encoder)
                 spoken.update(word.text for word in wording.words)
                 first = by_sound.setdefault(wording.phonemes, wording)
                 if first.label != label:
                     what = f"{text!r} sounds the same as {first.text!r}, so no board can tell them apart"
-                    raise CommandError(self._key(name), what, "choose other words for one of them")
+                    if text == first.text:
+                        what = f"{text!r} is said for both {first.name!r} and {name!r}"
+                    key = self._key(name if name in self.say else first.name)
+                    raise CommandError(key, what, "choose other words for one of them")
         for word in self.pronounce:
             if not spoken & {plain(word).lower(), f"{plain(word).lower()}'s"}:
                 raise CommandError(("pronounce", word), "is in no wording", _nearest(word, spoken) or "remove it")
@@ -96,6 +104,13 @@ class Commands:
         except WordingError as error:
             fix = f"{error.fix}; a class is only taught if `say` has {json.dumps(name, ensure_ascii=False)} with []"
             raise CommandError(self._key(name), error.what, fix) from error
+
+    def _check_phonemes(self, wording: Wording, encoder: TextEncoder) -> None:
+        try:
+            encoder.seconds(wording.phonemes)
+        except WordingError as error:
+            what = f"{wording.text!r} cannot be typed, because {error.what}"
+            raise CommandError(self._key(wording.name), what, error.fix) from error
 
     def _key(self, name: str) -> tuple[str, ...]:
         return ("say", name) if name in self.say else ("classes",)

@@ -17,6 +17,7 @@ _KINDS: Final = {
     "string_type": "a text in quotes",
     "bool_type": "true or false",
     "tuple_type": "a list",
+    "dict_type": "a table",
     "model_type": "a table",
     "model_attributes_type": "a table",
     "finite_number": "a finite number",

@@ -66,6 +66,9 @@ def write(folder: Path, text: str) -> Path:
         (EVENTS + XIAO + action(4, SHAKEN) + action(21, SHAKEN), ["pin 21", "light of xiao"]),
         (EVENTS + XIAO + action(35, SHAKEN), ["pin 35", "PSRAM"]),
         (EVENTS + "[[actions]]\npin = 4\n", ["[[fleet.actions]]"]),
+        (EVENTS + "[fleet.actions]\npin = 4\n", ["[[fleet.actions]]", "two brackets"]),
+        (EVENTS + action(4, SHAKEN) + action(5, SHAKEN, "keep = 50"), ["actions[1].keep", "[fleet]", "move it above"]),
+        (EVENTS + action(4, SHAKEN, "board = 1"), ["did you mean 'boards'"]),
     ],
     ids=lambda value: value[-1] if isinstance(value, list) else "",
 )
@@ -87,6 +90,22 @@ def test_a_strapping_pin_gets_a_warning(tmp_path: Path) -> None:
     file = write_shaker(tmp_path, EVENTS + action(45, SHAKEN) + action(4, SHAKEN), 8, [Life(SHAKES)])
     (warning,) = (line for line in build(file, tmp_path / "out").splitlines() if "for an action" in line)
     assert mentions(warning, "warning", "pin 45", "strapping")
+
+
+@pytest.mark.parametrize(
+    ("lines", "words"),
+    [
+        (['off = "shaken"'], ["starts off", "never changes", "`on`"]),
+        ([SHAKEN, 'start = "on"'], ["starts on", "never changes", "`off`"]),
+        (['pulse = "shaken"', 'start = "on"'], ["first pulse", "active_low"]),
+    ],
+)
+def test_an_output_that_cannot_do_what_was_meant_gets_a_warning(
+    lines: list[str], words: list[str], tmp_path: Path
+) -> None:
+    fleet = load_fleet(write(tmp_path, EVENTS + action(4, *lines) + action(5, 'pulse = "shaken"')))
+    (warning,) = action_warnings(fleet, 2)
+    assert mentions(warning, "pin 4", *words)
 
 
 def test_an_absent_board_and_an_older_starter_get_warnings(tmp_path: Path) -> None:

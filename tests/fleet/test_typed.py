@@ -8,12 +8,15 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossamer._typed.encoding import HEADER
+from gossamer._typed.pronouncing import PHONEMES
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet, with_speech_entry
 from gossamer.fleet._building.cautions import cautions
 from gossamer.fleet._building.fit import board_sizes
 from gossamer.fleet._building.front import front_sources
+from gossamer.fleet._building.given_examples import describe_commands
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image, fleet_words, given_rows_of
 from gossamer.starts import begin
@@ -77,6 +80,36 @@ def test_an_earlier_file_keeps_its_image_and_gets_a_hint():
     assert fleet_words(image_of(earlier + "\ntyped = true")) == fleet_words(image_of(earlier))
 
 
+@pytest.mark.parametrize("option", ["fleet.nearest=true", "fleet.front.mean_of=2"])
+def test_the_hint_is_left_out_where_following_it_would_be_refused(option):
+    fleet = load_fleet(write('classes = ["lights", "blinds"]'), [option])
+    assert list(describe_commands(fleet)) == []
+
+
+@pytest.mark.parametrize("name", ["lights on", '"lights on"'])
+def test_one_wording_or_pronunciation_can_be_overridden(name):
+    overrides = [f'fleet.say.{name}=["hey luna"]', "fleet.pronounce.luna=L UW N AA"]
+    fleet = load_fleet(write('classes = ["lights on", "blinds up"]'), overrides)
+    assert fleet.own.say == {"lights on": ("hey luna",)}
+    assert fleet.own.pronounce == {"luna": "L UW N AA"}
+
+
+def test_typed_commands_without_a_limit_get_a_warning():
+    assert mentions(messages(WAKE_WORDS + "\nunknown_below = 0"), "warning:", "unknown_below = 0")
+
+
+def test_a_phoneme_that_the_encoder_lacks_is_reported_with_its_wording():
+    data = bytearray(MODEL.with_suffix(".text").read_bytes())
+    model = with_speech_entry(MODEL.read_bytes(), pooled=1, unknown_below=0.5)
+    magic, _, added_ms, *durations_ms = HEADER.unpack_from(data)
+    durations_ms[PHONEMES.index("OY")] = 0
+    HEADER.pack_into(data, 0, magic, zlib.crc32(model), added_ms, *durations_ms)
+    Path("own.tflite").write_bytes(model)
+    Path("own.text").write_bytes(data[:-4] + zlib.crc32(data[:-4]).to_bytes(4, "little"))
+    with pytest.raises(ExperimentError, match=r"fleet\.classes: 'snowboy'.*phoneme OY"):
+        load_fleet(write(WAKE_WORDS), ["fleet.front.file=own.tflite"])
+
+
 @pytest.mark.parametrize(
     ("options", "expected"),
     [
@@ -88,6 +121,8 @@ def test_an_earlier_file_keeps_its_image_and_gets_a_hint():
         ('classes = ["a", "b"]\nsay = { a = 3 }', ["fleet.say.a", "text"]),
         ('classes = ["hey luna"]\ntyped = true\npronounce = { lona = "L UW N AH" }', ["no wording", "'luna'"]),
         ('classes = ["hey luna"]\ntyped = true\npronounce = { luna = "loona" }', ["fleet.pronounce.luna", "UW"]),
+        ('classes = ["a", "lamp on"]\ntyped = true\nsay = { a = "lamp on" }', ["fleet.say.a", "'a' and 'lamp on'"]),
+        (WAKE_WORDS + '\nsay = ["lamp on"]', ["fleet.say", "allowed a table"]),
         (WAKE_WORDS + '\nlabels = "state"', ["fleet.typed", "state"]),
         (WAKE_WORDS + "\nnearest = true", ["fleet.typed", "nearest"]),
     ],
@@ -116,6 +151,7 @@ def test_a_model_needs_its_own_encoder():
     [
         (["go", "lights on"], ["'go'", "short"]),
         (["please turn on all the lights in the living room", "blinds up"], ["window", "shorten"]),
+        (["unknown", "lights on"], ["'unknown'", "[]", "say"]),
         (["thank you", "lights on"], ["'thank you'", "talk"]),
         (["open the blinds", "open the blind"], ["'open the blinds' and 'open the blind'", "confuse"]),
     ],
@@ -151,6 +187,17 @@ def test_real_voices_are_understood_without_a_lesson(capfd):
     assert (board["told"], board["events"], board["mistaken"], board["notes"]) == (0, 12, 0, [])
     assert board["found"] >= 10
     assert main(["fleet", "replay", "run"]) == 0
+
+
+@pytest.mark.long
+def test_recordings_are_found_by_the_wordings_of_their_class(capsys):
+    write('classes = ["lights on", "blinds"]\ntyped = true\nsay = { blinds = "Open the blinds!" }')
+    Path("clips/open-the-blinds").mkdir(parents=True)
+    for name, clip in zip(["Lights_on_1", "lights_off_1", "open-the-blinds/1"], clips("computer"), strict=False):
+        write_wav(Path(f"clips/{name}.wav"), with_noise(np.pad(clip, RATE_HZ)), RATE_HZ)
+    assert main(["fleet", "traces", "clips", "--labels=0", "--boards=1"]) == 0
+    said = capsys.readouterr()
+    assert mentions(said.out, "2 examples", "1 without a class") and said.err == ""
 
 
 @pytest.mark.long

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
-from typing import Annotated, Final, Literal
+from collections.abc import Collection, Iterator, Sequence
+from typing import Annotated, Any, Final, Literal
 
 from pydantic import BeforeValidator, Field
 
@@ -58,6 +58,22 @@ class ActionSection(Section):
     def pulse_ms(self) -> int:
         """Return the length of a pulse as the image has it, which is 0 for an output without pulses."""
         return round(1000 * self.pulse_s) if self.pulse else 0
+
+
+def drop_misplaced(fleet: Any, options: Collection[str]) -> list[Finding]:
+    """Report and remove what TOML reads differently than its author meant. `options` are those of [fleet]."""
+    match fleet:
+        case {"actions": dict()}:
+            del fleet["actions"]
+            return [(_KEY, "is a single table", "write [[fleet.actions]], with two brackets, above each action")]
+        case {"actions": [*_, dict() as last] as actions}:
+            # A line at the end of the file belongs to the last action. There, `board` is a slip for `boards`.
+            misplaced = [name for name in last if name in options and name != "board"]
+            for name in misplaced:
+                del last[name]
+            fix = "move it above the first [[fleet.actions]]"
+            return [((*_KEY, len(actions) - 1, name), "is an option of [fleet]", fix) for name in misplaced]
+    return []
 
 
 def check_actions(

@@ -16,7 +16,7 @@ from gossamer.experiment._boards import BoardGroup, BoardsSection
 from gossamer.experiment._dump import as_toml_line
 from gossamer.experiment._energy import FleetEnergy, PowerTable
 from gossamer.experiment._explain import Key, explain_unknown
-from gossamer.experiment._fleets.actions import ActionSection
+from gossamer.experiment._fleets.actions import ActionSection, drop_misplaced
 from gossamer.experiment._fleets.ask import AskSection
 from gossamer.experiment._fleets.config import (
     NORMAL_CLASSES,
@@ -135,6 +135,8 @@ class FleetLoader(OtherLoader):
         self._override(tables, overrides)
         _add_normal_defaults(tables)
         self._drop_unknown(tables)
+        for finding in drop_misplaced(tables.get("fleet"), FleetSection.model_fields):
+            self._note(*finding)
         self._complete_front(tables)
         for finding in complete_boards(tables.get("fleet")):
             self._note(*finding)

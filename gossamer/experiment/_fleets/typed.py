@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from gossamer._typed import SUFFIX, EncoderError, TextEncoder, TypedError, beside, built_in
-from gossamer._typed.commands import CommandError, wording_rows
+from gossamer._typed.commands import CommandError
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._fleets.config import FleetModel, FleetSection
 from gossamer.experiment._fleets.front import SPEECH_MODELS, FrontSection
@@ -35,13 +35,11 @@ def check_typed(fleet: FleetSection, model: Section | None) -> list[Finding]:
     """Return the first reason why the typed commands of an otherwise valid fleet cannot work."""
     commands = fleet.commands
     key = ("fleet", "typed" if fleet.typed else "say")
-    if commands.names and isinstance(model, FleetModel) and (refusal := _refusal(fleet, model)):
+    if commands.names and isinstance(model, FleetModel) and (refusal := _refusal(fleet, model.kind)):
         return [(key, *refusal)]
     try:
         encoder = text_encoder(fleet.front) if commands.names else None
-        wordings = commands.wordings()
-        if encoder is not None:
-            wording_rows(wordings, encoder)
+        commands.wordings(encoder)
     except CommandError as error:
         return [(("fleet", *error.key), error.what, error.fix)]
     except TypedError as error:
@@ -49,9 +47,18 @@ def check_typed(fleet: FleetSection, model: Section | None) -> list[Finding]:
     return []
 
 
-def _refusal(fleet: FleetSection, model: FleetModel) -> tuple[str, str] | None:
-    if model.kind != "examples":
-        return f"does not apply to the learner '{model.kind}'", 'remove it, or set kind = "examples" under [model]'
+def can_be_typed(fleet: FleetSection) -> bool:
+    """Tell whether the options of a fleet with the learner `examples` allow typed commands."""
+    try:
+        text_encoder(fleet.front)
+    except EncoderError:
+        return False
+    return _refusal(fleet, "examples") is None
+
+
+def _refusal(fleet: FleetSection, learner: str) -> tuple[str, str] | None:
+    if learner != "examples":
+        return f"does not apply to the learner '{learner}'", 'remove it, or set kind = "examples" under [model]'
     if fleet.labels != "event":
         return 'does not apply to labels = "state"', "remove one of the two"
     if getattr(fleet, "nearest", None):

@@ -32,6 +32,15 @@ def action_warnings(fleet: Fleet, boards: int) -> Iterator[str]:
                 f"warning: no board switches pin {action.pin} yet, because they are numbered from 0 to {boards - 1}; "
                 "check `boards` in its action"
             )
+        effects = set(action.effects.values())
+        if effects == {Effect[action.start.upper()]}:
+            other = "off" if action.start == "on" else "on"
+            yield f"warning: pin {action.pin} starts {action.start}, and never changes; name a class in `{other}`"
+        elif effects == {Effect.PULSE} and action.start == "on":
+            yield (
+                f"warning: pin {action.pin} is on from the start until its first pulse ends; "
+                "for a pin that rests high, replace `start` by active_low = true"
+            )
     if fleet.own.actions and not fleet.learner.learns_normal and _teaches_without_cue(fleet):
         yield (
             "warning: the program in main does not call gossamer_cue, so on real boards a lesson can switch the pins; "

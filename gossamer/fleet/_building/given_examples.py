@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from gossamer._typed.advice import advise, guesses
 from gossamer._typed.commands import wording_rows
-from gossamer.experiment import SPEECH_MODELS, Fleet, text_encoder
+from gossamer.experiment import SPEECH_MODELS, Fleet, can_be_typed, text_encoder
 from gossamer.spec import GivenRows
 
 
@@ -27,6 +27,8 @@ def describe_commands(fleet: Fleet) -> Iterator[str]:
             )
         for warning in advise(wordings, text_encoder(section.front)):
             yield f"warning: {warning}"
+        if not section.unknown_below and section.background is None:
+            yield "warning: with unknown_below = 0, boards take every sound for a typed command; remove that option"
     elif section.typed is None and not section.say and _could_be_typed(fleet):
         yield (
             "hint: with typed = true under [fleet], boards know each class by its English name without lessons, and "
@@ -36,5 +38,6 @@ def describe_commands(fleet: Fleet) -> Iterator[str]:
 
 def _could_be_typed(fleet: Fleet) -> bool:
     model = fleet.own.front.file
-    has_encoder = model is not None and model.name == SPEECH_MODELS[-1]
-    return has_encoder and fleet.learner.shares_samples and fleet.own.labels == "event"
+    if model is None or model.name != SPEECH_MODELS[-1]:
+        return False
+    return fleet.learner.shares_samples and can_be_typed(fleet.own)
