@@ -1,6 +1,6 @@
 # Every command sets itself up: .venv is made and filled when it is missing or pyproject.toml changed.
 .DEFAULT_GOAL := help
-.PHONY: help demo demo-emu test test-long test-all test-tf test-esphome lint types generated docs format bench soak clean setup setup-dev
+.PHONY: help try demo demo-emu test test-long test-all test-tf test-esphome lint types generated docs format bench soak clean setup setup-dev
 .NOTPARALLEL:
 
 export PATH := $(CURDIR)/.venv/bin:$(PATH)
@@ -25,6 +25,11 @@ help: ## Print what there is to make
 
 DIGITS = examples/digits_gist.toml
 FEWER = --set experiment.nodes=8 --set experiment.rounds=10
+LAMP = --set 'fleet.actions=[{ pin = 4, on = "lights on", off = "lights off" }]'
+
+try: ## Teach three boards with your own voice, in a browser
+	@scripts/setup cc
+	gossamer fleet try examples/start/words/words.toml $(LAMP) --live </dev/null
 
 demo: setup ## Run one experiment as a simulation, as processes and emulated; compare bit by bit; export a model
 	@rm -rf runs/demo-*
@@ -34,8 +39,7 @@ demo: setup ## Run one experiment as a simulation, as processes and emulated; co
 	gossamer codegen runs/demo-sim --name digits --out runs/demo-model </dev/null
 	@if gossamer toolchain install </dev/null; then $(MAKE) --no-print-directory demo-emu; \
 		else echo "demo: done, but for the emulated nodes (see above)"; fi
-	@echo "demo: to teach three boards with your own voice, in a browser:"
-	@echo "  .venv/bin/pip install -q -e '.[cc]' && .venv/bin/gossamer fleet try examples/start/words/words.toml --live"
+	@echo "demo: to teach three boards with your own voice, in a browser: make try"
 
 demo-emu: # of demo, where there is an emulator
 	@rm -rf runs/demo-emu*

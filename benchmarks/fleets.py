@@ -1,7 +1,7 @@
 """Measure how well boards answer by the labels they were given: a fleet, each alone, all samples on one board.
 
 Run: python benchmarks/fleets.py [--data digits|motions] [--labels 10 25] [--seeds 3]; motions needs sktime.
-The README's picture: python benchmarks/fleets.py --labels 10 --svg docs/together.svg
+The manual's picture: python benchmarks/fleets.py --labels 10 --svg docs/together.svg
 
 A trace shows each board a recording a round, and says what it is. From round 200 on its answers count, to recordings
 that nobody was told about; the one board has 100 rounds after its last label at least. It is the firmware, as processes
