@@ -1,7 +1,8 @@
 """The tutorials work as printed.
 
-A block after "Save it as `NAME`:" is written to that file. The commands of all `console` blocks run in one shell, and
-must print the lines that follow them; `...` stands for other lines. `sh` blocks install programs or need a board.
+A block after "Save it as `NAME`:" is written to that file, and one after "Append this to `NAME`:" is added to it. The
+commands of all `console` blocks run in one shell, and must print the lines that follow them; `...` stands for other
+lines, or for the beginning of a line. `sh` blocks install programs, or need a browser or a board.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ import pytest
 from tests.emu.conftest import chain  # noqa: F401
 
 TUTORIALS = Path(__file__).parents[1] / "docs" / "start"
-BLOCK = re.compile(r"(?:Save it as `(\S+)`:\n\n)?```(\w+)\n(.*?)```", re.DOTALL)
+BLOCK = re.compile(r"(?:(Save it as|Append this to) `(\S+)`:\n\n)?```(\w+)\n(.*?)```", re.DOTALL)
 NEXT = "--- next command ---"
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(not shutil.which("cc"), reason="no C compiler")]
@@ -26,9 +27,10 @@ pytestmark = [pytest.mark.long, pytest.mark.skipif(not shutil.which("cc"), reaso
 
 def follow(page: str, folder: Path) -> None:
     script, steps = [], []
-    for name, language, text in BLOCK.findall((TUTORIALS / page).read_text("utf-8")):
+    for verb, name, language, text in BLOCK.findall((TUTORIALS / page).read_text("utf-8")):
         if name:
-            script.append(f"cat >{name} <<'END'\n{text}END")
+            redirection = ">" if verb == "Save it as" else ">>"
+            script.append(f"cat {redirection}{name} <<'END'\n{text}END")
         elif language == "console":
             for step in re.split(r"^\$ ", text, flags=re.MULTILINE)[1:]:
                 command, *shown = step.splitlines()
@@ -49,12 +51,20 @@ def follow(page: str, folder: Path) -> None:
     for (command, shown), output in zip(steps, done.stdout.split(NEXT)[1:], strict=True):
         printed = (line.rstrip() for line in output.splitlines())
         for line in shown:
-            # `in` consumes the generator, so the lines must come in this order.
-            assert line == "..." or line in printed, f"$ {command}\ndoes not print\n{line}\nbut{output}"
+            # The search consumes the generator, so the lines must come in this order.
+            if line.startswith("... "):
+                is_printed = any(other.endswith(line.removeprefix("...")) for other in printed)
+            else:
+                is_printed = line == "..." or line in printed
+            assert is_printed, f"$ {command}\ndoes not print\n{line}\nbut{output}"
 
 
 def test_teach_boards(tmp_path: Path) -> None:
     follow("teach-boards.md", tmp_path)
+
+
+def test_own_sensor(tmp_path: Path) -> None:
+    follow("own-sensor.md", tmp_path)
 
 
 @pytest.mark.usefixtures("chain")

@@ -1,4 +1,7 @@
-"""Steps 5 and 6 of the tutorial, as printed. Its main.c and the firmware run on stubs, from what was flashed."""
+"""The steps of the tutorials that need boards, as printed.
+
+The knock sensor's main.c and the firmware run on stubs, from what was flashed. The boards of `words` are only flashed.
+"""
 
 from __future__ import annotations
 
@@ -9,21 +12,25 @@ from collections.abc import Generator, Iterator
 from contextlib import ExitStack
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
-from gossamer.cli import _hil, main
+from gossamer.cli import _hil, _live, main
 from gossamer.experiment import load_fleet
+from gossamer.fleet._browser.description import check_runnable
 from gossamer.fleet._building.board_files import pins_folder
+from gossamer.fleet._flashing import console
 from gossamer.fleet.partitions import table_of
 from gossamer.hil import usb
-from tests.fleet.flashing import SAMPLES, Chip, install_idf, plugged
+from tests.fleet.flashing import IMAGE, SAMPLES, Chip, install_idf, plugged
 from tests.hil.idf.nodes import Board
 from tests.hil.idf.project import RADIO, SERIAL, build
 from tests.link.test_mqtt import until
 from tests.messages import mentions
 
-TUTORIAL = Path(__file__).parents[2] / "docs/start/teach-boards.md"
+KNOCKS = Path(__file__).parents[2] / "docs/start/own-sensor.md"
+WORDS = KNOCKS.with_name("teach-boards.md")
 ESPRESSIF = 0x303A
 
 pytestmark = pytest.mark.long
@@ -52,10 +59,28 @@ class Door(Chip):
         return bool(self._file.read_bytes()[SAMPLES : SAMPLES + 4096].strip(b"\xff"))
 
 
+def commands(page: Path, start: str) -> list[list[str]]:
+    """Return the arguments of each of a page's commands that start so."""
+    found = re.findall(rf"^(?:\$ )?gossamer ({start} .*)", page.read_text("utf-8"), re.MULTILINE)
+    return [shlex.split(command) for command in found]
+
+
 def printed(start: str) -> list[str]:
-    """Return the arguments of the tutorial's command that starts so."""
-    (command,) = re.findall(rf"^(?:\$ )?gossamer ({start} .*)", TUTORIAL.read_text("utf-8"), re.MULTILINE)
-    return shlex.split(command)
+    """Return the arguments of the knock guide's only command that starts so."""
+    (command,) = commands(KNOCKS, start)
+    return command
+
+
+def list_on_usb(monkeypatch: pytest.MonkeyPatch, *chips: Chip) -> None:
+    ports = [SimpleNamespace(device=str(c.path), serial_number=c.mac, location="", vid=ESPRESSIF) for c in chips]
+    monkeypatch.setattr(usb, "_list_ports", lambda: ports)
+
+
+@pytest.fixture(autouse=True)
+def _empty_folder_and_idf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("IDF_PATH", str(install_idf(tmp_path / "idf")))
+    monkeypatch.delenv("IDF_PYTHON_ENV_PATH", raising=False)
 
 
 def owner(capfd: pytest.CaptureFixture[str]) -> Iterator[list[str]]:
@@ -83,9 +108,6 @@ def owner(capfd: pytest.CaptureFixture[str]) -> Iterator[list[str]]:
 def test_one_command_flashes_four_boards_and_the_keyboard_teaches_them(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("IDF_PATH", str(install_idf(tmp_path / "idf")))
-    monkeypatch.delenv("IDF_PYTHON_ENV_PATH", raising=False)
     assert main(printed("new")) == 0
     Path("air").mkdir()
     drivers = str(Path(__file__).with_name("door_drivers.c")), "-Wl,--wrap=stub_log", "-Wno-unused-parameter"
@@ -93,8 +115,7 @@ def test_one_command_flashes_four_boards_and_the_keyboard_teaches_them(
     quickly = "-O0", "-g0", "-fno-sanitize=all"  # test_idf.py runs the same firmware under sanitizers
     program = build(tmp_path, SERIAL | RADIO, Path("doors/main/main.c"), *drivers, pins, *quickly)
     doors = [Door(tmp_path, program, name) for name in range(4)]
-    on_usb = [SimpleNamespace(device=str(d.path), serial_number=d.mac, location="", vid=ESPRESSIF) for d in doors]
-    monkeypatch.setattr(usb, "_list_ports", lambda: on_usb)
+    list_on_usb(monkeypatch, *doors)
     with plugged(*doors), ExitStack() as stack:
         for door in doors:
             stack.callback(door.board.cut)
@@ -106,3 +127,35 @@ def test_one_command_flashes_four_boards_and_the_keyboard_teaches_them(
         monkeypatch.setattr(_hil, "typed_lines", lambda: owner(capfd).__next__)
         assert main(printed("board monitor")) == 130
         until(lambda: all(door.has_samples() for door in doors), 30)
+
+
+def test_words_go_from_the_browser_to_two_boards_and_a_lamp_keeps_their_lessons(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(console, "_AFTER_S", 0.05)
+    assert main(commands(WORDS, "new")[0]) == 0
+    try_live = Mock()  # test_browser_live.py builds and serves the page.
+    monkeypatch.setattr(_live, "try_live", try_live)
+    assert main(commands(WORDS, "fleet try")[0]) == 0
+    fleet_file = try_live.call_args.args[0]
+    check_runnable(load_fleet(fleet_file))
+
+    one_board, second_board, lamp = commands(WORDS, "fleet flash")
+    first = Chip(tmp_path / "first", 2)
+    second = Chip(tmp_path / "second", 1)
+    with plugged(first, second):
+        list_on_usb(monkeypatch, first)
+        assert main(one_board) == 0
+        first.put(SAMPLES, b"three lessons")
+        list_on_usb(monkeypatch, first, second)
+        assert main(second_board) == 0
+
+        image = Path("lights/out/experiment.bin")
+        without_lamp = image.read_bytes()
+        (action,) = re.findall(r"```toml\n(.*?)```", WORDS.read_text("utf-8"), re.DOTALL)
+        fleet_file.write_text(fleet_file.read_text("utf-8") + action, "utf-8")
+        assert main(lamp) == 0
+    assert (first.number, second.number) == (0, 1)
+    assert first.flash.startswith(b"three lessons", SAMPLES)
+    assert image.read_bytes() != without_lamp
+    assert first.flash.startswith(image.read_bytes(), IMAGE) and second.flash.startswith(image.read_bytes(), IMAGE)

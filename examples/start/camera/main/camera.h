@@ -1,4 +1,4 @@
-/* The camera of the XIAO ESP32S3 Sense (OV2640, OV3660 or OV5640), as square RGB pictures. */
+/* The camera of the board that `fleet.board` names, as square RGB pictures. */
 #ifndef CAMERA_H
 #define CAMERA_H
 
