@@ -25,11 +25,14 @@ help: ## Print what there is to make
 
 DIGITS = examples/digits_gist.toml
 FEWER = --set experiment.nodes=8 --set experiment.rounds=10
-LAMP = --set 'fleet.actions=[{ pin = 4, on = "lights on", off = "lights off" }]'
+# As on the documentation site, the starter gets a lamp, and a command that boards do not know until one is taught.
+TOUR = --set 'fleet.actions=[{ pin = 4, on = "lights on", off = "lights off" }]' --set 'fleet.say={ abracadabra = [] }' \
+	--set 'fleet.classes=["lights on", "lights off", "open the blinds", "abracadabra"]'
 
 try: ## Teach three boards with your own voice, in a browser
 	@scripts/setup cc
-	gossamer fleet try examples/start/words/words.toml $(LAMP) --live </dev/null
+	@echo "try: building the firmware as WebAssembly, which takes a while the first time"
+	@gossamer fleet try examples/start/words/words.toml $(TOUR) --live </dev/null
 
 demo: setup ## Run one experiment as a simulation, as processes and emulated; compare bit by bit; export a model
 	@rm -rf runs/demo-*
