@@ -23,7 +23,7 @@ from gossamer.fleet._building.board_files import pins_folder
 from gossamer.fleet._flashing import console
 from gossamer.fleet.partitions import table_of
 from gossamer.hil import usb
-from tests.fleet.flashing import IMAGE, SAMPLES, Chip, install_idf, plugged
+from tests.fleet.flashing import IMAGE, PSRAM_CAP, SAMPLES, Chip, install_idf, plugged
 from tests.hil.idf.nodes import Board
 from tests.hil.idf.project import RADIO, SERIAL, build
 from tests.link.test_mqtt import until
@@ -143,6 +143,8 @@ def test_words_go_from_the_browser_to_two_boards_and_a_lamp_keeps_their_lessons(
     one_board, second_board, lamp = commands(WORDS, "fleet flash")
     first = Chip(tmp_path / "first", 2)
     second = Chip(tmp_path / "second", 1)
+    for xiao in (first, second):
+        xiao.registers[PSRAM_CAP] = 1 << 3  # This means 8 MB.
     with plugged(first, second):
         list_on_usb(monkeypatch, first)
         assert main(one_board) == 0
