@@ -7,8 +7,10 @@ import numpy as np
 import pytest
 import soundfile
 
+from gossamer._typed import WordingError, beside
 from gossamer.cli import main
 from gossamer.experiment import read_backbone
+from gossamer.files import bundled
 from tests.messages import mentions
 
 pytestmark = pytest.mark.long
@@ -52,12 +54,13 @@ def trained(torch, tmp_path_factory):
     return root, command, truth
 
 
-def prepared(root):
+def prepared(root, dictionary=None):
     from gossamer._exporting import Listener
     from gossamer._speech.request import SpeechRequest
     from gossamer._speech.run import prepare
 
-    return prepare(SpeechRequest([root / "corpus"], root / "whole", 5, without="bad"), Listener(print, print, print))
+    request = SpeechRequest([root / "corpus"], root / "whole", 5, dictionary=dictionary, without="bad")
+    return prepare(request, Listener(print, print, print))
 
 
 def test_words_are_found_and_a_barred_one_is_never_heard(trained):
@@ -123,11 +126,12 @@ def test_an_interrupted_run_ends_with_the_same_bytes(trained, monkeypatch, capfd
     assert main([*command, "--steps", "5"]) == 0
     printed = capfd.readouterr()
     assert mentions(printed.out, "step 3 of 5") and mentions(printed.err, "LibriSpeech", "--commands", "--talk")
+    assert mentions(printed.out + printed.err, "taught", "--dictionary") and not (root / "parts/speech.text").exists()
     assert (root / "parts/speech.tflite").read_bytes() == (root / "whole/speech.tflite").read_bytes()
 
 
 def test_the_streaming_int8_model_follows_the_network(trained, torch):
-    from gossamer._speech.exporting import embedder
+    from gossamer._speech.exporting import embedder, frozen
     from gossamer._speech.training import Trainer
 
     root = trained[0]
@@ -139,6 +143,9 @@ def test_the_streaming_int8_model_follows_the_network(trained, torch):
         rounded = embed(levels.numpy().reshape(-1, 8, 32))
     exact = trainer.ear.eval()(levels[None, 4:])[0][0].detach().numpy()
     assert np.corrcoef((rounded - rounded.mean(axis=0)).ravel(), (exact - exact.mean(axis=0)).ravel())[0, 1] > 0.95
+    windows = levels[4:].unfold(0, 124, 8).transpose(1, 2)
+    fast = frozen((root / "whole/speech.tflite").read_bytes())(windows).numpy()
+    assert np.corrcoef((rounded - rounded.mean(axis=0)).ravel(), (fast - fast.mean(axis=0)).ravel())[0, 1] > 0.95
 
 
 def test_the_limit_rises_above_the_talk_that_resembles_a_command(trained, capfd):
@@ -154,3 +161,45 @@ def test_the_limit_rises_above_the_talk_that_resembles_a_command(trained, capfd)
     assert main([*command, "--talk", str(root / "talk")]) == 0
     limit = read_backbone("speech", root / "limit/speech.tflite").speech.unknown_below
     assert limit > 0.8 and mentions(capfd.readouterr().out, f"{limit:.2f}", "nearby")
+
+
+def test_a_model_with_a_dictionary_gets_a_text_encoder(trained, torch):
+    from gossamer._speech.encoder import fit_encoder, listen
+    from gossamer._speech.exporting import embedder
+    from gossamer._speech.validation import _levels, _slot
+    from gossamer._typed import TextEncoder
+
+    root, command, _ = trained
+    phonemes = dict(zip("abcdef", ("AA", "B", "K", "D", "EH", "F"), strict=True))
+    spelled = {word: [phonemes[letter] for letter in word] for word in WORDS}
+    (root / "tones.dict").write_text("".join(f"{word} {' '.join(sounds)}\n" for word, sounds in spelled.items()))
+    assert main([*command, "-o", str(root / "typed"), "--steps", "1", "--dictionary", str(root / "tones.dict")]) == 0
+    encoder = beside(root / "typed/speech.tflite")
+    assert encoder.seconds(spelled["cafe"]) == pytest.approx(0.4, abs=0.08)  # A tone lasts 0.1 s on average.
+    with pytest.raises(WordingError, match="ZH"):
+        encoder.prototype(["ZH"])
+
+    # A model of one step tells no words apart, so english_2 shows whether the fitting works.
+    model = (bundled("models") / "speech/english_2.tflite").read_bytes()
+    heard = listen(model, *prepared(root, root / "tones.dict")[:2], batches=2, seed=1)
+    encoder = TextEncoder(fit_encoder(model, [heard], steps=60, seed=1))
+    words = [word for word in WORDS if word != "bad"]
+    prototypes = np.array([encoder.prototype(spelled[word]) for word in words], float)
+    prototypes /= np.linalg.norm(prototypes, axis=1, keepdims=True)
+    draw = np.random.default_rng(2)
+    with embedder(model) as embed:
+        for at, word in enumerate(words):
+            say(root / "one.wav", [word], draw)
+            features = embed(_levels(_slot(soundfile.read(root / "one.wav", dtype="int16")[0])))
+            assert (prototypes @ features[len(features) // 2]).argmax() == at
+
+
+def test_letters_reproduce_their_dictionary_and_guess_by_analogy():
+    from gossamer._speech.spelling import train_letters
+    from gossamer._typed.letters import Letters
+
+    readings = {"bat": "B AE T", "tab": "T AE B", "bit": "B IH T", "tax": "T AE K S", "bite": "B AY T", "ax": "AE K S"}
+    letters = Letters(train_letters({word: tuple(sounds.split()) for word, sounds in readings.items()}))
+    assert {word: " ".join(letters.phonemes(word)) for word in readings} == readings
+    assert all(map(letters.knows, readings)) and not letters.knows("bab")
+    assert letters.phonemes("bab") == ("B", "AE", "B")

@@ -28,6 +28,7 @@ class Cuts:
 
     frames: I64  # [cuts, 4]: where its sound may begin, its first frame, its end, and where its sound may end
     texts: NDArray[np.uint8]  # [cuts, UNITS_MAX], filled up with 0
+    recordings: I64
     speakers: I64
     weights: NDArray[np.float64]  # in proportion to which they are drawn
     units: NDArray[np.int16]  # of every frame of the spectra; -1 for those that must not be heard
@@ -64,7 +65,7 @@ def list_cuts(
     weights = (1 + (lead > 2)) * (1 + (trail > 2)) / (last - first + 1)
     weights /= np.maximum(1, _times(texts) / 4) ** 0.7 * _times(speakers[:, None]).clip(1000) ** 0.5
     bounds = np.stack([begin[first] - lead, begin[first], end[last], end[last] + trail], axis=1)
-    return Cuts(bounds, texts, speakers, weights, units, spelled.units, spelled.phonemes)
+    return Cuts(bounds, texts, recording[first], speakers, weights, units, spelled.units, spelled.phonemes)
 
 
 def _barred(said: Sequence[tuple[str, tuple[int, ...]]], frames: I64, without: Collection[str]) -> NDArray[np.bool_]:

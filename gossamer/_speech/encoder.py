@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import struct
 import zlib
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
 import numpy as np
 import torch
+from numpy.typing import NDArray
 from torch import Tensor, nn
 from torch.nn.functional import dropout, normalize, pad
 
@@ -35,6 +37,12 @@ _BATCH: Final = 256
 _RATE: Final = 6e-3
 _DECAY: Final = 0.1
 _DROPOUT: Final = 0.05
+_WARM_STEPS: Final = 100
+_FIRST_SHARE: Final = 0.3  # This share of the steps uses only the first source.
+_SHARPNESS: Final = 15
+_OTHERS_WEIGHT: Final = 0.35
+
+_Weights = NDArray[np.float64]
 
 
 @dataclass(frozen=True)
@@ -45,16 +53,31 @@ class Timing:
     added_ms: int
 
 
-def fit_encoder(model: bytes, examples: Examples, cuts: Cuts, steps: int, seed: int) -> bytes | None:
-    """Return the encoder's file for a .tflite file, or None if no cut is spelled in ARPAbet."""
+@dataclass(frozen=True)
+class Heard:
+    """Many commands from one source, with the directions that a speech model gives them."""
+
+    texts: Tensor  # [commands, UNITS_MAX]; a phoneme's number is one more than its place in PHONEMES.
+    directions: Tensor  # [commands, FEATURES]
+    timing: Timing
+
+
+def listen(model: bytes, examples: Examples, cuts: Cuts, batches: int, seed: int) -> Heard | None:
+    """Play batches of about 250 commands to a .tflite file. Return None if no cut is spelled in ARPAbet."""
     kinds = np.array([PHONEMES.index(name) + 1 if name in PHONEMES else 0 for name in cuts.phonemes])
     weights = cuts.weights * ((kinds[cuts.texts] > 0) == (cuts.texts > 0)).all(axis=1)
     if not weights.any():
         return None
     torch.manual_seed(seed)
     timing = _timing(cuts, kinds)
-    texts, heard = _commands(model, examples, cuts, kinds, weights, timing, batches=max(1, steps // 6))
-    return _file(_trained(texts, _places(texts, timing), heard, steps), timing, zlib.crc32(model))
+    return Heard(*_commands(model, examples, cuts, kinds, weights, timing, batches), timing)
+
+
+def fit_encoder(model: bytes, sources: Sequence[Heard], steps: int, seed: int) -> bytes:
+    """Return the encoder's file for a .tflite file. The last source gives the timing."""
+    torch.manual_seed(seed)
+    timing = sources[-1].timing
+    return _file(_trained(sources, timing, steps), timing, zlib.crc32(model))
 
 
 class _Network(nn.Module):
@@ -98,7 +121,7 @@ def _timing(cuts: Cuts, kinds: I64) -> Timing:
 
 @torch.no_grad()
 def _commands(
-    model: bytes, examples: Examples, cuts: Cuts, kinds: I64, weights: np.ndarray, timing: Timing, batches: int
+    model: bytes, examples: Examples, cuts: Cuts, kinds: I64, weights: _Weights, timing: Timing, batches: int
 ) -> tuple[Tensor, Tensor]:
     """Return the phonemes of many commands, and the directions that the model gives them."""
     features = frozen(model)
@@ -124,22 +147,29 @@ def _commands(
     return torch.from_numpy(kinds)[torch.cat(texts)], normalize(torch.cat(heard))
 
 
-def _places(texts: Tensor, timing: Timing) -> Tensor:
-    """Return the position of each phoneme. Those of the zeros that fill up a text mean nothing."""
-    return torch.tensor([positions(row) for row in timing.durations_ms[texts.numpy()].tolist()])
-
-
-def _trained(texts: Tensor, places: Tensor, heard: Tensor, steps: int) -> _Network:
+def _trained(sources: Sequence[Heard], timing: Timing, steps: int) -> _Network:
+    """Learn from the first source, and then from all."""
     network = _Network()
     optimizer = torch.optim.AdamW(network.parameters(), _RATE, (0.9, 0.98), weight_decay=_DECAY, fused=True)
     for step in tracked(range(steps), "fitting the text encoder"):
-        optimizer.param_groups[0]["lr"] = _RATE * min((step + 1) / 100, 1 - step / steps)
+        if step in (0, int(_FIRST_SHARE * steps)):
+            used = sources[:1] if step < int(_FIRST_SHARE * steps) else sources
+            texts = torch.cat([source.texts for source in used])
+            directions = torch.cat([source.directions for source in used])
+        optimizer.param_groups[0]["lr"] = _RATE * min((step + 1) / _WARM_STEPS, 1 - step / steps)
         batch = torch.randint(len(texts), (_BATCH,))
-        loss = -(network(texts[batch], places[batch]) * heard[batch]).sum(dim=1).mean()
+        places = torch.tensor([positions(row) for row in timing.durations_ms[texts[batch].numpy()].tolist()])
         optimizer.zero_grad()
-        loss.backward()
+        _loss(network(texts[batch], places) @ directions[batch].T).backward()
         optimizer.step()
     return network.eval()
+
+
+def _loss(cosines: Tensor) -> Tensor:
+    """Reward a prototype's cosine with its command, and punish that with the nearest others, which would be alarms."""
+    others = cosines.masked_fill(torch.eye(len(cosines), dtype=torch.bool), -1)
+    nearest = (_SHARPNESS * others).logsumexp(dim=1) / _SHARPNESS
+    return (_OTHERS_WEIGHT * nearest - cosines.diagonal()).mean()
 
 
 def _file(network: _Network, timing: Timing, model_crc: int) -> bytes:

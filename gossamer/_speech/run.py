@@ -16,6 +16,7 @@ from gossamer._exporting import Listener
 from gossamer._speech.aligning import Alignment, align
 from gossamer._speech.corpora import Utterance, read_corpus, recordings, word_folders, words_of
 from gossamer._speech.cuts import Cuts, list_cuts
+from gossamer._speech.encoder import fit_encoder, listen
 from gossamer._speech.examples import Examples
 from gossamer._speech.exporting import centre, embedder, export
 from gossamer._speech.lexicon import Spelled, covers, read_dictionary, spell
@@ -24,12 +25,15 @@ from gossamer._speech.request import SpeechRequest
 from gossamer._speech.spectra import FRAMES_PER_HOUR, Spectra, decoded, open_spectra, stamps_of, store_spectra
 from gossamer._speech.training import Trainer
 from gossamer._speech.validation import ALARMS_PER_HOUR, Validation
+from gossamer._typed import SUFFIX
 from gossamer.errors import GossamerError
 from gossamer.experiment import with_speech_entry
 from gossamer.files import whole_file, write_together
 from gossamer.words import counted
 
 MODEL: Final = "speech.tflite"
+ENCODER: Final = f"speech{SUFFIX}"
+_STEPS_PER_BATCH: Final = 8  # The text encoder gets one batch of commands for so many steps of the model.
 _USUAL_LIMIT: Final = 0.73  # that of english_2
 _CUTS_MIN, _HOURS_MIN, _SPEAKERS_MIN = 20, 2, 20
 _RANGE_BATCHES, _TALK_WINDOWS = 3, 1000
@@ -51,7 +55,17 @@ def train_speech(request: SpeechRequest, listener: Listener) -> Path:
     centre(trainer.ear, examples.talk(_TALK_WINDOWS))
     content = export(trainer.ear, torch.cat([examples.draw().levels for _ in range(_RANGE_BATCHES)]))
     limit = _limit(content, validation, listener)
-    write_together(request.out, {MODEL: with_speech_entry(content, pooled=1, unknown_below=limit)})
+    model = with_speech_entry(content, pooled=1, unknown_below=limit)
+    if heard := listen(model, examples, cuts, 1 + request.steps // _STEPS_PER_BATCH, request.seed):
+        write_together(request.out, {MODEL: model, ENCODER: fit_encoder(model, [heard], request.steps, request.seed)})
+        listener.say(f"wrote {request.out / ENCODER}; keep it beside the model, so that commands can be typed")
+    else:
+        write_together(request.out, {MODEL: model})
+        (request.out / ENCODER).unlink(missing_ok=True)
+        listener.note(
+            "this model's commands must be taught, since no corpus is spelled in English phonemes; to type them, give"
+            " a --dictionary in ARPAbet, such as CMUdict"
+        )
     listener.say(f'wrote {request.out / MODEL}; in a fleet file: front = {{ kind = "words", file = "{MODEL}" }}')
     return request.out / MODEL
 
