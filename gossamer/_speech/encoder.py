@@ -1,7 +1,6 @@
 """Fit the encoder of typed commands to a finished speech model. gossamer/_typed/encoding.py describes it and its file.
 
-The text encoder that the model was trained against would not do: the export moves the origin of the features, and that
-encoder knows nothing of how long a phoneme lasts.
+The text encoder that the model was trained against would not do, because the export moves the origin of the features.
 """
 
 from __future__ import annotations
@@ -70,7 +69,8 @@ def listen(model: bytes, examples: Examples, cuts: Cuts, batches: int, seed: int
         return None
     torch.manual_seed(seed)
     timing = _timing(cuts, kinds)
-    return Heard(*_commands(model, examples, cuts, kinds, weights, timing, batches), timing)
+    texts, directions = _commands(model, examples, cuts, kinds, weights, timing, batches)
+    return Heard(texts, directions, timing)
 
 
 def fit_encoder(model: bytes, sources: Sequence[Heard], steps: int, seed: int) -> bytes:
@@ -81,6 +81,8 @@ def fit_encoder(model: bytes, sources: Sequence[Heard], steps: int, seed: int) -
 
 
 class _Network(nn.Module):
+    """The encoder in floats, for training only."""
+
     def __init__(self) -> None:
         super().__init__()
         self.context = nn.Linear(3 * KINDS, 128)
@@ -100,7 +102,7 @@ class _Network(nn.Module):
         shares = (1 - (places[:, None] / SLOT_STEPS - torch.arange(SLOTS)[:, None]).abs()).relu()
         slots = shares @ sounds
         rows = torch.cat([slots[:, tap : SLOTS - TAPS + 1 + tap] for tap in range(TAPS)], dim=2)
-        stretches = dropout(self.stretch(rows).relu().flatten(1), _DROPOUT, self.training)
+        stretches = dropout(self.stretch(rows).relu().flatten(1), _DROPOUT)
         return normalize(self.output(self.whole(stretches).relu()))
 
 
@@ -162,7 +164,7 @@ def _trained(sources: Sequence[Heard], timing: Timing, steps: int) -> _Network:
         optimizer.zero_grad()
         _loss(network(texts[batch], places) @ directions[batch].T).backward()
         optimizer.step()
-    return network.eval()
+    return network
 
 
 def _loss(cosines: Tensor) -> Tensor:

@@ -76,6 +76,7 @@ def frozen(content: bytes) -> Callable[[Values], Values]:
 
 
 def _real(tensor: Tensor) -> Values:
+    assert tensor.data is not None
     return torch.from_numpy((tensor.data * tensor.scaling()[0]).astype(np.float32))
 
 

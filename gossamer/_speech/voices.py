@@ -50,7 +50,7 @@ def phrases(words: Sequence[str], dictionary: Dictionary, without: Collection[st
 
 def speak(out: Path, texts: Iterator[str], count: int, pipers: Sequence[Path]) -> None:
     """Record so many texts, each with the next voice. Flite's voices are the best for their time, and say the most."""
-    groups = [[(f"flite-{name}", partial(_flite, name))] for name in _FLITE]
+    groups: list[list[tuple[str, Voice]]] = [[(f"flite-{name}", partial(_flite, name))] for name in _FLITE]
     groups.append([(f"espeak-{name}", partial(_espeak, name)) for name in _ESPEAK])
     if pipers:
         groups.append([(f"piper-{path.stem.split('-')[1]}", _piper(path)) for path in pipers])
