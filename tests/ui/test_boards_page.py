@@ -6,6 +6,7 @@ import base64
 import shutil
 import zipfile
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -32,6 +33,10 @@ _READ = """async () => {
     return { ...record, key, bytes: btoa(Array.from(record.bytes, (byte) => String.fromCharCode(byte)).join("")) };
   }));
 }"""
+_CLEAR = """async () => {
+  const storage = await import("./storage.js");
+  await storage.remove(await storage.readKeys());
+}"""
 _WRITE = """async ({ key, bytes, ...record }) => {
   const storage = await import("./storage.js");
   await storage.write(key, { ...record, bytes: Uint8Array.from(atob(bytes), (letter) => letter.charCodeAt(0)) });
@@ -45,18 +50,46 @@ def address() -> Iterator[str]:
 
 
 @pytest.fixture(scope="module")
-def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
+def profile(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
+    """Yield one profile for all tests, with a tab that keeps its window open. A new window is costly."""
     folder = tmp_path_factory.mktemp("devices")
     microphone = write_microphone(folder / "microphone.wav", takes(WORD)[:3])
-    with chromium(microphone, write_camera(folder / "camera.y4m", ["zero", "five"], seconds_each=6)) as browser:
-        yield browser
+    camera = write_camera(folder / "camera.y4m", ["zero", "five"], seconds_each=8)
+    with chromium(microphone, camera) as browser, browser.new_context() as profile:
+        profile.new_page()
+        yield profile
+
+
+@contextmanager
+def visits(profile: Any, address: str) -> Iterator[Visit]:
+    """Yield a function that opens a tab, and begin with empty storage. No script may fail or reach another site."""
+    visitors: list[Visitor] = []
+    profile.grant_permissions(["microphone", "camera"])
+    helper = profile.pages[0]
+    helper.goto(f"{address}fleets.json")
+    helper.evaluate(_CLEAR)
+
+    def visit(stored: Record | None = None, script: str = "", query: str = "") -> Visitor:
+        if stored:
+            helper.evaluate(_WRITE, stored)
+        visitors.append(Visitor(profile, address + query, script))
+        return visitors[-1]
+
+    try:
+        yield visit
+    finally:
+        for tab in profile.pages[1:]:
+            tab.close()
+    for visitor in visitors:
+        assert visitor.failures == []
+        assert all(request.startswith(address) for request in visitor.requests)
 
 
 @pytest.fixture(scope="module")
-def lesson(browser: Any, address: str) -> Record:
+def lesson(profile: Any, address: str) -> Record:
     """Return what the browser stores after board 0 has had one lesson for WORD."""
-    with browser.new_context(permissions=["microphone"]) as profile:
-        visitor = Visitor(profile, address)
+    with visits(profile, address) as visit:
+        visitor = visit()
         visitor.add(WORD)
         visitor.teach(WORD)
         visitor.boards_hold(1, 1, 1)
@@ -66,23 +99,9 @@ def lesson(browser: Any, address: str) -> Record:
 
 
 @pytest.fixture
-def visit(browser: Any, address: str) -> Iterator[Visit]:
-    """Yield a function that opens a tab in a new profile. No script may fail, and no request may leave the site."""
-    visitors: list[Visitor] = []
-    with browser.new_context(permissions=["microphone", "camera"]) as profile:
-
-        def visit(stored: Record | None = None, script: str = "", query: str = "") -> Visitor:
-            if stored:
-                with profile.new_page() as tab:
-                    tab.goto(f"{address}fleets.json")
-                    tab.evaluate(_WRITE, stored)
-            visitors.append(Visitor(profile, address + query, script))
-            return visitors[-1]
-
+def visit(profile: Any, address: str) -> Iterator[Visit]:
+    with visits(profile, address) as visit:
         yield visit
-    for visitor in visitors:
-        assert visitor.failures == []
-        assert all(request.startswith(address) for request in visitor.requests)
 
 
 def at_rate(rate_hz: int) -> str:
@@ -146,6 +165,7 @@ def test_a_lesson_survives_a_reload_works_at_another_rate_and_can_be_saved_and_d
 
 def test_a_typed_command_needs_no_lesson_and_a_guessed_pronunciation_can_be_corrected(visit: Visit) -> None:
     visitor = visit()
+    assert visitor.tab.locator("#classes .warning").count() == 0, "the first screen must not warn of its own commands"
     visitor.add(WORD, is_typed=True)
     visitor.sees("#outcome", "All boards know")
     visitor.press("Start listening")
@@ -213,16 +233,16 @@ def test_the_page_fits_a_phone_works_by_keyboard_and_cannot_reach_other_sites(vi
 
 
 @pytest.mark.parametrize("rate_hz", [44_100, 48_000])
-def test_resampling_equals_that_of_scipy_in_blocks_of_any_length(browser: Any, address: str, rate_hz: int) -> None:
+def test_resampling_equals_that_of_scipy_in_blocks_of_any_length(profile: Any, address: str, rate_hz: int) -> None:
     sound = np.random.default_rng(0).uniform(-0.5, 0.5, rate_hz // 10).astype(np.float32)
     script = """async ([sound, rateHz]) => {
       const resampler = new (await import("./resampler.js")).Resampler(rateHz, 8000);
       const cuts = [0, 1, 2, 130, 130, 3000, sound.length];
       return cuts.slice(1).flatMap((end, at) => [...resampler.push(Float32Array.from(sound.slice(cuts[at], end)))]);
     }"""
-    with browser.new_page() as tab:
-        tab.goto(f"{address}fleets.json")
-        found = tab.evaluate(script, [sound.tolist(), rate_hz])
+    tab = profile.pages[0]
+    tab.goto(f"{address}fleets.json")
+    found = tab.evaluate(script, [sound.tolist(), rate_hz])
     down = rate_hz // np.gcd(rate_hz, 8000)
     taps = firwin(32 * down + 1, 1 / down, window=("kaiser", 7))
     expected = 32768 * resample_poly(sound.astype(float), 8000, rate_hz, window=taps)
@@ -303,20 +323,23 @@ def test_a_muted_microphone_is_named_and_teaches_nothing(visit: Visit, lesson: R
     visitor.boards_hold(1, 1, 1)
 
 
-def test_with_full_storage_a_lesson_stays_in_the_page_until_there_is_room(visit: Visit) -> None:
-    visitor = visit()
-    system = visitor.tab.context.new_cdp_session(visitor.tab)
-    origin = visitor.tab.evaluate("location.origin")
-    system.send("Storage.overrideQuotaForOrigin", {"origin": origin, "quotaSize": 1})
-    visitor.add(WORD)
-    visitor.teach(WORD)
-    visitor.is_told("storage is full", "Save recordings")
-    visitor.boards_hold(1, 1, 1)
-    system.send("Storage.overrideQuotaForOrigin", {"origin": origin})
-    visitor.press("Try again")
-    visitor.sees("#kept", "1 lesson stored")
-    visitor.load()
-    visitor.boards_hold(1, 1, 1)
+def test_with_full_storage_a_lesson_stays_in_the_page_until_there_is_room(profile: Any, address: str) -> None:
+    # The quota gets a profile of its own, so that it cannot outlast a failure of this test.
+    with profile.browser.new_context(permissions=["microphone"]) as fresh:
+        visitor = Visitor(fresh, address)
+        system = visitor.tab.context.new_cdp_session(visitor.tab)
+        origin = visitor.tab.evaluate("location.origin")
+        system.send("Storage.overrideQuotaForOrigin", {"origin": origin, "quotaSize": 1})
+        visitor.add(WORD)
+        visitor.teach(WORD)
+        visitor.is_told("storage is full", "Save recordings")
+        visitor.boards_hold(1, 1, 1)
+        system.send("Storage.overrideQuotaForOrigin", {"origin": origin})
+        visitor.press("Try again")
+        visitor.sees("#kept", "1 lesson stored")
+        visitor.load()
+        visitor.boards_hold(1, 1, 1)
+        assert visitor.failures == []
 
 
 def test_without_storage_the_page_runs_and_says_so(visit: Visit) -> None:
@@ -387,10 +410,10 @@ def test_names_stay_text_and_lessons_return_with_their_name(visit: Visit, lesson
     visitor.boards_hold(1, 1, 1)
 
 
-def test_a_fleet_that_cannot_start_is_explained(browser: Any, tmp_path: Path) -> None:
+def test_a_fleet_that_cannot_start_is_explained(profile: Any, tmp_path: Path) -> None:
     site = Path(shutil.copytree(starter_site(), tmp_path / "site"))
     (site / "0/board.wasm").write_bytes(b"not a module")
-    with FileServer(site) as server, browser.new_context() as profile:
-        visitor = Visitor(profile, server.address)
+    with FileServer(site) as server, visits(profile, server.address) as visit:
+        visitor = visit()
         visitor.is_told("cannot start", "firmware")
-        assert visitor.tab.locator("main").is_hidden() and visitor.failures == []
+        assert visitor.tab.locator("main").is_hidden()

@@ -14,6 +14,7 @@ import { Steps } from "./steps.js";
 import { Teaching } from "./teaching.js";
 
 const REDRAWING_EVENTS = ["event", "listening", "lesson", "samples", "status", "change"];
+const RELOAD = { text: "Reload", run: () => location.reload() };
 
 async function fetchText(name) {
   const response = await fetch(name);
@@ -76,13 +77,17 @@ async function show(fleet, drawing) {
   performance.mark("ready");
 }
 
+addEventListener("error", ({ message }) => {
+  notify("fault", `The page has failed (${message}). Your stored lessons are kept.`, RELOAD);
+});
+
 try {
   const [list, svg] = await Promise.all([fetchText("fleets.json"), fetchText("board.svg")]);
   const { path } = chooseFleet(JSON.parse(list).fleets);
   const drawing = new DOMParser().parseFromString(svg, "text/html").querySelector("svg");
   await show(await loadFleet(new URL(path, location.href)), drawing);
 } catch (error) {
-  notify("load", `The boards cannot start. ${error.message}`, { text: "Reload", run: () => location.reload() });
+  notify("load", `The boards cannot start. ${error.message}`, RELOAD);
 } finally {
   byId("loading").hidden = true;
 }
