@@ -136,8 +136,7 @@ export class Keeper {
     this.#hasFailed = false;
     withdraw("storage");
     const what = lessons ? `${counted(lessons, "lesson")} stored` : "Lessons are stored";
-    const recording = this.#fleet.input === "sound" ? "4 s of sound" : "a picture";
-    setText(byId("kept"), `${what} in this browser, with ${recording} each.`);
+    setText(byId("kept"), `${what} in this browser, with recordings.`);
   }
 
   #fail(text, action) {
