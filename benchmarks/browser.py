@@ -41,15 +41,22 @@ LEAD_S = 0.4  # From the start of a turn, when Teach is pressed, to its clip.
 PAUSE_TURNS = 2  # Before the lessons, and after them. `fleet try` scores from 5 s after the last lesson.
 DEVICE_HZ = 48_000
 
-# This script presses Teach at the right places of the recording, and notes what the last board shows and when.
+# This script presses Teach at the right places of the recording, and notes what the last board shows after which clip.
+# It counts the clips by their loudness, because a busy machine drops some of the microphone's samples.
 WATCHER = """([lessons, turnS]) => {
   window.heardS = 0;
+  window.clips = 0;
   window.answers = [];
+  let loudS = 0;
   AudioWorkletNode = class extends AudioWorkletNode {
     constructor(context, ...rest) {
       super(context, ...rest);
       this.port.addEventListener("message", ({ data }) => {
         heardS += data.length / context.sampleRate;
+        if (data.subarray(0, 400).some((sample) => sample > 0.01)) {
+          if (heardS - loudS > 1.2) clips++;
+          loudS = heardS;
+        }
         if (lessons.length && heardS >= lessons[0][0] * turnS) {
           document.querySelectorAll("#classes .teach")[lessons.shift()[1]].click();
         }
@@ -58,7 +65,7 @@ WATCHER = """([lessons, turnS]) => {
   };
   const answer = [...document.querySelectorAll("#boards .answer")].at(-1);
   new MutationObserver(() => {
-    if (answer.classList.contains("sure")) answers.push([heardS, answer.textContent]);
+    if (answer.classList.contains("sure")) answers.push([clips - 1, answer.textContent]);
   }).observe(answer, { childList: true });
 }"""
 
@@ -146,20 +153,22 @@ def measure_listening(fleet: Fleet, folder: Path, turns: list[tuple[int, int]]) 
         tab.locator("#power").click()
 
         def wait_for_turn(turn: int) -> None:
-            tab.wait_for_function("(s) => heardS >= s", arg=turn * TURN_S, polling=1000, timeout=0)
+            while (left_s := turn * TURN_S - tab.evaluate("heardS")) > 0:
+                time.sleep(max(1, left_s))
 
         wait_for_turn(tests[0][0])
         before = cpu_seconds(browser)
         began_s = time.monotonic()
-        wait_for_turn(tests[-1][0] + 2)
+        wait_for_turn(tests[-1][0] + PAUSE_TURNS + 1)
         used = cpu_seconds(browser) - before
         elapsed_s = time.monotonic() - began_s
         held = tab.locator("#boards .held").last.inner_text()
         answers = tab.evaluate("answers")
-    # An answer belongs to the last clip that began before it.
-    shown = {(int((at_s - LEAD_S) // TURN_S), name) for at_s, name in answers}
-    shown = {(turn, name) for turn, name in shown if turn >= tests[0][0]}
-    found = len(shown & {(turn, fleet.own.classes[label]) for turn, label in tests})
+        clips = tab.evaluate("clips")
+    if clips != len(turns):
+        print(f"warning: the page heard {clips} clips in place of {len(turns)}, so its score is wrong")
+    shown = {(clip, name) for clip, name in answers if clip >= len(lessons)}
+    found = len(shown & {(clip, fleet.own.classes[label]) for clip, (_, label) in enumerate(turns)})
     print(f"page: {found} of {len(tests)} found ({found / len(tests):.1%}), {len(shown) - found} wrong, with {held}")
     shares = ", ".join(f"{kind} {seconds / elapsed_s:.1%}" for kind, seconds in used.most_common())
     print(f"three listening boards: {used.total() / elapsed_s:.1%} of one core ({shares})")

@@ -14,6 +14,7 @@ class BoardView {
   #answer = null; // A class, or null.
   #answerTimer = null;
   #restingText = "";
+  #drawnPins = "";
 
   constructor(fleet, id, drawing, onRadio) {
     this.#fleet = fleet;
@@ -63,7 +64,10 @@ class BoardView {
   }
 
   drawPins() {
-    const pins = this.#fleet.boards[this.#id].pins.map(({ pin, level }) => {
+    const outputs = this.#fleet.boards[this.#id].pins;
+    if (JSON.stringify(outputs) === this.#drawnPins) return;
+    this.#drawnPins = JSON.stringify(outputs);
+    const pins = outputs.map(({ pin, level }) => {
       const lamp = fromTemplate("pin");
       lamp.classList.toggle("on", level);
       lamp.querySelector("span").textContent = `pin ${pin} ${level ? "on" : "off"}`;

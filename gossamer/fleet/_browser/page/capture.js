@@ -4,18 +4,16 @@ const BLOCK_S = 0.08;
 const QUANTUM = 128; // The number of samples in one call of `process`.
 
 registerProcessor("capture", class extends AudioWorkletProcessor {
-  #block = new Float32Array(Math.round(BLOCK_S * sampleRate));
+  #block = new Float32Array(QUANTUM * Math.round((BLOCK_S * sampleRate) / QUANTUM));
   #filled = 0;
   #silence = new Float32Array(QUANTUM);
 
   process([channels]) {
-    const samples = channels[0] ?? this.#silence; // A muted source may have no channels, but time must go on.
-    for (let at = 0; at < samples.length; at++) {
-      this.#block[this.#filled++] = samples[at];
-      if (this.#filled === this.#block.length) {
-        this.port.postMessage(this.#block);
-        this.#filled = 0;
-      }
+    this.#block.set(channels[0] ?? this.#silence, this.#filled); // A muted source may have no channels.
+    this.#filled += QUANTUM;
+    if (this.#filled === this.#block.length) {
+      this.port.postMessage(this.#block);
+      this.#filled = 0;
     }
     return true;
   }

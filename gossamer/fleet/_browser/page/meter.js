@@ -4,15 +4,15 @@ import { byId } from "./dom.js";
 import { notify, withdraw } from "./notices.js";
 
 const FLOOR_DB = -70;
-const SEGMENTS = 30;
-const FALL_DB = 5; // The most that the meter falls from one block to the next.
+const STEP_DB = 6; // Smaller changes are not drawn, since drawing costs more than the boards' own work.
+const FALL_BLOCKS = 3; // The meter rises at once, but falls only after so many blocks.
 const CLIPPING = 32000;
 const MUTED_AFTER_S = 3;
 
 export class Meter {
   #rateHz;
   #levelDb = FLOOR_DB;
-  #segments = 0;
+  #blocksHeld = 0;
   #zeros = 0; // The number of samples since the last one that was not 0.
 
   constructor(rateHz) {
@@ -34,19 +34,20 @@ export class Meter {
       peak = Math.max(peak, Math.abs(samples[at]));
     }
     const blockDb = 10 * Math.log10(energy / samples.length / 32768 ** 2);
-    this.#levelDb = Math.max(FLOOR_DB, blockDb, this.#levelDb - FALL_DB);
-    this.#draw(peak >= CLIPPING);
+    this.#draw(Math.max(FLOOR_DB, blockDb), peak >= CLIPPING);
     this.#watchForSilence(peak, samples.length);
   }
 
-  #draw(isLoud) {
+  #draw(levelDb, isLoud) {
+    const hasRisen = levelDb > this.#levelDb + STEP_DB;
+    const hasFallen = ++this.#blocksHeld >= FALL_BLOCKS && levelDb < this.#levelDb - STEP_DB;
+    if (!hasRisen && !hasFallen && !isLoud) return;
+    this.#levelDb = levelDb;
+    this.#blocksHeld = 0;
     const meter = byId("level");
     meter.classList.toggle("loud", isLoud);
-    const segments = Math.round(SEGMENTS * (1 - this.#levelDb / FLOOR_DB));
-    if (segments === this.#segments) return;
-    this.#segments = segments;
-    meter.style.setProperty("--level", segments / SEGMENTS);
-    meter.setAttribute("aria-valuenow", Math.round(this.#levelDb));
+    meter.firstElementChild.style.transform = `scaleX(${1 - levelDb / FLOOR_DB})`;
+    meter.setAttribute("aria-valuenow", Math.round(levelDb));
   }
 
   #watchForSilence(peak, count) {
