@@ -224,7 +224,7 @@ def test_typed_commands_give_the_image_and_the_warnings_of_the_downloaded_fleet_
         "short": ["go"],
         "common": ["thank you"],
         "long": ["please switch on the lights in the upstairs bathroom"],
-        "close": ["light son"],
+        "close": ["likes on"],
     }
     script = """
         const fleet = await load();
