@@ -14,7 +14,7 @@ from .pronouncing import pronounce
 
 SHORTEST_PHONEMES: Final = 5
 LONGEST_S: Final = 1.15
-CLOSEST_COSINE: Final = 0.96
+CLOSEST_COSINE: Final = 0.91
 _APART_COSINE: Final = 0.86
 _PARTICLES: Final = ("on", "off", "up", "down")
 _NO_COMMAND: Final = ("other", "unknown", "none", "nothing", "noise", "background")  # These usually name the rest.

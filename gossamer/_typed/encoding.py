@@ -36,10 +36,10 @@ _LAYERS: Final = 5
 _WINDOW_MS: Final = 900  # Phonemes that take longer than this are squeezed into the slots.
 # A board multiplies a command's distance by its prototype's length over 256 (SPEC.md 15.22). Talk seldom resembles a
 # long command, which also fills the window and so matches less exactly. These lengths even out the false alarms.
-_LENGTH_AT_0_MS: Final = 292
-_LENGTH_LOST_PER_S: Final = 120
-_LENGTH_MIN: Final = 160
-_LENGTH_MAX: Final = 236
+_LENGTH_AT_0_MS: Final = 230
+_LENGTH_LOST_PER_S: Final = 62
+_LENGTH_MIN: Final = 152
+_LENGTH_MAX: Final = 208
 _RETRAIN: Final = "copy the file that `gossamer models speech` wrote together with the model"
 
 

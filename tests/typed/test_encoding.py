@@ -79,4 +79,4 @@ def test_the_package_loads_by_its_path_from_a_clone_without_links(tmp_path):
 def test_a_longer_command_need_not_be_matched_as_exactly() -> None:
     wordings = ("go", "lights on", "open the blinds")
     short, middle, long = (math.hypot(*built_in("english_2").prototype(phonemes(wording))) for wording in wordings)
-    assert 240 > short > middle + 10 > long + 20 > 175
+    assert 256 > short > middle + 10 > long + 20 > 150

@@ -327,10 +327,10 @@ const SLOT_STEPS = 64;
 const ONE = 256;
 const SHIFT = 20;
 const LAYERS = 5;
-const LENGTH_AT_0_MS = 292;
-const LENGTH_LOST_PER_S = 120;
-const LENGTH_MIN = 160;
-const LENGTH_MAX = 236;
+const LENGTH_AT_0_MS = 230;
+const LENGTH_LOST_PER_S = 62;
+const LENGTH_MIN = 152;
+const LENGTH_MAX = 208;
 const WINDOW_MS = 900;
 const RETRAIN = "copy the file that `gossamer models speech` wrote together with the model";
 
