@@ -2,6 +2,7 @@
 
 #include "gs_cosine.h"
 #include "gs_fleet_internal.h"
+#include "gs_typed.h"
 
 #ifdef GS_PARTS /* a part of gs_owner.c */
 
@@ -67,6 +68,34 @@ static bool stands_out(const gs_fleet_t *fleet, const gs_recent_window_t *window
                               fleet->fleet.features) < NOISE_LIKE;
 }
 
+/* A cough, or a loud first word before a pause, can be livelier than the whole command. Such a lesson would overrule the
+   command's text, so it gives way to the window that fits the text best, if that one is within the limit. */
+static gs_recent_window_t *prefer_text(const gs_fleet_t *fleet, gs_recent_window_t *chosen, uint8_t label,
+                                       uint32_t now_ms, uint32_t last_ms)
+{
+    const gs_recent_t *recent = &fleet->recent;
+    gs_given_t given;
+    if (!gs_given_load(&given, fleet->config) ||
+        gs_typed_text_cosine(&given, gs_recent_features(recent, chosen), label) > GS_TYPED_ALIKE_ABOVE) {
+        return chosen;
+    }
+    const gs_recent_window_t *noise = find_noise(fleet, label);
+    const float limit = fleet->learning.unknown_below;
+    float best = limit > GS_TYPED_ALIKE_ABOVE ? limit : GS_TYPED_ALIKE_ABOVE;
+    for (uint32_t place = 0; place < gs_recent_held(recent); ++place) {
+        gs_recent_window_t *window = &recent->windows[place];
+        if (!gs_recent_is_within(window, now_ms, last_ms)) {
+            continue;
+        }
+        const float cosine = gs_typed_text_cosine(&given, gs_recent_features(recent, window), label);
+        if (cosine > best && (!noise || stands_out(fleet, window, noise))) {
+            best = cosine;
+            chosen = window;
+        }
+    }
+    return chosen;
+}
+
 gs_recent_window_t *gs_lesson_choose(const gs_fleet_t *fleet, gs_recent_window_t *liveliest, uint8_t label,
                                      uint32_t now_ms, uint32_t last_ms)
 {
@@ -79,7 +108,7 @@ gs_recent_window_t *gs_lesson_choose(const gs_fleet_t *fleet, gs_recent_window_t
             chosen = window;
         }
     }
-    return chosen && !liveliest->number ? chosen : liveliest;
+    return liveliest->number ? liveliest : prefer_text(fleet, chosen ? chosen : liveliest, label, now_ms, last_ms);
 }
 
 bool gs_lesson_is_silent(const gs_fleet_t *fleet, const gs_recent_window_t *window, uint8_t label)

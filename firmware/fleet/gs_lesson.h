@@ -23,7 +23,8 @@ gossamer_err_t gs_lesson_refuse(gs_fleet_t *fleet, uint8_t label, uint32_t why);
 bool gs_lesson_is_of_sound(const gs_fleet_t *fleet, uint8_t label);
 
 /* Behind the guard: return the window that a label of an event is about. Of those that ended in the last `last_ms`, it is the
-   liveliest that stands out from the noise. It is `liveliest` if none does, or if that one is a sample already. */
+   liveliest that stands out from the noise. It is `liveliest` if none does, or if that one is a sample already. A window
+   that sounds nothing like its class's text gives way to one that fits it (SPEC.md 15.19). */
 gs_recent_window_t *gs_lesson_choose(const gs_fleet_t *fleet, gs_recent_window_t *liveliest, uint8_t label,
                                      uint32_t now_ms, uint32_t last_ms);
 

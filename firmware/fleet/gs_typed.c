@@ -6,7 +6,6 @@
 
 #ifdef GS_PARTS /* a part of gs_answers.c */
 
-#define ALIKE_ABOVE 0.5f    /* A lesson may refine a text with which it has a greater cosine. */
 #define CLOSE_ABOVE 0.5f    /* Two texts with a greater cosine usually share a word. */
 #define PLAIN_LENGTH 256.0f /* A text of this length leaves its distances as they are. */
 #define EQUAL_LESSONS 3u    /* From so many on, the lessons weigh as much as the text. */
@@ -47,9 +46,8 @@ static int8_t *wording_prototype(const gs_typed_t *typed, uint32_t wording)
 }
 
 /* Return the cosine with the nearest text of a class, or -1 if it has none, and set *nearest to that wording. */
-static float find_nearest_text(const gs_typed_t *typed, const uint8_t *features, uint8_t label, uint32_t *nearest)
+static float find_nearest_text(const gs_given_t *given, const uint8_t *features, uint8_t label, uint32_t *nearest)
 {
-    const gs_given_t *given = &typed->pool->given;
     float best = -1.0f;
     *nearest = given->wordings;
     for (uint32_t wording = 0; wording < given->wordings; ++wording) {
@@ -61,6 +59,12 @@ static float find_nearest_text(const gs_typed_t *typed, const uint8_t *features,
         }
     }
     return best;
+}
+
+float gs_typed_text_cosine(const gs_given_t *given, const uint8_t *features, uint8_t label)
+{
+    uint32_t nearest;
+    return find_nearest_text(given, features, label, &nearest);
 }
 
 /* Scale a vector to the length 1, unless it is 0. */
@@ -122,7 +126,7 @@ static void mix_with_lessons(gs_typed_t *typed, uint32_t wording, float *sum)
         }
         const uint8_t *features = gs_pool_features(pool, rank);
         uint32_t nearest;
-        const bool is_alike = find_nearest_text(typed, features, label, &nearest) > ALIKE_ABOVE;
+        const bool is_alike = find_nearest_text(&pool->given, features, label, &nearest) > GS_TYPED_ALIKE_ABOVE;
         unlike_lead += is_alike ? -1 : 1;
         if (is_alike && nearest == wording) {
             ++lessons;
@@ -239,8 +243,8 @@ float gs_typed_distance(const gs_typed_t *typed, const uint8_t *features, uint8_
 
 bool gs_typed_prefers(const gs_typed_t *typed, const uint8_t *features, uint8_t label, uint8_t other)
 {
-    uint32_t nearest;
-    return find_nearest_text(typed, features, label, &nearest) >= find_nearest_text(typed, features, other, &nearest);
+    const gs_given_t *given = &typed->pool->given;
+    return gs_typed_text_cosine(given, features, label) >= gs_typed_text_cosine(given, features, other);
 }
 
 /* The mean distance chooses among the wordings, since close commands differ only a little in each window. It is not scaled,

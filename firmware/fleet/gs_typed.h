@@ -6,6 +6,8 @@
 #include "gs_given.h"
 #include "gs_recent.h"
 
+#define GS_TYPED_ALIKE_ABOVE 0.5f /* A lesson may refine a text with which it has a greater cosine. */
+
 typedef struct {
     const gs_pool_t *pool;
     int8_t *prototypes; /* [wordings][features] */
@@ -29,6 +31,9 @@ bool gs_typed_is_overruled(const gs_typed_t *typed, uint8_t label);
 
 /* The distance from a window's features to a class whose wordings are in use. */
 float gs_typed_distance(const gs_typed_t *typed, const uint8_t *features, uint8_t label);
+
+/* The cosine between a window's features and the nearest text of a class, or -1 if the class has no wording. */
+float gs_typed_text_cosine(const gs_given_t *given, const uint8_t *features, uint8_t label);
 
 /* Whether the features fit a text of class `label` at least as well as any text of class `other`, without lessons. */
 bool gs_typed_prefers(const gs_typed_t *typed, const uint8_t *features, uint8_t label, uint8_t other);

@@ -201,6 +201,20 @@ def test_recordings_are_found_by_the_wordings_of_their_class(capsys):
 
 
 @pytest.mark.long
+def test_a_lesson_takes_the_window_of_its_command_even_if_another_is_louder(capfd):
+    write(WAKE_WORDS)
+    Path("traces").mkdir()
+    cough = np.random.default_rng(1).normal(0, 7000, RATE_HZ // 3)
+    lesson = np.concatenate([cough, np.zeros(RATE_HZ // 2), clips("computer")[0]])
+    write_trace(Path("traces/0"), [(lesson, "computer")], 3, [".told.txt"])
+    write_trace(Path("traces/1"), [(clip, "computer") for clip in clips("computer")[4:7]], 20, [".txt"])
+    printed = try_fleet(capfd)
+    teacher, other = json.loads(printed.out)["boards"]
+    assert "nothing like" not in printed.out + printed.err
+    assert (teacher["told"], other["found"]) == (1, 3)
+
+
+@pytest.mark.long
 def test_synthetic_voices_say_the_typed_commands(capfd):
     write('classes = ["lights on", "lights off", "blinds", "licht"]\ntyped = true\nsay = { licht = [] }')
     printed = try_fleet(capfd)
