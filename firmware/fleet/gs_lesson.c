@@ -12,6 +12,7 @@
 #define SPEECH_CLEAR 3.0f
 /* A window of noise usually has a cosine above 0.7 with another one, and a word in that noise has about 0. */
 #define NOISE_LIKE 0.4f
+#define FITS_TEXT 0.6f /* With the built-in limit, a typed command needs about this cosine or more to be recognized. */
 
 void gs_lesson_note(gs_fleet_t *fleet, uint32_t outcome, uint8_t label, uint8_t other)
 {
@@ -69,7 +70,7 @@ static bool stands_out(const gs_fleet_t *fleet, const gs_recent_window_t *window
 }
 
 /* A cough, or a loud first word before a pause, can be livelier than the whole command. Such a lesson would overrule the
-   command's text, so it gives way to the window that fits the text best, if that one is within the limit. */
+   command's text, so it gives way to the window that fits the text best, if that one fits well. */
 static gs_recent_window_t *prefer_text(const gs_fleet_t *fleet, gs_recent_window_t *chosen, uint8_t label,
                                        uint32_t now_ms, uint32_t last_ms)
 {
@@ -80,8 +81,7 @@ static gs_recent_window_t *prefer_text(const gs_fleet_t *fleet, gs_recent_window
         return chosen;
     }
     const gs_recent_window_t *noise = find_noise(fleet, label);
-    const float limit = fleet->learning.unknown_below;
-    float best = limit > GS_TYPED_ALIKE_ABOVE ? limit : GS_TYPED_ALIKE_ABOVE;
+    float best = FITS_TEXT;
     for (uint32_t place = 0; place < gs_recent_held(recent); ++place) {
         gs_recent_window_t *window = &recent->windows[place];
         if (!gs_recent_is_within(window, now_ms, last_ms)) {

@@ -9,11 +9,15 @@ import pytest
 from numpy.typing import NDArray
 from scipy.signal import lfilter
 
+from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet import measure_scaling
+from gossamer.fleet._building.given_examples import given_rows
 from gossamer.spec._lessons import lesson_window
 from gossamer.spec.constants import Lesson
 from tests.fleet.sensing import RATE_HZ, STEP, Probe, beep, fleet_of
 from tests.fleet.test_built_in_speech import commands
+from tests.fleet.test_first_lessons import clips
+from tests.fleet.test_typed import FLEET
 
 pytestmark = pytest.mark.long
 
@@ -46,16 +50,18 @@ def placed(clip: Audio) -> Audio:
     return np.pad(clip, (first, len(TIME_S) - first - len(clip)))
 
 
-def taught_window(sound: Audio, folder: Path) -> int | None:
+def taught_window(sound: Audio, folder: Path, fleet: Fleet | None = None) -> int | None:
     """Return the window that a board stores for a label after a sound, and check that numpy chooses the same."""
-    fleet = fleet_of(folder, 'kind = "words", file = "english_2"', None, "fleet.unknown_below=0.73")
+    fleet = fleet or fleet_of(folder, 'kind = "words", file = "english_2"', None, "fleet.unknown_below=0.73")
     probe = Probe(fleet, measure_scaling(fleet, {}))
     probe.feed(sound.clip(-32768, 32767).astype(np.int16), STEP)
     is_accepted = probe.board.probe_label(0, 3000) == OK
     assert probe.board.probe_lesson() == (Lesson.TAUGHT if is_accepted else Lesson.SILENT)
     stored = probe.samples()[0][1] if is_accepted else None
     windows = np.array(probe.windows, np.uint8)
-    assert stored == lesson_window(windows, np.array(probe.lively, np.float32), REACH, is_speech=True)
+    lively = np.array(probe.lively, np.float32)
+    texts = [text for label, text in given_rows(fleet).wordings if label == 0]
+    assert stored == lesson_window(windows, lively, REACH, is_speech=True, texts=texts)
     return stored
 
 
@@ -77,3 +83,11 @@ def test_a_loud_sound_that_is_no_word_is_still_taught(tmp_path: Path) -> None:
     rustle = fan(2500, seed=2)[: RATE_HZ // 2]
     for clip in rustle, beep(700).astype(np.float64):
         assert taught_window(placed(clip) + fan(100), tmp_path) == pytest.approx(WORD_WINDOW, abs=1)
+
+
+@pytest.mark.parametrize(("wording", "expected"), [("computer", WORD_WINDOW), ("open the blinds", WORD_WINDOW + 15)])
+def test_a_cough_gives_way_only_to_a_window_that_fits_the_text(wording: str, expected: int, tmp_path: Path) -> None:
+    (tmp_path / "typed.toml").write_text(f'{FLEET}classes = ["{wording}", "jarvis"]\ntyped = true\n')
+    cough = np.roll(placed(fan(9000, seed=2)[: RATE_HZ // 2]), 15 * STEP)
+    sound = placed(clips("computer")[0]) + cough + fan(10)
+    assert taught_window(sound, tmp_path, load_fleet(tmp_path / "typed.toml")) == pytest.approx(expected, abs=4)

@@ -160,14 +160,17 @@ def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Iterator[str]
 
 
 def _reworded(before: Fleet, fleet: Fleet) -> Iterator[str]:
+    names = []
     for name in before.own.classes:
         old_texts = set(before.own.commands.texts_of(name))
         new_texts = set(fleet.own.commands.texts_of(name))
         if name in fleet.own.classes and new_texts and (not old_texts or old_texts - new_texts):
-            yield (
-                f"if the lessons of {name!r} sound nothing like its new wording, they decide; "
-                "rename the class to leave them behind"
-            )
+            names.append(repr(name))
+    if names:
+        yield (
+            f"if the lessons of {' or '.join(names)} sound nothing like the new wording, they decide; "
+            "rename the class to leave them behind"
+        )
 
 
 def _changed_options(before: Fleet, fleet: Fleet, old: Image, new: Image) -> list[str]:
