@@ -13,6 +13,7 @@ from gossamer.experiment import (
     DEFAULT_BOARD,
     BoardKind,
     Sense,
+    free_pins,
     missing_controls,
     missing_part,
     named_boards,
@@ -27,6 +28,7 @@ _SENSES: Final[Mapping[str, Sense]] = {
 _USUAL_BOARDS: Final = {"sensor": "esp32-s3-devkitc-1"}
 _SENSORS: Final = {"sensor": "MPU-6050", "machine": "MPU-6050", "meter": "ADS1115"}
 _IN_README: Final = "<!-- boards -->"
+_SUGGESTED_PIN: Final = re.compile(r"^# pin = (\d+) .*", re.MULTILINE)
 
 
 def choose_boards(starter: str, names: Sequence[str]) -> list[BoardKind]:
@@ -57,6 +59,7 @@ def write_boards(fleet_file: Path, starter: str, kinds: Sequence[BoardKind]) -> 
     names = [kind.name for kind in kinds]
     value = json.dumps(names if len(names) > 1 else names[0])
     text = re.sub(r'^board = "[^"]*"', f"board = {value}", fleet_file.read_text("utf-8"), count=1, flags=re.MULTILINE)
+    text = _with_free_pin(text, free_pins(kinds, _SENSES[starter]))
     fleet_file.write_text(text, "utf-8", newline="\n")
     readme = fleet_file.with_name("README.md")
     if readme.exists():
@@ -65,6 +68,14 @@ def write_boards(fleet_file: Path, starter: str, kinds: Sequence[BoardKind]) -> 
             paragraphs.append("Flash new boards of one kind at a time, and name it with `--board`.")
         text = readme.read_text("utf-8").replace(_IN_README, "\n\n".join(paragraphs))
         readme.write_text(text, "utf-8", newline="\n")
+
+
+def _with_free_pin(text: str, free: Sequence[int]) -> str:
+    """Return a fleet file whose suggested action has one of the free pins, if there is any."""
+    suggested = _SUGGESTED_PIN.search(text)
+    if suggested is None or not free or int(suggested[1]) in free:
+        return text
+    return text.replace(suggested[0], f"# pin = {free[0]} # the GPIO number; check that the board brings it out")
 
 
 def _described(starter: str, kind: BoardKind, heading: str) -> str:

@@ -63,6 +63,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
         named_boards,
         suggest_boards,
     )
+    from gossamer.experiment._fleets.pins import free_pins
     from gossamer.experiment._fleets.typed import can_be_typed, text_encoder
     from gossamer.experiment._named_files import named_files, with_files
     from gossamer.experiment._placement import (

@@ -91,6 +91,7 @@ def test_only_the_components_that_some_kind_needs_are_downloaded() -> None:
         (f'{{ like = "{XIAO}", light = {{ pinn = 4 }} }}', ["fleet.board.light.pinn", "did you mean 'pin'"]),
         (f'{{ like = "{XIAO}", light = {{ kind = "ws2812" }} }}', ["fleet.board.light.pin", "is missing"]),
         (f'{{ like = "{XIAO}", light = {{ count = 3 }} }}', ["fleet.board.light.count", "does not apply"]),
+        (f'{{ like = "{CORE}", light = {{ off = [] }} }}', ["fleet.board.light.off", "is empty"]),
         (f'{{ like = "{BOX}", bus = false }}', ["fleet.board.bus", "microphone needs it"]),
         (f'{{ like = "{XIAO}", light = {{ pin = 42 }} }}', ["pin 42", "microphone.clock", "light.pin"]),
         (f'{{ like = "{XIAO}", light = {{ pin = 19 }} }}', ["pin 19", "USB"]),
@@ -136,6 +137,29 @@ def test_the_fix_names_pins_that_are_free() -> None:
     twice, strapping = fleet_of(f'"{XIAO}"').own.check_pins([(1, "a lamp"), (1, "a fan"), (3, "a bell")])
     assert mentions(twice.what, "a fan", "a lamp") and "2, 4, 7, 8, 9" in twice.fix and not twice.is_warning
     assert strapping.is_warning
+
+
+@pytest.mark.parametrize(("memory", "warns"), [("", True), (', module = "n8"', False), (', psram = "2M"', False)])
+def test_a_pin_of_an_octal_psram_gets_a_warning_if_the_memory_is_not_given(memory: str, warns: bool) -> None:
+    problems = fleet_of(f'{{ name = "mine"{memory} }}').own.check_pins([(35, "a relay")])
+    assert [problem.is_warning and "module" in problem.fix for problem in problems] == ([True] if warns else [])
+
+
+def test_a_board_without_a_free_pin_is_told_how_to_free_one() -> None:
+    (problem,) = fleet_of('"esp32-s3-eye"', "microphone").own.check_pins([(4, "a relay")])
+    assert mentions(problem.fix, "no pin is free", "like", "false")
+
+
+@pytest.mark.parametrize(
+    ("boards", "pin"), [([XIAO], 4), (["xiao-esp32s3"], 1), ([BOX], 9), ([CORE], 1), ([XIAO, BOX], 9)]
+)
+def test_the_action_that_a_new_project_suggests_has_a_free_pin(boards: list[str], pin: int) -> None:
+    assert main(["new", "mine", "--from", "words", *(f"--board={name}" for name in boards)]) == 0
+    file = Path("mine/words.toml")
+    head, table, lines = file.read_text("utf-8").partition("[[fleet.actions]]")
+    file.write_text(head.removesuffix("# ") + table + lines.replace("\n# ", "\n"), "utf-8")
+    assert [action.pin for action in load_fleet(file).own.actions] == [pin]
+    assert ("D3" in lines) == (pin == 4)
 
 
 def test_an_application_and_the_fleets_boards_must_fit() -> None:

@@ -217,6 +217,9 @@ class BoardKind(Section):
                 yield (name, key), "is missing", f"add it, because the kind is '{part.kind}'"
             for key in sorted(special & part.model_fields_set - {*needed, *optional}):
                 yield (name, key), f"does not apply to the kind '{part.kind}'", "remove it"
+            for key in sorted(set(needed) & part.model_fields_set):
+                if getattr(part, key) == ():
+                    yield (name, key), "is empty", "give at least one register's value"
             if part.kind in ("i2c", *CODECS):
                 on_bus.append(name)
         if self.camera is not None and (self.camera.sda is None) != (self.camera.scl is None):

@@ -31,6 +31,7 @@ class PinProblem:
 def check_pins(kinds: Sequence[BoardKind], sense: Sense, uses: Iterable[tuple[int, str]]) -> Iterator[PinProblem]:
     """Yield the problems of further pins, each given with its purpose, on all these kinds of board."""
     purposes: dict[int, str] = {}
+    may_be_octal = not kinds or any(kind.module is None and kind.psram is None for kind in kinds)
     for pin, purpose in uses:
         owners = [(kind, owner) for kind in kinds if (owner := _owners(kind, sense).get(pin))]
         if refusal := _refusal_by_chip(pin):
@@ -41,7 +42,7 @@ def check_pins(kinds: Sequence[BoardKind], sense: Sense, uses: Iterable[tuple[in
             what = f"is also used for {purposes[pin]}"
         else:
             purposes[pin] = purpose
-            yield from _warnings(pin, purpose, may_be_octal=not kinds)
+            yield from _warnings(pin, purpose, may_be_octal=may_be_octal)
             continue
         yield PinProblem(pin, f"pin {pin}, for {purpose}, {what}", _choose_another(kinds, sense, purposes))
 
@@ -81,7 +82,7 @@ def _warnings(pin: int, purpose: str, *, may_be_octal: bool) -> Iterator[PinProb
         fix = "choose another pin"
     elif pin in OCTAL_PSRAM_PINS and may_be_octal:
         what = "belongs to the PSRAM on most modules with 8 MB of it"
-        fix = "choose another pin, or set fleet.board"
+        fix = "choose another pin, or give the board's module in fleet.board"
     else:
         return
     yield PinProblem(pin, f"pin {pin}, for {purpose}, {what}", fix, is_warning=True)
@@ -101,7 +102,8 @@ def _owners(kind: BoardKind, sense: Sense) -> dict[int, str]:
     return _other_owners(kind) | {pin: names.get(part, part) for pin, part in parts.items()}
 
 
-def _choose_another(kinds: Sequence[BoardKind], sense: Sense, in_use: Iterable[int]) -> str:
+def free_pins(kinds: Sequence[BoardKind], sense: Sense, in_use: Iterable[int] = ()) -> list[int]:
+    """Return the pins that can serve a further purpose on all these kinds of board, without a warning."""
     taken = {
         *in_use,
         *_STRAPPING,
@@ -109,7 +111,12 @@ def _choose_another(kinds: Sequence[BoardKind], sense: Sense, in_use: Iterable[i
         *OCTAL_PSRAM_PINS,
         *(pin for kind in kinds for pin in _owners(kind, sense)),
     }
-    free = [str(pin) for pin in _PINS if pin not in taken and not _refusal_by_chip(pin)]
+    return [pin for pin in _PINS if pin not in taken and not _refusal_by_chip(pin)]
+
+
+def _choose_another(kinds: Sequence[BoardKind], sense: Sense, in_use: Iterable[int]) -> str:
+    free = [str(pin) for pin in free_pins(kinds, sense, in_use)]
     if not free:
-        return "no pin is free on all of the fleet's boards"
+        example = '{ like = "NAME", camera = false }'
+        return f"no pin is free on all of the fleet's boards; to free some, unplug a part and write board = {example}"
     return f"choose a free pin that the board brings out, such as {', '.join(free[:6])}"
