@@ -180,6 +180,22 @@ def test_folders_add_up_and_a_refused_lesson_is_named(tmp_path: Path, capfd: pyt
     assert mentions(capfd.readouterr().out, "changed: fleet.lessons")
 
 
+@pytest.mark.long
+def test_a_recording_that_two_folders_share_counts_once(tmp_path: Path) -> None:
+    write_lessons(tmp_path / "first", [0, 1, 2], "ab")
+    write_lessons(tmp_path / "later", [0, 1, 2], "abc")
+    (tmp_path / "mine.toml").write_text(f'{FILE}lessons = ["first", "later"]\n')
+    assert [label for label, _ in examples_of(image_of(load_fleet(tmp_path / "mine.toml"), {}))] == [0, 1, 2]
+
+
+def test_the_lessons_of_a_removed_class_are_refused_with_a_fix_that_keeps_the_others(tmp_path: Path) -> None:
+    write_lessons(tmp_path / "taught", [0, 1], "az")
+    (tmp_path / "mine.toml").write_text(f'{FILE}lessons = ["taught"]\n')
+    with pytest.raises(RunError) as caught:
+        image_of(load_fleet(tmp_path / "mine.toml"), {})
+    assert mentions(str(caught.value), "'z'", "delete", "fleet.lessons") and "make_traces" not in str(caught.value)
+
+
 @pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     ("folder", "words"), [("absent", "does not exist"), ("unlabelled", "no labels"), ("silent", "refuse")]

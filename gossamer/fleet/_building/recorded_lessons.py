@@ -17,6 +17,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.front import front_sources
 from gossamer.fleet._building.recordings import Say, read_recordings
+from gossamer.fleet._traces.cells import UnknownClassError
 from gossamer.fleet.boards import Air, Event, build_board
 from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.image import build_fleet_image, scaling_of
@@ -50,7 +51,8 @@ def with_lessons(fleet: Fleet, image: bytes, say: Say) -> bytes:
     """Return a fleet's image with the examples of `fleet.lessons`; `say` gets warnings. Raises RunError, BuildError."""
     for folder in _folders(fleet):
         rows = GivenRows.parse(parse_image(image).blocks.get(Block.GIVEN, b""), fleet.own.front.features)
-        examples = [*rows.examples, *_learn(fleet, image, folder, say)]
+        # A later download from the page repeats the recordings of an earlier one, and they must not count twice.
+        examples = list((Counter(rows.examples) | _learn(fleet, image, folder, say)).elements())
         if len(examples) > EXAMPLES_MAX:
             what = f"fleet.lessons gives {len(examples):,} examples, but an image holds {EXAMPLES_MAX:,}"
             raise RunError(what, str(fleet.path), "name fewer folders, or remove labels")
@@ -58,11 +60,15 @@ def with_lessons(fleet: Fleet, image: bytes, say: Say) -> bytes:
     return image
 
 
-def _learn(fleet: Fleet, image: bytes, folder: Path, say: Say) -> list[Row]:
+def _learn(fleet: Fleet, image: bytes, folder: Path, say: Say) -> Counter[Row]:
     """Return the samples that boards with an image hold after the labels of a folder."""
     if not folder.exists():
         raise RunError("does not exist", str(folder), "unpack or record the lessons there, or correct fleet.lessons")
-    recordings = read_recordings(fleet, folder, say, with_scaling=False)
+    try:
+        recordings = read_recordings(fleet, folder, say, with_scaling=False)
+    except UnknownClassError as error:
+        fix = f"add the class again, or rename or delete its labels in all files of {folder}, which fleet.lessons names"
+        raise RunError(error.what, error.where, fix) from error
     traces = [trace for trace in recordings.values() if (trace.said != NOBODY).any()]
     if not traces:
         fix = "add a label column or NAME.told.txt to its traces, or remove the folder from fleet.lessons"
@@ -80,7 +86,7 @@ def _learn(fleet: Fleet, image: bytes, folder: Path, say: Say) -> list[Row]:
             rows |= _stored(board.folder / JOURNAL)  # Each board also holds the samples of those that it has heard.
     if not rows:
         raise RunError("teaches nothing, because boards refuse all its lessons", str(folder), "see the warnings")
-    return list(rows.elements())
+    return rows
 
 
 def _complaint(event: Event, fleet: Fleet) -> str | None:

@@ -73,12 +73,18 @@ def find_class(word: str, classes: Sequence[str]) -> int | None:
     return alike[0] if len(alike) == 1 else None
 
 
+class UnknownClassError(RunError):
+    """A label names no class of the fleet."""
+
+
 def need_class(word: str, classes: Sequence[str], where: str, *, is_trace: bool = True) -> int:
     """Return the place of a class, as `find_class` does. Raises RunError if there is none."""
     if (place := find_class(word, classes)) is None:
-        stale = (
-            "; if you changed the classes, replace the traces: with `python make_traces.py` if the project has "
-            "that program, or with `gossamer fleet traces RECORDINGS`"
-        )
-        raise RunError(f"{word!r} is not in fleet.classes", where, f"allowed {', '.join(classes)}{stale * is_trace}")
+        fix = f"allowed {', '.join(classes)}"
+        if is_trace:
+            fix += (
+                "; if you changed the classes, replace the traces: with `python make_traces.py` if the project has "
+                "that program, or with `gossamer fleet traces RECORDINGS`"
+            )
+        raise UnknownClassError(f"{word!r} is not in fleet.classes", where, fix)
     return place
