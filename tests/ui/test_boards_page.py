@@ -14,7 +14,10 @@ import numpy as np
 import pytest
 from scipy.signal import firwin, resample_poly
 
+from gossamer.experiment import load_fleet
+from gossamer.fleet._browser.site import write_site
 from gossamer.live import FileServer
+from gossamer.starts import begin
 from tests.fleet.browser import needs_zig, starter_site
 from tests.ui.browser import needs_browser
 from tests.ui.visitor import Visitor, chromium, takes, write_camera, write_microphone
@@ -40,6 +43,10 @@ _CLEAR = """async () => {
 _WRITE = """async ({ key, bytes, ...record }) => {
   const storage = await import("./storage.js");
   await storage.write(key, { ...record, bytes: Uint8Array.from(atob(bytes), (letter) => letter.charCodeAt(0)) });
+}"""
+_TOUR = """async () => {
+  const [{ loadFleet }, { tour }] = await Promise.all([import("./runtime/fleet.js"), import("./steps.js")]);
+  return tour(await loadFleet("0/"));
 }"""
 
 
@@ -374,6 +381,29 @@ def test_the_lessons_of_another_fleet_file_are_named_and_kept(visit: Visit, less
     visitor.press("Delete them")
     visitor.sees("#outcome", "forgotten")
     assert other in visitor.tab.evaluate(_READ)
+
+
+def test_an_edited_fleet_file_names_the_classes_that_it_displaces_and_its_own_lessons(
+    profile: Any, visit: Visit, lesson: Record, tmp_path: Path
+) -> None:
+    visitor = visit(lesson)
+    with visitor.tab.expect_download() as download:
+        visitor.press("Save recordings")
+    begin(tmp_path / "words", "words")
+    with zipfile.ZipFile(download.value.path()) as archive:
+        archive.extractall(tmp_path / "words")
+    saved = tmp_path / "words/lessons.toml"
+    saved.write_text(saved.read_text("utf-8").replace('name = "words"', 'name = "again"'), "utf-8")
+    write_site([load_fleet(tmp_path / "words/words.toml"), load_fleet(saved)], tmp_path / "site")
+    with FileServer(tmp_path / "site") as server, visits(profile, server.address) as visit_edited:
+        visitor = visit_edited(lesson)
+        visitor.is_told("fleet file", f"“{WORD}”", "set aside")
+        visitor.add(WORD)
+        visitor.sees("#outcome", "are back")
+        visitor.boards_hold(1, 1, 1)
+        assert "lessons-2.toml" in str(visitor.tab.evaluate(_TOUR))
+        visitor = visit_edited(query="?fleet=again")
+        assert visitor.tab.locator("#classes .known").last.inner_text() == "lessons from the fleet file"
 
 
 def test_a_second_tab_cannot_overwrite_the_first_and_takes_over_from_it(visit: Visit, lesson: Record) -> None:

@@ -1,6 +1,6 @@
 // The list of classes, in which the visitor adds, renames, removes and teaches them.
 
-import { lessonsOfClass } from "./counts.js";
+import { isKnown, lessonsOfClass } from "./counts.js";
 import { byId, classColor, counted, element, fromTemplate, quoted, setAvailable, setText } from "./dom.js";
 import { report } from "./teaching.js";
 
@@ -21,7 +21,7 @@ export class ClassList {
     this.#noun = isSound ? "command" : "class";
     this.#cue = isSound ? "Say it" : "Show it";
     byId("classes-title").textContent = isSound ? "Commands" : "Classes";
-    byId("new-name").placeholder = isSound ? "Type a command of your own" : "Name another thing";
+    byId("new-name").placeholder = isSound ? "Type your own command" : "Name another thing";
     byId("new-name").setAttribute("aria-label", `New ${this.#noun}`);
     byId("typing").hidden = !fleet.canType;
     byId("add").onsubmit = (event) => {
@@ -38,6 +38,7 @@ export class ClassList {
       const lessons = lessonsOfClass(this.#fleet, boards[this.#teaching.teacher], label);
       const facts = [];
       if (say.length) facts.push(say.length === 1 && say[0] === name ? "typed" : `typed as ${say.map(quoted).join(", ")}`);
+      if (this.#fleet.givenClasses.has(name)) facts.push("lessons from the fleet file");
       if (lessons) facts.push(counted(lessons, "lesson"));
       setText(row.querySelector(".known"), facts.join(", ") || "not known yet");
       const button = row.querySelector(".teach");
@@ -93,8 +94,11 @@ export class ClassList {
   async #add(name, isTyped) {
     if (!(await this.#change((classes) => [...classes, { name, say: isTyped ? [name] : [] }]))) return;
     byId("new-name").value = "";
-    report(isTyped ? "All boards know the new command. Say it." : `Press Teach beside the new ${this.#noun}.`);
-    this.#onAdded(this.#fleet.classes.length - 1);
+    const label = this.#fleet.classes.length - 1;
+    if (isTyped) report("All boards know the new command. Say it.");
+    else if (isKnown(this.#fleet, label)) report(`The lessons for ${quoted(name)} are back.`);
+    else report(`Press Teach beside the new ${this.#noun}.`);
+    this.#onAdded(label);
   }
 
   async #rename(oldName, name) {

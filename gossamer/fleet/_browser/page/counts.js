@@ -12,7 +12,8 @@ export function lessonsMissing(fleet, board) {
   }, 0);
 }
 
-/** Tell whether a class is typed, or has a lesson on any board. */
+/** Tell whether a class is typed, or has a lesson in the fleet file or on any board. */
 export function isKnown(fleet, label) {
-  return fleet.classes[label].say.length > 0 || fleet.boards.some((board) => board.samples[label] > 0);
+  const { name, say } = fleet.classes[label];
+  return say.length > 0 || fleet.givenClasses.has(name) || fleet.boards.some((board) => board.samples[label] > 0);
 }

@@ -87,13 +87,19 @@ export class Keeper {
   async #restore(record, maySetAside) {
     const key = this.#fleet.storageKey;
     try {
-      await this.#fleet.restore(record?.bytes);
+      this.#mentionDisplaced(await this.#fleet.restore(record?.bytes));
     } catch (error) {
       if (error.code !== "damaged" && error.code !== "other-fleet") throw error;
       if (!maySetAside) return;
       await storage.move(key, `${key}${SET_ASIDE}${new Date().toISOString()}`, record);
       notify("damaged", `${error.message} They were set aside, not deleted, and the boards start without them.`);
     }
+  }
+
+  #mentionDisplaced(names) {
+    if (!names.length) return;
+    const what = `The fleet file's classes have changed, so this page no longer lists ${names.map(quoted).join(", ")}.`;
+    notify("displaced", `${what} Their lessons are set aside, and return when you add the same names again.`);
   }
 
   async #mentionOtherFleets() {

@@ -27,7 +27,7 @@ export function offerRecordings(fleet, keeper) {
     dialog.close();
     fleet.cancelLesson();
     await keeper.deleteAll();
-    report("The boards have forgotten all lessons.");
+    report(`The boards have forgotten all lessons${fleet.givenClasses.size ? ", except those of the fleet file" : ""}.`);
   };
   return () => setAvailable(byId("download"), fleet.recordings > 0 || fleet.classes.some(({ say }) => say.length));
 }

@@ -6,8 +6,9 @@ import { byId, element, quoted } from "./dom.js";
 const SHOWN = 3;
 
 /** Return the steps as [key, title, detail]. A detail in a list is a command line. */
-function tour(fleet) {
+export function tour(fleet) {
   const isSound = fleet.input === "sound";
+  const folder = fleet.downloadFolder;
   const typed = fleet.classes.find(({ say }) => say.length);
   const unknown = fleet.classes.find((_, label) => !isKnown(fleet, label));
   const steps = [["start", isSound ? "Start listening" : "Start the camera", "Allow it when the browser asks."]];
@@ -27,8 +28,8 @@ function tour(fleet) {
     ["miss", "Switch a radio off, and teach", "That board misses the lesson."],
     ["catch up", "Switch the radio on again", "The board catches up by itself."],
     ["download", "Save your recordings", "You get a fleet file with your lessons."],
-    ["try", "Play them on your PC", ["gossamer fleet try lessons.toml --trace lessons"]],
-    ["flash", "Flash real boards", ["gossamer fleet flash lessons.toml"]],
+    ["try", "Play them on your PC", [`gossamer fleet try ${folder}.toml --trace ${folder}`]],
+    ["flash", "Flash real boards", [`gossamer fleet flash ${folder}.toml`]],
   );
   return steps;
 }

@@ -27,7 +27,7 @@ import { Board, UNKNOWN } from "./board.js";
 import { checkedClasses } from "./classes.js";
 import { Commands } from "./commands.js";
 import { FleetError } from "./errors.js";
-import { checkImage, withClasses } from "./image.js";
+import { checkImage, givenClasses, withClasses } from "./image.js";
 import { erasedFlash, packSaved, unpackSaved } from "./saved.js";
 import { Hearing, Sight } from "./senses.js";
 
@@ -103,6 +103,8 @@ class Fleet {
     // Each class has `name`, its wordings in `say`, `warnings` about them, and their words in `pronounced`.
     this.classes = description.classes;
     this.pronounce = description.pronounce;
+    this.givenClasses = givenClasses(image, description); // A Set of the names that `fleet.lessons` has lessons for.
+    this.downloadFolder = description.download.folder; // The download's fleet file has this name too.
     this.actions = []; // Each is {name, verb, pin}.
     this.image = image; // This is experiment.bin as the boards have it now.
     this.nowMs = 0;
@@ -325,10 +327,11 @@ class Fleet {
     return packSaved(this.#description, this.#state());
   }
 
-  /** Go back to what `save` returned. */
+  /** Go back to what `save` returned. Return the names of the saved classes that an edited fleet file has displaced. */
   async restore(saved) {
     const state = unpackSaved(this.#description, saved);
     await this.#restart(() => state, () => state);
+    return state.displaced;
   }
 
   /** Return `{name, bytes}` of a ZIP file with the recordings as a trace folder, and a fleet file that starts with them. */

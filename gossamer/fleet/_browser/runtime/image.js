@@ -45,6 +45,14 @@ function givenExamples(block, description, names) {
   return rows.filter(({ label }) => label >= 0).sort((a, b) => a.label - b.label); // Within a class, they stay sorted.
 }
 
+/** Return the names of the classes for which the fleet file's image has examples. */
+export function givenClasses(image, description) {
+  const { layout, classes } = description;
+  const names = classes.map(({ name }) => name);
+  const examples = givenExamples(readBlocks(image, layout).get(layout.tags.GIVEN), description, names);
+  return new Set(examples.map(({ label }) => names[label]));
+}
+
 /** Return the contents of the block GIVEN (SPEC.md 15.21). */
 function givenBlock(examples, wordings) {
   const rows = [...examples, ...wordings].flatMap(({ label, features }) => [Uint8Array.of(label), features]);

@@ -48,7 +48,8 @@ function checkIntact(saved) {
   }
 }
 
-/** Return what `packSaved` was given. If the fleet file's classes have been edited since, they win. Throws FleetError. */
+/** Return what `packSaved` was given. If the fleet file's classes have been edited since, they win, and `displaced` names
+ *  the saved classes that are not among them. Throws FleetError. */
 export function unpackSaved(description, saved) {
   checkIntact(saved);
   let at = TEXT_AT;
@@ -67,5 +68,7 @@ export function unpackSaved(description, saved) {
   });
   const recordings = about.recordings.map(({ bytes, ...recording }) => ({ ...recording, data: take(bytes) }));
   const { classes, pronounce } = JSON.stringify(about.file) === JSON.stringify(fileEdition(description)) ? about : description;
-  return { classes, pronounce, flashes, recordings };
+  const namesOf = (list) => list.map(({ name }) => name);
+  const displaced = namesOf(about.classes).filter((name) => !namesOf(classes).includes(name));
+  return { classes, pronounce, flashes, recordings, displaced };
 }
