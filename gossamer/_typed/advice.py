@@ -49,6 +49,23 @@ def advise(wordings: Sequence[Wording], encoder: TextEncoder) -> Iterator[str]:
             yield f"{pair} sound so alike that boards will confuse them; {_apart(first, second, encoder)}"
 
 
+def on_off_notes(wordings: Sequence[Wording]) -> Iterator[str]:
+    """Yield a sentence for each two commands that differ only in "on" and "off".
+
+    Most owners want such a pair, and it mostly works. But sound at 8 kHz hardly carries the "f".
+    """
+    by_words = {tuple(word.text for word in wording.words): wording for wording in wordings}
+    for words, off in by_words.items():
+        on = by_words.get(tuple("on" if word == "off" else word for word in words), off)
+        if on.label != off.label:
+            things = [word for word in words if word not in ("off", "turn", "switch")]
+            apart = " ".join(["stop", *things])
+            yield (
+                f"boards sometimes confuse {on.text!r} and {off.text!r}; if that matters, use one command that "
+                f"toggles, or a wording such as {apart!r}"
+            )
+
+
 def _problem(wording: Wording, encoder: TextEncoder) -> str | None:
     words = [word.text for word in wording.words]
     if wording.text == wording.name and wording.name.lower() in _NO_COMMAND:

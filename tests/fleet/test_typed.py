@@ -161,6 +161,13 @@ def test_a_command_that_will_work_badly_gets_a_warning(classes, expected):
     assert [mentions(line, "warning:", *expected) for line in lines] == [True]
 
 
+def test_on_and_off_get_a_note_whose_suggestion_is_accepted():
+    options = 'classes = ["lights on", "lights off"]\ntyped = true\n'
+    expected = "note:", "confuse 'lights on' and 'lights off'", "'stop lights'"
+    assert [mentions(line, *expected) for line in messages(options)] == [True]
+    assert messages(options + 'say = { "lights off" = "stop lights" }') == []
+
+
 def test_a_guessed_pronunciation_is_shown_and_can_be_corrected():
     options = 'classes = ["hey zorbly"]\ntyped = true\n'
     assert [mentions(line, "'zorbly'", "pronounce", "Z AO R B L") for line in messages(options)] == [True]

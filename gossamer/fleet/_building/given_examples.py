@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from gossamer._typed.advice import advise, guesses
+from gossamer._typed.advice import advise, guesses, on_off_notes
 from gossamer._typed.commands import wording_rows
 from gossamer.experiment import SPEECH_MODELS, Fleet, can_be_typed, text_encoder
 from gossamer.spec import GivenRows
@@ -25,6 +25,8 @@ def describe_commands(fleet: Fleet) -> Iterator[str]:
                 f"note: {word!r} is not in the dictionary, and is taken to sound like {sounds}; to correct that, "
                 f'change pronounce = {{ "{word}" = "{phonemes}" }} under [fleet]'
             )
+        for note in on_off_notes(wordings):
+            yield f"note: {note}"
         for warning in advise(wordings, text_encoder(section.front)):
             yield f"warning: {warning}"
         if not section.unknown_below and section.background is None:

@@ -82,6 +82,8 @@ def with_commands(fleet: _image.Fleet, config: ConfigType, bundle: Bundle | None
     for word, phonemes, sounds in _advice.guesses(wordings):
         fix = f"to correct that, change `pronounce: {{{word}: {phonemes}}}`"
         _LOGGER.info("'%s' is not in the dictionary, and is taken to sound like %s; %s", word, sounds, fix)
+    for note in _advice.on_off_notes(wordings):
+        _LOGGER.info("%s", note)
     for warning in _advice.advise(wordings, encoder):
         _LOGGER.warning("%s", warning)
     return replace(fleet, command_options=options, wordings=rows)
