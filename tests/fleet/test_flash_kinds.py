@@ -78,6 +78,15 @@ def test_a_larger_board_needs_consent_once() -> None:
     assert not judged(XIAO, Memory(None, None)) and not judged(KIT, Memory(16, 8)) and not judged(CORE, Memory(16, 0))
 
 
+def test_a_board_that_looks_like_another_of_the_fleets_kinds_needs_consent_although_it_is_named() -> None:
+    fleet = load_fleet("home/fleet.toml", [f'fleet.board=["{XIAO}", "{KIT}", "esp32-s3-box-3"]'])
+    kinds = Kinds(fleet, Register(Path("register.toml"), {}, {}), named_boards()[XIAO])
+    box: Board = Memory(16, 16)  # type: ignore[assignment]
+    xiao: Board = Memory(8, 8)  # type: ignore[assignment]
+    assert mentions("".join(kinds.concerns(box)), "16 MB", "esp32-s3-box-3", f"pins of {XIAO}")
+    assert not list(kinds.concerns(xiao))
+
+
 def test_a_board_does_not_follow_the_fleet_file_to_another_kind() -> None:
     with pytest.raises(RunError, match=f"flashed as {XIAO}.*--board"):
         judged(KIT, Memory(8, 8), XIAO)

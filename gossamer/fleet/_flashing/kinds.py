@@ -62,12 +62,21 @@ class Kinds:
             yield f"{board} was flashed as {recorded}, and will get the pins of {kind.name}"
         elif self.named is None and _has_more_memory(board, kind):
             yield f"{board} has {_memory(board)}, unlike {kind.name} ({kind.profile}), and will get that board's pins"
+        elif _has_more_memory(board, kind) and (other := self._kind_with_memory_of(board)):
+            yield f"{board} has {_memory(board)}, which suggests {other.name}, but will get the pins of {kind.name}"
 
     def notes(self, board: Board) -> Iterator[str]:
         """Say if --board does not apply to a board."""
         kind = self.of(board)
         if kind is not None and self.named is not None and kind.name != self.named.name:
             yield f"{board} stays {kind.name}; if that is wrong, correct its line in {self.register.path}"
+
+    def _kind_with_memory_of(self, board: Board) -> BoardKind | None:
+        """Return a kind of the fleet that the board could be, and whose stated memory it does not exceed."""
+        stated = (kind for kind in self.fleet.own.board if _states_memory(kind))
+        return next(
+            (kind for kind in stated if self._could_be(board, kind) and not _has_more_memory(board, kind)), None
+        )
 
     def _could_be(self, board: Board, kind: BoardKind) -> bool:
         """Tell whether a board has a kind's memory. The eFuses know only PSRAM in the chip's package, as in modules."""
@@ -82,8 +91,12 @@ class Kinds:
         return board.psram_mb * MIB >= kind.profile.psram_bytes
 
 
+def _states_memory(kind: BoardKind) -> bool:
+    return kind.module is not None or kind.flash is not None
+
+
 def _has_more_memory(board: Board, kind: BoardKind) -> bool:
-    if kind.module is None and kind.flash is None:
+    if not _states_memory(kind):
         return False
     profile = kind.profile
     return (board.flash_mb or 0) * MIB > profile.flash_bytes or (board.psram_mb or 0) * MIB > profile.psram_bytes
