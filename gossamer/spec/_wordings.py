@@ -63,7 +63,8 @@ def fit(prototypes: Sequence[Prototype], windows: NDArray[np.uint8], earlier: in
     centred = windows.astype(np.int64) - 128
     distances = np.stack([np.float32(1) - cosine(centred, prototype.direction) for prototype in prototypes], axis=1)
     by_age = [distances[earlier - age : len(distances) - age] for age in range(earlier + 1)]
-    return np.asarray(reduce(np.add, by_age) / np.float32(earlier + 1), np.float32), reduce(np.maximum, by_age)
+    mean = reduce(np.add, by_age) / np.float32(earlier + 1)
+    return mean.astype(np.float32), np.max(by_age, axis=0).astype(np.float32)
 
 
 def decide(prototypes: Sequence[Prototype], windows: Sequence[bytes], taught: Guess | None) -> Guess:
@@ -118,7 +119,8 @@ def _scaled(text: _I64, length: np.float32) -> _F32:
 
 
 def _rounded(vector: _F32) -> _I64:
-    return np.asarray(np.rint(_PROTOTYPE_LENGTH * _unit(vector)), np.int64)
+    rounded: _I64 = np.rint(_PROTOTYPE_LENGTH * _unit(vector)).astype(np.int64)
+    return rounded
 
 
 def cosine(a: _I64, b: _I64) -> _F32:

@@ -385,7 +385,7 @@ def _check_learner(fleet: FleetSection, model: FleetModel) -> list[Finding]:
     others = {*OPTIONS, "learn_normal_s"} - options_of(model.number).keys()
     unused = [("fleet", name) for name in sorted(fleet.model_fields_set & {*others, *learner.unused})]
     found: list[Finding] = []
-    if fleet.lessons and model.number is not Learner.EXAMPLES:
+    if fleet.lessons and not learner.takes_given:
         unused.append(("fleet", "lessons"))
     if not learner.trains:
         unused += [("model", name) for name in sorted(model.model_fields_set - {"kind"})]

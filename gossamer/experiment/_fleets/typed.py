@@ -8,6 +8,7 @@ from gossamer.experiment._explain import Finding
 from gossamer.experiment._fleets.config import FleetModel, FleetSection
 from gossamer.experiment._fleets.front import SPEECH_MODELS, FrontSection
 from gossamer.experiment._section import Section
+from gossamer.spec import learner_class
 
 _BUILT_IN_FRONT = f'front = {{ kind = "words", file = "{SPEECH_MODELS[-1]}" }}'
 
@@ -35,7 +36,10 @@ def check_typed(fleet: FleetSection, model: Section | None) -> list[Finding]:
     """Return the first reason why the typed commands of an otherwise valid fleet cannot work."""
     commands = fleet.commands
     key = ("fleet", "typed" if fleet.typed else "say")
-    if commands.names and isinstance(model, FleetModel) and (refusal := _refusal(fleet, model.kind)):
+    if commands.names and isinstance(model, FleetModel) and not learner_class(model.number).takes_given:
+        fix = 'remove it, or set kind = "examples" under [model]'
+        return [(key, f"does not apply to the learner '{model.kind}'", fix)]
+    if commands.names and (refusal := _refusal(fleet)):
         return [(key, *refusal)]
     try:
         encoder = text_encoder(fleet.front) if commands.names else None
@@ -53,12 +57,10 @@ def can_be_typed(fleet: FleetSection) -> bool:
         text_encoder(fleet.front)
     except EncoderError:
         return False
-    return _refusal(fleet, "examples") is None
+    return _refusal(fleet) is None
 
 
-def _refusal(fleet: FleetSection, learner: str) -> tuple[str, str] | None:
-    if learner != "examples":
-        return f"does not apply to the learner '{learner}'", 'remove it, or set kind = "examples" under [model]'
+def _refusal(fleet: FleetSection) -> tuple[str, str] | None:
     if fleet.labels != "event":
         return 'does not apply to labels = "state"', "remove one of the two"
     if getattr(fleet, "nearest", None):

@@ -21,7 +21,6 @@ from gossamer.spec.constants import (
     NONCE_BYTES,
     Block,
     Effect,
-    Learner,
     Lesson,
     Output,
     Trouble,
@@ -44,7 +43,7 @@ def check_runnable(fleet: Fleet) -> None:
     where = str(fleet.path)
     if not front.is_sound and front.picture is None:
         raise RunError(f"a browser has a microphone and a camera, but fleet.front is {front.kind!r}", where, _INSTEAD)
-    if fleet.kind is not Learner.EXAMPLES:
+    if not fleet.learner.shares_samples:
         what = f"the page runs only boards that share examples, but these have the learner {fleet.kind.name.lower()!r}"
         raise RunError(what, where, _INSTEAD)
 

@@ -42,4 +42,4 @@ def _could_be_typed(fleet: Fleet) -> bool:
     model = fleet.own.front.file
     if model is None or model.name != SPEECH_MODELS[-1]:
         return False
-    return fleet.learner.shares_samples and can_be_typed(fleet.own)
+    return fleet.learner.takes_given and can_be_typed(fleet.own)

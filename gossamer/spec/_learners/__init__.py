@@ -34,6 +34,7 @@ class FleetLearner:
     trains: ClassVar[bool] = False
     learns_normal: ClassVar[bool] = False  # boards need no labels, and their classes are "normal" and "anomaly"
     shares_samples: ClassVar[bool] = False  # all boards hold the same samples, so each can withdraw another's
+    takes_given: ClassVar[bool] = False  # An image may hold examples and typed commands (SPEC.md 15.21).
     requests: ClassVar[tuple[str, ...]] = ()  # which of `normal`, `undo` and `forget` the firmware's table has
 
     def problems(self) -> Iterator[tuple[str, str]]:

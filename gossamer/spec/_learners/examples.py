@@ -31,6 +31,7 @@ class Examples(FleetLearner):
 
     unused = ("held_out", "round_new")
     shares_samples = True
+    takes_given = True
     requests = ("undo", "forget")
 
     def problems(self) -> Iterator[tuple[str, str]]:
