@@ -204,6 +204,19 @@ def test_the_leds_and_lamps_follow_the_firmware(visit: Visit) -> None:
     assert all("rgb(0 0 255)" in colors and "rgb(0 255 0)" not in colors for colors in others)
 
 
+def test_renaming_or_removing_a_class_names_the_pin_that_it_no_longer_switches(visit: Visit) -> None:
+    visitor = visit()
+    name = visitor.tab.locator("#classes .name").first
+    name.fill("lamp on")
+    name.press("Enter")
+    visitor.sees("#outcome", "pin 4")
+    assert "“lights on”" in visitor.tab.inner_text("#outcome")
+    visitor.press("Remove lights off")
+    visitor.sees("#outcome", "“lights off”")
+    visitor.press("Remove open the blinds")
+    visitor.tab.locator("#outcome", has_text="pin 4").wait_for(state="detached")
+
+
 def test_the_boards_learn_from_the_camera(visit: Visit) -> None:
     visitor = visit(query="?fleet=camera")
     visitor.teach("cup")

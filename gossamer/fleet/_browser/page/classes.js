@@ -114,10 +114,15 @@ export class ClassList {
     if (await this.#change((classes) => classes.filter((entry) => entry.name !== name))) report(note);
   }
 
+  /** Say what the boards lose while no class has this name. */
   #setAsideNote(name) {
     const label = this.#fleet.classes.findIndex((entry) => entry.name === name);
     const hasLessons = this.#fleet.boards.some((board) => board.samples[label] > 0);
-    return hasLessons ? `The lessons for ${quoted(name)} are set aside. They return with that name.` : "";
+    const pins = this.#fleet.actions.filter((action) => action.name === name).map(({ pin }) => `pin ${pin}`);
+    const parts = [];
+    if (hasLessons) parts.push("lessons");
+    if (pins.length) parts.push(`actions on ${pins.join(" and ")}`);
+    return parts.length ? `The ${parts.join(" and the ")} for ${quoted(name)} are set aside. They return with that name.` : "";
   }
 
   /** Apply `edit` to the classes once earlier changes are done, and tell whether the boards accepted the result. */
