@@ -65,7 +65,7 @@ def test_a_board_whose_radio_is_cut_misses_a_lesson_and_catches_up(site: Path, t
     assert together == [[[1, 1, 0]] * 3, [[0, 0], [1, 0], [2, 0]]]
 
 
-def test_undoing_and_forgetting_reach_all_boards_and_the_recordings(site: Path, tmp_path: Path) -> None:
+def test_undoing_and_resetting_reach_all_boards_and_the_recordings(site: Path, tmp_path: Path) -> None:
     script = """
         const lessons = collect(fleet, "lesson");
         const states = [];
@@ -79,8 +79,6 @@ def test_undoing_and_forgetting_reach_all_boards_and_the_recordings(site: Path, 
         fleet.undo(0);
         fleet.undo(0);
         note();
-        fleet.forget(1);
-        note();
         await fleet.reset();
         note();
         return [states, lessons.map(({ outcome }) => outcome)];"""
@@ -88,7 +86,6 @@ def test_undoing_and_forgetting_reach_all_boards_and_the_recordings(site: Path, 
     assert states == [
         [[[1, 1, 1]] * 3, 3, [True, True, False]],
         [[[1, 0, 1]] * 3, 2, [False, True, False]],
-        [[[1, 0, 0]] * 3, 1, [False, False, False]],
         [[[0, 0, 0]] * 3, 0, [False, False, False]],
     ]
     assert outcomes == ["taught", "taught", "taught", "undone", "no-undo"]

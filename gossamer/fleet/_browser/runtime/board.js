@@ -89,17 +89,13 @@ export class Board {
     this.#calls.cue(forMs);
   }
 
-  /** Return a gossamer_err_t, as do `undo` and `forget`. */
+  /** Return a gossamer_err_t, as does `undo`. */
   label(label, lastMs) {
     return this.#calls.label(label, lastMs);
   }
 
   undo() {
     return this.#calls.undo();
-  }
-
-  forget(board) {
-    return this.#calls.forget(board);
   }
 
   #imports(module) {

@@ -242,16 +242,6 @@ class Fleet {
     this.#flush();
   }
 
-  /** Remove all lessons that were taught on a board from all boards. */
-  forget(board) {
-    this.#needNoLesson();
-    this.#running[board].forget(board);
-    this.#running[board].work();
-    this.#recordings = this.#recordings.filter((recording) => recording.board !== board);
-    this.#hasChanged = true;
-    this.#flush();
-  }
-
   #needNoLesson() {
     if (this.#lesson) throw new FleetError("busy", "A lesson is being recorded. Wait until it ends.");
   }
