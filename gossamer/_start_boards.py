@@ -29,6 +29,7 @@ _USUAL_BOARDS: Final = {"sensor": "esp32-s3-devkitc-1"}
 _SENSORS: Final = {"sensor": "MPU-6050", "machine": "MPU-6050", "meter": "ADS1115"}
 _IN_README: Final = "<!-- boards -->"
 _SUGGESTED_PIN: Final = re.compile(r"^# pin = (\d+) .*", re.MULTILINE)
+_PIN_IN_README: Final = re.compile(r"`pin = (\d+)`(.*?\.)(?=\s)")  # The second group is the rest of the sentence.
 
 
 def choose_boards(starter: str, names: Sequence[str]) -> list[BoardKind]:
@@ -59,7 +60,8 @@ def write_boards(fleet_file: Path, starter: str, kinds: Sequence[BoardKind]) -> 
     names = [kind.name for kind in kinds]
     value = json.dumps(names if len(names) > 1 else names[0])
     text = re.sub(r'^board = "[^"]*"', f"board = {value}", fleet_file.read_text("utf-8"), count=1, flags=re.MULTILINE)
-    text = _with_free_pin(text, free_pins(kinds, _SENSES[starter]))
+    free = free_pins(kinds, _SENSES[starter])
+    text = _with_free_pin(text, free)
     fleet_file.write_text(text, "utf-8", newline="\n")
     readme = fleet_file.with_name("README.md")
     if readme.exists():
@@ -67,15 +69,29 @@ def write_boards(fleet_file: Path, starter: str, kinds: Sequence[BoardKind]) -> 
         if len(kinds) > 1:
             paragraphs.append("Flash new boards of one kind at a time, and name it with `--board`.")
         text = readme.read_text("utf-8").replace(_IN_README, "\n\n".join(paragraphs))
-        readme.write_text(text, "utf-8", newline="\n")
+        readme.write_text(_readme_with_free_pin(text, free), "utf-8", newline="\n")
 
 
 def _with_free_pin(text: str, free: Sequence[int]) -> str:
-    """Return a fleet file whose suggested action has one of the free pins, if there is any."""
+    """Return a fleet file whose suggested action has one of the free pins, or says that there is none."""
     suggested = _SUGGESTED_PIN.search(text)
-    if suggested is None or not free or int(suggested[1]) in free:
+    if suggested is None or int(suggested[1]) in free:
         return text
+    if not free:
+        return text.replace(
+            suggested[0], f"# pin = {suggested[1]} # no pin is free; `fleet build` says how to free one"
+        )
     return text.replace(suggested[0], f"# pin = {free[0]} # the GPIO number; check that the board brings it out")
+
+
+def _readme_with_free_pin(text: str, free: Sequence[int]) -> str:
+    """Return a README whose suggested action has one of the free pins, or says that there is none."""
+    suggested = _PIN_IN_README.search(text)
+    if suggested is None or int(suggested[1]) in free:
+        return text
+    if not free:
+        return text.replace(suggested[0], f"`pin = N`{suggested[2]} No pin is free until you unplug a part.")
+    return text.replace(suggested[0], f"`pin = {free[0]}`{suggested[2]} Check that the board brings that pin out.")
 
 
 def _described(starter: str, kind: BoardKind, heading: str) -> str:

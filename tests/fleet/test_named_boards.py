@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from gossamer._start_boards import write_boards
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Fleet, load_fleet, named_boards
@@ -24,6 +25,7 @@ FRONTS = {
     "sensor": 'front = { kind = "raw", channels = 1, rate_hz = 10, window = 4, step = 4 }',
 }
 XIAO, BOX, CORE = "xiao-esp32s3-sense", "esp32-s3-box-3", "m5stack-cores3"
+EYE = "esp32-s3-eye"
 
 
 @pytest.fixture(autouse=True)
@@ -160,6 +162,25 @@ def test_the_action_that_a_new_project_suggests_has_a_free_pin(boards: list[str]
     file.write_text(head.removesuffix("# ") + table + lines.replace("\n# ", "\n"), "utf-8")
     assert [action.pin for action in load_fleet(file).own.actions] == [pin]
     assert ("D3" in lines) == (pin == 4)
+
+
+@pytest.mark.parametrize(
+    ("starter", "board", "pin"),
+    [("machine", XIAO, "4"), ("machine", BOX, "9"), ("camera", "freenove-esp32-s3-cam", "1"), ("camera", EYE, "N")],
+)
+def test_the_readme_of_a_new_project_suggests_a_free_pin(starter: str, board: str, pin: str) -> None:
+    for name in ("README.md", f"{starter}.toml"):
+        Path(name).write_bytes((STARTS / starter / name).read_bytes())
+    write_boards(Path(f"{starter}.toml"), starter, [named_boards()[board]])
+    readme = Path("README.md").read_text("utf-8")
+    assert re.findall(r"`pin = (\w+)`", readme) == [pin]
+    assert ("No pin is free" in readme) == (pin == "N")
+
+
+def test_a_new_project_says_if_no_pin_is_free_for_its_lamp() -> None:
+    assert main(["new", "mine", "--from", "words", f"--board={EYE}"]) == 0
+    fleet_file = Path("mine/words.toml").read_text("utf-8")
+    assert "no pin is free" in fleet_file and "D3" not in fleet_file
 
 
 def test_an_application_and_the_fleets_boards_must_fit() -> None:
