@@ -85,6 +85,15 @@ def test_what_costs_boards_something_needs_replace(words: list[str], says: list[
 
 
 @pytest.mark.long
+def test_an_update_is_offered_unless_the_program_has_to_change_too(capfd: Said) -> None:
+    assert build("--set=fleet.front.step=8") == 2
+    assert mentions(capfd.readouterr().err, "flash all", "fleet update")
+    assert build(*BETWEEN) == 2
+    error = capfd.readouterr().err
+    assert "flash all" in error and "fleet update" not in error
+
+
+@pytest.mark.long
 def test_removed_identities_are_named_and_can_be_written_again(capfd: Said) -> None:
     before = contents()
     assert build("--boards=3") == 0 and mentions(capfd.readouterr().out, "identity-3.bin", "later", "--boards 4")

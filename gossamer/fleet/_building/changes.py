@@ -59,8 +59,11 @@ class Changes:
     def lines(self, *, by_cable: bool = True) -> list[str]:
         """Return an indented report. A release reaches all boards by itself, so only a cable needs that reminder."""
         lines = [f"changed: {', '.join(self.options)}"] if self.options else []
+        remedy = "flash all of them"
+        if not any(cost.harm in (Harm.PROGRAM, Harm.OLD_FIRMWARE) for cost in self.costs):
+            remedy += ", or send them the new image with `gossamer fleet update`"
         for cost in self.costs:
-            lines.append(f"{cost.sentence}: flash all of them" if by_cable and cost.needs_all_boards else cost.sentence)
+            lines.append(f"{cost.sentence}: {remedy}" if by_cable and cost.needs_all_boards else cost.sentence)
         if self.keeps_weights:
             lines.append("boards keep their weights")
         if self.keeps_samples:
