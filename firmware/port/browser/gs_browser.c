@@ -211,11 +211,6 @@ gossamer_err_t gs_browser_undo(void)
     return gs_fleet_undo(&fleet);
 }
 
-gossamer_err_t gs_browser_forget(uint16_t board)
-{
-    return gs_fleet_forget(&fleet, board);
-}
-
 uint32_t gs_browser_light(void)
 {
     const gossamer_light_t light = gs_fleet_light(&fleet);

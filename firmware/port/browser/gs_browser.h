@@ -59,7 +59,6 @@ GS_EXPORT(feedPicture) void gs_browser_feed_picture(const uint8_t *pixels);
 GS_EXPORT(cue) void gs_browser_cue(uint32_t for_ms);
 GS_EXPORT(label) gossamer_err_t gs_browser_label(uint8_t label, uint32_t last_ms);
 GS_EXPORT(undo) gossamer_err_t gs_browser_undo(void);
-GS_EXPORT(forget) gossamer_err_t gs_browser_forget(uint16_t board);
 
 /* The LED as it is now, with one byte each for its signal, red, green and blue, from the most significant one. */
 GS_EXPORT(light) uint32_t gs_browser_light(void);
