@@ -112,7 +112,7 @@ def test_a_starter_learns_and_its_commands_work(
         assert printed.err.count("machine: anomaly, at") == 2, "once per board, and not when the speed changes"
     else:
         assert last["found"] >= 12 and last["alarms"] <= 2 if kind == "words" else last["right"] >= 32
-    assert {"words": "heard 'stop'", "camera": "sees 'ball'", "machine": "anomaly, at"}[kind] in printed.err
+    assert {"words": "heard 'open the blinds'", "camera": "sees 'ball'", "machine": "anomaly, at"}[kind] in printed.err
     colours = set(
         re.findall(r"board_light: #(\w+)", "".join(map(Path.read_text, Path("runs/mine-try/nodes").iterdir())))
     )
