@@ -9,15 +9,13 @@ from typing import Annotated, Any, Final, Literal
 from pydantic import BeforeValidator, Field
 
 from gossamer.experiment._explain import Finding, Key, explain_choice
-from gossamer.experiment._fleets.traces import listed
+from gossamer.experiment._fleets.traces import Texts, listed
 from gossamer.experiment._section import NodeId, Section
 from gossamer.spec.constants import ACTIONS_MAX, Effect
 
 _KEY: Final = ("fleet", "actions")
 _EFFECTS: Final = {effect.name.lower(): effect for effect in Effect if effect is not Effect.NONE}
 
-
-_Names = Annotated[tuple[str, ...], BeforeValidator(listed, json_schema_input_type=str | tuple[str, ...])]
 _Boards = Annotated[
     tuple[NodeId, ...],
     Field(min_length=1, max_length=1024),
@@ -30,15 +28,15 @@ class ActionSection(Section):
 
     pin: Annotated[int, Field(ge=0, le=48)]
     """The GPIO number."""
-    on: _Names = ()
+    on: Texts = ()
     """Classes that switch the output on."""
-    off: _Names = ()
+    off: Texts = ()
     """Classes that switch it off."""
-    toggle: _Names = ()
+    toggle: Texts = ()
     """Classes that reverse it."""
-    pulse: _Names = ()
+    pulse: Texts = ()
     """Classes that switch it on for `pulse_s`."""
-    during: _Names = ()
+    during: Texts = ()
     """States in which it is on. It is off in all others, and while the state is unknown."""
     pulse_s: Annotated[float, Field(ge=0.01, le=86400)] = 0.5
     """Length of a pulse. Another pulse starts the time again."""

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Annotated, Any, Final, Literal
 
-from pydantic import BeforeValidator, Field, WithJsonSchema
+from pydantic import Field, WithJsonSchema
 
 from gossamer._typed.commands import Commands
 from gossamer.experiment._boards import BoardsSection
@@ -24,7 +24,7 @@ from gossamer.experiment._fleets.front import FrontSection, check_front
 from gossamer.experiment._fleets.learner import OPTIONS, LearnerName, LearnerOptions, options_of
 from gossamer.experiment._fleets.named_boards import missing_part, named_boards
 from gossamer.experiment._fleets.pins import PinProblem, check_board_pins, check_pins
-from gossamer.experiment._fleets.traces import TracesSection, listed
+from gossamer.experiment._fleets.traces import Texts, TracesSection
 from gossamer.experiment._layers import Layers
 from gossamer.experiment._policies import PolicySection
 from gossamer.experiment._section import (
@@ -60,7 +60,6 @@ NORMAL_CLASSES: Final = ("normal", "anomaly")  # of a fleet with `learn_normal_s
 _SAMPLES_BYTES: Final = 200_000
 _RECORD_BYTES: Final = 19
 _ROW_BYTES_MAX: Final = 1900
-_Wordings = Annotated[tuple[str, ...], BeforeValidator(listed, json_schema_input_type=str | tuple[str, ...])]
 
 
 class FleetSection(LearnerOptions):
@@ -72,7 +71,7 @@ class FleetSection(LearnerOptions):
     typed: bool | None = None
     """Boards know each class as a spoken command at their first start, by its English name. This needs the learner
     `examples` and a speech model with a text encoder, such as `english_2`."""
-    say: dict[str, _Wordings] = {}
+    say: dict[str, Texts] = {}
     """What is said for a class instead of its name, such as `{ lamp = ["lights on", "lamp on"] }`. A class with `[]`
     is only taught."""
     pronounce: dict[str, str] = {}

@@ -18,6 +18,9 @@ def listed(value: object) -> object:
     return value if isinstance(value, tuple) else (value,)
 
 
+Texts = Annotated[tuple[str, ...], BeforeValidator(listed, json_schema_input_type=str | tuple[str, ...])]
+
+
 class TracesSection(Section):
     """How to read the recorded traces."""
 

@@ -53,11 +53,13 @@ def check_typed(fleet: FleetSection, model: Section | None) -> list[Finding]:
 
 def can_be_typed(fleet: FleetSection) -> bool:
     """Tell whether the options of a fleet with the learner `examples` allow typed commands."""
+    if _refusal(fleet):
+        return False
     try:
         text_encoder(fleet.front)
     except EncoderError:
         return False
-    return _refusal(fleet) is None
+    return True
 
 
 def _refusal(fleet: FleetSection) -> tuple[str, str] | None:

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from enum import Enum
 from typing import Any, Final
 
-from gossamer._typed import EncoderError, TextEncoder, advice
+from gossamer._typed import TextEncoder, advice
 from gossamer._typed.commands import WORDINGS_MAX
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet, FleetLoader, as_toml, dump, text_encoder
+from gossamer.experiment import Fleet, FleetLoader, as_toml, can_be_typed, dump, text_encoder
 from gossamer.fleet.image import scaling_of
 from gossamer.spec.constants import (
     CONFIG_WORDS,
@@ -59,12 +59,7 @@ def remarks(fleet: Fleet) -> Iterator[str]:
 
 def encoder_for(fleet: Fleet) -> TextEncoder | None:
     """Return the text encoder of a fleet whose classes can have wordings. Raises OSError."""
-    if fleet.own.labels != "event" or getattr(fleet.own, "nearest", None):
-        return None
-    try:
-        return text_encoder(fleet.own.front)
-    except EncoderError:
-        return None
+    return text_encoder(fleet.own.front) if can_be_typed(fleet.own) else None
 
 
 def describe(fleet: Fleet, image: bytes) -> dict[str, Any]:

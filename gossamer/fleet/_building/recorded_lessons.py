@@ -20,15 +20,13 @@ from gossamer.fleet._building.recordings import Say, read_recordings
 from gossamer.fleet._traces.cells import UnknownClassError
 from gossamer.fleet.boards import Air, Event, build_board
 from gossamer.fleet.folder import JOURNAL
-from gossamer.fleet.image import build_fleet_image, scaling_of
+from gossamer.fleet.image import build_fleet_image, given_rows_of, scaling_of
 from gossamer.fleet.journal import SAMPLE, read_journal
 from gossamer.fleet.trace import NOBODY
 from gossamer.native import FIRMWARE
-from gossamer.spec import GivenRows
-from gossamer.spec.constants import EXAMPLES_MAX, KEY_BYTES, Block, Note
-from gossamer.spec.image import parse_image
+from gossamer.spec import Row
+from gossamer.spec.constants import EXAMPLES_MAX, KEY_BYTES, Note
 
-Row = tuple[int, bytes]
 _IDLE_APP: Final = FIRMWARE / "port/pc/idle"
 _SETTLE_MS: Final = 3000  # A label may wait for further windows.
 _SLOW_STEP_MS: Final = 60_000  # A slow sensor's traces last for days.
@@ -50,7 +48,7 @@ def lesson_warnings(fleet: Fleet, played: Path | None) -> Iterator[str]:
 def with_lessons(fleet: Fleet, image: bytes, say: Say) -> bytes:
     """Return a fleet's image with the examples of `fleet.lessons`; `say` gets warnings. Raises RunError, BuildError."""
     for folder in _folders(fleet):
-        rows = GivenRows.parse(parse_image(image).blocks.get(Block.GIVEN, b""), fleet.own.front.features)
+        rows = given_rows_of(image)
         # A later download from the page repeats the recordings of an earlier one, and they must not count twice.
         examples = list((Counter(rows.examples) | _learn(fleet, image, folder, say)).elements())
         if len(examples) > EXAMPLES_MAX:
