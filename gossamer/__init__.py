@@ -44,7 +44,7 @@ __all__ = [
     "run",
     "study",
 ]
-__version__ = "0.7.0"
+__version__ = "0.8.0"
 
 if os.path.isfile(os.path.join(__path__[0], "models")):  # in a clone on Windows, git writes each link as a file
     __path__.append(os.path.dirname(__path__[0]))

@@ -38,6 +38,7 @@ RELEASED = (
     "d5b42ebf",
     "3e352fd4",
     "cc8d4d27",
+    "91e00c30",
 )
 PACKAGES = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil")
 ROOT = Path(__file__).parent.parent

@@ -40,7 +40,10 @@ def is_intact(record: bytes) -> bool:
 @pytest.fixture(
     scope="module",
     params=[
-        *(pytest.param(older, marks=pytest.mark.slow) for older in ("13c47dc", "18049c45", "d5b42ebf", "cc8d4d27")),
+        *(
+            pytest.param(older, marks=pytest.mark.slow)
+            for older in ("13c47dc", "18049c45", "d5b42ebf", "cc8d4d27", "91e00c30")
+        ),
         "3e352fd4",
     ],
 )
