@@ -60,7 +60,7 @@ typedef struct {
     bool is_bgr;
 } gs_picture_t;
 
-/* The largest rectangle of the proportions width : height in the middle of `outer`, which begins at 0. */
+/* The largest rectangle of the proportions width : height in the middle of `outer`. */
 static inline gs_rectangle_t gs_picture_middle(gs_rectangle_t outer, uint32_t width, uint32_t height)
 {
     gs_rectangle_t inner = outer;
@@ -71,25 +71,35 @@ static inline gs_rectangle_t gs_picture_middle(gs_rectangle_t outer, uint32_t wi
         inner.height = (outer.width * height + width / 2) / width;
         inner.height += inner.height == 0;
     }
-    inner.left = (outer.width - inner.width) / 2;
-    inner.top = (outer.height - inner.height) / 2;
+    inner.left += (outer.width - inner.width) / 2;
+    inner.top += (outer.height - inner.height) / 2;
     return inner;
 }
 
-/* A frame without pixels, or with a side beyond GS_PICTURE_SIDE_MAX, gives a view that gs_picture_read refuses. */
-static inline gs_view_t gs_picture_view(const gs_camera_frame_t *frame, uint32_t width, uint32_t height, gs_fit_t fit)
+/* The view that fits a region of a frame into a picture of width x height. A region without pixels, or with a side
+   beyond GS_PICTURE_SIDE_MAX, gives a view that gs_picture_read refuses. */
+static inline gs_view_t gs_picture_view_of(gs_rectangle_t region, uint32_t width, uint32_t height, gs_fit_t fit)
 {
     gs_view_t view = {{0, 0, 0, 0}, {0, 0, width, height}};
-    if (frame->width - 1 < GS_PICTURE_SIDE_MAX && frame->height - 1 < GS_PICTURE_SIDE_MAX) {
-        view.from.width = (uint32_t)frame->width;
-        view.from.height = (uint32_t)frame->height;
-        if (fit == GS_CROP) {
-            view.from = gs_picture_middle(view.from, width, height);
-        } else if (fit == GS_LETTERBOX) {
-            view.to = gs_picture_middle(view.to, view.from.width, view.from.height);
+    if (region.width - 1 < GS_PICTURE_SIDE_MAX && region.height - 1 < GS_PICTURE_SIDE_MAX &&
+        region.left < GS_PICTURE_SIDE_MAX && region.top < GS_PICTURE_SIDE_MAX) {
+        view.from = fit == GS_CROP ? gs_picture_middle(region, width, height) : region;
+        if (fit == GS_LETTERBOX) {
+            view.to = gs_picture_middle(view.to, region.width, region.height);
         }
     }
     return view;
+}
+
+/* The same for a whole frame. */
+static inline gs_view_t gs_picture_view(const gs_camera_frame_t *frame, uint32_t width, uint32_t height, gs_fit_t fit)
+{
+    gs_rectangle_t whole = {0, 0, 0, 0};
+    if (frame->width <= GS_PICTURE_SIDE_MAX && frame->height <= GS_PICTURE_SIDE_MAX) {
+        whole.width = (uint32_t)frame->width;
+        whole.height = (uint32_t)frame->height;
+    }
+    return gs_picture_view_of(whole, width, height, fit);
 }
 
 static inline uint32_t gs_pixel_bytes(gs_pixel_format_t format)
