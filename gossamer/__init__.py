@@ -18,13 +18,28 @@ if TYPE_CHECKING:
 
     from gossamer._measuring.view import Evaluation
     from gossamer.comparison import Comparison
-    from gossamer.door import Comparisons, Export, FitResult, StudyResult, check, compare, export, fit, load, run, study
+    from gossamer.door import (
+        Comparisons,
+        Export,
+        FitResult,
+        StudyResult,
+        check,
+        compare,
+        export,
+        fit,
+        judge,
+        load,
+        run,
+        study,
+    )
     from gossamer.errors import ExperimentError, GossamerError
     from gossamer.experiment import Experiment
     from gossamer.record import Run
+    from gossamer.runs import Check, Verdict
     from gossamer.timing import Cost
 
 __all__ = [
+    "Check",
     "Comparison",
     "Comparisons",
     "Cost",
@@ -36,10 +51,12 @@ __all__ = [
     "GossamerError",
     "Run",
     "StudyResult",
+    "Verdict",
     "check",
     "compare",
     "export",
     "fit",
+    "judge",
     "load",
     "run",
     "study",
@@ -50,6 +67,7 @@ if os.path.isfile(os.path.join(__path__[0], "models")):  # in a clone on Windows
     __path__.append(os.path.dirname(__path__[0]))
 
 _HOMES: Final = {  # of the names above: `import gossamer` itself loads nothing, and takes no time
+    "Check": "gossamer.runs",
     "Comparison": "gossamer.comparison",
     "Cost": "gossamer.timing",
     "Evaluation": "gossamer._measuring.view",
@@ -57,6 +75,7 @@ _HOMES: Final = {  # of the names above: `import gossamer` itself loads nothing,
     "ExperimentError": "gossamer.errors",
     "GossamerError": "gossamer.errors",
     "Run": "gossamer.record",
+    "Verdict": "gossamer.runs",
 }
 
 

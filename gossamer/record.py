@@ -194,6 +194,12 @@ class Recorder:
             (self.folder / WEIGHTS).unlink(missing_ok=True)
         self.committed = rounds
 
+    def reopen(self) -> None:
+        """Note that rounds will be added, also to a run that had stopped at its target."""
+        if self._info["finished"]:
+            self._info["finished"] = False
+            (self.folder / WEIGHTS).unlink(missing_ok=True)
+
     def append(self, rows: Iterable[Row]) -> None:
         """Commit the rows of the next round, one a node in id order."""
         rows = list(rows)

@@ -97,6 +97,13 @@ class Recorded:
         return len(self.tensor_crcs)
 
     @property
+    def is_finished(self) -> bool:
+        """Whether the run has all its rounds, or stopped early because it reached its target."""
+        return self.rounds == self.experiment.experiment.rounds or (
+            bool(self.info.get("finished")) and self.rounds == self.info.get("rounds")
+        )
+
+    @property
     def nodes(self) -> int:
         """The number of nodes."""
         return self.experiment.experiment.nodes

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from pathlib import Path
-from xml.etree import ElementTree
 
 from gossamer._system import quoted
 from gossamer.comparison import Comparison, compare
@@ -12,6 +11,7 @@ from gossamer.errors import RunError
 from gossamer.logs import merged
 from gossamer.record import Run, read_run
 from gossamer.report import describe, figures_table, render, write_page
+from gossamer.runs import Case, write_junit
 from gossamer.track import Tracker
 
 _NAMED = 4  # runs in the name of a report
@@ -30,26 +30,16 @@ def compare_runs(folders: Sequence[Path], report: Path | None, junit: Path | Non
     again = f"gossamer report {quoted(*folders)}"
     print(f"\nreport: {f'write it with `{again}`' if report is None else save_report(runs, report)}")
     if junit is not None:
-        write_junit(comparisons, junit)
+        write_junit(junit, "gossamer compare", [_junit_case(comparison) for comparison in comparisons])
     return comparisons
 
 
-def write_junit(comparisons: Sequence[Comparison], path: Path) -> None:
-    """Write a test case a comparison, as the programs that show tests read them. Raises RunError."""
-    failed = sum(not comparison.agrees for comparison in comparisons)
-    suite = ElementTree.Element("testsuite", name="gossamer compare", tests=str(len(comparisons)), failures=str(failed))
-    for comparison in comparisons:
-        first, second = map(str, (comparison.first.folder, comparison.second.folder))
-        case = ElementTree.SubElement(suite, "testcase", classname=f"gossamer.{first}", name=second)
-        case.set("time", f"{comparison.second.info['seconds']:.3f}")
-        if not comparison.agrees:
-            what, *more = describe(comparison)
-            ElementTree.SubElement(case, "failure", message=what).text = "\n".join(more)
-    try:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        ElementTree.ElementTree(suite).write(path, "utf-8", xml_declaration=True)
-    except OSError as error:
-        raise RunError(f"cannot be written: {error.strerror or error}", str(path), "name another file") from error
+def _junit_case(comparison: Comparison) -> Case:
+    first, second = comparison.first, comparison.second
+    if comparison.agrees:
+        return Case(str(first.folder), str(second.folder), "passed", seconds=second.info["seconds"])
+    text = "\n".join(describe(comparison))
+    return Case(str(first.folder), str(second.folder), "failure", text, second.info["seconds"])
 
 
 def report_runs(folders: Sequence[Path], out: Path | None) -> None:

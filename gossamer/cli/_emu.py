@@ -9,13 +9,16 @@ import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from gossamer.broker import Address
 from gossamer.cli._check import prepare
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.job import Job
 from gossamer.runs.jobs import load
+
+if TYPE_CHECKING:
+    from gossamer.runs.running import Ending
 
 
 @contextmanager
@@ -53,8 +56,8 @@ def start_nodes(path: Path, overrides: Sequence[str], nodes: str, gateway: str, 
         return run_nodes(job, chosen, host, port, given_key(), keep)
 
 
-def coordinate(path: Path, overrides: Sequence[str], out: Path) -> bool:
-    """Begin the run of a cluster, or go on with it; return whether it finished.
+def coordinate(path: Path, overrides: Sequence[str], out: Path, stop_at: float | None = None) -> Ending:
+    """Begin the run of a cluster, or go on with it.
 
     A record of another experiment is left alone: this one's is then `out` with a number.
     """
@@ -67,8 +70,8 @@ def coordinate(path: Path, overrides: Sequence[str], out: Path) -> bool:
         while is_run(folder) and different_keys(read_run(folder).experiment, experiment):
             number += 1
             folder = out.with_name(f"{out.name}-{number}")
-        request = RunRequest(path, tuple(overrides), "emu", "auto", folder, is_run(folder), None)
-        return run_experiment(request).finished
+        request = RunRequest(path, tuple(overrides), "emu", "auto", folder, is_run(folder), None, stop_at=stop_at)
+        return run_experiment(request)
 
 
 def start_gateway(path: Path, overrides: Sequence[str], listen: str, logs: Path) -> None:
@@ -138,12 +141,14 @@ _NEXT: Final = {
 }
 
 
-def write_manifest(path: Path, overrides: Sequence[str], kind: str, folder: Path, image: str) -> None:
-    """Write a cluster's files, and say what to do with them."""
+def write_manifest(
+    path: Path, overrides: Sequence[str], kind: str, folder: Path, image: str, flags: Sequence[str] = ()
+) -> None:
+    """Write a cluster's files, and say what to do with them. `flags` are added to the coordinator's command."""
     from gossamer.twin_emu import cluster_name
     from gossamer.twin_emu import write_manifest as write
 
-    for file in write(prepare(path, overrides).experiment, kind, folder, image):
+    for file in write(prepare(path, overrides).experiment, kind, folder, image, flags):
         print(f"wrote {file}")
     here, run = shlex.quote(str(folder)), load(folder / "experiment.toml", ()).emu.run
     print(f"\nimage: docker build -t {shlex.quote(image)} {here}")

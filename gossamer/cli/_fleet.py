@@ -31,7 +31,7 @@ from gossamer.fleet import (
 )
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
-from gossamer.runs import Asked
+from gossamer.runs import Asked, Thresholds, Verdict, fleet_figures, judge_fleet
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.twin_emu import Costs
 from gossamer.words import counted
@@ -44,8 +44,8 @@ _CAUSES: Final = {
 }
 
 
-def print_tried(request: TryRequest) -> dict[str, Any]:
-    """Run boards with traces, print what they say and how well they answer; return it."""
+def print_tried(request: TryRequest, thresholds: Thresholds) -> tuple[Verdict, dict[str, Any]]:
+    """Run boards with traces, and print what they say and how well they answer; return the verdict and the figures."""
     narrator = Narrator()
     tried = try_boards(request, print, partial(_tell, narrator))
     print_scores(tried.fleet, tried.traces, tried.scores)
@@ -61,7 +61,8 @@ def print_tried(request: TryRequest) -> dict[str, Any]:
     for row, draw in zip(rows, tried.draws, strict=True):
         row["energy"] = {"modelled": True, **vars(draw)}
     _print_draws(tried.draws)
-    return {"boards": rows, "esp_now": tried.radio and _report_radio(tried.radio), "unknown_below": limits}
+    found = {"boards": rows, "esp_now": tried.radio and _report_radio(tried.radio), "unknown_below": limits}
+    return judge_fleet(tried.fleet, tried.scores, thresholds), found | fleet_figures(tried.fleet, tried.scores)
 
 
 def _row(trace: str, score: Score) -> dict[str, Any]:

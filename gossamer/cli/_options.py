@@ -10,8 +10,6 @@ import typer
 
 ERROR_EXIT = 2
 PARTED_EXIT = 1
-LOST_EXIT = 3  # a run ended without some of its nodes
-UNMET_EXIT = 4  # a run ended, but not as well as it must
 INTERRUPTED_EXIT = 130
 
 

@@ -3,25 +3,36 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from gossamer._quantities import significant
-from gossamer.cli._judge import aside, print_object
 from gossamer.cli._printing import print_table
 from gossamer.cli._run import Printer
 from gossamer.errors import ExperimentError, Problem
-from gossamer.runs import studying
+from gossamer.runs import Thresholds, Verdict, check_study, judge_study, studying
 from gossamer.runs.studying import Found, StudyEnding, StudyRequest
-from gossamer.trials import Study, grouped, in_line, modelled_costs, ranking, warnings_of, write_p, write_score
+from gossamer.trials import (
+    Study,
+    grouped,
+    in_line,
+    load_study,
+    modelled_costs,
+    ranking,
+    warnings_of,
+    write_p,
+    write_score,
+)
 
-__all__ = ["StudyRequest", "run_studies", "run_study"]
+__all__ = ["StudyRequest", "run_studies"]
 
 
-def run_studies(request: StudyRequest, more: Sequence[Path], for_programs: bool) -> bool:
-    """Run the request's study and then the others; return whether every trial has a result.
+def run_studies(
+    request: StudyRequest, more: Sequence[Path], thresholds: Thresholds, cases: Sequence[str]
+) -> Iterator[tuple[Verdict, dict[str, Any]]]:
+    """Run the request's study and then the others; yield the verdict of each, and what programs read.
 
     Raises: ExperimentError with the problems of all studies that were refused, after the others have run.
     """
@@ -29,31 +40,25 @@ def run_studies(request: StudyRequest, more: Sequence[Path], for_programs: bool)
     if more:
         paths = (request.study, *more)
         requests = [replace(request, study=path, out=request.out and request.out / path.stem) for path in paths]
-    all_complete = True
     problems: list[Problem] = []
     for one in requests:
         try:
-            with aside(for_programs):
-                complete, found = run_study(one)
+            if cases or any(thresholds.given()):
+                check_study(load_study(one.study), thresholds, cases)
+            ending = studying.run_study(one, _StudyPrinter())
         except ExperimentError as error:
             if not more:
                 raise
             problems += error.problems
-            with aside(for_programs):
-                _StudyPrinter().warn(f"{one.study} is skipped: {error.problems[0]}")
+            _StudyPrinter().warn(f"{one.study} is skipped: {error.problems[0]}")
             continue
-        all_complete &= complete
-        if for_programs:
-            print_object(found)
+        yield judge_study(ending, thresholds, cases), _describe_study(ending)
     if problems:
         raise ExperimentError(problems)
-    return all_complete
 
 
-def run_study(request: StudyRequest) -> tuple[bool, dict[str, Any]]:
-    """Run what is missing; return whether every trial has a result, and what programs read."""
-    ending = studying.run_study(request, _StudyPrinter())
-    return not ending.failed, {
+def _describe_study(ending: StudyEnding) -> dict[str, Any]:
+    return {
         "study": ending.study.name,
         "trials": len(ending.study.trials),
         "failed": list(ending.failed),

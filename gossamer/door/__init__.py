@@ -3,6 +3,7 @@
 from gossamer.door._compare import Comparisons, compare
 from gossamer.door._export import Export, export
 from gossamer.door._fit import FitResult, fit
+from gossamer.door._judge import judge
 from gossamer.door._run import check, load, run
 from gossamer.door._study import StudyResult, study
 
@@ -15,6 +16,7 @@ __all__ = [
     "compare",
     "export",
     "fit",
+    "judge",
     "load",
     "run",
     "study",

@@ -215,7 +215,7 @@ def _as_files(experiment: Given, reading: int) -> Files:
     if isinstance(experiment, str | Path):
         return Files({}, file=Path(experiment))
     if isinstance(experiment, Experiment):
-        return Files(experiment.values())
+        return Files(experiment.written_values())
     sections = dict(experiment)
     files, nodes = Files({}), None
     if "topology" in sections:

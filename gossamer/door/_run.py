@@ -34,6 +34,7 @@ def run(
     track: str | None = None,
     show: bool = True,
     callback: Callback | None = None,
+    stop_at: float | None = None,
 ) -> Run:
     """Run an experiment and record it, as `gossamer run` does, and return the run.
 
@@ -41,7 +42,7 @@ def run(
     overrides options, as in `{"train.lr": 0.1}`. `virtual`, `ports`, `boards` and `flash` apply to `on="hil"`.
     `show=False` hides the progress. `callback` receives an `Evaluation` with all nodes' weights at each evaluation. It
     may return a dictionary of numbers or of arrays [nodes], which become columns of the run
-    (docs/experiments/studies.md).
+    (docs/experiments/studies.md). With `stop_at`, the run finishes as soon as its mean score reaches that value.
 
     The first Ctrl-C finishes the round and raises KeyboardInterrupt; the same call with `resume=True` continues.
 
@@ -60,6 +61,7 @@ def run(
         bench=bench if on == "hil" else None,
         track=track,
         callback=callback,
+        stop_at=stop_at,
     )
     with placed(experiment, set, request) as whole:
         watcher = choose(show)

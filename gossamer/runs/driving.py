@@ -68,8 +68,14 @@ class Stop:
         self._say("\nstopping after this round; interrupt again to abort")
 
 
-def drive(place: Place, recorder: Recorder, stop: Stop, follow: Callable[[int, int], Progress]) -> None:
-    """Run the rounds that are missing; `follow` is given how many there are and how many are done.
+def drive(
+    place: Place,
+    recorder: Recorder,
+    stop: Stop,
+    follow: Callable[[int, int], Progress],
+    is_reached: Callable[[Sequence[Row]], bool] = lambda rows: False,
+) -> None:
+    """Run the missing rounds, or until `is_reached` accepts one. `follow` is given how many there are and are done.
 
     Rows reach the disk before the place saves: so what a place can continue from is never ahead of the record.
     """
@@ -82,6 +88,7 @@ def drive(place: Place, recorder: Recorder, stop: Stop, follow: Callable[[int, i
             "this is a bug in the place's implementation",
         )
     recorder.truncate(first)
+    recorder.reopen()
     recorder.facts(place.facts)
     recorder.event("started" if first == 0 else "resumed")
     stop.in_rounds = True
@@ -92,11 +99,14 @@ def drive(place: Place, recorder: Recorder, stop: Stop, follow: Callable[[int, i
             recorder.append(rows)
             progress.advance(recorder.committed, rows)
             now_s = time.monotonic()
-            if stop.requested or recorder.committed == rounds or now_s - saved_s >= SAVE_EVERY_S:
+            is_last = recorder.committed == rounds or is_reached(rows)
+            if stop.requested or is_last or now_s - saved_s >= SAVE_EVERY_S:
                 recorder.sync()
                 place.save()
                 saved_s = now_s
-            if stop.requested and recorder.committed < rounds:
+            if is_last:
+                break
+            if stop.requested:
                 recorder.event("interrupted")
                 break
     recorder.facts(place.facts)

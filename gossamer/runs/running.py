@@ -15,10 +15,12 @@ from gossamer._system import quoted
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import READING, Experiment
 from gossamer.place import Tell
-from gossamer.record import Recorder, Run, is_run, read_events, read_run, recorded_engine, recorded_reading
+from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_run, recorded_engine, recorded_reading
 from gossamer.report import accuracy_text, cost_lines, write_report
+from gossamer.runs._judging.runs import check_nodes, lost_nodes
 from gossamer.runs._last_good import keeping_last_good
 from gossamer.runs._profiles import check_profiles
+from gossamer.runs._stopping import has_reached
 from gossamer.runs.driving import Progress, Stop, drive
 from gossamer.runs.jobs import load, prepare
 from gossamer.runs.places import check_boards, check_place, open_place
@@ -49,6 +51,7 @@ class RunRequest:
     live: bool = False  # show it in a browser while it goes on
     callback: Callback | None = None  # is called at each evaluation, after those of [metrics]
     warnings: tuple[str, ...] = ()  # for the record; given already while the experiment was written in Python
+    stop_at: float | None = None  # Finish as soon as the mean score reaches this value.
 
 
 @dataclass(frozen=True)
@@ -83,8 +86,9 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     experiment, watcher.metric = job.experiment, job.task.metric
     callbacks = callbacks_of(experiment, request.on, request.callback)
     tracker = reach(request.track)
-    engine = choose_engine(request, folder, experiment, watcher)
-    if engine == "native" and request.on in ("sim", "host"):
+    is_done = resumed is not None and request.on != "sim" and _needs_no_round(folder, request.stop_at)
+    engine = "native" if is_done else choose_engine(request, folder, experiment, watcher)
+    if engine == "native" and not is_done and request.on in ("sim", "host"):
         build_core(request.on, watcher)  # before the run's time begins
     start = Recorder.resume if request.resume else Recorder.create
     weights = None
@@ -98,7 +102,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                 from gossamer.live import LiveRun, LiveServer
 
                 watcher.say(f"live: {showing.enter_context(LiveServer(LiveRun(reader))).address}")
-            if recorder.committed < experiment.experiment.rounds:
+            is_reached = partial(has_reached, reader, request.stop_at)
+            if recorder.committed < experiment.experiment.rounds and not is_reached():
                 tell = _teller(recorder, watcher)
                 opened = open_place(
                     job, request.on, engine, folder, tell, request.threads, request.bench, watcher.board, workload
@@ -107,9 +112,14 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                     keeping_last_good(job, recorder, request.on, engine, watcher.say),
                     measured(opened, job, callbacks, request.on, folder, tell, workload) as place,
                 ):
-                    drive(place, recorder, stop, partial(_follow, recorder, watcher))
+                    drive(place, recorder, stop, partial(_follow, recorder, watcher), is_reached)
                     weights = place.weights()
-            if recorder.committed < experiment.experiment.rounds:
+            is_early = recorder.committed < experiment.experiment.rounds
+            if is_early and is_reached():
+                watcher.conclude(f"stopped after {_rounds(recorder)}, at the target of {request.stop_at:g}")
+                if weights is not None and not reader.read().is_last(weights):
+                    weights = None  # Free-running nodes are already beyond the last recorded round.
+            elif is_early:
                 free = experiment.experiment.pace == "free" and request.on != "sim"  # frames under way are not kept
                 how = (
                     "a free-running run cannot be resumed"
@@ -123,23 +133,20 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
         _conclude(run, watcher)
     if tracker is not None:
         watcher.conclude(f"tracked: {tracker.run(run)} at {tracker.uri}")
-    route = experiment.hil if request.on == "hil" else experiment.emu
-    may_lose = route.on_loss == "continue" and "on_loss" in route.model_fields_set
-    return Ending(folder, finished=True, may_lose=may_lose, run=run)
+    return Ending(folder, finished=True, may_lose=experiment.may_lose_nodes(request.on), run=run)
+
+
+def _needs_no_round(folder: Path, stop_at: float | None) -> bool:
+    """Tell whether a recorded run can be concluded without its nodes, their broker or their tools."""
+    reader = RunReader(folder)
+    run = reader.read()
+    return run.rounds == run.experiment.experiment.rounds or has_reached(reader, stop_at)
 
 
 def missing_nodes(ending: Ending, run: Run) -> tuple[list[int], str]:
-    """Return the nodes that a run ended without though it must not, and a line about them."""
-    missing = [] if ending.may_lose else list(run.info["facts"].get("lost", []))
-    if not missing:
-        return [], ""
-    mend = 'emu.on_loss = "continue" accepts that'
-    if run.place == "emu" and run.experiment.emu.can_revive:
-        mend += ', "revive" brings such nodes back'
-    return (
-        missing,
-        f"the run ended without node{'s' if len(missing) > 1 else ''} {', '.join(map(str, missing))}; {mend}",
-    )
+    """Return the nodes that a run lost though it must not, and a line about them."""
+    check = check_nodes(run, may_lose=ending.may_lose)
+    return ([], "") if check.passed else (lost_nodes(run), check.message)
 
 
 def _follow(recorder: Recorder, watcher: Watcher, rounds: int, done: int) -> Progress:
@@ -232,7 +239,8 @@ def resume_command(request: RunRequest, folder: Path) -> str:
     file, out = quoted(request.experiment), quoted(folder)
     boards = request.bench.options() if request.bench else ""
     track = f" --track {quoted(request.track)}" if request.track else ""
-    return f"gossamer run {file} --on {request.on}{boards}{engine}{sets}{track} --out {out} --resume"
+    stop = "" if request.stop_at is None else f" --target {request.stop_at} --stop-at-target"
+    return f"gossamer run {file} --on {request.on}{boards}{engine}{sets}{track}{stop} --out {out} --resume"
 
 
 def _rounds(recorder: Recorder) -> str:

@@ -353,7 +353,7 @@ def test_a_changed_experiment_has_a_record_beside_the_old_one(tmp_path: Path, mo
     def run(request: RunRequest) -> Ending:
         assert request.out is not None
         asked.append((request.out.name, request.resume))
-        return Ending(request.out, finished=True, may_lose=False)
+        return Ending(tmp_path / "run", finished=True, may_lose=False)
 
     monkeypatch.setattr("gossamer.cli._run.run_experiment", run)
     words = ["emu", "coordinator", str(EXAMPLE), "--out", str(tmp_path / "run"), *sets]

@@ -24,6 +24,7 @@ from gossamer.twin_emu._clusters._manifest_parts import (
 from gossamer.twin_emu._clusters._manifest_yaml import Mapped, dump
 
 USER_VARIABLE: Final = "GOSSAMER_USER"
+_COORDINATOR_RESTARTS: Final = 6
 _GRACE: Final = "1m"  # for the round that the coordinator is in
 _TEMPORARY: Final = {"type": "tmpfs", "target": "/tmp"}  # a stack's `tmpfs` is passed over
 _SOURCES: Final = {"experiment": EXPERIMENT, "mosquitto": BROKER_FILE}
@@ -70,7 +71,7 @@ def compose(cluster: Cluster) -> dict[str, str]:
         "volumes": [f"./{BROKER_FILE}:{BROKER_FILE_INSIDE}:ro"],
     }
     coordinator = part.like(
-        command=coordinator_words(),
+        command=coordinator_words(cluster),
         stop_grace_period=_GRACE,
         depends_on=["broker", "gateway", *nodes],  # and so it is the first to be stopped
     )
@@ -99,6 +100,8 @@ def swarm(cluster: Cluster) -> dict[str, str]:
         "volumes": [_TEMPORARY],
     }
     again = {"restart_policy": {"condition": "on-failure"}}
+    # A run that lost nodes or missed a threshold fails again at every start.
+    limited = {"condition": "on-failure", "max_attempts": _COORDINATOR_RESTARTS}
     # Virtual addresses need more of the kernel than all have, and cut lines that are silent for long.
     found = {**again, "endpoint_mode": "dnsrr"}
     words = node_words("$$(($$SLOT - 1))")
@@ -107,10 +110,10 @@ def swarm(cluster: Cluster) -> dict[str, str]:
         "services": {
             "coordinator": {
                 **ours,
-                "command": coordinator_words(),
+                "command": coordinator_words(cluster),
                 "stop_grace_period": _GRACE,
                 "volumes": [_TEMPORARY, f"runs:{RUNS}"],
-                "deploy": {**again, "resources": _limits(HARNESS_MIB)},
+                "deploy": {"restart_policy": limited, "resources": _limits(HARNESS_MIB)},
             },
             "broker": {
                 "image": BROKER_IMAGE,

@@ -62,7 +62,7 @@ def kubernetes(cluster: Cluster) -> dict[str, str]:
     name, image = cluster.name, cluster.image
     gateway = _pod(name, image, "gateway", gateway_words(), HARNESS_MIB)
     node = _pod(name, image, "node", node_words(_INDEX, f"{name}-gateway"), NODE_MIB)
-    coordinator = _pod(name, image, "coordinator", coordinator_words(), HARNESS_MIB)
+    coordinator = _pod(name, image, "coordinator", coordinator_words(cluster), HARNESS_MIB)
     coordinator["terminationGracePeriodSeconds"] = _GRACE_S
     configs = {EXPERIMENT: cluster.experiment.dumps(), BROKER_FILE: BROKER_CONTENTS}
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}

@@ -40,6 +40,7 @@ class Cluster:
     experiment: Experiment  # as its parts read it
     image: str
     key: str
+    flags: tuple[str, ...] = ()  # The coordinator's thresholds.
 
     @property
     def nodes(self) -> int:
@@ -78,6 +79,6 @@ def node_words(number: str, gateway: str = "gateway") -> list[str]:
     return [*words, "--keep", f"{RUNS}/checkpoints"]
 
 
-def coordinator_words() -> list[str]:
+def coordinator_words(cluster: Cluster) -> list[str]:
     """Return the command of the coordinator: it begins the run, or goes on with it."""
-    return ["emu", "coordinator", EXPERIMENT_INSIDE, "--out", f"{RUNS}/run"]
+    return ["emu", "coordinator", EXPERIMENT_INSIDE, "--out", f"{RUNS}/run", *cluster.flags]

@@ -10,7 +10,7 @@ import os
 import re
 import secrets
 import shutil
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -68,11 +68,11 @@ _WRITERS: Final[dict[str, Callable[[Cluster], Files]]] = {
 }
 
 
-def write(experiment: Experiment, kind: str, folder: Path, image: str) -> list[Path]:
+def write(experiment: Experiment, kind: str, folder: Path, image: str, flags: Sequence[str] = ()) -> list[Path]:
     """Write a cluster's files into a new folder; return their paths. `image` is the container image that has gossamer.
 
     The folder is also what the image is built from, and has the experiment's own files. The run key is new, in files
-    that only we can read. Raises RunError: the folder is not new.
+    that only we can read. `flags` are added to the coordinator's command. Raises RunError: the folder is not new.
     """
     run = experiment.emu.run
     if run is None:
@@ -84,7 +84,7 @@ def write(experiment: Experiment, kind: str, folder: Path, image: str) -> list[P
     here = Experiment.model_validate({**dict(experiment), "emu": experiment.emu.model_copy(update=emu)}).resolved()
     remote, files, rules = _travelling(here)
     key = secrets.token_hex(KEY_BYTES)
-    texts = _WRITERS[kind](Cluster(remote, image, key))
+    texts = _WRITERS[kind](Cluster(remote, image, key, tuple(flags)))
     secret = [_KEY_FILE, *(name for name, text in texts.items() if key in text)]
     texts |= {EXPERIMENT: remote.dumps(), BROKER_FILE: BROKER_CONTENTS, "Dockerfile": dockerfile(bool(files), rules)}
     extras = ["emu", "parquet"] if experiment.data.kind == "parquet" else ["emu"]

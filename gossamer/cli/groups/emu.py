@@ -7,7 +7,18 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import INTERRUPTED_EXIT, PARTED_EXIT, Commands, ExperimentFile, Manifest, Overrides
+from gossamer.cli._options import PARTED_EXIT, Commands, ExperimentFile, Json, Manifest, Overrides
+from gossamer.cli.groups._thresholds import (
+    EqualTo,
+    Junit,
+    MaxBytes,
+    MaxJoules,
+    MaxLost,
+    MaxSeconds,
+    MinAccuracy,
+    StopAtTarget,
+    TargetScore,
+)
 
 app = typer.Typer(cls=Commands, name="emu", help="Run emulated nodes on a cluster or in Renode.", rich_markup_mode=None)
 
@@ -66,15 +77,30 @@ def emu_coordinator(
     experiment: ExperimentFile,
     out: Annotated[Path, typer.Option("--out", "-o", metavar="DIR", help="The run folder.")] = Path("runs/run"),
     set_: Overrides = None,
+    min_accuracy: MinAccuracy = None,
+    max_bytes: MaxBytes = None,
+    equal_to: EqualTo = None,
+    json_: Json = False,
+    target: TargetScore = None,
+    max_seconds: MaxSeconds = None,
+    max_joules: MaxJoules = None,
+    max_lost: MaxLost = None,
+    stop_at_target: StopAtTarget = False,
+    junit: Junit = None,
 ) -> None:
     """Run an experiment on remote nodes.
 
     If the coordinator is restarted, it resumes after the last recorded round.
     """
     from gossamer.cli._emu import coordinate
+    from gossamer.cli._run import check_thresholds, judged, run_thresholds, stop_score
+    from gossamer.cli._verdicts import judging
 
-    if not coordinate(experiment, set_ or [], out):
-        raise typer.Exit(INTERRUPTED_EXIT)
+    with judging("emu coordinator", experiment, json_, junit) as results:
+        thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, equal_to, max_lost)
+        check_thresholds(thresholds, experiment, set_ or [])
+        ending = coordinate(experiment, set_ or [], out, stop_score(thresholds, stop_at_target))
+        results.append(judged(ending.read(), thresholds, ending.may_lose))
 
 
 @app.command("clean")
@@ -99,14 +125,27 @@ def emu_manifest(
     ),
     image: Annotated[str, typer.Option(help="Container image in which Gossamer is installed.")] = "gossamer:latest",
     set_: Overrides = None,
+    min_accuracy: MinAccuracy = None,
+    max_bytes: MaxBytes = None,
+    target: TargetScore = None,
+    max_seconds: MaxSeconds = None,
+    max_joules: MaxJoules = None,
+    max_lost: MaxLost = None,
+    stop_at_target: StopAtTarget = False,
 ) -> None:
     """Write the files that run an experiment on a cluster.
 
-    They define the broker, the gateway, the nodes and the coordinator.
+    They define the broker, the gateway, the nodes and the coordinator, whose command gets the thresholds.
     """
     from gossamer.cli._emu import write_manifest
+    from gossamer.cli._run import check_thresholds, run_thresholds, stop_score
 
-    write_manifest(experiment, set_ or [], kind.value, out, image)
+    thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, None, max_lost)
+    check_thresholds(thresholds, experiment, set_ or [])
+    flags = thresholds.flags()
+    if stop_score(thresholds, stop_at_target) is not None:
+        flags.append("--stop-at-target")
+    write_manifest(experiment, set_ or [], kind.value, out, image, flags)
 
 
 @app.command("renode")

@@ -10,6 +10,7 @@ from typing import Annotated
 import typer
 
 from gossamer.cli._options import PARTED_EXIT, Commands, Json, Overrides, Ports, Seeds
+from gossamer.cli.groups._thresholds import FleetAccuracy, Junit, MaxFalseAlarms, MinFound
 
 app = typer.Typer(
     cls=Commands,
@@ -108,6 +109,10 @@ def try_fleet(
     live: Annotated[
         bool, typer.Option("--live", help="Run three boards in the browser instead, with your microphone or camera.")
     ] = False,
+    min_accuracy: FleetAccuracy = None,
+    min_found: MinFound = None,
+    max_false_alarms: MaxFalseAlarms = None,
+    junit: Junit = None,
 ) -> None:
     """Run a fleet on this PC, with recorded sensor data.
 
@@ -126,20 +131,24 @@ def try_fleet(
             "--sure": sure != _SURE,
             "--json": json_,
             "--teacher": teacher is not None,
+            "--min-accuracy": min_accuracy is not None,
+            "--min-found": min_found is not None,
+            "--max-false-alarms": max_false_alarms is not None,
+            "--junit": junit is not None,
         }
         if given := [name for name, is_given in for_traces.items() if is_given]:
             raise typer.BadParameter(f"--live plays no traces and writes no results; leave out {', '.join(given)}")
         try_live(fleet, set_ or [])
         return
     from gossamer.cli._fleet import print_tried
-    from gossamer.cli._judge import aside, print_object
+    from gossamer.cli._verdicts import judging
+    from gossamer.runs import Thresholds
     from gossamer.runs.trying import TryRequest
 
-    with aside(json_):
+    thresholds = Thresholds(min_accuracy=min_accuracy, min_found=min_found, max_false_alarms=max_false_alarms)
+    with judging("fleet try", fleet, json_, junit) as results:
         request = TryRequest(fleet, set_ or [], app_, trace, speed, seconds, out, sure, on is Machine.EMU, teacher)
-        found = print_tried(request)
-    if json_:
-        print_object(found)
+        results.append(print_tried(request, thresholds))
 
 
 @app.command("traces")

@@ -19,6 +19,7 @@ from gossamer.cli._options import (
     Workers,
     WorkersEngine,
 )
+from gossamer.cli.groups._thresholds import Junit, MaxBytes, MaxJoules, MaxSeconds, MinAccuracy, TargetScore
 
 StudyOut = Annotated[
     Path | None,
@@ -43,10 +44,7 @@ StudyCache = Annotated[
 def compare(
     runs: Folders,
     report: Annotated[Path | None, typer.Option(metavar="FILE", help="Also write an HTML report to this file.")] = None,
-    junit: Annotated[
-        Path | None,
-        typer.Option(metavar="FILE.xml", help="Also write a JUnit report to this file.", show_default=False),
-    ] = None,
+    junit: Junit = None,
     json_: Json = False,
 ) -> None:
     """Check whether runs are identical, bit for bit.
@@ -171,15 +169,32 @@ def study(
             show_default=False,
         ),
     ] = None,
+    min_accuracy: MinAccuracy = None,
+    max_bytes: MaxBytes = None,
+    target: TargetScore = None,
+    max_seconds: MaxSeconds = None,
+    max_joules: MaxJoules = None,
+    case: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="NAME", help="Apply the thresholds only to this case. Can be repeated [default: all cases]."
+        ),
+    ] = None,
+    junit: Junit = None,
 ) -> None:
     """Run many experiments and rank the results.
 
-    Runs that already have a result are not repeated.
+    Runs that already have a result are not repeated. Thresholds apply to each case's means over the seeds.
     """
     from gossamer.cli._study import StudyRequest, run_studies
-    from gossamer.runs import check_engine
+    from gossamer.cli._verdicts import judging
+    from gossamer.runs import Thresholds, check_engine
 
     check_engine(engine.value, jobs, ray_address)
     request = StudyRequest(study, out, cache, jobs, engine.value, ray_address, track, live)
-    if not run_studies(request, more or (), json_):
-        raise typer.Exit(PARTED_EXIT)
+    thresholds = Thresholds(
+        min_accuracy=min_accuracy, target=target, max_bytes=max_bytes, max_seconds=max_seconds, max_joules=max_joules
+    )
+    with judging("study", study, json_, junit) as results:
+        for result in run_studies(request, more or (), thresholds, case or ()):
+            results.append(result)

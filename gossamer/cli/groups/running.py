@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -20,6 +21,17 @@ from gossamer.cli._options import (
     Tracked,
     Virtual,
     Where,
+)
+from gossamer.cli.groups._thresholds import (
+    EqualTo,
+    Junit,
+    MaxBytes,
+    MaxJoules,
+    MaxLost,
+    MaxSeconds,
+    MinAccuracy,
+    StopAtTarget,
+    TargetScore,
 )
 
 if TYPE_CHECKING:
@@ -58,7 +70,12 @@ def new(
 
 
 def run(
-    experiment: ExperimentFile,
+    experiment: Annotated[
+        Path,
+        typer.Argument(
+            metavar="EXPERIMENT.toml|RUN", help="The experiment file, or a run folder to judge.", show_default=False
+        ),
+    ],
     on: Annotated[
         Where,
         typer.Option(
@@ -92,68 +109,44 @@ def run(
     ] = False,
     track: Tracked = None,
     live: Annotated[bool, typer.Option("--live", help="Show the run's progress in the browser.")] = False,
-    min_accuracy: Annotated[
-        float | None,
-        typer.Option(
-            min=0, max=1, help="Exit with code 4 if the final mean accuracy is below this value.", show_default=False
-        ),
-    ] = None,
-    max_bytes: Annotated[
-        int | None,
-        typer.Option(
-            min=0, help="Exit with code 4 if the nodes sent more bytes than this in total.", show_default=False
-        ),
-    ] = None,
-    equal_to: Annotated[
-        Path | None,
-        typer.Option(
-            metavar="RUN",
-            help="Exit with code 4 unless the result is identical to this run, bit for bit.",
-            show_default=False,
-        ),
-    ] = None,
+    min_accuracy: MinAccuracy = None,
+    max_bytes: MaxBytes = None,
+    equal_to: EqualTo = None,
     json_: Json = False,
-    target: Annotated[
-        float | None,
-        typer.Option(
-            min=0,
-            help="Exit with code 4 if the final mean of the task's metric is worse than this value.",
-            show_default=False,
-        ),
-    ] = None,
-    max_seconds: Annotated[
-        float | None,
-        typer.Option(
-            min=0,
-            help="Exit with code 4 if boards would need more modelled seconds than this to reach --target or"
-            " --min-accuracy, or without these, for the whole run.",
-            show_default=False,
-        ),
-    ] = None,
-    max_joules: Annotated[
-        float | None,
-        typer.Option(min=0, help="The same for the modelled energy of all nodes together.", show_default=False),
-    ] = None,
+    target: TargetScore = None,
+    max_seconds: MaxSeconds = None,
+    max_joules: MaxJoules = None,
+    max_lost: MaxLost = None,
+    stop_at_target: StopAtTarget = False,
+    junit: Junit = None,
 ) -> None:
-    """Run an experiment and record the results."""
-    from gossamer.cli._judge import Wanted, aside, judge, print_object
-    from gossamer.cli._run import RunRequest, run_experiment
-    from gossamer.record import read_run
+    """Run an experiment and record the results.
+
+    Given a run folder instead, it runs nothing and judges the recorded results.
+    """
+    from gossamer.cli._run import RunRequest, check_thresholds, judged, run_experiment, run_thresholds, stop_score
+    from gossamer.cli._verdicts import judging
+    from gossamer.record import is_run, read_run
 
     if live and on is not Where.HIL and port and port[0].isdigit():
         mend = f"leave it out, or show the run with `gossamer live FOLDER --port {port[0]}`"
         raise typer.BadParameter(f"--port names a board, and --live takes a free port: {mend}")
     bench = _bench_request(on, virtual, port, boards, no_flash)
     sets = tuple(set_ or ())
-    request = RunRequest(experiment, sets, on.value, engine.value, out, resume, threads, bench, track, live)
-    other = read_run(equal_to) if equal_to is not None else None
-    wanted = Wanted(min_accuracy, max_bytes, other, target, max_seconds, max_joules)
-    wanted.check(experiment, sets)
-    with aside(json_):
-        code, found = judge(run_experiment(request), wanted)
-    if json_:
-        print_object(found)
-    raise typer.Exit(code)
+    is_recorded = is_run(experiment)
+    for_running = (sets, out, resume, threads, track, live, stop_at_target, on != Where.SIM, engine != Engine.AUTO)
+    if is_recorded and any(for_running):
+        mend = f"give only thresholds, --json and --junit, or run {experiment / 'experiment.toml'}"
+        raise typer.BadParameter(f"{experiment} is a run folder, which is only judged: {mend}")
+    with judging("run", experiment, json_, junit) as results:
+        thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, equal_to, max_lost)
+        if is_recorded:
+            results.append(judged(read_run(experiment), thresholds))
+            return
+        check_thresholds(thresholds, experiment, sets)
+        request = RunRequest(experiment, sets, on.value, engine.value, out, resume, threads, bench, track, live)
+        ending = run_experiment(replace(request, stop_at=stop_score(thresholds, stop_at_target)))
+        results.append(judged(ending.read(), thresholds, ending.may_lose))
 
 
 def worst(

@@ -1,0 +1,62 @@
+"""Report verdicts in the same way for every command: as words, JSON, a JUnit file and the exit code."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+import typer
+
+from gossamer.cli._judge import aside, print_object
+from gossamer.errors import GossamerError
+from gossamer.runs import Case, Verdict, describe_verdict, junit_cases, write_junit
+
+Results = list[tuple[Verdict, Mapping[str, Any]]]  # Each verdict with the other keys of its JSON object.
+
+
+@contextmanager
+def judging(command: str, subject: Path, for_programs: bool, junit: Path | None) -> Iterator[Results]:
+    """Yield a list for the command's results, and report them afterwards. Raises typer.Exit if a check failed.
+
+    The JUnit file holds an error until then, so a job that is killed does not leave the report of an earlier success.
+    """
+    results: Results = []
+    checked: list[Case] = []
+
+    def write(error: str | None) -> None:
+        errors = [] if error is None else [Case(subject.stem, "finished", "error", error)]
+        if junit is not None:
+            write_junit(junit, f"gossamer {command}", [*checked, *errors])
+
+    write("the command ended before it had a result")
+    try:
+        try:
+            with aside(for_programs):
+                yield results
+        finally:  # Of several studies, some may have results although another was refused.
+            for verdict, values in results:
+                checked += junit_cases(verdict)
+                _print(verdict, values, for_programs)
+    except (GossamerError, OSError) as error:
+        with suppress(GossamerError):
+            write(str(error))
+        raise
+    write(None)
+    if code := Verdict(command, tuple(check for verdict, _ in results for check in verdict.checks)).exit_code:
+        raise typer.Exit(code)
+
+
+def _print(verdict: Verdict, values: Mapping[str, Any], for_programs: bool) -> None:
+    with aside(for_programs):
+        for check in verdict.checks:
+            if check.passed and "--" in check.name:
+                print(f"passed: {check.message}")
+    sys.stdout.flush()
+    for text in verdict.failures:
+        headline = text.partition("\n")[0]  # The details were printed when they happened.
+        print(f"failed: {headline}", file=sys.stderr, flush=True)
+    if for_programs:
+        print_object({**values, **describe_verdict(verdict)})

@@ -1,0 +1,140 @@
+"""Judge the boards of `gossamer fleet try`. Their counts are added up, so a long trace weighs more than a short one."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from gossamer.experiment import Fleet
+from gossamer.fleet import has_events, unit_of
+from gossamer.fleet.score import Score
+from gossamer.runs._judging.thresholds import Thresholds, flag
+from gossamer.runs._judging.verdict import Check, Verdict
+from gossamer.words import counted
+
+_HOUR_MS: Final = 3_600_000
+_NOTHING: Final = (0, 0.0)
+
+Count = tuple[int, float]  # A board's count, and the total or the hours that it is divided by.
+
+
+@dataclass(frozen=True)
+class _Ratio:
+    """A figure of a fleet, with each board's share of it."""
+
+    label: str
+    counts: Sequence[Count]
+    unit: str  # What is counted; "h" makes the figure a rate per hour.
+    instead: str = ""  # The advice for a kind of fleet that never has this figure.
+
+    @property
+    def sums(self) -> Count:
+        scored = [(part, whole) for part, whole in self.counts if whole]
+        return sum(part for part, _ in scored), sum(whole for _, whole in scored)
+
+    @property
+    def value(self) -> float | None:
+        part, whole = self.sums
+        return part / whole if whole else None
+
+    @property
+    def is_rate(self) -> bool:
+        return self.unit == "h"
+
+    def __str__(self) -> str:
+        part, whole = self.sums
+        if self.is_rate:
+            return f"{self.label} are {part / whole:.4g} ({part} in {whole:.3g} h)"
+        return f"{self.label} is {part / whole:.4f} ({part} of {whole:.0f} {self.unit})"
+
+
+def fleet_figures(fleet: Fleet, scores: Sequence[Score]) -> dict[str, float | None]:
+    """Return `accuracy`, `found` and `false_alarms_per_hour` of all boards together; None if nothing was measured."""
+    return {
+        "accuracy": _accuracy(fleet, scores).value,
+        "found": _found(fleet, scores).value,
+        "false_alarms_per_hour": _false_alarms(fleet, scores).value,
+    }
+
+
+def judge_fleet(fleet: Fleet, scores: Sequence[Score], thresholds: Thresholds) -> Verdict:
+    """Check a fleet's scores against the thresholds. Raises GossamerError for one that fleets do not have."""
+    ratios = {"min_accuracy": _accuracy, "min_found": _found, "max_false_alarms": _false_alarms}
+    thresholds.check_among(ratios, "a fleet")
+    checks = [Check("finished", True, f"{counted(len(scores), 'board')} ran to the end")]
+    for name in thresholds.given():
+        checks.append(_check(ratios[name](fleet, scores), flag(name), getattr(thresholds, name), scores))
+    return Verdict(fleet.name, tuple(checks))
+
+
+def _check(ratio: _Ratio, option: str, limit: float, scores: Sequence[Score]) -> Check:
+    if (value := ratio.value) is None:
+        notes = dict.fromkeys(note for score in scores for note in score.notes)
+        reason = ratio.instead or "; ".join(notes) or f"the scored part of the traces has no {ratio.unit}"
+        return Check(option, False, f"{option} {limit:g} had nothing to measure: {reason}", None, limit)
+    # Such a board adds nothing to the sums, so the others would pass for it.
+    if silent := [str(number) for number, score in enumerate(scores) if _is_silent(score)]:
+        message = f"{ratio}, but {option} {limit:g} is not met: board {', '.join(silent)} neither learned nor answered"
+        return Check(option, False, message, value, limit)
+    if value <= limit if ratio.is_rate else value >= limit:
+        return Check(option, True, f"{ratio}, which meets {option} {limit:g}", value, limit)
+    message = f"{ratio}, {'above' if ratio.is_rate else 'below'} {option} {limit:g}"
+    by_board = {number: part / whole for number, (part, whole) in enumerate(ratio.counts) if whole}
+    if len(set(by_board.values())) > 1:
+        worst = (max if ratio.is_rate else min)(by_board, key=by_board.__getitem__)
+        message += f"; the worst is board {worst}, with {by_board[worst]:.4g}"
+    return Check(option, False, message, value, limit)
+
+
+def _is_silent(score: Score) -> bool:
+    return not (score.rounds or score.windows or score.by_limit)
+
+
+def _accuracy(fleet: Fleet, scores: Sequence[Score]) -> _Ratio:
+    """Count events where there are some: most windows are then background, and a deaf board gets those right."""
+    if fleet.learner.learns_normal:
+        return _Ratio("accuracy", (), "windows", "a fleet that learns what is normal has no accuracy; use --min-found")
+    if not has_events(fleet):
+        return _Ratio("accuracy", [(score.right, score.windows) for score in scores], unit_of(fleet))
+    counts = [(score.found if score.named is None else score.named, score.events) for score in scores]
+    return _Ratio("accuracy", counts, "events")
+
+
+def _found(fleet: Fleet, scores: Sequence[Score]) -> _Ratio:
+    label = "the share found"
+    if fleet.learner.learns_normal:
+        return _Ratio(
+            label, [(s.faults.faults_found, s.faults.faults) if s.faults else _NOTHING for s in scores], "faults"
+        )
+    if any(score.notices for score in scores):
+        return _Ratio(label, [(s.notices.right, s.notices.later) if s.notices else _NOTHING for s in scores], "runs")
+    if not has_events(fleet):
+        return _Ratio(label, (), "events", "this fleet reports no events; use --min-accuracy")
+    return _Ratio(label, [(score.found, score.events) for score in scores], "events")
+
+
+def _false_alarms(fleet: Fleet, scores: Sequence[Score]) -> _Ratio:
+    label = "false alarms per hour"
+    if fleet.learner.learns_normal:
+        faults = (score.faults for score in scores)
+        return _Ratio(label, [(len(f.false_alarms_ms), f.normal_ms / _HOUR_MS) if f else _NOTHING for f in faults], "h")
+    if any(score.notices for score in scores):
+        return _Ratio(label, [_false_notices(fleet, score) for score in scores], "h")
+    if not has_events(fleet):
+        return _Ratio(label, (), "h", "this fleet reports no events; use --min-accuracy")
+    return _Ratio(label, [(score.alarms, score.quiet_h) for score in scores], "h")
+
+
+def _false_notices(fleet: Fleet, score: Score) -> Count:
+    """Count the stray, early and repeated notices in the time whose windows are scored."""
+    if score.notices is None:
+        return _NOTHING
+    wrong_ms = list(score.notices.strays_ms)
+    for run in score.notices.runs:
+        if run.outcome in ("early", "repeated"):
+            due_ms = next((ms for ms in run.notices_ms if ms >= run.ended_ms), None)
+            wrong_ms += [ms for ms in run.notices_ms if ms != due_ms]
+    front = fleet.own.front
+    hours = score.windows * front.step / front.rate_hz / 3600
+    return sum(ms >= score.confusion.from_ms for ms in wrong_ms), hours

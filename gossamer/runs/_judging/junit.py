@@ -1,0 +1,46 @@
+"""Write JUnit XML, which CI systems display as test results."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, Literal
+from xml.etree import ElementTree
+
+from gossamer.errors import RunError
+
+# A board's log can contain escape sequences, which XML 1.0 does not allow even as character references.
+_NOT_XML: Final = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
+
+
+@dataclass(frozen=True)
+class Case:
+    """A test case. The first line of `text` is the message of a failure or an error."""
+
+    subject: str
+    name: str
+    outcome: Literal["passed", "failure", "error"]
+    text: str = ""
+    seconds: float = 0.0
+
+
+def write_junit(path: Path, suite_name: str, cases: Sequence[Case]) -> None:
+    """Write one test suite. Raises RunError."""
+    outcomes = [case.outcome for case in cases]
+    counts = {"tests": len(cases), "failures": outcomes.count("failure"), "errors": outcomes.count("error")}
+    suite = ElementTree.Element("testsuite", {"name": suite_name} | {key: str(n) for key, n in counts.items()})
+    for case in cases:
+        subject, name, text = (_NOT_XML.sub("\ufffd", own) for own in (case.subject, case.name, case.text))
+        element = ElementTree.SubElement(suite, "testcase", classname=f"gossamer.{subject}", name=name)
+        element.set("time", f"{case.seconds:.3f}")
+        if case.outcome != "passed":
+            ElementTree.SubElement(element, case.outcome, message=text.partition("\n")[0]).text = text
+        elif text:
+            ElementTree.SubElement(element, "system-out").text = text
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        ElementTree.ElementTree(suite).write(path, "utf-8", xml_declaration=True)
+    except OSError as error:
+        raise RunError(f"cannot be written: {error.strerror or error}", str(path), "name another file") from error

@@ -1,0 +1,93 @@
+"""Judge a recorded run. Everything is read from its folder, so the verdict is the same now and later."""
+
+from __future__ import annotations
+
+import math
+
+from gossamer.comparison import compare, mean
+from gossamer.errors import RunError
+from gossamer.record import Run, read_events
+from gossamer.runs._judging.figures import FIGURE_THRESHOLDS, Figures, check_figures
+from gossamer.runs._judging.thresholds import Thresholds
+from gossamer.runs._judging.verdict import LOST_EXIT, UNFINISHED_EXIT, Check, Verdict
+from gossamer.words import counted
+
+
+def judge_run(run: Run, thresholds: Thresholds, may_lose: bool | None = None) -> Verdict:
+    """Check that a run finished, kept its nodes and meets the thresholds. Raises GossamerError if these do not suit.
+
+    `may_lose` replaces what the recorded experiment says about lost nodes, since a resumed run may say otherwise.
+    """
+    if run.of_fleet:
+        mend = "give the thresholds to `gossamer fleet try`"
+        raise RunError("is the record of a fleet, whose scores need its traces", str(run.folder), mend)
+    thresholds.check_among((*FIGURE_THRESHOLDS, "equal_to", "max_lost"), "a run")
+    thresholds.check_metric(run.metric)
+    name = run.experiment.experiment.name
+    if not run.is_finished:
+        message = f"the run has only {run.progress()} rounds, so it is not judged"
+        return Verdict(name, (Check("finished", False, message, exit_code=UNFINISHED_EXIT),))
+    checks = [
+        Check("finished", True, f"the run finished after {counted(run.rounds, 'round')}", exit_code=UNFINISHED_EXIT),
+        check_nodes(run, thresholds.max_lost, may_lose),
+        *check_figures(_figures(run, thresholds.score), thresholds),
+    ]
+    if thresholds.equal_to is not None:
+        checks.append(_check_equal(thresholds.equal_to, run))
+    return Verdict(name, tuple(checks))
+
+
+def lost_nodes(run: Run) -> list[int]:
+    """List the nodes that missed rounds for another reason than a scheduled fault, even if they came back."""
+    lost = set(run.info["facts"].get("lost", ()))
+    for event in read_events(run.folder):
+        if event.get("event") == "returned":
+            # A resumed run may have repeated the rounds that the node missed.
+            present = run.columns["present"][: event["round"]]
+            lost.update(node for node in event["nodes"] if not present[:, node].all())
+    return sorted(lost)
+
+
+def check_nodes(run: Run, max_lost: int | None = None, may_lose: bool | None = None) -> Check:
+    """Check that no more nodes were lost than `max_lost` allows, or else the experiment."""
+    lost = lost_nodes(run)
+    if may_lose is None:
+        may_lose = run.experiment.may_lose_nodes(run.info["place"])
+    limit = max_lost if max_lost is not None else run.nodes if may_lose else 0
+    passed = len(lost) <= limit
+    if not lost:
+        return Check("nodes", passed, "no node was lost", 0, limit, LOST_EXIT)
+    gone = run.info["facts"].get("lost", ())
+    parts = [f"ended without {_nodes(gone)}"] if gone else []
+    if returned := [node for node in lost if node not in gone]:
+        parts.append(f"went on for some rounds without {_nodes(returned)}")
+    message = f"the run {' and '.join(parts)}: {len(lost)} of {run.nodes} lost, {limit} allowed"
+    if not passed:
+        message += f"; --max-lost {len(lost)} accepts that"
+        if run.place == "emu" and run.experiment.emu.can_revive:
+            message += ', and emu.on_loss = "revive" brings such nodes back'
+    return Check("nodes", passed, message, len(lost), limit, LOST_EXIT)
+
+
+def _nodes(numbers: list[int]) -> str:
+    return f"node{'s' if len(numbers) > 1 else ''} {', '.join(map(str, numbers))}"
+
+
+def _figures(run: Run, until: float | None) -> Figures:
+    seconds, joules = math.nan, math.nan
+    if run.cost is not None:
+        seconds, joules = (run.cost.seconds, run.cost.joules) if until is None else run.cost.after(run.rounds_to(until))
+    return Figures(run.metric, mean(run.final_score), run.bytes_sent, run.cost is not None, until, seconds, joules)
+
+
+def _check_equal(other: Run, run: Run) -> Check:
+    (found,) = compare([other, run])
+    same = "the same bits" if found.free is None else f"statistically the same final {run.metric.label}"
+    message = f"{same} as --equal-to {other.folder}"
+    if found.agrees and other.rounds == run.rounds:
+        return Check("--equal-to", True, f"{message}: {counted(run.rounds, 'round')} of {run.nodes} nodes")
+    if found.parting:
+        message += f": {found.parting}"
+    elif other.rounds != run.rounds:
+        message += f": {counted(run.rounds, 'round')} instead of {other.rounds}"
+    return Check("--equal-to", False, f"not {message}")

@@ -1,0 +1,71 @@
+"""Judge a study: each case in each situation, by its means over the seeds."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection
+from dataclasses import replace
+from statistics import fmean
+
+from gossamer.errors import GossamerError
+from gossamer.runs._findings import Found, StudyEnding
+from gossamer.runs._judging.figures import FIGURE_THRESHOLDS, Figures, check_figures
+from gossamer.runs._judging.thresholds import Thresholds
+from gossamer.runs._judging.verdict import FAILED_EXIT, Check, Verdict
+from gossamer.trials import Study, grouped, in_line
+from gossamer.words import counted
+
+
+def check_study(study: Study, thresholds: Thresholds, cases: Collection[str]) -> None:
+    """Refuse thresholds and names of cases that do not suit a study. Raises GossamerError."""
+    thresholds.check_among(FIGURE_THRESHOLDS, "a study")
+    thresholds.check_metric(study.trials[0].experiment.network.objective.metric)
+    if cases and not any(thresholds.given()):
+        raise GossamerError("selects the cases to judge, but no threshold is given", "--case", "add one")
+    known = dict.fromkeys(trial.case for trial in study.trials)
+    for name in cases:
+        if name not in known:
+            mend = f"choose among {', '.join(map(repr, known))}"
+            raise GossamerError(f"the study {study.name} has no case {name!r}", "--case", mend)
+
+
+def judge_study(ending: StudyEnding, thresholds: Thresholds, cases: Collection[str] = ()) -> Verdict:
+    """Check that every trial has a result, and that `cases`, or all, meet the thresholds. Raises GossamerError."""
+    study = ending.study
+    check_study(study, thresholds, cases)
+    total = len(study.trials)
+    message = "\n".join([f"{len(ending.found)} of {counted(total, 'run')} finished", *ending.failed])
+    checks = [Check("finished", not ending.failed, message, len(ending.found), total, FAILED_EXIT)]
+    until = study.target if thresholds.score is None else thresholds.score
+    found = grouped(ending.found)
+    for where, case in dict.fromkeys((trial.where, trial.case) for trial in study.trials):
+        if cases and case not in cases:
+            continue
+        label = in_line(f"{case}, {where}" if where else case)
+        seeds = found.get(where, {}).get(case)
+        for check in check_figures(_figures(study, seeds or [], until), thresholds):
+            if not seeds:
+                check = Check(check.name, False, f"no run finished, so {check.name} is not met", None, check.limit)
+            checks.append(replace(check, name=f"{label}: {check.name}", message=f"{label}: {check.message}"))
+    return Verdict(study.name, tuple(checks))
+
+
+def _figures(study: Study, seeds: Found, until: float | None) -> Figures:
+    """Return the means over the seeds. The cost is NaN if any seed missed the target: leaving it out would flatter."""
+    rows = [outcome.figures(until) for _, outcome in seeds]
+
+    def mean(column: str) -> float:
+        return fmean(row[column] for row in rows) if rows else math.nan
+
+    suffix = "" if until is None else "_to_target"
+    unreached = sum(math.isnan(row.get("rounds_to_target", 0)) for row in rows)
+    return Figures(
+        metric=study.metric,
+        score=mean(study.metric.name),
+        bytes_sent=math.ceil(mean("bytes_all")) if rows else 0,
+        has_cost=bool(rows) and all(outcome.cost is not None for _, outcome in seeds),
+        until=until,
+        seconds=mean(f"modelled_seconds{suffix}"),
+        joules=mean(f"joules{suffix}"),
+        unreached_in=f" in {unreached} of {counted(len(rows), 'seed')}",
+    )

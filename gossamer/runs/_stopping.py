@@ -1,0 +1,17 @@
+"""Finish a run early, once the nodes' mean score reaches a target."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from gossamer.comparison import mean
+from gossamer.place import Row
+from gossamer.record import RunReader
+
+
+def has_reached(reader: RunReader, target: float | None, rows: Sequence[Row] | None = None) -> bool:
+    """Tell whether the recorded run would meet a target if it ended now. `rows` are those of its newest round."""
+    if target is None or (rows is not None and not any(row["test_count"] for row in rows)):
+        return False
+    run = reader.read()
+    return bool(run.metric.merit(mean(run.final_score)) >= run.metric.merit(target))

@@ -1,0 +1,80 @@
+"""The thresholds of `fleet try`, for each kind of fleet. The scores are made by hand."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+from shutil import copytree
+from types import SimpleNamespace
+from xml.etree import ElementTree
+
+import pytest
+
+import gossamer as gs
+from gossamer.cli import main
+from gossamer.experiment import load_fleet
+from gossamer.fleet._trying.faults import Faults
+from gossamer.fleet._trying.notices import Notices, Run
+from gossamer.fleet.score import Score
+from tests.messages import mentions
+
+EXAMPLES = Path(__file__).parents[2] / "examples"
+DOOR, MACHINE, METER = "door/door.toml", "start/machine/machine.toml", "start/meter/meter.toml"
+
+
+def tried(file: str, *scores: Score) -> SimpleNamespace:
+    return SimpleNamespace(fleet=load_fleet(EXAMPLES / file), scores=scores)
+
+
+def measured(result: SimpleNamespace) -> list[float | None]:
+    return [check.measured for check in gs.judge(result, min_accuracy=0, min_found=0, max_false_alarms=0).checks[1:]]
+
+
+def test_the_events_of_all_boards_count_together() -> None:
+    good = Score(rounds=1, windows=1000, right=990, events=30, found=30, alarms=0, quiet_h=1.5)
+    poor = Score(rounds=1, windows=1000, right=980, events=10, found=2, alarms=3, quiet_h=0.5)
+    result = tried(DOOR, good, poor)
+    assert measured(result) == [0.8, 0.8, 1.5], "the windows, mostly background, would give an accuracy of 0.985"
+    assert gs.judge(result, min_found=0.8, max_false_alarms=1.5)
+    found, alarms = gs.judge(result, min_found=0.81, max_false_alarms=1.4).unmet
+    assert mentions(found, "32 of 40", "--min-found 0.81", "board 1", "0.2")
+    assert mentions(alarms, "1.5", "--max-false-alarms 1.4", "board 1", "6")
+    assert mentions(gs.judge(tried(DOOR, good, Score()), min_found=0.5).unmet, "board 1 neither learned nor answered")
+
+
+def test_a_threshold_with_nothing_to_measure_fails() -> None:
+    result = tried(DOOR, Score(rounds=1, notes=("the trace has no truth",)))
+    verdict = gs.judge(result, min_accuracy=0, min_found=0, max_false_alarms=1e9)
+    assert verdict.exit_code == 4 and len(verdict.unmet) == 3
+    assert all(mentions(text, "nothing to measure", "no truth") for text in verdict.unmet)
+    assert gs.judge(result)
+
+
+def test_a_machine_is_judged_by_its_faults() -> None:
+    faults = Faults(0.9, 4, 3, 0, 0, 0, 0, normal_ms=1_800_000, false_alarms_ms=(5,))
+    assert measured(tried(MACHINE, Score(rounds=1, faults=faults))) == [None, 0.75, 2]
+
+
+def test_a_meter_is_judged_by_its_notices() -> None:
+    runs = (Run(0, 10, "right", (12,)), Run(20, 30, "early", (25, 32)), Run(40, 50, "repeated", (52, 54)))
+    result = tried(METER, Score(rounds=1, notices=Notices(runs, (70,), 3, 1)))
+    front = result.fleet.own.front
+    result.scores[0].windows = 6 * 3600 * front.rate_hz // front.step
+    assert measured(result)[1:] == [pytest.approx(1 / 3), pytest.approx(3 / 6)]
+
+
+@pytest.mark.long
+def test_fleet_try_fails_a_job(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.chdir(copytree(EXAMPLES / "door", tmp_path / "door"))
+    subprocess.run([sys.executable, "make_traces.py"], check=True, capture_output=True)
+    limits = ["--min-found", "1", "--max-false-alarms", "1e6", "--json", "--junit", "junit.xml"]
+    assert main(["fleet", "try", "door.toml", "--seconds", "60", *limits]) == 4
+    found = json.loads(capsys.readouterr().out)
+    events, hits = (sum(board[key] for board in found["boards"]) for key in ("events", "found"))
+    assert found["found"] == hits / events < 1 and found["exit_code"] == 4
+    (failure,) = ElementTree.parse("junit.xml").getroot().findall("*/failure")
+    assert mentions(failure.attrib["message"], f"{hits} of {events}", "--min-found 1")
