@@ -170,9 +170,10 @@ def test_each_case_of_a_study_is_judged_by_its_mean(capfd: pytest.CaptureFixture
     with open("s/table.csv") as file:
         slow = sum(float(row["accuracy"]) for row in csv.DictReader(file) if row["case"] == "slow") / 2
     failed = {name: message for name, message in outcomes().items() if message}
-    assert list(failed) == ["slow: --min-accuracy", "slow: --max-seconds"] and len(outcomes()) == 5
+    assert list(failed) == ["good: --max-seconds", "slow: --min-accuracy", "slow: --max-seconds"]
+    assert len(outcomes()) == 5
     assert mentions(failed["slow: --min-accuracy"], f"{slow:.4f}", "0.7")
-    assert mentions(failed["slow: --max-seconds"], "never reached 0.7", "2 of 2 seeds")
+    assert mentions(failed["good: --max-seconds"], "never reached 0.7", "1 of 2 seeds")
     assert found["unmet"] == list(failed.values()) and found["exit_code"] == 4
     assert main([*study, "--case", "good"]) == 0
     assert gs.judge(gs.study("s.toml", out="s", show=False), min_accuracy=0.7).exit_code == 4
