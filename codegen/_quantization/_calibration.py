@@ -8,10 +8,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
+from functools import cached_property
 from typing import Final
 
 import numpy as np
 
+from gossamer.codegen._quantization._delicate import Delicate, find_delicate
 from gossamer.codegen._quantization._diagnosis import measure_layers
 from gossamer.codegen._quantization._equalization import corrected_layers, equalize, has_windows
 from gossamer.codegen._quantization._fidelity import SOUND_DB, Fidelity, Reference, decibels
@@ -89,9 +91,14 @@ class Calibrated:
         """Return the int8 scale and zero point of each activation."""
         return {tensor: fitted(np.array(ends)) for tensor, ends in self.ranges.items()}
 
+    @cached_property
+    def delicate(self) -> Delicate:
+        """Return the parts that are finer than int8 by default."""
+        return find_delicate(self.graph)
+
     def to_int8(self, mix: Mix | None = None) -> Graph:
-        """Return the int8 graph, or the one with the types of a mix."""
-        mix = mix or Mix()
+        """Return the graph with the types of a mix, or else in int8 except for its delicate parts."""
+        mix = mix or Mix(self.delicate.types, self.delicate.ends)
         layers = {output: one for output, one in self.corrected.items() if mix.types.get(output) is not DType.FLOAT32}
         graph = replace(self.graph, operators=[layers.get(one.output, one) for one in self.graph.operators])
         return to_mixed(graph, self.scales, replace(mix, extremes=self.extremes))
@@ -192,4 +199,4 @@ def _with_real_tail(trial: Calibrated) -> Graph:
     """Return the int8 graph, but with float32 behind the last layers, where rounding could hide any gain."""
     inner, operators = read_by_layers(trial.graph), trial.graph.operators
     tail = [operator.output for operator in operators if operator.kind not in LAYERS and operator.output not in inner]
-    return trial.to_int8(Mix(dict.fromkeys(tail, DType.FLOAT32)))
+    return trial.to_int8(Mix(trial.delicate.types | dict.fromkeys(tail, DType.FLOAT32), trial.delicate.ends))

@@ -17,7 +17,7 @@ from gossamer.codegen._quantization._cycles import TYPES, weight_bytes
 from gossamer.codegen._quantization._fidelity import EXACT_DB
 from gossamer.codegen._quantization._input_scales import with_normalizations
 from gossamer.codegen._quantization._pins import neighbours, pinned
-from gossamer.codegen._quantization._quantizer import LAYERS, Mix, type_of
+from gossamer.codegen._quantization._quantizer import LAYERS, Mix, finer, type_of
 from gossamer.codegen._quantization._ranges import read_by_layers
 from gossamer.codegen._quantization._search import REAL, Found, Levels, Search
 from gossamer.codegen.ir import SCAN, Array, DType, Graph, ModelError, Operator, OperatorError, ScanOptions, Tensor
@@ -47,7 +47,9 @@ def candidates(calibrated: Calibrated, wanted: Wanted, file: str) -> Iterator[Ca
     the whole model. Raises ModelError.
     """
     if wanted.precision is Precision.INT8 and not wanted.pins:
-        yield Candidate(calibrated.to_int8())
+        graph = calibrated.to_int8()
+        parts = " and ".join(calibrated.delicate.parts)
+        yield Candidate(graph, lines=(f"{parts} are finer than int8", *_finer_ends(graph)) if parts else ())
         return
     mixes = _Mixes(calibrated, wanted)
     if wanted.precision is not Precision.AUTO:
@@ -83,10 +85,19 @@ class _Mixes:
         self._pinned = pinned(calibrated.graph, wanted.pins)
         self._keeps_int8 = wanted.precision is Precision.INT8
         near = neighbours(calibrated.graph, [one for one, dtype in self._pinned.items() if dtype is not DType.INT8])
+        delicate = calibrated.delicate
+        self._in_steps = {  # A recurrent layer that is pinned at int8 has an int8 cell, too.
+            tensor: delicate.types[tensor]
+            for scan in self.operators
+            if isinstance(scan.options, ScanOptions) and self._pinned.get(scan.output) is not DType.INT8
+            for tensor in scan.options.body.tensors()
+            if tensor in delicate.types
+        }
         bounds = []
         for operator in self.operators:
             dtype = self._pinned.get(operator.output)
-            bounds.append((TYPES.index(dtype),) * 2 if dtype else (int(operator.output in near), REAL))
+            least = max(int(operator.output in near), TYPES.index(delicate.types.get(operator.output, DType.INT8)))
+            bounds.append((TYPES.index(dtype),) * 2 if dtype else (least, REAL))
         self.least, self.most = np.array(bounds).T
         self._unlike = _unlike_results(calibrated) - {*self._pinned} if wanted.precision is Precision.AUTO else set()
 
@@ -111,7 +122,7 @@ class _Mixes:
         if any(types[tensor] is not DType.INT8 for tensor in self._unlike):
             types |= self._decoding(types)
         while True:
-            graph = self.calibrated.to_int8(Mix(types, self._ends(types, levels)))
+            graph = self.calibrated.to_int8(Mix(types | self._in_steps, self._ends(types, levels)))
             refused = {one.index for one in graph.operators if _exceeds_int16(one)}
             wide = [one.output for one in self.operators if one.index in refused and types[one.output] is DType.INT16]
             if not wide:
@@ -131,12 +142,20 @@ class _Mixes:
     def _ends(self, types: dict[Tensor, DType], levels: Levels) -> dict[Tensor, DType]:
         """Give each input the finest type that it is read in, and each output that of its operator."""
         source = self.calibrated.graph
-        ends = {tensor: types[tensor] for tensor in source.outputs if tensor in types}
+        ends = {
+            tensor: types[one.output] for one in self.operators for tensor in one.outputs if tensor in source.outputs
+        }
         for operator, level in zip(self.operators, levels, strict=True):
             dtype = DType.INT8 if self._keeps_int8 and not level else types[operator.output]
             for tensor in source.inputs:
                 if tensor in operator.inputs:
-                    ends[tensor] = self._pinned.get(tensor) or max(dtype, ends.get(tensor, dtype), key=TYPES.index)
+                    ends[tensor] = self._pinned.get(tensor) or finer(dtype, ends.get(tensor, dtype))
+        for before, after in source.states:
+            state = source.inputs[before]
+            if self._pinned.get(state) is DType.INT8:
+                ends[source.outputs[after]] = DType.INT8
+            elif state in self.calibrated.delicate.ends:
+                ends[state] = finer(ends[state], self.calibrated.delicate.ends[state])
         return ends
 
 
@@ -261,6 +280,10 @@ def _described(types: dict[Operator, DType], quantized: Graph) -> Iterator[str]:
         spans = [f"{run[0]}" + f"-{run[-1]}" * (run[-1] != run[0]) for each, run in runs if each is dtype]
         if spans:
             yield f"  {dtype.value}: {', '.join(spans[:_RUNS_MOST])}{', ...' * (len(spans) > _RUNS_MOST)}"
+    yield from _finer_ends(quantized)
+
+
+def _finer_ends(quantized: Graph) -> Iterator[str]:
     for what, tensors in (("input", quantized.inputs), ("output", quantized.outputs)):
         for number, tensor in enumerate(tensors):
             if tensor.dtype in TYPES[1:]:

@@ -27,6 +27,7 @@ _LEAST_SCALE: Final = np.float32(1e-8)  # of what is always 0
 # A channel whose weights have all but vanished takes a coarser scale, so that its bias and its sums fit int32.
 _BIAS_MOST: Final = np.float32(2**30)
 _HEADROOM: Final = 2  # int16 can spare a bit for values that the samples did not show
+_TANH_REACH: Final = 3.2  # Beyond it, the int8 result of TANH no longer changes.
 
 # Positions of input, weights and bias, and the axis of the weights that counts the output channels.
 LAYERS: Final = {
@@ -115,6 +116,11 @@ def type_of(operator: Operator, wanted: DType) -> DType:
     if operator.output.dtype is not DType.FLOAT32 or (wanted is DType.INT16 and lacks_int16(operator)):
         return DType.FLOAT32
     return wanted if operator.kind in _INTEGER_KINDS else DType.FLOAT32
+
+
+def finer(*types: DType) -> DType:
+    """Return the finest of some types."""
+    return max(types, key=lambda dtype: dtype.numpy.itemsize)
 
 
 class _Quantizer:
@@ -225,7 +231,8 @@ class _Quantizer:
         if body.inputs[0] not in self.activations:  # the calibration did not look inside
             self._keep_real(operator)
             return
-        types, sequence = dict.fromkeys(body.tensors(), dtype), self._as(operator.input(0), dtype)
+        sequence = self._as(operator.input(0), dtype)
+        types = {tensor: finer(dtype, self.mix.types.get(tensor, dtype)) for tensor in body.tensors()}
         inner = _Quantizer(body, self.activations, Mix(types, types, self.mix.extremes))
         assert sequence.quantization is not None
         inner.dictated[body.inputs[0]] = sequence.quantization
@@ -233,15 +240,19 @@ class _Quantizer:
         inputs: list[Tensor | None] = [sequence]
         for position, (state, output) in enumerate(zip(body.outputs, operator.outputs, strict=True), 1):
             assert state.quantization is not None
-            inputs.append(self._scaled(operator.input(position), dtype, state.quantization))
-            self.forms[output] = {dtype: _like(output, dtype, state.quantization)}
+            inputs.append(self._scaled(operator.input(position), state.dtype, state.quantization))
+            self.forms[output] = {state.dtype: _like(output, state.dtype, state.quantization)}
         outputs = list(map(self._computed, operator.outputs))
         self.operators.append(replace(operator, inputs=inputs, outputs=outputs, options=replace(options, body=body)))
 
     def _rescaling(self, operator: Operator, dtype: DType) -> None:
         """Append an operator whose inputs and output have scales of their own."""
         types = [dtype, DType.INT8] if operator.kind == "PRELU" else [dtype] * len(operator.inputs)
-        inputs = [tensor and self._as(tensor, each) for tensor, each in zip(operator.inputs, types, strict=True)]
+        if operator.kind == "TANH" and dtype is DType.INT8 and self._computed(operator.input(0)).dtype is DType.INT16:
+            reach = min(_TANH_REACH, float(self._computed(operator.input(0)).scale) * 2**15 / _HEADROOM)
+            inputs: list[Tensor | None] = [self._scaled(operator.input(0), dtype, _quantization(reach / 127, 0))]
+        else:
+            inputs = [tensor and self._as(tensor, each) for tensor, each in zip(operator.inputs, types, strict=True)]
         if operator.kind in _FIXED:
             wanted = _quantization(*_FIXED[operator.kind]) if dtype is DType.INT8 else _quantization(2.0**-15, 0)
         else:
@@ -307,7 +318,7 @@ def _with_equal_states(graph: Graph, mix: Mix) -> Mix:
     for before, after in graph.states:
         pair = graph.inputs[before], graph.outputs[after]
         if types := [ends[tensor] for tensor in pair if tensor in ends]:
-            ends |= dict.fromkeys(pair, max(types, key=lambda dtype: dtype.numpy.itemsize))
+            ends |= dict.fromkeys(pair, finer(*types))
     return replace(mix, ends=ends)
 
 

@@ -88,7 +88,7 @@ def test_a_loop_that_does_something_else_is_refused(monkeypatch: pytest.MonkeyPa
 def test_a_quantized_loop_follows_the_float_one(tmp_path: Path) -> None:
     np.savez(tmp_path / "x.npz", x=noise(60, 12, 1, 4))
     graph, verdict = quantize_on(converted(stacked(12)), tmp_path / "x.npz", "net.onnx", Quantizing())
-    assert {one.output.dtype.value for one in graph.all_operators()} == {"int8"}
+    assert {one.output.dtype.value for one in graph.all_operators()} == {"int8", "int16"}  # the cell is int16
     exact, ours = both(stacked(12), graph, noise(20, 12, 1, 4, seed=1))
     assert np.std(ours - exact) < np.std(exact, axis=0).mean() / 10 and not verdict.warnings
 
