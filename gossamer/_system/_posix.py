@@ -145,6 +145,16 @@ def interrupts_held() -> Iterator[None]:
 
 
 @contextmanager
+def suspended(process: subprocess.Popen[bytes]) -> Iterator[None]:
+    """Keep a child process from running, where the system allows that."""
+    try:
+        process.send_signal(signal.SIGSTOP)
+        yield
+    finally:
+        process.send_signal(signal.SIGCONT)
+
+
+@contextmanager
 def removed_if_killed(folder: str, pipe: int) -> Iterator[None]:
     """Have a folder removed if this process is killed, as soon as all writers of a pipe have ended.
 

@@ -163,6 +163,11 @@ def interrupts_held() -> Iterator[None]:
 
 
 @contextmanager
+def suspended(process: subprocess.Popen[bytes]) -> Iterator[None]:
+    yield
+
+
+@contextmanager
 def removed_if_killed(folder: str, pipe: int) -> Iterator[None]:
     """Leave it to the next caller. A file marks the folder, and cannot be removed while this process has it open."""
     with Path(folder, _IN_USE).open("wb"):

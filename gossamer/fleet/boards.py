@@ -7,7 +7,7 @@ import subprocess
 import time
 import zlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, Self
@@ -32,6 +32,7 @@ from gossamer.toolchain import pack_identity
 Message = tuple[bytes, bytes]  # kind and data, as firmware/port/pc/gs_line.h has them
 STEP_MS: Final = 250  # frames are under way for up to so long; boards go on side by side meanwhile
 _LIVELY_MS: Final = 3000  # after a frame between boards, for which the steps stay short
+_LAST_TEXTS: Final = 10  # So many lines are passed on from the step in which a board fails.
 _HEAD: Final = struct.Struct("<cI")
 _IDF: Final = FIRMWARE / "port/esp_idf/components/gossamer_node/portable"
 _FOLDERS: Final = ("core", "fleet", "fleet/include", "port/bare", "port/pc", "port/pc/include")
@@ -46,6 +47,7 @@ class Event:
     """Tell what a board did: W: a window, A: an answer, R: a round, L: a label, T: a text, X: a failed start.
 
     O is a change of an output: its pin, whether it is on, and its level; `more` has the cause and the class.
+    V is a change that the application makes itself: the pin, whether it is an output, and its level.
     """
 
     board: int
@@ -57,7 +59,7 @@ class Event:
 
 _VALUES: Final = {
     kind: struct.Struct(form)
-    for kind, form in {"W": "<BfIfBB", "A": "<BfIBB", "R": "<If", "L": "<BBI", "O": "<B??BB"}.items()
+    for kind, form in {"W": "<BfIfBB", "A": "<BfIBB", "R": "<If", "L": "<BBI", "O": "<B??BB", "V": "<B??"}.items()
 }
 
 
@@ -100,6 +102,9 @@ class Board:
     coming: list[bytes] = field(default_factory=list)  # frames, for the next step
     calls: list[Message] = field(default_factory=list)  # that it told, and nobody took yet
     is_double: bool = False  # it gets the results of the cipher with the calls of the board that it repeats
+    inputs: dict[int | None, Message] = field(default_factory=dict)  # The held pins by number, and a played trace.
+    unsent_inputs: list[Message] = field(default_factory=list)
+    on_slow: Callable[[], None] = lambda: None  # It is called when a task has computed for long.
 
     def say(self, messages: Sequence[Message]) -> None:
         """Write to its line; if its program has ended, `hear` says so."""
@@ -126,7 +131,10 @@ class Board:
         kind, length = _HEAD.unpack(head)
         data = self.process.stdout.read(length)
         if kind == b"E":
-            raise RunError(data.decode(), where)
+            raise RunError(data.decode("utf-8", "replace"), where)
+        if kind == b"Q":
+            self.on_slow()
+            return self._read()
         return kind, data
 
     def cut(self) -> None:
@@ -167,6 +175,8 @@ class Air:
         self.idle_step_ms = 0  # a longer step, while the boards have nothing to say to each other
         self._lively_until_ms = _LIVELY_MS
         self._dropped: set[bytes] = set()  # by the radio, in the last step
+        self._silenced: set[int] = set()  # These boards have their radios off.
+        self._last_texts: list[Event] = []  # of a board that has failed
         self._logs = [NodeLog.of(folder / "nodes", board.number) for board in self.boards]
         (folder / "nodes").mkdir(parents=True, exist_ok=True)
         keep_out_of_git(folder, ["*/identity.bin"])
@@ -192,6 +202,7 @@ class Air:
     def start(self, board: Board) -> None:
         """Switch a board on: it goes on with what its flash has."""
         board.starts += 1
+        board.unsent_inputs = list(board.inputs.values())
         start = board.starts << 16 | board.number
         cwd, folder = system.reach(board.folder)
         command = [str(self._program), folder, str(start), str(self.ms), *self._options]
@@ -201,6 +212,24 @@ class Air:
         """Take a board's power, at once."""
         board.cut()
 
+    def play(self, board: Board, trace: Trace) -> None:
+        """Let a board sense another trace from now on. Its times count from the start of the fleet."""
+        name = f"trace-{self.ms}.bin"  # The board still has its last file open.
+        trace.write(board.folder / name)
+        board.trace = trace
+        self._set_input(board, None, (b"Y", name.encode()))
+
+    def hold_pin(self, board: Board, pin: int, is_high: bool | None) -> None:
+        """Hold an input at a level whatever the trace says; None releases it."""
+        self._set_input(board, pin, (b"H", bytes([pin, is_high is not None, bool(is_high)])))
+
+    def set_radio(self, board: Board, is_on: bool) -> None:
+        """Let a board's frames arrive, in both directions, or drop them."""
+        if is_on:
+            self._silenced.discard(board.number)
+        else:
+            self._silenced.add(board.number)
+
     def run(self, until_ms: int, speed: float | None = None) -> Iterator[Event]:
         """Go on until a time and yield what happens; at most `speed` times as fast as the clock."""
         begun_s, begun_ms = time.monotonic(), self.ms
@@ -209,14 +238,26 @@ class Air:
                 self._lively_until_ms = self.ms + _LIVELY_MS
             step_ms = max(self.step_ms, self.idle_step_ms if self.ms >= self._lively_until_ms else 0)
             self.ms = min(self.ms + step_ms, until_ms)
-            for event in self._step():
-                if event.kind == "T":
-                    self._logs[event.board].note(f"{event.ms / 1000:.2f} s: {event.values[0]}".encode())
-                yield event
+            try:
+                events = self._step()
+            except RunError:
+                yield from self._logged(self._last_texts)
+                raise
+            yield from self._logged(events)
             for number, frame in self.replies(self.ms):
                 self._hand(number, frame)
             if speed is not None:
                 time.sleep(max(0.0, begun_s + (self.ms - begun_ms) / 1000 / speed - time.monotonic()))
+
+    def _logged(self, events: Iterable[Event]) -> Iterator[Event]:
+        for event in events:
+            if event.kind == "T":
+                self._logs[event.board].note(f"{event.ms / 1000:.2f} s: {event.values[0]}".encode())
+            yield event
+
+    def _set_input(self, board: Board, pin: int | None, message: Message) -> None:
+        board.inputs[pin] = message
+        board.unsent_inputs.append(message)
 
     def _hand(self, number: int, frame: bytes) -> None:
         if self.boards[number].process is not None:
@@ -231,9 +272,12 @@ class Air:
     ) -> list[Event]:
         """Give messages to boards, let them go on until now, and carry what they sent."""
         for board in running:
-            board.say([*given(board), (b"G", struct.pack("<I", self.ms))])
+            if board.number in self._silenced:
+                board.coming.clear()
+            board.say([*board.unsent_inputs, *given(board), (b"G", struct.pack("<I", self.ms))])
             board.coming.clear()
-        said = {board.number: list(iter(board.hear, (b"P", b""))) for board in running}
+            board.unsent_inputs.clear()
+        said = {board.number: self._collect(board, running) for board in running}
         fates = {data: self._fate_of(data) for told in said.values() for kind, data in told if kind == b"F"}
         are_doubles = any(board is not self.boards[board.number] for board in running)  # they repeat the boards' frames
         if self.radio is not None and not are_doubles:
@@ -248,6 +292,8 @@ class Air:
             for kind, data in said[board.number]:
                 if kind == b"F":
                     board.sent_crc = zlib.crc32(data, board.sent_crc)
+                    if board.number in self._silenced:
+                        continue
                     copies = [] if data in self._dropped else fates[data]
                     if not copies and not are_doubles:
                         self.lost(board.number)
@@ -267,6 +313,29 @@ class Air:
                 self.stop(board)
                 self.start(board)
         return sorted(events, key=lambda event: event.ms)
+
+    def _collect(self, board: Board, running: Sequence[Board]) -> list[Message]:
+        """Return a board's messages of this step. Raises RunError.
+
+        While it is slow, the others are suspended. They probably run the same endless loop, and would delay the
+        verdict of its watchdog, which counts processor time.
+        """
+        said: list[Message] = []
+        with ExitStack() as suspended:
+
+            def suspend_others() -> None:
+                for other in running:
+                    if other is not board and other.process is not None:
+                        suspended.enter_context(system.suspended(other.process))
+
+            board.on_slow = suspend_others
+            try:
+                said.extend(iter(board.hear, (b"P", b"")))
+            except RunError:
+                texts = [data for kind, data in said if kind == b"T"]
+                self._last_texts = [_event(board.number, "T", data) for data in texts[-_LAST_TEXTS:]]
+                raise
+        return said
 
     def _fate_of(self, frame: bytes) -> list[bytes]:
         return self.fate(frame) if Header.of(frame).type >= DATA_TYPE_MIN else [frame]

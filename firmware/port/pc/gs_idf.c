@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "driver/gpio.h"
 #include "driver/i2c_master.h"
@@ -50,11 +51,13 @@ const char *esp_err_to_name(esp_err_t code)
 
 int64_t esp_timer_get_time(void)
 {
+    gs_tasks_poll();
     return (int64_t)gs_tasks_now_us();
 }
 
 TickType_t xTaskGetTickCount(void)
 {
+    gs_tasks_poll();
     return (TickType_t)(gs_tasks_now_us() / TICK_US);
 }
 
@@ -62,6 +65,21 @@ void vTaskDelay(TickType_t ticks)
 {
     gs_tasks_sleep_until_us(gs_tasks_now_us() + (uint64_t)ticks * TICK_US);
 }
+
+#ifndef _WIN32
+/* ESP-IDF has these two as well. The C library's would wait by the PC's clock, and stop the virtual time. */
+__attribute__((weak)) int usleep(useconds_t us)
+{
+    gs_tasks_sleep_until_us(gs_tasks_now_us() + us);
+    return 0;
+}
+
+__attribute__((weak)) unsigned sleep(unsigned seconds)
+{
+    gs_tasks_sleep_until_us(gs_tasks_now_us() + 1000000u * (uint64_t)seconds);
+    return 0;
+}
+#endif
 
 BaseType_t xTaskDelayUntil(TickType_t *last, TickType_t ticks)
 {
@@ -75,13 +93,12 @@ BaseType_t xTaskDelayUntil(TickType_t *last, TickType_t ticks)
 BaseType_t xTaskCreate(TaskFunction_t run, const char *name, uint32_t stack_bytes, void *arg, UBaseType_t priority,
                        TaskHandle_t *task)
 {
-    (void)name;
     (void)stack_bytes;
     (void)priority;
     if (task) {
         *task = NULL;
     }
-    gs_tasks_start(run, arg);
+    gs_tasks_start(run, arg, name);
     return pdPASS;
 }
 
@@ -100,22 +117,45 @@ void vTaskDelete(TaskHandle_t task)
 
 /* --- pins ------------------------------------------------------------------------------------------------------- */
 
+static struct {
+    bool is_output;
+    bool is_high;
+    bool is_told;
+} gpios[GS_TRACE_PINS];
+
+static void set_gpio(unsigned pin, bool is_output, bool is_high)
+{
+    if (!gpios[pin].is_told || gpios[pin].is_output != is_output || gpios[pin].is_high != is_high) {
+        const uint8_t fields[] = {(uint8_t)pin, is_output, is_high};
+        gs_line_tell(GS_LINE_GPIO, fields, sizeof fields);
+    }
+    gpios[pin].is_output = is_output;
+    gpios[pin].is_high = is_high;
+    gpios[pin].is_told = true;
+}
+
 esp_err_t gpio_config(const gpio_config_t *config)
 {
-    (void)config;
+    for (unsigned pin = 0; pin < GS_TRACE_PINS; ++pin) {
+        if (config->pin_bit_mask >> pin & 1u) {
+            (void)gpio_set_direction((gpio_num_t)pin, config->mode);
+        }
+    }
     return ESP_OK;
 }
 
 esp_err_t gpio_reset_pin(gpio_num_t pin)
 {
-    (void)pin;
-    return ESP_OK;
+    return gpio_set_direction(pin, GPIO_MODE_DISABLE);
 }
 
 esp_err_t gpio_set_direction(gpio_num_t pin, gpio_mode_t mode)
 {
-    (void)pin;
-    (void)mode;
+    const unsigned number = (unsigned)pin % GS_TRACE_PINS;
+    const bool is_output = (mode & GPIO_MODE_OUTPUT) != 0;
+    if (is_output != gpios[number].is_output) {
+        set_gpio(number, is_output, gpios[number].is_high);
+    }
     return ESP_OK;
 }
 
@@ -128,18 +168,18 @@ esp_err_t gpio_set_pull_mode(gpio_num_t pin, gpio_pull_mode_t pull)
 
 esp_err_t gpio_set_level(gpio_num_t pin, uint32_t level)
 {
-    static uint64_t levels;
-    const uint64_t bit = 1ull << ((unsigned)pin & 63u);
-    if (((levels & bit) != 0) != (level != 0)) {
-        levels ^= bit;
+    const unsigned number = (unsigned)pin % GS_TRACE_PINS;
+    if (gpios[number].is_high != (level != 0)) {
         gs_pc_log('I', "gpio", "pin %d is %u", (int)pin, level != 0);
     }
+    set_gpio(number, gpios[number].is_output, level != 0);
     return ESP_OK;
 }
 
 int gpio_get_level(gpio_num_t pin)
 {
-    return (int)(gs_trace_at((uint32_t)(gs_tasks_now_us() / 1000)).pins >> ((unsigned)pin & 63u) & 1u);
+    gs_tasks_poll();
+    return gs_trace_level((uint32_t)(gs_tasks_now_us() / 1000), (unsigned)pin % GS_TRACE_PINS);
 }
 
 /* --- buses: nothing answers ------------------------------------------------------------------------------------- */

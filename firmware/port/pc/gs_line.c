@@ -2,6 +2,7 @@
 
 #include "gs_line.h"
 
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,25 +14,37 @@
 
 #include "gs_bytes.h"
 #include "gs_tasks.h"
+#include "gs_watchdog.h"
 
 #define HEAD_BYTES 5u
-#define DATA_BYTES 65600u /* the longest frame */
+#define DATA_BYTES 65600u     /* the longest frame */
+#define STDERR_BYTES 0x10000u /* So much of a task's standard error is passed on between two of its waits. */
 
 static FILE *in;
 static FILE *out;
+static pthread_mutex_t writing = PTHREAD_MUTEX_INITIALIZER; /* The watchdog's thread writes too. */
 
-static void put_head(char kind, size_t len)
+/* Write a message. Those that help to explain a crash or a hang are sent at once. */
+static void put(char kind, const uint8_t *ms, const void *data, size_t len)
 {
     uint8_t head[HEAD_BYTES] = {(uint8_t)kind};
-    gs_store_u32(head + 1, (uint32_t)len);
+    gs_store_u32(head + 1, (uint32_t)(len + (ms ? sizeof(uint32_t) : 0)));
+    pthread_mutex_lock(&writing);
     fwrite(head, 1, sizeof head, out);
+    if (ms) {
+        fwrite(ms, 1, sizeof(uint32_t), out);
+    }
+    fwrite(data, 1, len, out);
+    if (kind == GS_LINE_TEXT || kind == GS_LINE_SLOW || kind == GS_LINE_ERROR) {
+        fflush(out);
+    }
+    pthread_mutex_unlock(&writing);
 }
 
 void gs_line_put(char kind, const void *data, size_t len)
 {
     gs_line_pass_on();
-    put_head(kind, len);
-    fwrite(data, 1, len, out);
+    put(kind, NULL, data, len);
 }
 
 void gs_line_tell(char kind, const void *data, size_t len)
@@ -39,9 +52,21 @@ void gs_line_tell(char kind, const void *data, size_t len)
     uint8_t ms[4];
     gs_line_pass_on();
     gs_store_u32(ms, (uint32_t)(gs_tasks_now_us() / 1000));
-    put_head(kind, sizeof ms + len);
-    fwrite(ms, 1, sizeof ms, out);
-    fwrite(data, 1, len, out);
+    if (kind != GS_LINE_NOTE && kind != GS_LINE_SENDS && kind != GS_LINE_BUSY) { /* These grow with the model. */
+        (void)gs_watchdog_count_output(len);
+    }
+    put(kind, ms, data, len);
+}
+
+void gs_line_tell_slow(void)
+{
+    put(GS_LINE_SLOW, NULL, "", 0);
+}
+
+_Noreturn void gs_line_fail(const char *why)
+{
+    put(GS_LINE_ERROR, NULL, why, strlen(why));
+    _exit(2); /* `exit` could wait for a stream that the running task has locked. */
 }
 
 char gs_line_get(const uint8_t **data, size_t *len)
@@ -70,6 +95,7 @@ static void catch_printing(void)
         perror("printed.tmp");
         exit(2);
     }
+    (void)freopen("NUL", "r", stdin);
     setvbuf(stdout, NULL, _IOFBF, 1024);
 }
 
@@ -103,7 +129,18 @@ static ssize_t on_print(void *cookie, const char *text, size_t len)
     return (ssize_t)whole;
 }
 
+static ssize_t on_print_error(void *cookie, const char *text, size_t len)
+{
+    (void)cookie;
+    return gs_watchdog_count_output(len) > STDERR_BYTES ? (ssize_t)len : write(STDERR_FILENO, text, len);
+}
+
 #ifdef __APPLE__
+static int on_print_error_int(void *cookie, const char *text, int len)
+{
+    return (int)on_print_error(cookie, text, (size_t)len);
+}
+
 static int on_print_int(void *cookie, const char *text, int len)
 {
     return (int)on_print(cookie, text, (size_t)len);
@@ -114,10 +151,16 @@ static void catch_printing(void)
 {
 #ifdef __APPLE__
     stdout = fwopen(NULL, on_print_int);
+    stderr = fwopen(NULL, on_print_error_int);
 #else
     stdout = fopencookie(NULL, "w", (cookie_io_functions_t){.write = on_print});
+    stderr = fopencookie(NULL, "w", (cookie_io_functions_t){.write = on_print_error});
 #endif
     setvbuf(stdout, NULL, _IOLBF, 1024);
+    setvbuf(stderr, NULL, _IONBF, 0);
+    if (!freopen("/dev/null", "r", stdin)) { /* Otherwise `getchar` would read from the line. */
+        gs_line_fail("cannot open /dev/null");
+    }
 }
 
 void gs_line_pass_on(void)

@@ -16,6 +16,8 @@
 #define GS_LINE_ROUND 'R'  /* u32 round, f32 accuracy */
 #define GS_LINE_LABEL 'L'  /* u8 label, u8 error, u32 last ms */
 #define GS_LINE_PIN 'O'    /* the fields of gs_pin_change_t, a u8 each */
+#define GS_LINE_GPIO 'V'   /* u8 pin, u8 is an output, u8 level: the application has set it */
+#define GS_LINE_SLOW 'Q'   /* without a time: a task has computed for long */
 #define GS_LINE_TEXT 'T'
 #define GS_LINE_ERROR 'E'  /* why the program ends */
 #define GS_LINE_NOTE 'N'   /* a piece for the journal */
@@ -38,7 +40,9 @@
 #define GS_CALL_CLOSE 'q' /* a question; only the calls that end one */
 
 /* What comes: GS_LINE_FRAME, and */
-#define GS_LINE_GO 'G' /* u32 ms: go on until then */
+#define GS_LINE_GO 'G'    /* u32 ms: go on until then */
+#define GS_LINE_TRACE 'Y' /* the name of a file in the board's folder: its trace from now on */
+#define GS_LINE_HOLD 'H'  /* u8 pin, u8 is held, u8 level: an input that does not follow the trace */
 
 /* Take the program's own output and input for the line; what the application prints becomes texts. */
 void gs_line_open(void);
@@ -50,6 +54,10 @@ void gs_line_put(char kind, const void *data, size_t len);
 
 /* Put with the time ahead. */
 void gs_line_tell(char kind, const void *data, size_t len);
+
+/* Any thread may call these two. The second ends the program. */
+void gs_line_tell_slow(void);
+_Noreturn void gs_line_fail(const char *why);
 
 static inline void gs_line_tell_window(const gossamer_guess_t *guess)
 {

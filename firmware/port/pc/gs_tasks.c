@@ -6,16 +6,21 @@
 
 #include "gs_line.h"
 
-#define TASKS_MAX 32u
+#define GS_PARTS
+#include "gs_watchdog.c"
+
+#define FREE_POLLS 10000u /* So many take no time, between two waits of a task. */
 
 typedef struct {
     void (*run)(void *arg);
     void *arg;
     uint64_t due_us; /* UINT64_MAX: it has ended */
+    uint32_t polls;
+    bool dozes;
     pthread_cond_t turn;
 } task_t;
 
-static task_t tasks[TASKS_MAX];
+static task_t tasks[GS_TASKS_MAX];
 static uint32_t count;
 static uint32_t current;
 static uint64_t now_us;
@@ -46,13 +51,16 @@ static uint32_t first_due(void)
 /* Give the processor to who is due, and wait for it. */
 static void hand_over(uint32_t own)
 {
-    const uint32_t next = first_due();
+    uint32_t next = first_due();
     gs_line_pass_on();
     while (tasks[next].due_us > until_us) {
+        gs_watchdog_switch(GS_WATCHDOG_NO_TASK);
         until_us = gs_tasks_on_pause(until_us);
+        next = first_due();
     }
     now_us = tasks[next].due_us > now_us ? tasks[next].due_us : now_us;
     current = next;
+    gs_watchdog_switch(next);
     if (next != own) {
         pthread_cond_signal(&tasks[next].turn);
     }
@@ -64,8 +72,41 @@ static void hand_over(uint32_t own)
 void gs_tasks_sleep_until_us(uint64_t us)
 {
     const uint32_t own = current;
-    tasks[own].due_us = us > now_us ? us : now_us + 1; /* or who only gives way would stop the time */
+    if (us > now_us) {
+        tasks[own].due_us = us;
+        tasks[own].polls = 0;
+        gs_watchdog_feed();
+    } else {
+        tasks[own].due_us = now_us + gs_watchdog_yield_us();
+    }
     hand_over(own);
+}
+
+bool gs_tasks_doze_until_us(uint64_t us)
+{
+    task_t *const task = &tasks[current];
+    task->dozes = true;
+    gs_tasks_sleep_until_us(us);
+    const bool has_slept = task->dozes;
+    task->dozes = false;
+    return has_slept;
+}
+
+void gs_tasks_interrupt(void)
+{
+    for (uint32_t i = 0; i < count; ++i) {
+        if (tasks[i].dozes) {
+            tasks[i].dozes = false;
+            tasks[i].due_us = until_us;
+        }
+    }
+}
+
+void gs_tasks_poll(void)
+{
+    if (++tasks[current].polls > FREE_POLLS) {
+        gs_tasks_sleep_until_us(now_us);
+    }
 }
 
 _Noreturn void gs_tasks_end(void)
@@ -87,17 +128,19 @@ static void *begin(void *arg)
     gs_tasks_end();
 }
 
-void gs_tasks_start(void (*run)(void *arg), void *arg)
+void gs_tasks_start(void (*run)(void *arg), void *arg, const char *name)
 {
     pthread_t thread;
     if (count == 0) { /* whoever calls first is a task, too, and has the processor */
         pthread_mutex_lock(&processor);
         pthread_cond_init(&tasks[count++].turn, NULL);
+        gs_watchdog_start();
     }
-    if (count == TASKS_MAX) {
+    if (count == GS_TASKS_MAX) {
         fputs("more than 31 tasks\n", stderr);
         exit(2);
     }
+    gs_watchdog_add(count, name);
     tasks[count] = (task_t){.run = run, .arg = arg, .due_us = now_us};
     pthread_cond_init(&tasks[count].turn, NULL);
     if (pthread_create(&thread, NULL, begin, &tasks[count++])) {

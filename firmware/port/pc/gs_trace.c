@@ -19,6 +19,9 @@ static uint32_t channels;
 static uint32_t rows;
 static uint32_t page_rows;
 static size_t readings_at; /* in a row */
+static uint32_t last;      /* the row that was last looked for */
+static uint64_t held_pins;
+static uint64_t held_levels;
 
 /* The parts of the file that are in memory. */
 static struct {
@@ -43,14 +46,18 @@ static void need(bool is_done, const char *what)
 void gs_trace_open(const char *path)
 {
     uint8_t head[HEAD_BYTES];
+    if (file) {
+        fclose(file);
+    }
     file = fopen(path, "rb");
+    last = 0;
     need(file && fread(head, 1, sizeof head, file) == sizeof head && !fseek(file, 0, SEEK_END), path);
     channels = gs_load_u32(head) & ~HAS_SAID_MS;
     readings_at = ROW_BYTES + (gs_load_u32(head) & HAS_SAID_MS ? 4 : 0);
     page_rows = (uint32_t)(PAGE_BYTES / row_bytes()) + 2;
     rows = (uint32_t)(((size_t)ftell(file) - HEAD_BYTES) / row_bytes());
     for (uint32_t i = 0; i < PAGES; ++i) {
-        pages[i].bytes = malloc(page_rows * row_bytes());
+        pages[i].bytes = realloc(pages[i].bytes, page_rows * row_bytes());
         pages[i].number = UINT32_MAX;
         need(pages[i].bytes, path);
     }
@@ -95,7 +102,6 @@ bool gs_trace_row(uint32_t at, gs_trace_row_t *row)
    place is a good one to begin. */
 static gs_trace_row_t find(uint32_t ms, bool read, uint32_t age_ms)
 {
-    static uint32_t last;
     gs_trace_row_t row = {.pins = UINT64_MAX, .said = GS_TRACE_NOBODY}; /* before the first: nothing is pressed */
     gs_trace_row_t next;
     while (last > 0 && gs_trace_row(last, &next) && next.ms > ms) {
@@ -116,6 +122,19 @@ static gs_trace_row_t find(uint32_t ms, bool read, uint32_t age_ms)
 gs_trace_row_t gs_trace_at(uint32_t ms)
 {
     return find(ms, false, 0);
+}
+
+void gs_trace_hold(unsigned pin, bool is_held, bool is_high)
+{
+    const uint64_t bit = 1ull << pin;
+    held_pins = is_held ? held_pins | bit : held_pins & ~bit;
+    held_levels = is_high ? held_levels | bit : held_levels & ~bit;
+}
+
+bool gs_trace_level(uint32_t ms, unsigned pin)
+{
+    const uint64_t levels = held_pins >> pin & 1u ? held_levels : gs_trace_at(ms).pins;
+    return levels >> pin & 1u;
 }
 
 bool gs_trace_read(uint32_t ms, uint32_t age_ms, int16_t *out)

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #define GS_TRACE_NOBODY 0xFFu
+#define GS_TRACE_PINS 64u
 
 typedef struct {
     uint32_t ms;
@@ -16,11 +17,17 @@ typedef struct {
     const uint8_t *readings; /* valid until the next call */
 } gs_trace_row_t;
 
-/* Open a trace, of which a few pages are in memory at a time; ends the program where it cannot be read. */
+/* Open a trace in the place of any earlier one. A few pages are in memory at a time. Ends the program on an error. */
 void gs_trace_open(const char *path);
 
 /* The newest row at a time. */
 gs_trace_row_t gs_trace_at(uint32_t ms);
+
+/* Hold an input at a level whatever the trace says, or release it. */
+void gs_trace_hold(unsigned pin, bool is_held, bool is_high);
+
+/* The level of an input at a time. */
+bool gs_trace_level(uint32_t ms, unsigned pin);
 
 /* Read the readings of a time, not older than `age_ms`; returns whether there are any. */
 bool gs_trace_read(uint32_t ms, uint32_t age_ms, int16_t *channels);

@@ -20,6 +20,7 @@
 #include "gs_releases.h"
 #include "gs_tasks.h"
 #include "gs_trace.h"
+#include "gs_watchdog.h"
 #include "model/gs_receiver.h"
 
 #define SAMPLES_BYTES 0x40000u /* as partitions.csv of a fleet has them */
@@ -37,6 +38,7 @@ static uint64_t began_us; /* of the fleet */
 static FILE *flash;
 static bool tells_calls;
 static uint32_t period_ms;
+static uint32_t traces_opened;
 
 static gs_fleet_config_t form;
 static gs_front_plan_t plan;
@@ -84,6 +86,14 @@ static uint8_t *read_file(const char *name, size_t *len)
     *len = bytes ? fread(bytes, 1, IMAGE_BYTES_MAX, file) : 0;
     fclose(file);
     return bytes;
+}
+
+static void open_trace(const char *name, size_t len)
+{
+    char path[PATH_BYTES];
+    snprintf(path, sizeof path, "%s/%.*s", folder, (int)len, name);
+    gs_trace_open(path);
+    ++traces_opened;
 }
 
 /* NOR flash in a file: programming clears bits, and erasing sets all of a sector. `ctx` is the region's begin. */
@@ -222,6 +232,11 @@ static uint64_t wait_for_go_us(void)
     for (char kind; (kind = gs_line_get(&data, &len)) != GS_LINE_GO;) {
         if (kind == GS_LINE_FRAME) {
             take_frame(data, len);
+        } else if (kind == GS_LINE_TRACE) {
+            open_trace((const char *)data, len);
+            gs_tasks_interrupt();
+        } else if (kind == GS_LINE_HOLD) {
+            gs_trace_hold(data[0] % GS_TRACE_PINS, data[1], data[2]);
         }
     }
     return 1000 * (uint64_t)gs_load_u32(data);
@@ -250,31 +265,38 @@ static bool on_aead(void *ctx, const gs_aead_t *job)
     return is_done;
 }
 
-/* Give the cue for a lesson that ends at a time. */
-static void cue_lesson(uint32_t end_ms, uint32_t for_ms)
+/* Give the cue for a lesson that ends at a time; returns false if another trace has begun before. */
+static bool cue_lesson(uint32_t end_ms, uint32_t for_ms)
 {
     for_ms = for_ms < GS_CUE_MS_MAX ? for_ms : GS_CUE_MS_MAX;
-    if (end_ms - on_now_ms(NULL) > for_ms) {
-        gs_tasks_sleep_until_us(1000 * (uint64_t)(end_ms - for_ms));
+    if (end_ms - on_now_ms(NULL) > for_ms && !gs_tasks_doze_until_us(1000 * (uint64_t)(end_ms - for_ms))) {
+        return false;
     }
     (void)gossamer_cue(end_ms - on_now_ms(NULL));
+    return true;
 }
 
-/* Somebody who says what the trace says, in the place of a button. */
-static void speak(void *arg)
+/* Give the labels of the trace, in the place of a button; returns when another trace begins. */
+static void speak_trace(void)
 {
     gs_trace_row_t row;
-    (void)arg;
     for (uint32_t at = 0; gs_trace_row(at, &row); ++at) {
         if (row.said != GS_TRACE_NOBODY && row.ms >= on_now_ms(NULL)) {
-            if (gives_cues) {
-                cue_lesson(row.ms, row.said_ms);
+            if ((gives_cues && !cue_lesson(row.ms, row.said_ms)) || !gs_tasks_doze_until_us(1000 * (uint64_t)row.ms)) {
+                return;
             }
-            gs_tasks_sleep_until_us(1000 * (uint64_t)row.ms);
             (void)gossamer_label(row.said, row.said_ms);
         }
     }
-    gs_tasks_end();
+    (void)gs_tasks_doze_until_us(UINT64_MAX);
+}
+
+static void speak(void *arg)
+{
+    (void)arg;
+    for (;;) {
+        speak_trace();
+    }
 }
 
 /* Copy a row's readings as the application would feed them; returns their bytes. */
@@ -295,11 +317,14 @@ static size_t unpack(const uint8_t *readings, void *block)
 static gs_os_block_t play(void)
 {
     static uint32_t at;
+    static uint32_t trace; /* the one that `at` counts in */
     static void *block;
     const size_t count = gs_trace_channels() / form.channels;
     const uint64_t lasts_us = plan.look ? 0 : 1000000u * count / form.rate_hz;
     gs_trace_row_t row;
-    block = block ? block : malloc(gs_trace_channels() * sizeof(int16_t));
+    block = realloc(block, gs_trace_channels() * sizeof(int16_t));
+    at = trace == traces_opened ? at : 0;
+    trace = traces_opened;
     while (gs_trace_row(at, &row)) {
         const uint64_t due_us = 1000 * (uint64_t)row.ms + lasts_us;
         ++at;
@@ -307,11 +332,15 @@ static gs_os_block_t play(void)
             continue;
         }
         const size_t bytes = row.is_read ? unpack(row.readings, block) : 0;
-        gs_tasks_sleep_until_us(due_us);
+        if (!gs_tasks_doze_until_us(due_us)) {
+            break; /* Another trace begins, after a gap. */
+        }
         tell_call(GS_CALL_SENSE, block, bytes);
         return (gs_os_block_t){bytes && !plan.look ? block : NULL, count, bytes && plan.look ? block : NULL};
     }
-    gs_tasks_sleep_until_us(gs_tasks_now_us() + IDLE_US);
+    if (trace == traces_opened) {
+        (void)gs_tasks_doze_until_us(gs_tasks_now_us() + IDLE_US);
+    }
     tell_call(GS_CALL_SENSE, "", 0);
     return (gs_os_block_t){0};
 }
@@ -353,6 +382,7 @@ static void on_answer(const gossamer_guess_t *guess, uint32_t waited_ms)
 {
     tell_call(GS_CALL_CLOSE, "", 0);
     gs_line_tell_answer(guess, waited_ms);
+    gs_watchdog_enter("on_answer");
 }
 
 /* For a program without releases/gs_releases.c. */
@@ -417,7 +447,7 @@ bool gs_os_open(gs_os_board_t *board)
     gs_store_u32(board->port.nonce, start_number); /* not to be foreseen is for boards that have neighbours */
     gs_store_u16(board->port.nonce + 4, 1);
     tell_call(GS_CALL_INIT, board->port.nonce, sizeof board->port.nonce);
-    gs_tasks_start(speak, NULL);
+    gs_tasks_start(speak, NULL, "trace");
     return true;
 }
 
@@ -428,8 +458,7 @@ void *gs_os_memory(size_t bytes)
 
 void gs_os_start(void (*run)(void *arg), bool learns)
 {
-    (void)learns;
-    gs_tasks_start(run, NULL);
+    gs_tasks_start(run, NULL, learns ? "learn" : "sense"); /* These are their names on a chip. */
 }
 
 uint64_t gs_os_now_us(void)
@@ -514,6 +543,7 @@ void gs_os_on_add(const uint8_t *features, size_t len, uint8_t label)
 void gs_os_on_window(const gossamer_guess_t *guess)
 {
     gs_line_tell_window(guess);
+    gs_watchdog_enter("on_window");
 }
 
 void gs_os_on_round(uint32_t round, float accuracy)
@@ -522,6 +552,7 @@ void gs_os_on_round(uint32_t round, float accuracy)
     gs_store_u32(words, round);
     gs_store_f32(words + 4, accuracy);
     gs_line_tell(GS_LINE_ROUND, words, sizeof words);
+    gs_watchdog_enter("on_round");
 }
 
 /* --- running ---------------------------------------------------------------------------------------------------- */
@@ -552,7 +583,6 @@ static void run_app(void *arg)
 
 int main(int count, char **words)
 {
-    char path[PATH_BYTES];
     if (count < 4) {
         fputs("board FOLDER START MS: `gossamer fleet try` runs this\n", stderr);
         return 2;
@@ -562,8 +592,7 @@ int main(int count, char **words)
     start_number = (uint32_t)strtoul(words[2], NULL, 10);
     gs_tasks_begin_at_us(1000 * (uint64_t)strtoul(words[3], NULL, 10));
     gs_line_open();
-    snprintf(path, sizeof path, "%s/trace.bin", folder);
-    gs_trace_open(path);
-    gs_tasks_start(run_app, NULL);
+    open_trace("trace.bin", strlen("trace.bin"));
+    gs_tasks_start(run_app, NULL, "main");
     gs_tasks_end();
 }

@@ -11,7 +11,8 @@ from gossamer.fleet.boards import Event
 from gossamer.spec import ANOMALY, UNKNOWN
 
 _CAUSES: Final = ("start", "class", "pulse_end")  # These are in the order of gs_pin_cause_t.
-_LIGHT: Final = "I board_light: "  # The stand-in for a board logs each blink, which only its log file keeps.
+LIGHT_LINE: Final = "I board_light: "  # The stand-in for a board logs each blink, which only its log file keeps.
+_TEXTS_PER_S: Final = 200  # A board's console could not carry many more.
 _OUTCOMES: Final = (  # These are in the order of gossamer_err_t.
     "",
     ": too many labels at once",
@@ -29,11 +30,21 @@ class Narrator:
     def __init__(self) -> None:
         self.pin_changes: defaultdict[int, list[dict[str, Any]]] = defaultdict(list)
         self._named: dict[int, tuple[int, int]] = {}  # The time and the class of each board's last line about one.
+        self._texts: dict[int, tuple[int, int]] = {}  # Each board's last second with log lines, and their number.
 
     def line(self, event: Event, fleet: Fleet) -> str | None:
         """Take the next event, and return its line if it has one."""
-        text = self._text(event, fleet)
+        count = self._count_text(event) if event.kind == "T" else 0
+        if count > _TEXTS_PER_S + 1:
+            return None
+        text = "(further log lines of this second are not shown)" if count > _TEXTS_PER_S else self._text(event, fleet)
         return None if text is None else f"{event.ms / 1000:9.2f} s  board {event.board}  {text}"
+
+    def _count_text(self, event: Event) -> int:
+        second, count = self._texts.get(event.board, (0, 0))
+        count = count + 1 if second == event.ms // 1000 else 1
+        self._texts[event.board] = event.ms // 1000, count
+        return count
 
     def _text(self, event: Event, fleet: Fleet) -> str | None:
         classes = fleet.own.classes
@@ -42,7 +53,7 @@ class Narrator:
                 return self._pin_change(event, fleet)
             case "T", (text,) if (label := recognized_class(text, classes)) is not None:
                 return self._recognition(event, fleet, label)
-            case "T", (text,) if not text.startswith(_LIGHT):
+            case "T", (text,) if not text.startswith(LIGHT_LINE):
                 return in_plain_words(name_ordinals(text, classes), classes)
             case "L", (label, err, _):
                 return f"label: {classes[label] if label < len(classes) else label}{_OUTCOMES[err]}"
