@@ -17,11 +17,13 @@ if TYPE_CHECKING:
     from typing import Any, Final
 
     from gossamer._measuring.view import Evaluation
+    from gossamer._testing import RunningBoard, RunningFleet
     from gossamer.comparison import Comparison
     from gossamer.door import (
         Comparisons,
         Export,
         FitResult,
+        FleetResult,
         StudyResult,
         check,
         compare,
@@ -31,6 +33,7 @@ if TYPE_CHECKING:
         load,
         run,
         study,
+        try_fleet,
     )
     from gossamer.errors import ExperimentError, GossamerError
     from gossamer.experiment import Experiment
@@ -48,8 +51,11 @@ __all__ = [
     "ExperimentError",
     "Export",
     "FitResult",
+    "FleetResult",
     "GossamerError",
     "Run",
+    "RunningBoard",
+    "RunningFleet",
     "StudyResult",
     "Verdict",
     "check",
@@ -60,6 +66,7 @@ __all__ = [
     "load",
     "run",
     "study",
+    "try_fleet",
 ]
 __version__ = "0.8.0"
 
@@ -75,6 +82,8 @@ _HOMES: Final = {  # of the names above: `import gossamer` itself loads nothing,
     "ExperimentError": "gossamer.errors",
     "GossamerError": "gossamer.errors",
     "Run": "gossamer.record",
+    "RunningBoard": "gossamer._testing",
+    "RunningFleet": "gossamer._testing",
     "Verdict": "gossamer.runs",
 }
 

@@ -35,7 +35,7 @@ plugins:
       docs/camera-ram.md: docs/models/camera.md#camera-models-in-the-chips-own-ram
       docs/camera.md: docs/models/camera.md
       docs/choosing.md: docs/experiments/methods.md#what-to-choose
-      docs/ci.md: docs/experiments/python.md#continuous-integration
+      docs/ci.md: docs/start/ci.md
       docs/clusters.md: docs/hardware/clusters.md
       docs/codegen.md: docs/models/codegen.md
       docs/compiler.md: docs/contributing/extending.md#the-compiler

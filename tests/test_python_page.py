@@ -10,10 +10,9 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from tests.pages import read_until
 
 ROOT = Path(__file__).parents[1]
-PAGE = read_until("experiments/python.md", "Continuous integration")
+PAGE = (ROOT / "docs/experiments/python.md").read_text("utf-8")
 PROGRAMS = re.findall(r"^```python\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
 
 

@@ -6,11 +6,13 @@ from gossamer.door._fit import FitResult, fit
 from gossamer.door._judge import judge
 from gossamer.door._run import check, load, run
 from gossamer.door._study import StudyResult, study
+from gossamer.door._try import SURE, FleetResult, try_fleet, try_request
 
 __all__ = [
     "Comparisons",
     "Export",
     "FitResult",
+    "FleetResult",
     "StudyResult",
     "check",
     "compare",
@@ -20,4 +22,5 @@ __all__ = [
     "load",
     "run",
     "study",
+    "try_fleet",
 ]

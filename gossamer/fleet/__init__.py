@@ -49,18 +49,19 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._traces.folders import in_order, is_held_out
     from gossamer.fleet._traces.lessons import SAID_MS
     from gossamer.fleet._traces.pictures import INDEX, PICTURES, Shape, read_picture
-    from gossamer.fleet._traces.rows import NOBODY, is_gap
+    from gossamer.fleet._traces.rows import NOBODY, PINS, is_gap
     from gossamer.fleet._trying.energy import Draw, Meter
     from gossamer.fleet._trying.espnow import REASSEMBLY, RadioModel, RadioReport, fits_radio
     from gossamer.fleet._trying.events import LIMITS
     from gossamer.fleet._trying.following import Follower
     from gossamer.fleet._trying.guess_file import write_guesses
     from gossamer.fleet._trying.limits import weigh_limits
-    from gossamer.fleet._trying.narration import Narrator
+    from gossamer.fleet._trying.narration import LIGHT_LINE, Narrator
     from gossamer.fleet._trying.notices import notice_rows, teach_run
+    from gossamer.fleet._trying.playing import idle_trace, read_played, true_spans
     from gossamer.fleet._trying.review_file import write_review
     from gossamer.fleet._trying.score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
-    from gossamer.fleet._trying.scoring import Answers, explain_troubles, has_events, judge_boards
+    from gossamer.fleet._trying.scoring import Answers, explain_troubles, follows_reports, has_events, judge_boards
     from gossamer.fleet._trying.try_folder import emptied, mark
 
 share_lazily(globals())

@@ -20,6 +20,7 @@ from gossamer.fleet import (
     Meter,
     RadioModel,
     RadioReport,
+    Teacher,
     cautions,
     check_backbone,
     check_fit,
@@ -31,6 +32,7 @@ from gossamer.fleet import (
     explain_troubles,
     fits_radio,
     front_sources,
+    idle_trace,
     image_of,
     judge_boards,
     lesson_warnings,
@@ -47,7 +49,8 @@ from gossamer.fleet.boards import Air, Event, build_board
 from gossamer.fleet.folder import FleetFolder, check_boards
 from gossamer.fleet.image import data_key
 from gossamer.fleet.score import Score
-from gossamer.fleet.watch import watching
+from gossamer.fleet.trace import Trace
+from gossamer.fleet.watch import Watcher, watching
 from gossamer.keys import new_secret
 from gossamer.link.processes import files_for
 from gossamer.runs._asking import Asked, Questions, load_teacher
@@ -79,6 +82,7 @@ class TryRequest:
     sure: float
     emulate: bool = False
     teacher: Path | None = None
+    idle_boards: int | None = None  # So many boards sense nothing, in the place of one board per trace.
 
 
 @dataclass(frozen=True)
@@ -92,10 +96,114 @@ class Tried:
     radio: RadioReport | None = None
     asked: Sequence[Asked] = ()
     draws: Sequence[Draw] = ()
+    folder: Path | None = None
+
+
+@dataclass(frozen=True)
+class _Setup:
+    """What is read and built before the boards start."""
+
+    fleet: Fleet
+    app: Path
+    image: bytes
+    traces: list[Trace]
+    is_synthetic: bool
+    program: Path
+    rules: Sequence[Path]
+    radio: RadioModel | None
+    teacher: Teacher | None
+    folder: Path
+
+
+class Trying:
+    """A fleet whose boards are running, and are being recorded in `folder`."""
+
+    def __init__(self, request: TryRequest, setup: _Setup, air: Air, watcher: Watcher, key: bytes) -> None:
+        self.fleet = setup.fleet
+        self.traces = setup.traces
+        self.folder = setup.folder
+        self.air = air
+        self._request = request
+        self._setup = setup
+        self._watcher = watcher
+        self._follower = Follower(self.fleet, air, watcher)
+        watcher.recorder.time_by(lambda: air.ms / 1000)
+        watcher.recorder.facts({"counts_lost": True})
+        air.owner = self._follower.hear
+        air.lost = watcher.rows.count_lost
+        air.radio = setup.radio
+        air.meters = [Meter(over_esp_now=setup.radio is not None and setup.radio.options.is_on) for _ in self.traces]
+        air.idle_step_ms = _SLOW_STEP_MS if self.fleet.own.front.definition.is_slow and not request.speed else 0
+        air.fate = LinkModel(watcher.recorder.experiment.plan()).fate
+        self._questions = Questions(self.fleet, air, Answerer(setup.image, data_key(setup.image, key), setup.teacher))
+
+    def run(self, until_ms: int) -> Iterator[Event]:
+        """Go on until a time, and yield what the boards do. Raises RunError."""
+        for event in self._follower.run(until_ms, self._request.speed):
+            if event.kind == "X":
+                raise RunError(f"board {event.board} does not start: {event.values[0]}", str(self.fleet.path))
+            self._questions.see(event)
+            yield event
+
+    def score(self) -> Tried:
+        """Score the boards' answers so far, and write them into the folder for its report. Raises RunError."""
+        fleet, traces, air, watcher = self.fleet, self.traces, self.air, self._watcher
+        sure = self._request.sure
+        if not watcher.there:
+            what = f"no board started within {air.ms / 1000:g} s"
+            raise RunError(what, str(self._setup.app), "call gossamer_start in app_main")
+        costs = [air.costs(number) for number in range(len(traces))] if isinstance(air, EmulatedAir) else []
+        events = self._follower.answers
+        scores = judge_boards(fleet, traces, events, air.ms, sure)
+        for board, score in enumerate(scores):
+            score.notes += explain_troubles(fleet, watcher.troubles.get(board, 0))
+            if self._setup.is_synthetic:  # made-up words support neither a limit nor remarks on the owner's words
+                score.by_limit = ()
+                score.notes += (_SYNTHETIC,)
+            else:
+                score.notes += tuple(dict.fromkeys(watcher.lessons.get(board, ())))
+        boards = list(zip(traces, events, scores, strict=True))
+        write_review(self.folder, fleet, boards, sure, _SYNTHETIC if self._setup.is_synthetic else "")
+        write_guesses(self.folder, fleet, boards, air.ms, sure)
+        asked = self._questions.judge(traces, events, air.ms, sure, watcher.asking)
+        loads = [cost.listening for cost in costs] or [None] * len(traces)
+        draws = [
+            Draw.of(meter, fleet.rules, air.ms / 1000, load) for meter, load in zip(air.meters, loads, strict=True)
+        ]
+        radio = air.radio.report() if air.radio else None
+        return Tried(fleet, [trace.name for trace in traces], scores, costs, radio, asked, draws, self.folder)
 
 
 def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[Event, Fleet], None]) -> Tried:
-    """Run a board a trace; `tell` is given what they do, as they do it. Raises GossamerError."""
+    """Run one board per trace, and score them; `tell` is given what they do, as they do it. Raises GossamerError."""
+    with open_try(request, say) as trying:
+        end_ms = 1000 * request.seconds if request.seconds else max(int(trace.ms[-1]) for trace in trying.traces)
+        for event in trying.run(end_ms):
+            tell(event, trying.fleet)
+        return trying.score()
+
+
+@contextmanager
+def open_try(request: TryRequest, say: Callable[[str], None]) -> Iterator[Trying]:
+    """Build and start the boards; they stand at time 0 until they are run. Raises GossamerError."""
+    setup = _prepare(request, say)
+    fleet, image, traces, kept = setup.fleet, setup.image, setup.traces, setup.folder
+    key = new_secret()
+    with (
+        _room_for(len(traces) * (2 if request.emulate else 1)),
+        emptied(kept),
+        watching(FleetFolder(kept, fleet, image, len(traces)), data_key(image, key), kept, "try") as watcher,
+    ):
+        mark(kept)
+        say(f"{counted(len(traces), 'board')}; in a browser: gossamer live {kept}")
+        parts = setup.program, image, key, traces, kept
+        with EmulatedAir(*parts, setup.rules) if request.emulate else Air(*parts) as air:
+            yield Trying(request, setup, air, watcher, key)
+        watcher.finish()
+
+
+def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
+    """Read, check and build all that the boards need, before anything is deleted. Raises GossamerError."""
     if request.emulate:
         need_linux("--on emu", instead="leave the option out")
     fleet = load_fleet(request.file, request.overrides)
@@ -103,7 +211,10 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
     check_backbone(fleet)
     read = read_recordings(fleet, request.traces, say)
     image = image_of(fleet, read, say=say)
-    traces = teach_run(fleet, list(read.values()), say)
+    if request.idle_boards is None:
+        traces = teach_run(fleet, list(read.values()), say)
+    else:
+        traces = [idle_trace(str(number), next(iter(read.values()))) for number in range(request.idle_boards)]
     check_boards(fleet, len(traces))
     for line in *describe_start(fleet), *lesson_warnings(fleet, request.traces):
         say(line)
@@ -116,7 +227,7 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
     program = build_board(app, (*rules, *front_sources(fleet.own.front)), kind=next(iter(fleet.own.board), None))
     if request.emulate:
         rules += front_sources(fleet.own.front, for_chip=True)
-        board_image(rules)  # before anything is deleted
+        board_image(rules)
         if fleet.own.front.file is not None:
             say(_SLOW_BACKBONE)
     radio = _model_radio(fleet, app, len(traces))
@@ -125,51 +236,7 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
         say(line)
     kept = request.out or Path("runs") / f"{fleet.name}-try"
     check_output(fleet, kept)
-    end_ms = 1000 * request.seconds if request.seconds else max(int(trace.ms[-1]) for trace in traces)
-    key = new_secret()
-    with (
-        _room_for(len(traces) * (2 if request.emulate else 1)),
-        emptied(kept),
-        watching(FleetFolder(kept, fleet, image, len(traces)), data_key(image, key), kept, "try") as watcher,
-    ):
-        mark(kept)
-        say(f"{counted(len(traces), 'board')}; in a browser: gossamer live {kept}")
-        parts = program, image, key, traces, kept
-        with EmulatedAir(*parts, rules) if request.emulate else Air(*parts) as air:
-            watcher.recorder.time_by(lambda: air.ms / 1000)
-            watcher.recorder.facts({"counts_lost": True})
-            follower = Follower(fleet, air, watcher)
-            air.owner, air.lost, air.radio = follower.hear, watcher.rows.count_lost, radio
-            air.meters = [Meter(over_esp_now=radio is not None and radio.options.is_on) for _ in traces]
-            air.idle_step_ms = _SLOW_STEP_MS if fleet.own.front.definition.is_slow and not request.speed else 0
-            air.fate = LinkModel(watcher.recorder.experiment.plan()).fate
-            questions = Questions(fleet, air, Answerer(image, data_key(image, key), teacher))
-            for event in follower.run(end_ms, request.speed):
-                if event.kind == "X":
-                    raise RunError(f"board {event.board} does not start: {event.values[0]}", str(fleet.path))
-                questions.see(event)
-                tell(event, fleet)
-            costs = [air.costs(number) for number in range(len(traces))] if isinstance(air, EmulatedAir) else []
-        if not watcher.there:
-            raise RunError(f"no board started within {end_ms / 1000:g} s", str(app), "call gossamer_start in app_main")
-        events = follower.answers
-        scores = judge_boards(fleet, traces, events, end_ms, request.sure)
-        for board, score in enumerate(scores):
-            score.notes += explain_troubles(fleet, watcher.troubles.get(board, 0))
-            if read.is_synthetic:  # made-up words support neither a limit nor remarks on the owner's words
-                score.by_limit = ()
-                score.notes += (_SYNTHETIC,)
-            else:
-                score.notes += tuple(dict.fromkeys(watcher.lessons.get(board, ())))
-        boards = list(zip(traces, events, scores, strict=True))
-        write_review(kept, fleet, boards, request.sure, _SYNTHETIC if read.is_synthetic else "")
-        write_guesses(kept, fleet, boards, end_ms, request.sure)
-        watcher.finish()
-    asked = questions.judge(traces, events, end_ms, request.sure, watcher.asking)
-    loads = [cost.listening for cost in costs] or [None] * len(traces)
-    draws = [Draw.of(meter, fleet.rules, end_ms / 1000, load) for meter, load in zip(air.meters, loads, strict=True)]
-    names = [trace.name for trace in traces]
-    return Tried(fleet, names, scores, costs, radio.report() if radio else None, asked, draws)
+    return _Setup(fleet, app, image, traces, read.is_synthetic, program, rules, radio, teacher, kept)
 
 
 def _model_radio(fleet: Fleet, app: Path, boards: int) -> RadioModel | None:

@@ -72,7 +72,7 @@ class _Sound(_Writer):
                 while pause := min(start - file.tell(), 1 << 20):
                     file.writeframesraw(bytes(2 * channels * pause))
                 before, after = self._padding(example)
-                filler = _filler(example.values, before + after, rate_hz, draw)
+                filler = quiet_noise(example.values, before + after, rate_hz, draw)
                 for batch in (filler[:before], *in_frames(example.values, 1), filler[before:]):
                     file.writeframesraw(batch.tobytes())
                 if example.name:
@@ -83,7 +83,7 @@ class _Sound(_Writer):
         Path(f"{path}{TOLD}").write_text(format_track(told), "utf-8", newline="\n")
 
 
-def _filler(samples: NDArray[np.int16], count: int, rate_hz: int, draw: np.random.Generator) -> NDArray[np.int16]:
+def quiet_noise(samples: NDArray[np.int16], count: int, rate_hz: int, draw: np.random.Generator) -> NDArray[np.int16]:
     """Return noise to put around a clip: far below it, no louder than its quietest part, and with its offset."""
     frame = min(len(samples), max(2, rate_hz // 50))
     quietest = min(frames.std(axis=1).min() for frames in in_frames(samples, frame))

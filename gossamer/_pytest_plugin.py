@@ -1,0 +1,59 @@
+"""Gossamer's pytest plug-in (docs/start/ci.md).
+
+pytest loads it wherever Gossamer is installed, so the rest is imported only when a fixture is used.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING
+
+import pytest
+
+if TYPE_CHECKING:
+    from gossamer._testing import RunningFleet
+    from gossamer._testing.bench import Bench
+    from gossamer.record import Run
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """Declare where the fixtures run."""
+    group = parser.getgroup("gossamer")
+    group.addoption(
+        "--gossamer-fleet-on",
+        choices=("here", "emu"),
+        default="here",
+        help="Where gossamer_fleet runs its boards, unless the test says so (default: here).",
+    )
+    group.addoption(
+        "--gossamer-run-on",
+        choices=("sim", "host", "emu", "docker", "hil"),
+        default="sim",
+        help="Where gossamer_run runs its nodes, unless the test says so (default: sim).",
+    )
+
+
+@pytest.fixture
+def _gossamer_bench(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Bench]:
+    from gossamer._testing.bench import Bench
+
+    bench = Bench(request.node, tmp_path_factory.mktemp("gossamer"))
+    request.config.pluginmanager.register(bench)
+    yield bench
+    request.config.pluginmanager.unregister(bench)
+    bench.close()
+
+
+@pytest.fixture
+def gossamer_fleet(_gossamer_bench: Bench) -> Callable[..., RunningFleet]:
+    """Start a fleet in virtual time: `gossamer_fleet(file, on=None, *, set=None, app=None, traces=None, boards=None)`.
+
+    It returns a `gossamer.RunningFleet`, with one board per trace, or with `boards` that sense what the test plays.
+    """
+    return _gossamer_bench.fleet
+
+
+@pytest.fixture
+def gossamer_run(_gossamer_bench: Bench) -> Callable[..., Run]:
+    """Run an experiment with the arguments of `gossamer.run`, or with `on="docker"`. A lost node fails the test."""
+    return _gossamer_bench.run

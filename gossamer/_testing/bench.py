@@ -1,0 +1,145 @@
+"""Start the fleets and runs of one test, and keep their folders if it fails."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import zlib
+from collections.abc import Mapping
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+
+from gossamer import door
+from gossamer._testing.clock import Clock
+from gossamer._testing.running import RunningFleet
+from gossamer.door import try_request
+from gossamer.errors import GossamerError
+from gossamer.record import Run
+from gossamer.runs.trying import open_try
+
+_RUN_PLACES: Final = ("sim", "host", "emu", "docker", "hil")
+_NAME_LENGTH: Final = 80
+_LOGS_SHOWN: Final = 8
+_LINES_SHOWN: Final = 10
+
+
+class Bench:
+    """Serves one test, for which it is registered as a plug-in. Its folders are below `scratch` until it closes."""
+
+    def __init__(self, test: pytest.Item, scratch: Path) -> None:
+        self._test = test
+        self._scratch = scratch
+        self._kept = test.config.rootpath / "runs" / "failed" / _folder_name(test.nodeid)
+        self._stack = ExitStack()
+        self._clocks: list[Clock] = []
+        self._run_folders: list[Path] = []
+        self._fleets = 0
+        self._has_failed = False
+
+    def __repr__(self) -> str:
+        return "<gossamer>"
+
+    def fleet(
+        self,
+        fleet: str | Path,
+        on: str | None = None,
+        *,
+        set: Mapping[str, Any] | None = None,
+        app: str | Path | None = None,
+        traces: str | Path | None = None,
+        boards: int | None = None,
+    ) -> RunningFleet:
+        """Start one board per trace, or so many `boards` that sense only what the test plays. Raises GossamerError."""
+        __tracebackhide__ = True
+        if boards is not None and (traces is not None or boards < 1):
+            raise GossamerError("needs a number from 1, and no `traces`", "boards", "give one of the two")
+        self._fleets += 1
+        try:
+            request = try_request(
+                self._locate(fleet),
+                on or self._test.config.getoption("gossamer_fleet_on"),
+                set,
+                app and self._locate(app),
+                traces and self._locate(traces),
+                self._scratch / f"fleet-{self._fleets}",
+                idle_boards=boards,
+            )
+            clock = Clock(self._stack.enter_context(open_try(request, print)))
+        except GossamerError as error:
+            raise error.with_traceback(None) from None
+        self._clocks.append(clock)
+        return RunningFleet(clock, self._locate)
+
+    def run(self, experiment: Any, on: str | None = None, **options: Any) -> Run:
+        """Call `gossamer.run`. Raises GossamerError, and AssertionError if a node is lost without permission."""
+        __tracebackhide__ = True
+        place: Any = on or self._test.config.getoption("gossamer_run_on")
+        if place not in _RUN_PLACES:
+            raise GossamerError(
+                f"an experiment cannot run on {place!r}", "on", f"choose one of: {', '.join(_RUN_PLACES)}"
+            )
+        if place == "docker":
+            place = "emu"
+            options["set"] = {**(options.get("set") or {}), "emu.backend": "docker"}
+        self._run_folders.append(Path(options.setdefault("out", self._scratch / f"run-{len(self._run_folders) + 1}")))
+        try:
+            run = door.run(
+                self._locate(experiment) if isinstance(experiment, str | Path) else experiment, place, **options
+            )
+        except GossamerError as error:
+            raise error.with_traceback(None) from None
+        if not (verdict := door.judge(run)):
+            raise AssertionError("; ".join(verdict.unmet))
+        return run
+
+    def close(self) -> None:
+        """Stop the boards. Keep the folders of a failed test in the place of those of its last failure."""
+        try:
+            self._stack.close()
+        finally:
+            shutil.rmtree(self._kept, ignore_errors=True)
+            if self._has_failed and any(self._scratch.iterdir()):
+                shutil.copytree(self._scratch, self._kept)
+            shutil.rmtree(self._scratch, ignore_errors=True)
+
+    @pytest.hookimpl(hookwrapper=True)
+    def pytest_runtest_makereport(self, item: pytest.Item) -> Any:
+        """Add the boards' last lines to the report of a failure, where JUnit files include them too."""
+        report = (yield).get_result()
+        if item is not self._test or not report.failed:
+            return
+        self._has_failed = True
+        sections = self._last_lines()
+        if any(self._scratch.iterdir()):
+            sections.append(("run folders", f"They are kept in {self._kept}"))
+        for title, text in sections:
+            if hasattr(report.longrepr, "addsection"):
+                report.longrepr.addsection(title, text)
+            else:
+                report.sections.append((title, text))
+
+    def _last_lines(self) -> list[tuple[str, str]]:
+        sections = [
+            (f"last lines of board {number} of {clock.trying.folder.name}", "\n".join(history.last_lines) or "(none)")
+            for clock in self._clocks
+            for number, history in enumerate(clock.histories)
+        ]
+        for folder in self._run_folders:
+            logs = [path for path in sorted(folder.glob("nodes/*.log")) if path.stat().st_size]
+            for path in sorted(logs, key=lambda path: path.stat().st_size, reverse=True)[:_LOGS_SHOWN]:
+                lines = path.read_text("utf-8", "replace").splitlines()[-_LINES_SHOWN:]
+                sections.append((f"last lines of {path.stem} of {folder.name}", "\n".join(lines)))
+        return sections
+
+    def _locate(self, name: str | Path) -> Path:
+        """Look for a file beside the test, then in the folders above it, and at last in the current folder."""
+        return next((folder / name for folder in self._test.path.parents if (folder / name).exists()), Path(name))
+
+
+def _folder_name(test_id: str) -> str:
+    """Return a valid file name that differs from that of every other test."""
+    name = re.sub(r"[^\w-]+", "-", test_id.partition("::")[2], flags=re.ASCII).strip("-")
+    return f"{name[:_NAME_LENGTH]}-{zlib.crc32(test_id.encode()):08x}"

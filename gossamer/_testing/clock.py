@@ -1,0 +1,65 @@
+"""Advance a fleet's virtual time for a test."""
+
+from __future__ import annotations
+
+import heapq
+import math
+from collections.abc import Callable
+
+from gossamer._testing.history import History
+from gossamer.errors import GossamerError, RunError
+from gossamer.runs.trying import Trying
+
+
+class Clock:
+    """Runs the boards, passes their events to `histories`, and works their buttons on the way."""
+
+    def __init__(self, trying: Trying) -> None:
+        self.trying = trying
+        self.histories = [History(trying.fleet) for _ in trying.air.boards]
+        self._edges: list[tuple[int, int, int, bool]] = []  # A heap of the time, the board, the pin and "is pressed".
+        self._error: RunError | None = None
+
+    @property
+    def ms(self) -> int:
+        """The time since the fleet's start."""
+        return self.trying.air.ms
+
+    def skip(self) -> None:
+        """Let later expectations ignore what has happened so far."""
+        for history in self.histories:
+            history.skip(self.ms)
+
+    def press(self, board: int, pin: int, from_ms: int, until_ms: int) -> None:
+        """Plan to hold an input low for a time."""
+        heapq.heappush(self._edges, (from_ms, board, pin, True))
+        heapq.heappush(self._edges, (until_ms, board, pin, False))
+
+    def run(self, until_ms: int, found_ms: Callable[[], int | None] = lambda: None) -> int | None:
+        """Go on until a time, or until `found_ms` returns one, which is then the result. Raises RunError."""
+        __tracebackhide__ = True
+        air = self.trying.air
+        while (found := found_ms()) is None and air.ms < until_ms:
+            while self._edges and self._edges[0][0] <= air.ms:
+                _, board, pin, is_pressed = heapq.heappop(self._edges)
+                air.hold_pin(air.boards[board], pin, False if is_pressed else None)
+            next_edge_ms = self._edges[0][0] if self._edges else until_ms
+            self._step(min(until_ms, next_edge_ms, air.ms + max(air.step_ms, air.idle_step_ms)))
+            if self._error is not None:  # The traceback within Gossamer would only bury the message.
+                raise self._error.with_traceback(None)
+        return found
+
+    def _step(self, until_ms: int) -> None:
+        try:
+            for event in self.trying.run(until_ms) if self._error is None else ():
+                self.histories[event.board].see(event)
+        except RunError as error:
+            self._error = error
+
+
+def milliseconds(seconds: float, name: str) -> int:
+    """Convert an argument. Raises GossamerError unless it is a finite time from 0."""
+    __tracebackhide__ = True
+    if not 0 <= seconds < math.inf:
+        raise GossamerError(f"is {seconds!r}", name, "give a number of seconds from 0")
+    return round(1000 * seconds)

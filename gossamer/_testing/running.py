@@ -1,0 +1,226 @@
+"""A fleet and its boards, as a test drives them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from gossamer._testing.clock import Clock, milliseconds
+from gossamer._testing.history import Unread, level_name
+from gossamer.errors import GossamerError
+from gossamer.fleet import PINS, read_played, true_spans
+
+_RELEASE_MS: Final = 200  # This pause between two presses is short enough for the starters to count them together.
+
+
+class RunningFleet:
+    """The boards that the fixture `gossamer_fleet` has started. See docs/start/ci.md.
+
+    Virtual time passes only in `run`, `run_until` and the boards' expectations.
+    """
+
+    boards: list[RunningBoard]
+    """The boards, by number."""
+    classes: list[str]
+    """The classes of the fleet file."""
+    folder: Path
+    """The run folder."""
+
+    def __init__(self, clock: Clock, locate: Callable[[str | Path], Path]) -> None:
+        self._clock = clock
+        self.boards = [RunningBoard(clock, number, locate) for number in range(len(clock.histories))]
+        self.classes = list(clock.trying.fleet.own.classes)
+        self.folder = clock.trying.folder
+
+    def __repr__(self) -> str:
+        return f"<fleet {self._clock.trying.fleet.name!r} at {self.time_s:g} s>"
+
+    @property
+    def time_s(self) -> float:
+        """The virtual time since the start."""
+        return self._clock.ms / 1000
+
+    def run(self, seconds: float) -> None:
+        """Let time pass."""
+        __tracebackhide__ = True
+        self._clock.run(self._clock.ms + milliseconds(seconds, "seconds"))
+        self._clock.skip()
+
+    def run_until(self, time_s: float) -> None:
+        """Let time pass until `time_s`, unless it is later already."""
+        __tracebackhide__ = True
+        self.run(max(0, milliseconds(time_s, "time_s") - self._clock.ms) / 1000)
+
+
+class RunningBoard:
+    """One board of a `RunningFleet`.
+
+    An expectation runs the whole fleet until it is met, and returns that time in seconds. After `within_s`, it raises
+    AssertionError. It sees what has happened since the test last ran the fleet or acted on a board, and after the
+    previous match of its kind on this board.
+    """
+
+    number: int
+    """The board's number, from 0."""
+
+    def __init__(self, clock: Clock, number: int, locate: Callable[[str | Path], Path]) -> None:
+        self.number = number
+        self._clock = clock
+        self._locate = locate
+        self._fleet = clock.trying.fleet
+        self._air = clock.trying.air
+        self._board = self._air.boards[number]
+        self._history = clock.histories[number]
+        self._has_power = True
+        self._button_free_ms = 0
+
+    def __repr__(self) -> str:
+        return f"<board {self.number} at {self._clock.ms / 1000:g} s>"
+
+    @property
+    def log(self) -> list[str]:
+        """The lines that it has logged since the fleet's start, such as `I meter: done`; at most the last 100,000."""
+        return [text for _, text in self._history.log]
+
+    @property
+    def pins(self) -> dict[int, bool]:
+        """The GPIO numbers that the application or `fleet.actions` drive now, and whether each is high."""
+        return dict(sorted(self._history.levels.items()))
+
+    def truth(self, name: str) -> list[tuple[float, float]]:
+        """Return the first and last second of each time that its trace shows a class. There must be at least one."""
+        __tracebackhide__ = True
+        if not (spans := true_spans(self._board.trace, self._label(name))):
+            what = f"the truth of its trace is never {name!r}"
+            raise GossamerError(what, f"board {self.number}", "use a trace with this class (docs/fleets/traces.md)")
+        return [(first_ms / 1000, last_ms / 1000) for first_ms, last_ms in spans]
+
+    def play(self, recording: str | Path) -> None:
+        """Replace what the sensor reads from now on by a trace, a sound, or a picture that is in view for 10 s."""
+        __tracebackhide__ = True
+        self._air.play(self._board, read_played(self._fleet, self._locate(recording), self._clock.ms))
+        self._acted(f"plays {recording}")
+
+    def press(self, times: int = 1, *, hold_s: float = 0.1, pin: int = 0) -> None:
+        """Begin to press the button, with 0.2 s between presses. Another `pin` is pulled low likewise."""
+        __tracebackhide__ = True
+        self._check_pin(pin)
+        hold_ms = milliseconds(hold_s, "hold_s")
+        if times < 1 or hold_ms < 1:
+            raise GossamerError("would not press at all", "press", "give `times` from 1, and `hold_s` from 0.001")
+        for _ in range(times):
+            from_ms = max(self._clock.ms, self._button_free_ms)
+            self._clock.press(self.number, pin, from_ms, from_ms + hold_ms)
+            self._button_free_ms = from_ms + hold_ms + _RELEASE_MS
+        self._acted(f"presses pin {pin}")
+
+    def power_off(self) -> None:
+        """Cut the power. The board keeps its flash."""
+        self._air.stop(self._board)
+        self._has_power = False
+        self._history.lose_power(self._clock.ms)
+        self._acted("cuts the power")
+
+    def power_on(self) -> None:
+        """Start the board again, unless it has power. Its trace has gone on meanwhile."""
+        if not self._has_power:
+            self._air.start(self._board)
+        self._has_power = True
+        self._acted("restores the power")
+
+    def radio_off(self) -> None:
+        """Drop all frames from and to the board."""
+        self._air.set_radio(self._board, False)
+        self._acted("cuts the radio")
+
+    def radio_on(self) -> None:
+        """Carry its frames again."""
+        self._air.set_radio(self._board, True)
+        self._acted("restores the radio")
+
+    def expect_log(self, text: str | re.Pattern[str], *, within_s: float) -> float:
+        """Wait for a log line that contains a text, or a match of a compiled regular expression."""
+        __tracebackhide__ = True
+        pattern = re.compile(re.escape(text)) if isinstance(text, str) else text
+
+        def explain() -> str:
+            earlier_ms = [ms for ms, line in self._history.log if pattern.search(line)]
+            return f"it last did at {earlier_ms[-1] / 1000:g} s" if earlier_ms else "it never has"
+
+        wanted = f"log {text if isinstance(text, str) else text.pattern!r}"
+        return self._expect(lambda: _time_of(self._history.lines.take(pattern.search)), within_s, wanted, explain)
+
+    def expect_class(self, name: str, *, within_s: float) -> float:
+        """Wait until the board reports an event of this class, or answers that this is its state."""
+        __tracebackhide__ = True
+        label = self._label(name)
+
+        def explain() -> str:
+            reported = self._history.reported_ms.items()
+            times = [f"{self._fleet.own.classes[other]!r} at {ms / 1000:g} s" for other, ms in reported]
+            return f"it last reported {', '.join(times)}" if times else "it has not reported any class"
+
+        def find() -> int | None:
+            return _time_of(self._history.labels.take(lambda other: other == label))
+
+        return self._expect(find, within_s, f"report {name!r}", explain)
+
+    def expect_pin(self, pin: int, *, high: bool, within_s: float) -> float:
+        """Wait until an output has a level, which it may have already. A pin that is not driven has neither level."""
+        __tracebackhide__ = True
+        self._check_pin(pin)
+
+        def find() -> int | None:
+            unread = self._history.pins.get(pin, Unread())
+            if (entry := unread.take(lambda level: level == bool(high))) is not None:
+                unread.entries.appendleft(entry)  # The level lasts, so it can be expected again.
+            return _time_of(entry)
+
+        return self._expect(find, within_s, f"set pin {pin} {level_name(high)}", lambda: self._describe_pins(pin))
+
+    def _expect(
+        self, find: Callable[[], int | None], within_s: float, wanted: str, explain: Callable[[], str]
+    ) -> float:
+        __tracebackhide__ = True
+        from_ms = self._clock.ms
+        found_ms = self._clock.run(from_ms + milliseconds(within_s, "within_s"), find)
+        if found_ms is None:
+            span = f"between {from_ms / 1000:g} and {self._clock.ms / 1000:g} s"
+            reason = explain() if self._has_power else "its power is off"
+            raise AssertionError(f"board {self.number} did not {wanted} {span}; {reason}")
+        return found_ms / 1000
+
+    def _describe_pins(self, wanted: int) -> str:
+        history = self._history
+        states = [
+            f"pin {pin} has been {level_name(is_high)} since {history.changed_ms[pin] / 1000:g} s"
+            for pin, is_high in self.pins.items()
+        ]
+        if wanted in history.set_inputs:
+            states.insert(0, f"pin {wanted} is not an output (see gpio_set_direction)")
+        elif wanted not in history.levels:
+            states.insert(0, f"pin {wanted} is not driven")
+        return ", and ".join(states)
+
+    def _acted(self, text: str) -> None:
+        self._clock.skip()
+        self._history.note(self._clock.ms, f"(the test {text})")
+
+    def _label(self, name: str) -> int:
+        __tracebackhide__ = True
+        classes = self._fleet.own.classes
+        if name not in classes:
+            fix = f"choose one of: {', '.join(map(repr, classes))}"
+            raise GossamerError(f"has no class {name!r}", str(self._fleet.path), fix)
+        return classes.index(name)
+
+    def _check_pin(self, pin: int) -> None:
+        __tracebackhide__ = True
+        if pin not in range(PINS):
+            raise GossamerError(f"is {pin!r}", "pin", "give a GPIO number")
+
+
+def _time_of(entry: tuple[int, object] | None) -> int | None:
+    return None if entry is None else entry[0]
