@@ -12,6 +12,7 @@ else:
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._camera.text import Camera, camera_of
+    from gossamer.codegen._conversions import conversions
     from gossamer.codegen._esp32s3.cores import Split
     from gossamer.codegen._esp32s3.placement import DATA_RAM_BYTES
     from gossamer.codegen._formats.fixed import Fixed
@@ -28,8 +29,12 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._inspection.check import check as check_with_oracle
     from gossamer.codegen._inspection.oracle import find_judge
     from gossamer.codegen._inspection.plan_page import program_page
+    from gossamer.codegen._labels import Classes, detected_classes, find_classes, last_operator, read_labels
     from gossamer.codegen._literals import real
     from gossamer.codegen._output import WEIGHTS_SUFFIX, refuse_foreign, write_all
+    from gossamer.codegen._package.folder import write_package, written_before
+    from gossamer.codegen._package.kinds import Contents, Package, check_package_names, package_files, title_of
+    from gossamer.codegen._package.sample import choose_sample
     from gossamer.codegen._passes import cutting, fold, shapes, streaming
     from gossamer.codegen._passes._float_ends import drop_float_ends
     from gossamer.codegen._passes._shape_rules import output_shapes

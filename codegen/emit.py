@@ -18,7 +18,7 @@ from gossamer.codegen._esp32s3.text import Block, Constant, for_esp32s3_only, pa
 from gossamer.codegen._rows.strips import Strip
 from gossamer.codegen._rows.text import in_loop, strip_function
 from gossamer.codegen._weights_file import WeightsFile, declarations
-from gossamer.codegen.ir import DType, Quantization, Tensor, shape_text
+from gossamer.codegen.ir import DType, Graph, Quantization, Tensor, shape_text
 from gossamer.codegen.kernels import header_of, sources_of
 from gossamer.codegen.lower import Call, Struct, Table
 from gossamer.codegen.lower._calls import Function
@@ -108,13 +108,18 @@ def prototype(program: Program) -> str:
     return f"int {name}_invoke({', '.join(_parameters(program))})"
 
 
-def _parameters(program: Program) -> list[str]:
-    graph = program.graph
+def named_ends(graph: Graph) -> tuple[dict[str, Tensor], dict[str, Tensor]]:
+    """Return the inputs and the outputs by their names in the C code."""
     inputs = zip(_labels("in", graph.inputs), graph.inputs, strict=True)
     outputs = zip(_labels("out", graph.outputs), graph.outputs, strict=True)
+    return dict(inputs), dict(outputs)
+
+
+def _parameters(program: Program) -> list[str]:
+    inputs, outputs = named_ends(program.graph)
     return [
-        *(f"const {ctype(tensor)} *{label}" for label, tensor in inputs),
-        *(f"{ctype(tensor)} *{label}" for label, tensor in outputs),
+        *(f"const {ctype(tensor)} *{label}" for label, tensor in inputs.items()),
+        *(f"{ctype(tensor)} *{label}" for label, tensor in outputs.items()),
         *(f"void *{label}" for label, _ in _memories(program)),
     ]
 

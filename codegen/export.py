@@ -10,6 +10,7 @@ from types import MappingProxyType
 from gossamer._system import system
 from gossamer.codegen._formats.read import read_model
 from gossamer.codegen._kernel_copies import copies
+from gossamer.codegen._optimization import with_optimization
 from gossamer.codegen._output import write_all, write_generated
 from gossamer.codegen._weights_file import file_name
 from gossamer.codegen.emit import emit, weights_file
@@ -43,7 +44,10 @@ def write_program(
     program: Program, folder: Path, *, with_core: bool = False, others: Mapping[str, bytes] = MappingProxyType({})
 ) -> list[Path]:
     """Write a program as `export` does, and other files with it; return their paths. Raises as `export`."""
-    files = {name: text.encode() for name, text in emit(program).items()}
+    texts = emit(program)
+    source = f"{program.settings.name}.c"
+    texts[source] = with_optimization(texts[source])  # Not in `emit`, whose text gives weights files their fingerprint.
+    files = {name: text.encode() for name, text in texts.items()}
     if program.settings.weights_file:
         files[file_name(program.settings.name)] = weights_file(program)
     if with_core:

@@ -4,20 +4,26 @@ The file is a zip archive with `model.tflite`, a folder of generated C for each 
 format, the shape and quantization of `input` and `output`, and for each of the `targets` its files, the kernels that
 they call and its memory. A model of speech or pictures also has the `scaling` of its features, and `speech` if
 its file has the entry `gossamer.words`. A text encoder that lies beside the model is added as `model.text`.
+
+An input or output that is not int8 with one scale has `type`, `scales`, `zero_points` and `stride` in place of `scale`
+and `zero_point`. Such a model also says whether its outputs are `probabilities`.
 """
 
 from __future__ import annotations
 
 import json
+import math
 import tempfile
 import zipfile
+import zlib
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
 from gossamer._exporting.picture_scaling import picture_scaling
 from gossamer._typed import SUFFIX, EncoderError, beside
-from gossamer.codegen import parse_model
+from gossamer.codegen import last_operator, parse_model
+from gossamer.codegen.ir import DType, Graph, Tensor
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet, read_backbone
 from gossamer.files import whole_file
@@ -25,7 +31,10 @@ from gossamer.fleet import export_backbone, measure_scaling
 from gossamer.native import FIRMWARE
 from gossamer.spec import Backbone, Words
 
-FORMAT: Final = 2  # written only with `speech`, which a component that knows format 1 would overlook
+# A file has the lowest format that holds it, so that older components read it if they can.
+_SPEECH_FORMAT: Final = 2
+_WIDE_FORMAT: Final = 3
+_TYPES: Final = (DType.INT8, DType.INT16, DType.FLOAT32)
 _MANIFEST: Final = "model.json"
 _WORDS_FLEET: Final = """
 name = "words"
@@ -51,14 +60,16 @@ def _is_export(path: Path) -> bool:
 
 
 def export_bundle(model: Path, out: Path, ram_limit: int | None = None) -> str:
-    """Export a .tflite file with one int8 input and output; return a summary. Raises GossamerError, OSError."""
+    """Export a .tflite file with one input and one output; return a summary. Raises GossamerError, OSError."""
     refuse_output(out)
-    try:
-        backbone = read_backbone(model.name, model)
-    except GossamerError as error:
-        fix = "ESPHome runs int8 .tflite files with one input and one output; `gossamer codegen MODEL --quantize"
-        raise GossamerError(error.what, str(model), f"{fix} INPUTS.npz --integer-ends` writes one") from error
     files, targets = {"model.tflite": model.read_bytes()}, {}
+    graph = _read(files["model.tflite"], str(model))
+    first, last = graph.inputs[0], graph.outputs[0]
+    is_plain = _is_plain(first) and _is_plain(last)
+    if is_plain:
+        backbone = read_backbone(model.name, model)
+    else:  # Only its file and sizes are used.
+        backbone = Backbone(model.name, model, zlib.crc32(files["model.tflite"]), first.shape, 1.0, 0, last.size)
     try:
         if encoder := beside(model):
             files["model.text"] = encoder.data
@@ -74,13 +85,11 @@ def export_bundle(model: Path, out: Path, ram_limit: int | None = None) -> str:
             "ram_bytes": code.arena_bytes,
             "flash_bytes": code.constant_bytes,
         }
-    about = {"format": FORMAT if backbone.speech else 1, **_ends(files["model.tflite"], str(model)), "targets": targets}
-    if backbone.shape == Words.INPUT or (backbone.speech and not Words.refuses(backbone)):
-        about["scaling"] = _speech_scaling(backbone)
-    if backbone.speech:
-        about["speech"] = asdict(backbone.speech)
-    if (scaling := picture_scaling(backbone)) is not None:
-        about["scaling"] = scaling
+    about = {"format": 1, "input": _encoding(first), "output": _encoding(last), "targets": targets}
+    if is_plain:
+        about |= _as_backbone(backbone)
+    else:
+        about |= {"format": _WIDE_FORMAT, "probabilities": last_operator(graph, last) in ("SOFTMAX", "LOGISTIC")}
     out.parent.mkdir(parents=True, exist_ok=True)
     with whole_file(out) as partial, zipfile.ZipFile(partial, "w") as archive:
         for name, content in {_MANIFEST: json.dumps(about).encode(), **files}.items():
@@ -92,14 +101,48 @@ def export_bundle(model: Path, out: Path, ram_limit: int | None = None) -> str:
     return f"wrote {out}: {list(backbone.shape)} -> {backbone.outputs} outputs, {needs}; copy it beside your YAML file"
 
 
-def _ends(content: bytes, where: str) -> dict[str, Any]:
-    graph, ends = parse_model(content, where), {}
-    for role, (tensor,) in {"input": graph.inputs, "output": graph.outputs}.items():
-        if tensor.quantization is None:
-            raise GossamerError(f"has an {role} without a scale", where, "quantize the model again")
-        scale, zero_point = float(tensor.quantization.scales[0]), int(tensor.quantization.zero_points[0])
-        ends[role] = {"shape": list(tensor.shape), "scale": scale, "zero_point": zero_point}
-    return ends
+def _read(content: bytes, where: str) -> Graph:
+    """Return a model that ESPHome can run. Raises GossamerError."""
+    quantize = "`gossamer codegen MODEL --quantize INPUTS.npz` writes a .tflite file that ESPHome can run"
+    if content[4:8] != b"TFL3":
+        raise GossamerError("is not a .tflite file", where, quantize)
+    graph = parse_model(content, where)
+    for role, tensors in {"input": graph.inputs, "output": graph.outputs}.items():
+        if len(tensors) != 1:
+            fix = "ESPHome needs one input and one output; see `--constant` and `--cut` of `gossamer codegen`"
+            raise GossamerError(f"has {len(tensors)} {role}s", where, fix)
+        if tensors[0].dtype not in _TYPES:
+            raise GossamerError(f"has a {tensors[0].dtype.value} {role}", where, quantize)
+        if tensors[0].quantization is None and tensors[0].dtype is not DType.FLOAT32:
+            raise GossamerError(f"has an {role} without a scale", where, quantize)
+    return graph
+
+
+def _is_plain(tensor: Tensor) -> bool:
+    return tensor.dtype is DType.INT8 and tensor.quantization is not None and tensor.quantization.is_per_tensor
+
+
+def _encoding(tensor: Tensor) -> dict[str, Any]:
+    shape, quantization = list(tensor.shape), tensor.quantization
+    if _is_plain(tensor):
+        return {"shape": shape, "scale": float(tensor.scale), "zero_point": tensor.zero_point}
+    scales, zero_points, stride = [1.0], [0], 1
+    if quantization is not None and tensor.dtype is not DType.FLOAT32:
+        scales, zero_points = list(map(float, quantization.scales)), list(map(int, quantization.zero_points))
+        stride = 1 if quantization.is_per_tensor else math.prod(shape[quantization.axis + 1 :])
+    return {"shape": shape, "type": tensor.dtype.value, "scales": scales, "zero_points": zero_points, "stride": stride}
+
+
+def _as_backbone(backbone: Backbone) -> dict[str, Any]:
+    """Return what a fleet needs to know of a model of speech or pictures."""
+    about: dict[str, Any] = {}
+    if backbone.shape == Words.INPUT or (backbone.speech and not Words.refuses(backbone)):
+        about["scaling"] = _speech_scaling(backbone)
+    if backbone.speech:
+        about |= {"format": _SPEECH_FORMAT, "speech": asdict(backbone.speech)}
+    if (scaling := picture_scaling(backbone)) is not None:
+        about["scaling"] = scaling
+    return about
 
 
 def _speech_scaling(backbone: Backbone) -> dict[str, list[float]]:

@@ -9,11 +9,14 @@ from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
 from gossamer._exporting.common import Listener, PlanPage, Written, number_of_bytes
+from gossamer._exporting.packaging import Packaging
 from gossamer._exporting.rewriting import Part, Rewrite, rewrite
 from gossamer.codegen import (
     WEIGHTS_SUFFIX,
     Camera,
+    Classes,
     Fixed,
+    Package,
     Pin,
     Precision,
     Quantizing,
@@ -21,20 +24,26 @@ from gossamer.codegen import (
     Verdict,
     camera_of,
     compare_bits,
+    conversions,
+    detected_classes,
     file_name,
+    find_classes,
     find_judge,
     fingerprint_of,
     is_unsigned,
     onnx_runtime,
     parse_model,
     quantized_samples,
+    read_labels,
     read_model,
     read_samples,
     source,
+    title_of,
 )
 from gossamer.codegen import CheckOutcome as Outcome
 from gossamer.codegen import check_with_oracle as check
 from gossamer.codegen.export import check_name, write_program
+from gossamer.codegen.ir import Graph
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
 from gossamer.errors import GossamerError
 
@@ -77,6 +86,8 @@ class ModelRequest:
     min_snr: float | None = None  # in dB
     precision: str | None = None
     pin: tuple[str, ...] = ()
+    package: str | None = None
+    labels: Path | None = None
 
 
 @dataclass(frozen=True)
@@ -84,6 +95,7 @@ class _Compiled:
     """Hold a model, or one part of a split model, until it is written."""
 
     model: Path  # the user's file, or where the rewritten one goes
+    graph: Graph  # as it was read from that file
     program: Program
     plan: PlanPage | None
     rewritten: Part | None = None
@@ -92,19 +104,34 @@ class _Compiled:
 def export_model(request: ModelRequest, listener: Listener) -> Written:
     """Write a model as C, say what it takes, and check it if that is asked for. Raises GossamerError."""
     settings = _settings(request)
-    if request.data is not None:
+    packaging = None
+    if request.package is not None:
+        data = request.data or (None if request.stream else request.quantize)  # A stream takes no whole windows.
+        packaging = Packaging(Package(request.package), request.name, request.out, data)
+        packaging.check()
+    if request.data is not None and request.weight_bits != 8:
         read_samples(request.data)  # say what is wrong with it before anything is written
+    if request.labels is not None:
+        read_labels(request.labels)
     if request.check or request.layers:
         find_checkers(settings.target)
     board = _board(request)
     parts = _compile(request, settings, listener)
     camera = None if request.camera is None else camera_of(parts[0].program, request.camera, request.boxes)
-    files = _write(parts, request, camera.files if camera else {})
+    classes = _classes(parts[-1].program, request, listener)
+    others = {part.model.name: part.rewritten.content for part in parts if part.rewritten}
+    others |= camera.files if camera else {}
+    for part in parts:
+        others |= conversions(part.program, classes if part is parts[-1] else None)
+    if packaging is None:
+        files, last_lines = _write(parts, request, others), []
+    else:
+        files, last_lines = packaging.write(parts[0].program, parts[0].graph, classes, others, listener.note)
     equal, reports = True, []
     for part in parts:
         _report(part, request, files, listener)
         if camera:
-            _report_camera(camera, request.out, listener)
+            _report_camera(camera, request.out / "src" if packaging else request.out, listener)
         if part.plan is not None:
             files.append(part.plan.path)
         if request.check or request.layers:
@@ -116,6 +143,8 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
             if not (request.cut or request.stream):  # or it is not the file's model
                 for line in _compare_with_origin(request, part.program):
                     listener.say(line)
+    for line in last_lines:
+        listener.say(line)
     verdict = parts[0].rewritten.verdict if parts[0].rewritten else None
     for warning in verdict.warnings if verdict else ():  # last, where they are seen
         listener.warn(warning)
@@ -131,6 +160,14 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
         verdict.values() if verdict else None,
         verdict.shortfall(request.min_snr) if verdict else None,
     )
+
+
+def _classes(program: Program, request: ModelRequest, listener: Listener) -> Classes | None:
+    detected = None
+    if request.camera is not None and request.boxes is not None:
+        detected = detected_classes(program.graph, request.camera, request.boxes, program.file)
+    is_whole = request.split or not request.cut  # The metadata describes the outputs of the whole model.
+    return find_classes(program.graph, request.model if is_whole else None, request.labels, listener.note, detected)
 
 
 def _compare_with_origin(request: ModelRequest, program: Program) -> list[str]:
@@ -157,7 +194,7 @@ def _compile(request: ModelRequest, settings: Settings, listener: Listener) -> l
             fix = "convert it to int8 with --quantize DATA.npz"
             raise GossamerError("this is a uint8 model of TensorFlow 1", str(request.model), fix)
         program = compile_graph(graph, settings, str(request.model))
-        return [_Compiled(request.model, program, _plan(request.plan, program))]
+        return [_Compiled(request.model, graph, program, _plan(request.plan, program))]
     compiled = []
     for part in rewrite(request.model, wanted, listener.note):
         name = request.name + part.suffix
@@ -166,9 +203,10 @@ def _compile(request: ModelRequest, settings: Settings, listener: Listener) -> l
         if model.resolve() == request.model.resolve():
             what = f"the {'int8' if request.quantize else 'new'} model would be written over this one"
             raise GossamerError(what, str(model), "give another --name or --out")
-        program = compile_graph(parse_model(part.content, str(model)), replace(settings, name=name), str(model))
+        graph = parse_model(part.content, str(model))
+        program = compile_graph(graph, replace(settings, name=name), str(model))
         plan = request.plan and request.plan.with_stem(request.plan.stem + part.suffix)
-        compiled.append(_Compiled(model, program, _plan(plan, program, part.verdict), part))
+        compiled.append(_Compiled(model, graph, program, _plan(plan, program, part.verdict), part))
     return compiled
 
 
@@ -187,7 +225,7 @@ def _quantizing(request: ModelRequest, settings: Settings) -> Quantizing:
 def _write(parts: Sequence[_Compiled], request: ModelRequest, beside: Mapping[str, bytes]) -> list[Path]:
     """Write the files of all parts, or none."""
     first, *rest = parts
-    others = {part.model.name: part.rewritten.content for part in parts if part.rewritten} | {**beside}
+    others = dict(beside)
     for part in rest:
         with TemporaryDirectory(prefix="gossamer-") as folder:
             staged = write_program(part.program, Path(folder), with_core=request.with_core)
@@ -200,6 +238,7 @@ def _report(part: _Compiled, request: ModelRequest, written: Sequence[Path], lis
     model, program, settings = part.model, part.program, part.program.settings
     for line in (
         *((f"wrote {model}", *part.rewritten.lines) if part.rewritten else ()),
+        *([f"wrote {request.out}, the {title_of(Package(request.package), settings.name)}"] if request.package else ()),
         *account(request.out, program, written),
         *program.graph.notes,
     ):
@@ -240,9 +279,13 @@ def _settings(request: ModelRequest) -> Settings:
             "--psram",
             "add --ram-limit, the internal RAM to use",
         )
-    if request.data is not None and request.weight_bits == 8:
-        raise GossamerError("only measures the accuracy lost to fewer weight bits", "--data", "add --weights 4, 2 or 1")
-    if request.data is not None and (request.cut or request.stream):
+    if request.package is not None and (request.split or request.weights_file):
+        fix = "leave out --split and --weights-file"
+        raise GossamerError("holds one model with its weights built in", "--package", fix)
+    if request.data is not None and request.weight_bits == 8 and request.package is None:
+        what = "only measures the accuracy lost to fewer weight bits, or gives a package its sample"
+        raise GossamerError(what, "--data", "add --weights 4, 2 or 1, or --package")
+    if request.data is not None and request.weight_bits != 8 and (request.cut or request.stream):
         fix = "leave it out with --cut and --stream"
         raise GossamerError("measures the accuracy of a whole model on whole windows", "--data", fix)
     if request.min_snr is not None and request.quantize is None:
@@ -327,7 +370,8 @@ def account(folder: Path, program: Program, written: Sequence[Path]) -> Iterator
     """Say what was written and what memory it takes."""
     name = program.settings.name
     own = (folder / f"{name}{ending}" for ending in (".c", ".h", "_vector.S", WEIGHTS_SUFFIX))
-    yield f"wrote {', '.join(str(path) for path in own if path in written)}"
+    if listed := ", ".join(str(path) for path in own if path in written):
+        yield f"wrote {listed}"
     yield f"{'arena':<10}{program.arena.peak_bytes:>11,} bytes{_with_ends(program)}"
     if loops := program.layout.loops:
         groups = [[program.calls[number].operator.index for number in loop.calls] for loop in loops]

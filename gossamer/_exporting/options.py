@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer._exporting.common import Listener, Written
-from gossamer.codegen import Fixed, Precision
+from gossamer.codegen import Fixed, Package, Precision
 from gossamer.codegen.forests.files import holds_trees
 from gossamer.codegen.forests.program import Layout
 from gossamer.codegen.forests.splits import Input
@@ -27,7 +27,7 @@ class Kind(StrEnum):
 
 
 _SHARED: Final = ("name", "target", "check", "data", "flash_limit", "plan", "samples")
-_FILES: Final = ("with_core", "weights_file", "camera", "boxes")
+_FILES: Final = ("with_core", "weights_file", "camera", "boxes", "package", "labels")
 _CHIP: Final = ("fast_bytes", "cores", "sdkconfig")
 _REWRITING: Final = ("constant", "shape", "cut", "integer_ends", "split", "stream", "stream_rows")
 _QUANTIZING: Final = ("quantize", "precision", "pin", "min_snr")
@@ -43,6 +43,7 @@ _CHOICES: Final[dict[str, tuple[object, ...]]] = {
     "cores": (1, 2),
     "target": tuple(Target),
     "precision": tuple(Precision),
+    "package": tuple(Package),
     "input": tuple(Input),
     "layout": tuple(Layout),
 }

@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 from gossamer._exporting._scaling import scaling_header
 from gossamer._exporting.common import Listener, Written
 from gossamer._exporting.networks import account, check_model, find_checkers
-from gossamer.codegen import accuracies, graph_of, quantize_by_ranges
+from gossamer.codegen import accuracies, conversions, graph_of, quantize_by_ranges
 from gossamer.codegen import write_tflite as write
 from gossamer.codegen.export import check_name, write_program
 from gossamer.codegen.program import Settings, Target, compile_graph
@@ -66,7 +66,7 @@ def quantize_run(
     if Target(target) is not settings.target:
         settings = replace(settings, target=Target(target))
         program = compile_graph(graph, settings, str(model))
-    files = write_program(program, out, others=others)
+    files = write_program(program, out, others=others | conversions(program))
     for line in (f"wrote {model}", *account(out, program, files), *told):
         listener.say(line)
     equal = not check or check_model(model, settings, listener)

@@ -86,6 +86,13 @@ class Target(StrEnum):
     ESP32S3 = "esp32s3"
 
 
+class Package(StrEnum):
+    """Build systems that a model can be packaged for."""
+
+    ESP_IDF = "esp-idf"
+    ARDUINO = "arduino"
+
+
 class Precision(StrEnum):
     """Types that a model's activations are quantized to."""
 

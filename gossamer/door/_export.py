@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -51,6 +52,8 @@ class _Options(TypedDict, total=False):
     weights_file: bool
     camera: str | None
     boxes: Literal["fomo", "yolov5", "yolov8", "yolo11"] | None
+    package: Literal["esp-idf", "arduino"] | None
+    labels: str | Path | Sequence[str] | None
     plan: str | Path | None
     layers: bool
     samples: int
@@ -103,7 +106,7 @@ def export(
     A PyTorch module needs an `example` of its input, which fixes the shape: a tensor, or a tuple of them. `options` are
     the command's other options, with underscores: `ram_limit="64k"`. `quantize` and `data` take an .npz file, a mapping
     of its arrays, or the array x alone. `constant` and `shape` map the names of inputs to values and to shapes,
-    and `pin` maps layers to types.
+    and `pin` maps layers to types. `labels` is a file, or the names of the classes.
 
     Raises: GossamerError, also if `check` finds a difference or `min_snr` is missed; TypeError for an unknown option.
     """
@@ -194,8 +197,12 @@ def _as_option(key: str, value: Any, scratch: Path) -> Any:
         return [f"{place}={dtype}" for place, dtype in value.items()]
     if key in ("cut", "constant", "shape", "pin"):
         return tuple(map(str, value if isinstance(value, list | tuple) else [value]))
-    if key in ("plan", "sdkconfig") or (key in ("quantize", "data") and isinstance(value, str | os.PathLike)):
+    if key in ("plan", "sdkconfig") or (key in ("quantize", "data", "labels") and isinstance(value, str | os.PathLike)):
         return Path(value)
+    if key == "labels":
+        names = dict(value) if isinstance(value, Mapping) else list(map(str, value))
+        (scratch / "labels").write_text(json.dumps(names), "utf-8", newline="\n")
+        return scratch / "labels"
     if key in ("quantize", "data"):
         arrays = value if isinstance(value, Mapping) else {"x": value}
         np.savez(scratch / f"{key}.npz", **{name: _as_samples(key, array) for name, array in arrays.items()})

@@ -97,10 +97,16 @@ switch:
   - { platform: template, id: lights, name: Lights, optimistic: true }
 
 gossamer_model:
-  model: rows.zip
-  sensors: [x, y, z]
-  classes: [first, second, third]
-  guess: { name: Model guess }
-  outputs:
-    - { name: Output 0, index: 0 }
-    - { name: Output 2, index: 2 }
+  - model: rows.zip
+    sensors: [x, y, z]
+    classes: [first, second, third]
+    guess: { name: Model guess }
+    outputs:
+      - { name: Output 0, index: 0 }
+      - { name: Output 2, index: 2 }
+  - model: from_int16.zip
+    sensors: [x, y, z]
+    outputs: [{ name: Rounded, index: 0 }, { name: Clamped, index: 1 }]
+  - model: to_int16.zip
+    sensors: [x, y, z]
+    outputs: [{ name: Wide output, index: 1 }]

@@ -111,6 +111,8 @@ REFUSED = {
     "set esp32.flash_size": f"{EYE}  backbone: heavy.zip\n",
     "which is not rows of 1 sensors": f"{MODEL}  sensors: [fast]\n",
     "name one class for each": f"{CAMERA}{MODEL}  camera: eye\n  classes: [a, b]\n  guess: {{name: Guess}}\n",
+    "as in `pixel_range: [0, 1]`": f"{CAMERA}gossamer_model: {{model: int16.zip, camera: eye}}\n",
+    "int16.zip can only run in `gossamer_model:`": f"{EYE}  backbone: int16.zip\n",
     "choose an index up to 9": f"{CAMERA}{MODEL}  camera: eye\n  outputs: [{{name: Out, index: 10}}]\n",
     "needs ESPHome 2026.6 or newer, and this is 2025.12.1": f"# as 2025.12.1\n{FAST}",
 }
@@ -145,6 +147,7 @@ ACCEPTED = {
     "low_light: true\n": f"{EYE.replace('[a, b]', str(list('abcdefghij')))}  backbone: eye.zip\n  low_light: true\n",
     "name: Teach stop\n": FAST.replace("[a, b]", "[开, stop, 关]"),
     "partitions: ": f"{FAST}{CHIP}, partitions: whole.csv}}\n",
+    "pixel_range:": f"{CAMERA}gossamer_model: {{model: int16.zip, camera: eye, pixel_range: [-1, 1]}}\n",
     "will get black as -2 and white as 3.1": f"{CAMERA}gossamer_model: {{model: normalized.zip, camera: eye}}\n",
     "name: Teach normal": f"gossamer: {{key: {KEY}, learn_normal: 9s, sensors: [{{id: odd, range: [0, 9]}}]}}\n",
     "add `hold: 15s`": MACHINE,
@@ -168,12 +171,13 @@ def folder(tmp_path_factory, installed):
     folder = tmp_path_factory.mktemp("configs")
     assert main(["esphome", str(zoo.get("mnist_lenet5").tflite), "-o", str(folder / "eye.zip")]) == 0
     (folder / "cut.zip").write_bytes((folder / "eye.zip").read_bytes()[:5000])
-    changed(folder, "newer.zip", format_=3)
+    changed(folder, "newer.zip", format_=4)
     changed(folder, "unscaled.zip", without="scaling")
     changed(folder, "wide.zip", ram_bytes=400_000)
     changed(folder, "heavy.zip", flash_bytes=900_000)
     changed(folder, "tight.zip", ram_bytes=190_000)
     changed(folder, "half.zip", ram_bytes=150_000)
+    changed(folder, "int16.zip", 3, {"type": "int16", "scales": [2**-15], "zero_points": [0], "stride": 1})
     changed(folder, "normalized.zip", input_={"scale": 0.02, "zero_point": -28})
     shutil.copy(COMPONENTS / "gossamer" / "english_1.zip", folder / "mute.zip")
     (folder / "own.csv").write_text("app0, app, factory, , 2M\n# gs_samples, 0x40, 0, , 0x40000\n")

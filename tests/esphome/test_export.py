@@ -43,15 +43,15 @@ def test_the_text_encoder_of_another_model_is_refused(tmp_path, capsys):
     [
         ("digits", "model.bin", "does not end in .zip"),
         ("digits", "mine.zip", "is not an exported model"),
-        ("float.tflite", "model.zip", "has a float32 input"),
+        ("flags.tflite", "model.zip", "has a bool input"),
         ("mine.zip", "model.zip", "is not a .tflite file"),
         ("absent.tflite", "model.zip", "absent.tflite"),
     ],
 )
 def test_refusals(model, out, expected, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
-    x, y = (plain(name, (1, 4), DType.FLOAT32) for name in "xy")
-    (tmp_path / "float.tflite").write_bytes(write(one_operator("RELU", [x], y, Options())))
+    x, y = (plain(name, (1, 4), DType.BOOL) for name in "xy")
+    (tmp_path / "flags.tflite").write_bytes(write(one_operator("LOGICAL_NOT", [x], y, Options())))
     with zipfile.ZipFile("mine.zip", "w") as archive:
         archive.writestr("notes.txt", "mine")
     before = {path: path.read_bytes() for path in tmp_path.iterdir()}

@@ -16,13 +16,14 @@ import soundfile
 from scipy.signal import resample_poly
 
 from gossamer.cli import main
-from gossamer.codegen.ir import DenseOptions
+from gossamer.codegen._formats.write import write
+from gossamer.codegen.ir import DenseOptions, DType, Options, Tensor
 from gossamer.spec.constants import COORDINATOR, MessageType
 from gossamer.spec.wire import Frame, pack_frame
 from tests.esphome.boards import Board, build, free_port
 from tests.esphome.conftest import ROOT
 from tests.outside import outside
-from tests.tflite.single import int8, one_operator, tflite_micro
+from tests.tflite.single import int8, one_operator, plain, quantized, tflite_micro
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("installed")]
 
@@ -42,6 +43,10 @@ def folder(tmp_path_factory):
         pytest.skip("g++ or Mbed TLS is missing: apt install g++ libmbedtls-dev")
     folder = tmp_path_factory.mktemp("esphome")
     shutil.copy(Path(__file__).parents[1] / "stored" / "esphome-1.zip", folder / "rows.zip")  # of ROWS_MODEL
+    real, wide = plain("real", (1, 3), DType.FLOAT32), Tensor("wide", (1, 3), DType.INT16, quantized(2**-15))
+    for name, kind, first, last in ("from_int16", "DEQUANTIZE", wide, real), ("to_int16", "QUANTIZE", real, wide):
+        (folder / f"{name}.tflite").write_bytes(write(one_operator(kind, [first], last, Options())))
+        assert main(["models", "esphome", str(folder / f"{name}.tflite"), "-o", str(folder / f"{name}.zip")]) == 0
     return folder
 
 
@@ -300,3 +305,6 @@ def test_a_model_on_sensors_gives_the_outputs_of_tflite_micro(folder, start, tmp
     board.wait(lambda: "Guess" in board.states)
     board.call("play_rows", path=str(tmp_path / "rows"))
     board.wait(lambda: tuple(map(board.states.get, ("Model guess", "Output 0", "Output 2"))) in expected)
+    np.array([[0.3, -1.25, 0]], "<f4").tofile(tmp_path / "row")
+    board.call("play_rows", path=str(tmp_path / "row"))
+    board.wait(lambda: list(map(board.states.get, ("Rounded", "Clamped", "Wide output"))) == [9830 / 32768, -1, -1])

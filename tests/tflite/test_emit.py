@@ -268,7 +268,7 @@ def test_the_command_line(model: Path, tmp_path: Path, capsys: pytest.CaptureFix
     assert main([*words, "--check", "--samples", "7", "--ram-limit", "2k"]) == 0
     said = capsys.readouterr().out
     assert "net.c" in said and mentions(said, "equal to tflite-micro", "7 inputs, 2,268 elements", "1 tensor")
-    assert {path.name for path in (tmp_path / "out").iterdir()} == {"net.c", "net.h"}
+    assert {path.name for path in (tmp_path / "out").iterdir()} == {"net.c", "net.h", "net_io.h"}
     written = (tmp_path / "out" / "net.c").read_text()
     for wrong, message in (
         (["--ram-limit", "2x"], "'2x' is not a number of bytes; write it as 65536, 64k or 2M"),
@@ -278,7 +278,7 @@ def test_the_command_line(model: Path, tmp_path: Path, capsys: pytest.CaptureFix
         (["--set", "train.lr=1"], "--set: does not apply"),
         (
             ["--data", str(model)],
-            "--data: only measures the accuracy lost to fewer weight bits; add --weights 4, 2 or 1",
+            "--data: only measures the accuracy lost to fewer weight bits, or gives a package its sample; add",
         ),
         (["--data", str(tmp_path / "no.npz"), "--weights", "4"], "no.npz: cannot be read"),
     ):

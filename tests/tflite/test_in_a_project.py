@@ -39,12 +39,14 @@ def test_the_examples_compile_and_shapes_have_macros(tmp_path: Path, compiler: s
         pytest.skip(f"{compiler} is not installed")
     gs.export(layer(), out=tmp_path, name="kws")
     first, second = re.findall(r"```c\n(.*?)```", (DOCS / "models/codegen.md").read_text("utf-8"), re.DOTALL)[:2]
-    includes, _, body = first.partition('#include "kws.h"')
+    includes, _, body = first.partition('#include "kws_io.h"')
     shapes = (
         "KWS_IN_RANK == 4 && KWS_IN_DIM0 == 1 && KWS_IN_DIM2 == 7 && KWS_IN_ROWS == 5 && KWS_IN_COLUMNS == 7 "
         "&& KWS_IN_CHANNELS == 3 && KWS_OUT_CHANNELS == 16"
     )
-    text = f'{includes}#include "kws.h"\n#if !({shapes})\n#error\n#endif\nvoid a() {{{body}}}\nvoid b() {{{second}}}\n'
+    text = (
+        f'{includes}#include "kws_io.h"\n#if !({shapes})\n#error\n#endif\nvoid a() {{{body}}}\nvoid b() {{{second}}}\n'
+    )
     command = [compiler, "-x", language, f"-std={language}11", "-Werror", "-fsyntax-only", f"-I{tmp_path}", "-"]
     subprocess.run(command, input=text, text=True, check=True)
 

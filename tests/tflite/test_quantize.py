@@ -87,7 +87,7 @@ def test_a_run_becomes_a_model(tmp_path: Path, on: str, capsys: pytest.CaptureFi
     said = capsys.readouterr().out
     assert "equal to tflite-micro: 100 inputs" in said and "int8 " in said
     assert ("computing 3 rounds again" in said) == (on == "host")
-    assert {path.name for path in out.iterdir()} == {"digits.tflite", "digits.c", "digits.h"}
+    assert {path.name for path in out.iterdir()} == {"digits.tflite", "digits.c", "digits.h", "digits_io.h"}
     last = json.loads((run / "metrics.jsonl").read_text().splitlines()[-4])
     assert f"float {last['test_correct'] / last['test_count']:.2%}" in said  # node 2 of 6
 

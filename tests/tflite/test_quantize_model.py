@@ -146,7 +146,7 @@ def test_the_command_tells_what_it_costs(
     rows = np.concatenate([given[0] for given in samples(graph)]).reshape(60, *graph.inputs[0].shape)
     np.savez("data.npz", x=rows, y=np.arange(60) % 5)
     assert main(["codegen", str(model), "--quantize", "data.npz", "-o", "out", "--name", "net"]) == 0
-    assert {path.name for path in Path("out").iterdir()} == {"net.c", "net.h", "net.tflite"}
+    assert {path.name for path in Path("out").iterdir()} == {"net.c", "net.h", "net_io.h", "net.tflite"}
     assert "accuracy" in capsys.readouterr().out
     np.savez("data.npz", x=rows[:, :, :1])
     assert main(["codegen", str(model), "--quantize", "data.npz", "-o", "bad"]) == 2

@@ -7,7 +7,17 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Feature, ForestLayout, Json, ModelTarget, Overrides, Precision, Target
+from gossamer.cli._options import (
+    PARTED_EXIT,
+    Feature,
+    ForestLayout,
+    Json,
+    ModelTarget,
+    Overrides,
+    Package,
+    Precision,
+    Target,
+)
 
 Node = Annotated[
     int | None,
@@ -38,8 +48,8 @@ def codegen(
         Path | None,
         typer.Option(
             metavar="FILE.npz",
-            help="Inputs x and labels y, used to measure the accuracy lost with fewer bits. For trees: the inputs x"
-            " for --check.",
+            help="Inputs x and labels y, used to measure the accuracy lost with fewer bits. With --package: the"
+            " example runs x[0]. For trees: the inputs x for --check.",
             show_default=False,
         ),
     ] = None,
@@ -224,6 +234,22 @@ def codegen(
         typer.Option(
             metavar="DB",
             help="With --quantize: exit with 1 if an output channel has a lower signal-to-noise ratio, such as 20.",
+            show_default=False,
+        ),
+    ] = None,
+    package: Annotated[
+        Package | None,
+        typer.Option(
+            help="Write an ESP-IDF component or an Arduino library, with an example that runs. It uses the vector unit"
+            " on an ESP32-S3, and portable C elsewhere.",
+            show_default=False,
+        ),
+    ] = None,
+    labels: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="FILE",
+            help="The names of the classes, one per line, or as JSON or CSV [default: from the model's metadata].",
             show_default=False,
         ),
     ] = None,

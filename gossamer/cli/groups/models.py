@@ -61,7 +61,7 @@ def export(
 
 @app.command()
 def esphome(
-    model: Annotated[Path, typer.Argument(metavar="MODEL.tflite", help="The int8 model.", show_default=False)],
+    model: Annotated[Path, typer.Argument(metavar="MODEL.tflite", help="The model.", show_default=False)],
     out: Annotated[Path, typer.Option("--out", "-o", metavar="FILE.zip", help="Output file.", show_default=False)],
     ram_limit: Annotated[
         str | None,
@@ -70,9 +70,9 @@ def esphome(
         ),
     ] = None,
 ) -> None:
-    """Export an int8 model as one file for ESPHome.
+    """Export a model as one file for ESPHome.
 
-    ESPHome can run the model by itself, or use it as a fleet's backbone.
+    ESPHome can run the model by itself, or use it as a fleet's backbone if both ends are int8.
     """
     from gossamer._exporting.common import number_of_bytes
     from gossamer._exporting.esphome import export_bundle

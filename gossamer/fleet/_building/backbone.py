@@ -15,6 +15,7 @@ from gossamer.cache import cache_folder, forget_unused, make_cache_folder, reuse
 from gossamer.codegen import file_name, fingerprint_of
 from gossamer.codegen.emit import emit, weights_file
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.ir import DType
 from gossamer.codegen.kernels import sources_of
 from gossamer.codegen.program import Program, Settings, Target
 from gossamer.files import write_together
@@ -45,13 +46,13 @@ static void reset(void)
 
 static int8_t *input(void)
 {{
-    return {name}_input(arena);
+    return {cast}{name}_input(arena);
 }}
 
 static const int8_t *run(void)
 {{
     (void){name}_invoke({name}_input(arena), {name}_output(arena), arena); /* it fails only on an unaligned arena */
-    return {name}_output(arena);
+    return {cast}{name}_output(arena);
 }}
 
 const gs_backbone_t gs_backbone = {{{crc:#010x}u, {upper}_IN_COUNT, {upper}_OUT_COUNT, reset, input, run}};
@@ -101,7 +102,9 @@ def export_backbone(
 def _definition(program: Program, backbone: Backbone) -> str:
     name = program.settings.name
     reset = f"\n    {name}_reset(arena);" if program.layout.state_bytes else ""
-    return _DEFINITION.format(name=name, upper=name.upper(), reset=reset, crc=backbone.crc)
+    is_int8 = all(tensor.dtype is DType.INT8 for tensor in (*program.graph.inputs, *program.graph.outputs))
+    cast = "" if is_int8 else "(int8_t *)"  # ESPHome's gossamer_model also runs models with wider ends.
+    return _DEFINITION.format(name=name, upper=name.upper(), reset=reset, crc=backbone.crc, cast=cast)
 
 
 def same_backbone_code(weights: bytes, other: bytes) -> bool:

@@ -19,7 +19,7 @@ from esphome.core import CORE
 
 from ._sources import FIRMWARE, add_sources
 
-_FORMAT: Final = 2
+_FORMAT: Final = 3
 _TEXT_ENCODER: Final = "model.text"
 _EXPORT: Final = "export it with `gossamer models esphome MODEL -o FILE.zip`"
 _UPDATE: Final = "comes from a newer Gossamer; update the component with `refresh: 0s` under external_components"
@@ -29,6 +29,28 @@ _FREE_RAM_BYTES: Final = {"ESP32S3": 200_000, "ESP32": 90_000}
 _FREE_RAM_BYTES_ELSEWHERE: Final = 120_000
 _BLOCK_BYTES: Final = 180_000  # of that in one piece: BLOCK_BYTES_WITH_WIFI of gossamer/experiment/_room.py
 _PROGRAM_BYTES, _OTHER_PARTITIONS_BYTES = 1_100_000, 0x80000
+
+
+@dataclass(frozen=True)
+class Encoding:
+    """How an input or output holds real numbers: real = (element - zero_point) * scale."""
+
+    type: str  # It is int8, int16 or float32.
+    scales: tuple[float, ...]  # There is one for all elements, or one for each channel.
+    zero_points: tuple[int, ...]
+    stride: int = 1  # This many elements in a row belong to one channel.
+
+    @classmethod
+    def of(cls, end: dict[str, Any]) -> Encoding:
+        """Read the description of an input or output."""
+        if "type" not in end:
+            return cls("int8", (end["scale"],), (end["zero_point"],))
+        return cls(end["type"], tuple(end["scales"]), tuple(end["zero_points"]), end["stride"])
+
+    @property
+    def is_plain(self) -> bool:
+        """Tell whether the elements are int8 with one scale."""
+        return self.type == "int8" and len(self.scales) == 1
 
 
 @dataclass(frozen=True)
@@ -48,6 +70,8 @@ class Bundle:
     flash_bytes: int
     speech: tuple[int, float] | None = None  # of a speech model that states them: outputs to average, and its limit
     text_encoder: bytes | None = None  # The file with which a speech model's commands can be typed.
+    encodings: tuple[Encoding, ...] = ()  # Those of the input and the output.
+    has_probabilities: bool = False  # The model ends in a softmax or a sigmoid.
 
     @property
     def crc(self) -> int:
@@ -66,7 +90,7 @@ class Bundle:
         return self.shape[1:] if is_picture else None
 
 
-def read_bundle(name: str, built_in: Path | None = None) -> Bundle:
+def read_bundle(name: str, built_in: Path | None = None, *, is_backbone: bool = True) -> Bundle:
     """Read the file that a configuration names, or the `built_in` one that has this name. Raises cv.Invalid."""
     is_s3 = CORE.is_esp32 and esp32.get_esp32_variant() == "ESP32S3"
     try:
@@ -81,18 +105,22 @@ def read_bundle(name: str, built_in: Path | None = None) -> Bundle:
         raise cv.Invalid(f"{name} is not an exported model, or is damaged; {_EXPORT}") from None
     if not all(path.is_file() for path in bundle.kernels):
         raise cv.Invalid(f"{name} {_UPDATE}")
+    if is_backbone and not all(encoding.is_plain for encoding in bundle.encodings):
+        what = f"{name} can only run in `gossamer_model:`, because a backbone needs int8 with one scale at both ends"
+        raise cv.Invalid(f"{what}; quantize it with `gossamer fleet backbone`")
     return bundle
 
 
 def _bundle(name: str, archive: zipfile.ZipFile, about: dict[str, Any], target: str) -> Bundle:
     code, scaling, speech = about["targets"][target], about.get("scaling"), about.get("speech")
+    first, last = Encoding.of(about["input"]), Encoding.of(about["output"])
     return Bundle(
         name,
         archive.read("model.tflite"),
         tuple(about["input"]["shape"]),
         math.prod(about["output"]["shape"]),
-        (about["input"]["scale"], about["input"]["zero_point"]),
-        (about["output"]["scale"], about["output"]["zero_point"]),
+        (first.scales[0], first.zero_points[0]),
+        (last.scales[0], last.zero_points[0]),
         (scaling["mean"], scaling["gain"]) if scaling else None,
         {Path(file).name: archive.read(f"{target}/{file}") for file in code["files"]},
         tuple(FIRMWARE / Path(file).parent.name / Path(file).name for file in code["kernels"]),
@@ -100,6 +128,8 @@ def _bundle(name: str, archive: zipfile.ZipFile, about: dict[str, Any], target: 
         code["flash_bytes"],
         (speech["pooled"], speech["unknown_below"]) if speech else None,
         archive.read(_TEXT_ENCODER) if _TEXT_ENCODER in archive.namelist() else None,
+        (first, last),
+        about.get("probabilities", last == Encoding("int8", (1 / 256,), (-128,))),
     )
 
 

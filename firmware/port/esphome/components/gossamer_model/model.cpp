@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cinttypes>
 #include <cmath>
+#include <cstring>
 
 #include "esphome/core/hal.h"
 #include "esphome/core/log.h"
@@ -12,6 +13,43 @@ namespace esphome::gossamer_model
 
 static const char *const TAG = "gossamer_model";
 static constexpr uint32_t IDLE_MS = 1000;
+
+// This rounds as TensorFlow Lite's QUANTIZE does.
+void Encoding::store(int8_t *elements, size_t index, float value) const
+{
+    if (type == FLOAT32) {
+        memcpy(elements + index * sizeof value, &value, sizeof value);
+        return;
+    }
+    const Quantization &channel = channels[index / stride % channels.size()];
+    const float steps = roundf(value / channel.scale) + static_cast<float>(channel.zero_point);
+    if (type == INT8) {
+        elements[index] = static_cast<int8_t>(std::clamp<float>(steps, INT8_MIN, INT8_MAX));
+    } else {
+        const auto element = static_cast<int16_t>(std::clamp<float>(steps, INT16_MIN, INT16_MAX));
+        memcpy(elements + index * sizeof element, &element, sizeof element);
+    }
+}
+
+float Encoding::load(const int8_t *elements, size_t index) const
+{
+    if (type == FLOAT32) {
+        float value;
+        memcpy(&value, elements + index * sizeof value, sizeof value);
+        return value;
+    }
+    int16_t element = elements[index];
+    if (type == INT16) {
+        memcpy(&element, elements + index * sizeof element, sizeof element);
+    }
+    const Quantization &channel = channels[index / stride % channels.size()];
+    return static_cast<float>(element - channel.zero_point) * channel.scale;
+}
+
+void Model::set_pixel_range(float black, float white)
+{
+    pixel_range_ = {black, white};
+}
 
 void Model::set_rows(uint32_t channels, uint32_t step)
 {
@@ -55,15 +93,14 @@ void Model::loop()
     to_loop_.run();
 }
 
-// As TensorFlow Lite's QUANTIZE rounds.
 void Model::on_values(const float *values)
 {
-    for (uint32_t i = 0; i < channels_; ++i) {
-        const float byte = roundf(values[i] / in_.scale) + static_cast<float>(in_.zero_point);
-        window_.push_back(static_cast<int8_t>(std::clamp<float>(byte, INT8_MIN, INT8_MAX)));
-    }
+    window_.insert(window_.end(), values, values + channels_);
     if (window_.size() == network_->inputs) {
-        std::copy(window_.begin(), window_.end(), network_->input());
+        int8_t *const input = network_->input();
+        for (size_t i = 0; i < window_.size(); ++i) {
+            in_.store(input, i, window_[i]);
+        }
         window_.erase(window_.begin(), window_.begin() + step_ * channels_);
         invoke();
     }
@@ -71,8 +108,17 @@ void Model::on_values(const float *values)
 
 void Model::on_picture(const uint8_t *pixels)
 {
-    std::transform(pixels, pixels + network_->inputs, network_->input(),
-                   [](uint8_t pixel) { return static_cast<int8_t>(pixel - 128); });
+    int8_t *const input = network_->input();
+    if (pixel_range_) {
+        const auto [black, white] = *pixel_range_;
+        const float step = (white - black) / 255;
+        for (size_t i = 0; i < network_->inputs; ++i) {
+            in_.store(input, i, black + step * pixels[i]);
+        }
+    } else {
+        std::transform(pixels, pixels + network_->inputs, input,
+                       [](uint8_t pixel) { return static_cast<int8_t>(pixel - 128); });
+    }
     invoke();
 }
 
@@ -86,8 +132,9 @@ void Model::invoke()
 {
     const int8_t *bytes = network_->run();
     std::vector<float> outputs(network_->outputs);
-    std::transform(bytes, bytes + outputs.size(), outputs.begin(),
-                   [this](int8_t byte) { return static_cast<float>(byte - out_.zero_point) * out_.scale; });
+    for (size_t i = 0; i < outputs.size(); ++i) {
+        outputs[i] = out_.load(bytes, i);
+    }
     const size_t size = sizeof(float) * outputs.size();
     to_loop_.add([this, outputs = std::move(outputs)] { show(outputs); }, size);
 }

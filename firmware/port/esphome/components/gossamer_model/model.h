@@ -1,7 +1,9 @@
-// The block `gossamer_model:`, which runs an exported int8 model in a worker task.
+// The block `gossamer_model:`, which runs an exported model in a worker task.
 #pragma once
 
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "esphome/components/gossamer_base/input.h"
@@ -14,22 +16,33 @@
 namespace esphome::gossamer_model
 {
 
-// A real number is (byte - zero_point) * scale.
+// A real number is (element - zero_point) * scale.
 struct Quantization {
     float scale;
     int32_t zero_point;
 };
 
+// How the model's input or output holds real numbers.
+struct Encoding {
+    enum Type { INT8, INT16, FLOAT32 } type;
+    std::vector<Quantization> channels;
+    uint32_t stride; // This many elements in a row belong to one channel.
+
+    void store(int8_t *elements, size_t index, float value) const;
+    float load(const int8_t *elements, size_t index) const;
+};
+
 class Model : public Component, gossamer_base::Sink
 {
   public:
-    Model(const gs_backbone_t *network, Quantization in, Quantization out, gossamer_base::Input *input)
-        : network_(network), in_(in), out_(out), input_(input)
+    Model(const gs_backbone_t *network, Encoding in, Encoding out, gossamer_base::Input *input)
+        : network_(network), in_(std::move(in)), out_(std::move(out)), input_(input)
     {
     }
 
     // Called by the generated code. A window of `channels` sensors moves on by `step` rows.
     void set_rows(uint32_t channels, uint32_t step);
+    void set_pixel_range(float black, float white);
     void add_class(const char *name);
     void add_output(uint32_t index, sensor::Sensor *sensor);
     SUB_TEXT_SENSOR(guess)
@@ -57,7 +70,8 @@ class Model : public Component, gossamer_base::Sink
     void show(const std::vector<float> &outputs);
 
     const gs_backbone_t *network_;
-    Quantization in_, out_;
+    Encoding in_, out_;
+    std::optional<std::pair<float, float>> pixel_range_;
     gossamer_base::Input *input_;
     uint32_t channels_{0}, step_{0};
     std::vector<const char *> classes_;
@@ -66,7 +80,7 @@ class Model : public Component, gossamer_base::Sink
 
     gossamer_base::Jobs to_worker_;
     gossamer_base::Jobs to_loop_;
-    std::vector<int8_t> window_; // of the worker task; the oldest row first
+    std::vector<float> window_; // of the worker task; the oldest row first
 };
 
 } // namespace esphome::gossamer_model

@@ -1,0 +1,1 @@
+"""Write a model as an ESP-IDF component or an Arduino library, with an example that runs it."""

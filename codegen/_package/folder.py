@@ -1,0 +1,91 @@
+"""Write a package's folder without losing anything that the user put there or changed.
+
+The folder's manifest holds the SHA-256 of each file as it was written.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+from collections.abc import Callable, Mapping
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+from gossamer._system import system
+from gossamer.errors import GossamerError
+from gossamer.files import write_together
+from gossamer.formats import check_format
+
+MANIFEST: Final = ".gossamer-package.json"
+_FORMAT: Final = 1
+_LISTED_MOST: Final = 3
+
+
+def written_before(folder: Path, title: str) -> dict[str, str]:
+    """Return the hashes of this package's earlier export. Raises GossamerError if the folder holds other files."""
+    path = folder / MANIFEST
+    if not path.is_file():
+        if folder.exists() and not folder.is_dir():
+            raise GossamerError("is a file, not a folder", str(folder), "choose another --out")
+        if others := sorted(entry.name for entry in folder.glob("*") if not entry.name.startswith(".")):
+            listed = ", ".join(others[:_LISTED_MOST]) + (", ..." if len(others) > _LISTED_MOST else "")
+            what = f"holds other files ({listed}), so nothing was written"
+            raise GossamerError(what, str(folder), "a package needs a folder of its own; choose a new one with --out")
+        return {}
+    try:
+        manifest = json.loads(path.read_bytes())
+        check_format(manifest["format"], _FORMAT, path)
+        found, hashes = manifest["package"], dict(manifest["files"])
+    except (ValueError, KeyError, TypeError):
+        raise GossamerError("is damaged, so nothing was written", str(path), "choose another --out") from None
+    if found != title:
+        raise GossamerError(f"holds the {found}, so nothing was written", str(folder), "choose another --out")
+    return {name: digest for name, digest in hashes.items() if _is_inside(name)}
+
+
+def write_package(folder: Path, title: str, files: Mapping[str, bytes], note: Callable[[str], None]) -> list[Path]:
+    """Write or renew a package, and return its files. Raises GossamerError, and then writes nothing.
+
+    A changed example or description is kept. Changed sources stop the export, since they would not fit the others.
+    """
+    before = written_before(folder, title)
+    for name in files:
+        system.refuse_name(folder / name)
+    changed = [
+        name
+        for name in sorted({*files, *before})
+        if os.path.lexists(folder / name) and not _is_as_written(folder / name, before.get(name), files.get(name))
+    ]
+    if blocking := [name for name in changed if name.startswith("src/") or name not in before]:
+        what = "this is not what gossamer wrote there, so nothing was written"
+        where = ", ".join(str(folder / name) for name in blocking)
+        raise GossamerError(what, where, "move it away, or choose another --out")
+    new = {name: data for name, data in files.items() if name not in changed}
+    hashes = {name: _hash(data) for name, data in new.items()} | {name: before[name] for name in changed}
+    manifest = {"format": _FORMAT, "package": title, "files": dict(sorted(hashes.items()))}
+    for parent in {(folder / name).parent for name in new}:
+        parent.mkdir(parents=True, exist_ok=True)
+    write_together(folder, new | {MANIFEST: f"{json.dumps(manifest, indent=1)}\n".encode()})
+    for name in before.keys() - hashes.keys():
+        (folder / name).unlink(missing_ok=True)
+    for name in changed:
+        note(f"{folder / name} was changed, so it is kept; delete it to get a new one")
+    return [folder / name for name in new]
+
+
+def _is_inside(name: str) -> bool:
+    path = PurePosixPath(name)
+    return not path.is_absolute() and ".." not in path.parts and not {":", "\\"} & set(name)
+
+
+def _is_as_written(path: Path, digest: str | None, new: bytes | None) -> bool:
+    if not path.is_file():
+        return False
+    data = path.read_bytes()
+    forms = (data, data.replace(b"\r\n", b"\n"))  # git may have converted the line endings.
+    return any(form == new or _hash(form) == digest for form in forms)
+
+
+def _hash(data: bytes) -> str:
+    return hashlib.sha256(data).hexdigest()
