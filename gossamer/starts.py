@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._start_boards import choose_boards, write_boards
+from gossamer._start_ci import write_ci
 from gossamer._system import IS_WINDOWS, quoted, system
 from gossamer.errors import RunError, describe_ending
 from gossamer.files import bundled
@@ -27,6 +28,7 @@ class Start:
     In `commands`, what to do next, stand {file} for the experiment, {run} for the folder of its run, {folder}.
     `makes` is a program there that makes up data for it, and `prepares` one that runs before it.
     `board` is a folder of examples/start with the files that several starters share.
+    `thresholds` are the options with which a fleet's workflow judges `fleet try`.
     """
 
     about: str
@@ -36,8 +38,10 @@ class Start:
     makes: str | None = None
     prepares: str | None = None
     board: str | None = None
+    thresholds: str | None = None
 
 
+_EVENT_THRESHOLDS: Final = "--min-found 0.9 --max-false-alarms 1"
 _FLEET_COMMANDS: Final = (
     "gossamer fleet try {file}",
     "gossamer fleet replay {run}-try",
@@ -51,8 +55,16 @@ _SECOND_RUN: Final = (
 )
 
 
-def _starter(kind: str, about: str, prepares: str | None = None, makes: str | None = "make_traces.py") -> Start:
-    return Start(about, _FLEET_COMMANDS, file=f"{kind}.toml", makes=makes, prepares=prepares, board="xiao")
+def _starter(
+    kind: str,
+    about: str,
+    prepares: str | None = None,
+    makes: str | None = "make_traces.py",
+    thresholds: str = _EVENT_THRESHOLDS,
+) -> Start:
+    return Start(
+        about, _FLEET_COMMANDS, file=f"{kind}.toml", makes=makes, prepares=prepares, board="xiao", thresholds=thresholds
+    )
 
 
 STARTS: Final[Mapping[str, Start]] = {
@@ -71,9 +83,12 @@ STARTS: Final[Mapping[str, Start]] = {
         example="door",
         file="door.toml",
         makes="make_traces.py",
+        thresholds=_EVENT_THRESHOLDS,
     ),
     "words": _starter("words", "boards that learn spoken commands", makes=None),
-    "camera": _starter("camera", "boards that learn what they see", prepares="make_edges.py"),
+    "camera": _starter(
+        "camera", "boards that learn what they see", prepares="make_edges.py", thresholds="--min-accuracy 0.9"
+    ),
     "machine": _starter("machine", "boards that learn how a machine normally vibrates"),
     "meter": _starter("meter", "boards that learn from a power meter when a washing machine has finished"),
 }
@@ -102,6 +117,7 @@ def begin(folder: Path, kind: str, boards: Sequence[str] = ()) -> tuple[str, ...
     file.write_text(text.replace(f'name = "{start.example or kind}"', f'name = "{name}"', 1), "utf-8", newline="\n")
     if kinds:
         write_boards(file, kind, kinds)
+    write_ci(folder, start.file, start.thresholds)
     for program in filter(None, (start.prepares, start.makes)):
         if status := subprocess.run([sys.executable, folder / program], stdout=subprocess.DEVNULL).returncode:
             raise RunError(describe_ending(status), str(folder / program), "fix the cause, and run it again")
@@ -113,7 +129,10 @@ def begin(folder: Path, kind: str, boards: Sequence[str] = ()) -> tuple[str, ...
 def _add_board(source: Path, folder: Path) -> None:
     """Copy the shared files. Where a starter has a file of the same name, its text follows the shared one."""
     for path in filter(Path.is_file, source.rglob("*")):
+        if _made("", list(path.relative_to(source).parts)):
+            continue
         target = folder / path.relative_to(source)
+        target.parent.mkdir(exist_ok=True)
         target.write_bytes(path.read_bytes() + (target.read_bytes() if target.exists() else b""))
 
 

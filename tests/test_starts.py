@@ -54,7 +54,7 @@ def test_what_pip_compiled_stays_behind(tmp_path: Path) -> None:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(starts, "_EXAMPLES", examples)
         starts.begin(Path("mine"), "rules")
-    assert {path.name for path in Path("mine").iterdir()} == {"experiment.toml", "few_peers.py"}
+    assert Path("mine/few_peers.py").is_file() and not list(Path("mine").rglob("__pycache__"))
 
 
 @pytest.mark.parametrize(

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from gossamer._start_boards import board_notes
+from gossamer._start_ci import NO_ADDRESS, REQUIREMENTS
 from gossamer.files import bundled
 from gossamer.fleet import link_project
 from gossamer.starts import STARTS, begin
@@ -24,6 +25,8 @@ def new(folder: Path, kind: str, boards: Sequence[str] = ()) -> None:
         print(line)
     if STARTS[kind].board:
         print(f"{folder / 'README.md'} says how to flash and teach boards.")
+    if NO_ADDRESS in (folder / REQUIREMENTS).read_text("utf-8"):
+        print(f"For CI, replace {NO_ADDRESS} in {folder / REQUIREMENTS} with the URL of Gossamer's repository.")
     print("next:", *(f"  {command}" for command in commands), sep="\n")
 
 

@@ -42,7 +42,7 @@ set = { "link.loss" = 0.2 }
 """
 # These hold times, absolute paths, the system's name, a new key, MP3, or cycles, which need the ESP32-S3's compiler.
 OWN = (
-    *("run.json", "events.jsonl", "*.html", "*.log", "gossamer.cmake", "*.pyc"),
+    *("run.json", "events.jsonl", "*.html", "*.log", "gossamer.cmake", "requirements.txt", "*.pyc"),
     *("*.key", "key-fingerprint.txt", "identity*.bin"),
     *("state/*", "fit.json", "review.json"),
 )

@@ -1,0 +1,12 @@
+"""Run with `pytest`. Gossamer's docs/start/ci.md describes the fixture."""
+
+OUTPUTS = {}  # List the pins that are driven at the end, and whether each is high, as in {4: True}.
+
+
+def test_an_untaught_board_announces_the_end_of_a_wash(gossamer_fleet):
+    fleet = gossamer_fleet("meter.toml")
+    board = fleet.boards[-1]
+    for _, ended_s in board.truth("running")[1:]:
+        fleet.run_until(ended_s)
+        board.expect_log("the machine has finished", within_s=600)
+    assert board.pins == OUTPUTS, "other pins are driven than OUTPUTS lists"

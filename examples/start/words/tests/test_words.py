@@ -1,0 +1,14 @@
+"""Run with `pytest`. Gossamer's docs/start/ci.md describes the fixture."""
+
+OUTPUTS = {}  # List the pins that are driven after the first command; with the lamp of words.toml, {4: True}.
+
+
+def test_an_untaught_board_obeys_the_first_command(gossamer_fleet):
+    fleet = gossamer_fleet("words.toml")
+    board = fleet.boards[-1]
+    command = fleet.classes[0]
+    spoken_s, _ = board.truth(command)[-1]
+    fleet.run_until(spoken_s)
+    board.expect_class(command, within_s=3)
+    board.expect_log("heard word 1", within_s=1)
+    assert board.pins == OUTPUTS, "other pins are driven than OUTPUTS lists"

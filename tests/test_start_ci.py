@@ -1,0 +1,138 @@
+"""The jobs of each new project pass as they are written, and fail for the faults that they are there for."""
+
+import json
+import re
+import shlex
+import subprocess
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+import yaml
+
+from gossamer import _start_ci
+from gossamer.cli import main
+from gossamer.starts import STARTS
+from tests.messages import mentions
+from tests.test_pytest_plugin import run_pytest
+
+PAGE = Path(__file__).parents[1] / "docs/start/ci.md"
+
+
+@pytest.fixture
+def new(tmp_path, monkeypatch):
+    def begin(kind):
+        assert main(["new", str(tmp_path / "mine"), "--from", kind]) == 0
+        monkeypatch.chdir(tmp_path / "mine")
+
+    return begin
+
+
+def commands(job):
+    steps = yaml.safe_load(Path(".github/workflows/ci.yml").read_text())["jobs"][job]["steps"]
+    install, *others = (shlex.split(step["run"]) for step in steps if "run" in step)
+    assert install[:3] == ["pip", "install", "-r"] and Path(install[3]).is_file()
+    return others
+
+
+def run_tests_job():
+    ((program, *arguments),) = commands("tests")
+    assert program == "pytest"
+    return run_pytest(".", *arguments)
+
+
+def change(file, old, new):
+    text = Path(file).read_text()
+    assert old in text
+    Path(file).write_text(text.replace(old, new, 1))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "kind", [kind if kind in ("csv", "machine") else pytest.param(kind, marks=pytest.mark.slow) for kind in STARTS]
+)
+def test_the_jobs_pass(new, kind):
+    new(kind)
+    done = run_tests_job()
+    assert done.returncode == 0 and "1 passed" in done.stdout, done.stdout
+    if STARTS[kind].thresholds:
+        ((_, *arguments),) = commands("scores")
+        assert main(arguments) == 0 and Path("runs/scores.xml").is_file()
+    else:
+        simulate, manifest, build, compose, judge = commands("cluster")
+        assert main(simulate[1:]) == 0 and main(manifest[1:]) == 0
+        assert (
+            Path(build[-1], "Dockerfile").is_file()
+            and compose[-1] in yaml.safe_load(Path(compose[3]).read_text())["services"]
+        )
+        assert main(["run", "cluster/experiment.toml", "--out", "cluster/runs/run"]) == 0  # in the place of Docker
+        assert main(judge[1:]) == 0
+
+
+@pytest.mark.long
+def test_a_worse_accuracy_fails(new):
+    new("csv")
+    change("experiment.toml", "lr = 0.1", "lr = 0.0001")
+    done = run_tests_job()
+    assert done.returncode == 1 and mentions(done.stdout, "accuracy is", "below", "0.9")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("code", "cause"),
+    [
+        ("gpio_set_direction(5, GPIO_MODE_OUTPUT); gpio_set_level(5, 1);", ("other pins", "{5: True}")),
+        ("while (gpio_get_level(0)) {}", ("board 0", "task 'sense' never waits in on_window")),
+    ],
+)
+def test_a_wrong_pin_or_a_busy_loop_fails(new, code, cause):
+    new("machine")
+    change("main/main.c", '#include "esp_log.h"', '#include "driver/gpio.h"\n#include "esp_log.h"')
+    change("main/main.c", "    was_learning = is_learning;", f"    was_learning = is_learning; {code}")
+    done = run_tests_job()
+    assert done.returncode == 1 and mentions(done.stdout, *cause)
+
+
+def test_the_page_has_the_same_commands_for_gitlab(new):
+    new("words")
+    (text,) = re.findall(r"```yaml\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL)
+    _, *script = yaml.safe_load(text)["test"]["script"]
+    assert [shlex.split(line) for line in script] == commands("tests") + commands("scores")
+
+
+def installed_from(monkeypatch, origin):
+    record = SimpleNamespace(read_text=lambda name: origin and json.dumps(origin))
+    monkeypatch.setattr(_start_ci.metadata, "distribution", lambda name: record)
+
+
+@pytest.mark.parametrize(
+    ("url", "kind", "source"),
+    [
+        ("https://me:secret@example.org/g.git", "vcs_info", "git+https://example.org/g.git@abc"),
+        ("ssh://git@example.org:22/a/g.git", "vcs_info", "git+https://example.org/a/g.git@abc"),
+        ("https://example.org/g.whl?token=secret", "archive_info", "https://example.org/g.whl"),
+        ("file:///nowhere/g.whl", "archive_info", None),
+        ("file:///nowhere", "dir_info", None),
+        (None, None, None),
+    ],
+)
+def test_the_job_installs_from_where_this_gossamer_came(new, monkeypatch, capsys, url, kind, source):
+    installed_from(monkeypatch, url and {"url": url, kind: {"commit_id": "abc"}})
+    new("digits")
+    assert Path("requirements.txt").read_text().split()[2] == (source or "git+ADDRESS-OF-GOSSAMER")
+    assert ("ADDRESS-OF-GOSSAMER" in capsys.readouterr().out) == (source is None)
+
+
+def test_a_clone_stands_for_its_origin_at_the_last_commit_that_is_there(new, tmp_path, monkeypatch):
+    def git(*words):
+        identity = ["-c", "user.name=test", "-c", "user.email=test@example.org"]
+        return subprocess.check_output(["git", *identity, *words], cwd=tmp_path, text=True).strip()
+
+    git("init", "-q")
+    git("remote", "add", "origin", "git@example.org:a/g.git")
+    git("commit", "-q", "--allow-empty", "-m", "pushed")
+    git("update-ref", "refs/remotes/origin/HEAD", pushed := git("rev-parse", "HEAD"))
+    git("commit", "-q", "--allow-empty", "-m", "only here")
+    installed_from(monkeypatch, {"url": tmp_path.as_uri(), "dir_info": {"editable": True}})
+    new("digits")
+    assert Path("requirements.txt").read_text().split()[2] == f"git+https://example.org/a/g.git@{pushed}"
