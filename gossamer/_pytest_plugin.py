@@ -16,6 +16,16 @@ if TYPE_CHECKING:
     from gossamer.record import Run
 
 
+def pytest_addhooks(pluginmanager: pytest.PytestPluginManager) -> None:
+    """Withdraw Gossamer's packages from those whose assertions pytest rewrites, for which it has no public way.
+
+    pytest marks every top-level package of a plug-in's distribution. That would compile hundreds of modules again in
+    each new environment, and would include a project's own package named `models`.
+    """
+    marked: set[str] = getattr(getattr(pluginmanager, "rewrite_hook", None), "_must_rewrite", set())
+    marked -= {"gossamer", "codegen", "hil", "models", "twin_emu", "twin_sim"}
+
+
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Declare where the fixtures run."""
     group = parser.getgroup("gossamer")

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 import tomllib
+import wave
 from pathlib import Path
 
 import numpy as np
@@ -15,6 +16,8 @@ import pytest
 import gossamer as gs
 from gossamer._pytest_plugin import _gossamer_bench, gossamer_fleet, gossamer_run  # noqa: F401
 from gossamer.cli import main
+from gossamer.experiment import load_fleet
+from gossamer.fleet._building.voices import synthetic_traces
 from tests.fleet.sensors import RATE_HZ, write_fleet
 from tests.messages import mentions
 
@@ -191,3 +194,59 @@ def test_try_fleet_gives_the_figures_of_the_command(project, tmp_path, capsys):
     assert (result.found, result.false_alarms_per_hour) == (printed["found"], printed["false_alarms_per_hour"])
     assert result.found == 1 and result.folder == tmp_path / "a" and result.fleet.own.keep == 50
     assert gs.judge(result, min_found=1) and "board" in str(result)
+
+
+@pytest.mark.long
+def test_a_projects_own_models_are_not_rewritten(tmp_path):
+    info = tmp_path / "installed-1.dist-info"  # This is how a wheel's plug-in looks to pytest.
+    info.mkdir()
+    (info / "METADATA").write_text("Name: installed\nVersion: 1\n")
+    (info / "entry_points.txt").write_text("[pytest11]\ngossamer = gossamer._pytest_plugin\n")
+    (info / "RECORD").write_text("models/__init__.py,,\n")
+    (tmp_path / "models").mkdir()
+    (tmp_path / "models/__init__.py").touch()
+    (tmp_path / "test_a.py").write_text(
+        "import models\ndef test_a(): assert 'pytest' not in repr(type(models.__loader__))"
+    )
+    done = subprocess.run([sys.executable, "-m", "pytest", "-q"], cwd=tmp_path, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout
+
+
+@pytest.mark.slow
+def test_a_word_that_is_shorter_than_a_window_switches_an_action(gossamer_fleet, tmp_path):  # noqa: F811
+    assert main(["new", str(tmp_path / "w"), "--from", "words"]) == 0
+    file = tmp_path / "w/words.toml"
+    with synthetic_traces(load_fleet(file, ())) as traces:
+        track = sorted(path for path in traces.glob("*.txt") if ".told" not in path.name)[-1]
+        spans = (line.split("\t") for line in track.read_text().splitlines())
+        begin_s, end_s = next((float(a), float(b)) for a, b, name in spans if name == "lights on")
+        with wave.open(str(track.with_suffix(".wav"))) as source, wave.open(str(tmp_path / "on.wav"), "wb") as clip:
+            clip.setparams(source.getparams())
+            source.setpos(round(source.getframerate() * begin_s))
+            clip.writeframes(source.readframes(round(source.getframerate() * (end_s - begin_s))))
+    fleet = gossamer_fleet(file, "here", boards=2, set={"fleet.actions": [{"pin": 4, "on": "lights on"}]})
+    board, other = fleet.boards
+    board.power_off()
+    board.power_on()
+    board.play(tmp_path / "on.wav")
+    board.expect_class("lights on", within_s=5)
+    board.expect_pin(4, high=True, within_s=1)
+    assert other.pins == {4: False}
+
+
+@pytest.mark.slow
+def test_pictures_are_taught_with_the_button(gossamer_fleet, tmp_path):  # noqa: F811
+    assert main(["new", str(tmp_path / "c"), "--from", "camera"]) == 0
+    fleet = gossamer_fleet(tmp_path / "c/camera.toml", "here", boards=2)
+    teacher, pupil = fleet.boards
+    folder = sorted(path.parent for path in tmp_path.glob("c/traces/*/pictures.csv"))[0]
+    rows = [line.split(",") for line in (folder / "pictures.csv").read_text().splitlines()]
+    pictures = {truth: folder / name for _, name, _, truth in rows}
+    for presses, name in enumerate(fleet.classes, 1):
+        teacher.play(pictures[name])
+        teacher.press(presses)
+        teacher.expect_log("controls: done", within_s=8)
+    fleet.run(10)
+    for name in "ball", "cup":
+        pupil.play(pictures[name])
+        pupil.expect_class(name, within_s=3)

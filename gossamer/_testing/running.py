@@ -74,6 +74,7 @@ class RunningBoard:
         self._board = self._air.boards[number]
         self._history = clock.histories[number]
         self._has_power = True
+        self._started_ms = 0
         self._button_free_ms = 0
 
     def __repr__(self) -> str:
@@ -100,7 +101,8 @@ class RunningBoard:
     def play(self, recording: str | Path) -> None:
         """Replace what the sensor reads from now on by a trace, a sound, or a picture that is in view for 10 s."""
         __tracebackhide__ = True
-        self._air.play(self._board, read_played(self._fleet, self._locate(recording), self._clock.ms))
+        trace = read_played(self._fleet, self._locate(recording), self._clock.ms, self._started_ms)
+        self._air.play(self._board, trace)
         self._acted(f"plays {recording}")
 
     def press(self, times: int = 1, *, hold_s: float = 0.1, pin: int = 0) -> None:
@@ -127,6 +129,7 @@ class RunningBoard:
         """Start the board again, unless it has power. Its trace has gone on meanwhile."""
         if not self._has_power:
             self._air.start(self._board)
+            self._started_ms = self._clock.ms
         self._has_power = True
         self._acted("restores the power")
 

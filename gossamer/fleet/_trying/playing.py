@@ -29,9 +29,14 @@ def idle_trace(name: str, like: Trace) -> Trace:
     return replace(trace_of(name, blank_rows(1, like.readings.shape[1])), block=like.block)
 
 
-def read_played(fleet: Fleet, path: Path, from_ms: int) -> Trace:
-    """Return a trace, a sound or a single picture as a trace that begins at a time. Raises RunError."""
+def read_played(fleet: Fleet, path: Path, from_ms: int, started_ms: int) -> Trace:
+    """Return a trace, a sound or a single picture as a trace that begins at a time. Raises RunError.
+
+    Pictures keep the pace of a camera that runs since `started_ms`, because applications time their labels by it.
+    """
     front = fleet.own.front
+    if front.picture:
+        from_ms += (started_ms - from_ms) % max(1, 1000 // front.rate_hz)
     if not path.exists():
         raise RunError("does not exist", str(path), "name a recording of the fleet's sensor")
     if front.picture and not is_media(path):
