@@ -11,9 +11,11 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.air import Channel
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import (
     BOX_FORMATS,
+    COSTS_CORRECTED,
     FREE_CORRECTED,
     READING,
     DataSection,
@@ -96,11 +98,22 @@ def prepare(experiment: Experiment, dataset: Dataset | None = None, reading: int
 
     Raises: ExperimentError, which names everything in which data and experiment do not fit.
     """
+    if reading >= COSTS_CORRECTED:
+        _check_throughput(Channel.of(experiment.radio))
     dealt = deal(experiment, dataset, reading)
     job = job_of(experiment, dealt, reading)
     if experiment.experiment.pace == "free" and not all(placement.fits for placement in job.placements.values()):
         return job_of(experiment.with_lockstep_buffers(), dealt, reading)  # the run warns if messages are dropped
     return job
+
+
+def _check_throughput(channel: Channel) -> None:
+    """Refuse an impossible throughput. Loading accepts it, because earlier runs that have one must still open."""
+    if not channel.is_possible:
+        radio = channel.options
+        what = f"is {radio.throughput_kbps:g}, but {radio.rate_kbps} kbit/s can carry at most {channel.most_kbps}"
+        mend = "lower it, or give the bit rate of your measurement as radio.rate_kbps"
+        raise ExperimentError([Problem("", "radio.throughput_kbps", what, mend)])
 
 
 def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:

@@ -113,7 +113,8 @@ def test_a_sleeping_node_pays_for_its_radio_only_during_the_exchange(tmp_path: P
     cost = cost_of(pair(tmp_path, time={"round_every_s": 60.0}, energy={"wait": "sleep"}, link={"delay_ms": 50.0}))
     asleep_s = 60 - MESSAGE_S - 0.05 - FLASH_S
     coulombs = {"sending": 0.3 * MESSAGE_S, "listening": 0.005, "flash": 0.05 * FLASH_S, "waiting": 0.001 * asleep_s}
-    assert cost.seconds == pytest.approx(180)
+    assert cost.seconds == pytest.approx(180 - asleep_s), "the run ends with its last round, not with a pause"
+    coulombs["waiting"] *= 2 / 3
     assert per_round(cost) == pytest.approx({"computing": 0} | {k: 3.0 * v for k, v in coulombs.items()}, abs=1e-8)
 
 
@@ -337,13 +338,19 @@ def test_a_run_outlives_all_its_batteries(tmp_path: Path, capsys: pytest.Capture
     found = run_json(capsys, pair(tmp_path, energy={"battery_mah": ROUND_MAH / 2}))
     assert found["exit_code"] == 0 and found["modelled"]["empty_after"] == {"0": 1, "1": 1}
     assert found["modelled_seconds"] == pytest.approx(MESSAGE_S + FLASH_S)
+    assert found["joules"] == pytest.approx(ROUND_MAH * 3.6 * 3.0), "two batteries of half a round"
+    assert "Charge of the batteries" in (tmp_path / "run" / "report.html").read_text()
 
 
 def test_the_clock_stops_with_the_last_battery(tmp_path: Path) -> None:
     # A minute of listening at 100 mA takes 1.67 mAh.
     file = pair(tmp_path, experiment={"rounds": 4}, time={"round_every_s": 60.0}, energy={"battery_mah": [1, 3]})
     cost = cost_of(file)
-    assert cost.empty_after == {0: 1, 1: 2} and cost.elapsed_s == pytest.approx([60, 120, 120, 120])
+    round_s = MESSAGE_S + FLASH_S
+    last_s = 2 * round_s + (3 - 2 * ROUND_MAH) * 3600 / 100
+    assert cost.empty_after == {0: 1, 1: 2} and cost.elapsed_s == pytest.approx([round_s, 60 + round_s, last_s, last_s])
+    assert cost.spent_j[-1].tolist() == pytest.approx([1 * 3.6 * 3.0, 3 * 3.6 * 3.0]), "no more than the batteries hold"
+    assert sum(cost.joules_by_cause.values()) == pytest.approx(cost.spent_j[-1])
 
 
 @pytest.mark.long
@@ -436,6 +443,61 @@ def test_a_target_that_was_reached_and_lost_again(tmp_path: Path, capsys: pytest
         assert main(["run", str(file), "--out", str(tmp_path / "run"), "--resume", "--target", str(target)]) == code
         (line,) = (line for line in capsys.readouterr().out.splitlines() if "reached after" in line)
         assert mentions(line, f"{means[-1]:.4f}", "--target") == bool(code)
+
+
+def test_a_pause_is_not_billed_to_a_target_that_was_reached_before_it(tmp_path: Path) -> None:
+    cost = cost_of(pair(tmp_path, time={"round_every_s": 3600.0}))
+    round_s, round_j = MESSAGE_S + FLASH_S, 2 * ROUND_MAH * 3.6 * 3.0
+    assert cost.after(1) == pytest.approx((round_s, round_j))
+    assert cost.after(2) == pytest.approx((3600 + round_s, 2 * round_j + 2 * 0.1 * 3.0 * (3600 - round_s)))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("pace", ["lockstep", "free"])
+def test_a_lost_frame_has_used_all_its_retries(pace: str, tmp_path: Path) -> None:
+    file = pair(tmp_path, experiment={"pace": pace}, radio={"kind": "esp_now"}, time={"checkpoint_every": 0})
+    clear, weak = cost_of(file), cost_of(file, "link.loss=1")
+    assert weak.airtime_s == pytest.approx(8 * clear.airtime_s)
+    assert weak.seconds == pytest.approx(8 * clear.seconds, rel=1e-6 if pace == "lockstep" else 0.2)
+
+
+@pytest.mark.long
+def test_free_running_nodes_spend_no_more_than_their_batteries_hold(tmp_path: Path) -> None:
+    file = pair(tmp_path, experiment={"pace": "free"}, energy={"battery_mah": ROUND_MAH / 10})
+    run = gs.run(file, out=tmp_path / "run", show=False)
+    assert run.cost and run.cost.spent_j[-1].tolist() == pytest.approx([ROUND_MAH / 10 * 3.6 * 3.0] * 2)
+    verdict = gs.judge(run, max_joules=1000)
+    assert verdict.exit_code == 4 and mentions(verdict.failures, "--max-joules", "batteries")
+
+
+@pytest.mark.long
+def test_a_throughput_needs_a_bit_rate_that_carries_it(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    file = pair(tmp_path, radio={"kind": "esp_now"})
+    # A fragment of 250 bytes takes 192 us, 293 bytes at 1 Mbit/s and a gap of 50 us: 773 kbit/s.
+    assert gs.check(file, set={"radio.throughput_kbps": 773})
+    with pytest.raises(ExperimentError, match=r"radio\.throughput_kbps.*774.*773.*radio\.rate_kbps"):
+        gs.check(file, set={"radio.throughput_kbps": 774})
+    faster = {"radio.throughput_kbps": 2800, "radio.rate_kbps": 11_000}
+    gs.run(file, set=faster, out=tmp_path / "run", show=False)
+    cost = gs.load(tmp_path / "run").cost
+    assert cost and cost.airtime_s.sum() < cost.seconds and not cost.needs_several_radios
+    for kbps, code in ((214, 0), (2800, 2)):  # The second finds the trial of the first in the cache.
+        text = f'[study]\nname = "s"\nexperiment = "small.toml"\nseeds = 1\n[grid]\n"radio.throughput_kbps" = [{kbps}]'
+        (tmp_path / "study.toml").write_text(text)
+        assert main(["study", str(tmp_path / "study.toml"), "--out", str(tmp_path / "s"), "--jobs", "1"]) == code
+    assert "at most 773" in capfd.readouterr().err
+
+
+@pytest.mark.long
+def test_an_earlier_run_keeps_its_figures_and_is_warned_about(tmp_path: Path) -> None:
+    file, folder = pair(tmp_path, radio={"kind": "esp_now"}, time={"round_every_s": 60.0}), tmp_path / "run"
+    info = gs.run(file, out=folder, show=False).info
+    (folder / "run.json").write_text(json.dumps({**info, "reading": 3}))
+    recorded = folder / "experiment.toml"
+    recorded.write_text(recorded.read_text().replace('kind = "esp_now"', 'kind = "esp_now"\nthroughput_kbps = 2800.0'))
+    run = gs.run(recorded, out=folder, resume=True, show=False)
+    assert run.cost and run.cost.elapsed_s.tolist() == [60, 120, 180]
+    assert mentions(run.warnings, "pause", "radio.throughput_kbps", "--out")
 
 
 def test_a_period_that_rounds_overrun_is_named(tmp_path: Path) -> None:

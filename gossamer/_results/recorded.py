@@ -192,7 +192,8 @@ class Recorded:
         if workload is None or not self.rounds or self.in_real_time:
             return None
         at_s = self.at_s if self.experiment.experiment.pace == "free" else None
-        return cost_of(self.experiment, workload, Counts.of(self.columns, self.extra, workload, at_s))
+        counts = Counts.of(self.columns, self.extra, workload, at_s)
+        return cost_of(self.experiment, workload, counts, self.info.get("reading", 1))
 
     def rounds_to(self, target: float) -> int | None:
         """Return the number of rounds after which the nodes' mean score first reached a target; None if it never did.

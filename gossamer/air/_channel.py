@@ -64,10 +64,22 @@ class Channel:
         if options.kind is None:
             return cls(options)
         protocol = _PROTOCOLS[options.kind]
-        ideal = cls(options.model_copy(update=_TIMINGS[options.kind]), protocol)
+        own_rate = {"rate_kbps": options.rate_kbps} if options.has_own_rate else {}
+        ideal = cls(options.model_copy(update=_TIMINGS[options.kind] | own_rate), protocol)
         packet_s = ideal.transmit_s(protocol.room_bytes) + ideal._access_s + protocol.ack_us / 1e6
         ideal_kbps = 8 * (protocol.room_bytes + protocol.own_bytes) / packet_s / 1000
         return replace(ideal, stretch=ideal_kbps / (options.throughput_kbps or protocol.measured_kbps))
+
+    @property
+    def most_kbps(self) -> int:
+        """The throughput of full packets that follow each other without backoff or acknowledgement."""
+        packet_s = self.transmit_s(self.protocol.room_bytes) + self.options.gap_us / 1e6
+        return int(8 * (self.protocol.room_bytes + self.protocol.own_bytes) / packet_s / 1000)
+
+    @property
+    def is_possible(self) -> bool:
+        """Whether the bit rate can carry `radio.throughput_kbps`."""
+        return self.options.throughput_kbps is None or self.options.throughput_kbps <= self.most_kbps
 
     def direct(self) -> Self:
         """Return the channel for frames to and from a server behind the access point, which cross it once."""

@@ -41,7 +41,10 @@ class Radio:
     silence lasts, and sends. It notices another's carrier after one slot: who begins within the same slot collides.
     """
 
-    def __init__(self, experiment: Experiment, shaper: LinkModel, presence: Presence) -> None:
+    def __init__(
+        self, experiment: Experiment, shaper: LinkModel, presence: Presence, retries_losses: bool = True
+    ) -> None:
+        self._retries_losses = retries_losses  # Earlier runs gave up a frame that [link] dropped at once.
         self._channel = Channel.of(experiment.radio)
         head, self._options = experiment.experiment, self._channel.options
         nodes = head.nodes
@@ -180,12 +183,13 @@ class Radio:
         trouble = sending.trouble
         if trouble is None and not self._presence.awake(sending.to, now_ns / 1e9):
             trouble = "asleep"
-        if trouble is not None and self._tries[node] < self._options.retries:
+        copies = [] if trouble else self._links.fate(self._queues[node][0])
+        has_failed = trouble is not None or (self._retries_losses and not copies)
+        if has_failed and self._tries[node] < self._options.retries:
             self._count["repeated"] += 1
             self._contend(node, now_ns, self._tries[node] + 1)
             return
         frame = self._queues[node].popleft()
-        copies = [] if trouble else self._links.fate(frame)
         self._count[trouble or ("arrived" if copies else "lost")] += 1
         if copies:
             self._arrived.extend((sending.to, copy) for copy in copies)

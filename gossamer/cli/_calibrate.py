@@ -20,6 +20,7 @@ from gossamer.spec.constants import PHASES
 from gossamer.timing import STANDARD, Costs, Table, board_table, memory_wait_s
 
 _HINT: Final = "pass the ratio in the last line to --cycles-per-instruction"
+_TOLERANCE: Final = 0.1  # The relative error of a whole round that a current table can have.
 _SMALL: Final = 1000  # instructions: of less no ratio is told
 
 
@@ -47,10 +48,11 @@ def show(request: Request, measure: bool) -> None:
         return
     measured = None
     if measure:
-        if not _calibrating.is_current(table):
-            what = "a different firmware, compiler or emulator"
-            note(f"the cost table was measured with {what}; `gossamer board calibrate --fit` makes a current one")
         measured = _calibrating.emulated(job, numbers)
+        # Nearly every release changes the firmware's hash, so that alone says nothing about the table.
+        if (error := abs(predicted.sum() / measured.sum() - 1)) > _TOLERANCE and not _calibrating.is_current(table):
+            what = f"is off by {error:.0%}, and was measured with a different firmware, compiler or emulator"
+            note(f"the cost table {what}; `gossamer board calibrate --fit` makes a current one")
     print(f"{'phase':<10}{'predicted':>15}{'ms':>10}" + (f"{'measured':>15}{'ratio':>8}" if measure else ""))
     for name, expected, found in _rows(predicted, measured):
         time_ms = expected * request.cycles_per_instruction / request.clock_mhz / 1000

@@ -8,9 +8,11 @@ from gossamer.experiment._assumptions import assumed_by, broken_assumptions
 from gossamer.experiment._boards import MIB, MODULES, BoardGroup, BoardsSection, Profile
 from gossamer.experiment._data import (
     CLASS_PARTITIONS,
+    COSTS_CORRECTED,
     FREE_CORRECTED,
     METHODS_CORRECTED,
     READING,
+    VIRTUAL_CHECKED,
     WHITE_BACKGROUND,
     DataSection,
     digest,

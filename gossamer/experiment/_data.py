@@ -35,9 +35,11 @@ CLASS_PARTITIONS: Final = ("dirichlet", "labels", "shards")
 
 _CIFAR_PAGE: Final = "https://www.cs.toronto.edu/~kriz/cifar.html"
 _NAMED: Final = 6  # files, at most
-READING: Final = 3  # how an experiment and its files are read; a run notes it, and goes on as it began
+READING: Final = 4  # how an experiment and its files are read; a run notes it, and goes on as it began
 FREE_CORRECTED: Final = 3  # from this reading on, free-running senders wait for their links, and dpsgd is convex
 METHODS_CORRECTED: Final = 3  # from this reading on, the shipped methods are free of what `_results/corrected.py` lists
+COSTS_CORRECTED: Final = 4  # from this reading on, the cost model is free of the faults in `timing/_earlier.py`
+VIRTUAL_CHECKED: Final = 4  # from this reading on, virtual boards refuse what does not fit real ones
 WHITE_BACKGROUND: Final = 3  # from this reading on, the transparent parts of pictures are white
 
 _TABLE: Final = frozenset({"label", "features", "classes", "split", "scaling"})

@@ -32,13 +32,14 @@ class RadioSection(Section):
     """Turns the radio model on, with the frames and the timing of ESP-NOW, or of Wi-Fi through an access point."""
     throughput_kbps: Annotated[float, Field(ge=1, le=1e7)] | None = None
     """With `kind`: the throughput of a single sender in kbit/s. The defaults are Espressif's measurements in the open
-    air: 214 for ESP-NOW and 20,000 for Wi-Fi."""
+    air: 214 for ESP-NOW and 20,000 for Wi-Fi. More than the bit rate can carry is refused."""
     range_m: Metres | None = None
     """Distance in metres within which a frame can be received. Setting it turns the radio model on."""
     sense_m: Metres | None = None
     """Distance within which a sender is sensed and interferes with other frames. The default is `range_m`."""
     rate_kbps: Annotated[int, Field(ge=1, le=10_000_000)] = 1000
-    """Bit rate of the channel in kbit/s."""
+    """Bit rate of the channel in kbit/s. With `kind`, the default is the protocol's, and another needs
+    `throughput_kbps`."""
     preamble_us: Microseconds = 192
     """Length of the preamble of every frame in microseconds."""
     gap_us: Microseconds = 50
@@ -59,8 +60,13 @@ class RadioSection(Section):
         if not self.on:
             return tuple(name for name in type(self).model_fields if name not in ("range_m", "kind"))
         if self.kind is not None:
-            return SET_BY_KIND
+            return tuple(name for name in SET_BY_KIND if name != "rate_kbps" or not self.has_own_rate)
         return () if self.retries else ("window_max",)
+
+    @property
+    def has_own_rate(self) -> bool:
+        """Whether `rate_kbps` is not the default, and so replaces the bit rate of a `kind`."""
+        return bool(self.rate_kbps != RadioSection.model_fields["rate_kbps"].default)
 
     @property
     def on(self) -> bool:

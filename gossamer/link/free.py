@@ -13,7 +13,7 @@ from gossamer.air.medium import AlwaysThere, Links, Medium, Presence
 from gossamer.air.radio import Radio
 from gossamer.air.shaping import LinkModel
 from gossamer.errors import GossamerError, NodeLostError, RunError
-from gossamer.experiment import FREE_CORRECTED, Experiment
+from gossamer.experiment import COSTS_CORRECTED, FREE_CORRECTED, Experiment
 from gossamer.job import Job
 from gossamer.link.coordinator import Coordinator
 from gossamer.link.dialogue import Patience, Say, Transport, say_nothing
@@ -41,7 +41,7 @@ def medium_of(job: Job, presence: Presence | None = None) -> Medium:
     """Return what carries an experiment's data: a radio, or links."""
     model, presence = LinkModel(job.plan), presence or AlwaysThere()
     if job.experiment.radio.on:
-        return Radio(job.experiment, model, presence)
+        return Radio(job.experiment, model, presence, retries_losses=job.reading >= COSTS_CORRECTED)
     return Links(model, presence, senders_wait=job.reading >= FREE_CORRECTED)
 
 

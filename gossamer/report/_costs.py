@@ -19,7 +19,7 @@ from gossamer.report._markup import grid
 from gossamer.report._numbers import score_writer
 from gossamer.report._tally import Tally
 from gossamer.spec import Metric
-from gossamer.timing import Cost
+from gossamer.timing import Cost, capacities_j
 
 MODELLED: Final = "Modelled for the ESP32-S3, not measured."
 _SEVERAL_RADIOS: Final = (
@@ -84,7 +84,18 @@ def cost_section(tallies: Sequence[Tally], points: int) -> str:
         listed = np.sort(np.argsort(-cost.spent_j[-1], kind="stable")[:_NODES_LISTED]).tolist()
         note = "By node." if len(listed) == len(cost.mean_ma) else f"The {len(listed)} nodes that spend the most."
         tables += _table(note, "node", {str(node): _figures(cost, [node]) for node in listed})
-    return f"<h2>Time and energy (modelled)</h2>{grid(cost_charts(metric, by_seconds, by_joules))}{tables}"
+    charts = [*cost_charts(metric, by_seconds, by_joules), _charge_chart(priced, points)]
+    return f"<h2>Time and energy (modelled)</h2>{grid(charts)}{tables}"
+
+
+def _charge_chart(priced: Sequence[tuple[int, Tally, Cost]], points: int) -> str:
+    """Return the chart of the charge that is left after each round; nothing without batteries."""
+    series = []
+    for number, tally, cost in priced:
+        if tally.run.experiment.energy.battery_mah is not None:
+            left = np.maximum(1 - cost.spent_j / capacities_j(tally.run.experiment), 0)
+            series.append(Series.of(tally.name, number % COLORS, left, points))
+    return measured_chart("Charge of the batteries", MODELLED, series, lambda share: f"{share:.0%}")
 
 
 def cost_lines(cost: Cost) -> list[str]:

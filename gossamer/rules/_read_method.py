@@ -105,6 +105,10 @@ class MethodReader:
                 self.wrong(n, "does nothing", "assign it to a name, or delete it")
             case ast.Assign(targets=[ast.Tuple() | ast.List()]) | ast.Assign(targets=[_, _, *_]):
                 self.wrong(n, "assigns several names at once", "write one assignment per line")
+                for name in ast.walk(n):  # Declare them, so that their uses are not reported too.
+                    if isinstance(name, ast.Name) and isinstance(name.ctx, ast.Store):
+                        self._types.setdefault(name.id, "?")
+                        self._since.setdefault(name.id, None)
             case ast.Assign(targets=[target], value=value):
                 return (self._assign(n, target, self._expr(value)),)
             case ast.AnnAssign(target=target, annotation=annotation, value=ast.expr() as value):

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from gossamer._system import IS_WINDOWS, quoted, system
 from gossamer.errors import GossamerError, RunError, need_linux
-from gossamer.experiment import Experiment
+from gossamer.experiment import VIRTUAL_CHECKED, Experiment
 from gossamer.hil import HilPlace, Port
 from gossamer.job import Job
 from gossamer.place import Place, Tell
@@ -85,6 +85,8 @@ def open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: Ca
     if request.virtual:
         from gossamer.twin_emu import VirtualBench
 
+        if job.reading >= VIRTUAL_CHECKED:  # Earlier versions began such runs, which can still be finished.
+            check_fits(job)
         return HilPlace(job, folder, VirtualBench(request.virtual, folder / "state" / "boards"), tell=tell)
     from gossamer.hil.usb import UsbBench
 
@@ -110,6 +112,7 @@ def check_fits(job: Job) -> None:
 
     image = esp32s3.build_node(job.experiment.hil.clock_mhz, rules=rules_sources(job))
     check_ram(job, image, ram_parts(job, image))
+    esp32s3.check_experiment(image, job.image)
 
 
 def wanted_boards(request: BenchRequest) -> Mapping[int, str]:
@@ -168,5 +171,5 @@ def check_ram(job: Job, image: Image, parts: Mapping[str, int]) -> None:
         what = f"a node needs {missing:,} bytes more than the ESP32-S3 has for data"
         mend = "choose a smaller model, batch, shard or FIFO: `gossamer experiment size` shows the breakdown"
         if job.placements:
-            mend = "the bare firmware uses neither PSRAM nor samples in flash; build with --target esp_idf"
+            mend = "the bare firmware has no PSRAM or samples in flash; build with --target esp_idf, or run --on emu"
         raise ToolchainError(what, job.experiment.experiment.name, mend)

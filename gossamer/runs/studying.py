@@ -10,8 +10,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from gossamer._measuring.place import callbacks_of, measured
+from gossamer.air import Channel
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError, close_it
-from gossamer.experiment import BOX_FORMATS, WHITE_BACKGROUND, Experiment, idle_options, rules_warnings
+from gossamer.experiment import BOX_FORMATS, COSTS_CORRECTED, WHITE_BACKGROUND, Experiment, idle_options, rules_warnings
 from gossamer.place import tell_nobody
 from gossamer.processors import processors
 from gossamer.report import write_page
@@ -90,6 +91,10 @@ def run_study(request: StudyRequest, watcher: Watcher) -> StudyEnding:
 def _known(study: Study, cache: Cache, watcher: Watcher) -> list[Outcome | None]:
     """Load what was found before, except by versions that read the trial's pictures wrongly."""
     outcomes = [cache.load(trial) for trial in study.trials]
+    for number, (trial, outcome) in enumerate(zip(study.trials, outcomes, strict=True)):
+        # The radio is no part of a lockstep trial's digest, so a cached one would escape the refusal.
+        if outcome and outcome.reading >= COSTS_CORRECTED and not Channel.of(trial.experiment.radio).is_possible:
+            outcomes[number] = None
     is_affected: dict[object, bool] = {}  # by the samples, which are read only once
     for number, (trial, outcome) in enumerate(zip(study.trials, outcomes, strict=True)):
         data = trial.experiment.data

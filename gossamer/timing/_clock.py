@@ -11,11 +11,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._flash_chip import CHECKPOINT_HEAD_BYTES, PAGE_BYTES, PAGE_PROGRAM_US, SECTOR_BYTES, SECTOR_ERASE_US
-from gossamer.experiment import Experiment
+from gossamer.experiment import COSTS_CORRECTED, READING, Experiment
 from gossamer.spec.constants import PolicyKind
 from gossamer.streams import EnvironmentStream, between, fractions
 from gossamer.timing._links import SeparateLinks
-from gossamer.timing._network import Counts, SharedChannel
+from gossamer.timing._network import Counts, Exchange, SharedChannel
 from gossamer.timing._power import Currents
 from gossamer.timing._workload import Workload
 
@@ -37,6 +37,8 @@ class Rounds:
     airtime_s: F64
     checkpoints: NDArray[np.bool_]
     joules: dict[str, F64]  # by cause
+    pause_s: F64  # The part of the duration that follows the round's work, until `time.round_every_s` is over.
+    pause_joules: dict[str, F64]  # The part of `joules` that is spent in it.
 
     @property
     def all_joules(self) -> F64:
@@ -47,11 +49,14 @@ class Rounds:
 class Clock:
     """Price the rounds of an experiment."""
 
-    def __init__(self, experiment: Experiment, workload: Workload) -> None:
+    def __init__(self, experiment: Experiment, workload: Workload, reading: int = READING) -> None:
         self._experiment = experiment
         self._work = workload
         self._currents = Currents.of(experiment)
-        self.network = SharedChannel(experiment) if experiment.radio.on else SeparateLinks(experiment, workload)
+        retries_losses = reading >= COSTS_CORRECTED
+        self.network = (
+            SharedChannel(experiment, retries_losses) if experiment.radio.on else SeparateLinks(experiment, workload)
+        )
         self._cycle_s = slowness(experiment) / (experiment.time.clock_mhz * 1e6)
         self._slowdowns = experiment.slowdowns()
         written_bytes = CHECKPOINT_HEAD_BYTES + workload.checkpoint_bytes
@@ -80,12 +85,29 @@ class Clock:
         if counts.at_s is not None:
             virtual_s = slowed * self._virtual_s(numbers, steps) + waits_s
             duration_s, radio_s = self._free_running(counts, before_s + after_s + flash_s - virtual_s)
+            joules = self._joules(duration_s, radio_s, computing_s, flash_s, exchange)
+            busy_s, busy_joules = duration_s, joules
         else:
             heard_s = exchange.end_s + receive_s if self._sleeps else np.maximum(exchange.end_s, ready_s + receive_s)
             longest_s = (here * (heard_s + after_s + flash_s)).max(axis=1, keepdims=True)
-            duration_s = np.broadcast_to(np.maximum(longest_s, self._experiment.time.round_every_s or 0), here.shape)
-            radio_s = here * (exchange.end_s - ready_s if self._sleeps else duration_s)
-        awake_s = here * 0.0 if self._sleeps else radio_s
+
+            def joules_in(span_s: F64) -> dict[str, F64]:
+                radio_s = here * (exchange.end_s - ready_s if self._sleeps else span_s)
+                return self._joules(span_s, radio_s, computing_s, flash_s, exchange)
+
+            every_s = self._experiment.time.round_every_s
+            busy_s = np.broadcast_to(longest_s, here.shape)
+            busy_joules = joules_in(busy_s)
+            duration_s = np.maximum(busy_s, every_s or 0)
+            joules = joules_in(duration_s) if every_s else busy_joules
+        pause_joules = {cause: own - busy_joules[cause] for cause, own in joules.items()}
+        return Rounds(duration_s, exchange.airtime_s, saves, joules, duration_s - busy_s, pause_joules)
+
+    def _joules(
+        self, duration_s: F64, radio_s: F64, computing_s: F64, flash_s: F64, exchange: Exchange
+    ) -> dict[str, F64]:
+        """Return the energy by cause of rounds that last `duration_s`, with the radio on for `radio_s`."""
+        awake_s = radio_s * 0.0 if self._sleeps else radio_s
         amperes = self._currents
         if self._has_radio and not self._sleeps:  # listening includes the idle processor
             base_ma, idle_s, asleep_s = 0.0, 0.0, duration_s - radio_s
@@ -100,8 +122,7 @@ class Clock:
             "listening": np.maximum(radio_s - exchange.sending_s, 0) * amperes.listen,
             "waiting": idle_s * amperes.idle + np.maximum(asleep_s, 0) * amperes.sleep,
         }
-        joules = {cause: mas * self._experiment.energy.volts / 1000 for cause, mas in charges.items()}
-        return Rounds(duration_s, exchange.airtime_s, saves, joules)
+        return {cause: mas * self._experiment.energy.volts / 1000 for cause, mas in charges.items()}
 
     def _slowed(self, numbers: NDArray[np.int64]) -> F64:
         """Return the factors of the faults `slow`, [R, N]."""

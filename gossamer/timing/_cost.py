@@ -13,8 +13,10 @@ from numpy.typing import NDArray
 from gossamer._flash_chip import CHECKPOINT_PARTITION_BYTES, CHECKPOINT_PLACES_MIN, SECTOR_BYTES, SECTOR_ERASES_MAX
 from gossamer._quantities import duration
 from gossamer.errors import RunError
-from gossamer.experiment import Experiment, drains, ranges
+from gossamer.experiment import COSTS_CORRECTED, READING, Experiment, drains, ranges
+from gossamer.timing._billing import bill
 from gossamer.timing._clock import Clock
+from gossamer.timing._earlier import earlier_bill, earlier_warnings
 from gossamer.timing._network import Counts
 from gossamer.timing._workload import Workload
 from gossamer.words import counted
@@ -37,9 +39,9 @@ class Cost:
     network: str
     """What carries the frames, in words."""
     elapsed_s: NDArray[np.float64]
-    """The time at which all nodes have ended each round, [R]. It stops when no node has power."""
+    """The time at which all nodes have ended each round, before its pause, [R]. It stops when no node has power."""
     spent_j: NDArray[np.float64]
-    """The energy that each node has spent by the end of each round, [R, N]."""
+    """The energy that each node has spent by then, [R, N]. It is at most what its battery holds."""
     joules_by_cause: Mapping[str, NDArray[np.float64]]
     """Each node's energy for `computing`, `flash`, `sending`, `listening` and `waiting`, each [N]."""
     airtime_s: NDArray[np.float64]
@@ -49,13 +51,15 @@ class Cost:
     flash_life_h: NDArray[np.float64]
     """The hours until each node's flash is worn out at this pace, [N]; infinite without checkpoints."""
     mean_ma: NDArray[np.float64]
-    """Each node's mean current while it has power, [N]."""
+    """Each node's mean current while it has power, with a pause after every round, [N]."""
     battery_mah: NDArray[np.float64]
     """Each node's `energy.battery_mah`, or 1,000 without it, [N]."""
     empty_after: Mapping[int, int]
     """The nodes whose batteries ran out, each with the number of rounds that it lasted."""
     warnings: tuple[str, ...]
     """Reasons why the figures may mislead."""
+    paid_rounds: int | None = None
+    """If free-running nodes went on with empty batteries: the rounds that all batteries lasted."""
 
     @property
     def seconds(self) -> float:
@@ -79,38 +83,48 @@ class Cost:
             return self.battery_mah / self.mean_ma
 
     def after(self, rounds: int | None) -> tuple[float, float]:
-        """Return `seconds` and `joules` after so many rounds; NaN for None. Raises RunError outside the run."""
+        """Return `seconds` and `joules` after so many rounds; NaN for None, and beyond `paid_rounds`.
+
+        Raises: RunError outside the run.
+        """
         if rounds is None:
             return math.nan, math.nan
         if not 0 <= rounds <= len(self.elapsed_s):
             raise RunError(f"there is no cost after {rounds} rounds", mend=f"choose one of 0 to {len(self.elapsed_s)}")
         if not rounds:
             return 0.0, 0.0
+        if self.paid_rounds is not None and rounds > self.paid_rounds:
+            return math.nan, math.nan
         return float(self.elapsed_s[rounds - 1]), float(self.spent_j[rounds - 1].sum())
 
 
-def cost_of(experiment: Experiment, workload: Workload, counts: Counts) -> Cost:
-    """Price the rounds of a run, of which there is at least one."""
-    clock, capacity_j = Clock(experiment, workload), capacities_j(experiment)
+def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading: int = READING) -> Cost:
+    """Price the rounds of a run, of which there is at least one, as the version with its `reading` does."""
+    clock, capacity_j = Clock(experiment, workload, reading), capacities_j(experiment)
     rounds = clock.price(counts)
     each_j = rounds.all_joules
-    is_empty = each_j.cumsum(axis=0) >= capacity_j
-    powered = np.ones_like(is_empty)
-    if drains(experiment):
-        powered[1:] = ~is_empty[:-1]
+    powered = np.ones(each_j.shape, np.bool_)
+    is_earlier = reading < COSTS_CORRECTED
+    if drains(experiment) or not is_earlier:
+        powered[1:] = each_j.cumsum(axis=0)[:-1] < capacity_j
+    billed = earlier_bill(rounds, capacity_j, powered) if is_earlier else bill(rounds, capacity_j)
+    is_empty = billed.is_empty
+    # Currents and lives describe a run that goes on, so they count whole periods, each with its pause.
     duration_s = powered * rounds.duration_s
-    spent_j, powered_s = (powered * each_j).cumsum(axis=0), duration_s.sum(axis=0)
+    powered_s = duration_s.sum(axis=0)
     saved = rounds.checkpoints.sum(axis=0)
     places = np.maximum(CHECKPOINT_PARTITION_BYTES // SECTOR_BYTES // clock.sectors, CHECKPOINT_PLACES_MIN)
     empty = {node: int(is_empty[:, node].argmax()) + 1 for node in np.flatnonzero(is_empty[-1]).tolist()}
+    lasted = min(empty.values(), default=len(each_j))
+    went_on = not is_earlier and not drains(experiment) and lasted < len(each_j)
     with np.errstate(divide="ignore", invalid="ignore"):
         flash_life_h = np.where(saved > 0, SECTOR_ERASES_MAX * places * powered_s / saved / 3600, np.inf)
-        mean_ma = 1000 * spent_j[-1] / experiment.energy.volts / powered_s
+        mean_ma = 1000 * (powered * each_j).cumsum(axis=0)[-1] / experiment.energy.volts / powered_s
     return Cost(
         network=clock.network.name,
-        elapsed_s=duration_s.cumsum(axis=0).max(axis=1),
-        spent_j=spent_j,
-        joules_by_cause={cause: (powered * own).sum(axis=0) for cause, own in rounds.joules.items()},
+        elapsed_s=billed.elapsed_s,
+        spent_j=billed.spent_j,
+        joules_by_cause=billed.joules_by_cause,
         airtime_s=rounds.airtime_s.sum(axis=0),
         flash_erases=(saved * clock.sectors).astype(np.int64),
         flash_life_h=flash_life_h,
@@ -121,7 +135,9 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts) -> Cost:
             *clock.network.warnings(),
             *_period_warnings(experiment, duration_s),
             *_battery_warnings(experiment, empty),
+            *(earlier_warnings(experiment, rounds, billed) if is_earlier else ()),
         ),
+        paid_rounds=lasted if went_on else None,
     )
 
 
@@ -142,5 +158,6 @@ def _battery_warnings(experiment: Experiment, empty: Mapping[int, int]) -> list[
     whose = f"the batteries of nodes {ranges(early)}" if len(early) > 1 else f"the battery of node {early[0]}"
     when = f"{'from round' if len(early) > 1 else 'in round'} {min(empty.values()) - 1}{' on' * (len(early) > 1)}"
     if not drains(experiment):
-        return [f'{whose} would run out {when}, but free-running nodes go on; choose experiment.pace = "lockstep"']
+        what = f"{whose} would run out {when}, but free-running nodes go on, so later results would not be reached"
+        return [f'{what}; choose experiment.pace = "lockstep"']
     return [f"{whose} ran out {when} (modelled); a node with an empty battery leaves, and keeps its last score"]

@@ -35,6 +35,7 @@ class Counts:
     messages_merged: F64
     local_steps: F64 | None = None  # if rules chose them
     at_s: F64 | None = None  # of free-running nodes
+    frames_lost: F64 | None = None  # Trials of earlier versions did not keep it with the other counts.
 
     COLUMNS: ClassVar = ("present", "bytes_sent", "frames_sent", "bytes_received", "frames_received", "messages_merged")
 
@@ -46,12 +47,16 @@ class Counts:
         present, *counts = (np.ascontiguousarray(columns[name], np.float64) for name in cls.COLUMNS)
         chosen = extra.get("local_steps") if workload.chooses_steps.any() else None
         steps = None if chosen is None else np.nan_to_num(chosen)
-        return cls(present > 0, **dict(zip(cls.COLUMNS[1:], counts, strict=True)), local_steps=steps, at_s=at_s)
+        named = dict(zip(cls.COLUMNS[1:], counts, strict=True))
+        lost = np.ascontiguousarray(columns["frames_lost"], np.float64)
+        return cls(present > 0, **named, local_steps=steps, at_s=at_s, frames_lost=lost)
 
     @classmethod
     def of_rows(cls, rounds: Sequence[Sequence[Row]], workload: Workload) -> Self:
         """Take the rows that a place returned for some rounds."""
-        names = (*cls.COLUMNS, "at_s") if "at_s" in rounds[0][0] else cls.COLUMNS
+        names = [*cls.COLUMNS, "frames_lost"]
+        if "at_s" in rounds[0][0]:
+            names.append("at_s")
         table = np.array([list(map(itemgetter(*names), rows)) for rows in rounds], np.float64)
         columns, extra = dict(zip(names, table.transpose(2, 0, 1), strict=True)), {}
         if workload.chooses_steps.any():
@@ -72,17 +77,22 @@ class Exchange:
 class SharedChannel:
     """Let all nodes take turns on one channel, as [radio] describes."""
 
-    def __init__(self, experiment: Experiment) -> None:
+    def __init__(self, experiment: Experiment, retries_losses: bool = True) -> None:
         self._experiment, self._mtu_bytes = experiment, experiment.link.mtu_bytes
         self._has_server = experiment.policy.kind is PolicyKind.FEDAVG
         channel = Channel.of(experiment.radio)
         self._channel = channel.direct() if self._has_server else channel
+        self._retries = channel.options.retries if retries_losses else 0
         self.name = {"esp_now": "ESP-NOW", "wifi": "Wi-Fi", None: "a shared radio channel"}[experiment.radio.kind]
 
     def exchange(self, counts: Counts, ready_s: F64, first: int) -> Exchange:
         """Carry the frames of some rounds, which nodes begin to send at `ready_s`."""
         senders = np.ceil((counts.frames_sent > 0).sum(axis=1) * self._sensed).astype(np.int64)
-        airtime_s, taken_s = self._channel.carry_s(counts.frames_sent, counts.bytes_sent, self._mtu_bytes, senders)
+        frames, sent_bytes = counts.frames_sent, counts.bytes_sent
+        if self._retries and counts.frames_lost is not None:  # A frame is lost only when its last retry has failed.
+            repeats = 1 + self._retries * np.minimum(counts.frames_lost / np.maximum(frames, 1), 1)
+            frames, sent_bytes = repeats * frames, repeats * sent_bytes
+        airtime_s, taken_s = self._channel.carry_s(frames, sent_bytes, self._mtu_bytes, senders)
         # The channel is a queue: after any node is ready, it must still carry that node's frames and all later ones.
         order = np.argsort(-ready_s, axis=1, kind="stable")
         behind_s = np.take_along_axis(taken_s, order, axis=1).cumsum(axis=1)

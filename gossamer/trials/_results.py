@@ -94,7 +94,7 @@ class Outcome:
         """Add the modelled cost under an experiment's options, if the outcome has what that takes."""
         if self.usage is None:
             return self
-        return replace(self, cost=cost_of(experiment, self.usage.workload, self.usage.counts))
+        return replace(self, cost=cost_of(experiment, self.usage.workload, self.usage.counts, self.reading))
 
     def extra_means(self, name: str) -> Values:
         """Return an extra column's mean over the nodes, [R]; NaN if the trial has no such column."""

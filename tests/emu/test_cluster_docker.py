@@ -13,6 +13,7 @@ import shutil
 import subprocess
 import sys
 import tarfile
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -92,9 +93,26 @@ def lent(services: dict[str, Any]) -> dict[str, Any]:
     paths = {Path("/usr"), PROJECT, Path(sys.prefix), Path(sys.base_prefix), cache_folder().parents[1]}
     volumes = [f"{path}:{path}:ro" for path in sorted(paths)]
     environment = {"XDG_CACHE_HOME": str(cache_folder().parents[2]), "HOME": "/tmp", "PATH": "/usr/bin:/usr/sbin"}
+    environment["PYTHONPATH"] = str(PROJECT)  # The installed package may be another checkout.
     part = {"entrypoint": [sys.executable, "-m", "gossamer.cli"], "environment": environment}
     broker = {"entrypoint": [MOSQUITTO, "-c", "/mosquitto/config/mosquitto.conf"], "user": "1883:1883"}
     return {name: {"volumes": volumes, **(broker if name == "broker" else part)} for name in services}
+
+
+def write_cluster(folder: Path, hollow: str, sets: list[str]) -> list[str]:
+    """Write a cluster that runs this machine's programs, and return its Compose command."""
+    assert main(["emu", "manifest", str(EXAMPLE), "compose", "-o", str(folder), "--image", hollow, *sets]) == 0
+    for words in re.findall(r"&& python (-c .*) \\", (folder / "Dockerfile").read_text()):
+        # The nodes' program, as an image has it: containers cannot build it.
+        subprocess.run([sys.executable, *shlex.split(words)], cwd=folder, check=True)
+    services = yaml.safe_load((folder / "compose.yaml").read_text())["services"]
+    override = lent(services)
+    override["broker"]["image"] = hollow
+    if (folder / "data").exists():
+        for service in override.values():
+            service["volumes"] = [*service["volumes"], f"{folder / 'data'}:/etc/gossamer/data:ro"]
+    (folder / "lent.yaml").write_text(yaml.safe_dump({"services": override}))
+    return [str(COMPOSE), "-f", str(folder / "compose.yaml"), "-f", str(folder / "lent.yaml")]
 
 
 @needs_mosquitto
@@ -105,18 +123,8 @@ def test_the_compose_file_runs_to_the_bits_of_the_simulation(
     tmp_path: Path, client: Any, hollow: str, own: list[str]
 ) -> None:
     folder, sets = tmp_path / "cluster", [*SETS, *own]
-    assert main(["emu", "manifest", str(EXAMPLE), "compose", "-o", str(folder), "--image", hollow, *sets]) == 0
-    for words in re.findall(r"&& python (-c .*) \\", (folder / "Dockerfile").read_text()):
-        # The nodes' program, as an image has it: containers cannot build it.
-        subprocess.run([sys.executable, *shlex.split(words)], cwd=folder, check=True)
+    compose = write_cluster(folder, hollow, sets)
     services = yaml.safe_load((folder / "compose.yaml").read_text())["services"]
-    override = lent(services)
-    override["broker"]["image"] = hollow
-    if own:
-        for service in override.values():
-            service["volumes"] = [*service["volumes"], f"{folder / 'data'}:/etc/gossamer/data:ro"]
-    (folder / "lent.yaml").write_text(yaml.safe_dump({"services": override}))
-    compose = [str(COMPOSE), "-f", str(folder / "compose.yaml"), "-f", str(folder / "lent.yaml")]
 
     def do(*words: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run([*compose, *words], capture_output=True, text=True, timeout=600)
@@ -138,3 +146,32 @@ def test_the_compose_file_runs_to_the_bits_of_the_simulation(
     assert all(path.stat().st_uid == os.getuid() for path in (folder / "runs").rglob("*"))
     assert main(["run", str(EXAMPLE), "--on", "sim", "--out", str(tmp_path / "sim"), *sets]) == 0
     assert main(["compare", str(tmp_path / "sim"), str(folder / "runs" / "run")]) == 0
+
+
+@needs_mosquitto
+@pytest.mark.slow
+@pytest.mark.usefixtures("chain")
+@pytest.mark.skipif(COMPOSE is None, reason="no docker-compose: apt-get install docker-compose")
+def test_a_killed_container_fails_the_job(tmp_path: Path, client: Any, hollow: str) -> None:
+    folder = tmp_path / "cluster"
+    compose = write_cluster(folder, hollow, [*SETS, "--set=experiment.rounds=60"])
+    record = folder / "runs" / "run"
+    words = [*compose, "run", "--rm", "-T", "coordinator"]
+    try:
+        with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as job:
+            rows = record / "metrics.jsonl"
+            project = (folder / ".env").read_text().splitlines()[0].partition("=")[2]
+            labels = [f"com.docker.compose.project={project}", "com.docker.compose.service=node1"]
+            end_s = time.monotonic() + 600
+            while not (rows.exists() and rows.stat().st_size) and job.poll() is None and time.monotonic() < end_s:
+                time.sleep(0.02)
+            (node,) = client.containers.list(filters={"label": labels})
+            node.kill()
+            said, _ = job.communicate(timeout=600)
+    finally:
+        subprocess.run([*compose, "down", "--volumes"], capture_output=True, timeout=600)
+    assert job.returncode == 3 and "failed: the run ended without node 1" in said, said
+    assert main(["run", str(record), "--junit", str(tmp_path / "junit.xml")]) == 3
+    assert "without node 1" in (tmp_path / "junit.xml").read_text()
+    assert main(["run", str(record), "--max-lost", "1"]) == 0
+    assert main(["run", str(record), "--max-lost", "1", "--min-accuracy", "1"]) == 4

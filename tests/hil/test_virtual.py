@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from gossamer import twin_sim
+from gossamer.cli import main
 from gossamer.errors import NodeLostError, RunError
 from gossamer.hil import HilPlace
 from gossamer.job import Job
@@ -143,3 +144,17 @@ def test_too_few_boards_are_told(tmp_path: Path) -> None:
     place = HilPlace(small_job(tmp_path), tmp_path / "hil", VirtualBench(3, tmp_path / "boards"))
     with pytest.raises(RunError, match="node 3 missing.*board-00"), place:
         place.start(0)
+
+
+@pytest.mark.parametrize("boards", ["", '[[boards]]\nmodule = "n8r8"\n'], ids=["no profile", "PSRAM"])
+def test_virtual_boards_refuse_what_the_build_refuses(
+    boards: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    small_job(tmp_path, nodes=2, model={"layers": [64, 600, 10]})  # 180 kB for each copy of the weights
+    file = tmp_path / "small.toml"
+    file.write_text(f"{file.read_text()}\n{boards}")
+    assert main(["board", "build", str(file), "--target", "esp32s3", "--out", str(tmp_path / "build")]) == 2
+    refusal = capsys.readouterr().err.splitlines()[-1]
+    assert main(["run", str(file), "--on", "hil", "--virtual", "2", "--out", str(tmp_path / "run")]) == 2
+    assert "bytes more than the ESP32-S3 has" in refusal and capsys.readouterr().err.splitlines()[-1] == refusal
+    assert not (tmp_path / "run" / "state" / "boards").exists(), "no board was started"

@@ -25,6 +25,7 @@ class Figures:
     until: float | None  # The score until which the cost counts; None for the whole run.
     seconds: float
     joules: float
+    is_reached: bool  # Whether `until` was reached, in a study by all seeds.
     unreached_in: str = ""  # The seeds that never reached `until`, in words.
 
 
@@ -56,9 +57,13 @@ def _check_cost(figures: Figures, option: str, limit: float, cost: float, unit: 
     if not figures.has_cost:
         message = f"{option} cannot be checked, because this run has no modelled cost; use --on sim"
         return Check(option, False, message, None, limit)
-    if math.isnan(cost):
+    if not figures.is_reached:
         never = f"the {figures.metric.label} never reached {figures.until:g}{figures.unreached_in}"
         return Check(option, False, f"{option} is not met, because {never}", None, limit)
+    if math.isnan(cost):
+        return Check(
+            option, False, f"{option} is not met, because free-running nodes outran their batteries", None, limit
+        )
     passed = cost <= limit
     what = "the run" if figures.until is None else f"reaching {figures.until:g}"
     message = f"{what} takes {cost:,.6g} {unit} (modelled), {'within' if passed else 'more than'} {option} {limit:g}"

@@ -74,10 +74,10 @@ def _nodes(numbers: list[int]) -> str:
 
 
 def _figures(run: Run, until: float | None) -> Figures:
-    seconds, joules = math.nan, math.nan
-    if run.cost is not None:
-        seconds, joules = (run.cost.seconds, run.cost.joules) if until is None else run.cost.after(run.rounds_to(until))
-    return Figures(run.metric, mean(run.final_score), run.bytes_sent, run.cost is not None, until, seconds, joules)
+    rounds = run.rounds if until is None else run.rounds_to(until)
+    seconds, joules = (math.nan, math.nan) if run.cost is None else run.cost.after(rounds)
+    score, has_cost = mean(run.final_score), run.cost is not None
+    return Figures(run.metric, score, run.bytes_sent, has_cost, until, seconds, joules, is_reached=rounds is not None)
 
 
 def _check_equal(other: Run, run: Run) -> Check:

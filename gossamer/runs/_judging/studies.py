@@ -67,5 +67,6 @@ def _figures(study: Study, seeds: Found, until: float | None) -> Figures:
         until=until,
         seconds=mean(f"modelled_seconds{suffix}"),
         joules=mean(f"joules{suffix}"),
+        is_reached=not unreached,
         unreached_in=f" in {unreached} of {counted(len(rows), 'seed')}",
     )
