@@ -12,12 +12,20 @@ from gossamer.codegen import _literals
 from gossamer.codegen._camera.detector import Detector, detector_of
 from gossamer.codegen._camera.picture import Picture, picture_of, scale_of
 from gossamer.codegen.emit import ctype, decimal
-from gossamer.codegen.program import Program
+from gossamer.codegen.program import Program, Target
 from gossamer.formats import GENERATED_BANNER
 from gossamer.native import FIRMWARE
 
 _PICTURE: Final = FIRMWARE / "fleet/include/gs_picture.h"
+_PICTURE_PARTS: Final = tuple(_PICTURE.with_name(name) for name in ("gs_picture_rows.h", "gs_picture_sums.h"))
 _BOXES: Final = FIRMWARE / "port/model/gs_boxes.h"
+_WITH_VECTORS: Final = (
+    "/* ESP-IDF and Arduino name their chip. Without them, it is the ESP32-S3 that the model was exported for. */",
+    "#if defined(__XTENSA__) && !defined(ESP_PLATFORM) && !defined(ARDUINO) && !defined(GS_PICTURE_VECTORS)",
+    "#define GS_PICTURE_VECTORS 1",
+    "#endif",
+    "",
+)
 
 
 @dataclass(frozen=True)
@@ -27,6 +35,7 @@ class Camera:
     files: dict[str, bytes]
     summary: str
     warning: str | None
+    detector: Detector | None = None
 
 
 def camera_of(program: Program, values: str, boxes: str | None = None) -> Camera:
@@ -41,19 +50,21 @@ def camera_of(program: Program, values: str, boxes: str | None = None) -> Camera
         f"#ifndef {name.upper()}_CAMERA_H",
         f"#define {name.upper()}_CAMERA_H",
         "",
+        *(_WITH_VECTORS if program.settings.target is Target.ESP32S3 else ()),
         *(f'#include "{header}"' for header in (parts[-1].name, f"{name}.h")),
         *_reading(name, picture),
         *(_decoding(name, picture, detector) if detector else ()),
         "",
         "#endif",
     ]
-    files = {f"{name}_camera.h": "\n".join([*lines, ""]).encode()} | {path.name: path.read_bytes() for path in parts}
+    files = {f"{name}_camera.h": "\n".join([*lines, ""]).encode()}
+    files |= {path.name: path.read_bytes() for path in (*parts, *_PICTURE_PARTS)}
     colours = "grey" if len(picture.reals) == 1 else "BGR" if picture.is_bgr else "RGB"
     summary = f"frames to {picture.width} x {picture.height} {colours}"
     if detector:
         summary += f"; boxes of {detector.classes} class{'es' * (detector.classes > 1)} from {detector.places:,} "
         summary += "cells" if detector.columns else "anchors"
-    return Camera(files, summary, picture.mismatch())
+    return Camera(files, summary, picture.mismatch(), detector)
 
 
 def _reading(name: str, picture: Picture) -> Iterator[str]:

@@ -136,7 +136,14 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
             files.append(part.plan.path)
         if request.check or request.layers:
             is_equal, report = _check(
-                part.model, part.program.settings, listener, request.samples, request.layers, board
+                part.model,
+                part.program.settings,
+                listener,
+                request.samples,
+                request.layers,
+                board,
+                request.camera,
+                request.boxes,
             )
             equal &= is_equal
             reports += [report] if report else []
@@ -350,14 +357,21 @@ def check_model(model: Path, settings: Settings, listener: Listener, samples: in
 
 
 def _check(
-    model: Path, settings: Settings, listener: Listener, samples: int, layers: bool, board: Board | None
+    model: Path,
+    settings: Settings,
+    listener: Listener,
+    samples: int,
+    layers: bool,
+    board: Board | None,
+    camera: str | None = None,
+    boxes: str | None = None,
 ) -> tuple[bool, Report | None]:
     outcome: Outcome
     if settings.target is Target.ESP32S3:
         from gossamer.twin_emu import DEFAULT_BOARD as DEFAULT
         from gossamer.twin_emu import check_model_on_chip as check_on_chip
 
-        outcome = on_chip = check_on_chip(model, settings, samples, board or DEFAULT)
+        outcome = on_chip = check_on_chip(model, settings, samples, board or DEFAULT, camera, boxes)
         report = on_chip.report
     else:
         outcome, report = check(model, settings, samples=samples, layers=layers), None

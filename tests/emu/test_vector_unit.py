@@ -207,11 +207,14 @@ def memory_from(seed: int) -> bytes:
     return bytes(data)
 
 
-@pytest.mark.parametrize("file", ["silicon/cases.json", "outputs/cases.json"])
-def test_the_second_reading_is_what_real_chips_do(file: str) -> None:
+@pytest.mark.parametrize(
+    ("file", "least"),
+    [("vector-unit/silicon/cases.json", 21), ("vector-unit/outputs/cases.json", 21), ("deploy/silicon_cases.json", 9)],
+)
+def test_the_second_reading_is_what_real_chips_do(file: str, least: int) -> None:
     """Published results of single instructions: states before, checksums of states after."""
     known, compared = {instruction.name for instruction in INSTRUCTIONS}, 0
-    for case in json.loads(outside(f"vector-unit/{file}").read_text())["cases"]:
+    for case in json.loads(outside(file).read_text())["cases"]:
         if case["name"] not in known:
             continue
         q = b"".join(bytes.fromhex(text or "") or bytes(16) for text in case.get("q", [None] * 8))
@@ -234,7 +237,7 @@ def test_the_second_reading_is_what_real_chips_do(file: str) -> None:
             if part in found:
                 assert found[part] == int(expected, 16), (case["case"], case["name"], part)
                 compared += 1
-    assert compared > 20
+    assert compared >= least
 
 
 @pytest.mark.parametrize(

@@ -26,7 +26,7 @@ from tests.tflite.operators import typed
 from tests.tflite.single import Array, int32
 
 I8, F32 = DType.INT8, DType.FLOAT32
-GREY, RGB565, RGB565_LE, RGB888, BGR888 = range(5)
+GREY, RGB565, RGB565_LE, RGB888, BGR888, YUV422 = range(6)
 CROP, LETTERBOX, STRETCH = range(3)
 BOX = np.dtype([("sides", "f4", 4), ("score", "f4"), ("label", "u4")])
 BYTES = typed("x", (1, 48, 64, 3), DType.UINT8, 1.0)
@@ -145,6 +145,22 @@ def test_frames_equal_numpy(library: Library, photo: Array, width: int, height: 
     for (form, (frame, levels, white)), fit in itertools.product(frames.items(), (CROP, LETTERBOX, STRETCH)):
         found, view = library.read("fomo", frame, form, fit)
         assert np.array_equal(found, resized(levels, white, view)), (form, fit)
+
+
+@pytest.mark.parametrize(("width", "height"), [(320, 240), (334, 101), (64, 48), (22, 57), (2, 1)])
+def test_yuv_is_averaged_and_then_converted_as_jpeg_is(library: Library, photo: Array, width: int, height: int) -> None:
+    yuv = np.array(Image.fromarray(photo[150 : 150 + height, 100 : 100 + width]).convert("YCbCr"))
+    yuv[: height // 4] = np.random.default_rng(0).integers(0, 256, yuv[: height // 4].shape)  # beyond RGB's range
+    yuv[:, 1::2, 1:] = yuv[:, ::2, 1:]
+    frame = np.stack([yuv[..., 0], yuv[:, ::2, 1:].reshape(height, width)], axis=2)
+    for fit in (CROP, STRETCH):
+        found, view = library.read("fomo", frame, YUV422, fit)
+        small = resized(yuv, 255, view)
+        to_rgb = np.array([[1, 0, 1.402], [1, -0.114 * 1.772 / 0.587, -0.299 * 1.402 / 0.587], [1, 1.772, 0]])
+        assert np.abs(found - ((small - (0, 128, 128)) @ to_rgb.T).clip(0, 255)).max() < 0.502
+        assert np.abs(found - np.asarray(Image.frombytes("YCbCr", (64, 48), small).convert("RGB"), int)).max() <= 2
+        assert np.array_equal(library.read("v8", frame, YUV422, fit)[0], library.read("v8", yuv[..., 0], GREY, fit)[0])
+    assert library.read("fomo", frame[:, 1:], YUV422, CROP)[0] is None
 
 
 def test_views(library: Library, photo: Array) -> None:

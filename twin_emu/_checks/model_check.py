@@ -14,6 +14,7 @@ import numpy as np
 from gossamer.codegen import CheckOutcome as Outcome
 from gossamer.codegen import (
     calls_functions,
+    camera_of,
     checked_inputs,
     clear_unwritten,
     host,
@@ -26,6 +27,7 @@ from gossamer.codegen.export import compile_file
 from gossamer.codegen.ir import Array
 from gossamer.codegen.program import Program, Settings
 from gossamer.twin_emu._cycles import DEFAULT, IN_RAM, Board, time_model
+from gossamer.twin_emu._cycles.frame import time_frames
 from gossamer.twin_emu._cycles.job import Samples, build_job
 from gossamer.twin_emu._cycles.models import time_job
 from gossamer.twin_emu._cycles.report import Report, report
@@ -44,9 +46,17 @@ class ChipOutcome(Outcome):
     report: Report | None = None
 
 
-def check_on_chip(model: Path, settings: Settings, samples: int, board: Board = DEFAULT) -> ChipOutcome:
+def check_on_chip(
+    model: Path,
+    settings: Settings,
+    samples: int,
+    board: Board = DEFAULT,
+    camera: str | None = None,
+    boxes: str | None = None,
+) -> ChipOutcome:
     """Compare the outputs for random inputs with the portable C's and, where it is installed, tflite-micro's.
 
+    With the values of --camera and --boxes, the report also has the time of a whole frame.
     Raises ModelError, BuildError, ToolchainError, OracleError.
     """
     settings = replace(settings, name="model")  # so that no name of the user's meets one of the main program's
@@ -64,6 +74,9 @@ def check_on_chip(model: Path, settings: Settings, samples: int, board: Board = 
         if wrong := [f"{model}: {line}" for line in differences(found, judges)]:
             return ChipOutcome(False, elements, (*wrong, *undefined_results(portable)))
         times = report(job, board, min(_TIMED, most))
+    if camera is not None:
+        (frame,) = time_frames(program, camera_of(program, camera, boxes), found[0][0], board)
+        times = replace(times, frame=frame)
     counted = f"instructions {first.instructions:>11,} with vectors"
     if first.instructions <= _COMPARED_INSTRUCTIONS:
         plain = time_model(portable, IN_RAM, inputs[:1]).counts.instructions

@@ -14,6 +14,7 @@ from gossamer.codegen.lower import Call, Function, Struct
 from gossamer.codegen.program import Program
 from gossamer.processors import processors
 from gossamer.twin_emu._cycles.board import DEFAULT, Board
+from gossamer.twin_emu._cycles.frame import FrameTiming
 from gossamer.twin_emu._cycles.job import Job
 from gossamer.twin_emu._cycles.models import Timing, time_job
 
@@ -50,6 +51,7 @@ class Report:
     timings: Mapping[Board, Timing]
     cycles_without_preload: int | None = None  # on that board, if constants are preloaded
     cycles_with_input_in_psram: int | None = None  # on that board, if internal RAM is scarce
+    frame: FrameTiming | None = None  # on that board, with --camera
 
     @property
     def input_bytes(self) -> int:
@@ -95,6 +97,8 @@ class Report:
             if other != board:
                 clock = f" at {other.clock_mhz} MHz" * (other.clock_mhz != board.clock_mhz)
                 yield f"{'':<10}{_ms(other, timing.counts.cycles)}{clock} with {self._named(other)}"
+        if self.frame:
+            yield from self._frame_lines(self.frame)
         rows, total = self.rows(), own.counts.cycles
         width = max((len(row.kind) for row in rows), default=0) + 6
         yield f"{'operator':<{width}} {'output':<16}{'code':<18}{'cycles':>12}{'share':>8}{'flash wait':>12}"
@@ -108,6 +112,29 @@ class Report:
         for name, cycles in (("between operators", between), ("total", total), ("of which portable C", portable)):
             yield f"{'':<5}{name:<{width + 30}}{cycles:>12,}{cycles / total:>8.1%}"
         yield from self._caveats()
+
+    def _whole_frame(self, frame: FrameTiming) -> tuple[int, int]:
+        """Count the cycles from a frame in internal RAM to the answer, and from one in PSRAM.
+
+        A frame in PSRAM passes through the data cache, so the model then finds none of its constants there.
+        """
+        model, boxes = self.timings[self.board], frame.boxes_cycles or 0
+        return frame.read_cycles + model.counts.cycles + boxes, frame.read_cycles_from_psram + model.cold.cycles + boxes
+
+    def _frame_lines(self, frame: FrameTiming) -> Iterator[str]:
+        board = self.board
+        from_ram, from_psram = self._whole_frame(frame)
+        answer = "the output" if frame.boxes_cycles is None else "boxes"
+        parts = f"{_ms(board, frame.read_cycles).strip()} to read it"
+        if frame.boxes_cycles is not None:
+            parts += f" and {_ms(board, frame.boxes_cycles).strip()} to decode"
+        yield f"{'frame':<10}{_ms(board, from_ram)} from a frame of {frame.source} to {answer}, with {parts}"
+        slower = f"{_ms(board, frame.read_cycles_from_psram).strip()} to read it"
+        yield f"{'':<10}{_ms(board, from_psram)} from such a frame in {board.psram} PSRAM, with {slower}"
+
+    def _frame_values(self, frame: FrameTiming) -> dict[str, Any]:
+        from_ram, from_psram = self._whole_frame(frame)
+        return asdict(frame) | {"cycles": from_ram, "cycles_from_psram": from_psram}
 
     def _caveats(self) -> Iterator[str]:
         yield (
@@ -132,6 +159,7 @@ class Report:
             "input_bytes": self.input_bytes,
             "cycles_without_preload": self.cycles_without_preload,
             "cycles_with_input_in_psram": self.cycles_with_input_in_psram,
+            "frame": self._frame_values(self.frame) if self.frame else None,
             "boards": [
                 {
                     **asdict(board),

@@ -1,7 +1,10 @@
 /* From a camera's frame to a small picture: crop, resize, convert colours, and map each byte to a model's input.
 
-   Fleets use it for gossamer_feed_picture, and `gossamer codegen --camera` copies it beside a model (docs/camera.md).
-   It is all in this header, compiles as C and as C++, computes with integers only, and needs no memory of its own. */
+   Fleets use it for gossamer_feed_picture, and `gossamer codegen --camera` copies it beside a model
+   (docs/models/camera.md). It is all in headers, compiles as C and as C++, computes with integers only, and
+   needs about 1 KB of stack.
+
+   gs_picture_read_plainly defines the result. gs_picture_rows.h gives the same bytes faster, for the usual sizes. */
 #ifndef GS_PICTURE_H
 #define GS_PICTURE_H
 
@@ -12,13 +15,15 @@
 
 #define GS_PICTURE_SIDE_MAX 16384u
 #define GS_PICTURE_MEAN_MAX 131072u /* pixels of a frame in one of the picture, so that their sums fit 32 bits */
+#define GS_PICTURE_BAR 114u         /* the grey of GS_LETTERBOX */
 
 typedef enum {
     GS_GREY,      /* esp32-camera's PIXFORMAT_GRAYSCALE */
     GS_RGB565,    /* its PIXFORMAT_RGB565: the high byte first */
     GS_RGB565_LE, /* the low byte first, as in an array of uint16_t */
     GS_RGB888,    /* bytes red, green, blue */
-    GS_BGR888     /* bytes blue, green, red: esp32-camera's PIXFORMAT_RGB888 */
+    GS_BGR888,    /* bytes blue, green, red: esp32-camera's PIXFORMAT_RGB888 */
+    GS_YUV422     /* its PIXFORMAT_YUV422: bytes Y, U, Y, V for two pixels, in JPEG's full range */
 } gs_pixel_format_t;
 
 /* Rows from the top, without gaps. */
@@ -102,20 +107,43 @@ static inline gs_view_t gs_picture_view(const gs_camera_frame_t *frame, uint32_t
     return gs_picture_view_of(whole, width, height, fit);
 }
 
-static inline uint32_t gs_pixel_bytes(gs_pixel_format_t format)
-{
-    return format == GS_GREY ? 1 : format == GS_RGB565 || format == GS_RGB565_LE ? 2 : 3;
-}
-
 static inline bool gs_picture_holds(size_t width, size_t height, const gs_rectangle_t *part)
 {
     return width <= GS_PICTURE_SIDE_MAX && height <= GS_PICTURE_SIDE_MAX && part->left < width && part->top < height &&
            part->width - 1 < width - part->left && part->height - 1 < height - part->top;
 }
 
+/* ESP-IDF compiles with -Og by default and Arduino with -Os, which would make the loops below several times slower. */
+#if defined(__GNUC__) && !defined(__clang__) && defined(__OPTIMIZE__) && __SIZEOF_POINTER__ < 8 && \
+    !defined(GS_KEEP_OPTIMIZATION)
+#define GS_PICTURE_OPTIMIZES
+#pragma GCC push_options
+#pragma GCC optimize("O2")
+#endif
+
+/* A template is copied into each caller, where its constant arguments remove the branches from its loops. A loop keeps
+   a function to itself, because it needs all the registers. */
+#if defined(__GNUC__) && defined(__OPTIMIZE__)
+#define GS_PICTURE_TEMPLATE static inline __attribute__((always_inline))
+#define GS_PICTURE_LOOP static __attribute__((noinline, unused))
+#else
+#define GS_PICTURE_TEMPLATE static inline
+#define GS_PICTURE_LOOP static inline
+#endif
+
+GS_PICTURE_TEMPLATE bool gs_pixel_is_565(gs_pixel_format_t format)
+{
+    return format == GS_RGB565 || format == GS_RGB565_LE;
+}
+
+GS_PICTURE_TEMPLATE uint32_t gs_pixel_bytes(gs_pixel_format_t format)
+{
+    return format == GS_GREY ? 1 : gs_pixel_is_565(format) || format == GS_YUV422 ? 2 : 3;
+}
+
 /* The pixels that make pixel `at` of `to`, out of `from`: those whose centres lie in it, or when enlarging the nearest.
    Returns their number. */
-static inline uint32_t gs_picture_span(uint32_t at, uint32_t from, uint32_t to, uint32_t *first)
+GS_PICTURE_TEMPLATE uint32_t gs_picture_span(uint32_t at, uint32_t from, uint32_t to, uint32_t *first)
 {
     if (from < to) {
         *first = (2 * at + 1) * from / (2 * to);
@@ -125,23 +153,42 @@ static inline uint32_t gs_picture_span(uint32_t at, uint32_t from, uint32_t to, 
     return (2 * (at + 1) * from + to) / (2 * to) - *first;
 }
 
-/* The rounded mean of a rectangle of the frame, as red, green and blue of 0..255. */
+/* Turn the sums of `count` pixels into rounded means of 0..255. */
+GS_PICTURE_TEMPLATE void gs_picture_round(uint32_t count, bool is_565, uint32_t rgb[3])
+{
+    const uint32_t gain = is_565 ? 255 : 1;
+    const uint32_t outer = count * (is_565 ? 31 : 1);
+    const uint32_t middle = count * (is_565 ? 63 : 1);
+    rgb[0] = (gain * rgb[0] + outer / 2) / outer;
+    rgb[1] = (gain * rgb[1] + middle / 2) / middle;
+    rgb[2] = (gain * rgb[2] + outer / 2) / outer;
+}
+
+/* The rounded mean of a rectangle of the frame, as red, green and blue of 0..255; for GS_YUV422, as U, Y and V. */
 static inline void gs_picture_mean(const gs_camera_frame_t *frame, const gs_rectangle_t *part, uint32_t rgb[3])
 {
     const gs_pixel_format_t format = frame->format;
+    const bool is_565 = gs_pixel_is_565(format);
     const uint32_t step = gs_pixel_bytes(format);
     const uint32_t high = format == GS_RGB565_LE;
-    const uint32_t count = part->width * part->height;
     uint32_t first = 0, second = 0, third = 0;
     for (uint32_t y = part->top; y < part->top + part->height; ++y) {
-        const uint8_t *at = frame->pixels + (y * frame->width + part->left) * step;
+        const uint8_t *const row = frame->pixels + y * frame->width * step;
+        const uint8_t *at = row + part->left * step;
         const uint8_t *const end = at + part->width * step;
-        if (step == 2) {
+        if (is_565) {
             for (; at < end; at += 2) {
                 const uint32_t pixel = (uint32_t)at[high] << 8 | at[1 - high];
                 first += pixel >> 11;
                 second += pixel >> 5 & 63;
                 third += pixel & 31;
+            }
+        } else if (format == GS_YUV422) {
+            for (; at < end; at += 2) {
+                const uint8_t *const pair = at - ((at - row) & 2);
+                first += pair[1];
+                second += at[0];
+                third += pair[3];
             }
         } else {
             for (; at < end; at += step) {
@@ -151,12 +198,48 @@ static inline void gs_picture_mean(const gs_camera_frame_t *frame, const gs_rect
             }
         }
     }
-    const uint32_t gain = step == 2 ? 255 : 1;
-    const uint32_t outer = count * (step == 2 ? 31 : 1);
-    const uint32_t middle = count * (step == 2 ? 63 : 1);
-    rgb[format == GS_BGR888 ? 2 : 0] = (gain * first + outer / 2) / outer;
-    rgb[1] = (gain * second + middle / 2) / middle;
-    rgb[format == GS_BGR888 ? 0 : 2] = (gain * third + outer / 2) / outer;
+    rgb[format == GS_BGR888 ? 2 : 0] = first;
+    rgb[1] = second;
+    rgb[format == GS_BGR888 ? 0 : 2] = third;
+    gs_picture_round(part->width * part->height, is_565, rgb);
+}
+
+/* Hide a number's value, so that the compiler uses one instruction with a register instead of several without. */
+GS_PICTURE_TEMPLATE uint32_t gs_picture_hidden(uint32_t number)
+{
+#ifdef __GNUC__
+    __asm__("" : "+r"(number));
+#endif
+    return number;
+}
+
+/* Divide by 2^16, and clamp to a byte. */
+GS_PICTURE_TEMPLATE uint32_t gs_picture_clamped(int32_t value)
+{
+    const uint32_t whole = (uint32_t)(value > 0 ? value : 0) >> 16;
+    const uint32_t white = gs_picture_hidden(255);
+    return whole < white ? whole : white;
+}
+
+/* The conversion of JPEG (ITU-T T.871), with its factors times 2^16. */
+GS_PICTURE_TEMPLATE void gs_picture_from_yuv(uint32_t y, uint32_t u, uint32_t v, uint32_t rgb[3])
+{
+    const int32_t level = (int32_t)(y << 16) + 32768;
+    const int32_t blue = (int32_t)u - 128;
+    const int32_t red = (int32_t)v - 128;
+    rgb[0] = gs_picture_clamped(level + (int32_t)gs_picture_hidden(91881) * red);
+    rgb[1] =
+        gs_picture_clamped(level - (int32_t)gs_picture_hidden(22553) * blue - (int32_t)gs_picture_hidden(46802) * red);
+    rgb[2] = gs_picture_clamped(level + (int32_t)gs_picture_hidden(116130) * blue);
+}
+
+/* The weights add up to 2^24, so that the luma is rounded with the same constant as the means. */
+GS_PICTURE_TEMPLATE uint32_t gs_picture_luma(const uint32_t rgb[3])
+{
+    const uint32_t red = gs_picture_hidden(UINT32_C(19595) << 8) * rgb[0];
+    const uint32_t green = gs_picture_hidden(UINT32_C(38470) << 8) * rgb[1];
+    const uint32_t blue = gs_picture_hidden(UINT32_C(7471) << 8) * rgb[2];
+    return (red + green + blue + (UINT32_C(1) << 23)) >> 24;
 }
 
 static inline void gs_picture_put(const gs_picture_t *picture, uint32_t pixel, const uint32_t rgb[3], uint8_t *out)
@@ -164,8 +247,7 @@ static inline void gs_picture_put(const gs_picture_t *picture, uint32_t pixel, c
     const uint32_t bytes = picture->element_bytes;
     const uint8_t *const table = (const uint8_t *)picture->table;
     for (uint32_t c = 0; c < picture->channels; ++c) {
-        const uint32_t value = picture->channels == 3 ? rgb[picture->is_bgr ? 2 - c : c]
-                                                      : (19595 * rgb[0] + 38470 * rgb[1] + 7471 * rgb[2] + 32768) >> 16;
+        const uint32_t value = picture->channels == 3 ? rgb[picture->is_bgr ? 2 - c : c] : gs_picture_luma(rgb);
         const uint32_t at =
             picture->is_planar ? c * picture->width * picture->height + pixel : pixel * picture->channels + c;
         if (bytes == 1) {
@@ -176,9 +258,42 @@ static inline void gs_picture_put(const gs_picture_t *picture, uint32_t pixel, c
     }
 }
 
+GS_PICTURE_LOOP void gs_picture_read_plainly(const gs_picture_t *picture, const gs_camera_frame_t *frame,
+                                             const gs_view_t *view, uint8_t *out)
+{
+    const gs_rectangle_t from = view->from;
+    const gs_rectangle_t to = view->to;
+    const bool is_grey = picture->channels != 3;
+    for (uint32_t y = 0; y < picture->height; ++y) {
+        gs_rectangle_t part = {0, 0, 0, 0};
+        if (y - to.top < to.height) {
+            part.height = gs_picture_span(y - to.top, from.height, to.height, &part.top);
+            part.top += from.top;
+        }
+        for (uint32_t x = 0; x < picture->width; ++x) {
+            uint32_t rgb[3] = {GS_PICTURE_BAR, GS_PICTURE_BAR, GS_PICTURE_BAR};
+            if (part.height > 0 && x - to.left < to.width) {
+                part.width = gs_picture_span(x - to.left, from.width, to.width, &part.left);
+                part.left += from.left;
+                gs_picture_mean(frame, &part, rgb);
+                if (frame->format == GS_YUV422) {
+                    gs_picture_from_yuv(rgb[1], is_grey ? 128 : rgb[0], is_grey ? 128 : rgb[2], rgb);
+                }
+            }
+            gs_picture_put(picture, y * picture->width + x, rgb, out);
+        }
+    }
+}
+
+#include "gs_picture_rows.h"
+
+#ifdef GS_PICTURE_OPTIMIZES
+#pragma GCC pop_options
+#endif
+
 /* Fill `out` with the picture. Each pixel is the mean of those that it covers; grey is the luma of ITU-R BT.601.
    Returns false, having written nothing, if the frame's bytes are not exactly width * height pixels (a JPEG, a cut frame,
-   another format), or if the view leaves frame or picture. */
+   another format), if a YUV422 frame has an odd width, or if the view leaves frame or picture. */
 static inline bool gs_picture_read(const gs_picture_t *picture, const gs_camera_frame_t *frame, const gs_view_t *view,
                                    void *out)
 {
@@ -187,24 +302,12 @@ static inline bool gs_picture_read(const gs_picture_t *picture, const gs_camera_
     if (!frame->pixels || !gs_picture_holds(frame->width, frame->height, &from) ||
         !gs_picture_holds(picture->width, picture->height, &to) ||
         frame->bytes != frame->width * frame->height * gs_pixel_bytes(frame->format) ||
+        (frame->format == GS_YUV422 && frame->width % 2) ||
         (from.width / to.width + 1) * (from.height / to.height + 1) > GS_PICTURE_MEAN_MAX) {
         return false;
     }
-    for (uint32_t y = 0; y < picture->height; ++y) {
-        gs_rectangle_t part = {0, 0, 0, 0};
-        if (y - to.top < to.height) {
-            part.height = gs_picture_span(y - to.top, from.height, to.height, &part.top);
-            part.top += from.top;
-        }
-        for (uint32_t x = 0; x < picture->width; ++x) {
-            uint32_t rgb[3] = {114, 114, 114};
-            if (part.height > 0 && x - to.left < to.width) {
-                part.width = gs_picture_span(x - to.left, from.width, to.width, &part.left);
-                part.left += from.left;
-                gs_picture_mean(frame, &part, rgb);
-            }
-            gs_picture_put(picture, y * picture->width + x, rgb, (uint8_t *)out);
-        }
+    if (!gs_picture_read_in_runs(picture, frame, view, (uint8_t *)out)) {
+        gs_picture_read_plainly(picture, frame, view, (uint8_t *)out);
     }
     return true;
 }

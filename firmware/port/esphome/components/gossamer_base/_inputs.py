@@ -127,7 +127,7 @@ def check_camera(config: ConfigType, bundle: Bundle) -> None:
         what = f"{bundle.name} has the input {list(bundle.shape)}"
         raise cv.Invalid(f"{what}; a camera needs a model with the input [1, height, width, 1 or 3]", [CONF_CAMERA])
     pixel_format = declaration(config[CONF_CAMERA])[0].get("pixel_format", "JPEG")
-    if pixel_format not in ("JPEG", "RGB565", "GRAYSCALE"):
+    if pixel_format not in ("JPEG", "RGB565", "YUV422", "GRAYSCALE"):
         raise cv.Invalid(f"The camera delivers {pixel_format}; set its pixel_format to JPEG", [CONF_CAMERA])
 
 

@@ -51,7 +51,9 @@ void CameraInput::on_camera_image(const std::shared_ptr<camera::CameraImage> &im
 const char *CameraInput::convert(const camera_fb_t &buffer)
 {
     RAMAllocator<uint8_t> allocator;
-    const gs_pixel_format_t format = buffer.format == PIXFORMAT_GRAYSCALE ? GS_GREY : GS_RGB565;
+    const gs_pixel_format_t format = buffer.format == PIXFORMAT_GRAYSCALE ? GS_GREY
+                                     : buffer.format == PIXFORMAT_YUV422  ? GS_YUV422
+                                                                          : GS_RGB565;
     gs_camera_frame_t frame = {buffer.buf, buffer.len, buffer.width, buffer.height, format};
     if (buffer.format == PIXFORMAT_JPEG) {
         int halvings = 0; // the decoder halves up to three times, which saves most of its work
