@@ -303,6 +303,11 @@ class ScanOptions(Options):
     body: Graph
     is_reversed: bool = False  # the last row comes first
 
+    @property
+    def is_recurrent(self) -> bool:
+        """Tell whether a step reads the previous result. The loop over the frames of an STFT does not."""
+        return any(self.body.inputs[1] in operator.inputs for operator in self.body.operators)
+
 
 DETECTION: Final = "TFLite_Detection_PostProcess"
 
@@ -409,6 +414,7 @@ class Graph:
     variables: list[Variable] = field(default_factory=list)
     notes: tuple[str, ...] = ()  # what its reader tells the user, such as a changed layout
     states: tuple[tuple[int, int], ...] = ()  # for the quantizer: numbers of an input, and of the output that it is fed
+    is_rewritten: bool = False  # Its reader replaced parts of a .tflite file that tflite-micro cannot run.
 
     @property
     def results(self) -> list[Tensor]:

@@ -12,6 +12,8 @@ from gossamer.codegen.ir import ModelError
 
 _NO_DATA: Final = re.compile(rb"(?://|#)[^\n]*|/\*.*?(?:\*/|\Z)", re.DOTALL)  # comments, and the preprocessor's lines
 _ARRAYS: Final = re.compile(rb"\{([\s0-9a-fA-FxX,]+)\}")
+_IDENTIFIER: Final = re.compile(rb"\{(\s*0x\w\w?,){4}\s*0x54,\s*0x46,\s*0x4c,\s*0x33", re.IGNORECASE)  # It spells TFL3.
+_HEAD_BYTES: Final = 1 << 13  # This leaves room for a licence before the array.
 
 
 def _in_source(text: bytes, path: Path) -> bytes:
@@ -32,4 +34,6 @@ def _values(array: bytes) -> bytes:
         return b""
 
 
-READER: Final = Reader(_in_source, (".c", ".cc", ".cpp", ".h", ".hpp"))
+READER: Final = Reader(
+    _in_source, (".c", ".cc", ".cpp", ".h", ".hpp"), lambda data: _IDENTIFIER.search(data, 0, _HEAD_BYTES) is not None
+)

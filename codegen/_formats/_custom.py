@@ -1,18 +1,31 @@
-"""Read and write the options of the custom operators that tflite-micro has, which are FlexBuffers."""
+"""Read and write the options of the custom operators that tflite-micro has, and read one of MediaPipe."""
 
 from __future__ import annotations
 
 import math
-from dataclasses import asdict, fields
+import struct
+from dataclasses import asdict, fields, replace
 from typing import Any, Final
 
+import numpy as np
 from flatbuffers import flexbuffers
 
 from gossamer.codegen._formats._signal_options import SIGNAL_KINDS, options_bytes, parse_options
 from gossamer.codegen._formats._vectors import DAMAGE, FileError
-from gossamer.codegen.ir import DETECTION, DetectionOptions, Operator, SignalOptions
+from gossamer.codegen.ir import (
+    DETECTION,
+    ConvOptions,
+    DetectionOptions,
+    DType,
+    Operator,
+    Padding,
+    SignalOptions,
+    Tensor,
+)
 
 CUSTOM_KINDS: Final = frozenset({*SIGNAL_KINDS, DETECTION})
+TRANSPOSED_WITH_BIAS: Final = "CUSTOM Convolution2DTransposeBias"  # MediaPipe's segmentation models end with it.
+_PADDINGS: Final = {1: Padding.SAME, 2: Padding.VALID}  # These are the values of TfLitePadding.
 _BYTES_MOST: Final = 1 << 12
 _COUNT_MOST: Final = 1 << 16
 _OPEN_SHAPES: Final = ((1, 1, 4), (1, 1), (1, 1), (1,))  # of a detector's outputs
@@ -27,6 +40,18 @@ def read_custom(operator: Operator, data: memoryview) -> None:
     for tensor, shape in zip(operator.outputs, _OPEN_SHAPES, strict=False):
         if not tensor.shape and tensor.data is None:  # converters leave them to the interpreter
             tensor.shape, tensor.dynamic = shape, True
+
+
+def as_transpose_conv(operator: Operator, data: memoryview) -> Operator:
+    """Return the TRANSPOSE_CONV for MediaPipe's operator, whose options are a C struct. Raises FileError."""
+    padding, columns, rows = struct.unpack_from("<3i", data)
+    if padding not in _PADDINGS or min(rows, columns) < 1:
+        raise FileError(f"its padding is {padding} and its strides are {rows} and {columns}")
+    output = operator.output
+    shape = Tensor(f"{output.name}/shape", (len(output.shape),), DType.INT32, data=np.array(output.shape, np.int32))
+    inputs: list[Tensor | None] = [shape, operator.input(1), operator.input(0), operator.input(2)]
+    options = ConvOptions(_PADDINGS[padding], (rows, columns))
+    return replace(operator, kind="TRANSPOSE_CONV", inputs=inputs, options=options)
 
 
 def custom_bytes(options: SignalOptions | DetectionOptions) -> bytes:

@@ -3,39 +3,50 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from typing import Any, Final
 
 import numpy as np
 import tflite
 from numpy.typing import NDArray
 
-from gossamer.codegen._formats import _schema
+from gossamer.codegen._formats import _schema, _sparse
 from gossamer.codegen._formats._vectors import FileError, Vectors
 from gossamer.codegen.ir import DType, Quantization, Tensor, shape_text
 
 _RANK_MOST: Final = 8
 _SIZE_MOST: Final = 1 << 28  # elements: byte counts and offsets stay far from 2^31
 _QUANTIZED: Final = {DType.INT8, DType.UINT8, DType.INT16, DType.INT32}
+_WIDENED: Final = {tflite.TensorType.INT4: DType.INT8, tflite.TensorType.FLOAT16: DType.FLOAT32}
 _INT8_MEND: Final = "quantize the model fully to int8 (TFLITE_BUILTINS_INT8)"
 
 
-def read_tensor(table: Any, index: int, model: Any, vectors: Vectors, *, is_input: bool = False) -> Tensor:
-    """Return a tensor whose name may be empty. Raises FileError, or one of `DAMAGE`."""
+def read_tensor(
+    table: Any, index: int, model: Any, vectors: Vectors, *, is_input: bool = False, is_unpacked: bool = False
+) -> Tensor:
+    """Return a tensor whose name may be empty. Raises FileError, or one of `DAMAGE`.
+
+    Constants of float16 become float32, and sparse ones become dense. `is_unpacked` says that the caller will give the
+    tensor the data of such a constant.
+    """
     name = vectors.text(table.Name(), f"the name of tensor {index}")
     try:
-        return _read(table, name, index, model, vectors, is_input)
+        return _read(table, name, index, model, vectors, is_input, is_unpacked)
     except FileError as damaged:
         raise FileError(f"tensor {index}{f' ({name})' if name else ''}: {damaged.what}", damaged.mend) from None
 
 
-def _read(table: Any, name: str, index: int, model: Any, vectors: Vectors, is_input: bool) -> Tensor:
+def is_packed(table: Any) -> bool:
+    """Tell whether a tensor is stored in a form that tflite-micro cannot read: as float16, or sparse."""
+    return table.Type() == tflite.TensorType.FLOAT16 or table.Sparsity() is not None
+
+
+def _read(table: Any, name: str, index: int, model: Any, vectors: Vectors, is_input: bool, is_unpacked: bool) -> Tensor:
     code = table.Type()
     four_bit = code == tflite.TensorType.INT4
-    dtype = DType.INT8 if four_bit else _schema.DTYPES.get(code)
+    dtype = _WIDENED.get(code) or _schema.DTYPES.get(code)
     if dtype is None:
         raise FileError(f"elements of type {_schema.type_name(code)} are not supported", _INT8_MEND)
-    if table.Sparsity() is not None:
-        raise FileError("sparse tensors are not supported", "convert the model without sparsity")
     shape = tuple(vectors.numbers(table, "Shape", _RANK_MOST))
     if min(shape, default=1) < 0:
         raise FileError(f"the shape {shape_text(shape)} has a negative dimension")
@@ -55,8 +66,14 @@ def _read(table: Any, name: str, index: int, model: Any, vectors: Vectors, is_in
         index=index,
     )
     tensor.quantization = _quantization(table.Quantization(), tensor, vectors, is_input)
-    if raw.size or 0 in tensor.shape:
-        tensor.data = _constant(raw, tensor, vectors)
+    if table.Sparsity() is not None:
+        tensor.data = _expanded(raw, tensor, table, vectors)
+    elif raw.size or 0 in tensor.shape:
+        tensor.data = _constant(raw, tensor, _stored_type(table, tensor), vectors)
+    elif code == tflite.TensorType.FLOAT16 and not is_unpacked:
+        raise FileError(
+            "activations of FLOAT16 are not supported", "convert the model so that only weights are float16"
+        )
     elif four_bit:
         raise FileError("four-bit activations are not supported", _INT8_MEND)
     return tensor
@@ -72,10 +89,21 @@ def _data(number: int, model: Any, vectors: Vectors) -> NDArray[np.uint8]:
     return vectors.array(buffer, "Data").view(np.uint8)
 
 
-def _constant(raw: NDArray[np.uint8], tensor: Tensor, vectors: Vectors) -> NDArray[Any]:
+def _stored_type(table: Any, tensor: Tensor) -> np.dtype[Any]:
+    return np.dtype("<f2") if table.Type() == tflite.TensorType.FLOAT16 else tensor.dtype.numpy.newbyteorder("<")
+
+
+def _expanded(raw: NDArray[np.uint8], tensor: Tensor, table: Any, vectors: Vectors) -> NDArray[Any]:
+    if tensor.bits == 4 or (tensor.quantization is not None and tensor.quantization.zero_points.any()):
+        raise FileError("sparse tensors of four bits or with a zero point are not supported", "store it densely")
+    stored = _stored_type(table, tensor)
+    values = _constant(raw, replace(tensor, shape=(raw.size // stored.itemsize,)), stored, vectors)
+    return _sparse.expand(values, tensor.shape, table.Sparsity(), vectors)
+
+
+def _constant(raw: NDArray[np.uint8], tensor: Tensor, stored: np.dtype[Any], vectors: Vectors) -> NDArray[Any]:
     if tensor.variable:
         raise FileError("it is both a constant and a variable")
-    stored = tensor.dtype.numpy.newbyteorder("<")
     expected = (tensor.size + 1) // 2 if tensor.bits == 4 else tensor.size * stored.itemsize
     if raw.size != expected:
         raise FileError(
@@ -90,7 +118,7 @@ def _constant(raw: NDArray[np.uint8], tensor: Tensor, vectors: Vectors) -> NDArr
         values = raw != 0
     else:
         values = raw.view(stored)
-        if not values.flags.aligned or not stored.isnative:
+        if not values.flags.aligned or stored != tensor.dtype.numpy:
             vectors.spend(raw.size)
             values = values.astype(tensor.dtype.numpy)
     return values.reshape(tensor.shape)

@@ -19,8 +19,8 @@ class Reader:
     of that model instead. It raises ModelError, or OperatorError for a single operator. It imports optional packages
     only when it is called.
 
-    A file goes to the reader that lists its suffix, or else to the first reader that `recognizes` it by its first
-    64 bytes or more. A format whose shapes or branches can depend on its inputs also has `read_fixed`.
+    A file goes to a reader that `recognizes` it by its first 64 bytes or more, or else to the reader that lists its
+    suffix. A format whose shapes or branches can depend on its inputs also has `read_fixed`.
     """
 
     read: Callable[[bytes, Path], Graph | bytes]

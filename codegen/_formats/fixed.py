@@ -56,22 +56,28 @@ class Fixed:
         return np.resize(values, shape)
 
     def applied_to(self, graph: Graph) -> Graph:
-        """Return a graph with constants in place of inputs; quantized ones take real numbers. Raises ModelError."""
-        if self.shapes:
-            raise ModelError("applies only to ONNX files", "--shape", "convert the model with the shape that you need")
+        """Give a graph's inputs these shapes and values; quantized ones take real numbers. Raises ModelError."""
         self.check_names([tensor.name for tensor in graph.inputs])
-        now: dict[Tensor | None, Tensor] = {
-            tensor: replace(tensor, data=self._data(tensor), dynamic=False)
-            for tensor in graph.inputs
-            if tensor.name in self.constants
-        }
+        now: dict[Tensor | None, Tensor] = {tensor: self._fixed(tensor) for tensor in graph.inputs}
         return replace(
             graph,
             operators=[replace(one, inputs=[now.get(x, x) for x in one.inputs]) for one in graph.operators],
-            inputs=[tensor for tensor in graph.inputs if tensor not in now],
+            inputs=[now[tensor] for tensor in graph.inputs if tensor.name not in self.constants],
             outputs=[now.get(tensor, tensor) for tensor in graph.outputs],
             variables=[replace(one, after=now.get(one.after, one.after)) for one in graph.variables],
         )
+
+    def _fixed(self, tensor: Tensor) -> Tensor:
+        if (shape := self.shapes.get(tensor.name)) is not None:
+            is_allowed = len(shape) == len(tensor.shape) and all(
+                given == declared or (tensor.dynamic and declared == 1)
+                for given, declared in zip(shape, tensor.shape, strict=True)
+            )
+            if not is_allowed:
+                what = f"the input {tensor.name} is {shape_text(tensor.shape)}, and cannot be {shape_text(shape)}"
+                raise ModelError(what, "--shape", "change only the axes that the file leaves open")
+            tensor = replace(tensor, shape=shape, dynamic=False)
+        return replace(tensor, data=self._data(tensor), dynamic=False) if tensor.name in self.constants else tensor
 
     def _data(self, tensor: Tensor) -> Array:
         name, dtype = tensor.name, tensor.dtype.numpy

@@ -45,10 +45,10 @@ def load(path: Path, fixed: Fixed | None = None) -> Graph | bytes:
 
 
 def find_reader(path: Path, data: bytes) -> Reader | None:
-    """Return the reader for a file: by its suffix, or else by its bytes."""
-    named = (reader for reader in READERS if path.suffix.lower() in reader.suffixes)
-    recognizing = (reader for reader in READERS if reader.recognizes is not None and reader.recognizes(data))
-    return next(named, None) or next(recognizing, None)
+    """Return the reader for a file: by its bytes, or else by its suffix."""
+    named = [reader for reader in READERS if path.suffix.lower() in reader.suffixes]
+    recognizing = (reader for reader in (*named, *READERS) if reader.recognizes is not None and reader.recognizes(data))
+    return next(recognizing, named[0] if named else None)
 
 
 def model_bytes(path: Path) -> bytes:

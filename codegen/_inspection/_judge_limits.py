@@ -16,8 +16,11 @@ _PASSING: Final = ("ADD", "DIV", "EXPAND_DIMS", "MUL", "RESHAPE", "SLICE", "SQUE
 
 def needs_rewriting(graph: Graph) -> bool:
     """Tell whether tflite-micro can run a file's graph only as the compiler rewrites it."""
-    return any(tensor.dynamic for tensor in graph.tensors()) or any(
-        operator.kind == "CONCATENATION" and len(operator.inputs) > _JOINED_MOST for operator in graph.operators
+    is_open = any(tensor.dynamic for tensor in graph.tensors())
+    return (
+        graph.is_rewritten
+        or is_open
+        or any(operator.kind == "CONCATENATION" and len(operator.inputs) > _JOINED_MOST for operator in graph.operators)
     )
 
 

@@ -6,7 +6,8 @@ The two round some products differently, so this finds wrong code but cannot con
 from __future__ import annotations
 
 import importlib.metadata
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import Final
 
 import numpy as np
@@ -25,21 +26,34 @@ def name() -> str:
 
 def run(model: bytes, inputs: Inputs) -> list[list[Array]]:
     """Return the outputs of a .tflite model for each set of inputs in turn. Raises OracleError."""
+    return list(map(runner(model), inputs))
+
+
+def runner(model: bytes) -> Callable[[Sequence[Array]], list[Array]]:
+    """Return a function that invokes a .tflite model, which keeps its state. Both raise OracleError."""
     from ai_edge_litert.interpreter import Interpreter, OpResolverType
 
-    try:
+    with _refusing():
         judge = Interpreter(model_content=model, experimental_op_resolver_type=OpResolverType.BUILTIN_REF)
         judge.allocate_tensors()
-        outputs = []
-        for values in inputs:
+
+    def invoke(values: Sequence[Array]) -> list[Array]:
+        with _refusing():
             for detail, value in zip(judge.get_input_details(), values, strict=True):
                 judge.set_tensor(detail["index"], value.reshape(detail["shape"]))
             judge.invoke()
-            outputs.append([np.array(judge.get_tensor(detail["index"])) for detail in judge.get_output_details()])
+            return [np.array(judge.get_tensor(detail["index"])) for detail in judge.get_output_details()]
+
+    return invoke
+
+
+@contextmanager
+def _refusing() -> Iterator[None]:
+    try:
+        yield
     except (RuntimeError, ValueError) as error:
         mend = "check the model on x86-64 Linux, where tflite-micro is the reference"
         raise OracleError(f"LiteRT does not run it: {str(error).splitlines()[0]}", None, mend) from error
-    return outputs
 
 
 def compare(ours: Sequence[Sequence[Array]], theirs: Sequence[Sequence[Array]]) -> tuple[bool, str]:

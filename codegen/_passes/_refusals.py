@@ -27,8 +27,8 @@ _ONE_PATH: Final = "generated code runs each layer once, in memory that is plann
 EXCEPTIONS: Final[Mapping[str, Refusal]] = {
     "IF": Refusal(_ONE_PATH, "compute both branches and choose with tf.where, or export each branch as a model"),
     "WHILE": Refusal(
-        "only the loops that Gossamer writes for the recurrent layers of ONNX files are read",
-        "unroll the loop (unroll=True in Keras), or give an LSTM a fixed batch and length",
+        "only the loops of recurrent layers without a mask are read",
+        "unroll the loop (unroll=True in Keras)",
     ),
     "CUSTOM CIRCULAR_BUFFER": Refusal(
         "it aborts the invocation until its buffer has advanced", "export the non-streaming model with --stream"

@@ -3,9 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from gossamer.codegen._passes._shape_rules import Shape, ranked, require, rule
 from gossamer.codegen.ir import Operator, SignalOptions, shape_text
+
+FFT_LENGTHS: Final = range(4, 65537, 2)
+
+
+def has_fft(length: int) -> bool:
+    """Tell whether the kernels transform so many samples. At prime factors above 5, tflite-micro crashes."""
+    if length not in FFT_LENGTHS:
+        return False
+    for factor in (2, 3, 5):
+        while length % factor == 0:
+            length //= factor
+    return length == 1
 
 
 def _rows(operator: Operator) -> tuple[Shape, int]:

@@ -159,7 +159,13 @@ def _each(function: Callable[[Array], Array], dtype: type = np.float32) -> Rule:
     return lambda _, inputs: function(np.asarray(inputs[0], dtype))
 
 
+def _rfft(operator: Operator, inputs: Sequence[Array]) -> Array:
+    spectrum = np.fft.rfft(inputs[0].astype(np.float64), operator.options_as(ir.SignalOptions)["fft_length"])
+    return np.stack([spectrum.real, spectrum.imag], -1)
+
+
 _RULES: Final[Mapping[str, Rule]] = {
+    "SignalRfft": _rfft,
     "QUANTIZE": _same,
     "DEQUANTIZE": _same,
     "CONV_2D": _conv,

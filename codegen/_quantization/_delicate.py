@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from gossamer.codegen._quantization._arithmetic import MOVES
+from gossamer.codegen._quantization._front_end import find_front_end
 from gossamer.codegen._quantization._quantizer import type_of
 from gossamer.codegen._quantization._ranges import readers_of
 from gossamer.codegen.ir import SCAN, DType, Graph, Operator, ScanOptions, Tensor
@@ -29,16 +30,19 @@ class Delicate:
 
 
 def find_delicate(graph: Graph) -> Delicate:
-    """Return the operators that keep LSTM cells and the statistics of normalizations, and the states that are cells."""
+    """Return the operators of a spectral front end, of LSTM cells and of normalizations, and the ends they need."""
     wiring = _Wiring(graph)
     cells, states = _cells(graph, wiring)
     statistics: dict[Tensor, DType] = {}
     for operator in graph.all_operators():
         statistics |= _statistics(operator, wiring)
-    parts = [name for name, found in (("LSTM cells", cells), ("the statistics of normalizations", statistics)) if found]
-    types = dict.fromkeys(cells, DType.INT16) | statistics
+    front_end = dict.fromkeys(find_front_end(graph), DType.FLOAT32)
+    named = {"the spectral features": front_end, "LSTM cells": cells, "the statistics of normalizations": statistics}
+    parts = [name for name, found in named.items() if found]
+    types = dict.fromkeys(cells, DType.INT16) | statistics | front_end
     finer = {*types, *(tensor for operator in graph.operators if operator.kind == SCAN for tensor in operator.outputs)}
     ends = {tensor: DType.INT8 for tensor in graph.outputs if tensor in finer}
+    ends |= {tensor: DType.FLOAT32 for tensor in graph.inputs if tensor in front_end}
     return Delicate(types, ends | dict.fromkeys(states, DType.INT16), tuple(parts))
 
 

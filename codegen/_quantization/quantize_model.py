@@ -75,7 +75,7 @@ def with_real_weights(graph: Graph) -> Graph:
         else operator
         for operator in graph.operators
     ]
-    return replace(graph, operators=operators)
+    return replace(graph, operators=operators).with_bodies(with_real_weights)
 
 
 def _calibrate(program: Program, inputs: Sequence[Sequence[Array]]) -> Ranges:

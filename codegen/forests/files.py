@@ -14,7 +14,7 @@ from gossamer.codegen.forests.trees import ForestError
 PICKLES: Final = (".joblib", ".pkl", ".pickle")
 _COMPRESSED: Final = (".z", ".gz", ".bz2", ".xz", ".lzma", ".lz4")  # joblib compresses by these endings
 _ENDINGS: Final = (".json", ".ubj", ".txt", ".model", ".bst", ".xgb", ".lgb")
-_HEAD_BYTES: Final = 64
+_HEAD_BYTES: Final = 1 << 13
 _XGBOOST: Final = re.compile(rb'\{L\0|\s*\{\s*"')
 _LIGHTGBM: Final = re.compile(rb"tree\r?\n")
 _PICKLE: Final = re.compile(rb"\x80[\x02-\x05]")
@@ -37,8 +37,11 @@ def holds_trees(path: Path) -> bool:
 
 
 def _is_network(path: Path, head: bytes) -> bool:
-    """Tell whether a reader of networks claims a file. Keras and C do not: people also save trees as model.h5."""
-    return find_reader(path, head) not in (None, _c_array.READER, _keras.READER)
+    """Tell whether a file is a network. For Keras and C, a suffix is not enough: trees are saved as .h5 too."""
+    reader = find_reader(path, head)
+    if reader in (_c_array.READER, _keras.READER):
+        return reader.recognizes is not None and reader.recognizes(head)
+    return reader is not None
 
 
 def without_mark(data: bytes) -> bytes:

@@ -9,11 +9,11 @@ from typing import Final
 import numpy as np
 
 from gossamer.codegen._passes._shape_rules import integers, require
+from gossamer.codegen._passes._signal_rules import FFT_LENGTHS, has_fft
 from gossamer.codegen.ir import Array, DType, Operator, OperatorError, SignalOptions
 from gossamer.codegen.lower._calls import Call, Field, Lowered, Struct, Table, lowers_plain
 from gossamer.codegen.lower._signal import chosen_type, state, typed
 
-_FFT_LENGTHS: Final = range(4, 65537, 2)
 _GAINS: Final = 125  # of gs_signal_pcan_t
 _WEIGHTS_MOST: Final = 1 << 20  # of a filter bank
 _PIECE_MOST: Final = 65535  # the sum of the weights of a piece
@@ -40,8 +40,8 @@ def _fft(operator: Operator) -> Lowered:
     ends = typed(operator, [dtype], [dtype])
     length = operator.options_as(SignalOptions)["fft_length"]
     is_inverse, points = operator.kind == "SignalIrfft", length // 2
-    if length not in _FFT_LENGTHS or math.prod(_radices(points)) != points:  # at other factors tflite-micro crashes
-        mend = f"let fft_length be even, from {_FFT_LENGTHS[0]} to {_FFT_LENGTHS[-1]}, with no prime factor above 5"
+    if not has_fft(length):
+        mend = f"let fft_length be even, from {FFT_LENGTHS[0]} to {FFT_LENGTHS[-1]}, with no prime factor above 5"
         raise OperatorError(operator, f"a transform of {length} samples is not supported", mend)
     turns = 3 * points // 4 if points % 5 else 4 * points // 5
     samples, half_turn = (operator.output, math.pi) if is_inverse else (operator.input(0), -math.pi)

@@ -24,6 +24,7 @@ from gossamer.codegen import (
     Verdict,
     camera_of,
     compare_bits,
+    compare_with_original,
     conversions,
     detected_classes,
     file_name,
@@ -31,7 +32,6 @@ from gossamer.codegen import (
     find_judge,
     fingerprint_of,
     is_unsigned,
-    onnx_runtime,
     parse_model,
     quantized_samples,
     read_labels,
@@ -182,7 +182,7 @@ def _compare_with_origin(request: ModelRequest, program: Program) -> list[str]:
     if request.quantize is not None:  # random inputs would leave the ranges that these have set
         samples = quantized_samples(request.quantize, program.graph)[: request.samples]
     if request.origin is None or request.fixed:
-        return onnx_runtime.compare(request.model, program, samples, request.fixed)
+        return compare_with_original(request.model, program, samples, request.fixed)
     name, run = request.origin
     return source.compare(program, run, name, samples)
 

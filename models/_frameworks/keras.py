@@ -8,7 +8,10 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import sys
+import tempfile
+import zipfile
 from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stdout
 from pathlib import Path
@@ -168,8 +171,11 @@ def save(model: Any, path: Path) -> None:
         model.save(path)
 
 
-def convert(path: Path) -> bytes:
-    """Convert a saved model to a float32 .tflite model. Raises ConversionError; GossamerError without TensorFlow."""
+def convert(path: Path, *, loops: bool = False) -> bytes:
+    """Convert a saved model to a float32 .tflite model. Raises ConversionError; GossamerError without TensorFlow.
+
+    Recurrent layers are unrolled. With `loops`, those of several steps become a WHILE instead.
+    """
     with _quiet():
         # A program that uses TensorFlow keeps its settings: with ours, its random operators would need seeds.
         tf = sys.modules.get("tensorflow") or tensorflow()
@@ -178,18 +184,28 @@ def convert(path: Path) -> bytes:
             f"Keras {tf.keras.__version__} cannot load it",
             "convert it to .tflite with a Keras version that loads it",
         ):
-            model = tf.keras.models.load_model(path, compile=False)
+            model = _load(tf, path)
         with _refusing(path, f"TensorFlow {tf.__version__} cannot convert it", "convert it to .tflite yourself"):
             if any(None in given.shape[1:] for given in model.inputs):
                 raise ConversionError(
                     "an input has a dynamic dimension other than the batch", str(path), "give the input a fixed shape"
                 )
-            is_changed = [_simplify(tf, layer) for layer in _within(model)]
+            is_changed = [_simplify(tf, layer, loops) for layer in _within(model)]
             has_order = len(model.inputs) > 1 or len(model.outputs) > 1
             if has_order or any(is_changed):
                 model = _numbered(tf.keras, model)
             content: bytes = tf.lite.TFLiteConverter.from_keras_model(model).convert()
             return _in_order(content) if has_order else content
+
+
+def _load(tf: Any, path: Path) -> Any:
+    """Load a model by what its file contains. Keras goes by the suffix, which Keras 2 also gave to HDF5 files."""
+    suffix = ".keras" if zipfile.is_zipfile(path) else ".h5"
+    if path.suffix == suffix or not path.is_file():
+        return tf.keras.models.load_model(path, compile=False)
+    with tempfile.TemporaryDirectory() as folder:
+        copy = shutil.copyfile(path, Path(folder) / f"{path.stem}{suffix}")
+        return tf.keras.models.load_model(copy, compile=False)
 
 
 @contextmanager
@@ -203,16 +219,24 @@ def _refusing(path: Path, what: str, mend: str) -> Iterator[None]:
         raise ConversionError(f"{what}: {first_sentence(error)}", str(path), mend) from error
 
 
-def _simplify(tf: Any, layer: Any) -> bool:
+def _simplify(tf: Any, layer: Any, loops: bool) -> bool:
     """Let a layer compute the same with operators that a microcontroller has; tell whether it was changed."""
     if isinstance(layer, tf.keras.layers.RNN):
-        layer.unroll = True
+        # For Keras 2, the converter writes an LSTM operator instead of a loop, which keeps its state between calls.
+        layer.unroll = not loops or tf.keras.__version__.startswith("2.") or _steps(layer) == 1
         layer.cell.dropout = layer.cell.recurrent_dropout = 0.0  # else it draws masks, though it uses none
         return True
     if type(layer) is tf.keras.layers.Embedding:
         layer.call = lambda inputs: tf.gather(layer.embeddings, tf.cast(inputs, "int32"))  # no SELECT for indices < 0
         return True
     return False
+
+
+def _steps(layer: Any) -> int | None:
+    """Return the length of the sequence for which a recurrent layer was built, if Keras has recorded it."""
+    shapes = (layer.get_build_config() or {}).get("shapes_dict", {})
+    shape = shapes.get("sequences_shape") or (layer.get_build_config() or {}).get("input_shape")
+    return shape[1] if shape and isinstance(shape[1], int) else None
 
 
 def _numbered(keras: Any, model: Any) -> Any:

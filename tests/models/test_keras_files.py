@@ -53,6 +53,18 @@ def test_the_c_computes_what_keras_does(file: str, tmp_path: Path, capfd: pytest
     assert check(path, Settings(), samples=6).equal
 
 
+@pytest.mark.parametrize(("saved", "name"), [("model.h5", "model.hdf5"), ("model.keras", "model.zip")])
+def test_a_long_sequence_is_a_loop_whatever_the_file_is_called(saved: str, name: str, tmp_path: Path) -> None:
+    keras = tensorflow().keras
+    model = keras.Sequential([keras.Input((500, 2)), keras.layers.LSTM(3)])
+    model.save(tmp_path / saved)
+    program = compile_file((tmp_path / saved).rename(tmp_path / name), Settings())
+    assert len(program.calls) < 40
+    (built,) = host.build([program])
+    x = np.random.default_rng(0).normal(0, 1, (1, 500, 2)).astype(np.float32)
+    np.testing.assert_allclose(built.invoke([x])[0], model(x), atol=1e-6)
+
+
 def test_inputs_and_outputs_keep_their_order(tmp_path: Path) -> None:
     keras = tensorflow().keras
     inputs = [keras.Input((2,), name=name) for name in ("Accel", "gyro", "temp", "2nd")]

@@ -104,4 +104,4 @@ def test_a_tflite_file_takes_constants_too(tmp_path: Path, capsys: pytest.Captur
     path.write_bytes(write_tflite(converted(net.then("Mul", net.input("gain", [1, 2])).model())))
     graph = read_model(path, fixed=Fixed.parse(["gain=2,-0.5"], []))
     assert len(graph.inputs) == 1 and graph.operators[0].constant(1).tolist() == [[2, -0.5]]
-    assert "only to ONNX" in refusal(path, capsys, "--shape", "x=1x2")
+    assert mentions(refusal(path, capsys, "--shape", "x=1x3"), "1x2", "1x3", "leaves open")

@@ -89,7 +89,7 @@ TENSORS: list[tuple[str, int, Callable[[Any], object], str]] = [
     ("rank", 0, lambda t: set_(t, shape=[1] * 9), "tensor 0 (x): a list (Shape) of 9 numbers; at most 8 make sense"),
     ("empty input", 0, lambda t: set_(t, shape=[1, 0]), "the model's input x is a constant"),
     ("signature", 0, lambda t: set_(t, shapeSignature=[-1]), "tensor 0 (x): its shapes have 4 and 1 dimensions"),
-    ("float16", 0, lambda t: set_(t, type=1), f"tensor 0 (x): elements of type FLOAT16 are not supported{INT8_ONLY}"),
+    ("float16", 0, lambda t: set_(t, type=1), "tensor 0 (x): activations of FLOAT16 are not supported"),
     (
         "unknown",
         0,
@@ -103,7 +103,7 @@ TENSORS: list[tuple[str, int, Callable[[Any], object], str]] = [
     ("NUL", 0, lambda t: set_(t, name=b"a\0b"), r"the name of tensor 0 holds control characters: 'a\x00b'"),
     ("newline", 0, lambda t: set_(t, name=b"a\nb"), r"the name of tensor 0 holds control characters: 'a\nb'"),
     ("UTF-8", 0, lambda t: set_(t, name=b"a\xff"), "the name of tensor 0 is not UTF-8"),
-    ("sparse", 1, lambda t: set_(t, sparsity=schema.SparsityParametersT()), "tensor 1 (w): sparse tensors are not"),
+    ("sparse", 1, lambda t: set_(t, sparsity=schema.SparsityParametersT()), "tensor 1 (w): its sparse indices do not"),
     ("both", 1, lambda t: set_(t, isVariable=True), "tensor 1 (w): it is both a constant and a variable"),
     (
         "buffer size",

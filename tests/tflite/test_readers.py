@@ -61,6 +61,15 @@ def test_a_file_finds_its_reader(name: str, indent: int | None, tmp_path: Path) 
     assert f"Model: {name}, SHA-256 {digest}" in (tmp_path / "out" / "model.h").read_text()
 
 
+@pytest.mark.parametrize("name", ["model", "model.onnx", "model.h5", "model.txt"])
+@pytest.mark.parametrize("as_array", [False, True])
+def test_contents_count_more_than_the_suffix(name: str, as_array: bool, toy: Path, tmp_path: Path) -> None:
+    content = model_file.model_bytes(toy)
+    text = f"unsigned char model[] = {{{', '.join(f'{byte:#04x}' for byte in content)}}};"
+    (tmp_path / name).write_bytes(text.encode() if as_array else content)
+    assert main(["codegen", str(tmp_path / name), "-o", str(tmp_path / "out")]) == 0
+
+
 @pytest.mark.parametrize("option", ["check", "layers"])
 def test_the_check_works_from_the_graph(option: str, toy: Path, tmp_path: Path) -> None:
     pytest.importorskip("tflite_micro")

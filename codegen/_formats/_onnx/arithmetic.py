@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import math
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from typing import Final
 
 import numpy as np
@@ -70,6 +71,8 @@ def _pow(builder: Builder, node: Node) -> View:
     if len(exponents) != 1 or exponents[0] not in (-0.5, 0.5, 1, 2, 3, 4) or x.tensor.size != math.prod(node.shape):
         raise NodeError("its exponent is not one of -0.5, 0.5, 1, 2, 3 and 4", "write the power with exp and log")
     x = x.reshaped(node.shape)
+    if exponents[0] == 2 and x.tensor in builder.squares:  # This is how torchaudio computes a power spectrum.
+        return replace(x, tensor=builder.squares[x.tensor])
     if exponents[0] < 1:
         return builder.map("SQRT" if exponents[0] > 0 else "RSQRT", x)
     return functools.reduce(functools.partial(builder.combine, "MUL"), [x] * int(exponents[0]))
@@ -77,12 +80,23 @@ def _pow(builder: Builder, node: Node) -> View:
 
 @converts("Clip")
 def _clip(builder: Builder, node: Node) -> View:
-    x, least, greatest = builder.real(node), node.scalar(1, -_MOST), node.scalar(2, _MOST)
+    x = builder.real(node)
+    least = _bound(builder, node, 1, -_MOST)
+    greatest = _bound(builder, node, 2, _MOST)
     if (least, greatest) == (0, 6):
         return builder.map("RELU6", x)
-    if least > -_MOST:
+    if isinstance(least, View) or least > -_MOST:
         x = builder.map("RELU", x) if least == 0 else builder.combine("MAXIMUM", x, least)
-    return builder.combine("MINIMUM", x, greatest) if greatest < _MOST else x
+    return builder.combine("MINIMUM", x, greatest) if isinstance(greatest, View) or greatest < _MOST else x
+
+
+def _bound(builder: Builder, node: Node, position: int, default: float) -> View | float:
+    """Return a bound of Clip: a number, or a view of one element if the model computes it."""
+    given = node.optional(position)
+    if given is None or given.data is not None:
+        return node.scalar(position, default)
+    require(math.prod(given.shape) == 1, f"input {position} is not a single number")
+    return builder.real(node, position).reshaped(())
 
 
 @converts("LeakyRelu")
@@ -178,7 +192,11 @@ def _reduce(builder: Builder, node: Node) -> View:
     if node.kind not in _REDUCTIONS:
         x = builder.map("ABS", x) if node.kind == "ReduceL1" else builder.combine("MUL", x, x)
     found = reduce(builder, _REDUCTIONS.get(node.kind, "SUM"), x, axes).reshaped(node.shape)
-    return builder.map("SQRT", found) if node.kind == "ReduceL2" else found
+    if node.kind != "ReduceL2":
+        return found
+    norm = builder.map("SQRT", found)
+    builder.squares[norm.tensor] = found.tensor
+    return norm
 
 
 @converts("ArgMax ArgMin")

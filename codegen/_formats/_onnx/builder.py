@@ -67,6 +67,7 @@ class Builder:
         self.needed = needed  # the values that a node reads, and the model's outputs
         self.operators: list[Operator] = []
         self.views: dict[Value, View] = {}
+        self.squares: dict[Tensor, Tensor] = {}  # The square of each norm, from which it was computed.
         self.name = ""  # of the tensors that are made next
         self._integers: dict[tuple[Shape, bytes], Tensor] = {}  # many layers repeat them
         self._made: dict[View, Tensor] = {}

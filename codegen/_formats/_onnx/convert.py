@@ -11,8 +11,9 @@ from typing import Final
 import numpy as np
 
 from gossamer.codegen._formats import channels
-from gossamer.codegen._formats._onnx import conversions, folding, loading, logic, recurrent, windows
+from gossamer.codegen._formats._onnx import conversions, folding, loading, logic, recurrent, spectra, windows
 from gossamer.codegen._formats._onnx.builder import CONVERTERS, Builder, dtype_of, per_tensor, unscaled
+from gossamer.codegen._formats._onnx.framewise import with_framewise_loops
 from gossamer.codegen._formats._onnx.fusing import fuse
 from gossamer.codegen._formats._onnx.integers import to_integers
 from gossamer.codegen._formats._onnx.network import Network, Node, NodeError, Value, one_line, require
@@ -22,7 +23,7 @@ from gossamer.codegen._passes import cutting
 from gossamer.codegen._passes._evaluate import same_quantization
 from gossamer.codegen.ir import DType, Graph, ModelError, Operator, OperatorError, Quantization, Tensor, shape_text
 
-__all__ = ["logic", "read_graph", "recurrent", "windows"]  # importing these modules registers all converters
+__all__ = ["logic", "read_graph", "recurrent", "spectra", "windows"]  # importing these modules registers all converters
 
 _CONVERSIONS: Final = ("QUANTIZE", "DEQUANTIZE")
 _FREE: Final = ("DEQUANTIZE", "RESHAPE")  # of the operators with a float32 output, those that compute nothing
@@ -43,7 +44,7 @@ def read_graph(data: bytes, path: Path, fixed: Fixed | None = None) -> Graph:
     network = conversions.with_wide_pairs_joined(network)
     with np.errstate(all="ignore"):  # weights that are no finite numbers stay so
         graph, rounded = to_integers(fuse(_with_best_layouts(network, file)))
-    graph = _named(_without_idle(_without_copies(graph)))
+    graph = _named(with_framewise_loops(_without_idle(_without_copies(graph))))
     return replace(graph, name=path.stem, notes=(*network.notes, *_notes(graph, network, rounded)))
 
 

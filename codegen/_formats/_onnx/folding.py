@@ -174,6 +174,9 @@ class _Folder:
     def _inferred(self, node: onnx.NodeProto, schema: Any, inputs: list[Value | None]) -> list[Value | None]:
         """Return the outputs, with None for those whose shape stays open."""
         given = {name: value for name, value in zip(node.input, inputs, strict=True) if value}
+        if node.op_type == "STFT" and inputs and (signal := inputs[0]) and len(signal.shape) == 2:
+            # PyTorch's older exporter leaves out the last axis, and ONNX Runtime accepts that.
+            given[node.input[0]] = Value(signal.name, (*signal.shape, 1), signal.dtype)
         try:
             types = {
                 name: helper.make_tensor_type_proto(helper.np_dtype_to_tensor_dtype(value.dtype), value.shape)

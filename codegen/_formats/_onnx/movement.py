@@ -16,6 +16,7 @@ from gossamer.codegen._formats._onnx.views import View, best_layout, image_layou
 from gossamer.codegen.ir import Array, AxisOptions, DType, MirrorOptions, ResizeOptions, SliceOptions, Tensor
 
 _JOINED_MOST: Final = 10  # inputs of tflite-micro's CONCATENATION
+_MIRRORED_MOST: Final = 1024  # MIRROR_PAD has a table with every index of an axis, which is too much for a sound.
 _ROUNDINGS: Final[dict[str, Callable[[Array], Array]]] = {
     "round_prefer_floor": lambda places: np.ceil(places - 0.5),
     "round_prefer_ceil": lambda places: np.floor(places + 0.5),
@@ -123,7 +124,7 @@ def _cut(builder: Builder, x: View, begin: Sequence[int], counts: Sequence[int],
     return View.of(builder.emit("STRIDED_SLICE", inputs, options), layout)
 
 
-def _pick(builder: Builder, x: View, axis: int, indices: Array) -> View:
+def pick(builder: Builder, x: View, axis: int, indices: Array) -> View:
     """Take constant indices [n] of one axis."""
     if np.array_equal(indices, np.arange(len(indices)) + indices[0]):
         return builder.slice(x, axis, int(indices[0]), len(indices))
@@ -142,7 +143,7 @@ def _gather(builder: Builder, node: Node) -> View:
     require(
         -length <= places.min() and places.max() < length, f"an index is out of range for an axis of length {length}"
     )
-    return _pick(builder, x, axis, places % length).reshaped(node.shape)
+    return pick(builder, x, axis, places % length).reshaped(node.shape)
 
 
 def _from_start(builder: Builder, indices: Tensor, length: int) -> Tensor:
@@ -166,7 +167,7 @@ def _scatter(builder: Builder, node: Node) -> View:
     places = np.arange(count).reshape(lengths)
     places[tuple(indices.reshape(-1, depth).T)] = count + np.arange(indices.size // depth)
     both = join(builder, [one.reshaped((one.tensor.size // run, run)) for one in (x, updates)], 0)
-    return _pick(builder, both, 0, places.reshape(-1)).reshaped(x.shape)
+    return pick(builder, both, 0, places.reshape(-1)).reshaped(x.shape)
 
 
 @converts("Expand Tile")
@@ -175,7 +176,7 @@ def _repeat(builder: Builder, node: Node) -> View:
     require(x.rank <= len(node.shape) and 0 not in node.shape, "its output is smaller than its input")
     x = x.reshaped((1,) * (len(node.shape) - x.rank) + x.shape)
     for axis, length in enumerate(node.shape):
-        x = _pick(builder, x, axis, np.arange(length) % x.shape[axis])
+        x = pick(builder, x, axis, np.arange(length) % x.shape[axis])
     return x
 
 
@@ -197,7 +198,14 @@ def _pad(builder: Builder, node: Node) -> View:
         raise NodeError(f"it pads {node.input(0).dtype.name} in the mode {mode}", "let the model cast to float32 first")
     if mode != "constant" and (mode != "reflect" or (around.max(axis=1) >= x.shape).any()):
         for axis, length in enumerate(x.shape):
-            x = _pick(builder, x, axis, np.pad(np.arange(length), around[axis], mode))
+            x = pick(builder, x, axis, np.pad(np.arange(length), around[axis], mode))
+        return x
+    if mode == "reflect" and max(np.array(x.shape)[around.any(axis=1)]) > _MIRRORED_MOST:
+        for axis, (before, after) in enumerate(around):
+            places = np.pad(np.arange(x.shape[axis]), (before, after), mode)
+            left = [pick(builder, x, axis, places[:before])] if before else []
+            right = [pick(builder, x, axis, places[-after:])] if after else []
+            x = join(builder, [*left, x, *right], axis)
         return x
     layout = best_layout([x])
     pairs = builder.integers([(0, 0) if axis is None else around[axis] for axis in layout])
@@ -256,7 +264,7 @@ def _nearest(builder: Builder, x: View, indices: Sequence[Array]) -> View:
     if is_repeated and x.rank in (3, 4) and shape[:2] == x.shape[:2] and shape != x.shape:
         return _resized(builder, "RESIZE_NEAREST_NEIGHBOR", x, shape, ResizeOptions(half_pixel_centers=True))
     for axis, places in enumerate(indices):
-        x = _pick(builder, x, axis, places.astype(np.int32))
+        x = pick(builder, x, axis, places.astype(np.int32))
     return x
 
 

@@ -209,7 +209,7 @@ def codegen(
         list[str] | None,
         typer.Option(
             metavar="INPUT=SHAPE",
-            help="ONNX only: the shape of an input that the file leaves open, such as input=1x576. Can be repeated.",
+            help="The shape of an input that the file leaves open, such as input=1x576. Can be repeated.",
             show_default=False,
         ),
     ] = None,
