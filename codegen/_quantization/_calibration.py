@@ -25,6 +25,8 @@ from gossamer.codegen._quantization._quantizer import LAYERS, Mix, fitted, to_mi
 from gossamer.codegen._quantization._ranges import Seen, choose_ranges, extremes_of, observe, read_by_layers
 from gossamer.codegen._quantization._samples import Samples
 from gossamer.codegen._quantization._simulator import Simulator
+from gossamer.codegen._quantization._tasks.finding import Tasks, find_tasks
+from gossamer.codegen._quantization._tasks.task import Answers
 from gossamer.codegen._quantization.quantize_model import Ranges
 from gossamer.codegen.ir import DType, Graph, Operator, Quantization, Tensor
 from gossamer.codegen.program import Settings
@@ -85,6 +87,7 @@ class Calibrated:
     corrected: Mapping[Tensor, Operator] = field(default_factory=dict)  # layers for int8 weights, by their output
     normalizations: Mapping[int, Normalization] = field(default_factory=dict)  # by the position of the input
     remedies: tuple[str, ...] = ()
+    tasks: Tasks = field(default_factory=Tasks)
 
     @property
     def scales(self) -> dict[Tensor, Quantization]:
@@ -108,13 +111,29 @@ class Calibrated:
         simulator = variant if isinstance(variant, Simulator) else Simulator(variant)
         return self.reference.compare(simulator.run(self.samples.take(self.samples.probing)))
 
+    def probe_tasks(self, variant: Graph, goal_db: float) -> Fidelity:
+        """Return what `probe` does, with the loss in the worst task on a scale where its goal is at `goal_db`."""
+        rows = self.samples.probing
+        answers = Answers(self.reference.outputs, Simulator(variant).run(self.samples.take(rows)), rows)
+        noise = max((task.noise(answers) for task in self.tasks.found), default=0)
+        return replace(self.reference.compare(answers.found), task_noise=noise * 10 ** (-goal_db / 10))
+
 
 def calibrate(graph: Graph, samples: Samples, wanted: Wanted) -> Calibrated:
-    """Run a folded float32 graph on the calibration samples, and prepare it for quantization."""
+    """Run a folded float32 graph on the calibration samples, and prepare it for quantization.
+
+    Raises ModelError for labels that fit no output.
+    """
     graph, inputs = limit_masks(replace(graph, states=samples.states), samples.inputs, samples.probing)
     samples = replace(samples, inputs=inputs)
     outputs = Simulator(graph).run(samples.take(samples.probing))
     reference = Reference(graph, outputs, are_features=wanted.is_cut, are_usual=samples.are_usual(samples.probing))
+    tasks = Tasks() if wanted.is_cut else find_tasks(graph, samples, outputs)
+    return replace(_with_remedies(graph, samples, reference, wanted), tasks=tasks)
+
+
+def _with_remedies(graph: Graph, samples: Samples, reference: Reference, wanted: Wanted) -> Calibrated:
+    """Apply the remedies that are free, and those that cost something if the model would otherwise fail."""
     plain, plain_db = _improved(graph, samples, reference)
     rewrites: tuple[str, ...] = ()  # These remedies change `graph`, so they apply to every later trial.
     if plain_db < wanted.least_db and (split := split_swishes(graph)):  # The split costs time on the chip.

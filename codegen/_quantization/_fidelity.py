@@ -16,6 +16,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer.codegen._formats.channels import unmarked
 from gossamer.codegen._quantization._arithmetic import MOVES, aligned, rule_for
 from gossamer.codegen._quantization._quantizer import LAYERS
 from gossamer.codegen._quantization._simulator import Batch
@@ -49,6 +50,7 @@ class Fidelity:
     """Hold how well a model follows the float model."""
 
     outputs: tuple[OutputFidelity, ...]
+    task_noise: float = 0  # The loss in the model's task, as the noise-to-signal ratio that would be as harmful.
 
     @property
     def worst(self) -> OutputFidelity:
@@ -61,9 +63,20 @@ class Fidelity:
         return self.worst.snr_db
 
     @property
+    def described(self) -> str:
+        """Return the lowest ratio with its place, in words."""
+        channel = f"{self.worst.channel} of " if self.worst.channel else ""
+        return f"{self.snr_db:.1f} dB in {channel}the output {unmarked(self.worst.name)}"
+
+    @property
+    def score_db(self) -> float:
+        """Return the lowest ratio, counting that of the task."""
+        return min(self.snr_db, decibels(1, self.task_noise))
+
+    @property
     def noise(self) -> float:
-        """Return the sum of the outputs' noise-to-signal ratios, to which independent errors add linearly."""
-        return sum(10 ** (-output.snr_db / 10) for output in self.outputs)
+        """Return the sum of all noise-to-signal ratios, to which independent errors add linearly."""
+        return self.task_noise + sum(10 ** (-output.snr_db / 10) for output in self.outputs)
 
 
 class Reference:
@@ -126,6 +139,11 @@ def differences(exact: Array, found: Array) -> Array:
     exact, found = (values.reshape(len(values), -1).astype(np.float64) for values in (exact, found))
     with np.errstate(invalid="ignore"):
         return np.where(np.isfinite(exact), np.nan_to_num(np.abs(found - exact), nan=1e30, posinf=1e30), 0)
+
+
+def probability_masks(graph: Graph) -> list[Array]:
+    """Mark the elements [1, *shape] of each output that a sigmoid or a softmax has computed."""
+    return [labels < 0 for labels in _channels(graph)]
 
 
 class _Output:

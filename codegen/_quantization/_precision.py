@@ -27,8 +27,7 @@ from gossamer.codegen.program import Settings, compile_graph
 
 _SHRINKING: Final = 0.75  # of the largest tensors or weights that may be fine, after a mix has exceeded a limit
 _UNLIKE: Final = 64  # ratio of two ranges at which the smaller one keeps 8 bits of int16
-_RETRY_DB: Final = 6.0
-_RETRIES: Final = 2
+_RETRIES_DB: Final = (6.0, 6.0, 12.0)  # Each retry asks for so much more than the mix before it has reached.
 _RUNS_MOST: Final = 8  # in one line
 
 
@@ -55,15 +54,18 @@ def candidates(calibrated: Calibrated, wanted: Wanted, file: str) -> Iterator[Ca
     if wanted.precision is not Precision.AUTO:
         yield mixes.candidate(np.clip(TYPES.index(DType(wanted.precision)), mixes.least, mixes.most))
         return
-    search, goal_db = Search(calibrated.graph, lambda levels: calibrated.probe(mixes.graph(levels))), wanted.goal_db
-    for _ in range(1 + _RETRIES):
+    search = Search(calibrated.graph, lambda levels: calibrated.probe_tasks(mixes.graph(levels), wanted.goal_db))
+    goal_db = wanted.goal_db
+    for more_db in (*_RETRIES_DB, 0):
         found, notes = _within_limits(mixes, search, goal_db, wanted, file)
         yield mixes.candidate(found.levels, notes)
-        if not goal_db <= found.fidelity.snr_db < EXACT_DB:
+        if not goal_db <= found.fidelity.score_db < EXACT_DB:
             break
-        goal_db = found.fidelity.snr_db + _RETRY_DB
-    levels, is_stateful = found.levels, _depend_on_states(calibrated.graph)
-    for least in (is_stateful * (REAL - 1), is_stateful * REAL, is_stateful.any() * REAL):
+        goal_db = found.fidelity.score_db + more_db
+    levels = found.levels
+    is_stateful = _depend_on_states(calibrated.graph)
+    whole = REAL if is_stateful.any() or calibrated.tasks.found else 0
+    for least in (is_stateful * (REAL - 1), is_stateful * REAL, whole):
         coarser, levels = levels, np.maximum(levels, np.minimum(least, mixes.most))
         if (levels != coarser).any() and not mixes.excess(levels, wanted.limits, file):
             yield mixes.candidate(levels)
@@ -213,10 +215,11 @@ def _within_limits(mixes: _Mixes, search: Search, goal_db: float, wanted: Wanted
             excess = excess_of(levels)
         found = search.best(goal_db, mixes.least, most)
         excess = excess_of(found.levels)
-    if found.fidelity.snr_db >= goal_db:
+    if found.fidelity.score_db >= goal_db:
         return found, []
     if first is None:
-        return found, [f"  no mix reaches {goal_db:.0f} dB{' with these pins' * bool(wanted.pins)}"]
+        goal = f"{goal_db:.0f} dB" if found.fidelity.snr_db < goal_db else "the float32 model's result in its task"
+        return found, [f"  no mix reaches {goal}{' with these pins' if wanted.pins else ''}"]
     nearest = f"the nearest that fits has a signal-to-noise ratio of {found.fidelity.snr_db:.1f} dB"
     if found.fidelity.snr_db < wanted.least_db:
         if first.fits_slowly:

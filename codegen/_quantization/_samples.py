@@ -21,7 +21,7 @@ from gossamer.codegen._quantization._unsigned import real_range
 from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor, shape_text
 from gossamer.words import counted
 
-SAVE: Final = "save it as numpy.savez(FILE, x=inputs), with y=labels to compare accuracy"
+SAVE: Final = "save it as numpy.savez(FILE, x=inputs), with y=true_answers to judge the task"
 _CLIPPED_MOST: Final = 0.1  # share of the elements; more means that the samples have another unit
 _ENOUGH: Final = 16  # distinct samples
 _CALIBRATING_MOST: Final = 500
@@ -46,6 +46,7 @@ class Samples:
     states: States = ()
     fed: States = ()  # the states that were computed by running the samples in order
     feedback: Feedback = Feedback()
+    file: str = "the samples"
 
     @classmethod
     def of(cls, inputs: Sequence[Array], labels: Array | None = None) -> Samples:
@@ -65,6 +66,12 @@ class Samples:
     def take(self, rows: Array) -> list[Array]:
         """Return the inputs of some samples."""
         return [values[rows] for values in self.inputs]
+
+    @property
+    def checking(self) -> Array:
+        """Return as many calibrating rows as are cheap to run, for losses that the held-out ones cannot prove."""
+        elements = sum(values[0].size for values in self.inputs)
+        return evenly(self.calibrating, max(_PROBE_LEAST, _PROBE_ELEMENTS // elements))
 
     def name(self, number: int) -> str:
         """Return the name of an input's array."""
@@ -96,7 +103,7 @@ def doubts_about(samples: Samples, file: str) -> Iterator[str]:
             what = f"{samples.name(number)} is 0 in all samples, so its range is a guess"
             yield f"{file}: {what}; give the values that it will have"
     if samples.labels is not None and samples.labels.dtype.kind == "f" and not np.isfinite(samples.labels).all():
-        yield f"{file}: y contains NaN or infinity, which the mean error leaves out; repair these labels"
+        yield f"{file}: y contains NaN or infinity, which the mean error leaves out; repair these values"
 
 
 def _distinct_by_strength(inputs: Sequence[Array]) -> Array:
@@ -132,12 +139,23 @@ def read_calibration(path: Path, graph: Graph) -> Samples:
                 SAVE,
             )
     if labels is not None and (len(labels) != count if labels.ndim else True):
-        raise ModelError(f"y is {shape_text(labels.shape)} for {count:,} samples", str(path), SAVE)
-    if labels is not None and labels[0].size == graph.outputs[0].size:
-        labels = arranged_samples(labels, graph.outputs[0]) if labels.ndim > 2 else labels
+        what = f"y is {shape_text(labels.shape)} for {count:,} samples"
+        raise ModelError(what, str(path), "give one true answer for each sample, along the first axis, or leave y out")
+    if labels is not None:
+        labels = _arranged_labels(labels, graph, path)
     reals = [_as_reals(*one, path) for one in zip(names, arrays, graph.inputs, strict=True)]
     reals, states, fed = with_states(graph, reals, str(path))
-    return replace(Samples.of(reals, labels), states=states, fed=fed, feedback=find_feedback(graph, reals, states, fed))
+    feedback = find_feedback(graph, reals, states, fed)
+    return replace(Samples.of(reals, labels), states=states, fed=fed, feedback=feedback, file=str(path))
+
+
+def _arranged_labels(labels: Array, graph: Graph, path: Path) -> Array:
+    """Return labels in the layout of the first output of their size. Raises ModelError."""
+    for tensor in graph.outputs:
+        if labels.ndim > 2 and labels[0].size == tensor.size:
+            check_axes(labels, tensor, "y", str(path))
+            return arranged_samples(labels, tensor)
+    return labels
 
 
 def _completed(stored: Mapping[str, Array], names: Sequence[str], graph: Graph) -> dict[str, Array]:

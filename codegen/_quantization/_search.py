@@ -1,4 +1,4 @@
-"""Find the fastest types for the operators of a model with which its outputs keep a signal-to-noise ratio.
+"""Find the fastest types for the operators of a model with which it keeps its signal-to-noise ratio and its task.
 
 Rounding errors are nearly independent, so their powers at the outputs add up. The search divides the operators into
 consecutive segments, and simulates the noise of each segment alone, with all other operators in float32. From those
@@ -75,22 +75,22 @@ class Search:
         """Return the fastest mix that reaches the goal between these levels, or else one near the most accurate."""
         self._allowed = self._actual[np.clip(np.arange(len(TYPES))[:, None], least, most), self._all]
         plain = self.measure(self._allowed[0])
-        if plain.fidelity.snr_db >= goal_db:
+        if plain.fidelity.score_db >= goal_db:
             return plain
         finest = self.measure(self._allowed[REAL])
-        goal_db = min(goal_db, finest.fidelity.snr_db - _CLOSE_DB)
+        goal_db = min(goal_db, finest.fidelity.score_db - _CLOSE_DB)
         budget, tried = 10 ** (-goal_db / 10), [plain, finest]
         segments = self._refined([self._segment(range(len(self._all)), None, budget)], budget)
         for _ in range(_CORRECTIONS):
             chosen = self._chosen(segments, budget)
             tried.append(self.measure(self._spread(segments, chosen)))
-            margin = 10 ** ((tried[-1].fidelity.snr_db - goal_db) / 10)
+            margin = 10 ** ((tried[-1].fidelity.score_db - goal_db) / 10)
             if 1 <= margin < _CLOSE:
                 break
             expected = float(_noise(segments, chosen))
             budget = max(budget, expected * margin) if margin >= 1 else min(budget, expected) * margin / _CLOSE**0.5
-        tried += [self.measure(self._allowed[1])] if all(one.fidelity.snr_db < goal_db for one in tried[2:]) else []
-        fastest = min((one for one in tried if one.fidelity.snr_db >= goal_db), key=lambda one: one.cycles)
+        tried += [self.measure(self._allowed[1])] if all(one.fidelity.score_db < goal_db for one in tried[2:]) else []
+        fastest = min((one for one in tried if one.fidelity.score_db >= goal_db), key=lambda one: one.cycles)
         return self._bettered(fastest, segments)
 
     def _bettered(self, found: Found, segments: Sequence[_Segment]) -> Found:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -13,8 +13,10 @@ from gossamer.codegen._formats.channels import file_shape, from_file_layout, to_
 from gossamer.codegen._inspection import host
 from gossamer.codegen._inspection.accuracy import quantize
 from gossamer.codegen._inspection.source import real
+from gossamer.codegen._quantization._arithmetic import MOVES
+from gossamer.codegen._quantization._quantizer import LAYERS
 from gossamer.codegen._quantization._simulator import Simulator, invoke_real
-from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor
+from gossamer.codegen.ir import SCAN, Array, DType, Graph, ModelError, Operator, Tensor
 from gossamer.codegen.program import Settings, compile_graph
 
 States = tuple[tuple[int, int], ...]  # the numbers of an input, and of the output that it is fed
@@ -23,6 +25,7 @@ _STATE_WORDS: Final = frozenset({"state", "hidden", "cache", "h", "c", "hx", "cx
 _DIRECTION_WORDS: Final = re.compile(r"(in|out)(put)?s?|old|new|prev(ious)?|next|past|present|initial|final|n|0")
 _RANGES_APART: Final = 4.0  # an input and an output whose magnitudes differ more are not the same quantity
 _COMPARED_MOST: Final = 32  # samples
+_GATE_DEPTH: Final = 1  # A cell's new state is a gated term, or a sum that has one.
 _FOLLOWING: Final = 1e-3  # of a state's peak, by which it may differ from the output of the sample before
 
 
@@ -63,15 +66,19 @@ class Stream:
         return outputs
 
 
-def find_states(graph: Graph) -> States:
-    """Pair real inputs with outputs of the same shape: by their names, or else in order from the last ones.
+def find_states(graph: Graph, known: States = ()) -> States:
+    """Add to the `known` pairs other real inputs and outputs of the same shape: by their names, or else in order.
 
-    The first input is the signal, unless its name says otherwise, and without such a name a model must return more
-    than its states.
+    The first input is the signal, unless its name says otherwise. Without such a name, a model must return more than
+    its states, or compute them as a recurrent cell does. The order is counted from the last ones, and an output that a
+    layer computes from another is tried last, since it is usually the result.
     """
     inputs = [at for at, one in enumerate(graph.inputs) if _is_real(one) and (at or _is_named_state(one))]
     outputs = [at for at, one in enumerate(graph.outputs) if _is_real(one)]
-    found: dict[int, int] = {}
+    makers = {tensor: operator for operator in graph.operators for tensor in operator.outputs}
+    results = _read_out(graph, makers)
+    outputs.sort(key=lambda at: graph.outputs[at] not in results)
+    found = dict(known)
     for by_name in (True, False):
         for before in reversed(inputs):
             for after in reversed(outputs):
@@ -79,9 +86,66 @@ def find_states(graph: Graph) -> States:
                 if before in found or after in found.values() or file_shape(old) != file_shape(new):
                     continue
                 leaves_result = len(found) + 1 < len(graph.outputs)
-                if _are_namesakes(old, new) if by_name else leaves_result or _is_named_state(old):
+                is_likely = leaves_result or _is_named_state(old) or _is_recurrent(new, makers)
+                if _are_namesakes(old, new) if by_name else is_likely:
                     found[before] = after
-    return tuple(sorted(found.items())) if len(found) < len(graph.inputs) else ()
+    return tuple(sorted(found.items())) if len(found) < len(graph.inputs) else known
+
+
+def _origin(tensor: Tensor, makers: Mapping[Tensor, Operator]) -> Tensor:
+    """Return the tensor from which another is only reshaped or sliced."""
+    while tensor in makers and makers[tensor].kind in MOVES:
+        tensor = makers[tensor].input(0)
+    return tensor
+
+
+def _read_out(graph: Graph, makers: Mapping[Tensor, Operator]) -> set[Tensor]:
+    """Return the tensors that depend on an output through a layer, and are not the state of a further cell."""
+    origins = {_origin(tensor, makers) for tensor in graph.outputs}
+    reached = set(origins)
+    found: set[Tensor] = set()
+    for operator in graph.operators:
+        if reached.intersection(operator.inputs):
+            reached.update(operator.outputs)
+            is_behind_layer = operator.kind in LAYERS or found.intersection(operator.inputs)
+            if is_behind_layer and not _is_recurrent(operator.output, makers):
+                found.update(operator.outputs)
+    return found
+
+
+def _is_recurrent(tensor: Tensor, makers: Mapping[Tensor, Operator], depth: int = _GATE_DEPTH) -> bool:
+    """Tell whether a tensor comes from a recurrent layer, from a TANH of a sum, or from a product with a gate."""
+    maker = makers.get(_origin(tensor, makers))
+    if maker is None or maker.kind == SCAN:
+        return maker is not None
+    given = [_origin(one, makers) for one in maker.inputs if one is not None and one.data is None]
+    kinds = {makers[one].kind for one in given if one in makers}
+    if (maker.kind == "TANH" and "ADD" in kinds) or (maker.kind == "MUL" and len(given) == 2 and "LOGISTIC" in kinds):
+        return True
+    return maker.kind == "ADD" and depth > 0 and any(_is_recurrent(one, makers, depth - 1) for one in given)
+
+
+def _followed(graph: Graph, inputs: Sequence[Array]) -> States:
+    """Pair the inputs whose first samples hold what an output has returned for the sample before."""
+    pairs = [
+        (before, after)
+        for before, old in enumerate(graph.inputs)
+        for after, new in enumerate(graph.outputs)
+        if _is_real(old) and _is_real(new) and file_shape(old) == file_shape(new) and inputs[before].any()
+    ]
+    few = [values[:_COMPARED_MOST] for values in inputs]
+    if not pairs or len(inputs) < 2 or len(few[0]) < 2:
+        return ()
+    outputs = Simulator(graph).run(few)
+    found: dict[int, int] = {}
+    for before, after in pairs:
+        returned = np.stack([_as_input(values, graph, before, after) for values in outputs[after][:-1]])
+        given = few[before].reshape(len(returned) + 1, -1)
+        gaps = np.abs(returned.reshape(len(returned), -1) - given[1:]).max(1)
+        changes = np.abs(np.diff(given, axis=0)).max(1)
+        if np.mean(gaps < _FOLLOWING * changes) > 0.5 and after not in found.values():
+            found.setdefault(before, after)
+    return tuple(found.items()) if len(found) < len(inputs) else ()
 
 
 def with_states(graph: Graph, inputs: Sequence[Array], file: str) -> tuple[list[Array], States, States]:
@@ -89,7 +153,8 @@ def with_states(graph: Graph, inputs: Sequence[Array], file: str) -> tuple[list[
 
     A state that is 0 in all samples gets the values that it has when they run in order. Raises ModelError.
     """
-    states = find_states(graph)
+    followed = _followed(graph, inputs)
+    states = find_states(graph, followed)
     fed = tuple(pair for pair in states if not inputs[pair[0]].any())
     if fed:
         inputs, _ = run_stream(float_model(graph), inputs, fed)
@@ -98,7 +163,7 @@ def with_states(graph: Graph, inputs: Sequence[Array], file: str) -> tuple[list[
                 name = unmarked(graph.inputs[before].name)
                 what = f"the state {name} becomes NaN or infinite when the samples run in order"
                 raise ModelError(what, file, f"give its values as x{before}")
-    guessed = [pair for pair in states if pair not in fed and not _is_named(graph, *pair)]
+    guessed = [pair for pair in states if pair not in (*fed, *followed) and not _is_named(graph, *pair)]
     few = [values[:: -(-len(values) // _COMPARED_MOST)] for values in inputs]
     outputs = Simulator(graph).run(few) if guessed else []
     wrong = [pair for pair in guessed if not _are_alike(few[pair[0]], outputs[pair[1]])]

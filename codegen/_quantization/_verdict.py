@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
-from pathlib import Path
+from enum import IntEnum
 from typing import Any, Final
 
 import numpy as np
@@ -12,24 +12,30 @@ import numpy as np
 from gossamer._system import quoted
 from gossamer.codegen._formats.channels import unmarked
 from gossamer.codegen._inspection import host
-from gossamer.codegen._inspection.accuracy import is_packed
 from gossamer.codegen._quantization._calibration import Calibrated, Precision, Wanted
+from gossamer.codegen._quantization._comparison import Comparison, compare
 from gossamer.codegen._quantization._diagnosis import Culprit, LayerFidelity, find_culprit, measure_layers
-from gossamer.codegen._quantization._fidelity import EXACT_DB, Fidelity, Reference, differences
+from gossamer.codegen._quantization._fidelity import Fidelity, Reference, differences
 from gossamer.codegen._quantization._long_runs import FRAMES, LongRun, long_run, with_memories
 from gossamer.codegen._quantization._samples import Samples, doubts_about, evenly
-from gossamer.codegen._quantization._simulator import Batch, Simulator, run_compiled
-from gossamer.codegen._quantization._states import describe_states, with_feedback
-from gossamer.codegen._quantization._task_loss import TaskLoss, output_loss, stray_labels, task_loss
+from gossamer.codegen._quantization._simulator import Batch, Simulator
+from gossamer.codegen._quantization._states import describe_states
 from gossamer.codegen.ir import Array, DType, Graph
 from gossamer.codegen.program import Program, compile_graph
-from gossamer.words import counted
 
 Origin = tuple[Calibrated, Graph]  # a calibration, and the quantized graph that was made of it
 
-_FINER_DB: Final = 20.0  # a tenth of the errors
 _STEPS_MOST: Final = 2.0**31  # tflite-micro's QUANTIZE casts to int32 before it saturates
 _TRACED: Final = 4  # times as many samples as variants are tried on
+
+
+class Grade(IntEnum):
+    """How well a model has survived, from best to worst. `--precision auto` tries finer types unless it is sound."""
+
+    SOUND = 0
+    IMPERFECT = 1  # Its task is near the limit, or tflite-micro's result is undefined.
+    LOST_LATER = 2  # Only in a run that is longer than the samples. The verdict has the fidelity of that run.
+    LOST = 3
 
 
 @dataclass(frozen=True)
@@ -43,7 +49,8 @@ class Verdict:
     lost_at: str | None = None  # a tensor
     remedies: tuple[str, ...] = ()
     layers: tuple[LayerFidelity, ...] = ()
-    is_lost_later: bool = False  # only in a run that is longer than the samples; `fidelity` is that run's
+    grade: Grade = Grade.SOUND
+    tasks: tuple[Mapping[str, str | float], ...] = ()  # The figures of each task.
 
     @property
     def snr_db(self) -> float | None:
@@ -57,7 +64,7 @@ class Verdict:
         if self.fidelity is None:
             return f"no sample can confirm a signal-to-noise ratio of {least_db:g} dB"
         if self.fidelity.snr_db < least_db:
-            return f"the signal-to-noise ratio is {_worst(self.fidelity)}, below the required {least_db:g} dB"
+            return f"the signal-to-noise ratio is {self.fidelity.described}, below the required {least_db:g} dB"
         return None
 
     def values(self) -> dict[str, Any]:
@@ -68,29 +75,11 @@ class Verdict:
             "outputs": [asdict(output) for output in self.fidelity.outputs] if self.fidelity else [],
             "lost_at": self.lost_at,
             "remedies": list(self.remedies),
+            "tasks": [dict(figures) for figures in self.tasks],
         }
 
 
-@dataclass(frozen=True)
-class _Comparison:
-    """How the generated C follows the float32 model on the samples at the positions `rows`."""
-
-    model: host.HostModel
-    rows: Array
-    exact_outputs: Batch
-    outputs: Batch
-    reference: Reference
-    fidelity: Fidelity
-    loss: TaskLoss
-
-    def is_lost(self, wanted: Wanted) -> bool:
-        """Tell whether quantization loses so much that the user must be warned."""
-        return self.fidelity.snr_db < wanted.least_db or self.loss.is_serious
-
-
-def judge(
-    exact: Graph, program: Program, samples: Samples, data: Path, wanted: Wanted, origin: Origin | None
-) -> Verdict:
+def judge(exact: Graph, program: Program, samples: Samples, wanted: Wanted, origin: Origin | None) -> Verdict:
     """Compare a quantized program with its folded float32 graph. Raises ModelError for labels that fit no output.
 
     A model without an `origin` brings its own ranges, so that all samples can judge it.
@@ -99,111 +88,82 @@ def judge(
     if wanted.weight_bits != 8:
         settings = replace(program.settings, weight_bits=wanted.weight_bits)
         program = compile_graph(program.graph, settings, program.file)
-    comparison = _compare(exact, program, samples, data, wanted, origin)
+    comparison = compare(exact, program, samples, wanted, origin[0] if origin else None)
     notes = [*_scaled_inputs(program.graph), *describe_states(program.graph, samples.states, samples.feedback)]
     if origin is not None:
-        return _judge_calibrated(exact, comparison, samples, str(data), wanted, origin, notes)
-    warnings = list(_undefined(exact, [comparison.exact_outputs], str(data)))
-    if comparison.is_lost(wanted):
-        warnings.append(_loss_warning(comparison, None, wanted))
-    lines = (comparison.loss.text, _ratio_line(comparison.fidelity, ()), *notes)
-    return Verdict(lines, tuple(warnings), comparison.fidelity, len(comparison.rows))
-
-
-def _compare(
-    exact: Graph, program: Program, samples: Samples, data: Path, wanted: Wanted, origin: Origin | None
-) -> _Comparison:
-    """Run both models on the held-out samples, or on all samples if none had to be or could be held out."""
-    if origin is not None and len(samples.held_out) > 0:
-        rows = samples.held_out
-        count = counted(len(rows), "held-out sample")
-    else:
-        rows = np.arange(len(samples.inputs[0]))
-        count = counted(len(rows), "sample")
-    if wanted.weight_bits != 8 and is_packed(program.graph):
-        count += f" with {wanted.weight_bits}-bit weights"
-
-    inputs = samples.take(rows)
-    (model,) = host.build([program])
-    exact_outputs = Simulator(exact).run(inputs)
-    outputs = with_feedback(model, samples.inputs, samples.feedback, rows, run_compiled(model, inputs))
-    if origin is None:
-        reference = Reference(exact, exact_outputs, are_features=wanted.is_cut)
-    else:
-        typical = origin[0].reference.outputs
-        are_usual = samples.are_usual(np.append(rows, samples.probing))
-        reference = Reference(exact, exact_outputs, typical, are_features=wanted.is_cut, are_usual=are_usual)
-    fidelity = reference.compare(outputs)
-
-    if wanted.is_cut:
-        loss = output_loss(exact_outputs[0], outputs[0], count)
-    else:
-        labels = None if samples.labels is None else samples.labels[rows]
-        loss = task_loss(exact_outputs[0], outputs[0], labels, count, data)
-        loss = replace(loss, text=loss.text + stray_labels(samples.labels, exact_outputs[0][0].size))
-    return _Comparison(model, rows, exact_outputs, outputs, reference, fidelity, loss)
+        return _judge_calibrated(exact, comparison, samples, wanted, origin, notes)
+    warnings = [*comparison.doubts, *_undefined(exact, [comparison.answers.exact], samples.file)]
+    if comparison.symptom:
+        warnings.append(_loss_warning(comparison.symptom, None, wanted))
+    lines = (*comparison.lines, _ratio_line(comparison.fidelity, ()), *notes)
+    held_out = len(comparison.answers.rows)
+    return Verdict(lines, tuple(warnings), comparison.fidelity, held_out, tasks=comparison.figures)
 
 
 def _judge_calibrated(
-    exact: Graph, comparison: _Comparison, samples: Samples, file: str, wanted: Wanted, origin: Origin, notes: list[str]
+    exact: Graph, comparison: Comparison, samples: Samples, wanted: Wanted, origin: Origin, notes: list[str]
 ) -> Verdict:
-    """Judge a model whose ranges come from the samples in `file`. The `notes` end the report."""
+    """Judge a model whose ranges come from the samples. The `notes` end the report."""
     calibrated, quantized = origin
     typical = calibrated.reference.outputs
-    warnings = [*doubts_about(samples, file), *_undefined(exact, [comparison.exact_outputs, typical], file)]
+    answers = comparison.answers
+    file = samples.file
+    warnings = [*doubts_about(samples, file), *comparison.doubts, *_undefined(exact, [answers.exact, typical], file)]
     layers: tuple[LayerFidelity, ...] = ()
     if wanted.lists_layers:
-        few = calibrated.samples.take(evenly(comparison.rows, len(samples.probing)))
+        few = calibrated.samples.take(evenly(answers.rows, len(samples.probing)))
         layers = tuple(measure_layers(calibrated.graph, quantized, few))
 
     can_judge = len(samples.held_out) > 0
-    if can_judge and _is_constant(exact, comparison.exact_outputs, typical):
+    if can_judge and _is_constant(exact, answers.exact, typical):
         can_judge = False
         what = "the float32 model returns the same for all samples, so the accuracy cannot be checked"
         warnings.append(f"{file}: {what}; give real samples, prepared as in training")
     if not can_judge:
-        lines = (comparison.loss.text, *notes)
+        lines = (comparison.lines[0], *notes)
         return Verdict(lines, tuple(warnings), fidelity=None, held_out=0, remedies=calibrated.remedies, layers=layers)
 
-    is_lost = comparison.is_lost(wanted)
+    grade = Grade.SOUND if comparison.is_close else Grade.IMPERFECT
     culprit = None
-    if is_lost:
-        culprit = _culprit(origin, comparison.rows, comparison.reference, comparison.outputs, wanted)
-        warnings.append(_loss_warning(comparison, culprit, wanted))
+    if comparison.symptom:
+        grade = Grade.LOST
+        culprit = _culprit(origin, answers.rows, comparison.reference, answers.found, wanted)
+        warnings.append(_loss_warning(comparison.symptom, culprit, wanted))
 
     fidelity = comparison.fidelity
-    is_lost_later = False
-    if later := long_run(exact, comparison.model, samples, comparison.exact_outputs, is_cut=wanted.is_cut):
+    if later := long_run(exact, comparison.model, samples, answers.exact, is_cut=wanted.is_cut):
         notes = [f"after {FRAMES:,} frames without a reset, about {later.fidelity.snr_db:.0f} dB", *notes]
-        if later.fidelity.snr_db < wanted.least_db and (later.growing or not is_lost):
+        if later.fidelity.snr_db < wanted.least_db and (later.growing or grade is not Grade.LOST):
             warnings.append(_drift(later, len(samples.inputs[0]), wanted))
-            if not is_lost:
+            if grade is not Grade.LOST:
                 fidelity = later.fidelity
-                is_lost_later = True
+                grade = Grade.LOST_LATER
 
-    warnings += [outliers.warning(file) for outliers in samples.outliers if is_lost or outliers.are_apart]
-    warnings += _unbounded(origin)
+    warnings += [outliers.warning(file) for outliers in samples.outliers if comparison.symptom or outliers.are_apart]
+    if unbounded := _unbounded(origin, wanted):
+        warnings.append(unbounded)
+        grade = max(grade, Grade.IMPERFECT)
     warnings += _lost_in_filters(exact, comparison.model, samples, wanted)
     return Verdict(
-        lines=(comparison.loss.text, _ratio_line(comparison.fidelity, calibrated.remedies), *notes),
+        lines=(*comparison.lines, _ratio_line(comparison.fidelity, calibrated.remedies), *notes),
         warnings=tuple(warnings),
         fidelity=fidelity,
-        held_out=len(comparison.rows),
+        held_out=len(answers.rows),
         lost_at=culprit.name if culprit else None,
         remedies=calibrated.remedies,
         layers=layers,
-        is_lost_later=is_lost_later,
+        grade=grade,
+        tasks=comparison.figures,
     )
 
 
 def _ratio_line(fidelity: Fidelity, remedies: Sequence[str]) -> str:
-    line = f"signal-to-noise ratio {_worst(fidelity)}"
+    line = f"signal-to-noise ratio {fidelity.described}"
     return f"{line}; with {', '.join(remedies)}" if remedies else line
 
 
-def _loss_warning(comparison: _Comparison, culprit: Culprit | None, wanted: Wanted) -> str:
-    symptom = _symptom(comparison.fidelity, comparison.loss)
-    return f"quantization loses accuracy: {symptom}; {_advice(culprit, comparison.fidelity, wanted)}"
+def _loss_warning(symptom: str, culprit: Culprit | None, wanted: Wanted) -> str:
+    return f"quantization loses accuracy: {symptom}; {_advice(culprit, wanted)}"
 
 
 def _culprit(origin: Origin, rows: Array, reference: Reference, found: Batch, wanted: Wanted) -> Culprit | None:
@@ -220,48 +180,42 @@ def _culprit(origin: Origin, rows: Array, reference: Reference, found: Batch, wa
     return find_culprit(calibrated.graph, quantized, inputs, reference)
 
 
-def _worst(fidelity: Fidelity) -> str:
-    worst = fidelity.worst
-    channel = f"{worst.channel} of " if worst.channel else ""
-    return f"{worst.snr_db:.1f} dB in {channel}the output {unmarked(worst.name)}"
-
-
-def _symptom(fidelity: Fidelity, loss: TaskLoss) -> str:
-    if loss.is_serious:
-        return loss.text
-    return f"the signal-to-noise ratio is {_worst(fidelity)}, with errors of up to {fidelity.worst.largest_error:.2g}"
-
-
-def _advice(culprit: Culprit | None, fidelity: Fidelity, wanted: Wanted) -> str:
-    """Say where the signal is lost, and which option repairs that."""
+def _advice(culprit: Culprit | None, wanted: Wanted) -> str:
+    """Say where the signal is lost, and what repairs that."""
     if culprit is None and wanted.weight_bits != 8:
         return f"--weights {wanted.weight_bits} is too coarse for this model; use more bits"
     if culprit is None:
         return "quantize the float32 model instead of the uint8 one"
-    place, pin = f"the {culprit.role} {unmarked(culprit.name)}", quoted(f"{unmarked(culprit.name)}=float32")
-    if wanted.precision is Precision.AUTO:
-        repair = f"{'change --pin' if wanted.pins else 'raise --min-snr'}, or add --pin {pin}"
-    elif fidelity.snr_db < wanted.goal_db:
-        repair = "use --precision auto"
-    else:  # `auto` alone would be content with this model
-        repair = f"use --precision auto --min-snr {min(fidelity.snr_db + _FINER_DB, EXACT_DB):.0f}"
+    place = f"the {culprit.role} {unmarked(culprit.name)}"
+    pin = quoted(f"{unmarked(culprit.name)}=float32")
+    repair = _repair(wanted, f"add --pin {pin}")
     if culprit.is_clipped:
         return f"held-out samples leave the range of {place}; calibrate with more samples like them, or {repair}"
     return f"most is lost at {place}; {repair}"
+
+
+def _repair(wanted: Wanted, last_resort: str) -> str:
+    """Name the option that makes a model finer, or else the one that has kept `--precision auto` from doing so."""
+    if wanted.precision is not Precision.AUTO:
+        return "use --precision auto"
+    if any(pin.dtype is not DType.FLOAT32 for pin in wanted.pins):
+        return "remove a --pin that keeps a layer coarse"
+    limits = wanted.limits
+    if limits is not None and limits.ram_limit_bytes is not None and not limits.psram:
+        return "allow more RAM"
+    if limits is not None and limits.flash_limit_bytes is not None:
+        return "allow more flash"
+    return last_resort
 
 
 def _drift(later: LongRun, count: int, wanted: Wanted) -> str:
     """Say what a long run loses, and what repairs that."""
     frames = f"{count:,} frames"
     cause = f"the input {later.growing} still grows after {frames}" if later.growing else "errors add up in the state"
-    if wanted.precision is not Precision.AUTO:
-        finer = "use --precision auto"
-    else:
-        finer = "change --pin" if wanted.pins else "raise the limits of memory"
+    repairs = [_repair(wanted, "export the model in float32"), *(["give more frames"] if later.growing else [])]
     return (
         f"quantization loses accuracy in a long run: {cause}, and after {FRAMES:,} frames the signal-to-noise ratio "
-        f"would be {_worst(later.fidelity)}; {finer}, {'give more frames, ' * bool(later.growing)}or reset the state "
-        f"every {frames}"
+        f"would be {later.fidelity.described}; {', '.join(repairs)}, or reset the state every {frames}"
     )
 
 
@@ -272,8 +226,8 @@ def _lost_in_filters(exact: Graph, model: host.HostModel, samples: Samples, want
         if fidelity.snr_db < wanted.least_db:
             yield (
                 "quantization loses accuracy when the samples fill the memory of an SVDF layer: the signal-to-noise "
-                f"ratio is {_worst(fidelity)}; --pin the layers from there on to float32, or convert the model with a "
-                "representative_dataset"
+                f"ratio is {fidelity.described}; --pin the layers from there on to float32, or convert the model "
+                "with a representative_dataset"
             )
 
 
@@ -294,22 +248,23 @@ def _is_constant(graph: Graph, outputs: Batch, typical: Batch) -> bool:
     )
 
 
-def _unbounded(origin: Origin) -> Iterator[str]:
+def _unbounded(origin: Origin, wanted: Wanted) -> str | None:
     """Warn of the first tensor that has values for which tflite-micro's QUANTIZE is undefined."""
     samples, quantized = origin[0].samples, origin[1]
     converting = (one for one in quantized.operators if one.kind == "QUANTIZE" and one.input(0).dtype is DType.FLOAT32)
     limits = {one.input(0): _STEPS_MOST * float(one.output.scale) for one in converting}
     if not limits:
-        return
+        return None
     rows = evenly(np.append(samples.held_out, samples.calibrating), _TRACED * len(samples.probing))
     for tensor, values in Simulator(quantized).trace(samples.take(rows)):
         if tensor in limits and not float(np.abs(values).max()) < limits[tensor]:
-            yield (
+            repair = _repair(wanted, "--pin the input and the layers up to there to float32")
+            return (
                 f"the tensor {unmarked(tensor.name)} becomes infinite, NaN or huge for some samples, as a logarithm of "
                 "a value that is rounded to 0 does; tflite-micro converts that to arbitrary integers, so it will "
-                "differ from the C; use --precision auto, or --pin the input and the layers up to there to float32"
+                f"differ from the C; {repair}"
             )
-            return
+    return None
 
 
 def _undefined(graph: Graph, batches: Sequence[Batch], file: str) -> Iterator[str]:

@@ -21,7 +21,7 @@ from gossamer.codegen._quantization._input_scales import with_normalizations
 from gossamer.codegen._quantization._precision import candidates
 from gossamer.codegen._quantization._samples import read_calibration
 from gossamer.codegen._quantization._unsigned import is_unsigned, to_reals, to_signed
-from gossamer.codegen._quantization._verdict import Verdict, judge
+from gossamer.codegen._quantization._verdict import Grade, Verdict, judge
 from gossamer.codegen._quantization.quantize_model import check_reals, with_real_weights
 from gossamer.codegen.ir import Graph, ModelError, OperatorError
 from gossamer.codegen.program import Program, Settings, compile_graph
@@ -62,14 +62,13 @@ def quantize_on(graph: Graph, data: Path, file: str, wanted: Wanted) -> tuple[Gr
     for inner, kind, types in candidates(calibrated, wanted, file):
         quantized = with_normalizations(inner, calibrated.normalizations)
         small = _as_written(quantized, file)
-        verdict = judge(whole.graph, small, samples, data, wanted, (calibrated, inner))
+        verdict = judge(whole.graph, small, samples, wanted, (calibrated, inner))
         sizes = f"float32 -> {kind}: {whole.flash_bytes:,} -> {small.flash_bytes:,} bytes of constants;"
         verdict = replace(verdict, lines=(f"{sizes} {verdict.lines[0]}", *verdict.lines[1:], *types))
-        if verdict.snr_db is None or verdict.snr_db >= wanted.least_db:
+        if verdict.grade is Grade.SOUND:
             return quantized, verdict
         tried.append((quantized, verdict))
-    # The finer ones cost time and fail too, but one may hold at least for as many frames as the samples have.
-    return next((one for one in tried if one[1].is_lost_later), tried[0])
+    return min(tried, key=lambda one: one[1].grade)  # Of those that fail alike, the first is the fastest.
 
 
 def _signed(graph: Graph, data: Path, file: str, wanted: Wanted) -> tuple[Graph, Verdict]:
@@ -83,7 +82,7 @@ def _signed(graph: Graph, data: Path, file: str, wanted: Wanted) -> tuple[Graph,
         raise ModelError.of(refused, file) from None
     whole, samples = compile_graph(reals, Settings(name="whole"), file), read_calibration(data, graph)
     small = _as_written(quantized, file)
-    verdict = judge(whole.graph, small, samples, data, wanted, None)
+    verdict = judge(whole.graph, small, samples, wanted, None)
     sizes = f"uint8 -> int8: {small.flash_bytes:,} bytes of constants; against its weights in float32,"
     return quantized, replace(verdict, lines=(f"{sizes} {verdict.lines[0]}", *verdict.lines[1:]))
 

@@ -14,7 +14,9 @@ import gossamer as gs
 from gossamer.cli import main
 from gossamer.codegen._quantization._fidelity import SOUND_DB, Reference
 from gossamer.codegen._quantization._samples import Samples, doubts_about
-from gossamer.codegen._quantization._task_loss import task_loss
+from gossamer.codegen._quantization._tasks.decisions import Decisions
+from gossamer.codegen._quantization._tasks.task import Answers
+from gossamer.codegen._quantization._tasks.values import Values
 from gossamer.codegen.ir import Array
 from gossamer.codegen.program import compile_graph
 from tests.messages import mentions
@@ -196,8 +198,9 @@ def test_outputs_that_never_vary_confirm_no_threshold(tmp_path: Path, capsys: py
 def test_labels_that_are_not_numbers_are_left_out() -> None:
     labels, before = np.array([1, np.nan] * 10), np.zeros((20, 1))
     assert mentions(list(doubts_about(Samples.of([normal(20, 4)], labels), "data.npz")), "y contains NaN")
-    assert "1 -> 0.5" in task_loss(before, before + 0.5, labels, "samples", Path()).text
-    assert "nan" not in task_loss(before, before + 0.5, labels * np.nan, "samples", Path()).text
+    answers = Answers([before], [before + 0.5], np.arange(20))
+    assert "1 -> 0.5" in Values(0, labels.reshape(20, 1, 1)).loss(answers, "samples").text
+    assert "nan" not in Values(0, np.full((20, 1, 1), np.nan)).loss(answers, "samples").text
 
 
 @pytest.mark.long
@@ -225,9 +228,10 @@ def test_probabilities_near_0_may_lose_their_last_bits_but_not_a_detection() -> 
     [(200, 14, 1, True), (200, 14, 8, False), (12, 2, 0, False), (2000, 20, 0, False)],
 )
 def test_labels_show_a_loss_only_if_it_is_large_and_sure(count: int, lost: int, gained: int, is_serious: bool) -> None:
-    before, after = np.tile([1.0, 0], (2, count, 1))
-    after[:lost], before[count - gained :] = [0, 1], [0, 1]
-    assert task_loss(before, after, np.zeros(count, int), "samples", Path()).is_serious is is_serious
+    before, after = np.tile([0.55, 0.45], (2, count, 1, 1))
+    after[:lost] = before[count - gained :] = [0.45, 0.55]
+    loss = Decisions(0, np.asarray, np.zeros((count, 1), int)).loss(Answers([before], [after], np.arange(count)), "")
+    assert bool(loss.symptom) is is_serious
 
 
 @pytest.mark.long
@@ -287,5 +291,5 @@ def test_samples_for_which_the_float_model_fails(tmp_path: Path, capsys: pytest.
 def test_scores_beside_coordinates_get_a_warning(tmp_path: Path) -> None:
     model, data = (outside(f"quantizer/inputs/boxes_and_scores.{suffix}") for suffix in ("onnx", "npz"))
     done = gs.export(model, out=tmp_path, quantize=data)
-    assert mentions(done.warnings, "channels 4 to 5", "--precision auto") and "greatest output" not in done.report
+    assert mentions(done.warnings, "channels 4 to 5", "--precision auto") and "decisions" not in done.report
     assert done.snr_db is not None and done.snr_db < 0

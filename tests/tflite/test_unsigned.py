@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import numpy as np
@@ -71,5 +72,6 @@ def test_the_option_converts_and_reports(tmp_path: Path) -> None:
         gs.export(model, out=tmp_path, quantize=raw)
     assert not list(tmp_path.iterdir())
     reports = {gs.export(model, out=tmp_path, quantize=x).report for x in (raw.astype("u1"), raw / 128 - 1)}
-    assert len(reports) == 1 and "is the same for 100.00% of 20" in reports.pop()
+    (report,) = reports
+    assert float(re.findall(r"(\S+) at most, over 20 samples", report)[0]) < 0.5  # Two steps of the output.
     assert read_model(tmp_path / "model.tflite").inputs[0].dtype is DType.INT8

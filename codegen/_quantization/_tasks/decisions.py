@@ -1,0 +1,125 @@
+"""Judge a classifier by its accuracy, by the decisions that change, and by its worst class.
+
+Accuracy alone can hide a lost class behind another that gains, and it needs labels. A changed decision is harmless if
+the float32 model was undecided, so each also counts by the lead that the old class had in probability. For a model
+whose probabilities are right, the mean of that is the accuracy that is lost.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from gossamer.codegen._quantization._tasks.task import DEVIATIONS, ENOUGH, Answers, TaskLoss, finite, is_sure
+from gossamer.codegen.ir import Array
+
+_ACCURACY_LOST: Final = 0.01  # A smaller loss gets no warning, however sure it is.
+_LEAD_LOST: Final = 0.015
+_CHANGED_MOST: Final = 0.1
+_CLASS_LOST: Final = 0.2  # Of the class's samples.
+_CLASS_DEVIATIONS: Final = 2.8  # The worst of many classes is tested.
+_CHANGED_HARMLESS: Final = 0.01
+_MEMBERS_LEAST: Final = 10  # Of each class, to show that no class is harmed.
+# Errors in the logits cost about 0.6 times the squared distance of the probabilities in accuracy.
+_DISTANCE_GOAL: Final = 0.01
+_ABSENT: Final = -1  # The decision against a label, where several labels may hold at once.
+
+
+class _ClassLoss(NamedTuple):
+    """How many decisions for one class each model makes, or gets right if there are labels."""
+
+    number: int
+    before: int
+    after: int
+    members: int
+    is_serious: bool
+
+
+@dataclass(frozen=True, eq=False)
+class Decisions:
+    """A task that chooses a class, once or at each place of an output.
+
+    `probabilities` turns the output into [samples, places, classes], and `labels` are [all samples, places]. With
+    `is_multilabel`, each place is a class of its own that is present or absent.
+    """
+
+    output: int
+    probabilities: Callable[[Array], Array]
+    labels: Array | None = None
+    is_multilabel: bool = False
+
+    @property
+    def outputs(self) -> tuple[int, ...]:
+        """Return the number of the output."""
+        return (self.output,)
+
+    def noise(self, answers: Answers) -> float:
+        """Return the squared distance between the models' probabilities, relative to the goal."""
+        exact, found = self._both(answers)
+        return float(np.square(found - exact).sum(-1).mean()) / _DISTANCE_GOAL
+
+    def loss(self, answers: Answers, count: str) -> TaskLoss:
+        """Compare the decisions of both models."""
+        exact, found = self._both(answers)
+        lead = exact.max(-1) - np.take_along_axis(exact, found.argmax(-1)[..., None], -1)[..., 0]
+        before = self._classes(exact.argmax(-1))
+        after = self._classes(found.argmax(-1))
+        changed = (before != after).mean(1)
+        truth = None if self.labels is None else self._classes(self.labels[answers.rows])
+        figures: dict[str, str | float] = {"kind": "classes", "changed_decisions": float(changed.mean())}
+        symptoms = []
+
+        changes = f"{changed.mean():.1%} of the decisions change"
+        if truth is None:
+            text = f"{changes} over {count} (add the true answers as y for the accuracy)"
+        else:
+            was_right = (before == truth).mean(1)
+            is_right = (after == truth).mean(1)
+            figures |= {"float32_accuracy": float(was_right.mean()), "accuracy": float(is_right.mean())}
+            accuracy = f"accuracy {was_right.mean():.2%} -> {is_right.mean():.2%}"
+            text = f"{accuracy} of {count}, and {changes}"
+            if round(float((was_right - is_right).mean()), 9) > _ACCURACY_LOST and is_sure(was_right - is_right):
+                symptoms.append(accuracy)
+
+        chance = DEVIATIONS * np.sqrt(_CHANGED_MOST * (1 - _CHANGED_MOST) / len(changed))
+        if changed.mean() > _CHANGED_MOST + chance or (lead.mean() > _LEAD_LOST and is_sure(lead.mean(1))):
+            symptoms.append(changes)
+
+        losses = _class_losses(before, after, truth)
+        if worst := max(losses, key=lambda one: (one.is_serious, (one.before - one.after) / one.members), default=None):
+            figures |= {"worst_class": worst.number, "worst_class_loss": (worst.before - worst.after) / worst.members}
+            if worst.is_serious:
+                symptoms.append(_described(worst, has_labels=truth is not None))
+
+        members = np.bincount(exact.argmax(-1).ravel(), minlength=exact.shape[-1])
+        is_shown = truth is not None and len(changed) >= ENOUGH and members.min() >= _MEMBERS_LEAST
+        is_harmless = is_shown and exact.shape[1] == 1 and changed.mean() <= _CHANGED_HARMLESS
+        symptom = f"{', and '.join(symptoms)}, over {count}" if symptoms else None
+        return TaskLoss(text, symptom, bool(is_harmless), figures)
+
+    def _both(self, answers: Answers) -> list[Array]:
+        return [self.probabilities(finite(batch[self.output])) for batch in (answers.exact, answers.found)]
+
+    def _classes(self, chosen: Array) -> Array:
+        return np.where(chosen, np.arange(chosen.shape[1]), _ABSENT) if self.is_multilabel else chosen
+
+
+def _class_losses(before: Array, after: Array, truth: Array | None) -> Iterator[_ClassLoss]:
+    """Yield the loss of each class whose decisions [samples, places] change."""
+    for number in np.setdiff1d(before[before != after], [_ABSENT]):
+        is_member = np.True_ if truth is None else truth == number
+        old = ((before == number) & is_member).sum(1)
+        new = ((after == number) & is_member).sum(1)
+        members = int(old.sum() if truth is None else is_member.sum())
+        if members:
+            is_serious = (old - new).sum() > _CLASS_LOST * members and is_sure(old - new, _CLASS_DEVIATIONS)
+            yield _ClassLoss(int(number), int(old.sum()), int(new.sum()), members, bool(is_serious))
+
+
+def _described(loss: _ClassLoss, *, has_labels: bool) -> str:
+    if has_labels:
+        return f"class {loss.number} is found {loss.after:,} instead of {loss.before:,} times in {loss.members:,}"
+    return f"class {loss.number} is chosen {loss.after:,} instead of {loss.before:,} times"
