@@ -81,7 +81,7 @@ def test_a_worse_accuracy_fails(new):
 @pytest.mark.parametrize(
     ("code", "cause"),
     [
-        ("gpio_set_direction(5, GPIO_MODE_OUTPUT); gpio_set_level(5, 1);", ("other pins", "{5: True}")),
+        ("gpio_set_direction(5, GPIO_MODE_OUTPUT); gpio_set_level(5, 1);", ("differ from OUTPUTS", "{5: True}")),
         ("while (gpio_get_level(0)) {}", ("board 0", "task 'sense' never waits in on_window")),
     ],
 )
@@ -91,6 +91,14 @@ def test_a_wrong_pin_or_a_busy_loop_fails(new, code, cause):
     change("main/main.c", "    was_learning = is_learning;", f"    was_learning = is_learning; {code}")
     done = run_tests_job()
     assert done.returncode == 1 and mentions(done.stdout, *cause)
+
+
+@pytest.mark.slow
+def test_an_inverted_light_fails(new):
+    new("meter")
+    change("main/main.c", "controls_light(is_running)", "controls_light(!is_running)")
+    done = run_tests_job()
+    assert done.returncode == 1 and mentions(done.stdout, "did not switch its LED on", "has been dark since")
 
 
 def test_the_page_has_the_same_commands_for_gitlab(new):

@@ -12,6 +12,9 @@ from gossamer.fleet import LIGHT_LINE, follows_reports
 from gossamer.fleet.boards import Event
 from gossamer.spec import UNKNOWN
 
+LIGHT: Final = -1  # The LED is kept like a pin with this number, which is high while it is lit.
+
+_DARK: Final = f"{LIGHT_LINE}#000000"
 _KEPT: Final = 100_000  # So many entries of each kind are kept, which bounds the memory of a long test.
 _SHOWN: Final = 10
 _T = TypeVar("_T")
@@ -46,6 +49,7 @@ class History:
         self.pins: dict[int, Unread[bool | None]] = {}
         self._fleet = fleet
         self._last_label = UNKNOWN
+        self._drive(0, LIGHT, False)
 
     def skip(self, ms: int) -> None:
         """Leave all that has happened out of later expectations, except for the pins' present levels."""
@@ -61,7 +65,9 @@ class History:
             case "T", (text,):
                 self.log.append((event.ms, text))
                 self.lines.entries.append((event.ms, text))
-                if not text.startswith(LIGHT_LINE):
+                if text.startswith(LIGHT_LINE):
+                    self._drive(event.ms, LIGHT, text != _DARK)
+                else:
                     self.note(event.ms, text)
             case "W", _:
                 self._see_window(event)
@@ -76,9 +82,9 @@ class History:
                     self.set_inputs.add(pin)
 
     def lose_power(self, ms: int) -> None:
-        """Note that no pin is driven any more."""
+        """Note that no pin is driven any more, and that the LED is dark."""
         for pin in list(self.levels):
-            self._drive(ms, pin, None)
+            self._drive(ms, pin, False if pin == LIGHT else None)
 
     def note(self, ms: int, text: str) -> None:
         """Add a line to those that a failure shows."""

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._testing.clock import Clock, milliseconds
-from gossamer._testing.history import Unread, level_name
+from gossamer._testing.history import LIGHT, Unread, level_name
 from gossamer.errors import GossamerError
 from gossamer.fleet import PINS, read_played, true_spans
 
@@ -88,7 +88,7 @@ class RunningBoard:
     @property
     def pins(self) -> dict[int, bool]:
         """The GPIO numbers that the application or `fleet.actions` drive now, and whether each is high."""
-        return dict(sorted(self._history.levels.items()))
+        return {pin: is_high for pin, is_high in sorted(self._history.levels.items()) if pin != LIGHT}
 
     def truth(self, name: str) -> list[tuple[float, float]]:
         """Return the first and last second of each time that its trace shows a class. There must be at least one."""
@@ -174,14 +174,24 @@ class RunningBoard:
         """Wait until an output has a level, which it may have already. A pin that is not driven has neither level."""
         __tracebackhide__ = True
         self._check_pin(pin)
+        wanted = f"set pin {pin} {level_name(high)}"
+        return self._expect(lambda: self._find_level(pin, high), within_s, wanted, lambda: self._describe_pins(pin))
 
-        def find() -> int | None:
-            unread = self._history.pins.get(pin, Unread())
-            if (entry := unread.take(lambda level: level == bool(high))) is not None:
-                unread.entries.appendleft(entry)  # The level lasts, so it can be expected again.
-            return _time_of(entry)
+    def expect_light(self, *, lit: bool, within_s: float) -> float:
+        """Wait until the LED is lit in any colour, or dark, which it may be already."""
+        __tracebackhide__ = True
 
-        return self._expect(find, within_s, f"set pin {pin} {level_name(high)}", lambda: self._describe_pins(pin))
+        def explain() -> str:
+            return f"it has been {'dark' if lit else 'lit'} since {self._history.changed_ms[LIGHT] / 1000:g} s"
+
+        wanted = f"switch its LED {'on' if lit else 'off'}"
+        return self._expect(lambda: self._find_level(LIGHT, lit), within_s, wanted, explain)
+
+    def _find_level(self, pin: int, is_high: bool) -> int | None:
+        unread = self._history.pins.get(pin, Unread())
+        if (entry := unread.take(lambda level: level == bool(is_high))) is not None:
+            unread.entries.appendleft(entry)  # The level lasts, so it can be expected again.
+        return _time_of(entry)
 
     def _expect(
         self, find: Callable[[], int | None], within_s: float, wanted: str, explain: Callable[[], str]

@@ -10,13 +10,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final, Self
+from typing import Any, Final, Self, cast
 
 from gossamer._system import system
 from gossamer.errors import RunError, describe_ending
 from gossamer.experiment import BoardKind
 from gossamer.fleet._broker.sealing import serve
 from gossamer.fleet._building.board_files import pins_folder
+from gossamer.fleet._trying.crashes import crash_error
 from gossamer.fleet._trying.energy import Meter
 from gossamer.fleet._trying.espnow import RadioModel, Work
 from gossamer.fleet.folder import JOURNAL
@@ -24,7 +25,7 @@ from gossamer.fleet.journal import append_pieces
 from gossamer.fleet.trace import Trace
 from gossamer.keys import keep_out_of_git
 from gossamer.link.lines import NodeLog
-from gossamer.native import FAST, FIRMWARE, BuildError, core_sources, executable
+from gossamer.native import FAST, FIRMWARE, LINE_TABLES, BuildError, core_sources, executable
 from gossamer.spec.constants import COORDINATOR, DATA_TYPE_MIN, MessageType, Note
 from gossamer.spec.wire import Header
 from gossamer.toolchain import pack_identity
@@ -77,7 +78,7 @@ def build_board(
         raise RunError("has no .c file with app_main()", str(app), "name the main/ of an ESP-IDF project")
     parts = [*(FIRMWARE / "fleet").glob("*.c"), *(FIRMWARE / "port/pc").glob("*.c")]
     sources = [*core_sources(), *sorted(parts), FIRMWARE / "port/bare/gs_flash.c", _IDF / "gs_identity.c", *own]
-    flags = [*FAST, *_FLAGS, f"-I{pins_folder(kind)}"]
+    flags = [*FAST, *_FLAGS, *LINE_TABLES, f"-I{pins_folder(kind)}"]
     if takes_releases:
         sources.append(FIRMWARE / "port/pc/releases/gs_releases.c")
         flags.append("-lmbedcrypto")
@@ -132,6 +133,8 @@ class Board:
         data = self.process.stdout.read(length)
         if kind == b"E":
             raise RunError(data.decode("utf-8", "replace"), where)
+        if kind == b"C":
+            raise crash_error(data, self.process.wait(), Path(cast("list[str]", self.process.args)[0]), where)
         if kind == b"Q":
             self.on_slow()
             return self._read()

@@ -1,4 +1,6 @@
 /* An application that misbehaves, or only seems to, in the way that the variable LOOP names. */
+#include <assert.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,8 +28,26 @@ static bool read_sensor(void *ctx, int16_t *channels)
     return true;
 }
 
+static int *volatile nowhere;
+static volatile int zero;
+
+static int recurse(int depth)
+{
+    volatile int kept[16] = {depth};
+    return zero ? 0 : recurse(depth + 1) + kept[zero];
+}
+
 static void on_window(void *ctx, const gossamer_guess_t *guess)
 {
+    if (is("null")) {
+        *nowhere = 1;
+    }
+    while (is("waiting callback")) {
+        vTaskDelay(10);
+    }
+    if (is("honest")) {
+        vTaskDelay(1);
+    }
     while (is("callback")) {
     }
 }
@@ -59,6 +79,17 @@ static void work(void *arg)
     ESP_LOGI("app", "begins");
     if (is("honest")) {
         honest();
+    }
+    assert(!is("assert"));
+    if (is("recurse")) {
+        zero = recurse(0);
+    }
+    while (is("lock")) {
+        static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+        pthread_mutex_lock(&lock);
+    }
+    while (is("sleep")) {
+        nanosleep(&(struct timespec){.tv_nsec = 50000000}, NULL);
     }
     while (is("silent")) {
     }

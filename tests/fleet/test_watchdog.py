@@ -1,7 +1,8 @@
-"""A task that never waits is named, and one that is merely slow is not."""
+"""A task that never waits, blocks or crashes is named, and one that is merely slow is not."""
 
 import os
 import re
+import sys
 from pathlib import Path
 
 import pytest
@@ -51,6 +52,35 @@ def test_a_task_that_never_waits_is_named(try_loop, loop, limit_s, task, evidenc
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("loop", ["lock", "sleep"])
+def test_a_task_that_blocks_outside_virtual_time_is_named(try_loop, loop):
+    code, _, err = try_loop(loop, "0.2")
+    assert code == 2 and mentions(err, "board 0", "task 'worker' has been blocked for 0.4 s")
+
+
+@pytest.mark.long
+def test_a_callback_that_waits_for_ever_is_named_once(try_loop):
+    _, out, _ = try_loop("waiting callback", boards=1)
+    assert out.count("on_window has not returned") == 1
+
+
+@pytest.mark.long
+@pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
+@pytest.mark.parametrize(
+    ("loop", "cause", "statement"),
+    [
+        ("null", "SIGSEGV: on_window in task 'sense' used a null pointer", "*nowhere = 1"),
+        ("assert", "SIGABRT: task 'worker' aborted", "assert(!"),
+        ("recurse", "task 'worker' overflowed its stack", "recurse(depth + 1)"),
+    ],
+)
+def test_a_crash_is_named_with_its_line(try_loop, loop, cause, statement):
+    (line,) = (number for number, text in enumerate(APP.read_text().splitlines(), 1) if statement in text)
+    code, _, err = try_loop(loop)
+    assert code == 2 and mentions(err, "board 0", cause, f"busy_app.c:{line} in ")
+
+
+@pytest.mark.long
 def test_a_loop_that_allocates_is_ended(try_loop):
     code, _, err = try_loop("allocate", "4", boards=1)
     assert code == 2 and mentions(err, "board 0", "512 MB", "'worker'")
@@ -67,7 +97,7 @@ def test_the_other_boards_do_not_spin_until_the_verdict(try_loop):
 @pytest.mark.long
 def test_slow_work_short_polls_and_sleeps_are_no_fault(try_loop):
     code, out, _ = try_loop("honest", "0.45", boards=1)  # A turn takes 0.5 s, of which the task computes for half.
-    assert code == 0
+    assert code == 0 and "has not returned" not in out
     assert re.findall(r"([\d.]+) s  board 0  I app: (polled|slept)", out) == [("0.60", "polled"), ("4.10", "slept")]
 
 

@@ -24,21 +24,28 @@ static FILE *in;
 static FILE *out;
 static pthread_mutex_t writing = PTHREAD_MUTEX_INITIALIZER; /* The watchdog's thread writes too. */
 
-/* Write a message. Those that help to explain a crash or a hang are sent at once. */
-static void put(char kind, const uint8_t *ms, const void *data, size_t len)
+/* Write a message, with `writing` locked. Those that help to explain a crash or a hang are sent at once. */
+static void write_message(char kind, const uint8_t *ms, const void *data, size_t len)
 {
     uint8_t head[HEAD_BYTES] = {(uint8_t)kind};
     gs_store_u32(head + 1, (uint32_t)(len + (ms ? sizeof(uint32_t) : 0)));
-    pthread_mutex_lock(&writing);
     fwrite(head, 1, sizeof head, out);
     if (ms) {
         fwrite(ms, 1, sizeof(uint32_t), out);
     }
     fwrite(data, 1, len, out);
-    if (kind == GS_LINE_TEXT || kind == GS_LINE_SLOW || kind == GS_LINE_ERROR) {
+    if (kind == GS_LINE_TEXT || kind == GS_LINE_SLOW || kind == GS_LINE_ERROR || kind == GS_LINE_CRASH) {
         fflush(out);
     }
+}
+
+static void put(char kind, const uint8_t *ms, const void *data, size_t len)
+{
+    gs_watchdog_begin_io();
+    pthread_mutex_lock(&writing);
+    write_message(kind, ms, data, len);
     pthread_mutex_unlock(&writing);
+    gs_watchdog_end_io();
 }
 
 void gs_line_put(char kind, const void *data, size_t len)
@@ -69,10 +76,18 @@ _Noreturn void gs_line_fail(const char *why)
     _exit(2); /* `exit` could wait for a stream that the running task has locked. */
 }
 
+void gs_line_tell_crash(const void *data, size_t len)
+{
+    if (pthread_mutex_trylock(&writing) == 0) { /* It stays locked, since this message is the last. */
+        write_message(GS_LINE_CRASH, NULL, data, len);
+    }
+}
+
 char gs_line_get(const uint8_t **data, size_t *len)
 {
     static uint8_t bytes[DATA_BYTES];
     uint8_t head[HEAD_BYTES];
+    gs_watchdog_begin_io();
     fflush(out);
     if (fread(head, 1, sizeof head, in) != sizeof head) {
         exit(0);
@@ -81,6 +96,7 @@ char gs_line_get(const uint8_t **data, size_t *len)
     if (*len > sizeof bytes || fread(bytes, 1, *len, in) != *len) {
         exit(0);
     }
+    gs_watchdog_end_io();
     *data = bytes;
     return (char)head[0];
 }
@@ -132,7 +148,13 @@ static ssize_t on_print(void *cookie, const char *text, size_t len)
 static ssize_t on_print_error(void *cookie, const char *text, size_t len)
 {
     (void)cookie;
-    return gs_watchdog_count_output(len) > STDERR_BYTES ? (ssize_t)len : write(STDERR_FILENO, text, len);
+    if (gs_watchdog_count_output(len) > STDERR_BYTES) {
+        return (ssize_t)len;
+    }
+    gs_watchdog_begin_io();
+    const ssize_t written = write(STDERR_FILENO, text, len);
+    gs_watchdog_end_io();
+    return written;
 }
 
 #ifdef __APPLE__

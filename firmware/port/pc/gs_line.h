@@ -18,6 +18,7 @@
 #define GS_LINE_PIN 'O'    /* the fields of gs_pin_change_t, a u8 each */
 #define GS_LINE_GPIO 'V'   /* u8 pin, u8 is an output, u8 level: the application has set it */
 #define GS_LINE_SLOW 'Q'   /* without a time: a task has computed for long */
+#define GS_LINE_CRASH 'C'  /* without a time: the cause, a zero byte, and a u32 address for each call */
 #define GS_LINE_TEXT 'T'
 #define GS_LINE_ERROR 'E'  /* why the program ends */
 #define GS_LINE_NOTE 'N'   /* a piece for the journal */
@@ -58,6 +59,9 @@ void gs_line_tell(char kind, const void *data, size_t len);
 /* Any thread may call these two. The second ends the program. */
 void gs_line_tell_slow(void);
 _Noreturn void gs_line_fail(const char *why);
+
+/* Send GS_LINE_CRASH from a signal's handler, unless the crash has interrupted another message. */
+void gs_line_tell_crash(const void *data, size_t len);
 
 static inline void gs_line_tell_window(const gossamer_guess_t *guess)
 {

@@ -7,6 +7,7 @@
 #include "gs_line.h"
 
 #define GS_PARTS
+#include "gs_crash.c"
 #include "gs_watchdog.c"
 
 #define FREE_POLLS 10000u /* So many take no time, between two waits of a task. */
@@ -55,6 +56,7 @@ static void hand_over(uint32_t own)
     gs_line_pass_on();
     while (tasks[next].due_us > until_us) {
         gs_watchdog_switch(GS_WATCHDOG_NO_TASK);
+        gs_watchdog_check_callbacks(count);
         until_us = gs_tasks_on_pause(until_us);
         next = first_due();
     }
@@ -120,6 +122,7 @@ _Noreturn void gs_tasks_end(void)
 static void *begin(void *arg)
 {
     task_t *task = arg;
+    gs_crash_add_stack((uint32_t)(task - tasks));
     pthread_mutex_lock(&processor);
     while (&tasks[current] != task) {
         pthread_cond_wait(&task->turn, &processor);
@@ -135,10 +138,10 @@ void gs_tasks_start(void (*run)(void *arg), void *arg, const char *name)
         pthread_mutex_lock(&processor);
         pthread_cond_init(&tasks[count++].turn, NULL);
         gs_watchdog_start();
+        gs_crash_catch();
     }
     if (count == GS_TASKS_MAX) {
-        fputs("more than 31 tasks\n", stderr);
-        exit(2);
+        gs_line_fail("has created more than 31 tasks; look for a loop around xTaskCreate");
     }
     gs_watchdog_add(count, name);
     tasks[count] = (task_t){.run = run, .arg = arg, .due_us = now_us};

@@ -27,21 +27,27 @@
 #define MESSAGE_BYTES 64u /* The receiver needs about this much memory for a message, besides its content. */
 #define MEMORY_MB 512
 #define SAMPLE_NS 20000000L
+#define SAMPLE_S (SAMPLE_NS / 1e9)
+#define BLOCKED_SHARE 0.05 /* A task that gets less of a sample's time than this counts as blocked. */
 #define WAIT_FIX "a loop must wait, for example with vTaskDelay(pdMS_TO_TICKS(10))"
 
-/* All counts begin again when the task waits. */
+/* The counts begin again when the task waits. */
 typedef struct {
     char name[32];
     const char *_Atomic callback;
+    uint64_t entered_us; /* This is the time at which the callback was called. */
+    bool has_warned;
     atomic_uint waits;
     uint32_t yielded_us;
     size_t output_bytes;
-    unsigned sampled_waits; /* Only the watchdog's thread uses this field and the next. */
+    unsigned sampled_waits; /* Only the watchdog's thread uses this field and those below. */
     double computed_s;
+    double blocked_s;
 } watched_t;
 
 static watched_t watched[GS_TASKS_MAX];
 static _Atomic uint32_t running = GS_WATCHDOG_NO_TASK;
+static atomic_uint pending_io;
 static double limit_s = LIMIT_S;
 
 static _Noreturn void accuse(const watched_t *task, const char *evidence)
@@ -51,6 +57,13 @@ static _Noreturn void accuse(const watched_t *task, const char *evidence)
     snprintf(text, sizeof text, "task '%s' never waits%s%s: %s; %s", task->name, callback ? " in " : "",
              callback ? callback : "", evidence, callback ? "a callback must return soon" : WAIT_FIX);
     gs_line_fail(text);
+}
+
+static void name_task(const watched_t *task, char name[GS_WATCHDOG_NAME_BYTES])
+{
+    const char *const callback = task->callback;
+    snprintf(name, GS_WATCHDOG_NAME_BYTES, "%s%stask '%s'", callback ? callback : "", callback ? " in " : "",
+             task->name);
 }
 
 static double processor_s(void)
@@ -80,9 +93,21 @@ static void charge(watched_t *task, double used_s)
 {
     char evidence[96];
     const unsigned waits = task->waits;
+    const bool is_blocked = waits == task->sampled_waits && used_s < BLOCKED_SHARE * SAMPLE_S && pending_io == 0;
     const double before_s = task->computed_s;
     task->computed_s = waits == task->sampled_waits ? before_s + used_s : 0;
+    task->blocked_s = is_blocked ? task->blocked_s + SAMPLE_S : 0; /* Samples do not count a suspension. */
     task->sampled_waits = waits;
+    if (task->blocked_s >= 2 * limit_s) {
+        char text[256];
+        char name[GS_WATCHDOG_NAME_BYTES];
+        name_task(task, name);
+        snprintf(text, sizeof text,
+                 "%s has been blocked for %g s outside FreeRTOS, which stops virtual time; look for a lock that is "
+                 "never released, or wait with vTaskDelay",
+                 name, 2 * limit_s);
+        gs_line_fail(text);
+    }
     if (task->computed_s >= limit_s) {
         snprintf(evidence, sizeof evidence, "it has run for %g s of processor time", limit_s);
         accuse(task, evidence);
@@ -148,12 +173,52 @@ void gs_watchdog_switch(uint32_t task)
 void gs_watchdog_enter(const char *callback)
 {
     watched[running].callback = callback;
+    watched[running].entered_us = gs_tasks_now_us();
+}
+
+void gs_watchdog_leave(void)
+{
+    atomic_store_explicit(&watched[running].callback, NULL, memory_order_relaxed);
+}
+
+void gs_watchdog_check_callbacks(uint32_t tasks)
+{
+    for (watched_t *task = watched; task < watched + tasks; ++task) {
+        if (task->callback && !task->has_warned && gs_tasks_now_us() - task->entered_us > CHIP_LIMIT_US) {
+            char text[160];
+            const int len = snprintf(text, sizeof text,
+                                     "W gossamer: %s has not returned for 5 s, and holds up task '%s'; a callback "
+                                     "must return soon",
+                                     task->callback, task->name);
+            task->has_warned = true;
+            gs_line_tell(GS_LINE_TEXT, text, (size_t)len);
+        }
+    }
+}
+
+void gs_watchdog_begin_io(void)
+{
+    ++pending_io;
+}
+
+void gs_watchdog_end_io(void)
+{
+    --pending_io;
+}
+
+void gs_watchdog_name_running(char name[GS_WATCHDOG_NAME_BYTES])
+{
+    const uint32_t task = running;
+    if (task == GS_WATCHDOG_NO_TASK) {
+        snprintf(name, GS_WATCHDOG_NAME_BYTES, "the firmware");
+    } else {
+        name_task(&watched[task], name);
+    }
 }
 
 void gs_watchdog_feed(void)
 {
     watched_t *const task = &watched[running];
-    atomic_store_explicit(&task->callback, NULL, memory_order_relaxed);
     atomic_store_explicit(&task->waits, task->waits + 1, memory_order_relaxed);
     task->yielded_us = 0;
     task->output_bytes = 0;

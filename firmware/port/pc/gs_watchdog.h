@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #define GS_WATCHDOG_NO_TASK UINT32_MAX
+#define GS_WATCHDOG_NAME_BYTES 64
 
 void gs_watchdog_start(void);
 
@@ -16,8 +17,19 @@ void gs_watchdog_add(uint32_t task, const char *name);
 /* A task has got the processor. */
 void gs_watchdog_switch(uint32_t task);
 
-/* The running task calls a callback of the application; the name is kept until the task waits. */
+/* The running task calls a callback of the application, or is back in the firmware's own code. */
 void gs_watchdog_enter(const char *callback);
+void gs_watchdog_leave(void);
+
+/* Log a warning, once per task, if a callback has been waiting for long. */
+void gs_watchdog_check_callbacks(uint32_t tasks);
+
+/* Between these two calls, the program may block because its reader or writer on the PC is slow. */
+void gs_watchdog_begin_io(void);
+void gs_watchdog_end_io(void);
+
+/* Write the name of the running task, and of its callback. */
+void gs_watchdog_name_running(char name[GS_WATCHDOG_NAME_BYTES]);
 
 /* The running task waits for a later time. */
 void gs_watchdog_feed(void);

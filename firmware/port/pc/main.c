@@ -322,6 +322,7 @@ static gs_os_block_t play(void)
     const size_t count = gs_trace_channels() / form.channels;
     const uint64_t lasts_us = plan.look ? 0 : 1000000u * count / form.rate_hz;
     gs_trace_row_t row;
+    gs_watchdog_leave();
     block = realloc(block, gs_trace_channels() * sizeof(int16_t));
     at = trace == traces_opened ? at : 0;
     trace = traces_opened;
@@ -468,6 +469,7 @@ uint64_t gs_os_now_us(void)
 
 void gs_os_sleep_until_us(uint64_t us)
 {
+    gs_watchdog_leave();
     period_ms = period_ms ? period_ms : 1 + (uint32_t)((us - gs_tasks_now_us()) / 1000);
     gs_tasks_sleep_until_us(us);
 }
@@ -477,6 +479,7 @@ void gs_os_sleep_until_us(uint64_t us)
 void gs_os_rest(bool is_busy)
 {
     const uint32_t idle_us = form.front == GS_FRONT_LEVELS ? IDLE_US : 50000;
+    gs_watchdog_leave();
     gs_tasks_sleep_until_us(gs_tasks_now_us() + (is_busy ? 2000 : idle_us));
 }
 

@@ -10,4 +10,4 @@ def test_an_untaught_board_sees_the_last_class(gossamer_fleet):
     fleet.run_until(shown_s - 0.5)
     board.expect_class(fleet.classes[-1], within_s=3)
     board.expect_log(f"sees class {len(fleet.classes)}", within_s=1)
-    assert board.pins == OUTPUTS, "other pins are driven than OUTPUTS lists"
+    assert board.pins == OUTPUTS, "the driven pins or their levels differ from OUTPUTS"

@@ -10,4 +10,4 @@ def test_a_board_reports_the_first_fault_and_nothing_before_it(gossamer_fleet):
     fleet.run_until(fault_s)
     assert not [line for line in board.log if "machine: anomaly" in line]
     board.expect_log("machine: anomaly", within_s=60)
-    assert board.pins == OUTPUTS, "other pins are driven than OUTPUTS lists"
+    assert board.pins == OUTPUTS, "the driven pins or their levels differ from OUTPUTS"

@@ -8,5 +8,8 @@ def test_an_untaught_board_announces_the_end_of_a_wash(gossamer_fleet):
     board = fleet.boards[-1]
     for _, ended_s in board.truth("running")[1:]:
         fleet.run_until(ended_s)
+        board.expect_light(lit=True, within_s=1)
         board.expect_log("the machine has finished", within_s=600)
-    assert board.pins == OUTPUTS, "other pins are driven than OUTPUTS lists"
+        fleet.run(10)
+        board.expect_light(lit=False, within_s=1)
+    assert board.pins == OUTPUTS, "the driven pins or their levels differ from OUTPUTS"

@@ -10,4 +10,4 @@ def test_an_untaught_board_notices_a_knock(gossamer_fleet):
     knocked_s, _ = knocks[len(knocks) // 2]
     fleet.run_until(knocked_s)
     board.expect_log("somebody knocks", within_s=3)
-    assert board.pins == OUTPUTS, "other pins are driven than OUTPUTS lists"
+    assert board.pins == OUTPUTS, "the driven pins or their levels differ from OUTPUTS"

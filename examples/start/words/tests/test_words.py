@@ -11,4 +11,4 @@ def test_an_untaught_board_obeys_the_first_command(gossamer_fleet):
     fleet.run_until(spoken_s)
     board.expect_class(command, within_s=3)
     board.expect_log("heard word 1", within_s=1)
-    assert board.pins == OUTPUTS, "other pins are driven than OUTPUTS lists"
+    assert board.pins == OUTPUTS, "the driven pins or their levels differ from OUTPUTS"
