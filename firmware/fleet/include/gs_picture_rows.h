@@ -227,6 +227,65 @@ GS_PICTURE_LOOP void gs_picture_divide_to_grey(const gs_picture_run_t *run, cons
     } while (out != end);
 }
 
+/* The rounded mean of the bytes `left` and `right` in one row or two. A lone column counts twice. */
+GS_PICTURE_TEMPLATE uint32_t gs_picture_blend(const uint8_t *left, const uint8_t *right, uint32_t rows,
+                                              size_t row_bytes)
+{
+    const uint32_t upper = (uint32_t)left[0] + right[0];
+    return rows == 1 ? (upper + 1) >> 1 : (upper + left[row_bytes] + right[row_bytes] + 2) >> 2;
+}
+
+GS_PICTURE_TEMPLATE void gs_picture_blend_as(const gs_picture_run_t *run, gs_pixel_format_t format, uint32_t rows)
+{
+    const gs_picture_run_t local = *run; /* which the stores of bytes cannot change */
+    const uint32_t last = local.reach - GS_PICTURE_ONE;
+    const uint32_t end = local.position + local.count * local.step;
+    uint32_t position = local.position;
+    uint8_t *out = local.out;
+    do {
+        const uint32_t left = position >> GS_PICTURE_POINT;
+        const uint32_t right = (position + last) >> GS_PICTURE_POINT;
+        const uint8_t *const one = local.pixels + gs_pixel_bytes(format) * left;
+        const uint8_t *const two = local.pixels + gs_pixel_bytes(format) * right;
+        const uint32_t first = gs_picture_blend(one, two, rows, local.row_bytes);
+        uint32_t rgb[3];
+        if (format == GS_YUV422) {
+            const uint8_t *const left_pair = local.pixels + 4 * (left / 2);
+            const uint8_t *const right_pair = local.pixels + 4 * (right / 2);
+            gs_picture_from_yuv(first, gs_picture_blend(left_pair + 1, right_pair + 1, rows, local.row_bytes),
+                                gs_picture_blend(left_pair + 3, right_pair + 3, rows, local.row_bytes), rgb);
+        } else {
+            rgb[format == GS_BGR888 ? 2 : 0] = first;
+            rgb[1] = gs_picture_blend(one + 1, two + 1, rows, local.row_bytes);
+            rgb[format == GS_BGR888 ? 0 : 2] = gs_picture_blend(one + 2, two + 2, rows, local.row_bytes);
+        }
+        gs_picture_store_colours(&local, rgb, out);
+        out += local.pixel_bytes;
+        position += local.step;
+    } while (position != end);
+}
+
+GS_PICTURE_TEMPLATE void gs_picture_blend_of(const gs_picture_run_t *run, gs_pixel_format_t format)
+{
+    if (run->rows == 1) {
+        gs_picture_blend_as(run, format, 1);
+    } else {
+        gs_picture_blend_as(run, format, 2);
+    }
+}
+
+/* Colours from at most 2 x 2 pixels of YUV422 or of three bytes need no running sums. */
+GS_PICTURE_LOOP void gs_picture_blend_run(const gs_picture_run_t *run)
+{
+    if (run->format == GS_YUV422) {
+        gs_picture_blend_of(run, GS_YUV422);
+    } else if (run->format == GS_BGR888) {
+        gs_picture_blend_of(run, GS_BGR888);
+    } else {
+        gs_picture_blend_of(run, GS_RGB888);
+    }
+}
+
 /* A run of RGB565 whose means are of more than GS_PICTURE_565_MAX pixels is summed in slices of rows that are not. It
    takes one line of sums, and keeps three totals for each pixel in the other. */
 #define GS_PICTURE_SLICED_RUN_MAX (GS_PICTURE_LINE / 3)
@@ -352,6 +411,7 @@ GS_PICTURE_TEMPLATE void gs_picture_place(const gs_view_t *view, const uint8_t *
 typedef enum {
     GS_PICTURE_PLAINLY,
     GS_PICTURE_LOOK_UP,
+    GS_PICTURE_BLEND,
     GS_PICTURE_DIVIDE,
     GS_PICTURE_DIVIDE_TO_GREY,
     GS_PICTURE_DIVIDE_SLICES
@@ -379,8 +439,8 @@ GS_PICTURE_TEMPLATE gs_picture_plan_t gs_picture_plan(const gs_picture_t *pictur
         (!is_565 && (plan.widest * tallest > GS_PICTURE_BYTES_MAX || plan.widest > GS_PICTURE_COLUMNS / 2))) {
         return plan;
     }
-    if (is_565 && !is_grey && plan.widest <= 2 && tallest <= 2) {
-        plan.way = GS_PICTURE_LOOK_UP;
+    if (frame->format != GS_GREY && !is_grey && plan.widest <= 2 && tallest <= 2) {
+        plan.way = is_565 ? GS_PICTURE_LOOK_UP : GS_PICTURE_BLEND;
         return plan;
     }
     uint32_t columns = GS_PICTURE_COLUMNS;
@@ -424,6 +484,8 @@ GS_PICTURE_TEMPLATE void gs_picture_read_row(const gs_picture_plan_t *plan, cons
         gs_picture_place(view, row, x, run);
         if (plan->way == GS_PICTURE_LOOK_UP) {
             gs_picture_look_up(run, room->elements);
+        } else if (plan->way == GS_PICTURE_BLEND) {
+            gs_picture_blend_run(run);
         } else if (plan->way == GS_PICTURE_DIVIDE_SLICES) {
             gs_picture_divide_slices(run, GS_PICTURE_565_MAX / plan->widest, room->sums);
         } else if (plan->way == GS_PICTURE_DIVIDE_TO_GREY) {
