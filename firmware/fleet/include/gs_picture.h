@@ -2,7 +2,7 @@
 
    Fleets use it for gossamer_feed_picture, and `gossamer codegen --camera` copies it beside a model
    (docs/models/camera.md). It is all in headers, compiles as C and as C++, computes with integers only, and
-   needs about 1 KB of stack.
+   needs about 1.2 KB of stack.
 
    gs_picture_read_plainly defines the result. gs_picture_rows.h gives the same bytes faster, for the usual sizes. */
 #ifndef GS_PICTURE_H
