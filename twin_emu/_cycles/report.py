@@ -183,9 +183,9 @@ def report(job: Job, board: Board, invocations: int) -> Report:
         plain = pool.submit(timed, board, preloads=False) if program.placement.preloads else None
         moved = pool.submit(timed, board, inputs_in_psram=True) if is_scarce else None
         timings = dict(zip(boards, pool.map(timed, boards), strict=True))
-        return Report(
-            program, board, timings, *(each.result().counts.cycles if each else None for each in (plain, moved))
-        )
+        without_preload = plain.result().counts.cycles if plain else None
+        with_input_in_psram = moved.result().counts.cycles if moved else None
+    return Report(program, board, timings, without_preload, with_input_in_psram)
 
 
 def _ram_bytes(program: Program) -> int:
