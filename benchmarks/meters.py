@@ -10,7 +10,8 @@ numpy, with each wash in turn as the taught one. The comparison with present val
 Three machines of the results are from the git history of 3dg1luk43/ha_washdata. Only A is a continuous export; the
 other two were stored wash by wash, and were joined with an hour at 0 W. The first wash of B, which soaks for 13
 minutes, is the taught one in the firmware's result. The rest are up to 14 days of each device of areinhardt/tracebase,
-as 8 s means, thinned to every second or fifth row. The repository contains none of them.
+as 8 s means, thinned to every second or fifth row. The dryers are its two laundry dryers and its washer-dryer. The
+repository contains none of them.
 """
 
 from __future__ import annotations
@@ -94,6 +95,9 @@ def summary(found: Sequence[Notices]) -> str:
     if len(found) > 1:
         right, later = sum(own.right for own in found), sum(own.later for own in found)
         text += f"; any wash taught: {right} of {later} right, {sum(len(own.strays_ms) for own in found)} stray"
+    delays_ms = [run.notices_ms[0] - run.ended_ms for own in found for run in own.runs if run.outcome == "right"]
+    if delays_ms:
+        text += f"; {min(delays_ms) / 60_000:.0f} to {max(delays_ms) / 60_000:.0f} min after the end"
     return text
 
 

@@ -380,3 +380,49 @@ def test_a_board_answers_with_the_bits_of_numpy(file: Path, tmp_path: Path, emul
     assert len(told) == 6 and {label for label, _, _ in expected} == {0, 1, 2}
     learned = [window for window in windows if window.values[1] > 0]
     assert [window.values[0] for window in learned] == hold_states([w.more[1] for w in learned], 3000, 3000).tolist()
+
+
+def drying(tumbles: int) -> list[tuple[int, float]]:
+    """Return 100 minutes of heating, five of cooling, and tumbles of 18 s in every 210 s."""
+    return [(2400, 100), (190, 5), *[(2, 3.2), (215, 0.3)] * tumbles]
+
+
+def run_minutes(folder: Path, *parts: tuple[int, float]) -> list[int]:
+    """Return how long each run of a history is found to last."""
+    trace, _ = read(folder, export(plug_power=phases((0, 10), *parts, (0, 30), (1, 1))))
+    (taught,) = teach_run(meter(), [trace], lambda _: None)
+    edges = np.flatnonzero(np.diff(taught.truth == 0, prepend=False, append=False))
+    return np.rint(np.diff(taught.ms[edges])[::2] / 60_000).astype(int).tolist()
+
+
+@pytest.mark.parametrize(
+    ("parts", "minutes"),
+    [
+        (drying(10), [105]),
+        ([*drying(10), (0, 60), *drying(1)], [105, 105]),
+        ([*drying(5), (0, 2), *drying(5)], [105, 105]),
+        ([(2000, 10), (90, 40), (450, 5), *[(2, 3.2), (60, 0.3)] * 4], [69]),
+        ([(2000, 20), *[(5, 0.7), (150, 0.3)] * 30, (450, 5)], [55]),
+        ([(2000, 30), *[(2, 4.5), (45, 0.5)] * 3], [45]),
+    ],
+    ids=["dryer", "door opened early", "next load", "washer that tumbles", "gentle wash", "dishwasher that drains"],
+)
+def test_only_a_dryers_run_ends_before_its_tumbling(
+    parts: list[tuple[int, float]], minutes: list[int], tmp_path: Path
+) -> None:
+    assert run_minutes(tmp_path, *parts) == minutes
+
+
+@pytest.mark.long
+def test_a_dryers_notice_comes_soon_although_the_taught_run_did_not_tumble(
+    file: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    loads = [part for tumbles in (0, 0, 10, 10) for part in (*drying(tumbles), (0, 55 - 3.5 * tumbles))]
+    (tmp_path / "history.csv").write_text(export(plug_power=phases((0, 10), *loads, (1, 1))))
+    words = ["--trace", str(tmp_path / "history.csv"), "-o", str(tmp_path / "run"), "--json"]
+    assert main(["fleet", "try", str(file), *words]) == 0
+    printed = capfd.readouterr()
+    runs = json.loads(printed.out)["boards"][0]["notices"]["runs"]
+    assert [run["outcome"] for run in runs] == ["taught", "right", "taught", "right"]
+    assert 5 < runs[3]["notices_ms"][0] / 60_000 - (10 + 3 * 160 + 105) < 8
+    assert mentions(printed.err, "tumbles after run 3")

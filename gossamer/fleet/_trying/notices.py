@@ -16,17 +16,26 @@ from numpy.typing import NDArray
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._traces.rows import NOBODY, RELEASED
+from gossamer.fleet._trying.appliance_runs import (
+    RUN_MINUTES,
+    RUNNING,
+    Span,
+    ends_with_drying,
+    find_runs,
+    power_of,
+    tumbles_after,
+)
 from gossamer.fleet.trace import Trace
 from gossamer.spec import UNKNOWN
 from gossamer.words import counted
 
 _I64 = NDArray[np.int64]
+_Presses = list[tuple[int, int]]  # The time and the label of each.
 _MINUTE_MS: Final = 60_000
-# Without a truth, a run lasts from its first to its last reading above _RUNNING counts. That needs hindsight, as a
-# machine may soak for long, and only chooses the lessons and judges the notices; boards know nothing of it.
-_RUNNING, _PAUSE_MINUTES, _RUN_MINUTES = 30, 15, 15
 _PRESSES: Final = 8  # at even distances within the taught run
 _PRESSED_AFTER_MINUTES: Final = (8, 10, 12)
+_TUMBLING_PRESSES: Final = 6
+_SETTLED_MS: Final = 3 * _MINUTE_MS  # By then, a window has no readings of the run.
 _LATE_MS: Final = 15 * _MINUTE_MS  # beyond the window and the hold time; a later notice is a stray one
 
 
@@ -71,7 +80,7 @@ def teach_run(fleet: Fleet, traces: Sequence[Trace], say: Callable[[str], None])
     for trace in traces:
         runs = _runs(trace, 1)
         if not runs:
-            what = f"has no run of {_RUN_MINUTES} minutes with readings above {_RUNNING}, so there is nothing to teach"
+            what = f"has no run of {RUN_MINUTES} minutes with readings above {RUNNING}, so there is nothing to teach"
             fix = (
                 "use the power in watts; for kilowatts, set fleet.traces.counts_per_unit = 1000; or add a column label"
             )
@@ -79,27 +88,59 @@ def teach_run(fleet: Fleet, traces: Sequence[Trace], say: Callable[[str], None])
         if number > len(runs):
             what = f"has {counted(len(runs), 'run')}, but fleet.traces.teach is {number}"
             raise RunError(what, f"trace {trace.name}", f"allowed 1 .. {len(runs)}")
-        taught.append(_with_lessons(trace, *runs[number - 1]))
+        lessons, tumbled = _presses(trace, runs, number - 1)
+        if tumbled is not None:
+            what = f"trace {trace.name} tumbles after run {tumbled + 1}, so {own.classes[1]!r} is also taught then"
+            say(f"note: {what}; do the same on a board, or its notices will wait until the tumbling stops")
+        taught.append(_with_lessons(trace, lessons))
     presses = f"{own.classes[0]!r} {_PRESSES} times during it, {own.classes[1]!r} {len(_PRESSED_AFTER_MINUTES)} times"
     say(f"run {number} is taught: {presses} after it; fleet.traces.teach chooses another")
     return taught
 
 
 def _with_truth(trace: Trace) -> Trace:
-    on_ms = trace.ms[trace.is_read & (np.abs(trace.readings[:, 0].astype(np.int32)) > _RUNNING)].astype(np.int64)
     truth = np.ones(len(trace.ms), np.uint8)
-    for own in np.split(on_ms, np.flatnonzero(np.diff(on_ms) > _PAUSE_MINUTES * _MINUTE_MS) + 1):
-        if len(own) and own[-1] - own[0] >= _RUN_MINUTES * _MINUTE_MS:
-            truth[slice(*np.searchsorted(trace.ms, np.array([own[0], own[-1] + 1], np.uint32)))] = 0
+    for first_s, last_s in find_runs(power_of(trace)):
+        truth[slice(*np.searchsorted(trace.ms, 1000 * np.array([first_s, last_s + 1], np.uint32)))] = 0
     return replace(trace, truth=truth)
 
 
-def _with_lessons(trace: Trace, began_ms: int, ended_ms: int) -> Trace:
-    during = np.linspace(began_ms, ended_ms, _PRESSES + 2)[1:-1]
-    after = ended_ms + _MINUTE_MS * np.array(_PRESSED_AFTER_MINUTES)
+def _presses(trace: Trace, runs: Sequence[tuple[int, int]], taught: int) -> tuple[_Presses, int | None]:
+    """Return the presses that teach a run, and the index of the run whose tumbling they teach, if the machine tumbles.
+
+    That is the taught run, unless its door was opened at once.
+    """
+    began_ms, ended_ms = runs[taught]
+    presses = [(int(ms), 0) for ms in np.linspace(began_ms, ended_ms, _PRESSES + 2)[1:-1]]
+    power = power_of(trace)
+    next_s = [*(first_ms // 1000 for first_ms, _ in runs[1:]), len(power)]
+    tumbles = [
+        tumbles_after(power, last_ms // 1000, until_s) for (_, last_ms), until_s in zip(runs, next_s, strict=True)
+    ]
+    tumbled = next((index for index in (taught, *range(len(runs))) if tumbles[index]), None)
+    if tumbled is not None:
+        presses += _tumbling_presses(runs[tumbled][1], tumbles[tumbled])
+        if ends_with_drying(power, (began_ms // 1000, ended_ms // 1000)):
+            # Cooling draws little, so without this press it would pass for tumbling and end the run too early.
+            presses.append((ended_ms - _MINUTE_MS, 0))
+    still_ms = 1000 * tumbles[taught][-1][1] if tumbles[taught] else ended_ms
+    return presses + [(still_ms + _MINUTE_MS * minutes, 1) for minutes in _PRESSED_AFTER_MINUTES], tumbled
+
+
+def _tumbling_presses(ended_ms: int, tumbles: Sequence[Span]) -> _Presses:
+    """Return presses at the ends of some tumbles, where the mean power is highest."""
+    ends_ms = [1000 * last_s for _, last_s in tumbles if 1000 * last_s >= ended_ms + _SETTLED_MS]
+    chosen = np.unique(np.linspace(0, len(ends_ms) - 1, _TUMBLING_PRESSES).astype(int))
+    return [(ends_ms[at], 1) for at in chosen]
+
+
+def _with_lessons(trace: Trace, presses: _Presses) -> Trace:
+    """Add the presses, but not those after the trace's end or in a next run that has begun soon."""
     said = np.array(trace.said)
-    for label, times_ms in enumerate((during, after)):
-        said[np.searchsorted(trace.ms, times_ms[times_ms <= trace.ms[-1]].astype(np.uint32))] = label
+    for ms, label in presses:
+        row = np.searchsorted(trace.ms, np.uint32(ms))
+        if row < len(said) and trace.truth[row] in (label, NOBODY):
+            said[row] = label
     return replace(trace, said=said)
 
 
@@ -110,22 +151,38 @@ def _runs(trace: Trace, finished: int) -> list[tuple[int, int]]:
     return [(int(trace.ms[first]), int(trace.ms[end - 1])) for first, end in edges]
 
 
+def _taught_until(spans: Sequence[tuple[int, int]], lessons_ms: Sequence[int]) -> int:
+    """Return when the last run with lessons, and the idle time after it, were taught.
+
+    A later run's tumbling may be taught long after that, and the runs in between can still be judged.
+    """
+    in_runs_ms = [at for at in lessons_ms if any(began_ms <= at <= ended_ms for began_ms, ended_ms in spans)]
+    last_ms = max(lessons_ms, default=0)
+    running_ms = max(in_runs_ms, default=last_ms)
+    next_ms = min((began_ms for began_ms, _ in spans if began_ms > running_ms), default=last_ms + 1)
+    return max((at for at in lessons_ms if running_ms < at < next_ms), default=last_ms)
+
+
 def judge_notices(
     fleet: Fleet, trace: Trace, ms: _I64, states: NDArray[np.uint8], lessons_ms: Sequence[int], end_ms: int
 ) -> Notices:
     """Match the runs of a trace with the notices among a board's states [n], up to `end_ms`.
 
-    Only what follows the last of the lessons is judged.
+    Only what follows the lessons is judged, and no run that has a lesson before its notice is due.
     """
     own, finished = fleet.own, len(fleet.own.classes) - 1
     notices_ms = ms[1:][(states[1:] == finished) & (states[:-1] != finished) & (states[:-1] != UNKNOWN)]
     due_ms = 1000 * own.front.span // own.front.rate_hz + own.hold_ms
-    taught_ms, end_ms = max(lessons_ms, default=0), min(end_ms, int(trace.ms[-1]))
-    spans, runs = [span for span in _runs(trace, finished) if span[0] < end_ms], []
+    end_ms = min(end_ms, int(trace.ms[-1]))
+    spans = [span for span in _runs(trace, finished) if span[0] < end_ms]
+    taught_ms = _taught_until(spans, lessons_ms)
+    runs = []
     for (began_ms, ended_ms), next_ms in zip(spans, [*(span[0] for span in spans[1:]), end_ms + 1], strict=False):
         its = notices_ms[(began_ms <= notices_ms) & (notices_ms < min(next_ms, ended_ms + due_ms + _LATE_MS))].tolist()
         if began_ms < taught_ms:
             outcome = "taught" if any(began_ms <= at <= ended_ms for at in lessons_ms) else "untaught"
+        elif any(began_ms <= at < min(next_ms, ended_ms + due_ms + _LATE_MS) for at in lessons_ms):
+            outcome = "taught"
         elif its:
             outcome = "early" if its[0] < ended_ms else "right" if len(its) == 1 else "repeated"
         else:
@@ -152,7 +209,7 @@ def notice_advice(fleet: Fleet, notices: Notices) -> Iterator[str]:
     if "early" in outcomes:
         yield f"a notice came during a pause; raise fleet.hold_s above the longest one, or teach {running!r} in it"
     if "missed" in outcomes:
-        yield f"a run had no notice in time; teach {finished!r} in each idle state, such as with the display on"
+        yield f"a run had no notice in time; teach {finished!r} in each idle state, such as a dryer's tumbling"
     if notices.strays_ms or "repeated" in outcomes:
         yield f"a stray notice follows a very short run, or an idle state that was not taught as {finished!r}"
     if not notices.later and notices.runs:
