@@ -32,7 +32,8 @@ _NUMBERS = (
     "RELEASE_VERSION", "RELEASE_PIECE_BYTES", "RELEASE_WINDOW", "RELEASE_TRIAL_ROUNDS", "HERE_RELEASE_AT",
     "FLEET_MAGIC", "FLEET_VERSION", "FRONT_BANDS", "ACTIONS_MAX",
     "EXAMPLES_MAX", "WORDINGS_MAX", "SOURCES_MAX", "SEALED", "AEAD_NONCE_BYTES", "AEAD_TAG_BYTES", "SEAL_BYTES",
-    "QUESTIONS_KEPT", "VOTERS_MAX", "PICTURE_COPIES", "DRIFT_PERCENT_MAX", "DRIFT_SAMPLES_MAX",
+    "QUESTIONS_KEPT", "VOTERS_MAX", "PICTURE_COPIES", "SIGNATURE_BYTES", "SIGNATURE_SIDE_MIN",
+    "DRIFT_PERCENT_MAX", "DRIFT_SAMPLES_MAX",
 )  # fmt: skip
 _ENUMS: tuple[tuple[str, type[IntEnum] | type[IntFlag]], ...] = (
     ("STREAM", constants.Stream),
@@ -61,6 +62,7 @@ _ENUMS: tuple[tuple[str, type[IntEnum] | type[IntFlag]], ...] = (
     ("HOME", constants.Home),
     ("LEARNER", constants.Learner),
     ("ANSWER", constants.Answer),
+    ("PICTURE_OPTION", constants.PictureOption),
     ("TROUBLE", constants.Trouble),
     ("LESSON", constants.Lesson),
     ("EFFECT", constants.Effect),

@@ -6,6 +6,7 @@
 #include "gs_asking.h"
 #include "gs_bytes.h"
 #include "gs_crc.h"
+#include "gs_interest.h"
 #include "gs_os.h"
 
 #define GS_PARTS
@@ -30,8 +31,9 @@ __attribute__((weak)) const gs_backbone_t gs_backbone = {0};
 static gs_fleet_t fleet;
 static gs_os_board_t board;
 static const gossamer_app_t *app;
-static atomic_bool runs;       /* all is open */
-static _Atomic uint32_t fed_s; /* when the application last fed the board */
+static atomic_bool runs;         /* all is open */
+static atomic_bool knows_region; /* the application has asked for it */
+static _Atomic uint32_t fed_s;   /* when the application last fed the board */
 
 static void on_round(void *ctx, uint32_t round, float accuracy)
 {
@@ -291,7 +293,25 @@ gossamer_err_t gossamer_feed_picture(const uint8_t *pixels, size_t bytes)
     if (!fleet.sense.plan.look || (pixels && bytes != fleet.fleet.channels)) {
         return GOSSAMER_BAD_INPUT;
     }
+    if (pixels && fleet.sense.plan.region[2] > 0 && !knows_region) {
+        gs_fleet_log(&fleet,
+                     "the program ignores fleet.front.region; call gossamer_region, as camera.c of a new starter does");
+        return GOSSAMER_BAD_INPUT;
+    }
     return feed((gs_os_block_t){.pixels = pixels});
+}
+
+gossamer_err_t gossamer_region(uint16_t frame_width, uint16_t frame_height, uint32_t region[4])
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (fleet.sense.plan.region[2] == 0) {
+        return GOSSAMER_NO_USE;
+    }
+    gs_interest_pixels(fleet.sense.plan.region, frame_width, frame_height, region);
+    knows_region = true;
+    return GOSSAMER_OK;
 }
 
 gossamer_err_t gossamer_undo(void)

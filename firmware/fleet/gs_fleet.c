@@ -328,6 +328,17 @@ static void note_rate(gs_fleet_t *fleet)
     fleet->trouble = rate->is_wrong ? fleet->trouble | GS_TROUBLE_RATE : fleet->trouble & ~GS_TROUBLE_RATE;
 }
 
+/* Behind the guard: keep the troubles NEW_LIGHT and BLOCKED up to date. Somebody who walks past causes neither. */
+static void note_view(gs_fleet_t *fleet, uint32_t trouble)
+{
+    const uint32_t both = GS_TROUBLE_NEW_LIGHT | GS_TROUBLE_BLOCKED;
+    fleet->other_views = trouble == (fleet->trouble & both) ? 0 : (uint8_t)(fleet->other_views + 1);
+    if (fleet->other_views == GS_FLEET_DAWN_PICTURES) {
+        fleet->trouble = (fleet->trouble & ~both) | trouble;
+        fleet->other_views = 0;
+    }
+}
+
 /* Keep and answer the window whose features are ready. */
 static void take_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
 {
@@ -351,7 +362,7 @@ static void take_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
     gs_recent_newest(&fleet->recent)->is_named = fleet->waits > 0;
     gs_recent_newest(&fleet->recent)->is_clipped = gs_sense_has_clipped(sense);
     gs_fleet_see(fleet, sense->features);
-    gs_fleet_answer(fleet, sense->features, guess);
+    note_view(fleet, gs_fleet_answer(fleet, sense->features, guess));
     gs_show_window(fleet, guess);
     gs_asking_see(fleet, guess);
     gs_fleet_leave(fleet);

@@ -103,8 +103,9 @@ struct gs_fleet {
     gs_recent_t recent;
     uint32_t waits; /* windows that a label may still wait for the middle of its event; 0: none does */
     uint8_t waiting_label;
-    bool is_live;     /* no gap has come since the newest window */
-    uint8_t darkness; /* GS_FLEET_DAWN_PICTURES after a dark picture, and one less after each other, down to 0 */
+    bool is_live;        /* no gap has come since the newest window */
+    uint8_t darkness;    /* GS_FLEET_DAWN_PICTURES after a dark picture, and one less after each other, down to 0 */
+    uint8_t other_views; /* pictures in a row that disagree with the troubles NEW_LIGHT and BLOCKED */
     gs_learned_t learned;
     float *room; /* for answers */
     gs_wish_t wishes[GS_FLEET_WISHES];
@@ -206,8 +207,11 @@ uint32_t gs_fleet_wish(gs_fleet_t *fleet, gs_wish_t wish, const uint8_t *feature
 /* Behind the guard: queue the corrections that have waited for room, the oldest window first. */
 void gs_fleet_queue_corrections(gs_fleet_t *fleet);
 
-/* Behind the guard: ask the learner, and apply `unknown_below`; show the learner a window of the sensor. */
-void gs_fleet_answer(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess);
+/* Behind the guard: ask the learner, and apply `unknown_below` and `check_view`. Returns the trouble for which the latter
+   rejects a picture, or 0. */
+uint32_t gs_fleet_answer(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess);
+
+/* Behind the guard: show the learner a window of the sensor. */
 void gs_fleet_see(gs_fleet_t *fleet, const uint8_t *features);
 
 /* Take a frame of another board, or of the owner; returns whether it is a board's of this fleet, and new. */

@@ -45,6 +45,7 @@ void gs_front_transform(const float *cosine, const float *sine, uint32_t count, 
 #define GS_PARTS
 #include "gs_front_sound.c"
 #include "gs_light.c"
+#include "gs_signature.c"
 /* Each file defines the front_NAME of a member of `Front` in gossamer/spec/constants.py. */
 #include "gs_front_levels.c"
 #include "gs_front_mel.c"

@@ -24,6 +24,10 @@ typedef struct {
     uint32_t copies; /* of a picture, that `look` can make for a learner to be taught beside it */
     /* May be set beside `look`: whether a picture shows nothing, and so gives no window. */
     bool (*is_dark)(const gs_fleet_config_t *fleet, const uint8_t *pixels);
+    bool has_signature; /* The features of a picture end with those of gs_signature.h. */
+    /* The part of a camera's frame that a picture shows: left, top, width and height, in 1 / GS_REGION_UNITS of the frame's
+       sides. The width is 0 if the image names no such part. */
+    uint32_t region[4];
 } gs_front_plan_t;
 
 typedef struct {

@@ -18,6 +18,7 @@ typedef struct {
     float unknown_below;
     const uint8_t *options; /* the learner's own words, in the image */
     size_t options_bytes;
+    bool has_signatures; /* The front end's features end with those of gs_signature.h. */
 } gs_learning_t;
 
 typedef struct {
@@ -54,6 +55,8 @@ typedef struct {
 
     /* Behind the guard: what gossamer.h says. May be NULL. */
     gossamer_err_t (*undo)(gs_fleet_t *fleet);
+    /* Behind the guard: gs_signature_judge of a picture's features, against all lessons. May be NULL. */
+    uint32_t (*check_view)(const gs_fleet_t *fleet, const uint8_t *features);
 } gs_learner_t;
 
 #endif

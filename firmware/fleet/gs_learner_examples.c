@@ -4,6 +4,7 @@
 #include "gs_fleet_internal.h"
 #include "gs_nearest.h"
 #include "gs_nn.h"
+#include "gs_signature.h"
 #include "gs_sync.h"
 #include "gs_typed.h"
 
@@ -21,6 +22,8 @@ typedef struct {
     gs_typed_t typed;
     gs_sync_t sync;
     gs_nearest_t nearest;
+    uint8_t *signatures; /* of the samples that answers come from; NULL without `check_view` */
+    uint32_t signature_count;
     bool is_solving;
     bool owes_report; /* to a new chapter */
     bool has_evicted;
@@ -50,7 +53,13 @@ static bool examples_is_nearest(const gs_learning_t *learning)
     return learning->options_bytes == 4 && gs_load_u32(learning->options) == 1;
 }
 
-/* The samples of `nearest` follow the parts. */
+static size_t examples_signature_bytes(const gs_config_t *config, const gs_learning_t *learning,
+                                       const gs_given_t *given)
+{
+    return learning->has_signatures ? (gs_pool_most(config, given) + 1) * GS_SIGNATURE_BYTES : 0;
+}
+
+/* The signatures follow the parts, and then the samples of `nearest`. */
 static size_t examples_bytes(const gs_config_t *config, const gs_learning_t *learning)
 {
     const gs_model_t *model = &config->model;
@@ -65,7 +74,7 @@ static size_t examples_bytes(const gs_config_t *config, const gs_learning_t *lea
     if (!is_taken || (learning->options_bytes && (!examples_is_nearest(learning) || given.wordings > 0))) {
         return 0;
     }
-    return list_examples_parts(config, &given, parts) +
+    return list_examples_parts(config, &given, parts) + examples_signature_bytes(config, learning, &given) +
            (examples_is_nearest(learning) ? gs_nearest_bytes(config, &given) : 0);
 }
 
@@ -182,7 +191,9 @@ static gs_err_t examples_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES]
     (void)key;
     (void)gs_given_load(&own->pool.given, fleet->config);
     const size_t parts_bytes = list_examples_parts(fleet->config, &own->pool.given, parts);
-    own->nearest.rows = examples_is_nearest(&fleet->learning) ? (uint8_t *)own + parts_bytes : NULL;
+    const size_t signature_bytes = examples_signature_bytes(fleet->config, &fleet->learning, &own->pool.given);
+    own->signatures = signature_bytes ? (uint8_t *)own + parts_bytes : NULL;
+    own->nearest.rows = examples_is_nearest(&fleet->learning) ? (uint8_t *)own + parts_bytes + signature_bytes : NULL;
     gs_parts_place(parts, EXAMPLES_PARTS, own, at);
     gs_ledger_open(&own->ledger, &owner, &fleet->port.samples, at[EXAMPLES_LEDGER]);
     gs_sync_open(&own->sync, fleet, &own->ledger, at[EXAMPLES_SYNC]);
@@ -389,6 +400,17 @@ static void examples_list_overruled(gs_fleet_t *fleet, const examples_t *own)
     }
 }
 
+/* The ledger changes outside the lock, so pictures are compared with a copy of its signatures. */
+static void examples_copy_signatures(examples_t *examples)
+{
+    const gs_pool_t *pool = &examples->pool;
+    for (uint32_t rank = 0; rank < pool->count; ++rank) {
+        const uint8_t *end = gs_pool_features(pool, rank) + pool->given.features;
+        memcpy(examples->signatures + rank * GS_SIGNATURE_BYTES, end - GS_SIGNATURE_BYTES, GS_SIGNATURE_BYTES);
+    }
+    examples->signature_count = pool->count;
+}
+
 static void examples_solve(gs_fleet_t *fleet, examples_t *own)
 {
     const gs_pool_t *pool = &own->pool;
@@ -409,6 +431,9 @@ static void examples_solve(gs_fleet_t *fleet, examples_t *own)
     gs_typed_refine(&own->typed, own->solver.product); /* The solver has finished with it. */
     if (own->nearest.rows) {
         gs_nearest_copy(&own->nearest, pool);
+    }
+    if (own->signatures) {
+        examples_copy_signatures(own);
     }
     fleet->learned.weights = head->weights;
     fleet->learned.rounds = (head->classes == 0 && !has_wordings) || is_alone ? 0 : fleet->round;
@@ -494,6 +519,16 @@ static float examples_guess(const gs_fleet_t *fleet, const uint8_t *features, go
     return 1.0f - guess->distance;
 }
 
+static uint32_t examples_check_view(const gs_fleet_t *fleet, const uint8_t *features)
+{
+    const examples_t *examples = fleet->state;
+    if (!examples->signatures || fleet->learned.rounds == 0) {
+        return 0;
+    }
+    const uint8_t *signature = features + fleet->fleet.features - GS_SIGNATURE_BYTES;
+    return gs_signature_judge(signature, examples->signatures, examples->signature_count);
+}
+
 static bool examples_hear(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
 {
     return gs_sync_hear(&((examples_t *)fleet->state)->sync, frame, len);
@@ -512,6 +547,7 @@ static const gs_learner_t learner_examples = {.bytes = examples_bytes,
                                               .hear = examples_hear,
                                               .forget = examples_forget,
                                               .seal = examples_seal,
-                                              .undo = examples_undo};
+                                              .undo = examples_undo,
+                                              .check_view = examples_check_view};
 
 #endif

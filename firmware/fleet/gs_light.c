@@ -17,8 +17,7 @@ static uint32_t light_clamp(int32_t value, uint32_t least, uint32_t greatest)
     return value < (int32_t)least ? least : (uint32_t)value > greatest ? greatest : (uint32_t)value;
 }
 
-/* The mean of each colour. A grey picture has three equal ones. */
-static void light_means(gs_light_shape_t shape, const uint8_t *pixels, uint32_t means[3])
+void gs_light_means(gs_light_shape_t shape, const uint8_t *pixels, uint32_t means[3])
 {
     const uint32_t count = shape.height * shape.width;
     for (uint32_t colour = 0; colour < 3; ++colour) {
@@ -31,13 +30,12 @@ static void light_means(gs_light_shape_t shape, const uint8_t *pixels, uint32_t 
     }
 }
 
-/* The mean of all bytes of a cell. */
-static uint32_t light_cell(gs_light_shape_t shape, const uint8_t *pixels, uint32_t row, uint32_t column)
+uint32_t gs_light_cell(gs_light_shape_t shape, const uint8_t *pixels, uint32_t grid, uint32_t row, uint32_t column)
 {
-    const uint32_t top = row * shape.height / LIGHT_GRID;
-    const uint32_t bottom = (row + 1) * shape.height / LIGHT_GRID;
-    const uint32_t left = column * shape.width / LIGHT_GRID * shape.colours;
-    const uint32_t right = (column + 1) * shape.width / LIGHT_GRID * shape.colours;
+    const uint32_t top = row * shape.height / grid;
+    const uint32_t bottom = (row + 1) * shape.height / grid;
+    const uint32_t left = column * shape.width / grid * shape.colours;
+    const uint32_t right = (column + 1) * shape.width / grid * shape.colours;
     uint32_t sum = 0;
     for (uint32_t y = top; y < bottom; ++y) {
         for (uint32_t x = left; x < right; ++x) {
@@ -64,7 +62,7 @@ bool gs_light_is_dark(gs_light_shape_t shape, const uint8_t *pixels)
     uint32_t step = 0;
     for (uint32_t row = 0; row < LIGHT_GRID; ++row) {
         for (uint32_t column = 0; column < LIGHT_GRID; ++column) {
-            const uint32_t cell = light_cell(shape, pixels, row, column);
+            const uint32_t cell = gs_light_cell(shape, pixels, LIGHT_GRID, row, column);
             step = row > 0 ? light_wider(step, cell, cells[column]) : step;
             step = column > 0 ? light_wider(step, cell, cells[column - 1]) : step;
             brightest = cell > brightest ? cell : brightest;
@@ -72,7 +70,7 @@ bool gs_light_is_dark(gs_light_shape_t shape, const uint8_t *pixels)
             cells[column] = cell;
         }
     }
-    light_means(shape, pixels, means);
+    gs_light_means(shape, pixels, means);
     return lit < LIGHT_LIT_CELLS || (means[1] + means[2] < 2 * LIGHT_COVERED && step < LIGHT_FAINT + brightest / 8);
 }
 
@@ -95,7 +93,7 @@ void gs_light_darken(gs_light_shape_t shape, const uint8_t *pixels, uint32_t cop
     const int32_t down = copies[copy].down * (int32_t)(shape.height / 16);
     const int32_t left = copies[copy].down * (int32_t)(shape.width / 16);
     uint32_t means[3];
-    light_means(shape, pixels, means);
+    gs_light_means(shape, pixels, means);
     uint32_t index = (means[0] + means[1] + means[2]) << 18; /* so that pictures differ in their noise */
     for (int32_t y = 0; y < (int32_t)shape.height; ++y) {
         const uint8_t *row = pixels + light_clamp(y + down, 0, shape.height - 1) * shape.width * shape.colours;
@@ -116,7 +114,7 @@ void gs_light_level(gs_light_shape_t shape, const uint8_t *pixels, int8_t *input
 {
     const uint32_t bytes = shape.height * shape.width * shape.colours;
     uint32_t means[3];
-    light_means(shape, pixels, means);
+    gs_light_means(shape, pixels, means);
     const uint32_t all = (means[0] + means[1] + means[2]) / 3;
     for (uint32_t colour = 0; colour < shape.colours; ++colour) {
         const uint32_t mean = light_clamp((int32_t)means[colour], 4 * all / 5, 5 * all / 4);

@@ -16,6 +16,12 @@ typedef struct {
     uint32_t colours;
 } gs_light_shape_t;
 
+/* The mean of each colour, in sixteenths of a pixel's step. A grey picture has three equal ones. */
+void gs_light_means(gs_light_shape_t shape, const uint8_t *pixels, uint32_t means[3]);
+
+/* Likewise the mean of all bytes of one of grid x grid cells. No side of the picture is shorter than `grid`. */
+uint32_t gs_light_cell(gs_light_shape_t shape, const uint8_t *pixels, uint32_t grid, uint32_t row, uint32_t column);
+
 /* Whether a picture shows nothing: it is black, or as dim and featureless as that of a covered lens. */
 bool gs_light_is_dark(gs_light_shape_t shape, const uint8_t *pixels);
 

@@ -120,6 +120,11 @@ static void log_troubles(const gs_fleet_t *fleet, uint32_t before, uint32_t now)
          "the audio is no longer clipped"},
         {GS_TROUBLE_DARK, "the picture is too dark, so the answer is unknown; uncover the lens, or add light",
          "the picture is bright enough again"},
+        {GS_TROUBLE_NEW_LIGHT, "no lesson was taught in this light, so the answer is unknown; teach every class in it",
+         "the light is no longer new"},
+        {GS_TROUBLE_BLOCKED,
+         "the view is blocked or unlike every lesson, so the answer is unknown; clear it, or teach what it shows",
+         "the view is no longer blocked"},
     };
     for (uint32_t i = 0; fleet->port.log && i < sizeof texts / sizeof *texts; ++i) {
         if ((now ^ before) & texts[i].trouble) {

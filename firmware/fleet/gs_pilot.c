@@ -45,7 +45,7 @@ static bool load_learning(gs_learning_t *learning, const gs_config_t *config)
         return false;
     }
     if (block) {
-        *learning = (gs_learning_t){gs_load_u32(block), gs_load_f32(block + 4), block + 8, bytes - 8};
+        *learning = (gs_learning_t){gs_load_u32(block), gs_load_f32(block + 4), block + 8, bytes - 8, false};
     }
     return learning->kind < sizeof learners / sizeof *learners && learners[learning->kind] &&
            learning->unknown_below >= 0.0f && learning->unknown_below <= 1.0f &&
@@ -70,6 +70,7 @@ static gs_err_t load(uint16_t id, gs_config_t *config, gs_fleet_config_t *fleet,
     if (!err && learners[learning->kind]->takes_copies) {
         fleet->copies = gs_front_get(fleet->front)->plan(fleet).copies;
     }
+    learning->has_signatures = !err && gs_front_get(fleet->front)->plan(fleet).has_signature;
     return err;
 }
 
@@ -174,7 +175,7 @@ bool gs_fleet_work(gs_fleet_t *fleet)
     return fleet->learner->work(fleet) || is_asking;
 }
 
-void gs_fleet_answer(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess)
+uint32_t gs_fleet_answer(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess)
 {
     *guess = (gossamer_guess_t){.event = GOSSAMER_UNKNOWN};
     const float confidence = fleet->learner->guess(fleet, features, guess);
@@ -183,9 +184,11 @@ void gs_fleet_answer(const gs_fleet_t *fleet, const uint8_t *features, gossamer_
     if (guess->round == 0) {
         guess->probability = 0.0f; /* nobody taught this board as yet */
     }
-    if (limit > 0.0f && (guess->round == 0 || confidence < limit)) {
+    const uint32_t trouble = fleet->learner->check_view ? fleet->learner->check_view(fleet, features) : 0;
+    if (trouble || (limit > 0.0f && (guess->round == 0 || confidence < limit))) {
         guess->label = GOSSAMER_UNKNOWN;
     }
+    return trouble;
 }
 
 void gs_fleet_see(gs_fleet_t *fleet, const uint8_t *features)

@@ -40,6 +40,8 @@ TROUBLES: Final = {
     Trouble.RATE: "audio at a wrong sample rate",
     Trouble.CLIPPED: "clipped audio",
     Trouble.DARK: "too dark",
+    Trouble.NEW_LIGHT: "needs lessons in this light",
+    Trouble.BLOCKED: "view is blocked or unlike every lesson",
     Trouble.RULES: "its rules made a mistake",
 }
 _HERE: Final = struct.Struct(f"<6I{NONCE_BYTES}s")

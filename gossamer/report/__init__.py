@@ -41,6 +41,7 @@ from gossamer.report._words import accuracy_text, describe, event_words, figures
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.report._objects import IMAGES_SHOWN, objects_card
+    from gossamer.report._region import RegionView
 
 share_lazily(globals())
 

@@ -14,6 +14,7 @@ from gossamer.errors import RunError
 from gossamer.report._clips import ClipGroup
 from gossamer.report._files import read_stored
 from gossamer.report._markup import card, grid, tiles, with_code, with_units
+from gossamer.report._region import RegionView, region_card
 from gossamer.report._spread import Spread, spread_card
 
 REVIEW: Final = "review.json"  # in a run folder; gossamer/fleet/_trying/review_file.py writes it
@@ -48,6 +49,7 @@ class Review:
     runs: ScoreTable | None = None  # of an appliance, with their notices
     spread: Spread | None = None
     caveat: str = ""  # Why the scores say little about real use.
+    region: RegionView | None = None
 
 
 def read_review(folder: Path) -> Review | None:
@@ -81,10 +83,11 @@ def answers_section(review: Review) -> str:
     tables = grid([boards, *cards], "lists") if is_narrow else boards + grid(cards, "lists")
     if review.runs:
         tables += _table_card("Notices", review.runs, left=range(len(review.runs.rows[0])), most=_ROWS_LISTED)
+    region = region_card(review.region) if review.region else ""
     caveat = _verdict("Not a real test", review.caveat) if review.caveat else ""
     picture = spread_card(review.spread) if review.spread else ""
     headlines = headline_tiles(review.headlines) if review.headlines else ""
-    return caveat + picture + headlines + _advice(review.teach_next, review.reason) + tables
+    return caveat + picture + headlines + _advice(review.teach_next, review.reason) + region + tables
 
 
 def unscored_section(status: Mapping[str, Any]) -> str:

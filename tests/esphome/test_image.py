@@ -53,6 +53,12 @@ def fleet_of(kind):
         )
         front = plan.sound_front(bundle) if words else plan.picture_front(bundle, kind == "low light")
         return image.Fleet(["a", "b"], front, words, 60, 0.7 * words), bundle
+    if kind in ("checked view", "region"):
+        fleet, bundle = fleet_of("low light" if kind == "checked view" else "pictures")
+        front = plan.with_view(
+            fleet.front, bundle, kind == "checked view", [40, 50, 25, 20.5] if kind == "region" else []
+        )
+        return replace(fleet, front=front), bundle
     motion = plan.sensor_front([G] * 3, 20)
     return {
         "mel": image.Fleet(["lights", "Küche", 'say "stop"'], plan.sound_front(None), True, 200, 0.7),
@@ -78,6 +84,8 @@ def fleet_of(kind):
         "words",
         "pictures",
         "low light",
+        "checked view",
+        "region",
     ],
 )
 def test_the_image_is_that_of_its_fleet_file(kind, tmp_path):

@@ -87,6 +87,11 @@ void app_main(void)
     const gossamer_err_t of_half = gossamer_feed_picture(pixels, PICTURE_BYTES / 2);
     ESP_LOGI("app", "sound %d, picture %d, half %d, forget %d, normal %d, windows %u, input %d.", of_sound, of_picture,
              of_half, gossamer_forget(1), gossamer_normal(1000), windows, tensor[0]);
+    uint32_t region[4];
+    if (gossamer_region(320, 240, region) == GOSSAMER_OK) {
+        ESP_LOGI("app", "region %u %u %u %u, picture %d.", (unsigned)region[0], (unsigned)region[1],
+                 (unsigned)region[2], (unsigned)region[3], gossamer_feed_picture(pixels, PICTURE_BYTES));
+    }
     if (getenv("STOPS")) {
         stop_feeding(getenv("STOPS"));
     }

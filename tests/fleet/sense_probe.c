@@ -134,5 +134,6 @@ uint32_t probe_lesson(void)
 
 uint32_t probe_trouble(void)
 {
-    return fleet.trouble & (GS_TROUBLE_SENSOR | GS_TROUBLE_CLIPPED | GS_TROUBLE_RATE | GS_TROUBLE_DARK);
+    return fleet.trouble & (GS_TROUBLE_SENSOR | GS_TROUBLE_CLIPPED | GS_TROUBLE_RATE | GS_TROUBLE_DARK |
+                            GS_TROUBLE_NEW_LIGHT | GS_TROUBLE_BLOCKED);
 }

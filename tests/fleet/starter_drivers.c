@@ -223,6 +223,17 @@ gossamer_light_t gossamer_light(void)
     return (gossamer_light_t){0};
 }
 
+gossamer_err_t gossamer_region(uint16_t frame_width, uint16_t frame_height, uint32_t region[4])
+{
+    const char *given = getenv("REGION");
+    if (!given) {
+        return GOSSAMER_NO_USE;
+    }
+    assert(frame_width == 240 && frame_height == 240);
+    assert(sscanf(given, "%u %u %u %u", region, region + 1, region + 2, region + 3) == 4);
+    return GOSSAMER_OK;
+}
+
 gossamer_err_t gossamer_undo(void)
 {
     printf("[undoes]");

@@ -268,6 +268,18 @@ def test_an_application_feeds_its_board_under_esp_idf(feeder: Path, tmp_path: Pa
 
 
 @pytest.mark.long
+def test_pictures_are_refused_until_the_application_asks_for_the_region(feeder: Path, tmp_path: Path) -> None:
+    fleet = fleet_of(tmp_path / "a", f"{MODEL}, region = [10.1, 50, 25, 50]", eye())
+    board = Board(tmp_path, feeder, 0, image_of(fleet), KEY, table_of(4))
+    try:
+        board.start({})
+        until(lambda: "region 32 120 81 120, picture 0." in board.said, 30)
+        assert "picture 4, half 4" in board.said and "ignores fleet.front.region" in board.said
+    finally:
+        board.cut()
+
+
+@pytest.mark.long
 def test_an_application_that_stops_feeding_is_a_silent_sensor_until_it_resumes(feeder: Path, tmp_path: Path) -> None:
     board = Board(tmp_path, feeder, 0, image_of(fleet_of(tmp_path, MEL)), KEY, table_of(4))
     try:

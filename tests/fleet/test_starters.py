@@ -67,6 +67,15 @@ def test_the_camera_gives_the_newest_frame_as_small_rgb() -> None:
     assert (pixels[48:, :48] == (0, 0, 255)).all() and np.abs(pixels[48:, 48:] - 127.5).max() < 45
 
 
+def test_the_camera_gives_only_the_region(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("REGION", "100 30 48 120")
+    frame = np.zeros((240, 240), ">u2")
+    frame[30:90, 100:148] = 0xF800
+    frame[90:150, 100:148] = 0x001F
+    pixels = np.frombuffer(drive("camera", 3 * frame.tobytes() + bytes(1000)), np.uint8).reshape(96, 96, 3)
+    assert (pixels[:48] == (255, 0, 0)).all() and (pixels[48:] == (0, 0, 255)).all()
+
+
 def test_the_accelerometer_is_set_up_and_comes_back_after_losing_power() -> None:
     drive("accelerometer")
 

@@ -12,15 +12,17 @@ from typing import Any
 
 import numpy as np
 import pytest
+from PIL import Image
 from scipy.signal import firwin, resample_poly
 
 from gossamer.experiment import load_fleet
 from gossamer.fleet._browser.site import write_site
+from gossamer.fleet.trace import read_fleet_trace
 from gossamer.live import FileServer
 from gossamer.starts import begin
 from tests.fleet.browser import needs_zig, starter_site
 from tests.ui.browser import needs_browser
-from tests.ui.visitor import Visitor, chromium, takes, write_camera, write_microphone
+from tests.ui.visitor import Visitor, chromium, hand_sign, takes, write_camera, write_microphone
 
 pytestmark = [pytest.mark.long, needs_browser, needs_zig]
 
@@ -231,6 +233,25 @@ def test_the_boards_learn_from_the_camera(visit: Visit) -> None:
     visitor.boards_hold(2, 2, 2)
     visitor.boards_show("answer", ["cup"] * 3)
     visitor.boards_show("answer", ["ball"] * 3)
+
+
+def test_a_region_is_shown_and_saved_lessons_are_not_cropped_twice(profile: Any, tmp_path: Path) -> None:
+    begin(tmp_path / "p", "camera")
+    file = tmp_path / "p/camera.toml"
+    file.write_text(file.read_text().replace("check_view = true }", "check_view = true, region = [25, 10, 40, 40] }"))
+    write_site([load_fleet(file)], tmp_path / "site")
+    with FileServer(tmp_path / "site") as server, visits(profile, server.address) as visit:
+        visitor = visit()
+        visitor.teach("cup")
+        assert visitor.tab.locator("#preview.region").is_visible()
+        with visitor.tab.expect_download() as download:
+            visitor.press("Save recordings")
+        shutil.unpack_archive(download.value.path(), tmp_path / "p", "zip")
+    saved = tmp_path / "p/lessons/0"
+    found = read_fleet_trace(load_fleet(file), saved).readings[0].reshape(96, 96, 3)
+    assert np.array_equal(found, Image.open(saved / "0.png"))
+    whole = [np.asarray(hand_sign(sign), float)[24:120, 60:156] for sign in ("zero", "five")]
+    assert min(np.abs(found - part).mean() for part in whole) < 12
 
 
 def test_the_page_fits_a_phone_works_by_keyboard_and_cannot_reach_other_sites(visit: Visit) -> None:

@@ -67,12 +67,17 @@ def write_microphone(path: Path, clips: Sequence[np.ndarray]) -> Path:
     return path
 
 
+def hand_sign(sign: str) -> Image.Image:
+    """Return the frame in which a hand shows a sign."""
+    with zipfile.ZipFile(outside("senses/data/hands/group0.zip")) as archive:
+        name = min(name for name in archive.namelist() if Path(name).parent.name == sign)
+        return Image.open(io.BytesIO(archive.read(name))).convert("RGB").resize((240, 240))
+
+
 def write_camera(path: Path, signs: Sequence[str], seconds_each: int) -> Path:
     """Write a video of five pictures per second, in which a hand shows one sign after another."""
-    with zipfile.ZipFile(outside("senses/data/hands/group0.zip")) as archive, path.open("wb") as video:
-        for sign in signs:
-            name = min(name for name in archive.namelist() if Path(name).parent.name == sign)
-            picture = Image.open(io.BytesIO(archive.read(name))).convert("RGB").resize((240, 240))
+    with path.open("wb") as video:
+        for picture in map(hand_sign, signs):
             if not video.tell():
                 video.write(b"YUV4MPEG2 W240 H240 F5:1 Ip A1:1 C420jpeg\n")
             luma, *chroma = picture.convert("YCbCr").split()

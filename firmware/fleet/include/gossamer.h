@@ -106,6 +106,10 @@ gossamer_err_t gossamer_feed(const int16_t *readings, size_t count);
    the top row, and has the size of the backbone's input. */
 gossamer_err_t gossamer_feed_picture(const uint8_t *pixels, size_t bytes);
 
+/* Write the left, top, width and height of `fleet.front.region`, in pixels of a camera's frame. Scale that part to the
+   picture's size. Without a region, this returns `GOSSAMER_NO_USE`; with one, pictures are refused until it is called. */
+gossamer_err_t gossamer_region(uint16_t frame_width, uint16_t frame_height, uint32_t region[4]);
+
 /* Remove the samples of this board's last lesson, which is one call of `gossamer_label` or `gossamer_add`, from all
    boards. Earlier lessons cannot be undone. The log says what was removed. Needs `[model] kind = "examples"`. */
 gossamer_err_t gossamer_undo(void);

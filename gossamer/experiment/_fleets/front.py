@@ -35,7 +35,10 @@ def front_options(kind: Front) -> dict[str, Any]:
     return {field.name: get_type_hints(own)[field.name] for field in fields(own)[len(fields(FrontEnd)) :]}
 
 
-_OPTIONS: Final = {name: type_ for kind in Front for name, type_ in front_options(kind).items()} | {"file": _File}
+_OPTIONS: Final = {name: type_ for kind in Front for name, type_ in front_options(kind).items()} | {
+    "file": _File,
+    "region": Annotated[tuple[float, ...], Field(strict=False, min_length=1)],
+}
 
 if TYPE_CHECKING:
 
@@ -43,6 +46,8 @@ if TYPE_CHECKING:
         kind: str
         file: Backbone | None = None
         low_light: bool | None = None
+        check_view: bool | None = None
+        region: tuple[float, ...] | None = None
 
 else:  # the keys that come from the front ends' classes; an option that is left out has its class's default
     _Registered = create_model(
@@ -160,5 +165,7 @@ def check_front(front: FrontSection) -> list[Finding]:
     limits = definition.limits(front.file).items()
     beyond = [(name, f"<= {greatest}") for name, greatest in limits if getattr(front, name) > greatest]
     for name, allowed in beyond or definition.problems():
-        found.append((("fleet", "front", name), f"is {getattr(definition, name)}", f"allowed {allowed}"))
+        value = getattr(definition, name)
+        shown = f"[{', '.join(f'{number:g}' for number in value)}]" if isinstance(value, tuple) else value
+        found.append((("fleet", "front", name), f"is {shown}", f"allowed {allowed}"))
     return found

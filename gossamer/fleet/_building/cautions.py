@@ -12,6 +12,7 @@ from gossamer.fleet._building.actions import action_warnings
 from gossamer.fleet._building.given_examples import describe_commands
 from gossamer.fleet._building.wear import wear_warnings
 from gossamer.fleet.folder import FleetFolder
+from gossamer.spec.constants import SIGNATURE_SIDE_MIN
 
 _FIRST_BITS: Final = 32  # in the first releases, the default of a file that names its policy
 
@@ -23,11 +24,7 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
             f"warning: fleet.peers is 1, which gives none of {boards} boards a neighbour while all are on, because a "
             "ring takes one on each side; set it to 2 or more, or pair the boards with fleet.links"
         )
-    if fleet.own.front.picture and fleet.own.front.low_light is None:
-        yield (
-            "hint: add low_light = true to fleet.front, so that lessons also hold in dim light and a black picture is "
-            "unknown; boards must then be taught again, and low_light = false hides this hint"
-        )
+    yield from _picture_cautions(fleet)
     own = fleet.own
     if own.front.kind == "raw" and own.front.rate_hz == 1 and own.labels == "state":
         options = 'front = { kind = "levels" }, nearest = true and hold_s = 300'
@@ -42,6 +39,25 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
     yield from wear_warnings(fleet, image, boards)
     yield from _speech_hint(fleet)
     yield from describe_commands(fleet)
+
+
+def _picture_cautions(fleet: Fleet) -> Iterator[str]:
+    """Yield at most one hint at a time, and a warning if the view cannot be checked."""
+    front = fleet.own.front
+    if front.picture is None:
+        return
+    if front.low_light is None:
+        yield (
+            "hint: add low_light = true to fleet.front, so that lessons also hold in dim light and a black picture is "
+            "unknown; boards must then be taught again, and low_light = false hides this hint"
+        )
+    elif front.check_view is None and fleet.learner.shares_samples and min(front.picture[:2]) >= SIGNATURE_SIDE_MIN:
+        yield (
+            "hint: add check_view = true to fleet.front, so that untaught light and a blocked view are unknown; "
+            "boards must then be taught again, and check_view = false hides this hint"
+        )
+    if front.check_view and not fleet.learner.shares_samples:
+        yield 'warning: fleet.front.check_view rejects no picture, because it needs [model] kind = "examples"'
 
 
 def _speech_hint(fleet: Fleet) -> Iterator[str]:

@@ -25,6 +25,7 @@ from gossamer.fleet._traces.notes import say_once
 from gossamer.fleet._traces.reading import Recording, Wanted, read_recording
 from gossamer.fleet._traces.rows import Spool, spans
 from gossamer.fleet.trace import Trace, trace_of
+from gossamer.spec.constants import SIGNATURE_BYTES
 
 F32 = NDArray[np.float32]
 Say = Callable[[str], None]
@@ -206,7 +207,11 @@ def measure_scaling(fleet: Fleet, read: Mapping[Path, Trace], say: Say = to_stde
         raise RunError(f"no trace has {front.window} readings without a gap", str(folder), fix)
     mean = _mean(values, lambda rows: rows)
     spread = np.sqrt(_mean(values, lambda rows: np.square(rows - mean)))
-    return scaling_for_spread(mean, spread)
+    centre, gain = scaling_for_spread(mean, spread)
+    if front.check_view:  # A signature is made of bytes, which are stored as they are.
+        centre[-SIGNATURE_BYTES:] = 128
+        gain[-SIGNATURE_BYTES:] = 1
+    return centre, gain
 
 
 def scaling_for_spread(mean: NDArray[np.float64], spread: NDArray[np.float64]) -> tuple[F32, F32]:

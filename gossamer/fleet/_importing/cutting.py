@@ -27,7 +27,7 @@ from gossamer.fleet._traces.columns import Reference
 from gossamer.fleet._traces.decoders import PHONE_AUDIO, PHONE_PICTURES, NoDecoderError
 from gossamer.fleet._traces.folders import stated_labels
 from gossamer.fleet._traces.formats import CAPTURES, TABLES
-from gossamer.fleet._traces.pictures import read_picture
+from gossamer.fleet._traces.pictures import read_frame, read_picture
 from gossamer.fleet._traces.reading import Wanted, read_recording
 from gossamer.fleet._traces.rows import NOBODY, Rows, is_gap
 from gossamer.fleet._traces.sounds import TRUTH
@@ -175,7 +175,9 @@ class Cutter:
         """Return the samples or the picture of a file; None, with a warning, if it is of no use."""
         where, target, changes = str(one.entry), self._target, list[str]()
         try:
-            if target.sense is Sense.PICTURES:
+            if target.fleet and target.fleet.own.front.region:
+                values = read_frame(one.entry, changes)[None].astype(np.int16)  # so that the region can still be moved
+            elif target.sense is Sense.PICTURES:
                 values = read_picture(one.entry, target.shape, changes)[None].astype(np.int16)
             else:
                 audio = read_audio(one.entry, target.rate_hz, target.channels)

@@ -39,6 +39,7 @@ class Trace:
     block: int = 1
     said_ms: NDArray[np.uint32] | None = None
     began_s: float | None = None  # the Unix time of 0 ms, if the file tells it
+    frame: NDArray[np.uint8] | None = None  # The whole first picture, if the readings show only a region of each.
 
     def pack(self) -> bytes:
         """Return the bytes that a board on this PC reads (firmware/port/pc/gs_trace.c)."""

@@ -65,5 +65,6 @@ def read_media(fleet: Fleet, path: Path, *, with_labels: bool = True) -> tuple[T
         )
         raise RunError(what, str(path), "use traces of the fleet's sensor")
     if shape:
-        return read_picture_trace(path, shape, fleet.own.classes, with_labels=with_labels)
+        region = fleet.own.front.region or ()
+        return read_picture_trace(path, shape, fleet.own.classes, with_labels=with_labels, region=region)
     return read_sound_trace(fleet, path, with_labels=with_labels)

@@ -23,6 +23,7 @@ _SOUND_MS, _SEARCHED_MS = 5000, 60_000  # a longer sound is shortened to the lou
 _PEAK, _GAIN_MAX = 0.8, 30.0  # more gain would make a quiet room sound like a storm
 _LEVELS: Final = 40  # bars in the outline of a sound
 _SLOW_MARGIN_MS: Final = 30 * 60_000  # enough to see where in a wash a reading was
+_FRAME_PIXELS: Final = 320
 _COLUMNS, _CHANNELS = 100, 6  # of a plot, at most
 
 
@@ -37,6 +38,11 @@ def cut_clip(fleet: Fleet, trace: Trace, first_ms: int, last_ms: int) -> Clip:
     if trace.began_s is None:
         return clip
     return replace(clip, date=f"{datetime.fromtimestamp(trace.began_s + first_ms / 1000):%b %d %H:%M}")
+
+
+def frame_url(frame: NDArray[np.uint8]) -> str:
+    """Return a whole picture [height, width, 3] for the page."""
+    return _data_url(*encode_picture(frame, _FRAME_PIXELS))
 
 
 def _rows(trace: Trace, first_ms: int, last_ms: int) -> NDArray[np.intp]:

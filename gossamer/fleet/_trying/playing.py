@@ -42,7 +42,7 @@ def read_played(fleet: Fleet, path: Path, from_ms: int, started_ms: int) -> Trac
     if front.picture and not is_media(path):
         rows = blank_rows(_PICTURE_S * front.rate_hz, front.channels)
         rows["ms"] = 1000 * np.arange(len(rows)) // front.rate_hz
-        rows["readings"] = read_picture(Entry(path), front.picture, []).ravel()
+        rows["readings"] = read_picture(Entry(path), front.picture, [], front.region or ()).ravel()
         rows["is_read"] = True
         trace = trace_of(path.stem, rows)
     elif listens(fleet) and not is_media(path):

@@ -7,10 +7,12 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
+from typing import Final
 
 from gossamer.experiment import Fleet
 from gossamer.files import write_whole
 from gossamer.fleet._trying.clip_choice import choose_clips, count_dark
+from gossamer.fleet._trying.cutting import frame_url
 from gossamer.fleet._trying.guess_file import confusion_of
 from gossamer.fleet._trying.limits import Limits, duration_text, limit_in_use, weigh_limits
 from gossamer.fleet._trying.notices import Notices, notice_rows
@@ -18,8 +20,10 @@ from gossamer.fleet._trying.score_table import count_text, score_notes, score_ro
 from gossamer.fleet._trying.scoring import Answers, count_lessons, has_events
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import NOBODY, Trace
-from gossamer.report import REVIEW, REVIEW_FORMAT, Headline, Review, ScoreTable, Spread, SpreadBoard
+from gossamer.report import REVIEW, REVIEW_FORMAT, Headline, RegionView, Review, ScoreTable, Spread, SpreadBoard
 from gossamer.words import counted
+
+_FRAMES_SHOWN: Final = 4
 
 Pairs = Counter[tuple[int, int]]  # by true class and guess
 
@@ -54,8 +58,18 @@ def write_review(
         _notice_table(fleet, notices),
         _spread(fleet, scores),
         f"{caveat[0].upper()}{caveat[1:]}." if caveat else "",
+        _region_view(fleet, [trace for trace, *_ in boards]),
     )
     write_whole(folder / REVIEW, json.dumps({"format": REVIEW_FORMAT, **asdict(review)}, separators=(",", ":")))
+
+
+def _region_view(fleet: Fleet, traces: Sequence[Trace]) -> RegionView | None:
+    if not fleet.own.front.region:
+        return None
+    left, top, width, height = fleet.own.front.region
+    shown = enumerate(traces[:_FRAMES_SHOWN])
+    frames = {board: frame_url(trace.frame) for board, trace in shown if trace.frame is not None}
+    return RegionView((left, top, width, height), frames)
 
 
 def _spread(fleet: Fleet, scores: Sequence[Score]) -> Spread | None:

@@ -123,6 +123,8 @@ def explain_troubles(fleet: Fleet, troubles: int) -> tuple[str, ...]:
         Trouble.CROWDED: "too many boards taught, so the examples of some were dropped; teach fewer boards",
         Trouble.CLIPPED: "the audio was clipped, which makes answers worse; record with less gain",
         Trouble.DARK: "some pictures were too dark, so their answers are unknown; record with more light",
+        Trouble.NEW_LIGHT: "no lesson had the light of some pictures, so they are unknown; teach every class in it",
+        Trouble.BLOCKED: "some views were blocked or unlike every lesson, so they are unknown; teach those that count",
         Trouble.AT_REST: "the machine seems to have been off while it learned; let it run from the start of the trace",
         Trouble.RULES: "its rules failed, so it stopped learning; its log names the file and line",
     }

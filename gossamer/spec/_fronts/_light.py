@@ -20,13 +20,9 @@ _COPIES: Final = ((128, 5, 1, False), (64, 7, -1, True))
 
 def is_dark(pictures: Pictures) -> NDArray[np.bool_]:
     """Tell for each picture whether it shows nothing: it is black, or dim and featureless."""
-    _, height, width, colours = pictures.shape
-    rows, columns = (np.arange(_GRID + 1) * side // _GRID for side in (height, width))
-    sums = np.add.reduceat(np.add.reduce(pictures, axis=3, dtype=np.int64), rows[:-1], axis=1)
-    sums = np.add.reduceat(sums, columns[:-1], axis=2)
-    cells = _UNIT * sums // (colours * np.outer(np.diff(rows), np.diff(columns)))
+    cells = cell_means(pictures, _GRID)
     step = np.maximum(*(np.abs(np.diff(cells, axis=axis)).max(axis=(1, 2)) for axis in (1, 2)))
-    _, green, blue = _means(pictures).T
+    _, green, blue = colour_means(pictures).T
     is_covered = (green + blue < 2 * _COVERED) & (step < _FAINT + cells.max(axis=(1, 2)) // 8)
     return np.asarray((np.count_nonzero(cells >= _BLACK, axis=(1, 2)) < _LIT_CELLS) | is_covered)
 
@@ -39,21 +35,30 @@ def darken(pictures: Pictures, copy: int) -> NDArray[np.uint8]:
     values = pictures[:, rows][:, :, columns].astype(np.int32)
     if is_grey and colours == 3:
         values[:] = (77 * values[..., :1] + 150 * values[..., 1:2] + 29 * values[..., 2:]) // 256
-    first = np.add.reduce(_means(pictures), axis=1) << 18
+    first = np.add.reduce(colour_means(pictures), axis=1) << 18
     index = (first[:, None] + np.arange(height * width)).astype(np.uint32).reshape(-1, height, width, 1)
     return np.asarray(np.clip(values * light + noise * _noise(index) + 128, 0, 65535) // 256, np.uint8)
 
 
 def level(pictures: Pictures) -> NDArray[np.uint8]:
     """Return the pictures with their mean brightness in the middle of the range, and without a slight tint."""
-    means = _means(pictures)
+    means = colour_means(pictures)
     overall = np.add.reduce(means, axis=1, keepdims=True) // 3
     gains = 256 * _MIDDLE // np.maximum(np.clip(means, 4 * overall // 5, 5 * overall // 4), _MEAN_MIN)
     own = gains[:, None, None, : pictures.shape[3]].astype(np.int32)
     return np.asarray(np.minimum((pictures * own + 128) // 256, 255), np.uint8)
 
 
-def _means(pictures: Pictures) -> NDArray[np.int64]:
+def cell_means(pictures: Pictures, grid: int) -> NDArray[np.int64]:
+    """Return the mean of all bytes of each cell [n, grid, grid], in sixteenths of a step."""
+    _, height, width, colours = pictures.shape
+    rows, columns = (np.arange(grid + 1) * side // grid for side in (height, width))
+    sums = np.add.reduceat(np.add.reduce(pictures, axis=3, dtype=np.int64), rows[:-1], axis=1)
+    sums = np.add.reduceat(sums, columns[:-1], axis=2)
+    return np.asarray(_UNIT * sums // (colours * np.outer(np.diff(rows), np.diff(columns))))
+
+
+def colour_means(pictures: Pictures) -> NDArray[np.int64]:
     """Return the mean of each colour [n, 3]. A grey picture has three equal ones."""
     count, height, width, _ = pictures.shape
     sums = np.add.reduce(pictures, axis=(1, 2), dtype=np.int64)

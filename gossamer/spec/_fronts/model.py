@@ -11,8 +11,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.spec._fronts import F32, I8, Backbone, FrontEnd, _light, remove_mean, row_sums, to_int8
+from gossamer.spec._fronts._region import is_region, region_units
+from gossamer.spec._fronts._signature import signatures
 from gossamer.spec._fronts.words import Words
-from gossamer.spec.constants import PICTURE_COPIES
+from gossamer.spec.constants import PICTURE_COPIES, SIGNATURE_BYTES, SIGNATURE_SIDE_MIN, PictureOption
 
 _SIDE_MIN: Final = 8  # of a picture; [1, 128, 6, 1] is a window of six channels
 _PICTURE_BYTES_MAX: Final = 1 << 18
@@ -31,6 +33,10 @@ class Model(FrontEnd):
     """Sensor counts per unit of the model's input."""
     low_light: bool = False
     """Level the brightness of pictures, teach two darker copies of each, and answer "unknown" when it is too dark."""
+    check_view: bool = False
+    """Answer "unknown" for a picture that resembles no lesson, because its light is new or the view is blocked."""
+    region: tuple[float, ...] = ()
+    """The part of the camera's frame to look at: its left, top, width and height, in percent."""
 
     @classmethod
     def defaults(cls, given: Mapping[str, object], is_event: bool) -> dict[str, object]:
@@ -67,7 +73,7 @@ class Model(FrontEnd):
 
     @property
     def features(self) -> int:
-        return self.backbone.outputs
+        return self.backbone.outputs + (SIGNATURE_BYTES if self.check_view else 0)
 
     @property
     def picture(self) -> tuple[int, int, int] | None:
@@ -87,13 +93,22 @@ class Model(FrontEnd):
         yield from ((name, f"{value}, {because}") for name, value in wanted.items() if getattr(self, name) != value)
         if not self.picture and self.channels > super().limits(None)["channels"]:
             yield "channels", f"1 .. {super().limits(None)['channels']}"
-        if self.low_light and not self.picture:
-            yield "low_light", f"only for pictures, {because}"
+        for name in "low_light", "check_view", "region":
+            if getattr(self, name) and not self.picture:
+                yield name, f"only for pictures, {because}"
+        if self.check_view and self.picture and min(self.picture[:2]) < SIGNATURE_SIDE_MIN:
+            yield "check_view", f"only for pictures with sides of at least {SIGNATURE_SIDE_MIN}, {because}"
+        if self.region and not is_region(self.region):
+            inside = "left + width and top + height up to 100, and sides of at least 1"
+            yield "region", f"[left, top, width, height] inside the picture, in percent: {inside}"
         if not 1e-6 <= self.counts_per_unit <= 1e6:
             yield "counts_per_unit", "0.000001 .. 1000000"
 
     def tables(self) -> list[F32]:
-        """Return the factor and offset that turn a reading into an input, or the shape of a picture to level."""
+        """Return the factor and offset that turn a reading into an input, or a picture's shape and options."""
+        if self.picture and (self.check_view or self.region):
+            options = PictureOption.LOW_LIGHT * self.low_light | PictureOption.CHECK_VIEW * self.check_view
+            return [np.array([*self.picture, options, *region_units(self.region or (0, 0, 0, 0))], np.float32)]
         if self.low_light:
             return [np.array(self.picture, np.float32)]
         factor = 1 / (self.counts_per_unit * self.backbone.scale)
@@ -117,11 +132,20 @@ class Model(FrontEnd):
         )
         return [pictures.reshape(readings.shape).astype(np.int16) for pictures in darker]
 
+    def lesson(self, readings: NDArray[np.int16]) -> list[F32]:
+        """Return the features [n, features] of pictures, and then those of their copies, which keep the signature."""
+        rows = [self.read(pictures)[0] for pictures in (readings, *self.copies(readings))]
+        for features in rows[1:]:
+            features[:, self.backbone.outputs :] = rows[0][:, self.backbone.outputs :]
+        return rows
+
     def _pictures(self, readings: NDArray[np.int16]) -> NDArray[np.int16]:
         return readings.reshape(len(readings), *self.backbone.shape[1:])
 
     def read(self, readings: NDArray[np.int16]) -> tuple[F32, F32]:
         features = self.backbone(self.inputs(readings)[:, None])[:, 0].astype(np.float32)
+        if self.check_view:
+            features = np.hstack([features, signatures(self._pictures(readings))], dtype=np.float32)
         if self.picture:
             return features, np.zeros(len(readings), np.float32)
         energies = [remove_mean(readings[:, :, channel].astype(np.float32))[1] for channel in range(self.channels)]

@@ -1,6 +1,7 @@
 #include "camera.h"
 
 #include "esp_camera.h"
+#include "gossamer.h"
 #include "gossamer_board.h"
 #include "gs_picture.h"
 
@@ -71,8 +72,13 @@ bool camera_take(uint8_t *pixels, size_t side)
     }
     const gs_picture_t picture = {.width = (uint32_t)side, .height = (uint32_t)side, .channels = 3, .element_bytes = 1};
     const gs_camera_frame_t taken = {frame->buf, frame->len, frame->width, frame->height, GS_RGB565};
-    const gs_view_t view = gs_picture_view(&taken, picture.width, picture.height, GS_CROP);
-    const bool is_whole = gs_picture_read(&picture, &taken, &view, pixels);
+    gs_view_t view = gs_picture_view(&taken, picture.width, picture.height, GS_CROP);
+    uint32_t region[4];
+    const gossamer_err_t err = gossamer_region((uint16_t)frame->width, (uint16_t)frame->height, region);
+    if (err == GOSSAMER_OK) {
+        view.from = (gs_rectangle_t){region[0], region[1], region[2], region[3]};
+    }
+    const bool is_whole = err != GOSSAMER_BUSY && gs_picture_read(&picture, &taken, &view, pixels);
     esp_camera_fb_return(frame);
     return is_whole;
 }

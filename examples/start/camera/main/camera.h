@@ -11,7 +11,8 @@
 /* Start the camera. After an error it may be called again. */
 esp_err_t camera_open(void);
 
-/* Take a picture of side x side pixels, with the bytes red, green and blue; returns whether there is one. */
+/* Take a picture of side x side pixels, with the bytes red, green and blue; returns whether there is one.
+   It shows the fleet's region, or else the whole frame. */
 bool camera_take(uint8_t *pixels, size_t side);
 
 #endif

@@ -5,7 +5,7 @@ import { lessonsMissing, lessonsOf } from "./counts.js";
 import { byId, classColor, counted, fromTemplate, setText } from "./dom.js";
 
 const ANSWER_MS = 2500; // How long a recognized word stays on display.
-const TROUBLES = { clipped: "too loud", dark: "too dark", full: "store is full" };
+const TROUBLES = { clipped: "too loud", dark: "too dark", full: "store is full", "new-light": "teach this light", blocked: "unknown view" };
 
 class BoardView {
   #fleet;

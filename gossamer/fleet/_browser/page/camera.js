@@ -2,6 +2,21 @@
 
 import { byId, element } from "./dom.js";
 
+/** Return the left, top, width and height of the fleet's region in pixels, or else those of the video's middle. */
+function seenPart({ videoWidth, videoHeight }, { picture, region }) {
+  if (region) return region.map((percent, at) => (percent / 100) * (at % 2 ? videoHeight : videoWidth));
+  const scale = Math.min(videoWidth / picture.width, videoHeight / picture.height);
+  const width = scale * picture.width;
+  const height = scale * picture.height;
+  return [(videoWidth - width) / 2, (videoHeight - height) / 2, width, height];
+}
+
+/** Show the whole frame, and dim what lies outside the region. */
+function showRegion(video, region) {
+  video.classList.add("region");
+  ["left", "top", "width", "height"].forEach((name, at) => video.style.setProperty(`--${name}`, region[at] / 100));
+}
+
 export const camera = {
   name: "camera",
   invitation: "Start the camera",
@@ -16,16 +31,13 @@ export const camera = {
     const video = byId("preview");
     video.srcObject = stream;
     video.hidden = false;
+    if (fleet.region) showRegion(video, fleet.region);
     // A failure to play needs no handling of its own: no picture comes, and input.js notices that.
     video.play().catch(() => {});
 
     const timer = setInterval(() => {
       if (video.readyState < video.HAVE_CURRENT_DATA) return;
-      // Like the starter's boards, take the middle of the picture without stretching it.
-      const scale = Math.max(width / video.videoWidth, height / video.videoHeight);
-      const drawnWidth = scale * video.videoWidth;
-      const drawnHeight = scale * video.videoHeight;
-      canvas.drawImage(video, (width - drawnWidth) / 2, (height - drawnHeight) / 2, drawnWidth, drawnHeight);
+      canvas.drawImage(video, ...seenPart(video, fleet), 0, 0, width, height);
       deliver(canvas.getImageData(0, 0, width, height).data);
     }, 1000 / fleet.rateHz);
 

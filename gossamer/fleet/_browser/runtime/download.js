@@ -51,17 +51,18 @@ function soundFiles(description, recordings, boards) {
   ]);
 }
 
-async function pictureFiles({ picture, rateHz }, recordings, boards) {
+async function pictureFiles({ picture, rateHz, region }, recordings, boards) {
   const pictures = await Promise.all(recordings.map(({ data }) => png(data, picture)));
   const periodMs = Math.max(Math.round(1000 / rateHz), 20); // A trace needs 11 ms for a picture and its label.
+  const [heading, cutTo] = region ? [",region", `,${region.join(" ")}`] : ["", ""]; // So that nothing crops them again.
   return boards.flatMap((board) => {
     const lines = [...recordings, ...recordings].map((recording, row) => {
       const name = `"${recording.name.replaceAll('"', '""')}"`;
       const isTold = row < recordings.length && recording.board === board;
-      return `${(row + 1) * periodMs},${row % recordings.length}.png,${isTold ? name : ""},${name}\n`;
+      return `${(row + 1) * periodMs},${row % recordings.length}.png,${isTold ? name : ""},${name}${cutTo}\n`;
     });
     return [
-      [`${board}/pictures.csv`, utf8(`ms,file,label,truth\n${lines.join("")}`)],
+      [`${board}/pictures.csv`, utf8(`ms,file,label,truth${heading}\n${lines.join("")}`)],
       ...pictures.map((bytes, number) => [`${board}/${number}.png`, bytes]),
     ];
   });

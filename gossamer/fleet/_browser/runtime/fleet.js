@@ -96,7 +96,7 @@ class Fleet {
     this.#readFile = readFile;
     this.#key = crypto.getRandomValues(new Uint8Array(description.keyBytes));
     this.#sense = description.input === "sound" ? new Hearing(description) : new Sight(description);
-    for (const name of ["name", "input", "rateHz", "picture", "storageKey", "maxClasses"]) {
+    for (const name of ["name", "input", "rateHz", "picture", "region", "storageKey", "maxClasses"]) {
       this[name] = description[name];
     }
     this.canType = description.typing !== null;

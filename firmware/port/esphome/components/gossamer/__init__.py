@@ -31,7 +31,7 @@ from ..gossamer_base._bundle import Bundle, backbone_to_code, check_fit, read_bu
 from ..gossamer_base._chips import warn_of_slow_chip
 from ..gossamer_base._inputs import CONF_CAMERA, CONF_RANGE
 from ..gossamer_base._sources import FIRMWARE, add_sources
-from . import _actions, _commands, _image, _plan
+from . import _actions, _camera, _commands, _image, _plan
 from ._actions import BOARD_NUMBER, CONF_BOARD, CONF_CLASS, Fleet, class_name, namespace
 
 AUTO_LOAD = ["gossamer_base", "sensor", "text_sensor", "button", "event"]
@@ -48,7 +48,6 @@ CONF_PRESS_FIRST = "press_first"
 CONF_LEARN_NORMAL, CONF_TRANSPORT, CONF_UNKNOWN_BELOW = "learn_normal", "transport", "unknown_below"
 CONF_HOLD, CONF_LEVELS = "hold", "levels"
 CONF_LESSON, CONF_UNDO = "lesson", "undo"
-CONF_LOW_LIGHT = "low_light"
 CONF_FOLLOW_DRIFT = "follow_drift"
 _CONF_IMAGE_ID, _CONF_KEY_ID = "image_id", "key_id"
 
@@ -139,8 +138,7 @@ def _add_lesson_entities(config: ConfigType) -> ConfigType:
 def _check_options(config: ConfigType) -> ConfigType:
     if CONF_CAMERA in config and CONF_BACKBONE not in config:
         raise cv.Invalid("A camera needs a `backbone`; make one with `gossamer fleet backbone pictures -o FILE.zip`")
-    if CONF_LOW_LIGHT in config and CONF_CAMERA not in config:
-        raise cv.Invalid("This applies only to a camera; remove it", [CONF_LOW_LIGHT])
+    _camera.check_options(config)
     if CONF_SENSORS in config and CONF_BACKBONE in config:
         raise cv.Invalid(
             "Sensors need no backbone; remove it, or run the model with `gossamer_model:`", [CONF_BACKBONE]
@@ -183,7 +181,7 @@ CONFIG_SCHEMA = cv.All(
             cv.Optional(CONF_MICROPHONE): microphone.microphone_source_schema(),
             cv.Optional(CONF_BACKBONE): cv.string_strict,
             cv.Optional(CONF_PRESS_FIRST): cv.boolean,
-            cv.Optional(CONF_LOW_LIGHT): cv.boolean,
+            **_camera.SCHEMA,
             cv.Optional(CONF_UNKNOWN_BELOW): cv.percentage,
             cv.Optional(CONF_LEVELS): cv.All(
                 cv.positive_time_period_seconds, cv.Range(cv.TimePeriod(seconds=2), cv.TimePeriod(seconds=1024))
@@ -268,7 +266,7 @@ def _transport(config: ConfigType) -> str | None:
 
 def _keep(config: ConfigType, features: int, classes: int) -> int:
     most = _plan.most_examples(features)
-    usual = _KEEP_WITH_COPIES if config.get(CONF_LOW_LIGHT) else _KEEP
+    usual = _KEEP_WITH_COPIES if config.get(_camera.CONF_LOW_LIGHT) else _KEEP
     keep: int = config.get(CONF_KEEP, min(most, max(usual, classes)))
     if most < max(classes, 6):
         raise cv.Invalid(
@@ -282,14 +280,8 @@ def _keep(config: ConfigType, features: int, classes: int) -> int:
 
 
 def _camera_front(config: ConfigType, bundle: Bundle) -> _image.Front:
-    _inputs.check_camera(config, bundle)
-    if CONF_LOW_LIGHT not in config:
-        _LOGGER.info(
-            "Add `low_light: true`, so that lessons also hold in dim light and a black picture is unknown; "
-            "the board must then be taught again, and `low_light: false` hides this hint"
-        )
     try:
-        return _plan.picture_front(bundle, config.get(CONF_LOW_LIGHT, False))
+        return _camera.front(config, bundle, CONF_CLASSES in config)
     except ValueError as error:
         raise cv.Invalid(str(error), [CONF_BACKBONE]) from None
 
@@ -417,7 +409,9 @@ async def _input_to_code(config: ConfigType, plan: _Plan) -> cg.MockObj:
     if CONF_MICROPHONE in config:
         return await _inputs.microphone_to_code(config, plan.halves)
     assert plan.bundle
-    return await _inputs.camera_to_code(config, plan.bundle)
+    return await _inputs.camera_to_code(
+        config, plan.bundle, _image.regions.region_units(config.get(_camera.CONF_REGION, []))
+    )
 
 
 async def _transport_to_code(name: str) -> cg.MockObj:

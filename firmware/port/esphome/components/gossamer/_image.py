@@ -46,6 +46,7 @@ def load(path: str) -> ModuleType:
 
 constants = load("spec/constants.py")
 tables = load("spec/_fronts/_tables.py")
+regions = load("spec/_fronts/_region.py")
 _given = load("spec/_given.py")
 
 

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from ._image import Front, constants, tables
+from ._image import Front, constants, regions, tables
 
 if TYPE_CHECKING:
     from ..gossamer_base._bundle import Bundle
@@ -127,6 +127,25 @@ def picture_front(bundle: Bundle, low_light: bool = False) -> Front:
     return replace(front, mean=mean, gain=gain, tables=[bundle.shape[1:]], options=front.options | {"low_light": True})
 
 
+def with_view(front: Front, bundle: Bundle, check_view: bool, region: Sequence[float]) -> Front:
+    """Add these options to the front end of pictures. Raises ValueError if its pictures are too small to be checked."""
+    if not check_view and not region:
+        return front
+    if check_view and min(bundle.shape[1:3]) < (least := constants.SIGNATURE_SIDE_MIN):
+        raise ValueError(f"{bundle.name} reads pictures with a side below {least} pixels; set check_view to false")
+    flags = constants.PictureOption.LOW_LIGHT if front.has_low_light else 0
+    options = dict(front.options)
+    if region:
+        options["region"] = list(region)
+    if check_view:
+        flags |= constants.PictureOption.CHECK_VIEW
+        options["check_view"] = True
+        added = constants.SIGNATURE_BYTES
+        front = replace(front, mean=[*front.mean, *[128.0] * added], gain=[*front.gain, *[1.0] * added])
+    units = regions.region_units(region or [0] * 4)
+    return replace(front, tables=[[*bundle.shape[1:], flags, *units]], options=options)
+
+
 def most_examples(features: int) -> int:
     """Count the examples that the partition holds, as `Examples.problems` does."""
     return min(int(constants.EXAMPLES_MAX), 52 * max(0, 4084 // (36 + features + -features % 4) - 1))
@@ -137,5 +156,6 @@ def heap_bytes(front: Front, classes: int, keep: int, wordings: int = 0) -> int:
     features, is_sound = len(front.mean), front.rate_hz == tables.RATE_HZ
     room = 12_000 if is_sound else front.channels if front.window == 1 else 4 * front.channels * front.window
     room += 41 * constants.PICTURE_COPIES * features if front.has_low_light else 0  # the copies of those windows
+    room += constants.SIGNATURE_BYTES * keep if front.options.get("check_view") else 0
     room += wordings * (features + 1)
     return (keep + (136 if is_sound else 40)) * (features + 40) + 4 * features * (2 * classes + 5) + room + 8000

@@ -42,6 +42,8 @@ static constexpr struct {
     {GS_TROUBLE_RATE, "The microphone does not deliver its sample_rate, so guesses are wrong; check it"},
     {GS_TROUBLE_CLIPPED, "The sound is clipped, which makes guesses worse; lower the microphone's gain_factor"},
     {GS_TROUBLE_DARK, "The picture is too dark, so the guess is unknown; uncover the lens, or add light"},
+    {GS_TROUBLE_NEW_LIGHT, "No lesson was taught in this light, so the guess is unknown; teach every class in it"},
+    {GS_TROUBLE_BLOCKED, "The view is blocked or unlike every lesson, so the guess is unknown; clear it, or teach it"},
     {GS_TROUBLE_FULL, "New examples now replace old ones; raise `keep` to hold more"},
     {GS_TROUBLE_CROWDED, "More than 64 boards teach, so some examples are dropped; forget a board"},
     {GS_TROUBLE_ONE_CLASS, "All examples are of one class; teach another one"},

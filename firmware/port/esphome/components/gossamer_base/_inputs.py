@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any, Final
 
 import esphome.codegen as cg
@@ -153,12 +154,15 @@ async def microphone_to_code(config: ConfigType, halves: bool) -> cg.MockObj:
     return await _new_input(config, "MicrophoneInput", source, halves)
 
 
-async def camera_to_code(config: ConfigType, bundle: Bundle) -> cg.MockObj:
-    """Generate a `CameraInput` for the pictures that a model reads."""
+async def camera_to_code(config: ConfigType, bundle: Bundle, region: Sequence[int] = ()) -> cg.MockObj:
+    """Generate a `CameraInput` for the pictures that a model reads. `region` is in hundredths of a percent."""
     assert bundle.picture
     cg.add_define("USE_GOSSAMER_CAMERA")
-    add_sources([FIRMWARE / "fleet" / "include" / "gs_picture.h"])
-    return await _new_input(config, "CameraInput", await cg.get_variable(config[CONF_CAMERA]), *bundle.picture)
+    add_sources([FIRMWARE / "fleet" / "include" / "gs_picture.h", FIRMWARE / "fleet" / "gs_interest.h"])
+    variable = await _new_input(config, "CameraInput", await cg.get_variable(config[CONF_CAMERA]), *bundle.picture)
+    if region:
+        cg.add(variable.set_region(*region))
+    return variable
 
 
 def plans() -> dict[str, Any]:

@@ -7,7 +7,7 @@
 
 #include "esphome/core/hal.h"
 #include "esphome/core/log.h"
-#include "gs_picture.h"
+#include "gs_interest.h"
 
 namespace esphome::gossamer_base
 {
@@ -48,6 +48,18 @@ void CameraInput::on_camera_image(const std::shared_ptr<camera::CameraImage> &im
     });
 }
 
+gs_view_t CameraInput::view_of(size_t frame_width, size_t frame_height) const
+{
+    const auto width = static_cast<uint16_t>(frame_width);
+    const auto height = static_cast<uint16_t>(frame_height);
+    if (region_[2] == 0) {
+        return gs_picture_view_of({0, 0, width, height}, width_, height_, GS_CROP);
+    }
+    uint32_t pixels[4];
+    gs_interest_pixels(region_.data(), width, height, pixels);
+    return gs_picture_view_of({pixels[0], pixels[1], pixels[2], pixels[3]}, width_, height_, GS_STRETCH);
+}
+
 const char *CameraInput::convert(const camera_fb_t &buffer)
 {
     RAMAllocator<uint8_t> allocator;
@@ -56,8 +68,9 @@ const char *CameraInput::convert(const camera_fb_t &buffer)
                                                                           : GS_RGB565;
     gs_camera_frame_t frame = {buffer.buf, buffer.len, buffer.width, buffer.height, format};
     if (buffer.format == PIXFORMAT_JPEG) {
+        const gs_rectangle_t seen = view_of(buffer.width, buffer.height).from;
         int halvings = 0; // the decoder halves up to three times, which saves most of its work
-        while (halvings < 3 && buffer.width >> (halvings + 1) >= width_ && buffer.height >> (halvings + 1) >= height_) {
+        while (halvings < 3 && seen.width >> (halvings + 1) >= width_ && seen.height >> (halvings + 1) >= height_) {
             ++halvings;
         }
         const size_t width = buffer.width >> halvings, height = buffer.height >> halvings;
@@ -88,7 +101,7 @@ const char *CameraInput::convert(const camera_fb_t &buffer)
         return NO_RAM;
     }
     const gs_picture_t picture = {width_, height_, colours_, 1, nullptr, false, false};
-    const gs_view_t view = gs_picture_view(&frame, width_, height_, GS_CROP);
+    const gs_view_t view = view_of(frame.width, frame.height);
     return gs_picture_read(&picture, &frame, &view, pixels_) ? nullptr : "its frame is incomplete";
 }
 
