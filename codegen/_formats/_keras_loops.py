@@ -8,7 +8,7 @@ a tensor, and with an open one it is a tensor list of TensorFlow. The step betwe
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Sequence, Sized
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -95,8 +95,10 @@ class _Loop:
         self.condition = options.condition
         self.body = options.body
         self.stacked: dict[Tensor | None, Tensor] = {}  # The SCAN's output, by the tensor list that it replaces.
-        ends = (loop.inputs, loop.outputs, self.body.inputs, self.body.outputs, self.condition.inputs)
-        self._require(len(set(map(len, ends))) == 1 and None not in loop.inputs, "its subgraphs do not fit it")
+        ends: list[Sized] = [loop.inputs, loop.outputs, self.body.inputs, self.body.outputs, self.condition.inputs]
+        self._require(
+            len({len(tensors) for tensors in ends}) == 1 and None not in loop.inputs, "its subgraphs do not fit it"
+        )
         self.makers = {tensor: operator for operator in self.body.operators for tensor in operator.outputs}
         places = range(len(loop.inputs))
         self.unchanged = [at for at in places if self.body.outputs[at] is self.body.inputs[at]]

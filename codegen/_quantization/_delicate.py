@@ -132,7 +132,7 @@ def _statistics(root: Operator, wiring: _Wiring) -> dict[Tensor, DType]:
     if mean is None or square is None or not _is_square(square):
         return {}
 
-    large = []
+    large: list[Operator] = []
     divides = root.kind == "RSQRT"
     waiting = [root.output]
     while waiting:

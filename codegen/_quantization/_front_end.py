@@ -48,7 +48,7 @@ def _is_trained(operator: Operator) -> bool:
     if weights is None:
         return True
     if operator.kind == "DEPTHWISE_CONV_2D":
-        return weights.size > weights.shape[axis]
+        return bool(weights.size > weights.shape[axis])
     rows = weights.reshape(len(weights), -1).astype(np.float64)
     if operator.kind != "FULLY_CONNECTED":
         return len(rows) > 1

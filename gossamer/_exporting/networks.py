@@ -412,10 +412,11 @@ def account(folder: Path, program: Program, written: Sequence[Path]) -> Iterator
     if program.choices:
         computed = sum(not choice.reason for choice in program.choices)
         yield f"{'vectors':<10}{computed:>11,} of {len(program.choices)} eligible layers run on the vector unit"
-    for choice in program.choices:
-        if choice.reason:
-            operator = choice.operator
-            yield f"  operator {operator.index} ({operator.kind}) stays portable: {choice.reason}"
+    yield from dict.fromkeys(  # The operators of a loop share its number.
+        f"  operator {choice.operator.index} ({choice.operator.kind}) stays portable: {choice.reason}"
+        for choice in program.choices
+        if choice.reason
+    )
 
 
 def _with_ends(program: Program) -> str:

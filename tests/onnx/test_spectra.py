@@ -73,6 +73,14 @@ def test_only_one_frame_has_a_spectrum_at_a_time() -> None:
     assert max(tensor.size for tensor in graph.tensors()) < 251 * 65 * 2
 
 
+def test_complex_arithmetic_moves_into_the_loop_too() -> None:
+    net = Net([1, 500, 1])
+    spectra = net.then("STFT", np.int64(50), hann(100)).last
+    parts = [net.node("Mul", net.node("Slice", spectra, [at], [at + 1], [3]), 0.1) for at in (0, 1)]
+    net.node("ReduceL2", net.node("Concat", *parts, axis=3), [3])
+    assert "CONCATENATION" not in kinds(converted(net.model()))
+
+
 @pytest.mark.parametrize(
     ("model", "words"),
     [

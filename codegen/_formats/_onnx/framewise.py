@@ -96,6 +96,8 @@ def _is_framewise(operator: Operator, framed: set[Tensor], frames: int) -> bool:
             )
             for tensor in inputs
         )
+    if operator.kind == "CONCATENATION":
+        return framed.issuperset(inputs) and operator.options_as(AxisOptions).axis > axis
     if any(tensor.data is None for tensor in inputs[1:]):
         return False
     if operator.kind == "RESHAPE":
