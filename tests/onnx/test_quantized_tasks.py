@@ -65,6 +65,13 @@ def test_the_worst_channel_of_a_regression_counts():
     assert mentions(loss.symptom, "channel 1", "200%", "0.01 to 0.03")
 
 
+@pytest.mark.parametrize(("difference", "is_harmless"), [(0.001, True), (0.1, False)])
+def test_a_reconstruction_is_not_intact_without_its_small_values(difference, is_harmless):
+    exact = np.tile([100, 0.01], (200, 1))
+    task = Values(0, np.zeros((200, 2, 1)), is_reconstruction=True)
+    assert task.loss(answers(exact, exact + difference), "samples").is_harmless is is_harmless
+
+
 def weighing():
     """Return a linear model with its inputs and its exact results."""
     weights = np.float32([[1, -2, 0.7, 0.3]])

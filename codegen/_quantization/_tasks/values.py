@@ -13,6 +13,7 @@ from gossamer.codegen.ir import Array
 _GROWTH_MOST: Final = 0.1  # Of the float32 model's mean error.
 # Of that error too. Independent errors of this size raise it by 3 to 5 %, depending on its distribution.
 _DIFFERENCE_GOAL: Final = 0.25
+_DIFFERENCE_HARMLESS: Final = 0.5  # For each single value, since a sum can hide one of a small unit.
 _EXACT: Final = 1e-6  # Of the labels' magnitude. Such labels are the model's own outputs, and set no scale for errors.
 
 
@@ -59,15 +60,23 @@ class Values:
             where = f" of channel {channel}" if len(known) > 1 else ""
             old, new = (errors[:, channel].sum() / known[channel] for errors in (before, after))
             symptom = f"the {name}{where} grows by {growth[channel]:,.0%}, from {old:.4g} to {new:.4g}, over {count}"
-        is_harmless = bool(can_judge.all()) and self.noise(answers) <= 1
+        is_harmless = bool(can_judge.all()) and self.noise(answers) <= 1 and self._keeps_every_value(answers)
         return TaskLoss(f"{name} {first:.4g} -> {last:.4g} over {count}", symptom, is_harmless, figures)
 
+    def _keeps_every_value(self, answers: Answers) -> bool:
+        before, _, difference = (gaps.sum(0) for gaps in self._gaps(answers))
+        return bool((difference < _DIFFERENCE_HARMLESS * before).all())
+
     def _errors(self, answers: Answers) -> list[Array]:
-        """Return the absolute errors of both models and their absolute difference, as sums [samples, channels]."""
+        """Return the gaps as sums [samples, channels]."""
+        return [gaps.sum(1) for gaps in self._gaps(answers)]
+
+    def _gaps(self, answers: Answers) -> list[Array]:
+        """Return the absolute errors of both models and their absolute difference, or 0 where a label is unknown."""
         labels = self.labels[answers.rows]
         exact, found = (finite(batch[self.output]).reshape(labels.shape) for batch in (answers.exact, answers.found))
         gaps = (exact - labels, found - labels, found - exact)
-        return [np.where(np.isfinite(labels), np.abs(gap), 0).sum(1) for gap in gaps]
+        return [np.where(np.isfinite(labels), np.abs(gap), 0) for gap in gaps]
 
     def _can_judge(self, errors: Array) -> Array:
         magnitudes = np.where(np.isfinite(self.labels), np.abs(self.labels), 0).sum(1).mean(0)
