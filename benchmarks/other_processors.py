@@ -24,7 +24,10 @@ from gossamer.native import FIRMWARE
 
 # The compiler and the emulator of each processor.
 PROCESSORS = {
-    "RV32IMC": ("riscv64-unknown-elf-gcc -march=rv32imc -mabi=ilp32 -Wl,--no-relax", "qemu-riscv32"),
+    "RV32IMC": (
+        "riscv64-unknown-elf-gcc -march=rv32imc -mabi=ilp32 -Wl,--no-relax,--no-warn-rwx-segments",
+        "qemu-riscv32",
+    ),
     "Cortex-M0+": ("arm-none-eabi-gcc -mcpu=cortex-m0plus -mthumb", "qemu-arm"),
     "Cortex-M4": ("arm-none-eabi-gcc -mcpu=cortex-m4 -mthumb", "qemu-arm"),
 }
