@@ -43,6 +43,8 @@ _KEEPALIVE_S: Final = 20
 _LAST_WORDS_S: Final = 5.0
 _PROBE_S: Final = 10.0
 _BROKER_PATIENCE_S: Final = 120.0  # with one that is away
+_GATEWAY_PATIENCE_S: Final = 60.0  # A gateway answers at once, however busy its nodes are.
+_GATEWAY: Final = "gateway"  # The name of its end.
 _POLL_S: Final = 0.5
 _RETAINED_PAUSE_S: Final = 1.0
 _CHANGE: Final = "change"  # below ctl/, where ends have their names
@@ -270,6 +272,9 @@ class End:
         self.client = client
         self.dropped = 0  # messages that were none of ours
         self.is_over = False  # the other end, with which there were words, is another one now, or gone
+        self.watches_gateway = False  # Whether a gateway that stops answering is an error.
+        self._has_heard_gateway = False
+        self._asked_s: float | None = None  # The time of the oldest question after which nothing has come.
         self._sends, self._hears = sends, "out" if sends == "in" else "in"
         self._nodes = nodes
         self._lost = lost
@@ -301,11 +306,15 @@ class End:
     def receive(self, timeout_s: float) -> list[tuple[int, bytes]]:
         """Return frames that came, in order, each with its node; waits so long for the first. Raises RunError."""
         came: list[tuple[int, bytes]] = []
+        is_first = not self._got
         while (message := self.client.take(0.0 if came else timeout_s)) is not None:
             came += self._read(*message)
             timeout_s = 0.0
         if came:
             self._quiet_since_s, self._quiet_s = time.monotonic(), _QUIET_S
+            self._asked_s = None
+            if is_first and self.watches_gateway:  # The answer tells whether these nodes are behind a gateway.
+                self._say_what_we_have(ask=True)
         if self.client.connections != self._connections:  # what a broker held when it went is gone
             self._connections = self.client.connections
             self._say_what_we_have(ask=True)
@@ -313,7 +322,18 @@ class End:
             # A broker whose queue is full drops silently, and behind the last frame no gap shows.
             self._quiet_since_s, self._quiet_s = time.monotonic(), min(2 * self._quiet_s, _QUIET_MOST_S)
             self._say_what_we_have(ask=True)
+        if self.watches_gateway and self._has_heard_gateway and self._got:
+            self._check_gateway()
         return came
+
+    def _check_gateway(self) -> None:
+        """Raise RunError if no gateway answers. Its nodes would otherwise be blamed, and only after their patience."""
+        if self.client.away_since_s is not None:
+            self._asked_s = None
+        elif self._asked_s is not None and time.monotonic() - self._asked_s > _GATEWAY_PATIENCE_S:
+            what = f"the gateway has not answered for {_GATEWAY_PATIENCE_S:g} s, so no node can be reached"
+            mend = "start it again; --resume continues from the last committed round"
+            raise RunError(what, str(self.client.address), mend)
 
     def has_all(self, other: End) -> bool:
         """Whether all that the other end sent has come."""
@@ -348,6 +368,8 @@ class End:
         return [(node, payload[_ENVELOPE.size :])]
 
     def _say_what_we_have(self, *, ask: bool) -> None:
+        if ask and self._asked_s is None:
+            self._asked_s = time.monotonic()
         self._tell({"have": {str(node): got for node, got in self._got.items()}, "ask": ask})
 
     def _tell(self, words: Mapping[str, Any]) -> None:
@@ -361,6 +383,8 @@ class End:
                 self._lost(int(words["lost"]), str(words["why"]))
             if "have" in words:
                 have = {int(node): (int(session), int(number)) for node, (session, number) in words["have"].items()}
+                self._asked_s = None
+                self._has_heard_gateway |= end == _GATEWAY
                 self._give_again(have, self._nodes_of(end))
                 if words.get("ask"):
                     self._say_what_we_have(ask=False)
@@ -470,6 +494,10 @@ class MqttCarrier:
             finite = {key: value for key, value in row.items() if value == value}  # JSON has no NaN
             self._end.client.publish(f"node/{row['node']}/metrics", json.dumps({"round": number, **finite}).encode())
 
+    def watch_gateway(self) -> None:
+        """Make `receive` raise RunError once a gateway in another process has stopped answering."""
+        self._end.watches_gateway = True
+
     def announce(self) -> None:
         """Tell gateways that a coordinator comes or goes: nodes that were with one start again, for the next."""
         self._end.client.publish(f"ctl/{_CHANGE}", b"{}")
@@ -497,7 +525,7 @@ def open_gateway(
     wait_s: float = 0.0,
 ) -> Iterator[Gateway]:
     """Connect nodes' lines to a broker; `ring` ends the carrier's `receive` at once. Raises RunError."""
-    client = Client(address, run, "gateway", probe_bytes=mtu + _ENVELOPE.size, wait_s=wait_s)
+    client = Client(address, run, _GATEWAY, probe_bytes=mtu + _ENVELOPE.size, wait_s=wait_s)
     try:
         yield Gateway(carrier, End(client, "out", nodes), ring)
     finally:

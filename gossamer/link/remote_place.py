@@ -55,6 +55,8 @@ class RemotePlace(RoutedPlace):
         assert route.run is not None  # the experiment was checked
         opened = open_carrier(Address.parse(route.broker), route.run, self._nodes, mtu, self._tell)
         self._mqtt = self._closing.enter_context(opened)
+        if route is self._job.experiment.emu:  # Boards with a network of their own have no gateway.
+            self._mqtt.watch_gateway()
         self._mqtt.announce()
         self._closing.callback(self._mqtt.announce)
         return self._mqtt

@@ -154,7 +154,7 @@ def test_the_compose_file_runs_to_the_bits_of_the_simulation(
 @pytest.mark.skipif(COMPOSE is None, reason="no docker-compose: apt-get install docker-compose")
 def test_a_killed_container_fails_the_job(tmp_path: Path, client: Any, hollow: str) -> None:
     folder = tmp_path / "cluster"
-    compose = write_cluster(folder, hollow, [*SETS, "--set=experiment.rounds=60"])
+    compose = write_cluster(folder, hollow, [*SETS, "--set=experiment.rounds=16"])
     record = folder / "runs" / "run"
     words = [*compose, "run", "--rm", "-T", "coordinator"]
     try:
@@ -172,6 +172,6 @@ def test_a_killed_container_fails_the_job(tmp_path: Path, client: Any, hollow: s
         subprocess.run([*compose, "down", "--volumes"], capture_output=True, timeout=600)
     assert job.returncode == 3 and "failed: the run ended without node 1" in said, said
     assert main(["run", str(record), "--junit", str(tmp_path / "junit.xml")]) == 3
-    assert "without node 1" in (tmp_path / "junit.xml").read_text()
+    assert "without node 1" in (junit := (tmp_path / "junit.xml").read_text()) and "closed its line" in junit
     assert main(["run", str(record), "--max-lost", "1"]) == 0
     assert main(["run", str(record), "--max-lost", "1", "--min-accuracy", "1"]) == 4

@@ -14,7 +14,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -324,6 +324,25 @@ def test_what_was_lost_too_long_ago_ends_the_run(tmp_path: Path, monkeypatch: py
 
 def envelope(session: int, number: int, frame: bytes) -> bytes:
     return session.to_bytes(4, "little") + number.to_bytes(4, "little") + frame
+
+
+@needs_mosquitto
+def test_a_gateway_that_is_gone_is_named_but_not_one_whose_nodes_are_busy(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(mqtt, "_GATEWAY_PATIENCE_S", 1.5)
+    monkeypatch.setattr(mqtt, "_QUIET_S", 0.1)
+    with mosquitto(tmp_path, "allow_anonymous true") as address, mqtt.open_carrier(address, "r", 1, PROBE) as carrier:
+        carrier.watch_gateway()
+        with closing(Client(address, "r", "gateway", probe_bytes=PROBE)) as client:
+            gateway = End(client, "out", 1)
+            gateway.send(0, [b"hello"])
+            assert carrier.receive(20) == [(0, b"hello")]
+            end_s = time.monotonic() + 2.5
+            while time.monotonic() < end_s:
+                assert not gateway.receive(0.02) and not carrier.receive(0.02)
+        with pytest.raises(RunError, match="gateway has not answered"):
+            carrier.receive(30)
 
 
 @needs_mosquitto

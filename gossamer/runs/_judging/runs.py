@@ -63,10 +63,20 @@ def check_nodes(run: Run, max_lost: int | None = None, may_lose: bool | None = N
         parts.append(f"went on for some rounds without {_nodes(returned)}")
     message = f"the run {' and '.join(parts)}: {len(lost)} of {run.nodes} lost, {limit} allowed"
     if not passed:
+        message += _last_reason(run, lost)
         message += f"; --max-lost {len(lost)} accepts that"
         if run.place == "emu" and run.experiment.emu.can_revive:
             message += ', and emu.on_loss = "revive" brings such nodes back'
     return Check("nodes", passed, message, len(lost), limit, LOST_EXIT)
+
+
+def _last_reason(run: Run, lost: list[int]) -> str:
+    """Say when and why the last of these nodes was lost, if the events tell it."""
+    for event in reversed(list(read_events(run.folder))):
+        if event.get("event") == "lost" and (nodes := [node for node in event["nodes"] if node in lost]):
+            why = event["why"].partition("\n")[0]
+            return f" ({_nodes(nodes)} in round {event['round']}: {why})"
+    return ""
 
 
 def _nodes(numbers: list[int]) -> str:
