@@ -24,6 +24,7 @@ from gossamer.words import counted
 _KEYS: Final = ("names", "labels", "classes", "class_names", "id2label")  # Ultralytics and Hugging Face use these.
 _COLUMNS: Final = ("display_name", "name", "label", "class")
 _PASSING: Final = ("QUANTIZE", "DEQUANTIZE", "RESHAPE", "SQUEEZE")
+_TITLE_LINES_MOST: Final = 10  # A table's header is looked for in this many lines.
 _PACKED_BYTES_MOST: Final = 1 << 20
 _FIX: Final = "write one name per line, in the order of the model's scores"
 
@@ -62,7 +63,8 @@ def find_classes(
         has = f"the model's output is {shapes}" if detected is None else f"the detector knows {detected.count}"
         if file:
             raise ModelError(f"has {counted(len(labels), 'label')}, but {has}", str(file), _FIX)
-        note(f"the {counted(len(labels), 'label')} in the model's metadata are left out, because {has}; use --labels")
+        if len(labels) > 1:  # A single one names what a detector or a mask finds.
+            note(f"the {len(labels)} labels in the model's metadata are left out, because {has}; use --labels")
     if detected is not None:
         return detected
     for number, tensor in enumerate(graph.outputs):
@@ -121,17 +123,24 @@ def _parsed(text: str, *, is_table: bool = False) -> tuple[str, ...]:
     if (structure := _structure(text)) is not None:
         return _of_structure(structure)
     lines = [line.strip() for line in text.splitlines()]
-    if is_table and lines:
-        header, *rows = csv.reader(lines, delimiter=";" if ";" in lines[0] else ",")
-        titles = [title.strip().lower() for title in header]
-        if (column := next((titles.index(title) for title in _COLUMNS if title in titles), None)) is not None:
-            return tuple(row[column].strip() if column < len(row) else "" for row in rows)
+    if is_table and (column := _column_of_names(lines)) is not None:
+        return column
     # Teachable Machine and many others number their lines.
     numbered = [found.groups() for line in lines if (found := re.fullmatch(r"(\d{1,6})[\s:,;]+(.+)", line))]
     numbers = sorted(int(number) for number, _ in numbered)
     if numbers == list(range(len(lines))):
         return _of_structure(dict(numbered))
     return tuple(lines)
+
+
+def _column_of_names(lines: list[str]) -> tuple[str, ...] | None:
+    """Read a table from its header on, or return None if no line is a header."""
+    for number, line in enumerate(lines[:_TITLE_LINES_MOST]):
+        rows = csv.reader(lines[number:], delimiter=max(",;\t", key=line.count))
+        titles = [title.strip().lower() for title in next(rows)]
+        if (column := next((titles.index(title) for title in _COLUMNS if title in titles), None)) is not None:
+            return tuple(row[column].strip() if column < len(row) else "" for row in rows if "".join(row).strip())
+    return None
 
 
 def _structure(text: str) -> Any:

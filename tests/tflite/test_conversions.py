@@ -93,6 +93,7 @@ def test_any_label_survives_the_compiler(tmp_path):
         ("config.json", '{"id2label": {"1": "big dog", "0": "cat", "2": "Käse"}}'.encode()),
         ("class_to_idx.json", '{"Käse": 2, "cat": 0, "big dog": 1}'.encode()),
         ("map.csv", 'index,mid,display_name\n0,/m/1,cat\n1,/m/2,"big dog"\n2,/m/3,Käse\n'.encode()),
+        ("sheet.csv", "My classes\n\nid\tName\n0\tcat\n\t\n1\tbig dog\n2\tKäse\n".encode()),
     ],
 )
 def test_files_of_labels(name, data, tmp_path):
