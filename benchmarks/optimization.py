@@ -19,8 +19,9 @@ from gossamer.codegen.program import Program, Settings, Target
 from gossamer.models import zoo
 from gossamer.native import FIRMWARE
 from gossamer.twin_emu._cycles import IN_RAM, run
-from gossamer.twin_emu._cycles.chip import MODEL, RUN_TIME
+from gossamer.twin_emu._cycles.chip import MODEL
 from gossamer.twin_emu._cycles.job import write_job
+from gossamer.twin_emu.firmware import RUN_TIME
 
 BUILDS = (("-O2",), ("-Og", "-fno-shrink-wrap"), ("-Os",), ("-Og", "-DGS_KEEP_OPTIMIZATION"))
 MAIN = FIRMWARE / "port" / "xtensa_infer" / "main.c"

@@ -126,7 +126,7 @@ def _parsed(text: str, *, is_table: bool = False) -> tuple[str, ...]:
     if is_table and (column := _column_of_names(lines)) is not None:
         return column
     # Teachable Machine and many others number their lines.
-    numbered = [found.groups() for line in lines if (found := re.fullmatch(r"(\d{1,6})[\s:,;]+(.+)", line))]
+    numbered = [(found[1], found[2]) for line in lines if (found := re.fullmatch(r"(\d{1,6})[\s:,;]+(.+)", line))]
     numbers = sorted(int(number) for number, _ in numbered)
     if numbers == list(range(len(lines))):
         return _of_structure(dict(numbered))

@@ -123,8 +123,9 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
     others |= camera.files if camera else {}
     for part in parts:
         others |= conversions(part.program, classes if part is parts[-1] else None)
+    last_lines: list[str] = []
     if packaging is None:
-        files, last_lines = _write(parts, request, others), []
+        files = _write(parts, request, others)
     else:
         files, last_lines = packaging.write(parts[0].program, parts[0].graph, classes, others, listener.note)
     equal, reports = True, []

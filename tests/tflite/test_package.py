@@ -6,6 +6,7 @@ import json
 import re
 import shutil
 import subprocess
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -129,6 +130,15 @@ def test_another_export_keeps_edits_and_removes_what_it_no_longer_needs(tmp_path
     with pytest.raises(GossamerError, match="holds the ESP-IDF component model"):
         gs.export(relu(), out=out, package="arduino")
     assert contents(out) == before
+
+
+def test_a_package_of_format_1_is_updated(tmp_path):
+    shutil.unpack_archive(Path(__file__).parents[1] / "stored/package-1.tar.gz", tmp_path, filter="data")
+    sketch = tmp_path / "net/examples/RunSample/RunSample.ino"
+    sketch.write_text("mine")
+    gs.export(relu(5), out=tmp_path / "net", package="arduino")
+    assert re.search(r"MODEL_IN_COUNT\s+5", (tmp_path / "net/src/model/model_portable.h").read_text())
+    assert sketch.read_text() == "mine"
 
 
 @pytest.mark.parametrize(
