@@ -128,7 +128,7 @@ def _configuration(contents: Contents, *, needs_psram: bool) -> dict[str, str]:
     """Return the example's settings, with a partition table if the default one is too small."""
     files, common = {}, ['CONFIG_IDF_TARGET="esp32s3"', "CONFIG_ESP_MAIN_TASK_STACK_SIZE=8192"]
     chip = [
-        "# The times of `gossamer codegen --check` assume these. If your board does not boot, remove the second.",
+        "# The times of `gossamer codegen --check` assume these. Remove the second for QEMU, or if booting fails.",
         "CONFIG_ESP_DEFAULT_CPU_FREQ_MHZ_240=y",
         "CONFIG_ESPTOOLPY_FLASHMODE_QIO=y",
     ]
