@@ -31,7 +31,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("gossamer")
     group.addoption(
         "--gossamer-fleet-on",
-        choices=("here", "emu"),
+        choices=("here", "emu", "chip"),
         default="here",
         help="Where gossamer_fleet runs its boards, unless the test says so (default: here).",
     )

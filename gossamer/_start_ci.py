@@ -32,11 +32,7 @@ _JOB: Final = """
   {name}:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
-        with:
-          python-version: "3.12"
+{setup}
       - run: pip install -r requirements.txt
 {steps}
       - uses: actions/upload-artifact@v4
@@ -45,6 +41,21 @@ _JOB: Final = """
           name: {name}
           path: "{kept}"
 """
+_WITH_PYTHON: Final = """\
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.12\""""
+_WITH_IDF: Final = """\
+    container: espressif/idf:v5.5.4 # It has ESP-IDF, Espressif's QEMU and Python 3.12.
+    steps:
+      - uses: actions/checkout@v4
+      - run: apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev
+      - run: python3 -m venv /tmp/venv && echo /tmp/venv/bin >> "$GITHUB_PATH\""""
+_CHIP: Final = """\
+      # `pytest --gossamer-fleet-on chip` runs your tests there too, if they are short enough for an emulator.
+      - run: gossamer fleet try {file} --on chip --seconds 120 --junit runs/chip.xml"""
 _PYTEST: Final = "      - run: pytest --junitxml runs/tests.xml"
 _TRY: Final = "      - run: gossamer fleet try {file} {thresholds} --junit runs/scores.xml"
 _CLUSTER: Final = """\
@@ -59,12 +70,13 @@ _CLUSTER: Final = """\
 
 def write_ci(folder: Path, file: str, thresholds: str | None) -> None:
     """Write the workflow and what it installs. Only a fleet has `thresholds`, for `fleet try`. Raises OSError."""
-    jobs = [_JOB.format(name="tests", steps=_PYTEST, kept="runs")]
+    jobs = [_job("tests", _PYTEST)]
     if thresholds is None:
-        jobs.append(_JOB.format(name="cluster", steps=_CLUSTER.format(file=file), kept="cluster/runs"))
+        jobs.append(_job("cluster", _CLUSTER.format(file=file), kept="cluster/runs"))
         add_lines(folder / ".gitignore", "Results, and a cluster's files with their key.", ["/runs/", "/cluster/"])
     else:
-        jobs.append(_JOB.format(name="scores", steps=_TRY.format(file=file, thresholds=thresholds), kept="runs"))
+        jobs.append(_job("scores", _TRY.format(file=file, thresholds=thresholds)))
+        jobs.append(_job("chip", _CHIP.format(file=file), setup=_WITH_IDF))
     add_lines(folder / ".gitignore", "Python writes this beside the tests.", ["__pycache__/"])
     package = "gossamer-twin[emu]" if thresholds is None else "gossamer-twin"
     files = {
@@ -75,6 +87,10 @@ def write_ci(folder: Path, file: str, thresholds: str | None) -> None:
     for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text, "utf-8", newline="\n")
+
+
+def _job(name: str, steps: str, *, setup: str = _WITH_PYTHON, kept: str = "runs") -> str:
+    return _JOB.format(name=name, setup=setup, steps=steps, kept=kept)
 
 
 def _source() -> str | None:

@@ -12,6 +12,7 @@ import yaml
 
 from gossamer import _start_ci
 from gossamer.cli import main
+from gossamer.fleet._flashing import idf
 from gossamer.starts import STARTS
 from tests.messages import mentions
 from tests.test_pytest_plugin import run_pytest
@@ -99,6 +100,15 @@ def test_an_inverted_light_fails(new):
     change("main/main.c", "controls_light(is_running)", "controls_light(!is_running)")
     done = run_tests_job()
     assert done.returncode == 1 and mentions(done.stdout, "did not switch its LED on", "has been dark since")
+
+
+def test_the_job_on_the_chip_runs_in_the_image_of_the_recommended_esp_idf(new, monkeypatch, capsys):
+    new("words")
+    job = yaml.safe_load(Path(".github/workflows/ci.yml").read_text())["jobs"]["chip"]
+    *_, install, (program, *arguments) = (shlex.split(step["run"]) for step in job["steps"] if "run" in step)
+    assert job["container"] == idf.IMAGE and install[-1] == "requirements.txt" and program == "gossamer"
+    monkeypatch.setenv("IDF_PATH", "nowhere")
+    assert main(arguments) == 2 and mentions(Path("runs/chip.xml").read_text(), "nowhere", "not an ESP-IDF")
 
 
 def test_the_page_has_the_same_commands_for_gitlab(new):

@@ -100,6 +100,8 @@ jobs:
           /tmp/uv/bin/uv pip install --python /tmp/venv --editable '.[hil]' pytest pytest-xdist hypothesis
       - name: Link every starter
         run: test -f "$IDF_PATH/export.sh" && /tmp/venv/bin/python -m pytest tests/fleet/test_idf_builds.py
+      - name: Boot a starter in Espressif's QEMU
+        run: /tmp/venv/bin/python -m pytest tests/fleet/test_chip_real.py
 
   nightly:
     name: nightly ${{ matrix.steps }}

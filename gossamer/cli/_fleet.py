@@ -17,6 +17,7 @@ from gossamer.fleet import (
     RADIO,
     REASSEMBLY,
     Draw,
+    Margins,
     Narrator,
     RadioReport,
     count_text,
@@ -58,6 +59,9 @@ def print_tried(request: TryRequest, thresholds: Thresholds) -> tuple[Verdict, d
     for number, took in enumerate(tried.costs):
         _print_costs(number, tried.scores[number].rounds, took)
         rows[number]["emulated"] = {"rounds": tried.scores[number].rounds, **vars(took)}
+    for number, margins in enumerate(tried.margins):
+        _print_margins(number, margins)
+        rows[number]["chip"] = asdict(margins)
     for row, draw in zip(rows, tried.draws, strict=True):
         row["energy"] = {"modelled": True, **vars(draw)}
     _print_draws(tried.draws)
@@ -119,6 +123,13 @@ def _print_costs(board: int, rounds: int, costs: Costs) -> None:
     print(f"board {board}, emulated: {told}; longest pause {pause}")
     if costs.listening is not None:
         print(f"  listening takes {costs.listening / 1e6:.1f} million instructions per second of sound")
+
+
+def _print_margins(board: int, margins: Margins) -> None:
+    equal = f"{counted(margins.equal_answers, 'answer')} with the PC's bits; " if margins.equal_answers else ""
+    stacks = ", ".join(f"{task} {free:,}" for task, free in sorted(margins.stack_bytes.items()))
+    print(f"board {board}, on the emulated chip: {equal}least free internal heap {margins.heap_bytes or 0:,} bytes")
+    print(f"  least free stack in bytes: {stacks}")
 
 
 def _tell(narrator: Narrator, event: Event, fleet: Fleet) -> None:

@@ -18,7 +18,7 @@ from gossamer.runs import fleet_figures
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.words import aligned
 
-FleetPlace = Literal["here", "emu"]
+FleetPlace = Literal["here", "emu", "chip"]
 SURE: Final = 0.8  # This is the default of `--sure`.
 
 
@@ -48,7 +48,7 @@ class FleetResult:
 
 def try_fleet(
     fleet: str | Path,
-    on: Literal["here", "emu"] = "here",
+    on: Literal["here", "emu", "chip"] = "here",
     *,
     set: Mapping[str, Any] | None = None,
     app: str | Path | None = None,
@@ -113,6 +113,7 @@ def try_request(
         out=_path(out),
         sure=sure,
         emulate=on == "emu",
+        chip=on == "chip",
         teacher=teacher,
         idle_boards=idle_boards,
     )

@@ -31,6 +31,9 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RADIO, RadioOptions, read_radio_options
     from gossamer.fleet._building.voters import check_meaning, describe_asking, leave_radio
     from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Given
+    from gossamer.fleet._chip.air import ChipAir
+    from gossamer.fleet._chip.board import Margins
+    from gossamer.fleet._chip.project import ChipProgram, build_for_chip, find_chip_tools
     from gossamer.fleet._flashing.broker_name import flashed_name
     from gossamer.fleet._flashing.cable import send_by_cable
     from gossamer.fleet._flashing.command import FlashRequest, FlashResult, flash_fleet

@@ -309,7 +309,7 @@ class Air:
                 elif kind.islower():
                     board.calls.append((kind, data))
                 elif kind not in (b"S", b"B", b"Z"):
-                    events.append(_event(board.number, kind.decode(), data))
+                    events.append(event_of(board.number, kind.decode(), data))
             if pieces:
                 append_pieces(board.folder / JOURNAL, pieces)
             if any(kind == b"Z" for kind, _ in said[board.number]):
@@ -336,7 +336,7 @@ class Air:
                 said.extend(iter(board.hear, (b"P", b"")))
             except RunError:
                 texts = [data for kind, data in said if kind == b"T"]
-                self._last_texts = [_event(board.number, "T", data) for data in texts[-_LAST_TEXTS:]]
+                self._last_texts = [event_of(board.number, "T", data) for data in texts[-_LAST_TEXTS:]]
                 raise
         return said
 
@@ -365,6 +365,7 @@ def _carry(source: Board, frame: bytes, boards: Sequence[Board]) -> None:
             board.coming.append(frame)
 
 
-def _event(board: int, kind: str, data: bytes) -> Event:
+def event_of(board: int, kind: str, data: bytes) -> Event:
+    """Return the event that a message of a board's line tells."""
     values = _VALUES[kind].unpack_from(data, 4) if kind in _VALUES else (data[4:].decode("utf-8", "replace"),)
     return Event(board, kind, int.from_bytes(data[:4], "little"), values[:3], values[3:])

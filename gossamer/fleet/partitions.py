@@ -186,7 +186,7 @@ def _write(
     draft = Draft(FleetFolder(out, fleet, image, boards), generated, new_key=new_key, copy_of=copy_of)
     secret = {f"identity-{board}.bin": pack_identity(board, len(image), key) + draft.record for board in range(boards)}
     secret |= {KEY: f"{key.hex()}\n".encode(), OWNER_KEY: draft.key.pem()}
-    for_program = {_TABLE: TABLES[flash_mb].read_bytes()} | generated | fleet_module_files(fleet)
+    for_program = _with_tables(generated, fleet, flash_mb)
     public = for_program | FleetFolder(out, fleet, image, boards).files()
     if before is None and not (out / KEY).exists() and not (out / REGISTER).exists():  # no board can have this key yet
         public = {REGISTER: EMPTY_REGISTER.encode()} | public
@@ -252,6 +252,15 @@ def _tidy(out: Path, public: Container[str], exposed: list[str]) -> Iterator[str
             f"warning: removed copies of secret keys that an interrupted build had left, such as {out / exposed[0]}; "
             f"if you have committed them, delete {OWNER_KEY}, build with --new-key and flash every board again"
         )
+
+
+def program_files(fleet: Fleet, image: bytes, flash_mb: int) -> dict[str, bytes]:
+    """Return the files of a fleet's folder that ESP-IDF builds its program from; none of them is secret."""
+    return _with_tables(_generated(fleet, image), fleet, flash_mb)
+
+
+def _with_tables(generated: dict[str, bytes], fleet: Fleet, flash_mb: int) -> dict[str, bytes]:
+    return {_TABLE: TABLES[flash_mb].read_bytes()} | generated | fleet_module_files(fleet)
 
 
 def _generated(fleet: Fleet, image: bytes) -> dict[str, bytes]:

@@ -15,12 +15,16 @@ from gossamer.errors import RunError, need_linux
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet import (
     Answerer,
+    ChipAir,
+    ChipProgram,
     Draw,
     Follower,
+    Margins,
     Meter,
     RadioModel,
     RadioReport,
     Teacher,
+    build_for_chip,
     cautions,
     check_backbone,
     check_fit,
@@ -30,6 +34,7 @@ from gossamer.fleet import (
     describe_start,
     emptied,
     explain_troubles,
+    find_chip_tools,
     fits_radio,
     front_sources,
     idle_trace,
@@ -53,6 +58,7 @@ from gossamer.fleet.trace import Trace
 from gossamer.fleet.watch import Watcher, watching
 from gossamer.keys import new_secret
 from gossamer.link.processes import files_for
+from gossamer.native import BuildError
 from gossamer.runs._asking import Asked, Questions, load_teacher
 from gossamer.twin_emu import Costs, EmulatedAir, board_image
 from gossamer.words import counted
@@ -62,6 +68,10 @@ _SYNTHETIC: Final = (
     "your words; import recordings with `gossamer fleet traces RECORDINGS`"
 )
 _SLOW_STEP_MS: Final = 10_000  # a slow sensor's traces last for days
+_NOT_COMPARED: Final = (
+    "warning: the application does not build for this PC (`gossamer fleet try` says why), so the chip's answers are "
+    "not compared with the PC's; note that callbacks of esp_timer and FreeRTOS timers do not follow the traces' time"
+)
 _SLOW_BACKBONE: Final = (
     "the emulator runs the backbone's vector instructions in software, which takes up to 20 s per window or step "
     "and board; --seconds and --trace shorten the run"
@@ -83,6 +93,7 @@ class TryRequest:
     emulate: bool = False
     teacher: Path | None = None
     idle_boards: int | None = None  # So many boards sense nothing, in the place of one board per trace.
+    chip: bool = False  # The boards are whole emulated chips, which run the project as ESP-IDF builds it.
 
 
 @dataclass(frozen=True)
@@ -97,6 +108,7 @@ class Tried:
     asked: Sequence[Asked] = ()
     draws: Sequence[Draw] = ()
     folder: Path | None = None
+    margins: Sequence[Margins] = ()
 
 
 @dataclass(frozen=True)
@@ -108,7 +120,8 @@ class _Setup:
     image: bytes
     traces: list[Trace]
     is_synthetic: bool
-    program: Path
+    program: Path | None  # This is None if only ESP-IDF can build the application.
+    chips: Sequence[ChipProgram]
     rules: Sequence[Path]
     radio: RadioModel | None
     teacher: Teacher | None
@@ -171,7 +184,8 @@ class Trying:
             Draw.of(meter, fleet.rules, air.ms / 1000, load) for meter, load in zip(air.meters, loads, strict=True)
         ]
         radio = air.radio.report() if air.radio else None
-        return Tried(fleet, [trace.name for trace in traces], scores, costs, radio, asked, draws, self.folder)
+        margins = air.margins if isinstance(air, ChipAir) else []
+        return Tried(fleet, [trace.name for trace in traces], scores, costs, radio, asked, draws, self.folder, margins)
 
 
 def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[Event, Fleet], None]) -> Tried:
@@ -190,16 +204,23 @@ def open_try(request: TryRequest, say: Callable[[str], None]) -> Iterator[Trying
     fleet, image, traces, kept = setup.fleet, setup.image, setup.traces, setup.folder
     key = new_secret()
     with (
-        _room_for(len(traces) * (2 if request.emulate else 1)),
+        _room_for(len(traces) * (2 if request.emulate or request.chip else 1)),
         emptied(kept),
         watching(FleetFolder(kept, fleet, image, len(traces)), data_key(image, key), kept, "try") as watcher,
     ):
         mark(kept)
         say(f"{counted(len(traces), 'board')}; in a browser: gossamer live {kept}")
-        parts = setup.program, image, key, traces, kept
-        with EmulatedAir(*parts, setup.rules) if request.emulate else Air(*parts) as air:
+        with _air_of(request, setup, key) as air:
             yield Trying(request, setup, air, watcher, key)
         watcher.finish()
+
+
+def _air_of(request: TryRequest, setup: _Setup, key: bytes) -> Air:
+    parts = setup.image, key, setup.traces, setup.folder
+    if request.chip:
+        return ChipAir(setup.program, *parts, setup.chips)
+    assert setup.program is not None
+    return EmulatedAir(setup.program, *parts, setup.rules) if request.emulate else Air(setup.program, *parts)
 
 
 def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
@@ -207,6 +228,7 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
     if request.emulate:
         need_linux("--on emu", instead="leave the option out")
     fleet = load_fleet(request.file, request.overrides)
+    chip_tools = find_chip_tools() if request.chip else None
     app = request.app or fleet.path.parent / "main"
     check_backbone(fleet)
     read = read_recordings(fleet, request.traces, say)
@@ -224,7 +246,14 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
     for line in describe_boards(fleet, app):
         say(line)
     rules = rules_sources(fleet, image)
-    program = build_board(app, (*rules, *front_sources(fleet.own.front)), kind=next(iter(fleet.own.board), None))
+    chips = build_for_chip(chip_tools, fleet, app, image, len(traces), say) if chip_tools else ()
+    try:
+        program = build_board(app, (*rules, *front_sources(fleet.own.front)), kind=next(iter(fleet.own.board), None))
+    except (BuildError, RunError) as error:
+        if not chips or error.where != str(app):  # Another place means that this PC has no compiler.
+            raise
+        program = None
+        say(_NOT_COMPARED)
     if request.emulate:
         rules += front_sources(fleet.own.front, for_chip=True)
         board_image(rules)
@@ -236,7 +265,7 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
         say(line)
     kept = request.out or Path("runs") / f"{fleet.name}-try"
     check_output(fleet, kept)
-    return _Setup(fleet, app, image, traces, read.is_synthetic, program, rules, radio, teacher, kept)
+    return _Setup(fleet, app, image, traces, read.is_synthetic, program, chips, rules, radio, teacher, kept)
 
 
 def _model_radio(fleet: Fleet, app: Path, boards: int) -> RadioModel | None:

@@ -5,6 +5,14 @@
 # Later builds leave that folder alone, because flashed boards depend on it.
 list(APPEND EXTRA_COMPONENT_DIRS "${CMAKE_CURRENT_LIST_DIR}/components")
 
+# `gossamer fleet try --on chip` writes a folder of its own, which takes the place of `out`.
+if(GOSSAMER_EMULATOR)
+    set(GOSSAMER_OUT "${GOSSAMER_EMULATOR}")
+    unset(GOSSAMER_COMMAND)
+    list(APPEND EXTRA_COMPONENT_DIRS "${CMAKE_CURRENT_LIST_DIR}/emulator/gossamer_emulator")
+    set(ENV{GOSSAMER_EMULATOR_COMPONENT} gossamer_emulator)
+endif()
+
 if(NOT GOSSAMER_OUT)
     set(GOSSAMER_OUT "${CMAKE_SOURCE_DIR}/out")
 endif()
@@ -71,9 +79,15 @@ if(gossamer_beyond_4mb)
     list(PREPEND SDKCONFIG_DEFAULTS "${CMAKE_CURRENT_LIST_DIR}/sdkconfig.8mb")
 endif()
 list(PREPEND SDKCONFIG_DEFAULTS "${CMAKE_CURRENT_LIST_DIR}/sdkconfig.defaults")
+if(GOSSAMER_EMULATOR AND EXISTS "${CMAKE_SOURCE_DIR}/sdkconfig") # It has what the owner chose in menuconfig.
+    list(APPEND SDKCONFIG_DEFAULTS "${CMAKE_SOURCE_DIR}/sdkconfig" "${gossamer_setting}")
+endif()
 if(GOSSAMER_BOARDS)
     list(APPEND SDKCONFIG_DEFAULTS "${GOSSAMER_OUT}/board.${GOSSAMER_BOARD}.sdkconfig")
 endif()
 if(GOSSAMER_MODULE)
     list(APPEND SDKCONFIG_DEFAULTS "${gossamer_tables}/sdkconfig.${GOSSAMER_MODULE}" "${gossamer_setting}")
+endif()
+if(GOSSAMER_EMULATOR)
+    list(APPEND SDKCONFIG_DEFAULTS "${CMAKE_CURRENT_LIST_DIR}/emulator/sdkconfig.emulator")
 endif()

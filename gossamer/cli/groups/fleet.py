@@ -46,6 +46,7 @@ class Machine(StrEnum):
 
     HERE = "here"
     EMU = "emu"
+    CHIP = "chip"
 
 
 class Sense(StrEnum):
@@ -93,7 +94,10 @@ def try_fleet(
     ] = None,
     on: Annotated[
         Machine,
-        typer.Option(help="With emu, also run the fleet on emulated processors, to measure memory and instructions."),
+        typer.Option(
+            help="With emu, also run the fleet on emulated processors, to measure memory and instructions. With chip,"
+            " build the project with ESP-IDF and boot it in Espressif's QEMU."
+        ),
     ] = Machine.HERE,
     sure: Annotated[
         float, typer.Option(min=0, max=1, help="Minimum probability for a prediction to count as a detected event.")
@@ -147,7 +151,19 @@ def try_fleet(
 
     thresholds = Thresholds(min_accuracy=min_accuracy, min_found=min_found, max_false_alarms=max_false_alarms)
     with judging("fleet try", fleet, json_, junit) as results:
-        request = TryRequest(fleet, set_ or [], app_, trace, speed, seconds, out, sure, on is Machine.EMU, teacher)
+        request = TryRequest(
+            fleet,
+            set_ or [],
+            app_,
+            trace,
+            speed,
+            seconds,
+            out,
+            sure,
+            on is Machine.EMU,
+            teacher,
+            chip=on is Machine.CHIP,
+        )
         results.append(print_tried(request, thresholds))
 
 

@@ -147,7 +147,7 @@ class Idf:
         return RunError("\n  ".join([what, *said[first : first + _LINES_SHOWN]]), str(project))
 
 
-def find_idf() -> Idf:
+def find_idf(*, may_use_docker: bool = True) -> Idf:
     """Return the ESP-IDF of IDF_PATH, else the newest supported one that is installed, else Docker. Raises RunError."""
     found = installed()
     supported = [idf for idf in found if OLDEST <= idf.version < TOO_NEW]
@@ -157,10 +157,11 @@ def find_idf() -> Idf:
     if chosen := os.environ.get("IDF_PATH"):
         what = f"names {found[0]}, but {needed}" if found else f"names {chosen}, which is not an ESP-IDF"
         raise RunError(what, "IDF_PATH", f"unset it, and if you have no other, {_INSTALL}")
-    if not IS_WINDOWS and _has_docker():  # a container cannot have the folders under their Windows paths
+    may_use_docker = may_use_docker and not IS_WINDOWS  # a container cannot have the folders under their Windows paths
+    if may_use_docker and _has_docker():
         return Idf()
     what = f"{found[0]} is not supported; {needed}" if found else "ESP-IDF is not installed"
-    if IS_WINDOWS:
+    if not may_use_docker:
         raise RunError(what, None, _INSTALL)
     if shutil.which("docker"):
         mend = f"start Docker and join the group docker, or {_INSTALL}"

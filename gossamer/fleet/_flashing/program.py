@@ -76,6 +76,7 @@ class Variant:
     profile: Profile | None = None
     kind: BoardKind | None = None
     is_first_kind: bool = True
+    is_emulated: bool = False  # It is built for `fleet try --on chip`, with stand-ins for its devices.
 
     def __str__(self) -> str:
         """Name what the program is built for; this is empty if the fleet has neither kinds nor modules."""
@@ -85,7 +86,8 @@ class Variant:
     def _suffix(self) -> str:
         """Return the end of its build folder's name, which is empty for the project's plain build."""
         kind = self.kind.name if self.kind and not self.is_first_kind else ""
-        return "".join(f"-{part}" for part in (kind, self.profile and self.profile.hardware) if part)
+        parts = "chip" if self.is_emulated else "", kind, self.profile and self.profile.hardware
+        return "".join(f"-{part}" for part in parts if part)
 
     @property
     def configured(self) -> Path:
@@ -148,7 +150,7 @@ class Variant:
         self._forget_old_layout()
         # CMake cannot share a folder between this machine and a container.
         folder = f"build{self._suffix}" if idf.path else f"build{self._suffix}-docker"
-        options = ["-B", folder, f"-DGOSSAMER_OUT={self.out.resolve()}"]
+        options = ["-B", folder, f"-DGOSSAMER_{'EMULATOR' if self.is_emulated else 'OUT'}={self.out.resolve()}"]
         if self.kind is not None:
             options.append(f"-DGOSSAMER_BOARD={self.kind.name}")
         if self.profile is not None:

@@ -1,0 +1,71 @@
+# What `gossamer fleet try --on chip` links into a project: stand-ins for the devices that Espressif's QEMU lacks, and
+# the virtual time that the boards share. No source of the project or of the firmware changes for it.
+get_filename_component(firmware "${CMAKE_CURRENT_LIST_DIR}/../../../.." ABSOLUTE)
+
+idf_component_register(
+    SRCS gs_clock.c gs_devices.c gs_host.c gs_margins.c gs_os_emulator.c gs_pins.c gs_player.c gs_waits.c
+        gs_watchdogs.c
+    PRIV_INCLUDE_DIRS
+        "${firmware}/core" "${firmware}/fleet" "${firmware}/fleet/include" "${firmware}/port/bare" "${firmware}/port/pc"
+        "${firmware}/port/esp_idf/components/gossamer_node/src"
+        "${firmware}/port/esp_idf/components/gossamer_node/portable"
+    PRIV_REQUIRES esp_driver_gpio esp_driver_i2s esp_timer
+    WHOLE_ARCHIVE)
+target_compile_options(${COMPONENT_LIB} PRIVATE -Wall -Wextra -Wno-unused-parameter)
+
+# The linker sends every call of these functions to __wrap_NAME.
+set(wrapped
+    app_main esp_log_timestamp esp_restart sleep usleep
+    gossamer_feed gossamer_feed_picture
+    gs_os_open gs_os_start gs_os_sleep_until_us gs_os_rest gs_os_receive gs_os_has_sensor gs_os_open_sensor gs_os_read
+    gs_os_on_label gs_os_on_window gs_os_on_round
+    gs_settings_load gs_network_listen gs_topics_open
+    board_open board_light board_is_pressed board_start_codec
+    i2c_master_transmit i2c_master_receive i2c_master_transmit_receive i2c_master_probe i2c_master_cmd_begin
+    i2s_new_channel i2s_del_channel i2s_channel_init_pdm_rx_mode i2s_channel_init_std_mode
+    i2s_channel_register_event_callback i2s_channel_enable i2s_channel_disable i2s_channel_read
+    esp_camera_init esp_camera_fb_get esp_camera_fb_return esp_camera_sensor_get
+    usb_serial_jtag_driver_install usb_serial_jtag_vfs_use_driver usb_serial_jtag_read_bytes)
+list(TRANSFORM wrapped PREPEND "-Wl,--wrap=")
+target_link_libraries(${COMPONENT_LIB} INTERFACE ${wrapped})
+
+# ESP-IDF's own code must keep the real form of these, so the compiler renames them to gs_virtual_NAME elsewhere.
+set(of_time
+    esp_timer_get_time xTaskGetTickCount vTaskDelay xTaskDelayUntil xTaskCreatePinnedToCore
+    xTaskCreateStaticPinnedToCore vTaskDelete xQueueReceive xQueueSemaphoreTake ulTaskGenericNotifyTake
+    xEventGroupWaitBits)
+set(of_pins gpio_config gpio_reset_pin gpio_set_direction gpio_set_level gpio_get_level)
+list(TRANSFORM of_time REPLACE ".+" "\\0=gs_virtual_\\0")
+list(TRANSFORM of_pins REPLACE ".+" "\\0=gs_virtual_\\0")
+
+idf_build_get_property(components BUILD_COMPONENTS)
+idf_build_get_property(idf_path IDF_PATH)
+foreach(component IN LISTS components)
+    idf_component_get_property(folder ${component} COMPONENT_DIR)
+    idf_component_get_property(library ${component} COMPONENT_LIB)
+    string(FIND "${folder}" "${idf_path}/components/" in_idf)
+    if(component MATCHES "esp32-camera$")
+        target_sources(${COMPONENT_LIB} PRIVATE gs_camera.c)
+        idf_component_optional_requires(PRIVATE ${component})
+    elseif(component MATCHES "^gossamer_(fleet|node)$")
+        set_property(GLOBAL PROPERTY GOSSAMER_RENAMED_${library} ${of_time})
+    elseif(NOT in_idf EQUAL 0 AND NOT folder MATCHES "/managed_components/" AND NOT component MATCHES "^gossamer_")
+        set_property(GLOBAL PROPERTY GOSSAMER_RENAMED_${library} ${of_time} ${of_pins})
+    endif()
+    set_property(GLOBAL APPEND PROPERTY GOSSAMER_LIBRARIES ${library})
+endforeach()
+
+# The libraries of later components do not exist yet, so this runs at the end of the project's CMakeLists.txt.
+function(gossamer_rename_calls)
+    get_property(libraries GLOBAL PROPERTY GOSSAMER_LIBRARIES)
+    foreach(library IN LISTS libraries)
+        get_property(renamed GLOBAL PROPERTY GOSSAMER_RENAMED_${library})
+        if(renamed AND TARGET ${library})
+            get_target_property(type ${library} TYPE)
+            if(NOT type STREQUAL "INTERFACE_LIBRARY")
+                target_compile_definitions(${library} PRIVATE ${renamed})
+            endif()
+        endif()
+    endforeach()
+endfunction()
+cmake_language(DEFER DIRECTORY "${CMAKE_SOURCE_DIR}" CALL gossamer_rename_calls)

@@ -1,0 +1,298 @@
+#include "gs_clock.h"
+
+#include "esp_attr.h"
+#include "freertos/semphr.h"
+#include "gs_host.h"
+#include "gs_margins.h"
+#include "gs_player.h"
+#include "gs_watchdogs.h"
+
+#define KEEPER_STACK_BYTES 3072u
+#define KEEPER_PRIORITY (configMAX_PRIORITIES - 2)
+#define FREE_POLLS 10000u  /* So many take no time within one turn. */
+#define YIELDS_MAX 100000u /* Waits of no length in a row. */
+
+/* In the emulator's time: how often the keeper looks at the task whose turn it is, and after how many looks it acts. */
+#define LOOK_MS 100u
+#define BLOCKED_LOOKS 5u
+#define BUSY_LOOKS 60u /* The task watchdog fires before, on the cores that it watches. */
+
+#define NEVER_WAITS "never waits; call vTaskDelay with at least one tick in its loop"
+
+typedef struct {
+    TaskHandle_t handle; /* NULL: the place is free. */
+    TaskFunction_t run;
+    void *arg;
+    uint32_t order; /* Of two tasks that are due at once, the older one runs first. */
+    uint64_t due_us;
+    uint32_t yields;
+    bool dozes;
+    bool awaits;
+    bool may_be_done; /* It awaits something, and another task has run since it last asked. */
+    SemaphoreHandle_t turn;
+    StaticSemaphore_t turn_memory;
+} task_t;
+
+static portMUX_TYPE lock = portMUX_INITIALIZER_UNLOCKED;
+static task_t tasks[GS_CLOCK_TASKS];
+static task_t *current; /* NULL: it is the keeper's turn. */
+static TaskHandle_t keeper;
+static uint32_t started;
+static uint32_t turns;
+static uint32_t polls;
+static uint64_t now_us;
+static uint64_t until_us; /* No task that is due later gets a turn. */
+
+IRAM_ATTR uint64_t gs_clock_now_us(void)
+{
+    return now_us;
+}
+
+IRAM_ATTR void gs_clock_poll(void)
+{
+    if (++polls > FREE_POLLS) {
+        ++now_us;
+    }
+}
+
+static task_t *find(TaskHandle_t handle)
+{
+    for (task_t *task = tasks; task < tasks + GS_CLOCK_TASKS; ++task) {
+        if (task->handle == handle) {
+            return task;
+        }
+    }
+    return NULL;
+}
+
+bool gs_clock_has_caller(void)
+{
+    return !xPortInIsrContext() && xTaskGetSchedulerState() == taskSCHEDULER_RUNNING &&
+           find(xTaskGetCurrentTaskHandle());
+}
+
+static uint64_t next_turn_us(const task_t *task)
+{
+    return task->may_be_done ? 0 : task->due_us;
+}
+
+/* Give the turn to the task that is due first, or else to the keeper. `is_news`: something may have been sent or given. */
+static void pass_turn(bool is_news)
+{
+    task_t *first = NULL;
+    portENTER_CRITICAL(&lock);
+    for (task_t *task = tasks; task < tasks + GS_CLOCK_TASKS; ++task) {
+        if (task->handle) {
+            task->may_be_done |= is_news && task->awaits;
+            const uint64_t us = next_turn_us(task);
+            if (us <= until_us &&
+                (!first || us < next_turn_us(first) || (us == next_turn_us(first) && task->order < first->order))) {
+                first = task;
+            }
+        }
+    }
+    if (first) {
+        now_us = next_turn_us(first) > now_us ? first->due_us : now_us;
+        first->due_us = GS_CLOCK_NEVER;
+        first->awaits = false;
+        first->may_be_done = false;
+    }
+    current = first;
+    polls = 0;
+    ++turns;
+    portEXIT_CRITICAL(&lock);
+    if (first) {
+        (void)xSemaphoreGive(first->turn);
+    } else {
+        (void)xTaskNotifyGive(keeper);
+    }
+}
+
+/* A task that blocked in a driver has lost its turn meanwhile, and only joins the others again. */
+static void wait_for_turn(task_t *own, uint64_t due_us, bool awaits, bool is_news)
+{
+    gs_margins_end_turn(own->handle);
+    portENTER_CRITICAL(&lock);
+    const bool has_turn = current == own;
+    own->due_us = due_us;
+    own->awaits = awaits;
+    ++turns;
+    portEXIT_CRITICAL(&lock);
+    if (has_turn) {
+        pass_turn(is_news);
+    }
+    (void)xSemaphoreTake(own->turn, portMAX_DELAY);
+}
+
+void gs_clock_sleep_until_us(uint64_t us)
+{
+    task_t *const own = find(xTaskGetCurrentTaskHandle());
+    own->yields = us > now_us ? 0 : own->yields + 1;
+    wait_for_turn(own, us > now_us ? us : now_us + 1, false, true);
+}
+
+bool gs_clock_doze_until_us(uint64_t us)
+{
+    task_t *const own = find(xTaskGetCurrentTaskHandle());
+    own->dozes = true;
+    gs_clock_sleep_until_us(us);
+    const bool has_slept = own->dozes;
+    own->dozes = false;
+    return has_slept;
+}
+
+bool gs_clock_await(bool (*is_done)(void *ctx), void *ctx, uint64_t deadline_us)
+{
+    for (bool is_first = true; !is_done(ctx); is_first = false) {
+        if (now_us >= deadline_us) {
+            return false;
+        }
+        wait_for_turn(find(xTaskGetCurrentTaskHandle()), deadline_us, true, is_first);
+    }
+    return true;
+}
+
+/* --- starting and ending ------------------------------------------------------------------------------------------ */
+
+static void enter(task_t *task, TaskHandle_t handle, uint32_t stack_bytes)
+{
+    gs_margins_add(handle, stack_bytes);
+    portENTER_CRITICAL(&lock);
+    task->handle = handle;
+    task->order = started++;
+    portEXIT_CRITICAL(&lock);
+}
+
+static task_t *prepare(TaskFunction_t run, void *arg)
+{
+    task_t *const task = find(NULL);
+    if (!task) {
+        gs_host_fail(pcTaskGetName(NULL), "starts more than the 32 tasks that an emulated board can have");
+    }
+    *task = (task_t){.run = run, .arg = arg, .due_us = now_us};
+    task->turn = xSemaphoreCreateBinaryStatic(&task->turn_memory);
+    return task;
+}
+
+static void run_in_turn(void *arg)
+{
+    task_t *const task = arg;
+    (void)xSemaphoreTake(task->turn, portMAX_DELAY);
+    task->run(task->arg);
+}
+
+TaskHandle_t gs_clock_start(TaskFunction_t run, const char *name, uint32_t stack_bytes, void *arg, UBaseType_t priority,
+                            BaseType_t core, StackType_t *stack, StaticTask_t *control)
+{
+    task_t *const task = prepare(run, arg);
+    TaskHandle_t handle = NULL;
+    if (stack) {
+        handle = xTaskCreateStaticPinnedToCore(run_in_turn, name, stack_bytes, task, priority, stack, control, core);
+    } else {
+        (void)xTaskCreatePinnedToCore(run_in_turn, name, stack_bytes, task, priority, &handle, core);
+    }
+    if (handle) {
+        enter(task, handle, stack_bytes);
+    }
+    return handle;
+}
+
+void gs_clock_end(TaskHandle_t handle)
+{
+    task_t *const task = find(handle);
+    if (task) {
+        gs_margins_remove(handle);
+        task->handle = NULL;
+        if (current == task) {
+            pass_turn(true);
+        }
+    }
+}
+
+/* --- the keeper, which talks to the PC and watches the turns ------------------------------------------------------ */
+
+static void wake_dozers(void)
+{
+    for (task_t *task = tasks; task < tasks + GS_CLOCK_TASKS; ++task) {
+        if (task->handle && task->dozes) {
+            task->dozes = false;
+            task->due_us = until_us;
+        }
+    }
+}
+
+static void wait_for_go(void)
+{
+    uint8_t data[GS_HOST_MESSAGE_BYTES];
+    for (char kind; (kind = gs_host_get(data)) != GS_LINE_GO;) {
+        if (kind == GS_LINE_TRACE) {
+            gs_player_open((const char *)data);
+            wake_dozers();
+        } else if (kind == GS_LINE_HOLD) {
+            gs_player_hold(data[0], data[1], data[2]);
+        }
+    }
+    until_us = 1000 * (uint64_t)gs_load_u32(data);
+}
+
+static void check_yields(void)
+{
+    for (const task_t *task = tasks; task < tasks + GS_CLOCK_TASKS; ++task) {
+        if (task->handle && task->yields > YIELDS_MAX) {
+            gs_host_fail(pcTaskGetName(task->handle), NEVER_WAITS);
+        }
+    }
+}
+
+/* Return when no task is due any more. */
+static void watch_turns(void)
+{
+    uint32_t seen = turns;
+    uint32_t blocked_looks = 0;
+    uint32_t busy_looks = 0;
+    while (!ulTaskNotifyTake(pdTRUE, pdMS_TO_TICKS(LOOK_MS))) {
+        const task_t *const task = current;
+        check_yields();
+        if (seen != turns || !task || !task->handle) {
+            seen = turns;
+            blocked_looks = 0;
+            busy_looks = 0;
+        } else if (eTaskGetState(task->handle) <= eReady) {
+            blocked_looks = 0;
+            if (++busy_looks == BUSY_LOOKS) {
+                gs_host_fail(pcTaskGetName(task->handle), NEVER_WAITS);
+            }
+        } else if (++blocked_looks == BLOCKED_LOOKS) {
+            pass_turn(true); /* It waits in a driver, for something that may never come. */
+        }
+    }
+}
+
+static void keep_time(void *arg)
+{
+    (void)arg;
+    keeper = xTaskGetCurrentTaskHandle();
+    for (;;) {
+        wait_for_go();
+        gs_watchdogs_update();
+        pass_turn(true);
+        watch_turns();
+        check_yields();
+        vTaskDelay(1); /* The idle tasks feed the watchdog, and free the stacks of deleted tasks. */
+        gs_margins_check();
+        gs_clock_on_pause();
+        gs_line_put(GS_LINE_PAUSE, "", 0);
+    }
+}
+
+void gs_clock_begin(uint32_t ms)
+{
+    now_us = 1000 * (uint64_t)ms;
+    until_us = now_us;
+    task_t *const task = prepare(NULL, NULL);
+    enter(task, xTaskGetCurrentTaskHandle(), CONFIG_ESP_MAIN_TASK_STACK_SIZE);
+    if (xTaskCreatePinnedToCore(keep_time, "keeper", KEEPER_STACK_BYTES, NULL, KEEPER_PRIORITY, NULL, 0) != pdPASS) {
+        gs_host_fail("main", "starts with no free heap");
+    }
+    (void)xSemaphoreTake(task->turn, portMAX_DELAY);
+}

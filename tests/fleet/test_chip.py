@@ -1,0 +1,185 @@
+"""`fleet try --on chip` against mocks of ESP-IDF and QEMU. test_chip_real.py uses the real ones."""
+
+import json
+import os
+import shutil
+import sys
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+
+import gossamer as gs
+from gossamer._pytest_plugin import _gossamer_bench, gossamer_fleet  # noqa: F401
+from gossamer.cli import main
+from gossamer.fleet._chip import console, emulator
+from gossamer.fleet._flashing import idf
+from gossamer.fleet.boards import build_board
+from tests.fleet.flashing import PROGRAM, install_idf
+from tests.fleet.sensors import write_fleet
+from tests.messages import mentions
+
+HERE = Path(__file__).parent
+TRY = ["fleet", "try", "fleet.toml", "--on", "chip", "--seconds", "30"]
+# ESP-IDF 5.5.4 printed these for the faults of chip_faults.c. Some registers and tasks are left out.
+CONSOLES = dict(part.split("\n", 1) for part in (HERE / "chip_consoles.txt").read_text().split("=== ")[1:])
+
+QEMU = "qemu-under-test"  # With this name, one that is really installed is not found.
+
+
+def write_script(path, text):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(f"#!/bin/sh\n{text}\n")
+    path.chmod(0o755)
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    """Lay out a fleet of two boards and an ESP-IDF without QEMU."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("IDF_PATH", str(install_idf(tmp_path / "idf")))
+    monkeypatch.setenv("IDF_TOOLS_PATH", str(tmp_path / "espressif"))
+    monkeypatch.delenv("IDF_PYTHON_ENV_PATH", raising=False)
+    monkeypatch.setattr(emulator, "_PROGRAM", QEMU)
+    write_script(tmp_path / "bin" / QEMU, "echo kc705 lx60")  # A distribution's QEMU has no ESP32-S3.
+    monkeypatch.setenv("PATH", str(tmp_path / "bin"), prepend=os.pathsep)
+    write_fleet(tmp_path, 30, (0,), lessons=4)
+    Path("CMakeLists.txt").write_text("include(gossamer.cmake)\n")
+    Path("main").mkdir()
+    shutil.copy(HERE / "lamp_app.c", "main")
+    return tmp_path
+
+
+@pytest.fixture
+def plan(project, monkeypatch):
+    """Install the mock of QEMU, and return the function that says what goes wrong on board 1 after 2 s."""
+    write_script(
+        project / "espressif/tools/qemu-xtensa/9/qemu/bin" / QEMU,
+        f'exec "{sys.executable}" -I "{HERE}/mock_qemu.py" "$@"',
+    )
+    decode = 'shift 6; for address; do echo "function_$address at main.c:1"; done'
+    write_script(project / "idf/xtensa-esp32s3-elf-addr2line", decode)
+    program = str(build_board(HERE / "lamp_app.c"))
+
+    def set_plan(**what):
+        monkeypatch.setenv("MOCK_QEMU", json.dumps({"program": program, "at_ms": 2000, **what}))
+
+    set_plan()
+    return set_plan
+
+
+def failure(capsys, *options):
+    assert main([*TRY, *options]) == 2
+    return capsys.readouterr().err
+
+
+def test_a_missing_emulator_is_named_with_its_command(project, capsys):
+    assert mentions(failure(capsys), "Espressif's QEMU is not installed", "idf/tools/idf_tools.py install qemu-xtensa")
+    missing = "echo 'qemu: error while loading shared libraries: libslirp.so.0' >&2; exit 127"
+    write_script(project / "espressif/tools/qemu-xtensa/9/qemu/bin" / QEMU, missing)
+    assert mentions(failure(capsys), "does not start", "libslirp.so.0", "apt install", "libslirp0")
+
+
+def test_a_missing_esp_idf_is_named_even_if_docker_runs(project, monkeypatch, capsys):
+    monkeypatch.delenv("IDF_PATH")
+    monkeypatch.setattr(idf, "installed", list)
+    monkeypatch.setattr(idf, "_has_docker", lambda: True)
+    assert mentions(failure(capsys), "ESP-IDF is not installed", "install ESP-IDF")
+
+
+@pytest.mark.long
+def test_the_chip_is_scored_as_the_pc_and_tells_its_margins(plan, capsys):
+    results = {}
+    for place in "here", "chip":
+        assert main([*TRY, "--on", place, "--json"]) == 0
+        results[place] = json.loads(capsys.readouterr().out)
+    margins = [board.pop("chip") for board in results["chip"]["boards"]]
+    assert results["chip"] == results["here"]
+    for board in margins:
+        assert board["equal_answers"] > 20 and (board["heap_bytes"], board["stack_bytes"]) == (81_234, {"main": 1799})
+    flash = Path("runs/shaker-try/0/chip-flash.bin").read_bytes()
+    assert len(flash) == 4 << 20 and flash.startswith(b"bootloader..") and flash.startswith(PROGRAM, 0x200000)
+    assert not Path("out").exists() and not Path("sdkconfig").exists(), "the owner's own build is left alone"
+
+
+@pytest.mark.long
+def test_an_answer_that_differs_from_the_pc_fails(plan, capsys):
+    plan(changes="W")
+    assert mentions(failure(capsys), "board 1", "answer differs", "on the chip", "on the PC")
+
+
+@pytest.mark.long
+def test_a_panic_fails_the_job_with_its_backtrace(plan, capsys):
+    plan(prints=CONSOLES["null"])
+    cause = "board 1", "at 2 s", "panic", "StoreProhibited", "function_0x42024692", "main.c:1", "1/console.log"
+    assert mentions(failure(capsys, "--junit", "chip.xml"), *cause)
+    assert mentions(ElementTree.parse("chip.xml").findtext(".//error"), *cause)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("what", "cause"),
+    [
+        (
+            {"prints": CONSOLES["stack"], "fault": "faulty\0has nearly used up its stack; enlarge it"},
+            ("task 'faulty' has nearly used up its stack", "function_0x400559DD", "function_0x42024709"),
+        ),
+        (
+            {"prints": "I (2000) lamp: last\nESP-ROM:esp32s3\nrst:0x7 (TG0WDT_SYS_RST)\n"},
+            ("reset", "TG0WDT", "lamp: last"),
+        ),
+        ({"crash": "qemu: fatal"}, ("the emulator", "qemu: fatal")),
+    ],
+    ids=["stack", "reset", "crash"],
+)
+def test_other_faults_fail_the_job(plan, capsys, what, cause):
+    plan(**what)
+    assert mentions(failure(capsys), "board 1", *cause)
+
+
+@pytest.mark.parametrize(
+    ("name", "cause", "innermost"),
+    [
+        ("null", ("panic", "StoreProhibited", "address 0x00000000"), "0x42024692"),
+        ("check", ("panic", "ESP_ERR_NOT_FOUND"), "0x4037b98d"),
+        ("spin", ("task watchdog", "'faulty' never waits"), "0x420246a2"),
+        ("critical", ("interrupt watchdog", "core 0"), "0x420246a2"),
+        ("overflow", ("'faulty'", "overflowed its stack"), "0x4037b98d"),
+    ],
+)
+def test_a_console_is_explained(name, cause, innermost):
+    fault = console.find_fault(CONSOLES[name])
+    assert mentions(fault.what, *cause) and fault.addresses[0] == innermost
+
+
+@pytest.mark.long
+def test_the_fixture_drives_the_chip(plan, project, gossamer_fleet):  # noqa: F811
+    fleet = gossamer_fleet(project / "fleet.toml", "chip", boards=1)
+    (board,) = fleet.boards
+    assert board.expect_log("I lamp: starts", within_s=1) == 0
+    board.power_off()
+    fleet.run(2)
+    board.power_on()
+    assert board.expect_log("I lamp: starts", within_s=1) >= 2
+    board.press(hold_s=0.5)
+    board.expect_log("pressed for 500 ms", within_s=1)
+    assert board.pins == {4: False} and not [line for line in board.log if "boot" in line]
+
+
+@pytest.mark.long
+def test_an_application_that_only_esp_idf_builds_runs_uncompared(plan, capsys):
+    Path("main/more.c").write_text('#include "esp_wifi.h"\n')
+    assert main([*TRY, "--seconds", "3"]) == 0
+    out = capsys.readouterr().out
+    assert mentions(out, "warning", "not compared", "81,234") and "PC's bits" not in out
+
+
+@pytest.mark.long
+def test_changed_defaults_take_effect(plan):
+    def options():
+        gs.try_fleet("fleet.toml", "chip", seconds=1, out="tried")
+        return " ".join(json.loads(Path("tried/0/arguments.json").read_text()))
+
+    assert "-m 8M" not in options()
+    Path("sdkconfig.defaults").write_text("CONFIG_SPIRAM=y\nCONFIG_SPIRAM_MODE_OCT=y\n")
+    assert mentions(options(), "-m 8M", "is_octal")
