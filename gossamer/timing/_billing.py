@@ -55,4 +55,4 @@ def _affordable(left_j: F64, needed_j: F64) -> F64:
 def _until_work_ends(work: F64, pause: F64) -> F64:
     """Sum up each round's work, and everything before it."""
     earlier_pause = np.vstack([np.zeros_like(pause[0]), pause[:-1]])
-    return (work + earlier_pause).cumsum(axis=0)
+    return np.asarray((work + earlier_pause).cumsum(axis=0))

@@ -110,7 +110,9 @@ class Clock:
         awake_s = radio_s * 0.0 if self._sleeps else radio_s
         amperes = self._currents
         if self._has_radio and not self._sleeps:  # listening includes the idle processor
-            base_ma, idle_s, asleep_s = 0.0, 0.0, duration_s - radio_s
+            base_ma = 0.0
+            idle_s = np.zeros_like(radio_s)
+            asleep_s = duration_s - radio_s
         else:
             radio_s, base_ma = radio_s * self._has_radio, amperes.idle
             idle_s = np.maximum(awake_s - computing_s - flash_s, 0)
