@@ -17,6 +17,9 @@
 #define AGAIN_US 10000000u /* between attempts to open the sensor, and between repeats of an error */
 #define FOR_GOOD_US 3600000000u
 #define UNFED_S 60u
+#define DRAIN_US 20000u /* between two visits of a sensor's FIFO */
+#define DRAIN_VALUES 128u
+#define DRAIN_IDLE_MAX 50u   /* After so many visits without a reading, the sensor has stopped. */
 #define PULSE_WAIT_MS 60000u /* the longest sleep between two looks at the pulses */
 
 /* Where the build has no rules of an author. A linker takes nothing from a library for a weak symbol, so a build that has them
@@ -76,6 +79,25 @@ static void play(void *arg)
     }
 }
 
+/* Take readings at the pace of the sensor's own clock. */
+static void drain(void)
+{
+    static int16_t readings[DRAIN_VALUES];
+    const size_t most = DRAIN_VALUES / fleet.fleet.channels;
+    const uint32_t idle_max = DRAIN_IDLE_MAX + 1000000u / DRAIN_US / fleet.fleet.rate_hz;
+    for (uint32_t idle = 0;; ++idle) {
+        int count;
+        while ((count = app->read_block(app->ctx, readings, most)) > 0) {
+            take((gs_os_block_t){.readings = readings, .count = (size_t)count});
+            idle = 0;
+        }
+        if (count < 0 || idle > idle_max) {
+            take((gs_os_block_t){0});
+        }
+        gs_os_sleep_until_us(gs_os_now_us() + DRAIN_US);
+    }
+}
+
 static void sense(void *arg)
 {
     const uint32_t rate_hz = fleet.fleet.rate_hz;
@@ -86,6 +108,9 @@ static void sense(void *arg)
         fleet.port.log(fleet.port.ctx, "the sensor cannot be opened; check its wiring");
         (void)gs_fleet_sense(&fleet, NULL, &guess); /* after a minute of this, the owner hears of it too */
         gs_os_sleep_until_us(gs_os_now_us() + AGAIN_US);
+    }
+    if (app->read_block && !board.has_trace) {
+        drain();
     }
     const uint64_t start_us = gs_os_now_us();
     for (uint64_t number = 1;; ++number) {
@@ -131,7 +156,7 @@ static const char *refusal(void)
     if (!fleet.config) {
         return NULL;
     }
-    if (app->read && (fleet.sense.plan.is_sound || fleet.sense.plan.look)) {
+    if ((app->read || app->read_block) && (fleet.sense.plan.is_sound || fleet.sense.plan.look)) {
         return "`read` cannot deliver sound or pictures; leave it NULL, and call gossamer_feed or "
                "gossamer_feed_picture";
     }
@@ -189,7 +214,7 @@ static void learn(void *arg)
         gs_os_sleep_until_us(gs_os_now_us() + FOR_GOOD_US);
     }
     fed_s = now_s();
-    if (gs_os_has_sensor(app)) {
+    if (app->read_block || gs_os_has_sensor(app)) {
         gs_os_start(board.play ? play : sense, false);
     }
     if (fleet.asking) {
@@ -264,7 +289,7 @@ uint8_t gossamer_class(const char *name)
 
 static gossamer_err_t feed(gs_os_block_t block)
 {
-    if (app->read) {
+    if (app->read || app->read_block) {
         return GOSSAMER_NO_USE; /* the board's own task senses */
     }
     if (!board.has_trace) {

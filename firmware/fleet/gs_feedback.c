@@ -20,6 +20,7 @@ static const struct {
     [GOSSAMER_SIGNAL_NEIGHBOUR] = {{0, 0, 255}, RHYTHM("##...##########")},
     [GOSSAMER_SIGNAL_CLASS] = {{255, 255, 255}, RHYTHM("###....")}, /* once for the first class, and so on */
     [GOSSAMER_SIGNAL_ALARM] = {{255, 0, 0}, RHYTHM("")},
+    [GOSSAMER_SIGNAL_NOTICE] = {{255, 128, 0}, RHYTHM("####............................")}, /* It repeats. */
 };
 
 void gs_feedback_begin(gs_feedback_t *feedback, gossamer_signal_t signal, uint8_t label, uint32_t now_ms)
@@ -36,15 +37,14 @@ gossamer_signal_t gs_feedback_signal(gs_feedback_t *feedback, uint32_t now_ms)
     return feedback->signal;
 }
 
-gossamer_light_t gs_feedback_light(gs_feedback_t *feedback, bool has_alarm, uint32_t now_ms)
+gossamer_light_t gs_feedback_light(gs_feedback_t *feedback, gossamer_signal_t lasting, uint32_t now_ms)
 {
     gossamer_light_t light = {.signal = gs_feedback_signal(feedback, now_ms)};
-    if (light.signal == GOSSAMER_SIGNAL_NONE && has_alarm) {
-        light.signal = GOSSAMER_SIGNAL_ALARM;
-    }
+    const bool has_margins = light.signal != GOSSAMER_SIGNAL_NONE;
+    light.signal = has_margins ? light.signal : lasting;
     const uint32_t count = looks[light.signal].count;
     const uint32_t ms = now_ms - feedback->began_ms;
-    const bool is_in_margin = ms < MARGIN_MS || ms >= feedback->for_ms - MARGIN_MS;
+    const bool is_in_margin = has_margins && (ms < MARGIN_MS || ms >= feedback->for_ms - MARGIN_MS);
     if (count == 0 || (!is_in_margin && looks[light.signal].beats[(ms - MARGIN_MS) / BEAT_MS % count] == '#')) {
         light.red = looks[light.signal].rgb[0];
         light.green = looks[light.signal].rgb[1];

@@ -351,6 +351,8 @@ static void take_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
         note_rate(fleet);
     }
     fleet->trouble = sense->is_clipped ? fleet->trouble | GS_TROUBLE_CLIPPED : fleet->trouble & ~GS_TROUBLE_CLIPPED;
+    fleet->trouble =
+        (fleet->trouble & ~(GS_TROUBLE_SATURATED | GS_TROUBLE_STUCK)) | gs_readings_troubles(&sense->range);
     fleet->is_live = true;
     if (fleet->waits > 1 && sense->lively > gs_recent_newest(&fleet->recent)->lively) {
         --fleet->waits;

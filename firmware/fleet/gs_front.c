@@ -52,6 +52,7 @@ void gs_front_transform(const float *cosine, const float *sine, uint32_t count, 
 #include "gs_front_model.c"
 #include "gs_front_motion.c"
 #include "gs_front_raw.c"
+#include "gs_front_vibration.c"
 #include "gs_front_words.c"
 
 #define FRONT_ENTRY(NAME, name) [GS_FRONT_##NAME] = &front_##name,

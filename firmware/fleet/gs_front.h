@@ -3,6 +3,8 @@
 #ifndef GS_FRONT_H
 #define GS_FRONT_H
 
+#include <string.h>
+
 #include "gs_fleet_config.h"
 #include "gs_math.h"
 
@@ -28,6 +30,7 @@ typedef struct {
     /* The part of a camera's frame that a picture shows: left, top, width and height, in 1 / GS_REGION_UNITS of the frame's
        sides. The width is 0 if the image names no such part. */
     uint32_t region[4];
+    bool checks_range; /* The board notices readings that saturate or stick (gs_readings.h). */
 } gs_front_plan_t;
 
 typedef struct {
@@ -84,6 +87,18 @@ static inline uint32_t gs_front_next_place(uint32_t place, uint32_t count)
         place ^= bit;
     }
     return place | bit;
+}
+
+/* Transform a window after multiplying it by the table hann, which the two waves follow. `values` becomes the imaginary part. */
+static inline void gs_front_spectrum(const gs_fleet_config_t *fleet, float *values, float *re)
+{
+    const uint32_t count = fleet->window;
+    const float *hann = fleet->tables;
+    for (uint32_t i = 0, place = 0; i < count; ++i, place = gs_front_next_place(place, count)) {
+        re[place] = values[i] * hann[i];
+    }
+    memset(values, 0, count * sizeof *values);
+    gs_front_transform(hann + count, hann + count + count / 2, count, re, values);
 }
 
 /* Round to an input of a backbone. */

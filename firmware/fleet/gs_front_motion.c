@@ -40,15 +40,9 @@ static float motion_centre(const gs_fleet_config_t *fleet, const int16_t *readin
 
 static void motion_bands(const gs_fleet_config_t *fleet, uint32_t feature, float *centred, float *re, uint8_t *features)
 {
-    const uint32_t count = fleet->window;
-    const uint32_t wide = count / 2 / GS_FRONT_BANDS;
-    const float *hann = fleet->tables;
-    float *im = centred;
-    for (uint32_t i = 0, place = 0; i < count; ++i, place = gs_front_next_place(place, count)) {
-        re[place] = centred[i] * hann[i];
-    }
-    memset(im, 0, count * sizeof *im);
-    gs_front_transform(hann + count, hann + count + count / 2, count, re, im);
+    const uint32_t wide = fleet->window / 2 / GS_FRONT_BANDS;
+    const float *im = centred;
+    gs_front_spectrum(fleet, centred, re);
     for (uint32_t band = 0; band < GS_FRONT_BANDS; ++band, ++feature) {
         float power = 0.0f;
         for (uint32_t i = 1 + band * wide; i < 1 + (band + 1) * wide; ++i) {

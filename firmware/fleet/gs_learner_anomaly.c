@@ -1,7 +1,8 @@
 /* The learner `anomaly`: a board keeps samples of what is normal, and reports how far each window is from them
-   (SPEC.md 15.16). Samples stay on the board. */
+   (SPEC.md 15.16). Samples stay on the board. With the front end `vibration`, gs_machine.h takes the windows after that. */
 #include "gs_drift.h"
 #include "gs_fleet_internal.h"
+#include "gs_machine.h"
 #include "gs_rest.h"
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
@@ -12,11 +13,20 @@
 #define ANOMALY_FEATURES_MAX 1900u /* so that a score is below 2^29 */
 #define ANOMALY_NONE UINT32_MAX    /* a place */
 
-enum { ANOMALY_STATE, ANOMALY_SCORES, ANOMALY_PENDING, ANOMALY_LAYER, ANOMALY_DRIFT, ANOMALY_STORE, ANOMALY_PARTS };
+enum {
+    ANOMALY_STATE,
+    ANOMALY_SCORES,
+    ANOMALY_PENDING,
+    ANOMALY_LAYER,
+    ANOMALY_DRIFT,
+    ANOMALY_MACHINE,
+    ANOMALY_STORE,
+    ANOMALY_PARTS
+};
 
 typedef struct {
     /* Behind the guard. */
-    uint32_t count;   /* of the samples that guesses may read */
+    uint32_t count;   /* of the taught samples that guesses may read; the store has followed ones behind them */
     uint32_t written; /* the place among them that is being replaced */
     uint32_t limit;
     uint32_t round;   /* 0 during the first learning time */
@@ -27,7 +37,8 @@ typedef struct {
     bool has_pending;
     uint8_t *pending; /* the next sample */
     gs_drift_t drift;
-    float lowest; /* the level of the quietest sample */
+    gs_machine_t *machine; /* NULL with other front ends than `vibration` */
+    float lowest;          /* the level of the quietest sample */
     enum { ANOMALY_RUNS, ANOMALY_STOPPED, ANOMALY_STOP_TOLD } stop;
 
     /* Of the task that learns. */
@@ -49,15 +60,10 @@ static uint32_t anomaly_score(const gs_fleet_t *fleet, const uint8_t *features, 
     uint32_t squares[ANOMALY_NEAREST] = {UINT32_MAX, UINT32_MAX, UINT32_MAX};
     memset(nearest, 0, ANOMALY_NEAREST * sizeof *nearest);
     for (uint32_t place = 0; place < count; ++place) {
-        const uint8_t *sample = fleet->keep.features + place * len;
-        uint32_t sum = 0;
         if (place == except) {
             continue;
         }
-        for (size_t i = 0; i < len; ++i) {
-            const int32_t apart = sample[i] - features[i];
-            sum += (uint32_t)(apart * apart);
-        }
+        const uint32_t sum = gs_watch_square(fleet->keep.features + place * len, features, len);
         for (uint32_t rank = ANOMALY_NEAREST; rank > 0 && sum < squares[rank - 1]; --rank) {
             if (rank < ANOMALY_NEAREST) {
                 squares[rank] = squares[rank - 1];
@@ -90,14 +96,24 @@ static float anomaly_distance(const gs_fleet_t *fleet, const uint8_t *features, 
     return (float)score / (float)(limit + (uint32_t)((uint64_t)limit * gs_drift_allowance(&own->drift, nearest) / 100));
 }
 
+/* Likewise with the front end `vibration`. */
+static gs_finding_t anomaly_finding(const gs_fleet_t *fleet, const uint8_t *features)
+{
+    const anomaly_t *own = fleet->state;
+    uint32_t nearest[ANOMALY_NEAREST];
+    const uint32_t score = anomaly_score(fleet, features, own->count, own->written, nearest);
+    return gs_watch_judge(&own->machine->watch, &fleet->fleet, fleet->keep.features, own->count, nearest, features,
+                          score, anomaly_limit_near(own, nearest));
+}
+
 static void anomaly_score_some(const gs_fleet_t *fleet, anomaly_t *own)
 {
     const gs_keep_t *keep = &fleet->keep;
     const size_t len = fleet->config->row_bytes;
     uint32_t nearest[ANOMALY_NEAREST];
-    for (size_t done = 0; own->scored < keep->count && done < ANOMALY_PIECE; done += keep->count * len) {
+    for (size_t done = 0; own->scored < own->count && done < ANOMALY_PIECE; done += own->count * len) {
         own->scores[own->scored] =
-            anomaly_score(fleet, keep->features + own->scored * len, keep->count, own->scored, nearest);
+            anomaly_score(fleet, keep->features + own->scored * len, own->count, own->scored, nearest);
         ++own->scored;
     }
 }
@@ -116,9 +132,8 @@ static uint32_t anomaly_ranked(const uint32_t *scores, uint32_t count, uint32_t 
     return found;
 }
 
-static uint32_t anomaly_limit(const gs_fleet_t *fleet, const uint32_t *scores)
+static uint32_t anomaly_limit(const gs_fleet_t *fleet, const uint32_t *scores, uint32_t count)
 {
-    const uint32_t count = fleet->keep.count;
     const uint32_t upper = anomaly_ranked(scores, count, 3 * count / 4);
     const uint32_t fence = upper + 3 * (upper - anomaly_ranked(scores, count, count / 4)) / 2; /* Tukey's */
     const uint32_t least = ANOMALY_NEAREST * (uint32_t)fleet->config->row_bytes;
@@ -183,7 +198,9 @@ static void anomaly_check_rest(gs_fleet_t *fleet, anomaly_t *own)
 {
     const gs_fleet_config_t *form = &fleet->fleet;
     const gs_keep_t *keep = &fleet->keep;
-    if (form->front == GS_FRONT_MOTION) {
+    if (own->machine) {
+        gs_machine_check_rest(fleet, own->machine, own->count, ANOMALY_LESSON);
+    } else if (form->front == GS_FRONT_MOTION) {
         own->lowest = gs_rest_lowest(form, keep->features, keep->count); /* windows read it after the learning time */
         gs_fleet_set_trouble(fleet, GS_TROUBLE_AT_REST,
                              !gs_rest_has_run(form, keep->features, keep->count, own->lowest, ANOMALY_LESSON));
@@ -220,11 +237,35 @@ static void anomaly_want(gs_fleet_t *fleet, uint32_t samples)
         (uint32_t)(((uint64_t)samples * anomaly_stride(form) * form->step + form->rate_hz - 1) / form->rate_hz);
 }
 
+/* Behind the guard. */
+static void anomaly_begin_again(gs_fleet_t *fleet)
+{
+    anomaly_t *own = fleet->state;
+    own->forgets = true;
+    own->round = 0;
+    anomaly_want(fleet, anomaly_first_samples(fleet));
+}
+
+/* Behind the guard: take a window of the front end `vibration` outside the learning times. */
+static void anomaly_watch_machine(gs_fleet_t *fleet, anomaly_t *own, const uint8_t *features)
+{
+    gs_watch_admit(&own->machine->watch, fleet->fleet.features);
+    if (gs_machine_watch(fleet, own->machine, anomaly_finding(fleet, features), features,
+                         anomaly_stride(&fleet->fleet))) {
+        anomaly_begin_again(fleet);
+    }
+}
+
 static void anomaly_see(gs_fleet_t *fleet, const uint8_t *features)
 {
     anomaly_t *own = fleet->state;
+    const uint8_t *first = own->count > 0 && own->written != 0 && !own->forgets ? fleet->keep.features : NULL;
+    const bool is_trusted = !own->machine || gs_machine_check_sensor(fleet, own->machine, first, features);
     own->wait -= own->wait > 0;
-    if (own->wanted > 0 && own->wait == 0 && !own->has_pending && !own->forgets) {
+    if (own->machine && own->wanted > 0) {
+        gs_machine_learn(fleet, own->machine);
+    }
+    if (is_trusted && own->wanted > 0 && own->wait == 0 && !own->has_pending && !own->forgets) {
         memcpy(own->pending, features, fleet->config->row_bytes);
         own->has_pending = true;
         own->wait = anomaly_stride(&fleet->fleet);
@@ -232,6 +273,8 @@ static void anomaly_see(gs_fleet_t *fleet, const uint8_t *features)
     }
     if (own->is_learning) {
         own->drift.calm = 0;
+    } else if (own->machine) {
+        anomaly_watch_machine(fleet, own, features);
     } else {
         anomaly_watch(fleet, own, features);
     }
@@ -241,19 +284,19 @@ static gossamer_err_t anomaly_normal(gs_fleet_t *fleet, uint32_t for_ms)
 {
     const anomaly_t *own = fleet->state;
     const uint32_t samples = anomaly_samples_in(&fleet->fleet, for_ms);
+    if (own->machine && gs_machine_refuses_lesson(fleet, own->machine)) {
+        return GOSSAMER_REFUSED;
+    }
     anomaly_want(fleet, samples > own->wanted ? samples : own->wanted);
     return GOSSAMER_OK;
 }
 
 static gossamer_err_t anomaly_forget(gs_fleet_t *fleet, uint16_t board)
 {
-    anomaly_t *own = fleet->state;
     if (board != fleet->id) {
         return GOSSAMER_NO_USE; /* no board has another's samples */
     }
-    own->forgets = true;
-    own->round = 0;
-    anomaly_want(fleet, anomaly_first_samples(fleet));
+    anomaly_begin_again(fleet);
     return GOSSAMER_OK;
 }
 
@@ -262,7 +305,12 @@ static float anomaly_guess(const gs_fleet_t *fleet, const uint8_t *features, gos
     const anomaly_t *own = fleet->state;
     uint32_t nearest[ANOMALY_NEAREST];
     guess->round = own->round;
-    if (!own->is_learning) {
+    if (!own->is_learning && own->machine) {
+        const gs_finding_t found = anomaly_finding(fleet, features);
+        guess->distance = (float)found.score / (float)found.limit;
+        guess->probability = 1.0f;
+        guess->label = found.is_louder ? GS_WATCH_LOUDER : found.is_changed ? GS_WATCH_CHANGED : GS_WATCH_NORMAL;
+    } else if (!own->is_learning) {
         guess->distance = anomaly_distance(fleet, features, nearest);
         guess->probability = 1.0f;
         guess->label = guess->distance > 1.0f;
@@ -276,9 +324,9 @@ static float anomaly_guess(const gs_fleet_t *fleet, const uint8_t *features, gos
 
 static void anomaly_set_layer(const gs_fleet_t *fleet, anomaly_t *own, uint32_t limit)
 {
-    float *biases = own->layer + 2 * (size_t)fleet->config->row_bytes;
+    float *biases = own->layer + fleet->config->model.parameters - 2;
     biases[0] = (float)limit;
-    biases[1] = (float)fleet->keep.count;
+    biases[1] = (float)own->count;
     own->range[1] = biases[0] > biases[1] ? biases[0] : biases[1];
 }
 
@@ -293,7 +341,7 @@ static bool anomaly_chapter(gs_fleet_t *fleet, anomaly_t *own)
     } else if (gs_notes_begin_chapter(fleet)) {
         fleet->unnoted = fleet->keep.count;
         gs_fleet_enter(fleet);
-        own->owes_report = !own->is_learning;
+        own->owes_report = !own->is_learning && own->round > 0;
         gs_fleet_leave(fleet);
     } else {
         return false;
@@ -302,14 +350,20 @@ static bool anomaly_chapter(gs_fleet_t *fleet, anomaly_t *own)
     return true;
 }
 
+/* Return how many taught samples the store holds. A quarter of it is left for followed ones, if there can be any. */
+static uint32_t anomaly_places(const gs_config_t *config, bool follows)
+{
+    return follows ? config->shard_max - config->shard_max / 4 : config->shard_max;
+}
+
 /* Keep a sample. In a full store it replaces the one that is closest to its neighbours, so rare states stay. */
 static void anomaly_keep(gs_fleet_t *fleet, anomaly_t *own, const uint8_t *features)
 {
     gs_keep_t *keep = &fleet->keep;
-    uint32_t place = keep->count;
-    if (keep->count == fleet->config->shard_max) {
+    uint32_t place = own->count;
+    if (own->count >= anomaly_places(fleet->config, own->machine)) {
         place = 0;
-        for (uint32_t i = 1; i < keep->count; ++i) {
+        for (uint32_t i = 1; i < own->count; ++i) {
             place = own->scores[i] < own->scores[place] ? i : place;
         }
     }
@@ -325,7 +379,7 @@ static void anomaly_keep(gs_fleet_t *fleet, anomaly_t *own, const uint8_t *featu
     gs_notes_add_sample(fleet, place);
     gs_fleet_enter(fleet);
     own->written = ANOMALY_NONE;
-    own->count = keep->count;
+    own->count += place == own->count;
     gs_fleet_leave(fleet);
     fleet->samples = keep->count;
     own->scored = 0;
@@ -337,6 +391,9 @@ static void anomaly_drop_all(gs_fleet_t *fleet, anomaly_t *own)
     gs_fleet_enter(fleet);
     own->forgets = own->has_pending = false;
     own->count = 0;
+    if (own->machine) {
+        gs_machine_forget(fleet, own->machine);
+    }
     gs_fleet_leave(fleet);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_drop_all(&fleet->keep) != GS_OK);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_AT_REST, false);
@@ -350,17 +407,18 @@ static void anomaly_drop_all(gs_fleet_t *fleet, anomaly_t *own)
 /* End a learning time, unless it was extended meanwhile. */
 static void anomaly_finish(gs_fleet_t *fleet, anomaly_t *own)
 {
-    const uint32_t limit = anomaly_limit(fleet, own->scores);
+    const uint32_t limit = anomaly_limit(fleet, own->scores, own->count);
     anomaly_check_rest(fleet, own);
     gs_fleet_enter(fleet);
     const bool is_over = own->wanted == 0 && !own->has_pending;
+    const bool waits = fleet->trouble & GS_TROUBLE_WAITING; /* Its samples only serve to notice the machine's start. */
     if (is_over) {
         own->limit = limit;
-        own->round = fleet->round + 1;
+        own->round = waits ? 0 : fleet->round + 1;
         own->is_learning = false;
     }
     gs_fleet_leave(fleet);
-    if (!is_over) {
+    if (!is_over || waits) {
         return;
     }
     ++fleet->round;
@@ -387,7 +445,7 @@ static bool anomaly_work(gs_fleet_t *fleet)
     gs_fleet_leave(fleet);
     if (forgets) {
         anomaly_drop_all(fleet, own);
-    } else if (own->scored < keep->count && (ends || keep->count == fleet->config->shard_max)) {
+    } else if (own->scored < own->count && (ends || own->count >= anomaly_places(fleet->config, own->machine))) {
         anomaly_score_some(fleet, own);
     } else if (has_pending) {
         anomaly_keep(fleet, own, own->pending);
@@ -405,12 +463,20 @@ static bool anomaly_work(gs_fleet_t *fleet)
     } else if (fleet->asked_for & GS_ASK_WEIGHTS) {
         gs_owner_tell_weights(fleet, keep->labels);
     } else {
-        return anomaly_after_watching(fleet, own);
+        return own->machine ? gs_machine_work(fleet, own->machine, own->count) : anomaly_after_watching(fleet, own);
     }
     return true;
 }
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
+
+/* Return whether the image has the class "changed", which comes with the front end `vibration`. */
+static bool anomaly_follows(const gs_config_t *config)
+{
+    size_t bytes;
+    const uint8_t *words = gs_config_block(config, GS_BLOCK_FLEET, &bytes); /* The fleet's words have been checked. */
+    return config->model.classes == 3 && gs_load_u32(words + 4 * GS_FLEET_FRONT) == GS_FRONT_VIBRATION;
+}
 
 static size_t anomaly_parts(const gs_config_t *config, size_t parts[ANOMALY_PARTS])
 {
@@ -419,6 +485,7 @@ static size_t anomaly_parts(const gs_config_t *config, size_t parts[ANOMALY_PART
     parts[ANOMALY_PENDING] = config->row_bytes;
     parts[ANOMALY_LAYER] = sizeof(float) * config->model.parameters;
     parts[ANOMALY_DRIFT] = config->shard_max <= GS_DRIFT_SAMPLES_MAX ? config->shard_max : 0;
+    parts[ANOMALY_MACHINE] = anomaly_follows(config) ? gs_machine_bytes(config->row_bytes) : 0;
     parts[ANOMALY_STORE] = gs_update_store_bytes(config);
     return gs_parts_align(parts, ANOMALY_PARTS);
 }
@@ -427,8 +494,10 @@ static size_t anomaly_bytes(const gs_config_t *config, const gs_learning_t *lear
 {
     size_t parts[ANOMALY_PARTS];
     uint32_t bound;
-    const bool fits = config->shard_max >= ANOMALY_LESSON && config->row_bytes <= ANOMALY_FEATURES_MAX &&
-                      config->model.classes == 2 && config->model.layers == 1 && gs_model_is_perceptron(&config->model);
+    const bool fits = anomaly_places(config, anomaly_follows(config)) >= ANOMALY_LESSON &&
+                      config->row_bytes <= ANOMALY_FEATURES_MAX &&
+                      (config->model.classes == 2 || anomaly_follows(config)) && config->model.layers == 1 &&
+                      gs_model_is_perceptron(&config->model);
     return fits && learning->options_bytes >= 4 && gs_drift_read_bound(config, &bound) ? anomaly_parts(config, parts)
                                                                                        : 0;
 }
@@ -452,8 +521,12 @@ static gs_err_t anomaly_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
     gs_drift_unpack(&own->drift, keep);
     own->count = keep->count;
     own->written = ANOMALY_NONE;
+    if (anomaly_follows(fleet->config)) {
+        own->machine = at[ANOMALY_MACHINE];
+        own->count = gs_machine_open(fleet, own->machine);
+    }
     /* Samples are numbered without gaps, so the first learning time goes on where the power went. */
-    const uint32_t taken = keep->count < ANOMALY_LESSON ? keep->count : keep->newest - keep->stored.dropped_until;
+    const uint32_t taken = own->count < ANOMALY_LESSON ? own->count : keep->newest - keep->stored.dropped_until;
     const uint32_t first = anomaly_first_samples(fleet);
     anomaly_want(fleet, taken < first ? first - taken : 0);
     (void)anomaly_chapter(fleet, own);

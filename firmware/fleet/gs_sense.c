@@ -119,6 +119,9 @@ bool gs_sense_take(gs_sense_t *sense, const int16_t *readings, size_t *count)
     if (sense->plan.is_sound) {
         check_level(sense);
     }
+    if (sense->plan.checks_range) {
+        gs_readings_check(&sense->range, form, sense->readings);
+    }
     sense->due = form->step;
     sense->lively = gs_front_read(form, sense->readings, sense->next_row, sense->room, sense->features);
     return is_whole && average(sense);

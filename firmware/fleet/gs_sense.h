@@ -5,6 +5,7 @@
 
 #include "gs_audio_rate.h"
 #include "gs_front.h"
+#include "gs_readings.h"
 
 typedef struct {
     uint8_t *features; /* of the newest window, averaged over `mean_of`; then those of its copies */
@@ -13,6 +14,7 @@ typedef struct {
     bool is_clipped; /* sound: it has hit the limits repeatedly of late */
     bool is_dark;    /* pictures: the last one showed nothing */
     gs_audio_rate_t rate;
+    gs_readings_t range; /* It is used where plan.checks_range is set. */
 
     const gs_fleet_config_t *form;
     gs_front_plan_t plan;

@@ -34,6 +34,15 @@ static bool apply_hold(gs_fleet_t *fleet, gossamer_guess_t *guess)
     return show->hold.state != before;
 }
 
+/* Likewise for a learner that holds its states itself. An alarm that subsides to a notice is no news. */
+static bool take_held(gs_show_t *show, gossamer_guess_t *guess)
+{
+    const uint8_t before = show->hold.state;
+    guess->label = guess->probability > 0.0f ? *show->held : 0;
+    show->hold.state = guess->label;
+    return guess->label != before && before != 1;
+}
+
 void gs_show_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
 {
     const gs_fleet_config_t *form = &fleet->fleet;
@@ -43,8 +52,8 @@ void gs_show_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
     show->spot.span_ms = ms_of(form, form->span);
     show->spot.step_ms = ms_of(form, form->step);
     show->spot.is_state = has_normal || form->meaning == GS_MEANING_STATE;
-    const bool is_held = form->hold_ms > 0 && show->spot.is_state;
-    const bool is_news = !is_held || apply_hold(fleet, guess);
+    const bool is_held = show->held || (form->hold_ms > 0 && show->spot.is_state);
+    const bool is_news = show->held ? take_held(show, guess) : !is_held || apply_hold(fleet, guess);
     const bool names = is_news && guess->round > 0 && guess->label != (has_normal ? 0 : form->background);
     const uint8_t named = names ? guess->label : GOSSAMER_UNKNOWN;
     guess->event = is_held ? named : gs_spot_window(&show->spot, gs_fleet_now(fleet), named, likeness);
@@ -70,7 +79,8 @@ gs_status_t gs_show_status(const gs_fleet_t *fleet)
                          .event = show->events ? show->event : -1,
                          .events = show->events,
                          .learning_s = show->learning_s,
-                         .lesson = show->lesson};
+                         .lesson = show->lesson,
+                         .level = show->level};
 }
 
 /* Return how long the changes since the last message may wait; UINT32_MAX if there are none. */
@@ -86,7 +96,9 @@ static uint32_t patience_ms(const gs_fleet_t *fleet)
     if (now->guess != sent->guess) {
         return ms_of(&fleet->fleet, fleet->fleet.step) < NEWS_MS ? FAST_GUESS_MS : NEWS_MS;
     }
-    return now->distance != sent->distance || now->learning_s != sent->learning_s ? FIGURES_MS : UINT32_MAX;
+    const bool has_figures = now->distance != sent->distance || now->learning_s != sent->learning_s ||
+                             memcmp(&now->level, &sent->level, sizeof now->level) != 0;
+    return has_figures ? FIGURES_MS : UINT32_MAX;
 }
 
 void gs_show_publish(gs_fleet_t *fleet, bool at_once)

@@ -7,6 +7,14 @@
 #include "gs_lesson.h"
 #include "gs_spot.h"
 
+/* How a machine vibrates, with the front end `vibration`. */
+typedef struct {
+    uint32_t is_known;     /* 0 with other front ends, and while the board learns */
+    int32_t tenths_db;     /* above the nearest taught samples */
+    uint32_t band_from_hz; /* The band that differs most from them; both are 0 while the state is normal. */
+    uint32_t band_to_hz;
+} gs_level_t;
+
 /* How a board is, for people. The note STATUS holds these words in this order. */
 typedef struct {
     int32_t guess;   /* the class of the last window, or GOSSAMER_UNKNOWN; -1: there is none, or nothing is learned */
@@ -19,6 +27,7 @@ typedef struct {
     uint32_t events;     /* since the start */
     uint32_t learning_s; /* for how much longer the board takes what it senses as normal */
     gs_lesson_t lesson;
+    gs_level_t level;
 } gs_status_t;
 
 typedef struct {
@@ -29,6 +38,8 @@ typedef struct {
     uint32_t events;
     uint32_t learning_s;
     gs_lesson_t lesson;
+    gs_level_t level;
+    const uint8_t *held; /* The state of a learner that applies the hold time itself, or NULL. */
     gs_hold_t hold;
     bool is_holding;    /* the hold has started */
     uint32_t window_ms; /* when it took its last window */

@@ -239,12 +239,20 @@ void gs_signals_open(gs_fleet_t *fleet)
     fleet->signals.state = GOSSAMER_UNKNOWN;
 }
 
+static gossamer_signal_t lasting_signal(const gs_fleet_t *fleet)
+{
+    const uint8_t state = fleet->signals.state;
+    if (is_alarm(fleet, state)) {
+        return GOSSAMER_SIGNAL_ALARM;
+    }
+    return fleet->learner->normal && state == 2 ? GOSSAMER_SIGNAL_NOTICE : GOSSAMER_SIGNAL_NONE;
+}
+
 gossamer_light_t gs_fleet_light(gs_fleet_t *fleet)
 {
     gs_signals_t *signals = &fleet->signals;
     gs_fleet_enter(fleet);
-    const gossamer_light_t light =
-        gs_feedback_light(&signals->feedback, is_alarm(fleet, signals->state), gs_fleet_now(fleet));
+    const gossamer_light_t light = gs_feedback_light(&signals->feedback, lasting_signal(fleet), gs_fleet_now(fleet));
     gs_fleet_leave(fleet);
     return light;
 }

@@ -93,7 +93,7 @@ class RunningBoard:
     def truth(self, name: str) -> list[tuple[float, float]]:
         """Return the first and last second of each time that its trace shows a class. There must be at least one."""
         __tracebackhide__ = True
-        if not (spans := true_spans(self._board.trace, self._label(name))):
+        if not (spans := true_spans(self._board.trace, self._label(name, is_truth=True))):
             what = f"the truth of its trace is never {name!r}"
             raise GossamerError(what, f"board {self.number}", "use a trace with this class (docs/fleets/traces.md)")
         return [(first_ms / 1000, last_ms / 1000) for first_ms, last_ms in spans]
@@ -221,9 +221,9 @@ class RunningBoard:
         self._clock.skip()
         self._history.note(self._clock.ms, f"(the test {text})")
 
-    def _label(self, name: str) -> int:
+    def _label(self, name: str, *, is_truth: bool = False) -> int:
         __tracebackhide__ = True
-        classes = self._fleet.own.classes
+        classes = self._fleet.own.truths if is_truth else self._fleet.own.classes
         if name not in classes:
             fix = f"choose one of: {', '.join(map(repr, classes))}"
             raise GossamerError(f"has no class {name!r}", str(self._fleet.path), fix)

@@ -131,6 +131,9 @@ def fetch_boards(
 
 
 def _learned_words(fleet: Fleet, answer: Learned) -> str:
+    if fleet.own.watches_vibration:
+        taught = answer.labels.count(0)
+        return f"{counted(taught, 'taught sample')}, and {len(answer.labels) - taught} that followed slow changes"
     if fleet.learner.learns_normal:
         limit = answer.weights[-2]
         spread = math.sqrt(limit / (NEAREST * fleet.own.front.features)) * FEATURE_SCALE

@@ -16,7 +16,7 @@ from gossamer.fleet._broker.entities import STATE_CHARACTERS_MAX, class_key, cla
 from gossamer.fleet._broker.lessons import OUTCOMES
 from gossamer.fleet._broker.status import NORMAL_MS, requests_of
 from gossamer.fleet.owner import TROUBLES
-from gossamer.spec import ANOMALY, UNKNOWN
+from gossamer.spec import ANOMALY, CHANGED, UNKNOWN
 
 _UNKNOWN: Final = "unknown class"
 _OTHER_CLASSES: Final = "has other classes than those announced (run gossamer fleet announce)"
@@ -45,6 +45,8 @@ def discovery(fleet: Fleet, name: str, board: int, about_ms: int) -> tuple[str, 
         ),
     }
     components |= _of_learner(fleet) | numbered_removals("label", len(classes))
+    if fleet.own.watches_vibration:
+        components |= _of_vibration()
     teaches, asks = fleet.own.home == "teach" and not fleet.learner.learns_normal, requests_of(fleet)
     labels = {
         class_key("label", text): (f"That was {text}", f"{label} {about_ms}", teaches)
@@ -138,7 +140,8 @@ def _of_learner(fleet: Fleet) -> dict[str, dict[str, Any]]:
         found["accuracy"] = found["rounds"] = {"platform": "sensor"}
     if fleet.learner.learns_normal:
         rings = f"('ON' if value_json.guess == {ANOMALY} else 'OFF') if value_json.guess >= 0 else None"
-        found["anomaly"] = _sensor("Anomaly", rings, device_class="problem") | {"platform": "binary_sensor"}
+        name = fleet.own.classes[ANOMALY].title()
+        found["anomaly"] = _sensor(name, rings, device_class="problem") | {"platform": "binary_sensor"}
         time = {"device_class": "duration", "unit_of_measurement": "s"}
         found["learning"] = _sensor("Learning time left", "value_json.learning_s", **time)
     elif not fleet.learner.trains or fleet.own.unknown_below:
@@ -146,6 +149,18 @@ def _of_learner(fleet: Fleet) -> dict[str, dict[str, Any]]:
         found["event"] = _sensor("Last event", last, device_class="enum", options=_states(fleet))
         found["events"] = _sensor("Events", "value_json.events", state_class="total_increasing")
     return found
+
+
+def _of_vibration() -> dict[str, dict[str, Any]]:
+    """Describe the notice, the level and the band of a board that follows a machine."""
+    notice = f"('ON' if value_json.guess == {CHANGED} else 'OFF') if value_json.guess >= 0 else None"
+    level = "value_json.level / 10 if value_json.level is defined and value_json.guess >= 0 else None"
+    band = "'%d to %d Hz' % (value_json.band[0], value_json.band[1]) if value_json.band is defined else 'no change'"
+    return {
+        "changed": _sensor("Changed", notice) | {"platform": "binary_sensor"},
+        "level": _sensor("Level", level, unit_of_measurement="dB", state_class="measurement"),
+        "band": _sensor("Changed band", band),
+    }
 
 
 def _sensor(name: str, value: str, **options: Any) -> dict[str, Any]:

@@ -52,7 +52,7 @@ from gossamer.fleet import (
 )
 from gossamer.fleet.boards import Air, Event, build_board
 from gossamer.fleet.folder import FleetFolder, check_boards
-from gossamer.fleet.image import data_key
+from gossamer.fleet.image import data_key, scaling_of
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import Trace
 from gossamer.fleet.watch import Watcher, watching
@@ -167,7 +167,7 @@ class Trying:
             raise RunError(what, str(self._setup.app), "call gossamer_start in app_main")
         costs = [air.costs(number) for number in range(len(traces))] if isinstance(air, EmulatedAir) else []
         events = self._follower.answers
-        scores = judge_boards(fleet, traces, events, air.ms, sure)
+        scores = judge_boards(fleet, traces, events, air.ms, sure, scaling_of(self._setup.image))
         for board, score in enumerate(scores):
             score.notes += explain_troubles(fleet, watcher.troubles.get(board, 0))
             if self._setup.is_synthetic:  # made-up words support neither a limit nor remarks on the owner's words

@@ -17,7 +17,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.spec._frugal import FrugalNodes
     from gossamer.spec._given import GivenRows, Row
     from gossamer.spec._learners import FleetLearner, learner_class, learner_named
-    from gossamer.spec._learners.anomaly import ANOMALY, NEAREST, NORMAL
+    from gossamer.spec._learners.anomaly import ANOMALY, CHANGED, NEAREST, NORMAL
     from gossamer.spec._learners.examples import SPREAD
     from gossamer.spec._metric import ACCURACY, Metric
     from gossamer.spec._roles import Method, Roles, roles_of

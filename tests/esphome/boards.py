@@ -33,6 +33,8 @@ def build(folder: Path, block: dict, python: Path = PYTHON, on_guess: str = "") 
     text = f"substitutions: {json.dumps(config['substitutions'])}\ngossamer:\n{options}{heard}{on_guess}"
     if "microphone" in block:
         text += f"packages: [!include {json.dumps(str(HERE / 'listening.yaml'))}]\n"
+    if "accelerometer" in block:
+        text += f"packages: [!include {json.dumps(str(HERE / 'shaken.yaml'))}]\n"
     (folder / "board.yaml").write_text(text + (HERE / "host.yaml").read_text())
     project = folder / ".esphome" / "build" / "board"
     if python != PYTHON:  # the newest ESPHome compiles for `host` without PlatformIO itself

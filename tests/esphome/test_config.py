@@ -37,6 +37,7 @@ sensor:
 GOOD = f"gossamer:\n  key: {KEY}\n  classes: [a, b]\n"
 FAST = f"udp:\n{GOOD}  sensors: [fast]\n"
 MACHINE = f"gossamer:\n  key: {KEY}\n  learn_normal: 5min\n  sensors: [fast]\n"
+SHAKEN = f"i2c: {{sda: 5, scl: 6, frequency: 400kHz}}\ngossamer:\n  key: {KEY}\n  accelerometer:\n"
 MIC = """i2s_audio: {i2s_lrclk_pin: 42}
 microphone: [{platform: i2s_audio, id: mic, adc_type: external, i2s_din_pin: 41, pdm: true"""
 CAMERA = re.search(r"^psram:.*?(?=^gossamer:)", (EXAMPLES / "garage.yaml").read_text(), re.DOTALL | re.MULTILINE)[0]
@@ -85,6 +86,9 @@ REFUSED = {
     "A board holds 2 to 1024 examples": f"{FAST}  keep: 5000\n",
     "Cannot specify more than one of": f"{FAST}  learn_normal: 5min\n",
     "no effect without learn_normal": f"{FAST}  follow_drift: 12%\n",
+    "bus is too slow": SHAKEN.replace("400kHz", "100kHz"),
+    "follows slow changes by itself": f"{SHAKEN}  follow_drift: 12%\n",
+    "only for `accelerometer`": f"{MACHINE}  level: {{name: Level}}\n",
     "at most 384 examples": f"{MACHINE}  follow_drift: 12%\n  keep: 400\n",
     "There is no class 'c'": f"{FAST}  on_guess:\n    - gossamer.label: c\n",
     "gossamer.stop_listening needs a `microphone`": FAST + STOP,
@@ -154,6 +158,8 @@ ACCEPTED = {
     "will get black as -2 and white as 3.1": f"{CAMERA}gossamer_model: {{model: normalized.zip, camera: eye}}\n",
     "name: Teach normal": f"gossamer: {{key: {KEY}, learn_normal: 9s, sensors: [{{id: odd, range: [0, 9]}}]}}\n",
     "add `hold: 15s`": MACHINE,
+    "write `accelerometer:` in place of": MACHINE,
+    "name: Changed band": SHAKEN,
     "follow_drift: 1.5": f"{MACHINE}  hold: 15s\n  follow_drift: 150%\n",
     "name: It is b": f"mqtt: {{broker: localhost}}\n{GOOD}  sensors: fast\n  buttons: {{class: b, name: It is b}}\n",
 }
@@ -244,7 +250,7 @@ def test_an_example_generates_a_project(name, folder, python, tmp_path):
     assert re.match(r"gs_samples, 0x40, 0x0, *, 0x40000", last)
     assert "gossamer_core" in (project / "src" / "idf_component.yml").read_text()
     cmake = (project / "gossamer_core" / "CMakeLists.txt").read_text()
-    assert "-ffp-contract=off" in cmake and ("_vector.S" in cmake) == (name not in ("washer", "vibration"))
+    assert "-ffp-contract=off" in cmake and ("_vector.S" in cmake) == (name not in ("washer", "vibration", "machine"))
     if name == "commands":
         fleet = FleetFolder.read(project / "gossamer-fleet").fleet.own
         assert fleet.unknown_below == fleet.front.file.speech.unknown_below and "built-in speech" not in done.stdout

@@ -308,3 +308,19 @@ def test_a_model_on_sensors_gives_the_outputs_of_tflite_micro(folder, start, tmp
     np.array([[0.3, -1.25, 0]], "<f4").tofile(tmp_path / "row")
     board.call("play_rows", path=str(tmp_path / "row"))
     board.wait(lambda: list(map(board.states.get, ("Rounded", "Clamped", "Wide output"))) == [9830 / 32768, -1, -1])
+
+
+@pytest.mark.slow
+def test_an_accelerometer_reports_a_louder_machine_with_its_level_and_band(folder, start):
+    board = start(build(folder, {"accelerometer": {}, "learn_normal": "30s", "hold": "5s"}), "a", 1)
+    board.wait_for("Guess", "normal")
+    board.call("stall")
+    board.wait(lambda: "FIFO has overflowed" in board.log)
+    board.call("shake", amplitude=1000)
+    board.wait_for("Guess", "louder")
+    board.wait(
+        lambda: board.states["Level"] == pytest.approx(20, abs=1) and board.states["Changed band"] != "no change"
+    )
+    assert board.states["Changed band"] == "26 to 32 Hz"
+    board.press("Teach normal")
+    board.wait_for("Guess", "normal")

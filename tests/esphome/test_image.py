@@ -67,6 +67,9 @@ def fleet_of(kind):
         "present values": image.Fleet(["a", "b", "c"], plan.sensor_front([G, (0, 100)], 0), False, 50),
         "levels": image.Fleet(["a", "b"], plan.levels_front([G], 120), False, 200, hold_ms=300_000, nearest=True),
         "anomaly": image.Fleet(["normal", "anomaly"], replace(motion, mean_of=8), True, 200, learn_normal_s=600),
+        "vibration": image.Fleet(
+            ["normal", "louder", "changed"], plan.vibration_front(), True, 200, 0, 240, hold_ms=15_000
+        ),
         "drift": image.Fleet(["normal", "anomaly"], motion, True, 200, 0, 600, hold_ms=15_000, drift_percent=12),
     }[kind], None
 
@@ -81,6 +84,7 @@ def fleet_of(kind):
         "levels",
         "anomaly",
         "drift",
+        "vibration",
         "words",
         "pictures",
         "low light",
@@ -96,6 +100,11 @@ def test_the_image_is_that_of_its_fleet_file(kind, tmp_path):
     assert build_fleet_image(folder.fleet, scaling=scaling_of(folder.image)) == fleet.image()
     needed, _ = board_sizes(folder.image)
     assert needed <= plan.heap_bytes(fleet.front, len(fleet.classes), fleet.keep) <= 1.5 * needed + 8000
+
+
+def test_an_accelerometer_has_the_model_of_the_starter():
+    starter = build_fleet_image(load_fleet(ROOT / "examples/start/machine/machine.toml"))
+    assert fleet_words(fleet_of("vibration")[0].image())["model"] == fleet_words(starter)["model"]
 
 
 # As first released. With another number, updated boards would ignore the others, and drop their examples.

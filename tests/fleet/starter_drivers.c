@@ -135,6 +135,8 @@ static void look(void)
 /* --- the registers of an accelerometer, by InvenSense's register map -------------------------------------------- */
 
 static uint8_t registers[128];
+static uint8_t fifo[1024];
+static size_t fifo_bytes;
 static int buses;
 
 static void power_up(uint8_t kind)
@@ -142,6 +144,7 @@ static void power_up(uint8_t kind)
     memset(registers, 0, sizeof registers);
     registers[107] = 0x40; /* asleep */
     registers[117] = kind;
+    fifo_bytes = 0;
 }
 
 esp_err_t i2c_new_master_bus(const i2c_master_bus_config_t *config, i2c_master_bus_handle_t *bus)
@@ -161,19 +164,61 @@ esp_err_t i2c_master_bus_add_device(i2c_master_bus_handle_t bus, const i2c_devic
 esp_err_t i2c_master_transmit(i2c_master_dev_handle_t device, const uint8_t *data, size_t len, int timeout_ms)
 {
     memcpy(registers + data[0], data + 1, len - 1);
+    if (registers[106] & 0x04) {
+        registers[106] &= (uint8_t)~0x04;
+        fifo_bytes = 0;
+    }
     return ESP_OK;
 }
 
 esp_err_t i2c_master_transmit_receive(i2c_master_dev_handle_t device, const uint8_t *out, size_t out_len, uint8_t *in,
                                       size_t in_len, int timeout_ms)
 {
-    const int one_g = registers[107] & 0x40 ? 0 : 16384 >> (registers[28] >> 3 & 3);
-    const int xyz[] = {one_g / 8192, -one_g / 2, one_g};
-    for (int i = 0; i < 6; ++i) {
-        registers[59 + i] = (uint8_t)((unsigned)xyz[i / 2] >> (i % 2 ? 0 : 8));
+    registers[114] = (uint8_t)(fifo_bytes >> 8);
+    registers[115] = (uint8_t)fifo_bytes;
+    if (*out == 116) {
+        assert(in_len <= fifo_bytes);
+        memcpy(in, fifo, in_len);
+        fifo_bytes -= in_len;
+        memmove(fifo, fifo + in_len, fifo_bytes);
+    } else {
+        memcpy(in, registers + *out, in_len);
     }
-    memcpy(in, registers + *out, in_len);
+    registers[58] = *out == 58 ? 0 : registers[58];
     return registers[117] ? ESP_OK : ESP_ERR_TIMEOUT;
+}
+
+/* Let time pass. The sensor measures the number of the reading, -0.5 g and 1 g. A full FIFO loses its oldest byte. */
+static void measure(int ms)
+{
+    const int base_hz = (registers[26] & 7) == 0 ? 8000 : 1000;
+    const int rate_hz = registers[117] != 0x68 && base_hz == 8000 ? base_hz : base_hz / (1 + registers[25]);
+    const int one_g = 16384 >> (registers[28] >> 3 & 3);
+    const bool runs = !(registers[107] & 0x40) && (registers[106] & 0x40) && registers[35] == 0x08;
+    for (int number = 0; runs && number < ms * rate_hz / 1000; ++number) {
+        const int xyz[] = {number, -one_g / 2, one_g};
+        for (int i = 0; i < 6; ++i) {
+            if (fifo_bytes == sizeof fifo) {
+                memmove(fifo, fifo + 1, --fifo_bytes);
+                registers[58] |= registers[56] & 0x10;
+            }
+            fifo[fifo_bytes++] = (uint8_t)((unsigned)xyz[i / 2] >> (i % 2 ? 0 : 8));
+        }
+    }
+}
+
+static void expect_readings(int ms)
+{
+    int16_t xyz[3 * 7];
+    int number = 0;
+    measure(ms);
+    for (int count; (count = mpu6050_read(NULL, xyz, 7)) != 0;) {
+        assert(count > 0);
+        for (int i = 0; i < count; ++i) {
+            assert(xyz[3 * i] == number++ && xyz[3 * i + 1] == -1024 && xyz[3 * i + 2] == 2048);
+        }
+    }
+    assert(number == ms);
 }
 
 static void feel(void)
@@ -181,10 +226,14 @@ static void feel(void)
     int16_t xyz[3];
     assert(!mpu6050_open(NULL)); /* nothing is connected yet */
     power_up(0x68);
-    assert(mpu6050_open(NULL) && mpu6050_read(NULL, xyz) && xyz[0] == 1 && xyz[1] == -4096 && xyz[2] == 8192);
-    assert(registers[26] == 2 && registers[29] == 0);
+    assert(mpu6050_open(NULL) && registers[26] == 0);
+    expect_readings(170);
+    measure(171);
+    assert(mpu6050_read(NULL, xyz, 1) < 0 && mpu6050_read(NULL, xyz, 1) == 0);
+    expect_readings(20);
     power_up(0x70);
-    assert(!mpu6050_read(NULL, xyz) && mpu6050_read(NULL, xyz) && xyz[2] == 8192 && registers[29] == 2);
+    assert(mpu6050_read(NULL, xyz, 1) < 0 && mpu6050_read(NULL, xyz, 1) == 0);
+    expect_readings(20);
 }
 
 /* --- an owner: each byte of the input is one poll; '#' is the button held, '.' nothing, and any other a key ------ */

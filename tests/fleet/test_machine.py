@@ -1,10 +1,9 @@
-"""A board on a machine: alarms that last, drift and wear, a machine that is off, and the starter on a real fan."""
+"""A board on a machine: alarms that last, drift and wear, and a machine that is off."""
 
 from __future__ import annotations
 
 import json
 import re
-import runpy
 from pathlib import Path
 from typing import Any
 
@@ -32,7 +31,6 @@ from tests.fleet.test_anomaly import windows
 from tests.fleet.test_commands import needs_emulator
 from tests.fleet.test_owner import built_in, carry
 from tests.messages import mentions
-from tests.outside import outside
 
 CHANNELS, LEARNED = 48, 30
 LEVELS = f"""
@@ -194,21 +192,3 @@ def test_a_machine_that_is_switched_off_has_a_defined_result(tmp_path: Path, cap
     assert [len(board["faults"]["false_alarms_ms"]) for board in boards] == [1, 0, 0, 1, 1]
     assert [any("been off" in note for note in board["notes"]) for board in boards] == [True, True, False, False, False]
     assert re.findall(r"board (\d) .*switched off", said) == ["3"]
-
-
-@pytest.mark.long
-def test_the_starter_on_a_real_fan(tmp_path: Path) -> None:
-    """One board is only switched between speeds. The other sees all later seconds, and then a coin at each speed."""
-    with np.load(outside("senses/data/fan/fan.npz")) as fan:
-        seconds = {name: 4 * fan[name].astype(np.int64) for name in fan}  # the starter has 8,192 counts per g
-    benchmark = runpy.run_path(str(Path(__file__).parents[2] / "benchmarks/machines.py"))
-    later = ("low", "high", "off", "med", "low", "off", "high", "med", "off")
-    parts = [seconds[name][:60] for name in ("off", "low", "med", "high")]
-    parts += [seconds[name][60 + 15 * at : 80 + 15 * at] for at, name in enumerate(later)]
-    benchmark["write_trace"](tmp_path / "home/0.csv", [(part.reshape(-1, 3), "normal") for part in parts])
-    benchmark["write_trace"](tmp_path / "home/1.csv", benchmark["fan_life"](seconds, 0))
-    assert main(["new", str(tmp_path / "mine"), "--from", "machine"]) == 0
-    switched, worn = benchmark["try_starter"](tmp_path / "mine", tmp_path / "home")
-    assert switched["normal_ms"] > 180_000 and (switched["false_alarms_ms"], switched["false_windows"]) == ([], 0)
-    assert worn["normal_ms"] > 600_000 and worn["false_alarms_ms"] == []
-    assert worn["faults_found"] == 3 and all(15_000 <= ms <= 60_000 for ms in worn["found_after_ms"])

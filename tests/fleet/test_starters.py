@@ -76,7 +76,7 @@ def test_the_camera_gives_only_the_region(monkeypatch: pytest.MonkeyPatch) -> No
     assert (pixels[:48] == (255, 0, 0)).all() and (pixels[48:] == (0, 0, 255)).all()
 
 
-def test_the_accelerometer_is_set_up_and_comes_back_after_losing_power() -> None:
+def test_the_accelerometer_fills_its_fifo_and_recovers_from_an_overflow_or_a_power_cut() -> None:
     drive("accelerometer")
 
 
@@ -118,10 +118,10 @@ def test_a_starter_learns_and_its_commands_work(
     assert last["told"] == 0 and "warning" not in printed.err
     if kind == "machine":
         assert (last["faults"]["faults_found"], last["faults"]["false_windows"]) == (2, 0)
-        assert printed.err.count("machine: anomaly, at") == 2, "once per board, and not when the speed changes"
+        assert printed.err.count("machine: anomaly:") == 2, "once per board, and not when the speed changes"
     else:
         assert last["found"] >= 12 and last["alarms"] <= 2 if kind == "words" else last["right"] >= 32
-    assert {"words": "heard 'open the blinds'", "camera": "sees 'ball'", "machine": "anomaly, at"}[kind] in printed.err
+    assert {"words": "heard 'open the blinds'", "camera": "sees 'ball'", "machine": "anomaly:"}[kind] in printed.err
     colours = set(
         re.findall(r"board_light: #(\w+)", "".join(map(Path.read_text, Path("runs/mine-try/nodes").iterdir())))
     )

@@ -46,7 +46,7 @@ def board_image(rules: Sequence[Path] = ()) -> Image:
     own = [*sorted((FIRMWARE / "fleet").glob("gs_*.c")), BARE / "gs_flash.c", FIRMWARE / "port/xtensa_fleet/main.c"]
     include = [BARE, *(FIRMWARE / name for name in ("fleet", "fleet/include", "port/pc"))]
     sources = [*core_sources(), *own, *RUN_TIME, *rules]
-    symbols = {"GS_CODE_BYTES": (288 if rules else 160) * 1024}  # under ESP-IDF it runs from flash
+    symbols = {"GS_CODE_BYTES": (312 if rules else 184) * 1024}  # under ESP-IDF it runs from flash
     return toolchain.build_cached(
         toolchain.find(), sources, PORT / "link.ld", "gossamer-board.elf", include=include, symbols=symbols
     )

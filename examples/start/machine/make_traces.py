@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 from gossamer.cli import main
 
 HERE = Path(__file__).parent
-RATE_HZ, ONE_G, FANS, BLADES = 200, 8192, 2, 5
+RATE_HZ, ONE_G, FANS, BLADES = 1000, 2048, 2, 5
 TURNS_HZ = (0, 4.5, 9)
 
 
@@ -32,8 +32,8 @@ def vibration(
         np.sin(2 * np.pi * 60 * time_s),
     ]
     axes = np.random.default_rng([2, fan]).normal(0, 1, (len(parts), 3))
-    noise = draw.normal(0, 30 + 6 * turns_hz, (len(time_s), 3))
-    return np.rint(np.stack(parts, axis=1) @ axes * 25 * turns_hz + noise + (0, 0, ONE_G)).astype(np.int16)
+    noise = draw.normal(0, 14 + 3 * turns_hz, (len(time_s), 3))
+    return np.rint(np.stack(parts, axis=1) @ axes * 6 * turns_hz + noise + (0, 0, ONE_G)).astype(np.int16)
 
 
 if __name__ == "__main__":

@@ -46,6 +46,9 @@ typedef struct {
     /* Called once for each window with `is_asked`, in their order and at most `wait_ms` after the window, in a task of
        its own. See `ask` in the fleet file. Can be NULL. */
     void (*on_answer)(void *ctx, const gossamer_guess_t *guess);
+    /* In place of `read`, for a sensor with a FIFO: copy up to `most` readings that wait, oldest first, and return their
+       number. Return a negative number if readings were lost. It is called every 20 ms, and again until it returns 0. */
+    int (*read_block)(void *ctx, int16_t *readings, size_t most);
 } gossamer_app_t;
 
 /* The result of a call. */
@@ -68,6 +71,7 @@ typedef enum {
     GOSSAMER_SIGNAL_NEIGHBOUR, /* a neighbour's lesson or weights have arrived */
     GOSSAMER_SIGNAL_CLASS,     /* a class was recognized */
     GOSSAMER_SIGNAL_ALARM,     /* an anomaly lasts */
+    GOSSAMER_SIGNAL_NOTICE,    /* a machine's vibration has changed */
 } gossamer_signal_t;
 
 /* The state of the LED at one moment. A plain LED is lit if any colour is not 0. */

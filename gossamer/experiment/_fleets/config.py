@@ -56,6 +56,7 @@ PEERS_MAX: Final = 64
 _PATIENCE_MAX: Final = 1_000_000  # rounds
 POLICY_DEFAULTS: Final = {"name": "dpsgd", "bits": 8}
 NORMAL_CLASSES: Final = ("normal", "anomaly")  # of a fleet with `learn_normal_s`
+VIBRATION_CLASSES: Final = ("normal", "louder", "changed")  # These replace them with the front end `vibration`.
 # Samples may fill this much of the 256 KiB partition `samples`; the log needs the rest to move records (gs_log.c).
 _SAMPLES_BYTES: Final = 200_000
 _RECORD_BYTES: Final = 19
@@ -112,10 +113,11 @@ class FleetSection(LearnerOptions):
     hold_s: Annotated[float, Field(ge=0, le=86400)] = 0.0
     """A new state, or an anomaly, is reported only after it has lasted this many seconds. 0 reports it at once."""
     learn_normal_s: Annotated[int, Field(ge=1, le=4_000_000)] | None = None
-    """Learn what is normal for this many seconds, and then report anomalies. It replaces `classes` and `[model]`."""
+    """Learn what is normal for this many seconds, and then report anomalies. It replaces `classes` and `[model]`.
+    With the front end `vibration`, boards follow slow changes and report `changed` or `louder`, and `hold_s` is 15."""
     follow_drift: Annotated[float, Field(ge=0, le=DRIFT_PERCENT_MAX / 100)] | None = None
     """Let the limit of anomalies rise with slow drift, by at most this fraction, in steps of 0.01. Only with
-    `learn_normal_s`."""
+    `learn_normal_s`, and not with the front end `vibration`."""
     ask: AskSection | None = None
     actions: tuple[ActionSection, ...] = ()
     """Output pins that classes switch."""
@@ -162,6 +164,16 @@ class FleetSection(LearnerOptions):
     def has_states(self) -> bool:
         """Whether actions follow states rather than events, as they do for pictures too."""
         return self.labels == "state" or self.learn_normal_s is not None or self.front.picture is not None
+
+    @property
+    def watches_vibration(self) -> bool:
+        """Whether boards follow a machine's slow changes, and report "changed" and "louder"."""
+        return self.learn_normal_s is not None and self.front.kind == "vibration"
+
+    @property
+    def truths(self) -> tuple[str, ...]:
+        """Return the names that recordings use. A fault is `anomaly` there, whichever way it is reported."""
+        return NORMAL_CLASSES if self.watches_vibration else self.classes
 
     @property
     def drift_percent(self) -> int:
@@ -392,7 +404,10 @@ def _check_learner(fleet: FleetSection, model: FleetModel) -> list[Finding]:
     elif model.layers is None:
         found.append((("model", "layers"), "is missing", 'add it, or set kind = "examples"'))
     found += [(key, f"does not apply to the learner '{model.kind}'", "remove it") for key in unused]
-    if fleet.learn_normal_s is not None and fleet.classes != NORMAL_CLASSES:
+    if fleet.watches_vibration and fleet.follow_drift:
+        found.append((("fleet", "follow_drift"), "does not apply to the front end 'vibration'", "remove it"))
+    classes = VIBRATION_CLASSES if fleet.watches_vibration else NORMAL_CLASSES
+    if fleet.learn_normal_s is not None and fleet.classes != classes:
         found.append((("fleet", "classes"), "does not apply to a fleet with learn_normal_s", "remove it"))
     for name, allowed in learner.problems():
         found.append((("fleet", name), f"is {getattr(learner, name)}", f"allowed {allowed}"))

@@ -21,6 +21,7 @@ from gossamer.experiment._fleets.ask import AskSection
 from gossamer.experiment._fleets.config import (
     NORMAL_CLASSES,
     POLICY_DEFAULTS,
+    VIBRATION_CLASSES,
     FleetConfig,
     FleetLink,
     FleetModel,
@@ -296,6 +297,9 @@ def _add_normal_defaults(tables: Tables) -> None:
     """Give a fleet that learns what is normal its classes and its learner."""
     fleet = tables.get("fleet")
     if isinstance(fleet, dict) and "learn_normal_s" in fleet:
+        if isinstance(fleet.get("front"), dict) and fleet["front"].get("kind") == "vibration":
+            fleet.setdefault("classes", list(VIBRATION_CLASSES))
+            fleet.setdefault("hold_s", 15)
         fleet.setdefault("classes", list(NORMAL_CLASSES))
         tables.setdefault("model", {"kind": "anomaly"})
 

@@ -17,11 +17,11 @@ from gossamer.files import write_whole
 from gossamer.fleet._trying.limits import limit_in_use
 from gossamer.fleet.owner import TROUBLES, Here
 from gossamer.report import BOARDS, BOARDS_FORMAT, REQUESTS, TRACE_ENDED
-from gossamer.spec import ANOMALY, UNKNOWN
+from gossamer.spec import ANOMALY, CHANGED, NORMAL, UNKNOWN
 from gossamer.spec.constants import Lesson
 
 NORMAL_MS: Final = 60_000  # that the button "This is normal, too" covers
-_WORDS: Final = struct.Struct("<iiIIIIiIIIIII")
+_WORDS: Final = struct.Struct("<iiIIIIiIIIIIIIiII")
 _WRITE_EVERY_S: Final = 0.25
 _STALE_S: Final = 30  # after which a request is about another time
 _SENSED: Final = 20
@@ -44,6 +44,10 @@ class Status:
     lesson_class: int = 0
     resembled: int = 0
     outcomes: int = 0  # since the board started
+    has_level: int = 0
+    level: int = 0  # in tenths of a decibel above what was taught
+    band_from_hz: int = 0
+    band_to_hz: int = 0
 
     @classmethod
     def parse(cls, data: bytes) -> Self:
@@ -128,19 +132,28 @@ class Statuses:
     def _is_alarm(self, status: Status) -> bool:
         return self._fleet.learner.learns_normal and status.guess == ANOMALY
 
+    def _vibration_news(self, known: Status, now: Status) -> Iterator[str]:
+        if now.guess != known.guess and now.guess in (ANOMALY, CHANGED):
+            band = f"{now.band_from_hz} to {now.band_to_hz} Hz"
+            yield f"{self._name(now.guess)}, at {now.level / 10:+.1f} dB; it differs most from {band}"
+        elif known.guess == CHANGED and now.guess == NORMAL and not now.learning_s:
+            yield "is normal again"
+
     def _news(self, before: Status | None, now: Status) -> Iterator[str]:
         known = before or Status(events=now.events)  # nobody knows when the earlier events were
         if not self._fleet.learner.learns_normal:
             if now.events > known.events:
                 yield f"senses {self._name(now.event)}"
             return
-        if now.events > known.events or self._is_alarm(now) > self._is_alarm(known):
+        if self._fleet.own.watches_vibration:
+            yield from self._vibration_news(known, now)
+        elif now.events > known.events or self._is_alarm(now) > self._is_alarm(known):
             yield f"anomaly, distance {now.distance / 1000:.2f}" if self._is_alarm(now) else "had a short anomaly"
         if now.learning_s and not known.learning_s:
             yield f"is learning what is normal for {now.learning_s} s"
         elif known.learning_s and not now.learning_s:
             yield "has learned what is normal"
-        elif self._is_alarm(known) and now.guess >= 0 and not self._is_alarm(now):
+        elif self._is_alarm(known) and now.guess == NORMAL:
             yield "is normal again"
 
     def _describe(self, board: int) -> dict[str, Any]:

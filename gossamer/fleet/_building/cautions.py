@@ -29,7 +29,12 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
     if own.front.kind == "raw" and own.front.rate_hz == 1 and own.labels == "state":
         options = 'front = { kind = "levels" }, nearest = true and hold_s = 300'
         yield f"hint: for a power meter or another slow sensor, {options} work better"
-    if fleet.learner.learns_normal and "hold_s" not in fleet.own.model_fields_set:
+    if fleet.learner.learns_normal and own.front.kind == "motion":
+        yield (
+            'hint: a machine that warms up raises alarms; front = { kind = "vibration" } with your channels and '
+            "rate_hz follows slow changes, but boards must learn again"
+        )
+    elif fleet.learner.learns_normal and "hold_s" not in fleet.own.model_fields_set:
         yield "hint: every brief anomaly raises an alarm; set hold_s = 15 under [fleet] to report only those that last"
     for problem in (*fleet.own.check_board_pins(), *fleet.own.check_action_pins()):
         yield f"warning: {problem.what}; {problem.fix}"

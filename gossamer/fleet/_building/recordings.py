@@ -153,7 +153,7 @@ def read_recordings(fleet: Fleet, folder: Path | None, say: Say, *, with_scaling
     reader.notes += [
         (path, "is not played, because it belongs to no class") for path in files if path not in listing.classes
     ]
-    if absent := [name for place, name in enumerate(fleet.own.classes) if place not in listing.classes.values()]:
+    if absent := [name for place, name in enumerate(fleet.own.truths) if place not in listing.classes.values()]:
         reader.notes.append((folder, f"has no recordings of {', '.join(absent)}"))
     reader.warn(say)
     clips = [Clip(files[path], label, is_held_out(path)) for path, label in listing.classes.items() if path in files]

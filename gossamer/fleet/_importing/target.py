@@ -61,7 +61,7 @@ class Target:
         learn_s = own.learn_normal_s or 0
         is_state = own.labels == "state" or learn_s > 0
         sizes = front.rate_hz, front.channels, front.window, front.step, front.mean_of
-        return cls(sense, fleet, own.classes, *sizes, (height, width, 3), is_state, learn_s)
+        return cls(sense, fleet, own.truths, *sizes, (height, width, 3), is_state, learn_s)
 
 
 @dataclass(frozen=True, eq=False)

@@ -66,7 +66,7 @@ def measure_rate(rows: Rows, times_ms: F64) -> Rate | None:
 def resample(rows: Rows, times_ms: F64, from_hz: float, rate_hz: int) -> Rows:
     """Return rows with readings at exactly `rate_hz`. Gaps stay gaps; labels and button presses keep their times."""
     spool = Spool(rows.dtype)
-    reach_ms = 1000 * (_HALF_TAPS + 8) / rate_hz  # of the filter and the spline
+    reach_ms = 1000 * (_HALF_TAPS + 8 * max(1, rate_hz // from_hz)) / rate_hz  # of the filter and the spline
     for span in spans(rows, times_ms):
         first = math.ceil(times_ms[span.start] * rate_hz / 1000 - 1e-6)
         end = math.ceil(times_ms[span.stop] * rate_hz / 1000 - 1e-6) if span.stop < len(rows) else None

@@ -29,6 +29,7 @@ from gossamer.fleet._traces.times import MS_PER, Clock
 from gossamer.models.files import Findings, RaggedError, UnreadableError
 
 _SLOWEST: Final = 0.9  # of the fleet's rate; a slower recording lacks frequencies that boards will see
+_SLOWEST_UPSAMPLED: Final = 0.045
 _FASTEST: Final = 200  # times the fleet's rate; beyond it, the time's unit is more likely wrong
 _BUNCHED_MAX: Final = 0.25
 _RISING_ROWS: Final = 100
@@ -49,6 +50,7 @@ class Wanted:
     window: int | None = None
     is_lenient: bool = False
     is_slow: bool = False  # a reading lasts until the next
+    upsamples: bool = False  # A slower recording is still of use, because the features need no scaling.
 
     @classmethod
     def of(cls, fleet: Fleet) -> Wanted:
@@ -58,9 +60,8 @@ class Wanted:
             if (count := len(getattr(options, option))) not in (0, front.channels, *allowed):
                 what = f"fleet.traces.{option} has {count} entries, but fleet.front.channels is {front.channels}"
                 raise RunError(what, str(fleet.path), "write one per channel")
-        return cls(
-            front.channels, fleet.own.classes, options, front.rate_hz, front.window, is_slow=front.definition.is_slow
-        )
+        wanted = cls(front.channels, fleet.own.truths, options, front.rate_hz, front.window)
+        return replace(wanted, is_slow=front.definition.is_slow, upsamples=front.kind == "vibration")
 
 
 @dataclass(frozen=True)
@@ -265,12 +266,16 @@ def _at_rate(rows: Rows, times_ms: F64, clock: Clock | None, wanted: Wanted, rat
         return rows
     unit = f" (its times taken as {clock.unit})" if clock and clock.is_inferred else ""
     what = f"is sampled at {float(f'{rate.hz:.3g}'):,g} Hz{unit}, but fleet.front.rate_hz is {rate_hz}"
-    if not _SLOWEST * rate_hz <= rate.hz <= _FASTEST * rate_hz:
+    slowest = _SLOWEST_UPSAMPLED if wanted.upsamples else _SLOWEST
+    if not slowest * rate_hz <= rate.hz <= _FASTEST * rate_hz:
         raise RunError(what, findings.where, _rate_fix(rate, clock, rate_hz))
     found = resample(rows, times_ms, rate.hz, rate_hz)
     if wanted.is_lenient and found["is_read"].sum() < (wanted.window or 0) <= rows["is_read"].sum():
         raise RunError(f"{what}, and it is too short to be resampled", findings.where, "record for longer")
-    findings.note(f"{what}: resampled")
+    if rate.hz < _SLOWEST * rate_hz:
+        findings.note(f"{what}: resampled, but it lacks the vibration above {rate.hz / 2:.0f} Hz that boards will see")
+    else:
+        findings.note(f"{what}: resampled")
     return found
 
 

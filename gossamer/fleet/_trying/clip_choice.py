@@ -57,7 +57,7 @@ def choose_clips(fleet: Fleet, boards: Sequence[tuple[Trace, Answers, Score]]) -
             if count > CLIPS_MAX or size_bytes > CLIPS_BYTES:
                 break
         own.setdefault(text, clip).boards.append(moment.board)
-    names = fleet.own.classes
+    names = fleet.own.truths
     return [
         ClipGroup(kind, names[label], len(moments[kind, label]), list(own.values()))
         for (kind, label), own in clips.items()

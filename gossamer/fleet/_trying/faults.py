@@ -28,6 +28,7 @@ class Watched:
     span_ms: int
     step_ms: int
     hold_ms: int
+    is_louder: NDArray[np.bool_] | None = None  # where boards tell the alarm "louder" from the notice "changed"
 
 
 @dataclass(frozen=True)
@@ -46,6 +47,9 @@ class Faults:
     began_ms: tuple[int, ...] = ()  # of each fault, as is the next
     found_after_ms: tuple[int | None, ...] = ()  # None: it was missed
     too_short: int = 0  # missed faults that ended before an alarm was due
+    masked: int = 0  # missed faults that began while a false alarm was on
+    louder_windows: int = 0  # Of the false windows, those in the state "louder".
+    louder_alarms_ms: tuple[int, ...] = ()  # Of the false alarms, those that were "louder".
 
 
 def judge_faults(watched: Watched, truths: Truths) -> Faults:
@@ -57,8 +61,11 @@ def judge_faults(watched: Watched, truths: Truths) -> Faults:
     # An alarm outlasts its fault by the hold time.
     due_ms = watched.span_ms + watched.hold_ms + (watched.step_ms if watched.hold_ms else 0)
     is_normal = within & ~_follows_fault(watched.ends_ms, due_ms, truths)
-    # The window must be an anomaly by itself, or the rest of an earlier alarm would find any fault.
-    finds = is_fault & watched.rings & (watched.distance > 1)
+    is_louder = np.zeros_like(watched.rings) if watched.is_louder is None else watched.is_louder
+    is_masked = _was_false_before(watched, is_normal, truths)
+    # A report that is left from an earlier fault only finds windows that are anomalies by themselves.
+    is_new = _reported_since(watched, truths.first_ms[stretch])
+    finds = is_fault & watched.rings & (is_new | (~is_masked[stretch] & (watched.distance > 1)))
     faults = np.unique(stretch[is_fault])
     found, at = np.unique(stretch[finds], return_index=True)
     delays_ms = dict(zip(found.tolist(), (watched.ends_ms[finds][at] - truths.first_ms[found]).tolist(), strict=True))
@@ -78,7 +85,24 @@ def judge_faults(watched: Watched, truths: Truths) -> Faults:
         tuple(truths.first_ms[faults].tolist()),
         tuple(delays_ms.get(fault) for fault in faults.tolist()),
         int((truths.last_ms[missed] - truths.first_ms[missed] < due_ms).sum()) if watched.hold_ms else 0,
+        int(is_masked[missed].sum()),
+        int((is_normal & is_louder).sum()),
+        tuple(np.intersect1d(watched.alarms_ms[is_false], watched.ends_ms[is_louder]).tolist()),
     )
+
+
+def _was_false_before(watched: Watched, is_normal: NDArray[np.bool_], truths: Truths) -> NDArray[np.bool_]:
+    """Tell for each stretch whether the report that was on at its start had already been on in healthy time."""
+    windows = np.arange(len(is_normal))
+    last_calm = np.maximum.accumulate(np.where(watched.rings, -1, windows))
+    last_false = np.maximum.accumulate(np.where(watched.rings & is_normal, windows, -1))
+    return np.asarray(np.append(False, last_false > last_calm)[np.searchsorted(watched.ends_ms, truths.first_ms)])
+
+
+def _reported_since(watched: Watched, since_ms: _I64) -> NDArray[np.bool_]:
+    """Tell for each window whether a report has begun between a time [n] and its end."""
+    before = np.searchsorted(watched.alarms_ms, since_ms)
+    return np.asarray(np.searchsorted(watched.alarms_ms, watched.ends_ms, "right") > before)
 
 
 def list_wrong_alarms(faults: Faults, watched: Watched, truths: Truths) -> list[Mistake]:
@@ -93,15 +117,19 @@ def list_wrong_alarms(faults: Faults, watched: Watched, truths: Truths) -> list[
     return wrong
 
 
-def explain_faults(faults: Faults) -> Iterator[str]:
-    """Yield the notes below the table of `fleet try`."""
+def explain_faults(faults: Faults, *, follows: bool = False) -> Iterator[str]:
+    """Yield the notes below the table of `fleet try`, for boards that follow slow changes or for others."""
     if faults.auc is None:
         yield "the AUC needs both normal and anomaly in the column truth, after the learning time"
     if times_ms := faults.false_alarms_ms:
         times = ", ".join(f"{ms / 1000:.0f} s" for ms in times_ms[:_TIMES_LISTED])
         more = " and later" if len(times_ms) > _TIMES_LISTED else ""
-        fix = "let it learn what the machine did then, or raise fleet.hold_s or fleet.follow_drift"
+        fix = "let it learn what the machine did then, or raise fleet.hold_s"
+        if not follows:
+            fix += " or fleet.follow_drift"
         yield f"raised {counted(len(times_ms), 'false alarm')}, at {times}{more}; {fix}"
+    if faults.masked:
+        yield f"{counted(faults.masked, 'fault')} began during a false alarm, which does not count as finding one"
     if faults.too_short:
         fix = "record for longer, or lower fleet.hold_s"
         yield f"{counted(faults.too_short, 'fault')} did not last long enough for an alarm; {fix}"

@@ -18,7 +18,7 @@ from gossamer.fleet._trying.scoring import Answers, follows_reports, has_events
 from gossamer.fleet.score import Score, _Runs
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.report import BLANK, GUESSES, GUESSES_FORMAT, NO_CLASS, FleetGuesses, Timeline
-from gossamer.spec import ANOMALY, NORMAL, UNKNOWN
+from gossamer.spec import ANOMALY, CHANGED, NORMAL, UNKNOWN
 
 _SLOTS: Final = 1000  # of a timeline: about one per pixel
 _TIMELINES: Final = 24
@@ -45,7 +45,7 @@ def write_guesses(
     unit = "event" if has_events(fleet) else "picture" if own.front.picture else "window"
     confusion = sorted((truth, guess, count) for (truth, guess), count in counts.items())
     remark = "Windows that span a gap or a change in the truth are not scored." * fleet.learner.learns_normal
-    content = FleetGuesses(list(own.classes), quiet, unit, confusion, end_ms, len(boards), timelines, remark)
+    content = FleetGuesses(list(own.truths), quiet, unit, confusion, end_ms, len(boards), timelines, remark)
     write_whole(folder / GUESSES, json.dumps({"format": GUESSES_FORMAT, **asdict(content)}, separators=(",", ":")))
 
 
@@ -88,6 +88,8 @@ def _guesses(fleet: Fleet, answers: Answers, quiet: int, end_ms: int, sure: floa
     ms, labels = np.asarray(answers.ms, np.int64), np.array(answers.labels, np.int64)
     probability = np.asarray(answers.probabilities)
     labels[labels == UNKNOWN] = quiet
+    if fleet.own.watches_vibration:
+        labels[labels == CHANGED] = ANOMALY
     if not follows_reports(fleet) and quiet != NO_CLASS:
         labels[probability < sure] = quiet
     from_ms = np.maximum(ms - max(1, 1000 * max(front.span, front.step) // front.rate_hz), np.append(0, ms)[:-1])

@@ -8,7 +8,7 @@ from typing import Any, Final
 from gossamer.experiment import Fleet
 from gossamer.fleet._trying.log_lines import in_plain_words, name_ordinals, recognized_class
 from gossamer.fleet.boards import Event
-from gossamer.spec import ANOMALY, UNKNOWN
+from gossamer.spec import UNKNOWN
 
 _CAUSES: Final = ("start", "class", "pulse_end")  # These are in the order of gs_pin_cause_t.
 LIGHT_LINE: Final = "I board_light: "  # The stand-in for a board logs each blink, which only its log file keeps.
@@ -57,8 +57,8 @@ class Narrator:
                 return in_plain_words(name_ordinals(text, classes), classes)
             case "L", (label, err, _):
                 return f"label: {classes[label] if label < len(classes) else label}{_OUTCOMES[err]}"
-            case "W", _ if fleet.learner.learns_normal and event.more[2] == ANOMALY:
-                return f"anomaly, distance {event.more[0]:.2f}"
+            case "W", _ if fleet.learner.learns_normal and event.more[2] != UNKNOWN:
+                return f"{classes[event.more[2]]}, distance {event.more[0]:.2f}"
             case "W", _ if _switches(fleet, event.board, event.more[2]) and not fleet.own.has_states:
                 # A change of a pin would have come before its window, so the board must be muted.
                 text = self._recognition(event, fleet, event.more[2])

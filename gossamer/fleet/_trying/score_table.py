@@ -19,7 +19,7 @@ _DELAYS_LISTED: Final = 6
 
 def score_rows(fleet: Fleet, traces: Sequence[str], scores: Sequence[Score]) -> list[list[str]]:
     """Return the headings, and then one row per board."""
-    columns = _fault_columns() if fleet.learner.learns_normal else _class_columns(fleet)
+    columns = _fault_columns(fleet) if fleet.learner.learns_normal else _class_columns(fleet)
     rows = [
         [str(number), trace, *(cell(score) for cell in columns.values())]
         for number, (trace, score) in enumerate(zip(traces, scores, strict=True))
@@ -77,15 +77,19 @@ def _class_columns(fleet: Fleet) -> Columns:
     return columns
 
 
-def _fault_columns() -> Columns:
+def _fault_columns(fleet: Fleet) -> Columns:
     cells: dict[str, Callable[[Faults], str]] = {
         "false alarms": lambda own: (
             f"{len(own.false_alarms_ms)} in {own.normal_ms / 60_000:.1f} min" if own.normal_ms else "-"
         ),
+        'of them "louder"': lambda own: str(len(own.louder_alarms_ms)) if own.normal_ms else "-",
+        "healthy time in alarm": lambda own: share_text(own.false_windows, own.normal_windows),
         "faults found": lambda own: count_text(own.faults_found, own.faults),
         "found after": lambda own: _delays_text(own.found_after_ms),
         "AUC": lambda own: "-" if own.auc is None else f"{own.auc:.1%}",
     }
+    if not fleet.own.watches_vibration:
+        del cells['of them "louder"']
     return {name: _of_faults(cell) for name, cell in cells.items()}
 
 

@@ -11,6 +11,7 @@ from typing import Final
 import numpy as np
 
 from gossamer.experiment import Fleet
+from gossamer.fleet._trying.clipping import clipping_notes
 from gossamer.fleet._trying.events import (
     LIMITS,
     confuse_reports,
@@ -26,7 +27,7 @@ from gossamer.fleet._trying.notices import has_notices, judge_notices, notice_ad
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score, _Runs, has_truth, judge
 from gossamer.fleet.trace import NOBODY, Trace
-from gossamer.spec import ANOMALY, UNKNOWN
+from gossamer.spec import ANOMALY, CHANGED, F32, UNKNOWN
 from gossamer.spec.constants import Trouble
 from gossamer.words import counted
 
@@ -91,7 +92,12 @@ def follows_reports(fleet: Fleet) -> bool:
 
 
 def judge_boards(
-    fleet: Fleet, traces: Sequence[Trace], events: Sequence[Answers], end_ms: int, sure: float
+    fleet: Fleet,
+    traces: Sequence[Trace],
+    events: Sequence[Answers],
+    end_ms: int,
+    sure: float,
+    scaling: F32 | None = None,
 ) -> list[Score]:
     """Return each board's score on its test recordings if it has such, and otherwise once the boards have learned."""
     scores = []
@@ -102,6 +108,8 @@ def judge_boards(
         score = _judge_board(fleet, trace, answers, (from_ms, end_ms), sure)
         score.scored = scored
         score.notes = (*notes, *_reasons(fleet, trace, answers, score, (from_ms, end_ms)))
+        if scaling is not None:
+            score.notes += tuple(clipping_notes(fleet, trace, scaling))
         if has_notices(fleet) and score.rounds:
             lessons_ms = [event.ms for event in answers.told] or [taught_ms]
             states = np.where(np.asarray(answers.probabilities) > 0, answers.labels, UNKNOWN).astype(np.uint8)
@@ -126,6 +134,10 @@ def explain_troubles(fleet: Fleet, troubles: int) -> tuple[str, ...]:
         Trouble.NEW_LIGHT: "no lesson had the light of some pictures, so they are unknown; teach every class in it",
         Trouble.BLOCKED: "some views were blocked or unlike every lesson, so they are unknown; teach those that count",
         Trouble.AT_REST: "the machine seems to have been off while it learned; let it run from the start of the trace",
+        Trouble.WAITING: "the machine seemed to be off, so the board waited for it to run before it learned",
+        Trouble.SATURATED: "the sensor saturated, and nothing was learned from that time; record with a wider range",
+        Trouble.STUCK: "the sensor was stuck at one value, and nothing was learned from that time; check the recording",
+        Trouble.MOVED: "the sensor turned or fell off, and nothing was learned from that time; keep it in one position",
         Trouble.RULES: "its rules failed, so it stopped learning; its log names the file and line",
     }
     return tuple(note for trouble, note in notes.items() if troubles & trouble)
@@ -187,8 +199,10 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
     if fleet.learner.learns_normal:
         truths = Truths(runs.first_ms, runs.last_ms, runs.truth, runs.truth != NOBODY)
         watches, alarms_ms = probability > 0, np.asarray(answers.reported_ms, np.int64)
-        rings = np.asarray(answers.labels) == ANOMALY
-        watched = Watched(ms[watches], distance[watches], rings[watches], alarms_ms, window_ms, step_ms, own.hold_ms)
+        states = np.asarray(answers.labels)[watches]
+        rings = np.isin(states, (ANOMALY, CHANGED))
+        is_louder = states == ANOMALY if own.watches_vibration else None
+        watched = Watched(ms[watches], distance[watches], rings, alarms_ms, window_ms, step_ms, own.hold_ms, is_louder)
         score.faults = judge_faults(watched, truths)
         score.confusion.wrong_events = list_wrong_alarms(score.faults, watched, truths)
     elif by_reports and has_events(fleet):
@@ -265,7 +279,7 @@ def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms
     elif span_ms[0] >= span_ms[1]:
         yield f"answers are not scored, as the test recordings begin after {span_ms[0] // 1000} s; run longer"
     elif score.faults is not None:
-        yield from explain_faults(score.faults)
+        yield from explain_faults(score.faults, follows=own.watches_vibration)
     elif has_events(fleet) and not score.events and _has_later_events(fleet, trace, span_ms[1]):
         yield f"no event lies in the scored time, from {span_ms[0] // 1000} to {span_ms[1] // 1000} s; run longer"
     elif not score.windows and not score.by_limit and own.front.picture:

@@ -12,6 +12,10 @@ RATE_HZ, FRAME, HOP, BANDS = 8000, 200, 80, 32  # a frame has FRAME samples and 
 POINTS: Final = 256  # of a frame's Fourier transform
 POOLED_MAX: Final = 7  # outputs of a speech model that `words` averages; also the number for a model that names none
 LEVELS_GAIN: Final = 12.0  # of `levels`: a byte holds the logarithm of any reading, in steps of 9 %
+_NARROW_HZ: Final = 6.25
+_NARROW_BANDS: Final = 16
+_WIDE_BANDS: Final = 8
+_HALF_DECIBELS: Final = 8.685889638065035  # This is 20 / ln(10).
 _LOW_HZ, _HIGH_HZ = 60, 3800
 # In decibels, from spoken digits and ESC-10: the mean level of the lowest and highest band; mean and gain of a spread
 # and of a change; the gain of a level.
@@ -26,6 +30,27 @@ def waves(window: int) -> tuple[list[float], list[float], list[float]]:
         [math.cos(turn) for turn in turns[: window // 2]],
         [-math.sin(turn) for turn in turns[: window // 2]],
     )
+
+
+def vibration_edges(window: int, rate_hz: int) -> list[int]:
+    """Return the last spectral line of each band of `vibration`.
+
+    Sixteen bands of about 6 Hz resolve the rotation and its harmonics. Eight wider ones cover any lines above them.
+    """
+    lines = window // 2
+    width = max(2, round(_NARROW_HZ * window / rate_hz))
+    if 2 * _NARROW_BANDS * width > lines:
+        return [band * lines // _NARROW_BANDS for band in range(1, _NARROW_BANDS + 1)]
+    narrow = [band * width for band in range(1, _NARROW_BANDS + 1)]
+    return narrow + [
+        round(narrow[-1] * (lines / narrow[-1]) ** (band / _WIDE_BANDS)) for band in range(1, _WIDE_BANDS + 1)
+    ]
+
+
+def vibration_scaling(channels: int, bands: int) -> list[tuple[float, float]]:
+    """Return the mean and gain of each feature of `vibration`. They turn logarithms into half decibels."""
+    decibels = (128 / _HALF_DECIBELS, _HALF_DECIBELS)
+    return [decibels] * (channels * (1 + bands)) + [(0.0, 1.0)] * channels + [decibels]
 
 
 def taper() -> list[float]:

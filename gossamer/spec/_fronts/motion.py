@@ -41,9 +41,7 @@ class Motion(FrontEnd):
         return self.channels * (1 + FRONT_BANDS + self.shape * _PARTS) + self.pose * pose
 
     def problems(self) -> Iterator[tuple[str, str]]:
-        least = 2 * FRONT_BANDS
-        if self.window < least or self.window & (self.window - 1):
-            yield "window", ", ".join(str(least << i) for i in range(6))
+        return window_problems(self.window)
 
     def tables(self) -> list[F32]:
         tables = Tables.of(self.window)
@@ -79,6 +77,13 @@ class Tables:
     def of(cls, window: int) -> Tables:
         """Compute the tables for windows of a power of two of readings."""
         return cls(*(np.array(table, np.float32) for table in waves(window)))
+
+
+def window_problems(window: int) -> Iterator[tuple[str, str]]:
+    """Yield the allowed windows, unless this one is a power of two with a spectral line for each band."""
+    least = 2 * FRONT_BANDS
+    if window < least or window & (window - 1):
+        yield "window", ", ".join(str(least << i) for i in range(6))
 
 
 def power_spectrum(windowed: F32, tables: Tables) -> F32:

@@ -19,6 +19,7 @@ from gossamer.spec.constants import DRIFT_SAMPLES_MAX
 F32 = NDArray[np.float32]
 U8 = NDArray[np.uint8]
 NORMAL, ANOMALY = 0, 1
+CHANGED: Final = 2  # With the front end `vibration`, this is the notice, and ANOMALY is the alarm "louder".
 NEAREST: Final = 3
 LESSON: Final = 6  # the fewest samples of a learning time
 _CALM_S, _AIM = 5, 0.75  # as in gs_drift.h
@@ -36,8 +37,9 @@ class Anomaly(FleetLearner):
     requests = ("normal", "forget")
 
     def problems(self) -> Iterator[tuple[str, str]]:
-        if self.keep < LESSON:
-            yield "keep", f"{LESSON} or more"
+        least = LESSON + 2 if self.classes > CHANGED else LESSON  # A quarter of the store is for followed samples.
+        if self.keep < least:
+            yield "keep", f"{least} or more"
         if self.follow_drift and self.keep > DRIFT_SAMPLES_MAX:
             yield "keep", f"{LESSON} .. {DRIFT_SAMPLES_MAX} with follow_drift"
 
@@ -46,7 +48,10 @@ class Anomaly(FleetLearner):
 
     def solve(self, features: U8, labels: U8) -> F32:
         """Return what boards report in the place of weights: zeros, then the limit and the number of samples."""
-        return np.array([*[0] * 2 * self.features, limit(features), len(features)], np.float32)
+        taught = features[labels == NORMAL]  # The others were followed.
+        layer = np.zeros(self.classes * (self.features + 1), np.float32)
+        layer[-2:] = limit(taught), len(taught)
+        return layer
 
 
 def _squares(samples: U8, features: U8) -> NDArray[np.int64]:

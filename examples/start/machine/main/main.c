@@ -1,15 +1,16 @@
-/* Learns how a machine normally vibrates, and reports when it does not. The LED is lit during an anomaly. Press the
-   button to say "this is normal, too": each press stands for a minute. */
+/* Learns how a machine normally vibrates, and reports when it does not. The LED blinks once the vibration has changed, and
+   is lit while it is louder than it was taught. Press the button to say "this is normal, too": each press stands for a
+   minute. */
 #include "controls.h"
 #include "esp_log.h"
 #include "gossamer.h"
 #include "mpu6050.h"
 
-enum { NORMAL, ANOMALY };
+enum { NORMAL, LOUDER, CHANGED };
 
 static const char *const TAG = "machine";
 
-/* Act on anomalies here. A distance above 1 is beyond what the board has learned to be normal. */
+/* Act on anomalies here. `label` is the present state, and `event` is set once when a notice or an alarm begins. */
 static void on_window(void *ctx, const gossamer_guess_t *guess)
 {
     static bool was_learning;
@@ -17,15 +18,17 @@ static void on_window(void *ctx, const gossamer_guess_t *guess)
     if (is_learning != was_learning) {
         ESP_LOGI(TAG, "%s", is_learning ? "learning what is normal" : "watching");
     }
-    if (guess->event == ANOMALY) {
-        ESP_LOGW(TAG, "anomaly, at %d%% of the limit", (int)(100 * guess->distance));
+    if (guess->event == LOUDER) {
+        ESP_LOGW(TAG, "anomaly: the machine is louder than it was taught");
+    } else if (guess->event == CHANGED) {
+        ESP_LOGW(TAG, "anomaly: the vibration has changed; press the button if that is normal");
     }
     was_learning = is_learning;
 }
 
 void app_main(void)
 {
-    static const gossamer_app_t app = {.open = mpu6050_open, .read = mpu6050_read, .on_window = on_window};
+    static const gossamer_app_t app = {.open = mpu6050_open, .read_block = mpu6050_read, .on_window = on_window};
     controls_open();
     gossamer_start(&app);
     for (;;) {

@@ -31,8 +31,9 @@ from ..gossamer_base._bundle import Bundle, backbone_to_code, check_fit, read_bu
 from ..gossamer_base._chips import warn_of_slow_chip
 from ..gossamer_base._inputs import CONF_CAMERA, CONF_RANGE
 from ..gossamer_base._sources import FIRMWARE, add_sources
-from . import _actions, _camera, _commands, _image, _plan
+from . import _actions, _camera, _commands, _image, _machine, _plan
 from ._actions import BOARD_NUMBER, CONF_BOARD, CONF_CLASS, Fleet, class_name, namespace
+from ._machine import CONF_ACCELEROMETER
 
 AUTO_LOAD = ["gossamer_base", "sensor", "text_sensor", "button", "event"]
 
@@ -139,7 +140,7 @@ def _check_options(config: ConfigType) -> ConfigType:
     if CONF_CAMERA in config and CONF_BACKBONE not in config:
         raise cv.Invalid("A camera needs a `backbone`; make one with `gossamer fleet backbone pictures -o FILE.zip`")
     _camera.check_options(config)
-    if CONF_SENSORS in config and CONF_BACKBONE in config:
+    if (CONF_SENSORS in config or CONF_ACCELEROMETER in config) and CONF_BACKBONE in config:
         raise cv.Invalid(
             "Sensors need no backbone; remove it, or run the model with `gossamer_model:`", [CONF_BACKBONE]
         )
@@ -161,10 +162,12 @@ def _check_options(config: ConfigType) -> ConfigType:
 
 CONFIG_SCHEMA = cv.All(
     check_platform,
+    _machine.add_defaults,
     _add_lesson_entities,
     cv.COMPONENT_SCHEMA.extend(
         _inputs.INPUT_SCHEMA,
         _commands.SCHEMA,
+        _machine.SCHEMA,
         {
             cv.GenerateID(): cv.declare_id(Fleet),
             cv.GenerateID(_CONF_IMAGE_ID): cv.declare_id(cg.uint32),
@@ -201,7 +204,7 @@ CONFIG_SCHEMA = cv.All(
         },
     ),
     cv.has_exactly_one_key(CONF_CLASSES, CONF_LEARN_NORMAL),
-    cv.has_exactly_one_key(CONF_SENSORS, CONF_MICROPHONE, CONF_CAMERA),
+    cv.has_exactly_one_key(CONF_SENSORS, CONF_MICROPHONE, CONF_CAMERA, CONF_ACCELEROMETER),
     _check_options,
     _add_buttons,
 )
@@ -330,6 +333,9 @@ def _final_validate(config: ConfigType) -> None:
             _warn_of_held_motion(config)
         front = _plan.sensor_front(ranges, intervals[0] if is_fast else 0)
         _hint_at_levels(config, is_fast)
+    elif CONF_ACCELEROMETER in config:
+        _machine.check_bus(config)
+        front = _plan.vibration_front()
     elif CONF_MICROPHONE in config:
         halves = _inputs.microphone_halves(config)
         try:
@@ -339,12 +345,14 @@ def _final_validate(config: ConfigType) -> None:
     else:
         assert bundle
         front = _camera_front(config, bundle)
-    classes = config.get(CONF_CLASSES, _NORMAL_CLASSES)
+    classes = config.get(CONF_CLASSES, _machine.CLASSES if CONF_ACCELEROMETER in config else _NORMAL_CLASSES)
     keep = _keep(config, len(front.mean), len(classes))
     if CONF_LEARN_NORMAL in config:  # single windows of a vibration hide small faults
         front = replace(front, mean_of=8) if front.kind == "motion" else front
         fleet = _image.Fleet(classes, front, True, keep, learn_normal_s=config[CONF_LEARN_NORMAL].total_seconds)
         fleet = replace(fleet, drift_percent=round(100 * config.get(CONF_FOLLOW_DRIFT, 0)))
+        if front.kind == "motion" and any(_unit(entry) in _MOTION_UNITS for entry in config[CONF_SENSORS]):
+            _LOGGER.info(_machine.HINT)
         if CONF_HOLD not in config:
             _LOGGER.info("Every brief anomaly raises an alarm; add `hold: 15s` to report only those that last")
     else:
@@ -406,6 +414,8 @@ def _write_fleet_folder(plan: _Plan) -> None:
 async def _input_to_code(config: ConfigType, plan: _Plan) -> cg.MockObj:
     if CONF_SENSORS in config:
         return await _inputs.sensors_to_code(config, plan.intervals_ms, plan.fleet.front.kind in ("raw", "levels"))
+    if CONF_ACCELEROMETER in config:
+        return await _machine.input_to_code(config)
     if CONF_MICROPHONE in config:
         return await _inputs.microphone_to_code(config, plan.halves)
     assert plan.bundle
@@ -425,6 +435,8 @@ def _default_last_ms(front: _image.Front) -> int:
     """Return how far back a label reaches: over the last word, the last three windows, or the present values."""
     if front.has_low_light:
         return 1500  # one picture or two, as each makes three examples
+    if front.kind == "vibration":
+        return 60_000  # With learn_normal, a label is about the time that follows.
     if front.kind == "levels":
         return 2500
     return 1500 if front.kind == "raw" else max(3000, 3000 * front.step // front.rate_hz)
@@ -462,6 +474,7 @@ async def to_code(config: ConfigType) -> None:
     cg.add(fleet.set_event(await event.new_event(config[CONF_EVENT], event_types=list(plan.fleet.classes))))
     for name in _SENSORS:
         cg.add(getattr(fleet, f"set_{name}_sensor")(await sensor.new_sensor(config[name])))
+    await _machine.entities_to_code(config, fleet)
     if CONF_LESSON in config:
         cg.add(fleet.set_lesson_text_sensor(await text_sensor.new_text_sensor(config[CONF_LESSON])))
     if CONF_UNDO in config:

@@ -142,7 +142,7 @@ class Fleet:
             fleet |= {"classes": list(self.classes), "labels": labels, "unknown_below": self.unknown_below}
         if self.nearest:
             fleet["nearest"] = True
-        if self.hold_ms:
+        if self.hold_ms or self.front.kind == "vibration":
             fleet["hold_s"] = self.hold_ms / 1000
         if self.drift_percent:
             fleet["follow_drift"] = self.drift_percent / 100

@@ -27,6 +27,9 @@ _LEVEL: Final = (0.0, 255 / _RANGE_COUNTS)  # mean and gain of a reading
 _LOG_POWER: Final = (14.0, 9.0)  # from 0, for a constant, to 28, for a wave over the whole range
 _CORRELATION: Final = (0.0, 1.0)  # from -32 to 32
 _SOUND_STEPS, _SOUND_STEP = 16, 640
+_VIBRATION_HZ: Final = 1000
+_VIBRATION_WINDOW: Final = 512
+_FOLLOWED: Final = 130  # The samples that gs_machine.h keeps in RAM.
 _SPEECH_INPUT: Final = [8, tables.BANDS]  # without its axes of size 1
 
 # The usual range of a sensor, by its unit. Scaling uses it, so it should not be far wider than the readings.
@@ -69,6 +72,14 @@ def sensor_front(ranges: Sequence[Sequence[float]], interval_ms: int) -> Front:
     if interval_ms and 1000 % interval_ms:  # the rate in whole hertz does not tell it from other intervals either
         means[1] += interval_ms / (4 * HELD_ABOVE_MS) / front.gain[1]
     return replace(front, mean=means)
+
+
+def vibration_front() -> Front:
+    """Return the front end of the starter `machine`."""
+    edges = tables.vibration_edges(_VIBRATION_WINDOW, _VIBRATION_HZ)
+    mean, gain = zip(*tables.vibration_scaling(3, len(edges)), strict=True)
+    constant = [*tables.waves(_VIBRATION_WINDOW), edges]
+    return Front("vibration", 3, _VIBRATION_HZ, _VIBRATION_WINDOW, _VIBRATION_WINDOW, mean, gain, constant, mean_of=8)
 
 
 def _marked_means(front: Front, ranges: Sequence[Sequence[float]]) -> list[float]:
@@ -157,5 +168,6 @@ def heap_bytes(front: Front, classes: int, keep: int, wordings: int = 0) -> int:
     room = 12_000 if is_sound else front.channels if front.window == 1 else 4 * front.channels * front.window
     room += 41 * constants.PICTURE_COPIES * features if front.has_low_light else 0  # the copies of those windows
     room += constants.SIGNATURE_BYTES * keep if front.options.get("check_view") else 0
+    room += _FOLLOWED * features if front.kind == "vibration" else 0
     room += wordings * (features + 1)
     return (keep + (136 if is_sound else 40)) * (features + 40) + 4 * features * (2 * classes + 5) + room + 8000

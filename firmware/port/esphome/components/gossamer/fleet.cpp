@@ -49,6 +49,12 @@ static constexpr struct {
     {GS_TROUBLE_ONE_CLASS, "All examples are of one class; teach another one"},
     {GS_TROUBLE_AT_REST, "The machine seems to have been off while the board learned, so running it will raise an "
                          "alarm; run it, and press 'Teach normal' in each of its states"},
+    {GS_TROUBLE_WAITING, "The machine seems to be off, so the board waits, and learns once it runs; if it does run, "
+                         "fix the sensor closer to the motor"},
+    {GS_TROUBLE_SATURATED, "The sensor saturates, so nothing is learned from it; fix it farther from the source"},
+    {GS_TROUBLE_STUCK, "The sensor is stuck at one value, so nothing is learned from it; check its wiring and power"},
+    {GS_TROUBLE_MOVED, "The sensor has turned or fallen off, so nothing is learned from it; put it back, or run "
+                       "gossamer.forget"},
     {GS_TROUBLE_CIPHER, "AES-GCM fails, so no examples are shared; enable CONFIG_MBEDTLS_GCM_C"},
 };
 
@@ -152,7 +158,10 @@ const char *Fleet::open()
     };
     config_.on_window = [](void *ctx, const gossamer_guess_t *guess) {
         auto *self = static_cast<Fleet *>(ctx);
-        self->report([self, guess = *guess] { self->show_guess(guess); });
+        self->report([self, guess = *guess, level = gs_esphome_level()] {
+            self->level_ = level;
+            self->show_guess(guess);
+        });
     };
     config_.on_trigger = [](void *ctx, uint8_t label) {
         auto *self = static_cast<Fleet *>(ctx);
@@ -214,6 +223,11 @@ void Fleet::on_sound(const int16_t *samples, size_t count)
     if (count > 0) {
         gs_esphome_feed(samples, count);
     }
+}
+
+void Fleet::on_readings(const int16_t *xyz, size_t count)
+{
+    gs_esphome_feed(xyz, count);
 }
 
 void Fleet::on_picture(const uint8_t *pixels)
@@ -425,8 +439,24 @@ void Fleet::show_trigger(uint8_t label)
     }
 }
 
+void Fleet::show_level(bool has_guess)
+{
+    const bool is_known = has_guess && level_.is_known;
+    std::string band = is_known ? "no change" : UNKNOWN;
+    if (is_known && level_.band_to_hz > 0) {
+        band = std::to_string(level_.band_from_hz) + " to " + std::to_string(level_.band_to_hz) + " Hz";
+    }
+    level_sensor_->publish_state(is_known ? level_.tenths_db / 10.0f : NAN);
+    if (band != band_text_sensor_->state) {
+        band_text_sensor_->publish_state(band);
+    }
+}
+
 void Fleet::show_class(uint8_t label, const gossamer_guess_t &guess)
 {
+    if (level_sensor_) {
+        show_level(guess.probability > 0);
+    }
     figures_ms_ = millis();
     confidence_sensor_->publish_state(guess.probability > 0 ? 100 * guess.probability : NAN);
     distance_sensor_->publish_state(guess.round > 0 ? guess.distance : NAN);

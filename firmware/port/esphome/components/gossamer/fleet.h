@@ -37,6 +37,8 @@ class Fleet : public Component, gossamer_base::Sink
     void enable_journal();
     SUB_TEXT_SENSOR(guess)
     SUB_TEXT_SENSOR(lesson)
+    SUB_TEXT_SENSOR(band)
+    SUB_SENSOR(level)
     SUB_SENSOR(confidence)
     SUB_SENSOR(distance)
     SUB_SENSOR(peers)
@@ -83,6 +85,7 @@ class Fleet : public Component, gossamer_base::Sink
     const char *open();
     void on_values(const float *values) override;
     void on_sound(const int16_t *samples, size_t count) override;
+    void on_readings(const int16_t *xyz, size_t count) override;
     void on_picture(const uint8_t *pixels) override;
     void on_gap() override;
     void on_resume(uint32_t period) override;
@@ -96,6 +99,7 @@ class Fleet : public Component, gossamer_base::Sink
     void show_guess(const gossamer_guess_t &guess);
     void show_trigger(uint8_t label);
     void show_class(uint8_t label, const gossamer_guess_t &guess);
+    void show_level(bool has_guess);
     void show_lesson(const gs_esphome_status_t &status);
     void show_status(const gs_esphome_status_t &status);
 
@@ -126,6 +130,7 @@ class Fleet : public Component, gossamer_base::Sink
     uint8_t announced_{GOSSAMER_UNKNOWN}; // to on_guess
     gossamer_guess_t best_{.label = GOSSAMER_UNKNOWN};
     gossamer_guess_t spotted_{}; // The best window of the last word.
+    gs_esphome_level_t level_{};
     uint32_t figures_ms_{0};
     uint32_t trouble_{0};
     uint32_t lessons_{0};

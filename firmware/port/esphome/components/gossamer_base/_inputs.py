@@ -132,7 +132,8 @@ def check_camera(config: ConfigType, bundle: Bundle) -> None:
         raise cv.Invalid(f"The camera delivers {pixel_format}; set its pixel_format to JPEG", [CONF_CAMERA])
 
 
-async def _new_input(config: ConfigType, kind: str, *arguments: Any) -> cg.MockObj:
+async def new_input(config: ConfigType, kind: str, *arguments: Any) -> cg.MockObj:
+    """Generate the block's input, of the C++ class `kind`."""
     id_ = config[CONF_INPUT_ID]
     id_.type = _namespace.class_(kind, Input)
     variable = cg.new_Pvariable(id_, *arguments)
@@ -142,7 +143,7 @@ async def _new_input(config: ConfigType, kind: str, *arguments: Any) -> cg.MockO
 
 async def sensors_to_code(config: ConfigType, intervals: list[int], is_held: bool) -> cg.MockObj:
     """Generate a `SensorInput`."""
-    variable = await _new_input(config, "SensorInput", is_held)
+    variable = await new_input(config, "SensorInput", is_held)
     for entry, interval in zip(config[CONF_SENSORS], intervals, strict=True):
         cg.add(variable.add_sensor(await cg.get_variable(entry[CONF_ID]), str(entry[CONF_ID]), interval))
     return variable
@@ -151,7 +152,7 @@ async def sensors_to_code(config: ConfigType, intervals: list[int], is_held: boo
 async def microphone_to_code(config: ConfigType, halves: bool) -> cg.MockObj:
     """Generate a `MicrophoneInput`."""
     source = await microphone.microphone_source_to_code(config[CONF_MICROPHONE])
-    return await _new_input(config, "MicrophoneInput", source, halves)
+    return await new_input(config, "MicrophoneInput", source, halves)
 
 
 async def camera_to_code(config: ConfigType, bundle: Bundle, region: Sequence[int] = ()) -> cg.MockObj:
@@ -159,7 +160,7 @@ async def camera_to_code(config: ConfigType, bundle: Bundle, region: Sequence[in
     assert bundle.picture
     cg.add_define("USE_GOSSAMER_CAMERA")
     add_sources([FIRMWARE / "fleet" / "include" / "gs_picture.h", FIRMWARE / "fleet" / "gs_interest.h"])
-    variable = await _new_input(config, "CameraInput", await cg.get_variable(config[CONF_CAMERA]), *bundle.picture)
+    variable = await new_input(config, "CameraInput", await cg.get_variable(config[CONF_CAMERA]), *bundle.picture)
     if region:
         cg.add(variable.set_region(*region))
     return variable

@@ -19,6 +19,9 @@ class Sink
     virtual void on_sound(const int16_t *samples, size_t count)
     {
     } // at 8 kHz
+    virtual void on_readings(const int16_t *xyz, size_t count)
+    {
+    } // of an accelerometer, at 1 kHz
     virtual void on_picture(const uint8_t *pixels)
     {
     }                          // rows from the top, grey or RGB

@@ -254,21 +254,28 @@ void gs_topics_send(const uint8_t *frame, size_t len)
 static void publish_status(const gs_status_t *status, uint32_t classes_crc, const char *more, bool is_retained)
 {
     char topic[TOPIC_BYTES];
-    char text[320];
+    char text[384];
+    char level[64] = "";
     const esp_mqtt_client_handle_t open = atomic_load(&client);
     if (!open) {
         return;
     }
     name_topic(topic, "state");
+    if (status->level.is_known && status->level.band_to_hz > 0) {
+        (void)snprintf(level, sizeof level, ",\"level\":%d,\"band\":[%u,%u]", (int)status->level.tenths_db,
+                       (unsigned)status->level.band_from_hz, (unsigned)status->level.band_to_hz);
+    } else if (status->level.is_known) {
+        (void)snprintf(level, sizeof level, ",\"level\":%d", (int)status->level.tenths_db);
+    }
     const int len = snprintf(text, sizeof text,
                              "{\"format\":%u,\"guess\":%d,\"accuracy\":%d,\"rounds\":%u,\"samples\":%u,\"trouble\":%u,"
                              "\"distance\":%u,\"event\":%d,\"events\":%u,\"learning_s\":%u,\"classes\":%u,"
-                             "\"lesson\":%u,\"taught\":%u,\"resembles\":%u%s}",
+                             "\"lesson\":%u,\"taught\":%u,\"resembles\":%u%s%s}",
                              GS_FLEET_VERSION, (int)status->guess, (int)status->percent, (unsigned)status->rounds,
                              (unsigned)status->samples, (unsigned)status->trouble, (unsigned)status->distance,
                              (int)status->event, (unsigned)status->events, (unsigned)status->learning_s,
                              (unsigned)classes_crc, (unsigned)status->lesson.outcome, (unsigned)status->lesson.label,
-                             (unsigned)status->lesson.other, more);
+                             (unsigned)status->lesson.other, level, more);
     (void)esp_mqtt_client_publish(open, topic, text, len, 0, is_retained);
 }
 

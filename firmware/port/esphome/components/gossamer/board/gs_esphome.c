@@ -176,3 +176,9 @@ gs_esphome_status_t gs_esphome_status(void)
     }
     return status;
 }
+
+gs_esphome_level_t gs_esphome_level(void)
+{
+    const gs_level_t *level = &fleet.show.level;
+    return (gs_esphome_level_t){level->is_known != 0, level->tenths_db, level->band_from_hz, level->band_to_hz};
+}

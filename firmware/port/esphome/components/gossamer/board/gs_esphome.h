@@ -37,6 +37,14 @@ typedef struct {
     uint32_t lessons;
 } gs_esphome_status_t;
 
+/* How a machine vibrates; the words of gs_level_t. */
+typedef struct {
+    bool is_known;
+    int32_t tenths_db;
+    uint32_t band_from_hz;
+    uint32_t band_to_hz;
+} gs_esphome_level_t;
+
 /* Start the board where it stopped. Returns NULL, or why it cannot run and what to do. */
 const char *gs_esphome_open(const gs_esphome_config_t *config);
 
@@ -63,6 +71,9 @@ void gs_esphome_greet(void);
 bool gs_esphome_work(void);
 
 gs_esphome_status_t gs_esphome_status(void);
+
+/* Return the level of the newest window. */
+gs_esphome_level_t gs_esphome_level(void);
 
 #ifdef __cplusplus
 }
