@@ -12,6 +12,7 @@ from typing import Final
 
 import numpy as np
 
+from gossamer.codegen._formats.channels import unmarked
 from gossamer.codegen._inspection import host
 from gossamer.codegen._inspection.accuracy import is_packed
 from gossamer.codegen._quantization._calibration import Calibrated, Wanted
@@ -20,6 +21,7 @@ from gossamer.codegen._quantization._samples import Samples
 from gossamer.codegen._quantization._simulator import Simulator, run_compiled
 from gossamer.codegen._quantization._states import judged_outputs, with_feedback
 from gossamer.codegen._quantization._tasks.boxes import Boxes
+from gossamer.codegen._quantization._tasks.decisions import Decisions
 from gossamer.codegen._quantization._tasks.finding import Tasks, find_tasks
 from gossamer.codegen._quantization._tasks.task import ENOUGH, Answers, Task
 from gossamer.codegen.ir import Graph
@@ -73,14 +75,15 @@ def compare(
         tasks = calibrated.tasks
     fidelity = reference.compare(answers.found)
 
-    losses = [task.loss(answers, count) for task in tasks.found]
-    checks = [task.loss(every, counted(len(rows), "sample") + packing) for task in tasks.found]
+    places = [_place(task, exact) if len(tasks.found) > 1 else "" for task in tasks.found]
+    every_count = counted(len(rows), "sample") + packing
+    losses = [task.loss(answers, count + place) for task, place in zip(tasks.found, places, strict=True)]
+    checks = [task.loss(every, every_count + place) for task, place in zip(tasks.found, places, strict=True)]
     intact = {n for task, check in zip(tasks.found, checks, strict=True) if check.is_harmless for n in task.outputs}
     symptoms = [loss.symptom for loss in (*losses, *checks)]
-    lines = [loss.text for loss in losses]
-    if not lines:
-        hint = " (add the true answers as y to judge the task)" if samples.labels is None and not wanted.is_cut else ""
-        lines = [_differences(answers, min(judged_outputs(exact, samples.states)), count) + hint]
+    lines = [loss.text for loss in losses] or [_differences(answers, min(judged_outputs(exact, samples.states)), count)]
+    if samples.labels is None and not wanted.is_cut and (not losses or isinstance(tasks.found[0], Decisions)):
+        lines[0] += " (add the true answers as y for the accuracy)"
     return Comparison(
         model=model,
         answers=answers,
@@ -92,6 +95,10 @@ def compare(
         symptom=next(filter(None, symptoms), None) or _low_ratio(fidelity, intact, wanted),
         is_close=len(rows) < ENOUGH or all(task.noise(every) <= _CLOSE for task in tasks.found),
     )
+
+
+def _place(task: Task, graph: Graph) -> str:
+    return f" in the output {unmarked(graph.outputs[task.outputs[0]].name)}"
 
 
 def _low_ratio(fidelity: Fidelity, intact: Collection[int], wanted: Wanted) -> str | None:

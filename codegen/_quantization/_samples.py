@@ -29,6 +29,7 @@ _HELD_OUT_MOST: Final = 500
 _PROBE_ELEMENTS: Final = 1 << 20  # of the inputs of all samples on which variants are tried
 _PROBE_LEAST: Final = 12
 _PROBE_MOST: Final = 128
+_CHECKING_LEAST: Final = 100
 
 
 @dataclass(frozen=True, eq=False)
@@ -71,7 +72,7 @@ class Samples:
     def checking(self) -> Array:
         """Return as many calibrating rows as are cheap to run, for losses that the held-out ones cannot prove."""
         elements = sum(values[0].size for values in self.inputs)
-        return evenly(self.calibrating, max(_PROBE_LEAST, _PROBE_ELEMENTS // elements))
+        return evenly(self.calibrating, max(_CHECKING_LEAST, _PROBE_ELEMENTS // elements))
 
     def name(self, number: int) -> str:
         """Return the name of an input's array."""

@@ -142,6 +142,18 @@ def test_which_linear_outputs_are_taken_for_logits(count, kinds):
     assert list(map(type, tasks.found)) == kinds
 
 
+def test_labels_belong_to_the_output_that_follows_them():
+    """A face detector returns a box before the probabilities of its two classes."""
+    net = Net([1, 16])
+    box = dense(net, 4, 16).last
+    net.node("MatMul", "x", np.eye(16, 2, dtype=np.float32))
+    graph = compile_graph(converted(net.model(box, net.then("Softmax").last))).graph
+    x = normal(100, 1, 16)
+    samples = Samples.of([x], x[:, 0, :2].argmax(1))
+    (task,) = find_tasks(graph, samples, Simulator(graph).run(samples.take(samples.probing))).found
+    assert task.outputs == (1,) and task.labels is not None
+
+
 @pytest.mark.parametrize(("shift", "factor", "agreement"), [(0, 1, 1), (10, 1, 0.6), (0, 0.75, 0.75)])
 def test_boxes_agree_by_their_overlap_and_their_scores(shift, factor, agreement):
     """Each picture has one box of 40 x 40 among 400 places. Moved by 10, it overlaps by 30 of 50."""

@@ -50,6 +50,7 @@ class Decisions:
     probabilities: Callable[[Array], Array]
     labels: Array | None = None
     is_multilabel: bool = False
+    is_guess: bool = False  # The output may be something other than the scores of classes.
 
     @property
     def outputs(self) -> tuple[int, ...]:
@@ -74,7 +75,7 @@ class Decisions:
 
         changes = f"{changed.mean():.1%} of the decisions change"
         if truth is None:
-            text = f"{changes} over {count} (add the true answers as y for the accuracy)"
+            text = f"{changes} over {count}"
         else:
             was_right = (before == truth).mean(1)
             is_right = (after == truth).mean(1)
@@ -95,7 +96,7 @@ class Decisions:
                 symptoms.append(_described(worst, has_labels=truth is not None))
 
         members = np.bincount(exact.argmax(-1).ravel(), minlength=exact.shape[-1])
-        is_shown = truth is not None and len(changed) >= ENOUGH and members.min() >= _MEMBERS_LEAST
+        is_shown = not self.is_guess and len(changed) >= ENOUGH and members.min() >= _MEMBERS_LEAST
         is_harmless = is_shown and exact.shape[1] == 1 and changed.mean() <= _CHANGED_HARMLESS
         symptom = f"{', and '.join(symptoms)}, over {count}" if symptoms else None
         return TaskLoss(text, symptom, bool(is_harmless), figures)

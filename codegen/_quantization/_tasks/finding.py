@@ -17,7 +17,7 @@ from gossamer.codegen._quantization._simulator import Batch
 from gossamer.codegen._quantization._states import judged_outputs
 from gossamer.codegen._quantization._tasks.boxes import find_boxes
 from gossamer.codegen._quantization._tasks.decisions import Decisions
-from gossamer.codegen._quantization._tasks.task import Task, finite, sigmoid, softmax
+from gossamer.codegen._quantization._tasks.task import Answers, Task, finite, sigmoid, softmax
 from gossamer.codegen._quantization._tasks.values import Values
 from gossamer.codegen.ir import Activation, Array, Graph, ModelError, shape_text
 
@@ -43,8 +43,8 @@ class Tasks:
 def find_tasks(graph: Graph, samples: Samples, typical: Batch) -> Tasks:
     """Find the tasks of a folded float32 graph, whose outputs for `samples.probing` are `typical`.
 
-    The labels belong to the first output that they fit, and to a state only if they fit no other. Raises ModelError
-    if they fit none.
+    The labels belong to the output that follows them best, and to a state only if they fit no other. Raises
+    ModelError if they fit none.
     """
     results = sorted(judged_outputs(graph, samples.states))
     outputs = [_Output(graph, number, samples, values) for number, values in enumerate(typical)]
@@ -56,18 +56,28 @@ def find_tasks(graph: Graph, samples: Samples, typical: Batch) -> Tasks:
         if samples.labels.dtype.kind not in "biuf":
             what = f"y holds {samples.labels.dtype}, not numbers"
             raise ModelError(what, samples.file, "give each sample's class as its number, counted from 0")
-        for output in sorted(outputs, key=lambda output: output.number not in results):
-            if labelled := output.labelled(samples.labels):
-                found += labelled.found
-                doubts += labelled.doubts
-                break
-        else:
+        fitting = {output.number: one for output in outputs if (one := output.labelled(samples.labels))}
+        if not fitting:
             raise _misfit(outputs[results[0]], samples.labels, is_detector=boxes is not None)
+        best = max(fitting, key=lambda number: (number in results, _skill(fitting[number], typical, samples)))
+        found += fitting[best].found
+        doubts += fitting[best].doubts
     if boxes is not None:
         found.append(boxes)
     taken = {number for task in found for number in task.outputs}
-    guessed = (outputs[number].unlabelled() for number in results if number not in taken)
+    # Beside probabilities, a linear output holds positions or other values.
+    may_be_logits = not any(outputs[number].kind in ("SOFTMAX", "LOG_SOFTMAX", "LOGISTIC") for number in results)
+    guessed = (outputs[number].unlabelled(may_be_logits=may_be_logits) for number in results if number not in taken)
     return Tasks((*found, *filter(None, guessed)), tuple(doubts))
+
+
+def _skill(labelled: Tasks, typical: Batch, samples: Samples) -> tuple[bool, float]:
+    """Rate how well the float32 model follows the labels in one of their readings. Higher is better."""
+    if not labelled.found:
+        return False, -np.inf
+    figures = labelled.found[0].loss(Answers(typical, typical, samples.probing), "").figures
+    skill = float(figures["accuracy"]) if "accuracy" in figures else -float(figures["error"])
+    return not labelled.doubts, skill
 
 
 def _misfit(output: _Output, labels: Array, *, is_detector: bool) -> ModelError:
@@ -126,7 +136,7 @@ class _Output:
             return self._with_classes(self._presence(labels), labels, 2)
         return self._regression(labels)
 
-    def unlabelled(self) -> Task | None:
+    def unlabelled(self, *, may_be_logits: bool) -> Task | None:
         """Return the task that the output seems to have."""
         if self.kind in ("SOFTMAX", "LOG_SOFTMAX"):
             return self._choice(len(self.lengths) - 1) if self.maker and self._is_along_last_axis() else None
@@ -135,9 +145,10 @@ class _Output:
         if rebuilt := self._reconstruction():
             return rebuilt
         if self.kind == "LOGISTIC":
-            return self._presence(None)
-        if self._seems_logits():
-            return self._choice(0, temperature=max(1, self._deviation() / _LOGITS_DEVIATION_MOST))
+            return replace(self._presence(None), is_guess=True)
+        if may_be_logits and self._seems_logits():
+            temperature = max(1, self._deviation() / _LOGITS_DEVIATION_MOST)
+            return replace(self._choice(0, temperature), is_guess=True)
         return None
 
     def _deviation(self) -> float:
