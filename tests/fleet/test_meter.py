@@ -401,11 +401,20 @@ def run_minutes(folder: Path, *parts: tuple[int, float]) -> list[int]:
         (drying(10), [105]),
         ([*drying(10), (0, 60), *drying(1)], [105, 105]),
         ([*drying(5), (0, 2), *drying(5)], [105, 105]),
+        ([(2400, 100), *[(2, 9.5), (150, 0.5)] * 3], [100]),
         ([(2000, 10), (90, 40), (450, 5), *[(2, 3.2), (60, 0.3)] * 4], [69]),
         ([(2000, 20), *[(5, 0.7), (150, 0.3)] * 30, (450, 5)], [55]),
         ([(2000, 30), *[(2, 4.5), (45, 0.5)] * 3], [45]),
     ],
-    ids=["dryer", "door opened early", "next load", "washer that tumbles", "gentle wash", "dishwasher that drains"],
+    ids=[
+        "dryer",
+        "door opened early",
+        "next load",
+        "rare tumbles",
+        "washer that tumbles",
+        "gentle wash",
+        "dishwasher that drains",
+    ],
 )
 def test_only_a_dryers_run_ends_before_its_tumbling(
     parts: list[tuple[int, float]], minutes: list[int], tmp_path: Path

@@ -27,10 +27,11 @@ _DRYING_S: Final = 15 * 60  # Drying is steady for at least so long.
 _HEAT_MIN: Final = 200  # Even a heat pump draws more for much of its last half hour, and a rinse does not.
 _MOTOR_MAX: Final = 600  # Tumbling needs no heater.
 _TUMBLES_MIN: Final = 4  # A dishwasher runs its drain pump fewer times.
+_PUMP_MAX: Final = 80  # One tumble less is enough if they are evenly spaced, and draw more than such a pump.
 _TUMBLING_S: Final = 6 * 60  # A washing machine loosens its load for up to five minutes.
 _TUMBLING_SHARE: Final = 0.45  # The drum turns for at most this share of that time.
 _TUMBLING_MAX: Final = 160  # The greatest mean power of two minutes; a gentle wash has more when it spins.
-_ALIKE: Final = 1.25  # Two turns of the drum differ in their power by at most this factor.
+_ALIKE: Final = 1.25  # Two turns of the drum differ in their power, or their intervals, by at most this factor.
 
 
 def power_of(trace: Trace) -> Power:
@@ -117,8 +118,17 @@ def _is_motor(power: Power, span: Span) -> bool:
     return bool(level <= _MOTOR_MAX and (not len(steady) or np.median(steady) <= _ALIKE * level))
 
 
+def _has_tumbles(power: Power, span: Span) -> bool:
+    bursts = _bursts(power, span)
+    if len(bursts) != _TUMBLES_MIN - 1:
+        return len(bursts) >= _TUMBLES_MIN
+    intervals_s = np.diff([first for first, _ in bursts])
+    is_drum = all(np.median(power[first : last + 1]) > _PUMP_MAX for first, last in bursts)
+    return is_drum and bool(intervals_s.max() <= _ALIKE * intervals_s.min())
+
+
 def _is_tumbling(power: Power, span: Span) -> bool:
-    if span[1] - span[0] < _TUMBLING_S or len(_bursts(power, span)) < _TUMBLES_MIN:
+    if span[1] - span[0] < _TUMBLING_S or not _has_tumbles(power, span):
         return False
     readings = power[span[0] : span[1] + 1]
     is_quiet = np.mean(readings > RUNNING) <= _TUMBLING_SHARE and _means(readings, 120).max() <= _TUMBLING_MAX
