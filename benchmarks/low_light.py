@@ -9,8 +9,9 @@ other pictures per class.
 
 The parts are `electronic-components-png.zip` of ShawnHymel/computer-vision-with-embedded-machine-learning. The objects
 are numbers 19, 28, 31, 33, 35, 37 and 46 to 49 of COIL-100, at 0 to 90 degrees; seven others helped to choose the
-filters. The hands are `hands/group1.zip` of senses.py, from the Sign Language Digits Dataset. The dark pictures are the
-frames of li-darren/GarageDoorRecognizer with a mean below 10 of 255.
+filters. The objects were measured without `check_view`. The hands are `hands/group1.zip` of senses.py, from the Sign
+Language Digits Dataset. The dark pictures are the frames of li-darren/GarageDoorRecognizer with a mean below 10
+of 255.
 """
 
 from __future__ import annotations

@@ -13,6 +13,7 @@ from PIL import Image
 
 from gossamer.cli import main
 from gossamer.errors import GossamerError
+from gossamer.experiment import load_fleet
 from gossamer.fleet import board_sizes, cautions
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.pictures import read_picture, read_picture_trace
@@ -122,6 +123,14 @@ def test_a_board_refuses_them_too(tail, tmp_path):
     body = image[IMAGE_HEADER_BYTES:].replace(struct.pack("<5f", 0, 100, 200, 300, 450), struct.pack("<5f", *tail))
     changed = image[: IMAGE_HEADER_BYTES - 4] + struct.pack("<I", zlib.crc32(body)) + body
     assert board_sizes(image)[0] > 0 and board_sizes(changed)[0] == 0
+
+
+def test_the_starter_has_room_for_a_pretrained_backbone(tmp_path):
+    (tmp_path / "eye.tflite").write_bytes(dense((1, 24, 24, 3), outputs=512))
+    (tmp_path / "traces").mkdir()
+    text = (Path(__file__).parents[2] / "examples/start/camera/camera.toml").read_text()
+    (tmp_path / "camera.toml").write_text(text.replace("edges.tflite", "eye.tflite"))
+    assert load_fleet(tmp_path / "camera.toml").own.front.features == 512 + 34
 
 
 def yard(door, seed=0):
