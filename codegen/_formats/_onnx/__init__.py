@@ -1,4 +1,8 @@
-"""Read ONNX files of float32, or quantized to eight bits. docs/models/onnx.md walks through the stages."""
+"""Read ONNX files of float32, or quantized to eight bits.
+
+`convert.py` loads the file, folds shapes and constants, builds a float32 graph, fuses constant factors into layers,
+makes the quantized parts int8, and moves what is computed for each frame of an STFT into its loop.
+"""
 
 from __future__ import annotations
 
