@@ -46,7 +46,7 @@ REFUSALS = {
     "refused_top_k": f"(TOPK_V2) Identity: {_UNSUPPORTED}",
     "refused_dynamic_range": "this is a hybrid model; convert it with a representative_dataset, or let --quantize",
     "refused_open_rows": "the input x has a dynamic dimension other than the batch: 1x?x3",
-    "refused_while": f"{_UNSUPPORTED}: only the loops that Gossamer writes",
+    "refused_while": "(WHILE) Identity: this loop is not supported",
 }
 UNRUN_KINDS = {"TILE"}  # that tflite-micro does not know
 # Of these LiteRT has newer versions, other roundings or other padding than tflite-micro.
