@@ -139,11 +139,14 @@ static void check_requests(const gs_settings_t *settings)
     request("undo", false);
     CHECK(undone == 1);
 
-    gs_topics_show(&(gs_status_t){255, -1, UINT32_MAX, 18, 0, 412, 1, 7, 0, {GS_LESSON_CLOSE, 2, 1, 9}}, UINT32_MAX);
+    gs_topics_show(&(gs_status_t){255, -1, UINT32_MAX, 18, 0, 412, 1, 7, 0, {GS_LESSON_CLOSE, 2, 1, 9}, {0}},
+                   UINT32_MAX);
     CHECK(strcmp(strchr(broker.last, ','),
                  ",\"guess\":255,\"accuracy\":-1,\"rounds\":4294967295,\"samples\":18,\"trouble\":0,"
                  "\"distance\":412,\"event\":1,\"events\":7,\"learning_s\":0,\"classes\":4294967295,"
                  "\"lesson\":5,\"taught\":2,\"resembles\":1}") == 0);
+    gs_topics_show(&(gs_status_t){.level = {1, -35, 26, 32}}, 0);
+    CHECK(strstr(broker.last, "\"resembles\":0,\"level\":-35,\"band\":[26,32]}") != NULL);
 }
 
 int main(void)
