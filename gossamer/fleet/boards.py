@@ -133,7 +133,7 @@ class Board:
         data = self.process.stdout.read(length)
         if kind == b"E":
             raise RunError(data.decode("utf-8", "replace"), where)
-        if kind == b"C":
+        if kind == b"C" and not self.is_double:  # An emulated double reports its costs under this kind.
             raise crash_error(data, self.process.wait(), Path(cast("list[str]", self.process.args)[0]), where)
         if kind == b"Q":
             self.on_slow()
