@@ -78,7 +78,9 @@ def run_board(fleet: Fleet, trace: Trace) -> Faults:
         for event in air.run(end_ms):
             answers.append(event)
     (score,) = judge_boards(fleet, [trace], [answers], end_ms, 0.5)
-    return score.faults or Faults()
+    if score.faults is None:
+        raise SystemExit(f"{trace.name}: {'; '.join(score.notes)}")
+    return score.faults
 
 
 def describe(results: Sequence[Faults]) -> str:

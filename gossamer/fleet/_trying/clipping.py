@@ -27,7 +27,7 @@ def clipping_notes(fleet: Fleet, trace: Trace, scaling: F32) -> Iterator[str]:
     total = 0
     for windows in trace.window_batches(front.rate_hz, front.window, front.step):
         features = to_bytes(front_features(front, windows[:wanted]), *scaling)
-        clipped += np.count_nonzero((features == 0) | (features == 255))
+        clipped += int(np.count_nonzero((features == 0) | (features == 255)))
         total += features.size
         wanted -= len(features)
         if wanted == 0:
