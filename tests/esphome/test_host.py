@@ -321,6 +321,6 @@ def test_an_accelerometer_reports_a_louder_machine_with_its_level_and_band(folde
     board.wait(
         lambda: board.states["Level"] == pytest.approx(20, abs=1) and board.states["Changed band"] != "no change"
     )
-    assert board.states["Changed band"] == "26 to 32 Hz"
+    assert board.states["Changed band"] == "24 to 30 Hz", "the spectral lines 13 to 15, of 1.95 Hz each"
     board.press("Teach normal")
     board.wait_for("Guess", "normal")

@@ -12,7 +12,7 @@ namespace esphome::shaken {
 // The registers are those of InvenSense's register map. The sensor delivers three readings per millisecond, to save time.
 class Shaken : public i2c::I2CBus {
   public:
-    float amplitude{100}; // of a tone in the band from 26 to 32 Hz
+    float amplitude{100}; // of a tone in the band from 24 to 30 Hz
 
     i2c::ErrorCode write_readv(uint8_t address, const uint8_t *written, size_t write_count, uint8_t *read,
                                size_t read_count) override
