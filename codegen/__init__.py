@@ -20,7 +20,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._formats.read import parse_model, read_model
     from gossamer.codegen._formats.write import write as write_tflite
     from gossamer.codegen._formats.write import write_marked
-    from gossamer.codegen._inspection import host, onnx_runtime, oracle, source
+    from gossamer.codegen._inspection import host, oracle, source
     from gossamer.codegen._inspection._judge_limits import clear_unwritten, undefined_results
     from gossamer.codegen._inspection._original import compare_with_original
     from gossamer.codegen._inspection.accuracy import compare_bits, read_samples
