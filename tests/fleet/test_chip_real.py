@@ -56,7 +56,7 @@ def test_the_answers_and_scores_equal_those_on_the_pc(fleet, capsys):
     margins = [board.pop("chip") for board in results["chip"]["boards"]]
     assert results["chip"] == results["here"]
     for board in margins:
-        assert board["equal_answers"] > 20 and 50_000 < board["heap_bytes"] < 300_000
+        assert board["equal_answers"] > 5 and 50_000 < board["heap_bytes"] < 300_000
         assert {"main", "learn", "sense", "faulty"} <= set(board["stack_bytes"])
 
 

@@ -10,7 +10,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from gossamer.errors import RunError
+from gossamer._system import IS_WINDOWS
+from gossamer.errors import RunError, need_linux
 from gossamer.experiment import Fleet
 from gossamer.files import write_together
 from gossamer.fleet._building.project import LINK, link_project, linked_folder
@@ -55,6 +56,8 @@ class ChipProgram:
 
 def find_chip_tools() -> tuple[Idf, Path]:
     """Return the owner's ESP-IDF and Espressif's QEMU. Raises RunError with the command that installs one."""
+    if IS_WINDOWS:  # There, QEMU's standard streams would change the line endings in binary messages.
+        need_linux("--on chip", RunError)
     idf = find_idf(may_use_docker=False)
     return idf, find_qemu(idf)
 
