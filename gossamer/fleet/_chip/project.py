@@ -128,7 +128,8 @@ def _renew_settings(variant: Variant) -> None:
     """Delete the build's configuration if what it was derived from has changed; ESP-IDF would keep it."""
     sources = [*variant.project.glob("sdkconfig*"), *variant.out.glob("*sdkconfig*"), *variant.out.glob("*.csv")]
     sources += _PORT.glob("**/sdkconfig.*")
-    digest = hashlib.sha256(b"\0".join(path.read_bytes() for path in sorted(sources))).hexdigest().encode()
+    contents = [path.read_bytes() for path in sorted(map(Path.resolve, sources))]
+    digest = hashlib.sha256(b"\0".join(contents)).hexdigest().encode()
     record = variant.configured.with_suffix(".sources")
     if not record.is_file() or record.read_bytes() != digest:
         variant.configured.unlink(missing_ok=True)
