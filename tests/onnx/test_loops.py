@@ -13,8 +13,9 @@ import onnx
 import pytest
 
 import gossamer as gs
-from gossamer.codegen import Quantizing, onnx_runtime, parse_model, quantize_on, write_tflite
+from gossamer.codegen import Quantizing, parse_model, quantize_on, write_tflite
 from gossamer.codegen._formats import _scans, write
+from gossamer.codegen._inspection import onnx_runtime
 from gossamer.codegen._quantization._simulator import Simulator
 from gossamer.codegen.ir import Graph, ModelError
 from gossamer.codegen.program import compile_graph

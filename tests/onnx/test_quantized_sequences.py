@@ -13,13 +13,13 @@ from gossamer.codegen import (
     Precision,
     Quantizing,
     Verdict,
-    onnx_runtime,
     oracle,
     parse_model,
     quantize_on,
     source,
     write_tflite,
 )
+from gossamer.codegen._inspection import onnx_runtime
 from gossamer.codegen._inspection.accuracy import quantize
 from gossamer.codegen._quantization._long_runs import _Repeated, _skip_ahead
 from gossamer.codegen._quantization._masks import limit_masks
