@@ -84,14 +84,16 @@ def compare(
     lines = [loss.text for loss in losses] or [_differences(answers, min(judged_outputs(exact, samples.states)), count)]
     if samples.labels is None and not wanted.is_cut and (not losses or isinstance(tasks.found[0], Decisions)):
         lines[0] += " (add the true answers as y for the accuracy)"
+    doubts = tasks.doubts or tuple(f"{samples.file}: {check.doubt}" for check in checks if check.doubt)
+    gaps = [] if doubts else [check.gap for check in checks if check.gap]
     return Comparison(
         model=model,
         answers=answers,
         reference=reference,
         fidelity=fidelity,
-        lines=(*lines, *_too_few(tasks.found, samples)),
+        lines=(*lines, *(_too_few(tasks.found, samples) or gaps)),
         figures=tuple(loss.figures for loss in losses),
-        doubts=tasks.doubts,
+        doubts=doubts,
         symptom=next(filter(None, symptoms), None) or _low_ratio(fidelity, intact, wanted),
         is_close=len(rows) < ENOUGH or all(task.noise(every) <= _CLOSE for task in tasks.found),
     )

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import numpy as np
 import onnx
+import onnxruntime
 import pytest
 
 import gossamer as gs
@@ -57,6 +58,43 @@ def test_decisions_are_compared_without_labels():
     before = np.arange(400) % 4
     assert mentions(decided(before, np.append(before[:100] ^ 1, before[100:])).symptom, "25.0%")
     assert decided(before, np.append(before[:20] ^ 1, before[20:])).symptom is None
+
+
+def test_a_model_that_only_guesses_casts_doubt_on_the_samples():
+    truth = np.repeat([0, 1, 2, 3], [180, 180, 30, 10])
+    constant = np.zeros(400, int)
+    assert mentions(decided(constant, constant, truth).doubt, "45%", "as in training")
+    weak = np.where(np.arange(400) % 3, (truth + 1) % 4, truth)
+    assert decided(weak, weak, truth).doubt is None
+    two_events = np.repeat([0, 1], [398, 2])
+    assert decided(constant, constant, two_events).doubt is None
+
+
+def test_classes_without_a_sample_are_named():
+    two, four = np.arange(400) % 2, np.arange(400) % 4
+    assert mentions(decided(two, two).gap, "classes 2, 3")
+    assert mentions(decided(four, four, np.minimum(four, 2)).gap, "class 3")
+    assert decided(two, two, four).gap is None
+
+
+def classified(x):
+    session = onnxruntime.InferenceSession(sound().model().SerializeToString())
+    return np.array([session.run(None, {"x": one[None]})[0].argmax() for one in x])
+
+
+@pytest.mark.long
+def test_the_report_names_unscaled_samples_and_missing_classes(tmp_path):
+    x = normal(400, 16)
+    y = classified(x)
+    _, verdict = quantized(sound().model(), tmp_path, x=x * 100 + 1000, y=y)
+    assert mentions(verdict.warnings, "data.npz", "guessing")
+    _, verdict = quantized(sound().model(), tmp_path, x=x[y != 2], y=y[y != 2])
+    assert mentions(verdict.lines, "no sample shows class 2") and not verdict.warnings
+
+
+def test_a_guessed_task_is_reported_as_a_guess():
+    scores = np.eye(2)[:, None]
+    assert Decisions(0, np.asarray, is_guess=True).loss(answers(scores, scores), "samples").text.startswith("if ")
 
 
 def test_the_worst_channel_of_a_regression_counts():
@@ -192,7 +230,8 @@ def test_labels_in_another_unit_cannot_judge(tmp_path):
 @pytest.mark.parametrize("count", [40, 120])
 def test_the_report_says_when_samples_are_too_few(count, tmp_path: Path, capsys):
     onnx.save(sound().model(), tmp_path / "net.onnx")
-    np.savez(tmp_path / "data.npz", x=normal(count, 16), y=np.arange(count) % 4)
+    labels = classified(normal(count, 16))
+    np.savez(tmp_path / "data.npz", x=normal(count, 16), y=labels)
     command = ["codegen", str(tmp_path / "net.onnx"), "--quantize", str(tmp_path / "data.npz"), "-o", str(tmp_path)]
     assert main(command) == 0
     printed = capsys.readouterr()

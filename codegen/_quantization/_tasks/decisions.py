@@ -25,6 +25,10 @@ _CHANGED_HARMLESS: Final = 0.01
 _MEMBERS_LEAST: Final = 10  # Of each class, to show that no class is harmed.
 # Errors in the logits cost about 0.6 times the squared distance of the probabilities in accuracy.
 _DISTANCE_GOAL: Final = 0.01
+# Skill is the mean recall of the classes, scaled so that guessing gives 0 and a perfect model 1.
+_SKILL_NONE: Final = 0.1
+_SKILL_USEFUL: Final = 0.5
+_NAMED_MOST: Final = 5  # Classes in one message.
 _ABSENT: Final = -1  # The decision against a label, where several labels may hold at once.
 
 
@@ -75,7 +79,7 @@ class Decisions:
 
         changes = f"{changed.mean():.1%} of the decisions change"
         if truth is None:
-            text = f"{changes} over {count}"
+            text = f"{'if the output scores classes, ' if self.is_guess else ''}{changes} over {count}"
         else:
             was_right = (before == truth).mean(1)
             is_right = (after == truth).mean(1)
@@ -99,13 +103,43 @@ class Decisions:
         is_shown = not self.is_guess and len(changed) >= ENOUGH and members.min() >= _MEMBERS_LEAST
         is_harmless = is_shown and exact.shape[1] == 1 and changed.mean() <= _CHANGED_HARMLESS
         symptom = f"{', and '.join(symptoms)}, over {count}" if symptoms else None
-        return TaskLoss(text, symptom, bool(is_harmless), figures)
+        doubt = gap = None
+        if exact.shape[1] == 1 and not self.is_guess:
+            doubt = None if truth is None else _guessing(before[:, 0], truth[:, 0])
+            gap = _missing(before if self.labels is None else self.labels, exact.shape[-1])
+        return TaskLoss(text, symptom, bool(is_harmless), figures, doubt, gap)
 
     def _both(self, answers: Answers) -> list[Array]:
         return [self.probabilities(finite(batch[self.output])) for batch in (answers.exact, answers.found)]
 
     def _classes(self, chosen: Array) -> Array:
         return np.where(chosen, np.arange(chosen.shape[1]), _ABSENT) if self.is_multilabel else chosen
+
+
+def _guessing(chosen: Array, truth: Array) -> str | None:
+    """Say that the float32 model does not follow the labels, if they are enough to show that."""
+    classes, members = np.unique(truth, return_counts=True)
+    if len(classes) < 2:
+        return None
+    recalls = sum(float((chosen[truth == number] == number).mean()) for number in classes)
+    skill = (recalls - 1) / (len(classes) - 1)
+    deviation = np.sqrt((0.25 / members).sum()) / (len(classes) - 1)
+    if skill > _SKILL_NONE or skill + DEVIATIONS * deviation > _SKILL_USEFUL:
+        return None
+    return (
+        f"the float32 model is right for {(chosen == truth).mean():.0%} of the samples, hardly better than guessing, "
+        "so they may set wrong ranges; prepare x as in training, and number y in the order of the output"
+    )
+
+
+def _missing(seen: Array, classes: int) -> str | None:
+    """Name the classes of which there is no sample."""
+    missing = np.setdiff1d(np.arange(classes), seen)
+    if not missing.size:
+        return None
+    named = f"{'class' if len(missing) == 1 else 'the classes'} {', '.join(map(str, missing))}"
+    which = named if len(missing) <= _NAMED_MOST else f"{len(missing):,} of the {classes:,} classes"
+    return f"no sample shows {which}, so a loss there would go unnoticed; give samples of every class"
 
 
 def _class_losses(before: Array, after: Array, truth: Array | None) -> Iterator[_ClassLoss]:

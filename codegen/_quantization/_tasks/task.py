@@ -31,6 +31,8 @@ class TaskLoss:
     symptom: str | None = None  # A loss that is large and is not chance.
     is_harmless: bool = False  # The samples show that the task is intact, however low the signal-to-noise ratio is.
     figures: Mapping[str, str | float] = field(default_factory=dict)  # For JSON.
+    doubt: str | None = None  # Why the samples seem unlike those of the training.
+    gap: str | None = None  # What the samples cannot show.
 
 
 class Task(Protocol):
