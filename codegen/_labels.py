@@ -39,6 +39,7 @@ class Classes:
     threshold: float | None = None  # It is set if a single score decides between two classes.
     picture: tuple[int, int] | None = None  # The width and height of a detector's input.
     has_cells: bool = False  # The detector is FOMO.
+    are_values: bool = False  # The labels name the results of a regression, of which none is the best.
 
 
 def detected_classes(graph: Graph, values: str, boxes: str, where: str) -> Classes:
@@ -104,7 +105,7 @@ def last_operator(graph: Graph, tensor: Tensor) -> str | None:
 
 
 def read_labels(path: Path) -> tuple[str, ...]:
-    """Read names from lines of text, from JSON, or from a CSV file with a header. Raises ModelError."""
+    """Read names from lines of text, from JSON, or from a CSV file with a header or one row. Raises ModelError."""
     data = plain_bytes(path, "a text file with one name per line")
     is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     try:
@@ -123,6 +124,8 @@ def _parsed(text: str, *, is_table: bool = False) -> tuple[str, ...]:
     if (structure := _structure(text)) is not None:
         return _of_structure(structure)
     lines = [line.strip() for line in text.splitlines()]
+    if is_table and len(lines) == 1:
+        return tuple(name.strip() for name in next(csv.reader(lines, delimiter=max(",;\t", key=text.count))))
     if is_table and (column := _column_of_names(lines)) is not None:
         return column
     # Teachable Machine and many others number their lines.

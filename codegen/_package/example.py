@@ -199,15 +199,21 @@ class _Example:
         name, classes = self.name, self.classes
         if classes is not None and classes.output is None:
             yield from self._boxes()
-        elif classes is not None and classes.output is not None:
+        elif classes is not None and classes.output is not None and not classes.are_values:
             end = list(self.outputs)[classes.output]
             score = _Value(f"{name}_get_{end}({end}, {'best' if classes.threshold is None else 0})", "%.3f")
             yield f"const size_t best = {name}_class({end});"
             yield from self.say("class: ", self._class("best"), " (score ", score, ")")
         else:
             for end, tensor in self.outputs.items():
-                line = self.say(f"{end}[", _Value("i", "%u"), "] = ", _Value(f"{name}_get_{end}({end}, i)", "%g"))
+                value = _Value(f"{name}_get_{end}({end}, i)", "%g")
+                if classes is None:
+                    line = self.say(f"{end}[", _Value("i", "%u"), "] = ", value)
+                else:
+                    line = self.say(self._class("i"), " = ", value)
                 yield from _block(f"for (unsigned i = 0; i < {min(tensor.size, _SHOWN_MOST)}; ++i)", line)
+                if tensor.size > _SHOWN_MOST:
+                    yield from self.say(f"and {tensor.size - _SHOWN_MOST} more")
 
     def _class(self, number: str) -> _Value:
         if self.classes is not None and self.classes.labels:

@@ -118,7 +118,11 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
     board = _board(request)
     parts = _compile(request, settings, listener)
     camera = None if request.camera is None else camera_of(parts[0].program, request.camera, request.boxes)
+    verdict = parts[0].rewritten.verdict if parts[0].rewritten else None
     classes = _classes(parts[-1].program, request, listener)
+    if classes and verdict and [task["kind"] for task in verdict.tasks] in (["regression"], ["reconstruction"]):
+        is_named = [tensor.size for tensor in parts[-1].program.graph.outputs] == [len(classes.labels)]
+        classes = replace(classes, are_values=is_named)
     others = {part.model.name: part.rewritten.content for part in parts if part.rewritten}
     others |= camera.files if camera else {}
     for part in parts:
@@ -153,7 +157,6 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
                     listener.say(line)
     for line in last_lines:
         listener.say(line)
-    verdict = parts[0].rewritten.verdict if parts[0].rewritten else None
     for warning in verdict.warnings if verdict else ():  # last, where they are seen
         listener.warn(warning)
     return Written(

@@ -14,7 +14,7 @@ import pytest
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.codegen._formats.write import write
-from gossamer.codegen.ir import Operator
+from gossamer.codegen.ir import DType, Operator, Tensor
 from gossamer.errors import GossamerError
 from gossamer.models import zoo
 from tests.outside import outside
@@ -66,6 +66,22 @@ def test_the_example_prints_its_outputs_and_notices_wrong_ones(tmp_path):
     sample.write_text(sample.read_text().replace("7.0f", "8.0f"))
     done = run_example(out)
     assert "check: FAILED" in done.stdout and done.returncode != 0
+
+
+def test_the_example_says_how_many_outputs_it_leaves_out(tmp_path):
+    gs.export(relu(30), out=tmp_path, package="esp-idf")
+    assert "\nand 22 more\n" in run_example(tmp_path).stdout
+
+
+@pytest.mark.long
+def test_labels_name_the_results_of_a_regression(tmp_path):
+    given, result = Tensor("x", (1, 2), DType.FLOAT32), Tensor("y", (1, 2), DType.FLOAT32)
+    model = write(of_operators([Operator("RELU", [given], [result])], [result]))
+    x = np.random.default_rng(0).uniform(1, 2, (100, 2))
+    labels, out = tmp_path / "names.csv", tmp_path / "out"
+    labels.write_text('volts,"amps, rms"\n')
+    gs.export(model, out=out, package="esp-idf", labels=labels, quantize={"x": x, "y": x + 0.1})
+    assert re.match(r"volts = 1\.6\d*\namps, rms = 1\.2\d*\ntime", run_example(out).stdout)
 
 
 @pytest.mark.long
