@@ -96,6 +96,35 @@ def test_a_wrong_pin_is_named(start):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("restarts", [False, True])
+def test_the_level_before_a_command_does_not_pass_for_its_result(start, restarts):
+    fleet = start()
+    board = fleet.boards[0]
+    fleet.run_until(43)
+    if restarts:
+        board.power_off()
+        board.power_on()
+    board.expect_class("shaken", within_s=5)
+    # The pin was low until the shake, as an inverted one would be high.
+    assert "pin 4 has been high" in failure(board.expect_pin, 4, high=False, within_s=0.2)
+
+
+@pytest.mark.long
+def test_an_earlier_level_counts_only_if_it_lasts(start):
+    fleet = start()
+    board = fleet.boards[0]
+    fleet.run_until(43)
+    assert board.expect_pin(4, high=False, within_s=1) == 43 and fleet.time_s == 44
+    assert board.expect_pin(4, high=False, within_s=5) > 46  # This is the end of the next pulse.
+
+
+@pytest.mark.long
+def test_a_running_fleet_has_no_scores_to_judge(start):
+    with pytest.raises(gs.GossamerError, match=r"gs\.try_fleet"):
+        gs.judge(start(boards=1), min_found=0.9)
+
+
+@pytest.mark.long
 def test_a_line_matches_once_and_only_if_it_is_new(start):
     fleet = start(boards=2)
     for board in fleet.boards:

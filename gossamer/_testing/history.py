@@ -44,6 +44,7 @@ class History:
         self.set_inputs: set[int] = set()  # The application has set these pins, although they are not outputs.
         self.changed_ms: dict[int, int] = {}  # This is the time of each pin's last change.
         self.reported_ms: dict[int, int] = {}  # This is the time at which each class was last reported.
+        self.since_ms = 0  # A level that began before this time is not the result of what the test last did or saw.
         self.lines = Unread[str]()
         self.labels = Unread[int]()
         self.pins: dict[int, Unread[bool | None]] = {}
@@ -56,8 +57,9 @@ class History:
         self.lines.entries.clear()
         self.labels.entries.clear()
         self.pins.clear()
+        self.since_ms = ms
         for pin, is_high in self.levels.items():
-            self._unread_levels(pin).entries.append((ms, is_high))
+            self._unread_levels(pin).entries.append((self.changed_ms[pin], is_high))
 
     def see(self, event: Event) -> None:
         """Take the board's next event."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar
 
 from gossamer._testing.clock import Clock, milliseconds
 from gossamer._testing.history import LIGHT, Unread, level_name
@@ -13,6 +13,7 @@ from gossamer.errors import GossamerError
 from gossamer.fleet import PINS, read_played, true_spans
 
 _RELEASE_MS: Final = 200  # This pause between two presses is short enough for the starters to count them together.
+_T = TypeVar("_T")
 
 
 class RunningFleet:
@@ -101,7 +102,10 @@ class RunningBoard:
     def play(self, recording: str | Path) -> None:
         """Replace what the sensor reads from now on by a trace, a sound, or a picture that is in view for 10 s."""
         __tracebackhide__ = True
-        trace = read_played(self._fleet, self._locate(recording), self._clock.ms, self._started_ms)
+        try:
+            trace = read_played(self._fleet, self._locate(recording), self._clock.ms, self._started_ms)
+        except GossamerError as error:  # The traceback within Gossamer would only bury the message.
+            raise error.with_traceback(None) from None
         self._air.play(self._board, trace)
         self._acted(f"plays {recording}")
 
@@ -153,7 +157,7 @@ class RunningBoard:
             return f"it last did at {earlier_ms[-1] / 1000:g} s" if earlier_ms else "it never has"
 
         wanted = f"log {text if isinstance(text, str) else text.pattern!r}"
-        return self._expect(lambda: _time_of(self._history.lines.take(pattern.search)), within_s, wanted, explain)
+        return self._expect(lambda: self._find(self._history.lines, pattern.search), within_s, wanted, explain)
 
     def expect_class(self, name: str, *, within_s: float) -> float:
         """Wait until the board reports an event of this class, or answers that this is its state."""
@@ -166,16 +170,21 @@ class RunningBoard:
             return f"it last reported {', '.join(times)}" if times else "it has not reported any class"
 
         def find() -> int | None:
-            return _time_of(self._history.labels.take(lambda other: other == label))
+            return self._find(self._history.labels, lambda other: other == label)
 
         return self._expect(find, within_s, f"report {name!r}", explain)
 
     def expect_pin(self, pin: int, *, high: bool, within_s: float) -> float:
-        """Wait until an output has a level, which it may have already. A pin that is not driven has neither level."""
+        """Wait until an output takes a level, or keeps an earlier one for `within_s`. An undriven pin has none."""
         __tracebackhide__ = True
         self._check_pin(pin)
         wanted = f"set pin {pin} {level_name(high)}"
-        return self._expect(lambda: self._find_level(pin, high), within_s, wanted, lambda: self._describe_pins(pin))
+        until_ms = self._clock.ms + milliseconds(within_s, "within_s")
+
+        def find() -> int | None:
+            return self._find_level(pin, high, until_ms)
+
+        return self._expect(find, within_s, wanted, lambda: self._describe_pins(pin))
 
     def expect_light(self, *, lit: bool, within_s: float) -> float:
         """Wait until the LED is lit in any colour, or dark, which it may be already."""
@@ -187,11 +196,21 @@ class RunningBoard:
         wanted = f"switch its LED {'on' if lit else 'off'}"
         return self._expect(lambda: self._find_level(LIGHT, lit), within_s, wanted, explain)
 
-    def _find_level(self, pin: int, is_high: bool) -> int | None:
-        unread = self._history.pins.get(pin, Unread())
-        if (entry := unread.take(lambda level: level == bool(is_high))) is not None:
-            unread.entries.appendleft(entry)  # The level lasts, so it can be expected again.
-        return _time_of(entry)
+    def _find(self, unread: Unread[_T], matches: Callable[[_T], object]) -> int | None:
+        if (entry := unread.take(matches)) is None:
+            return None
+        self._history.since_ms = max(self._history.since_ms, entry[0])
+        return entry[0]
+
+    def _find_level(self, pin: int, is_high: bool, until_ms: int = 0) -> int | None:
+        """An earlier level must last until `until_ms`, or an inverted pin would pass with the level that it leaves."""
+        unread, since_ms = self._history.pins.get(pin, Unread()), self._history.since_ms
+        while (entry := unread.take(lambda level: level == bool(is_high))) is not None:
+            is_new = entry[0] >= since_ms
+            if is_new or not unread.entries:
+                unread.entries.appendleft(entry)  # The level lasts, so it can be expected again.
+                return max(entry[0], since_ms) if is_new or self._clock.ms >= until_ms else None
+        return None
 
     def _expect(
         self, find: Callable[[], int | None], within_s: float, wanted: str, explain: Callable[[], str]
@@ -233,7 +252,3 @@ class RunningBoard:
         __tracebackhide__ = True
         if pin not in range(PINS):
             raise GossamerError(f"is {pin!r}", "pin", "give a GPIO number")
-
-
-def _time_of(entry: tuple[int, object] | None) -> int | None:
-    return None if entry is None else entry[0]

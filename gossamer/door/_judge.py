@@ -65,6 +65,8 @@ def judge(
         raise GossamerError("only a study has cases", "cases", "leave the argument out")
     if isinstance(result, Run | str | Path):
         return runs.judge_run(_as_run(result), thresholds)
+    if not hasattr(result, "scores"):
+        raise GossamerError("has no scores", repr(result), "give the result of gs.run, gs.study or gs.try_fleet")
     return runs.judge_fleet(result.fleet, result.scores, thresholds)
 
 
