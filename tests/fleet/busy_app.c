@@ -105,6 +105,9 @@ static void work(void *arg)
     }
     while (is("keyboard") && getchar() == EOF) {
     }
+    while (is("yield")) {
+        taskYIELD();
+    }
     while (is("zero")) {
         vTaskDelay(0);
     }
