@@ -22,7 +22,8 @@ class GossamerError(Exception):
 
     def __str__(self) -> str:
         text = f"{self.where}: {self.what}" if self.where else self.what
-        return f"{text}; {self.mend}" if self.mend else text
+        separator = "" if text.endswith("\n") else "; "  # After a tool's output, the fix has its own line.
+        return f"{text}{separator}{self.mend}" if self.mend else text
 
 
 @dataclass(frozen=True, order=True)

@@ -79,6 +79,26 @@ def test_an_error_replaces_the_report_of_an_earlier_success() -> None:
     assert list(outcomes()) == ["finished"] and "train.lr" in str(outcomes()["finished"])
 
 
+@pytest.mark.parametrize("junit", [["--junit", "junit.xml"], ["--junit=junit.xml"]])
+@pytest.mark.parametrize("mistake", ["--min-accuracy", "--min-acuracy"])
+def test_a_refused_command_line_replaces_the_report_too(junit: list[str], mistake: str) -> None:
+    Path("junit.xml").write_text('<testsuite failures="0"><testcase name="old"/></testsuite>')
+    assert main([*RUN, mistake, "90", *junit]) == 2
+    assert list(outcomes()) == ["finished"] and mistake in str(outcomes()["finished"])
+
+
+def test_a_forgotten_name_of_the_report_does_not_cost_the_experiment() -> None:
+    shutil.copy(TINY, "own.toml")
+    assert main(["run", "--junit", "own.toml"]) == 2
+    assert Path("own.toml").read_bytes() == TINY.read_bytes()
+
+
+def test_a_folder_without_a_run_is_explained() -> None:
+    Path("study").mkdir()
+    assert main(["run", "study", "--min-accuracy", "0.9", "--junit", "junit.xml"]) == 2
+    assert mentions(str(outcomes()["finished"]), "holds no run", "gossamer study")
+
+
 def test_a_threshold_without_a_measurement_fails() -> None:
     record_cluster(TINY)  # It has no workload, and so no modelled cost.
     assert main(["run", "run", "--max-joules", "1e9", "--junit", "junit.xml"]) == 4

@@ -156,6 +156,10 @@ def main(arguments: list[str] | None = None) -> int:
     except _REFUSED as error:
         context = getattr(error, "ctx", None)
         text = error.format_message().rstrip(".")
+        if any(argument.startswith("--junit") for argument in given):
+            from gossamer.cli._verdicts import report_refusal
+
+            report_refusal(given, context.command_path if context else "gossamer", text)
         see = " See" if text.endswith(("?", "?)")) else "; see"
         return _fail(f"{text}{see} {context.command_path} --help" if context else text)
     except (typer.Abort, KeyboardInterrupt):

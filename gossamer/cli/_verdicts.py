@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -47,6 +48,16 @@ def judging(command: str, subject: Path, for_programs: bool, junit: Path | None)
     write(None)
     if code := Verdict(command, tuple(check for verdict, _ in results for check in verdict.checks)).exit_code:
         raise typer.Exit(code)
+
+
+def report_refusal(arguments: Sequence[str], command: str, text: str) -> None:
+    """Write the error of a command line that was refused to the JUnit file that it names."""
+    words = [word for argument in arguments for word in argument.split("=", 1)]
+    for option, value in pairwise(words):
+        # After `--junit` without a value, the next word may be the user's experiment, which must not be overwritten.
+        if option == "--junit" and value.lower().endswith(".xml"):
+            with suppress(GossamerError):
+                write_junit(Path(value), command, [Case("arguments", "finished", "error", text)])
 
 
 def _print(verdict: Verdict, values: Mapping[str, Any], for_programs: bool) -> None:

@@ -4,6 +4,7 @@ import os
 import re
 import sys
 from pathlib import Path
+from xml.etree import ElementTree
 
 import pytest
 
@@ -40,6 +41,7 @@ def try_loop(tmp_path, monkeypatch, capfd):
         ("pin", "4", "worker", "polled"),
         ("clock", "4", "worker", "polled"),
         ("zero", "4", "worker", "0 ticks"),
+        ("yield", "4", "worker", "0 ticks"),
         ("zero and log", "4", "worker", "0 ticks"),
     ],
 )
@@ -99,6 +101,16 @@ def test_slow_work_short_polls_and_sleeps_are_no_fault(try_loop):
     code, out, _ = try_loop("honest", "0.45", boards=1)  # A turn takes 0.5 s, of which the task computes for half.
     assert code == 0 and "has not returned" not in out
     assert re.findall(r"([\d.]+) s  board 0  I app: (polled|slept)", out) == [("0.60", "polled"), ("4.10", "slept")]
+
+
+@pytest.mark.long
+def test_the_report_of_a_failed_build_names_the_mistake(tmp_path, capfd):
+    app, junit = tmp_path / "main.c", tmp_path / "junit.xml"
+    app.write_text("void app_main(void) { misspelt = 1; }\n")
+    file = write_fleet(tmp_path / "fleet", 8, (), 1)
+    assert main(["fleet", "try", str(file), f"--app={app}", f"--out={tmp_path / 'run'}", f"--junit={junit}"]) == 2
+    assert mentions(ElementTree.parse(junit).find("*/error").get("message"), "main.c:1", "misspelt")
+    assert "error: on the PC" in capfd.readouterr().err
 
 
 @pytest.mark.long

@@ -126,6 +126,7 @@ def run(
     """
     from gossamer.cli._run import RunRequest, check_thresholds, judged, run_experiment, run_thresholds, stop_score
     from gossamer.cli._verdicts import judging
+    from gossamer.errors import GossamerError
     from gossamer.record import is_run, read_run
 
     if live and on is not Where.HIL and port and port[0].isdigit():
@@ -143,6 +144,9 @@ def run(
         if is_recorded:
             results.append(judged(read_run(experiment), thresholds))
             return
+        if experiment.is_dir():
+            mend = "give an experiment file or a run folder; to judge a study, repeat `gossamer study` with thresholds"
+            raise GossamerError("holds no run", str(experiment), mend)
         check_thresholds(thresholds, experiment, sets)
         request = RunRequest(experiment, sets, on.value, engine.value, out, resume, threads, bench, track, live)
         ending = run_experiment(replace(request, stop_at=stop_score(thresholds, stop_at_target)))

@@ -17,7 +17,7 @@ _NOT_XML: Final = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uf
 
 @dataclass(frozen=True)
 class Case:
-    """A test case. The first line of `text` is the message of a failure or an error."""
+    """A test case. The start of `text` is the message of a failure or an error."""
 
     subject: str
     name: str
@@ -36,7 +36,7 @@ def write_junit(path: Path, suite_name: str, cases: Sequence[Case]) -> None:
         element = ElementTree.SubElement(suite, "testcase", classname=f"gossamer.{subject}", name=name)
         element.set("time", f"{case.seconds:.3f}")
         if case.outcome != "passed":
-            ElementTree.SubElement(element, case.outcome, message=text.partition("\n")[0]).text = text
+            ElementTree.SubElement(element, case.outcome, message=_headline(text)).text = text
         elif text:
             ElementTree.SubElement(element, "system-out").text = text
     try:
@@ -44,3 +44,10 @@ def write_junit(path: Path, suite_name: str, cases: Sequence[Case]) -> None:
         ElementTree.ElementTree(suite).write(path, "utf-8", xml_declaration=True)
     except OSError as error:
         raise RunError(f"cannot be written: {error.strerror or error}", str(path), "name another file") from error
+
+
+def _headline(text: str) -> str:
+    """Return the first line. If it only introduces a compiler's output, add the first error of that."""
+    first, *rest = text.split("\n")
+    causes = [line for line in rest if "error:" in line or "undefined reference" in line]
+    return f"{first} {causes[0]}" if causes and first.endswith(":") else first
