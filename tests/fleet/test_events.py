@@ -123,8 +123,8 @@ def test_faults_are_scored_on_windows_within_one_truth() -> None:
     found = judge_faults(
         Watched(np.array(list(distance)), distances, distances > 1, np.array([30, 80]), 10, 5, 0), truths
     )
-    # The false alarm of 30 ms is still on when the first fault begins, so that fault is not found either.
-    assert found == Faults((2 + 1.5 + 0 + 1) / 8, 2, 0, 4, 2, 2, 1, 10, (30,), (40, 90), (None, None), masked=1)
+    # The false alarm of 30 ms is still on when each fault begins, so it finds neither.
+    assert found == Faults((2 + 1.5 + 0 + 1) / 8, 2, 0, 4, 2, 2, 1, 10, (30,), (40, 90), (None, None), masked=2)
 
 
 def test_an_alarm_that_outlasts_its_fault_is_not_false_and_finds_no_other() -> None:
