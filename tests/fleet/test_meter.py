@@ -422,6 +422,25 @@ def test_only_a_dryers_run_ends_before_its_tumbling(
     assert run_minutes(tmp_path, *parts) == minutes
 
 
+@pytest.mark.parametrize(
+    ("parts", "warns"),
+    [
+        ([*drying(0), (2, 3), *[(96, 2), (87, 1)] * 4], True),  # Each report of a minute happens to hit a tumble.
+        (drying(10), False),
+        (drying(0), False),
+        (WASH, False),
+    ],
+    ids=["slow meter", "fast meter", "no tumbling", "washer"],
+)
+def test_a_meter_that_is_too_slow_for_a_dryers_tumbling_gets_a_warning(
+    parts: list[tuple[int, float]], warns: bool, tmp_path: Path
+) -> None:
+    trace, _ = read(tmp_path, export(plug_power=phases((0, 10), *parts, (0, 30))))
+    said: list[str] = []
+    teach_run(meter(), [trace], said.append)
+    assert any(mentions(line, "warning", "tumbling", "every 10 s") for line in said) == warns
+
+
 @pytest.mark.long
 def test_a_dryers_notice_comes_soon_although_the_taught_run_did_not_tumble(
     file: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]

@@ -31,6 +31,7 @@ _PUMP_MAX: Final = 80  # One tumble less is enough if they are evenly spaced, an
 _TUMBLING_S: Final = 6 * 60  # A washing machine loosens its load for up to five minutes.
 _TUMBLING_SHARE: Final = 0.45  # The drum turns for at most this share of that time.
 _TUMBLING_MAX: Final = 160  # The greatest mean power of two minutes; a gentle wash has more when it spins.
+_RARE_REPORTS_S: Final = 30  # A meter that reports so rarely misses some tumbles, and makes others look long.
 _ALIKE: Final = 1.25  # Two turns of the drum differ in their power, or their intervals, by at most this factor.
 
 
@@ -61,6 +62,16 @@ def tumbles_after(power: Power, ended_s: int, next_s: int) -> list[Span]:
 def ends_with_drying(power: Power, run: Span) -> bool:
     """Tell a dryer's run from a wash in the same machine."""
     return any(last >= run[1] - 60 for _, last in _dryings(power, run))
+
+
+def may_hide_tumbling(power: Power, run: Span) -> bool:
+    """Tell whether a run ends like a dryer that tumbles, but is reported too rarely to be sure of that."""
+    dryings = _dryings(power, run)
+    changes_s = np.flatnonzero(np.diff(power[run[0] : run[1] + 1]))
+    if not dryings or len(changes_s) < 2 or np.percentile(np.diff(changes_s), 10) < _RARE_REPORTS_S:
+        return False
+    tail = power[dryings[-1][1] + 1 : run[1] + 1]
+    return bool(len(tail) >= _TUMBLING_S and _PUMP_MAX < tail.max() <= _MOTOR_MAX)
 
 
 def _join(is_on: NDArray[np.bool_], pause_s: int, first_s: int = 0) -> list[Span]:

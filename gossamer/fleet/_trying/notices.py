@@ -22,6 +22,7 @@ from gossamer.fleet._trying.appliance_runs import (
     Span,
     ends_with_drying,
     find_runs,
+    may_hide_tumbling,
     power_of,
     tumbles_after,
 )
@@ -71,7 +72,7 @@ def teach_run(fleet: Fleet, traces: Sequence[Trace], say: Callable[[str], None])
     own, number = fleet.own, fleet.own.traces.teach
     if not has_notices(fleet) or len(own.classes) != 2 or own.front.channels != 1:
         return list(traces)
-    traces = [_with_truth(trace) if (trace.truth == NOBODY).all() else trace for trace in traces]
+    traces = [_with_truth(trace, say) if (trace.truth == NOBODY).all() else trace for trace in traces]
     if any((trace.said != NOBODY).any() or (trace.pins != RELEASED).any() for trace in traces):
         if number > 1:
             say("warning: fleet.traces.teach has no effect, because the traces have lessons of their own")
@@ -98,9 +99,16 @@ def teach_run(fleet: Fleet, traces: Sequence[Trace], say: Callable[[str], None])
     return taught
 
 
-def _with_truth(trace: Trace) -> Trace:
-    truth = np.ones(len(trace.ms), np.uint8)
-    for first_s, last_s in find_runs(power_of(trace)):
+def _with_truth(trace: Trace, say: Callable[[str], None]) -> Trace:
+    truth, power = np.ones(len(trace.ms), np.uint8), power_of(trace)
+    runs = find_runs(power)
+    if doubtful := [number for number, run in enumerate(runs, 1) if may_hide_tumbling(power, run)]:
+        say(
+            f"warning: trace {trace.name} has too few readings to tell a dryer's tumbling from drying, so run "
+            f"{doubtful[0]} may have ended earlier than is taught and scored; for a dryer, let the meter report "
+            "every 10 s, or add a column truth"
+        )
+    for first_s, last_s in runs:
         truth[slice(*np.searchsorted(trace.ms, 1000 * np.array([first_s, last_s + 1], np.uint32)))] = 0
     return replace(trace, truth=truth)
 
