@@ -28,4 +28,5 @@ def region_card(view: RegionView) -> str:
     )
     numbers = ", ".join(f"{percent:g}" for percent in view.percents)
     basis = f"The boards see only this rectangle: region = [{numbers}], as left, top, width and height in percent."
+    basis += " It marks the same place on a board only if these pictures show what its camera sees."
     return card("Region of interest", basis, f'<div class="regions">{figures}</div>')

@@ -63,6 +63,10 @@ from gossamer.runs._asking import Asked, Questions, load_teacher
 from gossamer.twin_emu import Costs, EmulatedAir, board_image
 from gossamer.words import counted
 
+_IGNORED_REGION: Final = (
+    "the program ignores fleet.front.region, so a real board would refuse all pictures, despite this score; "
+    "copy main/camera.c from a project of `gossamer new --from camera`"
+)
 _SYNTHETIC: Final = (
     "the voices are synthetic, so this shows that the boards learn and teach each other, but not how well they hear "
     "your words; import recordings with `gossamer fleet traces RECORDINGS`"
@@ -170,6 +174,8 @@ class Trying:
         scores = judge_boards(fleet, traces, events, air.ms, sure, scaling_of(self._setup.image))
         for board, score in enumerate(scores):
             score.notes += explain_troubles(fleet, watcher.troubles.get(board, 0))
+            if board in self._follower.ignoring_region:
+                score.notes += (_IGNORED_REGION,)
             if self._setup.is_synthetic:  # made-up words support neither a limit nor remarks on the owner's words
                 score.by_limit = ()
                 score.notes += (_SYNTHETIC,)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import struct
 import zlib
 from pathlib import Path
@@ -133,6 +134,12 @@ def test_the_starter_has_room_for_a_pretrained_backbone(tmp_path):
     assert load_fleet(tmp_path / "camera.toml").own.front.features == 512 + 34
 
 
+def test_an_empty_region_is_the_whole_frame(tmp_path):
+    fleets = [fleet_of(tmp_path, f'kind = "model"{option}', eye()) for option in ("", ", region = []")]
+    without, empty = (build_fleet_image(fleet, scaling=np.ones((2, 12), np.float32)) for fleet in fleets)
+    assert without == empty
+
+
 def yard(door, seed=0):
     """Return a wide frame with the garage at [70, 20, 24, 48] percent, and noise around it."""
     frame = np.random.default_rng(seed).integers(0, 256, (200, 400, 3), np.uint8)
@@ -184,6 +191,7 @@ def test_the_starter_asks_for_lessons_at_night_and_any_board_can_give_them(tmp_p
     (dark, covered), log = tried(tmp_path / "p/camera.toml", capfd, "--trace", tmp_path / "day")
     assert (dark["unknown"], covered["unknown"]) == (4, 4) and mentions(log, "teach every class")
     assert mentions(" ".join(dark["notes"]), "light") and mentions(" ".join(covered["notes"]), "blocked")
+    assert "0 right, 8 unknown, 0 wrong" in log
     (lit, _), _ = tried(tmp_path / "p/camera.toml", capfd, "--trace", tmp_path / "both")
     assert (lit["right"], lit["notes"]) == (4, [])
 
@@ -198,8 +206,19 @@ def test_imported_frames_stay_whole_and_the_page_shows_the_rectangle(tmp_path, c
         for seed in range(6):
             Image.fromarray(yard(door, seed)).save(tmp_path / "photos" / name / f"{seed}.bmp")
     assert main(["fleet", "traces", str(tmp_path / "photos"), "-o", str(tmp_path / "p/traces")]) == 0
+    assert mentions(capfd.readouterr().err, "not square", "crop")
     boards, log = tried(file, capfd)
     assert sum(board["right"] for board in boards) == sum(board["windows"] for board in boards) > 0
     assert "warning" not in log
     assert main(["report", str(tmp_path / "p/run"), "-o", str(tmp_path / "page.html")]) == 0
     assert "left:70%;top:20%;width:24%;height:48%" in (tmp_path / "page.html").read_text()
+
+
+@pytest.mark.long
+def test_the_score_says_that_a_board_would_refuse_the_pictures_of_a_program_that_does_not_crop(tmp_path, capfd):
+    assert main(["new", str(tmp_path / "p"), "--from", "camera"]) == 0
+    source = tmp_path / "p/main/camera.c"
+    source.write_text(re.sub(r"gossamer_region\(.*\);", "GOSSAMER_NO_USE;", source.read_text()))
+    boards, log = tried(tmp_path / "p/camera.toml", capfd, "--set", "fleet.front.region=[0,0,90,90]", "--seconds", 3)
+    assert all(mentions(" ".join(board["notes"]), "would refuse", "camera.c") for board in boards)
+    assert "SIDE" not in log

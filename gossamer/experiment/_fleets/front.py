@@ -37,7 +37,7 @@ def front_options(kind: Front) -> dict[str, Any]:
 
 _OPTIONS: Final = {name: type_ for kind in Front for name, type_ in front_options(kind).items()} | {
     "file": _File,
-    "region": Annotated[tuple[float, ...], Field(strict=False, min_length=1)],
+    "region": Annotated[tuple[float, ...], Field(strict=False)],
 }
 
 if TYPE_CHECKING:

@@ -74,7 +74,7 @@ def describe(fleet: Fleet, image: bytes) -> dict[str, Any]:
         "window": front.window,
         "step": front.step,
         "picture": front.picture and dict(zip(("height", "width", "colours"), front.picture, strict=True)),
-        "region": front.region and list(front.region),
+        "region": list(front.region) if front.region else None,
         "tickMs": math.lcm(_TICK_MS, 1000 // math.gcd(1000, front.rate_hz)) if front.is_sound else _TICK_MS,
         "labels": options.labels,
         "classes": [{"name": name, "say": options.commands.texts_of(name)} for name in options.classes],

@@ -34,6 +34,10 @@ from gossamer.fleet._traces.sounds import TRUTH
 from gossamer.fleet._traces.tracks import read_track
 
 _GAP_ROWS: Final = 4  # between the recordings of one array
+_NOT_SQUARE: Final = (
+    "is not square, so fleet.front.region marks another place in it than in the starter's square frames; "
+    "crop it to what your board sees"
+)
 _LOUD: Final = 0.1  # of the power of a clip's loudest tenth of a second
 _CLIP_WINDOWS: Final = 4  # a longer file is no clip; those of data sets of sounds have up to 5 s
 _PHONES: Final = (*PHONE_AUDIO, *PHONE_PICTURES)
@@ -177,6 +181,8 @@ class Cutter:
         try:
             if target.fleet and target.fleet.own.front.region:
                 values = read_frame(one.entry, changes)[None].astype(np.int16)  # so that the region can still be moved
+                if values.shape[1] != values.shape[2]:
+                    changes.append(_NOT_SQUARE)
             elif target.sense is Sense.PICTURES:
                 values = read_picture(one.entry, target.shape, changes)[None].astype(np.int16)
             else:

@@ -15,6 +15,8 @@ from gossamer.report import TRACE_ENDED
 
 _MARGIN_MS: Final = 2000  # for a trace's last window; a board reports a silent sensor only after a minute
 _SILENT: Final = "the sensor has been silent"  # in the log of firmware/fleet/gs_owner.c
+_IGNORES_REGION: Final = "the program ignores fleet.front.region"  # in the log of firmware/fleet/gossamer.c
+_BLAMES_SIZE: Final = "change SIDE in main.c"  # The starter `camera` logs this for any picture that is refused.
 
 
 class Follower:
@@ -22,6 +24,7 @@ class Follower:
 
     def __init__(self, fleet: Fleet, air: Air, watcher: Watcher) -> None:
         self.answers = [Answers() for _ in air.boards]
+        self.ignoring_region: set[int] = set()  # The boards whose program does not crop its pictures.
         self._fleet, self._air, self._watcher = fleet, air, watcher
         margin_ms = _MARGIN_MS + 1000 * fleet.own.front.step // fleet.own.front.rate_hz
         ends = [
@@ -48,6 +51,10 @@ class Follower:
             if event.kind == "L":
                 self._show_lessons()
             self._watcher.see(event)
+            if event.kind == "T" and _IGNORES_REGION in event.values[0]:
+                self.ignoring_region.add(event.board)
+            if event.kind == "T" and event.board in self.ignoring_region and _BLAMES_SIZE in event.values[0]:
+                continue
             misleads = event.kind == "T" and event.board in self._watcher.statuses.ended and _SILENT in event.values[0]
             yield replace(event, values=(TRACE_ENDED,)) if misleads else event
         self._catch_up(end_ms + 1)

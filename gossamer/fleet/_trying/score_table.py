@@ -11,6 +11,7 @@ from gossamer.fleet._trying.faults import Faults
 from gossamer.fleet._trying.notices import has_notices
 from gossamer.fleet._trying.scoring import SHORT_TRACE, follows_reports, has_events
 from gossamer.fleet.score import Score
+from gossamer.spec import UNKNOWN
 
 Columns = dict[str, Callable[[Score], str]]
 _NO_FAULTS: Final = Faults(None, 0, 0, 0, 0, 0, 0)
@@ -36,7 +37,7 @@ def scored_time(scores: Sequence[Score]) -> str:
 
 def score_notes(fleet: Fleet, scores: Sequence[Score]) -> list[str]:
     """Return the lines below the table: how the untaught boards did, and the reasons for missing figures."""
-    lines = [] if fleet.learner.learns_normal else list(_untaught(fleet, scores))
+    lines = [] if fleet.learner.learns_normal else [*_untaught(fleet, scores), *_unknown_pictures(fleet, scores)]
     for text in dict.fromkeys(text for score in scores for text in score.notes):
         lines.append(f"{_boards(scores, lambda score: text in score.notes)}: {text}")  # noqa: B023 (called at once)
     return lines
@@ -107,6 +108,16 @@ def _of_faults(cell: Callable[[Faults], str]) -> Callable[[Score], str]:
 
 def unit_of(fleet: Fleet) -> str:
     return "pictures" if fleet.own.front.picture else "windows"
+
+
+def _unknown_pictures(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
+    """Tell a board that declines to answer from one that is wrong; both lower the share of right pictures."""
+    unknown = sum(
+        count for score in scores for (_, guess), count in score.confusion.windows.items() if guess == UNKNOWN
+    )
+    if unknown and fleet.own.front.picture and not has_events(fleet):
+        right, pictures = sum(score.right for score in scores), sum(score.windows for score in scores)
+        yield f"of all scored pictures: {right} right, {unknown} unknown, {pictures - right - unknown} wrong"
 
 
 def _untaught(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
