@@ -132,7 +132,9 @@ def bearing_life(folder: Path) -> Life:
     recent = [slice(max(0, end - SMOOTHED), end) for end in range(SMOOTHED, len(powers) + 1)]
     levels = np.sqrt([np.median(powers[span]) for span in recent])
     reached = np.maximum.accumulate(levels / np.median(levels[: LEARNED_S // SNAPSHOT_S]))
-    truths = np.select([reached < 1.5, reached < 2], ["normal", ""], "anomaly").tolist()
+    # A jump is in the averaged signal at once, but in the median only half a span later. That time is not healthy.
+    ahead = np.append(reached[SMOOTHED // 2 :], [reached[-1]] * (SMOOTHED // 2))
+    truths = np.select([ahead < 1.5, reached < 2], ["normal", ""], "anomaly").tolist()
     draw = np.random.default_rng(len(powers))
     signals = [synthesize(np.mean(densities[span], 0), SNAPSHOT_S, draw) for span in recent]
     return Life(folder.name, list(zip(signals, truths, strict=True)), wears_out=True)

@@ -111,10 +111,15 @@ def main() -> None:
         if name not in (given.names or SOURCES) or not clone.is_dir():
             continue
         results = []
+        reported = []
         for life in source.read(clone):
             results.append(run_board(fleet, trace_of(life)))
+            if life.wears_out and results[-1].faults:
+                reported.append(results[-1].fault_windows_found > 0)
             print(f"  {life.name:28}{describe(results[-1:])}", flush=True)
         print(f"{name:30}{describe(results)}", flush=True)
+        if reported:
+            print(f"{'':30}{sum(reported)} of {len(reported)} were in either state while they were worn")
         groups.setdefault("all unseen machines" if source.is_unseen else "all that chose settings", []).extend(results)
     if not groups:
         parser.error(f"{given.folder} has none of the clones")

@@ -249,7 +249,7 @@ static void anomaly_begin_again(gs_fleet_t *fleet)
 /* Behind the guard: take a window of the front end `vibration` outside the learning times. */
 static void anomaly_watch_machine(gs_fleet_t *fleet, anomaly_t *own, const uint8_t *features)
 {
-    gs_watch_admit(&own->machine->watch, fleet->fleet.features);
+    gs_watch_admit(&own->machine->watch, fleet->fleet.features, gs_machine_ms(fleet, fleet->fleet.step));
     if (gs_machine_watch(fleet, own->machine, anomaly_finding(fleet, features), features,
                          anomaly_stride(&fleet->fleet))) {
         anomaly_begin_again(fleet);

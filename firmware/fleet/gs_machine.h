@@ -186,7 +186,7 @@ static inline bool gs_machine_tell(gs_fleet_t *fleet, gs_machine_t *machine)
                             "has not fallen off, and if the machine is switched off on purpose, teach that as normal");
     }
     if (news & GS_MACHINE_REPORT) {
-        gs_owner_log(fleet, "the vibration differs most from # to # Hz", level.band_from_hz, level.band_to_hz);
+        gs_owner_log(fleet, "the vibration differs most between # and # Hz", level.band_from_hz, level.band_to_hz);
     }
     return news != 0;
 }

@@ -17,6 +17,10 @@ enum { GS_WATCH_NORMAL, GS_WATCH_LOUDER, GS_WATCH_CHANGED }; /* These are the cl
 #define GS_WATCH_FOLLOWED 128u
 #define GS_WATCH_FOLLOW_FROM 65u /* A window is followed if its score is between these percentages of its limit. */
 #define GS_WATCH_FOLLOW_TO 130u
+#define GS_WATCH_YOUNG_MS 300000u    /* A sample is young for this long after it was followed. */
+#define GS_WATCH_YOUNG_GAIN 3u       /* Young samples lower a score by this factor at most, so fast wear is a change. */
+#define GS_WATCH_WARM_UP_MS 3600000u /* No sample is young that was followed so soon after a start or a lesson. */
+#define GS_WATCH_HYSTERESIS (2 * GS_VIBRATION_STEPS_PER_DB) /* While the alarm is on, its limits are this much lower. */
 #define GS_WATCH_LOUDER_LEVEL (6 * GS_VIBRATION_STEPS_PER_DB)
 #define GS_WATCH_LOUDER_BANDS (3 * 12 * GS_VIBRATION_STEPS_PER_DB) /* The sum of the three greatest rises. */
 #define GS_WATCH_BURSTS_HOLDS 2u /* Bursts are an alarm once they add up to this many hold times. */
@@ -47,8 +51,10 @@ typedef struct {
 
     uint8_t *followed; /* This has room for GS_WATCH_FOLLOWED samples. */
     uint32_t count;
-    uint32_t newest; /* The place of the last one that was added. */
-    bool is_unsaved; /* That one is not in flash. */
+    uint32_t newest;                      /* The place of the last one that was added. */
+    bool is_unsaved;                      /* That one is not in flash. */
+    uint32_t young_ms[GS_WATCH_FOLLOWED]; /* How long each stays young. */
+    uint32_t running_ms;                  /* It stops counting at the end of the warm-up. */
 
     /* A sample waits here for one span. Otherwise a window that covers half of a sudden fault would lead the way for the rest. */
     uint8_t *waiting;
@@ -122,10 +128,23 @@ static inline int32_t gs_watch_bands_rise(const gs_fleet_config_t *form, const u
     return top[0] + top[1] + top[2];
 }
 
-static inline bool gs_watch_exceeds(const gs_fleet_config_t *form, const uint8_t *sample, const uint8_t *features)
+static inline bool gs_watch_exceeds(const gs_fleet_config_t *form, const uint8_t *sample, const uint8_t *features,
+                                    int32_t margin)
 {
-    return gs_watch_level_rise(form, sample, features) > GS_WATCH_LOUDER_LEVEL ||
-           gs_watch_bands_rise(form, sample, features) > GS_WATCH_LOUDER_BANDS;
+    return gs_watch_level_rise(form, sample, features) > GS_WATCH_LOUDER_LEVEL - margin ||
+           gs_watch_bands_rise(form, sample, features) > GS_WATCH_LOUDER_BANDS - 3 * margin;
+}
+
+/* Lower a window's score against the taught samples by means of the followed ones. */
+static inline uint32_t gs_watch_score(const gs_watch_t *watch, const uint8_t *features, size_t len, uint32_t score)
+{
+    uint32_t without_young = score;
+    for (uint32_t place = 0; place < watch->count; ++place) {
+        const uint32_t other = GS_WATCH_NEAREST * gs_watch_square(watch->followed + place * len, features, len);
+        score = other < score ? other : score;
+        without_young = other < without_young && watch->young_ms[place] == 0 ? other : without_young;
+    }
+    return score > without_young / GS_WATCH_YOUNG_GAIN ? score : without_young / GS_WATCH_YOUNG_GAIN;
 }
 
 /* Judge a window, given its score and limit against the `count` taught samples, and the places of the nearest of them. */
@@ -135,20 +154,19 @@ static inline gs_finding_t gs_watch_judge(const gs_watch_t *watch, const gs_flee
 {
     const size_t len = form->features;
     const uint32_t least = GS_WATCH_NEAREST * GS_WATCH_FLOOR * form->features;
-    gs_finding_t found = {score, limit > least ? limit : least, nearest[0], .rise = INT32_MAX, .is_louder = true};
-    for (uint32_t place = 0; place < watch->count; ++place) {
-        const uint32_t other = GS_WATCH_NEAREST * gs_watch_square(watch->followed + place * len, features, len);
-        found.score = other < found.score ? other : found.score;
-    }
+    const int32_t margin = watch->louder.state ? GS_WATCH_HYSTERESIS : 0;
+    gs_finding_t found = {
+        .limit = limit > least ? limit : least, .nearest = nearest[0], .rise = INT32_MAX, .is_louder = true};
+    found.score = gs_watch_score(watch, features, len, score);
     found.is_changed = found.score > found.limit;
     for (uint32_t i = 0; i < GS_WATCH_NEAREST; ++i) {
         const int32_t rise = gs_watch_level_rise(form, taught + nearest[i] * len, features);
         found.rise = rise < found.rise ? rise : found.rise;
-        found.is_louder = found.is_louder && gs_watch_exceeds(form, taught + nearest[i] * len, features);
+        found.is_louder = found.is_louder && gs_watch_exceeds(form, taught + nearest[i] * len, features, margin);
     }
     found.is_burst = found.is_changed && found.is_louder;
     for (uint32_t place = 0; found.is_burst && place < count; ++place) {
-        found.is_burst = gs_watch_exceeds(form, taught + place * len, features);
+        found.is_burst = gs_watch_exceeds(form, taught + place * len, features, 0);
     }
     return found;
 }
@@ -187,6 +205,7 @@ static inline void gs_watch_start(gs_watch_t *watch, uint8_t state, bool has_bur
     watch->bursts = has_bursts ? series : (gs_bursts_t){0};
     watch->has_waiting = false;
     watch->skip = 0;
+    watch->running_ms = 0;
 }
 
 /* An alarm for bursts ends once twice their longest pause has passed. A fault that is steady has no bursts, so its alarm ends
@@ -228,14 +247,19 @@ static inline void gs_watch_report(gs_watch_t *watch, const gs_finding_t *found,
     }
 }
 
-/* Before a window is judged: follow the waiting sample if its span has passed. */
-static inline void gs_watch_admit(gs_watch_t *watch, size_t len)
+/* Before a window is judged: let time pass, and follow the waiting sample if its span is over. */
+static inline void gs_watch_admit(gs_watch_t *watch, size_t len, uint32_t step_ms)
 {
+    watch->running_ms += watch->running_ms < GS_WATCH_WARM_UP_MS ? step_ms : 0;
+    for (uint32_t place = 0; place < watch->count; ++place) {
+        watch->young_ms[place] -= step_ms < watch->young_ms[place] ? step_ms : watch->young_ms[place];
+    }
     if (!watch->has_waiting || watch->skip > 0) {
         return;
     }
     watch->newest =
         watch->count < GS_WATCH_FOLLOWED ? watch->count++ : gs_watch_most_crowded(watch->followed, watch->count, len);
+    watch->young_ms[watch->newest] = watch->running_ms < GS_WATCH_WARM_UP_MS ? 0 : GS_WATCH_YOUNG_MS;
     watch->is_unsaved = true;
     watch->has_waiting = false;
     memcpy(watch->followed + watch->newest * len, watch->waiting, len);
@@ -254,6 +278,9 @@ static inline void gs_watch_consider(gs_watch_t *watch, const gs_finding_t *foun
     } else if (is_due && !found->is_louder && percent > GS_WATCH_FOLLOW_FROM * (uint64_t)found->limit) {
         memcpy(watch->waiting, features, len);
         watch->has_waiting = true;
+    } else if (watch->has_waiting && watch->skip == 0) {
+        /* The machine must have stayed there. Stray samples, as from a change of speed, would hide faint faults. */
+        watch->has_waiting = GS_WATCH_NEAREST * gs_watch_square(watch->waiting, features, len) <= found->score;
     }
 }
 

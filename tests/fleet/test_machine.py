@@ -1,9 +1,10 @@
-"""A board on a machine: alarms that last, drift and wear, and a machine that is off."""
+"""A board on a machine: alarms that last, drift and wear, a machine that is off, and a real fan."""
 
 from __future__ import annotations
 
 import json
 import re
+import runpy
 from pathlib import Path
 from typing import Any
 
@@ -31,6 +32,8 @@ from tests.fleet.test_anomaly import windows
 from tests.fleet.test_commands import needs_emulator
 from tests.fleet.test_owner import built_in, carry
 from tests.messages import mentions
+from tests.outside import outside
+from tests.test_released import archive_of
 
 CHANNELS, LEARNED = 48, 30
 LEVELS = f"""
@@ -192,3 +195,25 @@ def test_a_machine_that_is_switched_off_has_a_defined_result(tmp_path: Path, cap
     assert [len(board["faults"]["false_alarms_ms"]) for board in boards] == [1, 0, 0, 1, 1]
     assert [any("been off" in note for note in board["notes"]) for board in boards] == [True, True, False, False, False]
     assert re.findall(r"board (\d) .*switched off", said) == ["3"]
+
+
+@pytest.mark.long
+def test_the_starter_of_0_7_on_a_real_fan(tmp_path: Path) -> None:
+    """One board is only switched between speeds. The other sees all later seconds, and then a coin at each speed."""
+    with np.load(outside("senses/data/fan/fan.npz")) as fan:
+        seconds = {name: 4 * fan[name].astype(np.int64) for name in fan}  # that starter has 8,192 counts per g
+    with archive_of("91e00c30", "benchmarks/machines.py", "examples/start/machine") as archive:
+        archive.extractall(tmp_path, filter="data")
+    starter = tmp_path / "examples/start/machine"
+    with pytest.raises(SystemExit, match=r"^0$"):
+        runpy.run_path(str(starter / "make_traces.py"), run_name="__main__")
+    benchmark = runpy.run_path(str(tmp_path / "benchmarks/machines.py"))
+    later = ("low", "high", "off", "med", "low", "off", "high", "med", "off")
+    parts = [seconds[name][:60] for name in ("off", "low", "med", "high")]
+    parts += [seconds[name][60 + 15 * at : 80 + 15 * at] for at, name in enumerate(later)]
+    benchmark["write_trace"](tmp_path / "home/0.csv", [(part.reshape(-1, 3), "normal") for part in parts])
+    benchmark["write_trace"](tmp_path / "home/1.csv", benchmark["fan_life"](seconds, 0))
+    switched, worn = benchmark["try_starter"](starter, tmp_path / "home", "--app", str(APP))
+    assert switched["normal_ms"] > 180_000 and (switched["false_alarms_ms"], switched["false_windows"]) == ([], 0)
+    assert worn["normal_ms"] > 600_000 and worn["false_alarms_ms"] == []
+    assert worn["faults_found"] == 3 and all(15_000 <= ms <= 60_000 for ms in worn["found_after_ms"])

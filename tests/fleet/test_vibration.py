@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -22,6 +23,7 @@ from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.home import discovery
 from gossamer.fleet.image import build_fleet_image
+from gossamer.fleet.partitions import table_of
 from gossamer.fleet.replay import replay
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.spec._watching import Watch
@@ -29,6 +31,9 @@ from gossamer.spec.constants import Note
 from gossamer.spec.front import to_bytes
 from tests.fleet.fronts import assert_forms_agree
 from tests.fleet.sensors import APP, KEY, notes_of, write_files
+from tests.hil.idf.nodes import Board
+from tests.hil.idf.project import build
+from tests.link.test_mqtt import until
 from tests.messages import mentions
 from tests.outside import outside
 
@@ -93,6 +98,17 @@ def log(events):
     return "\n".join(event.values[0] for event in events if event.kind == "T")
 
 
+def assert_numpy_agrees(folder, readings, events):
+    front = load_fleet(folder / "fleet.toml").own.front.definition
+    single = to_bytes(front.read(trace_of(readings).windows(1000, 512, 512))[0], *front.scaling()).astype(int)
+    features = ((np.lib.stride_tricks.sliding_window_view(single, 8, axis=0).sum(-1) + 4) // 8).astype(np.uint8)
+    found = watched(events)
+    watch = Watch(front, 8, 15_000, features[: 14 * 8 : 8])
+    expected = [watch.take(row) for row in features[-len(found) :]]
+    assert [(event.values[0], event.more[0]) for event in found] == [(one.state, one.distance) for one in expected]
+    return watch
+
+
 def write_csv(folder, time_s, readings, is_faulty):
     rows = zip(np.rint(1000 * time_s).astype(int).tolist(), readings.astype(int).tolist(), is_faulty, strict=True)
     lines = "".join(f"{ms},{x},{y},{z},{'anomaly' if faulty else 'normal'}\n" for ms, (x, y, z), faulty in rows)
@@ -148,18 +164,36 @@ def test_warming_up_is_followed_and_wear_is_louder_with_the_bits_of_numpy(tmp_pa
     went = states(events)
     assert [state for state, _ in went] == [NORMAL, LOUDER, NORMAL, LOUDER]
     assert 345 <= went[1][1] <= 352 and 850 < went[3][1] < 950, "the wear reaches 6 dB at 903 s"
-    assert mentions(log(events), "differs most from", "Hz")
+    assert mentions(log(events), "differs most between", "Hz")
 
-    front = load_fleet(tmp_path / "fleet.toml").own.front.definition
-    single = to_bytes(front.read(trace_of(readings).windows(1000, 512, 512))[0], *front.scaling()).astype(int)
-    features = ((np.lib.stride_tricks.sliding_window_view(single, 8, axis=0).sum(-1) + 4) // 8).astype(np.uint8)
-    found = watched(events)
-    watch = Watch(front, 8, 15_000, features[: 14 * 8 : 8])
-    expected = [watch.take(row) for row in features[-len(found) :]]
-    assert [(event.values[0], event.more[0]) for event in found] == [(one.state, one.distance) for one in expected]
+    watch = assert_numpy_agrees(tmp_path, readings, events)
     saved = len(notes_of(tmp_path / "run/0", Note.SAMPLE)) - 14
     assert 0 < saved <= 940 // 60 + 1 and saved < len(watch.followed), "flash gets at most one sample per minute"
     assert [each.difference for each in replay(FleetFolder.read(tmp_path / "run"))] == [None]
+
+
+@pytest.mark.long
+def test_a_fast_drift_is_followed_only_in_the_first_hour(tmp_path):
+    """The motor loses 5 dB within four minutes twice, and then gains the second 5 dB back."""
+    time_s = seconds(4200)
+    readings = motor(
+        time_s, 10 ** (np.interp(time_s, [100, 340, 3700, 3940, 4050, 4060], [0, -5, -5, -10, -10, -5]) / 20)
+    )
+    events = play(tmp_path, readings)
+    went = states(events)
+    assert [state for state, _ in went] == [NORMAL, CHANGED, NORMAL] and 3800 < went[1][1] < 3960
+    assert_numpy_agrees(tmp_path, readings, events)
+
+
+@pytest.mark.long
+def test_a_level_that_wavers_around_its_limit_is_one_alarm(tmp_path):
+    time_s = seconds(600)
+    decibels = np.interp(time_s, [60, 240, 540, 545], [0, 6.2, 6.2, 0])
+    readings = motor(time_s, 10 ** ((decibels + during(time_s, 240, 540) * np.sin(2 * np.pi * time_s / 100)) / 20))
+    events = play(tmp_path, readings)
+    went = states(events)
+    assert [state for state, _ in went] == [NORMAL, LOUDER, NORMAL] and went[2][1] > 540
+    assert_numpy_agrees(tmp_path, readings, events)
 
 
 @pytest.mark.long
@@ -231,6 +265,18 @@ def test_a_report_outlasts_a_restart(gain, state, tmp_path):
     assert "restarted" in log(events)
 
 
+@pytest.mark.long
+def test_a_fifo_is_drained_and_no_window_spans_lost_readings(tmp_path):
+    image = build_fleet_image(load_fleet(write_files(tmp_path, {}, FLEET), ["fleet.front.mean_of=1"]))
+    node = Board(tmp_path, build(tmp_path, {}, Path(__file__).with_name("fifo_app.c")), 0, image, KEY, table_of(4))
+    try:
+        node.start({})
+        until(lambda: re.search(r"step 5: \d+ windows", node.said), 30)
+    finally:
+        node.cut()
+    assert re.findall(r"step \d: (\d+) windows", node.said) == ["2", "3", "3", "4", "4", "5"]
+
+
 def test_clipped_features_get_a_warning(tmp_path):
     fleet = load_fleet(write_files(tmp_path, {}, FLEET), [MOTION])
     scaling = np.repeat(np.array([[12], [16]], np.float32), 51, axis=1)
@@ -270,5 +316,7 @@ def test_the_starter_on_a_real_fan(monkeypatch):
     faulty = {speed: recorded[f"{speed}_coin"] for speed in ("high", "med", "low")}
     trace = machines.trace_of(machine_recordings.switched_life("fan", healthy, faulty))
     faults = machines.run_board(load_fleet(machines.STARTER), trace)
-    assert faults.normal_ms > 600_000 and faults.false_alarms_ms == ()
-    assert 15_000 <= faults.found_after_ms[1] <= 60_000, "at the other speeds, the coin is as faint as warming up"
+    assert faults.normal_ms > 600_000 and (faults.false_alarms_ms, faults.false_windows) == ((), 0)
+    at_high_speed, *at_others = faults.found_after_ms
+    assert all(ms and 15_000 <= ms <= 60_000 for ms in at_others) and len(at_others) == 2
+    assert at_high_speed is None, "docs/results/senses.md states this miss; test_machine.py has a fleet that finds it"

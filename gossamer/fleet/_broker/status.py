@@ -134,8 +134,8 @@ class Statuses:
 
     def _vibration_news(self, known: Status, now: Status) -> Iterator[str]:
         if now.guess != known.guess and now.guess in (ANOMALY, CHANGED):
-            band = f"{now.band_from_hz} to {now.band_to_hz} Hz"
-            yield f"{self._name(now.guess)}, at {now.level / 10:+.1f} dB; it differs most from {band}"
+            band = f"{now.band_from_hz} and {now.band_to_hz} Hz"
+            yield f"{self._name(now.guess)}, at {now.level / 10:+.1f} dB; it differs most between {band}"
         elif known.guess == CHANGED and now.guess == NORMAL and not now.learning_s:
             yield "is normal again"
 
