@@ -29,6 +29,7 @@ _SPARE_S: Final = 0.25  # on each side of a sound, beyond half a window
 _FILLER_BELOW: Final = 56  # the noise around a clip is at least 35 dB below it
 _WAV_BYTES_MAX: Final = 2**31
 _GAP_PERIODS: Final = 4
+_PAUSE_MAX_S: Final = 30  # After a minute without readings, a board reports a silent sensor.
 
 
 class _Writer:
@@ -179,6 +180,8 @@ def write_traces(folder: Path, boards: Sequence[Lessons], target: Target) -> flo
     taught_until, longest = max(map(sum, taught)) + SETTLE_MS * second // 1000, max(map(sum, judged))
     # `fleet try` judges the second half. Its start lies between the two parts, whichever of them is longer.
     judged_from = (max(longest, 2 * taught_until - longest) // second + SETTLE_MS // 1000) * second
+    if target.learn_s:  # These boards are judged from the end of their learning time on.
+        judged_from = min(judged_from, (taught_until // second + _PAUSE_MAX_S) * second)
     for board, first_part, second_part in zip(boards, taught, judged, strict=True):
         starts = [*np.cumsum([0, *first_part])[:-1].tolist(), *np.cumsum([judged_from, *second_part])[:-1].tolist()]
         examples = [*board.taught, *board.judged]
