@@ -70,6 +70,26 @@ def test_a_model_that_only_guesses_casts_doubt_on_the_samples():
     assert decided(constant, constant, two_events).doubt is None
 
 
+def doubted(chosen, truth, classes):
+    scores = np.eye(classes)[chosen][:, None]
+    return Decisions(0, np.asarray, truth[:, None]).loss(answers(scores, scores), "samples").doubt
+
+
+@pytest.mark.parametrize(("classes", "shown", "percent"), [(10, 10, 40), (10, 2, 40), (10, 3, 35), (100, 100, 10)])
+def test_a_weak_model_casts_no_doubt_on_its_samples(classes, shown, percent):
+    truth = np.repeat(np.arange(shown), 100)
+    turn = np.arange(len(truth))
+    other = (truth + 1 + turn % (classes - 1)) % classes
+    assert doubted(np.where(turn % 100 < percent, truth, other), truth, classes) is None
+    assert mentions(doubted(turn % classes, truth, classes), "guessing")
+
+
+def test_few_samples_cast_doubt_only_if_one_class_is_always_chosen():
+    truth = np.repeat([0, 1], 20)
+    assert doubted(np.arange(40) % 2, truth, 2) is None
+    assert mentions(doubted(np.zeros(40, int), truth, 2), "guessing")
+
+
 def test_classes_without_a_sample_are_named():
     two, four = np.arange(400) % 2, np.arange(400) % 4
     assert mentions(decided(two, two).gap, "classes 2, 3")

@@ -27,7 +27,10 @@ _MEMBERS_LEAST: Final = 10  # Of each class, to show that no class is harmed.
 _DISTANCE_GOAL: Final = 0.01
 # Skill is the mean recall of the classes, scaled so that guessing gives 0 and a perfect model 1.
 _SKILL_NONE: Final = 0.1
-_SKILL_USEFUL: Final = 0.5
+# The samples must rule out a weak model. If it always chooses one class, they must only rule out a good one.
+_SKILL_WEAK: Final = 0.3
+_SKILL_GOOD: Final = 0.5
+_TIMES_CHANCE_MOST: Final = 3  # Among many classes, a low skill is still far from guessing.
 _NAMED_MOST: Final = 5  # Classes in one message.
 _ABSENT: Final = -1  # The decision against a label, where several labels may hold at once.
 
@@ -122,9 +125,12 @@ def _guessing(chosen: Array, truth: Array) -> str | None:
     if len(classes) < 2:
         return None
     recalls = sum(float((chosen[truth == number] == number).mean()) for number in classes)
-    skill = (recalls - 1) / (len(classes) - 1)
-    deviation = np.sqrt((0.25 / members).sum()) / (len(classes) - 1)
-    if skill > _SKILL_NONE or skill + DEVIATIONS * deviation > _SKILL_USEFUL:
+    # Guesses give recalls that add up to 1, less the share that goes to classes without samples.
+    chance = float(np.mean([np.isin(chosen[truth == number], classes).mean() for number in classes]))
+    skill = (recalls - chance) / (len(classes) - chance)
+    deviation = np.sqrt((0.25 / members).sum()) / (len(classes) - chance)
+    useful = _SKILL_GOOD if (chosen == chosen[0]).all() else _SKILL_WEAK
+    if skill > _SKILL_NONE or recalls > _TIMES_CHANCE_MOST or skill + DEVIATIONS * deviation > useful:
         return None
     return (
         f"the float32 model is right for {(chosen == truth).mean():.0%} of the samples, hardly better than guessing, "
