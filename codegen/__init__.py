@@ -35,7 +35,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._output import WEIGHTS_SUFFIX, refuse_foreign, write_all
     from gossamer.codegen._package.folder import write_package, written_before
     from gossamer.codegen._package.kinds import Contents, Package, check_package_names, package_files, title_of
-    from gossamer.codegen._package.sample import choose_sample
+    from gossamer.codegen._package.sample import choose_sample, has_values
     from gossamer.codegen._passes import cutting, fold, shapes, streaming
     from gossamer.codegen._passes._float_ends import drop_float_ends
     from gossamer.codegen._passes._shape_rules import output_shapes

@@ -51,6 +51,15 @@ def _first_of(data: Path, graph: Graph) -> list[Array]:
     return quantized_samples(data, graph)[0]
 
 
+def has_values(data: Path, count: int) -> bool:
+    """Tell whether y holds `count` results of a regression for each sample, rather than classes or their shares."""
+    y = read_arrays(data, SAVE).get("y")
+    if y is None or y.dtype.kind not in "iuf" or y.ndim < 2 or not len(y) or y[0].size != count:
+        return False
+    are_shares = (y >= 0).all() and np.allclose(y.reshape(len(y), -1).sum(1), 1, atol=1e-3)
+    return not (are_shares or np.isin(y, (0, 1)).all())
+
+
 def is_stored_as_reals(tensor: Tensor) -> bool:
     """Tell whether the example converts an input. A picture as floats would take too much flash."""
     return tensor.dtype is DType.FLOAT32 or (tensor.quantization is not None and tensor.size <= _REAL_ELEMENTS_MOST)

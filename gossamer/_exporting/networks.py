@@ -31,6 +31,7 @@ from gossamer.codegen import (
     find_classes,
     find_judge,
     fingerprint_of,
+    has_values,
     is_unsigned,
     parse_model,
     quantized_samples,
@@ -120,9 +121,10 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
     camera = None if request.camera is None else camera_of(parts[0].program, request.camera, request.boxes)
     verdict = parts[0].rewritten.verdict if parts[0].rewritten else None
     classes = _classes(parts[-1].program, request, listener)
-    if classes and verdict and [task["kind"] for task in verdict.tasks] in (["regression"], ["reconstruction"]):
-        is_named = [tensor.size for tensor in parts[-1].program.graph.outputs] == [len(classes.labels)]
-        classes = replace(classes, are_values=is_named)
+    if classes and [tensor.size for tensor in parts[-1].program.graph.outputs] == [len(classes.labels)]:
+        kinds = [task["kind"] for task in verdict.tasks] if verdict else []
+        is_given = packaging is not None and packaging.data is not None and has_values(packaging.data, classes.count)
+        classes = replace(classes, are_values=is_given or kinds in (["regression"], ["reconstruction"]))
     others = {part.model.name: part.rewritten.content for part in parts if part.rewritten}
     others |= camera.files if camera else {}
     for part in parts:

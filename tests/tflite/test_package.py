@@ -85,6 +85,16 @@ def test_labels_name_the_results_of_a_regression(tmp_path):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize(
+    ("y", "start"),
+    [([[2.1, 7.2]], "volts = 2\namps = 7\n"), ([1], "class: amps"), ([[0.1, 0.9]], "class: amps")],
+)
+def test_the_true_answers_tell_a_regression_from_a_classifier(tmp_path, y, start):
+    gs.export(relu(2), out=tmp_path, package="esp-idf", labels=["volts", "amps"], data={"x": [[2.0, 7.0]], "y": y})
+    assert run_example(tmp_path).stdout.startswith(start)
+
+
+@pytest.mark.long
 def test_the_sketch_names_the_class_of_a_real_digit(tmp_path):
     if not shutil.which("g++"):
         pytest.skip("g++ is not installed")
