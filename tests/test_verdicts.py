@@ -66,7 +66,7 @@ def test_a_folder_is_judged_like_its_run(capsys: pytest.CaptureFixture[str]) -> 
         (pytest.approx(0.9440, abs=5e-5), 0.95),
         (6492, 6492),
     ]
-    assert gs.judge("a", min_accuracy=0.94, equal_to="a")
+    assert gs.judge("a", min_accuracy=0.94, equal_to=shutil.copytree("a", "copy"))
     assert not (verdict := gs.judge(gs.load("a"), min_accuracy=0.95)) and verdict.failures == [missed]
     with pytest.raises(gs.GossamerError, match="--min-found: does not apply to a run"):
         gs.judge("a", min_found=0.5)
@@ -91,6 +91,31 @@ def test_a_forgotten_name_of_the_report_does_not_cost_the_experiment() -> None:
     shutil.copy(TINY, "own.toml")
     assert main(["run", "--junit", "own.toml"]) == 2
     assert Path("own.toml").read_bytes() == TINY.read_bytes()
+
+
+def test_a_run_is_not_compared_with_itself(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main([*RUN, "--out", "a"]) == 0
+    for command in ["run", "a"], [*RUN, "--out", "a"], [*RUN, "--out", "a", "--resume"]:
+        assert main([*command, "--equal-to", str(Path("a").absolute())]) == 2
+        assert mentions(capsys.readouterr().err, "--equal-to", "itself")
+    with pytest.raises(gs.GossamerError, match="itself"):
+        gs.judge("a", equal_to=gs.load("a"))
+
+
+@pytest.mark.parametrize(
+    ("command", "advice"),
+    [
+        ([*RUN, "--min-accuracy", "90"], "for 90 %, write 0.9;"),
+        (["study", str(TINY), "--min-accuracy", "99.9"], "for 99.9 %, write 0.999;"),
+        (["fleet", "try", str(TINY), "--min-found", "100"], "for 100 %, write 1;"),
+        ([*RUN, "--min-accuracy", "900"], "from 0 to 1;"),
+    ],
+)
+def test_a_percentage_is_refused_with_its_share(
+    command: list[str], advice: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main(command) == 2
+    assert mentions(capsys.readouterr().err, command[-2], advice)
 
 
 def test_a_folder_without_a_run_is_explained() -> None:

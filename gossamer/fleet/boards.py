@@ -106,10 +106,12 @@ class Board:
     inputs: dict[int | None, Message] = field(default_factory=dict)  # The held pins by number, and a played trace.
     unsent_inputs: list[Message] = field(default_factory=list)
     on_slow: Callable[[], None] = lambda: None  # It is called when a task has computed for long.
+    waiting_since_ms: set[int] = field(default_factory=set)  # When the callbacks that are waiting were called.
 
     def say(self, messages: Sequence[Message]) -> None:
         """Write to its line; if its program has ended, `hear` says so."""
         assert self.process is not None and self.process.stdin is not None
+        self.waiting_since_ms.clear()  # The next pause reports them again.
         with suppress(OSError):  # a broken pipe, which Windows calls an invalid argument
             self.process.stdin.write(b"".join(_HEAD.pack(kind, len(data)) + data for kind, data in messages))
             self.process.stdin.flush()
@@ -138,7 +140,19 @@ class Board:
         if kind == b"Q":
             self.on_slow()
             return self._read()
+        if kind == b"U":
+            self.waiting_since_ms.add(int.from_bytes(data, "little"))
+            return self._read()
         return kind, data
+
+    def await_callbacks(self, ms: int) -> None:
+        """Run on alone from a time, unrecorded, until the waiting callbacks return. Raises RunError if one does not."""
+        awaited = set(self.waiting_since_ms)
+        while self.process is not None and awaited & self.waiting_since_ms:
+            ms += STEP_MS
+            self.say([(b"G", struct.pack("<I", ms))])
+            if any(kind == b"Z" for kind, _ in iter(self.hear, (b"P", b""))):
+                return
 
     def cut(self) -> None:
         """End its program, at once."""

@@ -200,7 +200,10 @@ def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[
         end_ms = 1000 * request.seconds if request.seconds else max(int(trace.ms[-1]) for trace in trying.traces)
         for event in trying.run(end_ms):
             tell(event, trying.fleet)
-        return trying.score()
+        tried = trying.score()
+        for board in trying.air.boards:
+            board.await_callbacks(trying.air.ms)
+        return tried
 
 
 @contextmanager

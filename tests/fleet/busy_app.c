@@ -45,6 +45,12 @@ static void on_window(void *ctx, const gossamer_guess_t *guess)
     while (is("waiting callback")) {
         vTaskDelay(10);
     }
+    if (is("suspended callback")) {
+        vTaskDelay(portMAX_DELAY);
+    }
+    if (is("slow callback")) {
+        vTaskDelay(pdMS_TO_TICKS(120000));
+    }
     if (is("honest")) {
         vTaskDelay(1);
     }

@@ -61,9 +61,17 @@ def test_a_task_that_blocks_outside_virtual_time_is_named(try_loop, loop):
 
 
 @pytest.mark.long
-def test_a_callback_that_waits_for_ever_is_named_once(try_loop):
-    _, out, _ = try_loop("waiting callback", boards=1)
+@pytest.mark.parametrize("loop", ["waiting callback", "suspended callback"])
+def test_a_callback_that_waits_for_ever_fails(try_loop, loop):
+    code, out, err = try_loop(loop, boards=1)
     assert out.count("on_window has not returned") == 1
+    assert code == 2 and mentions(err, "board 0", "on_window", "does not return", "task 'sense'")
+
+
+@pytest.mark.long
+def test_a_callback_that_returns_after_the_end_only_gets_a_warning(try_loop):
+    code, out, _ = try_loop("slow callback", boards=1)
+    assert code == 0 and out.count("on_window has not returned") == 1
 
 
 @pytest.mark.long

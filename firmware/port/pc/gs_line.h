@@ -18,6 +18,7 @@
 #define GS_LINE_PIN 'O'    /* the fields of gs_pin_change_t, a u8 each */
 #define GS_LINE_GPIO 'V'   /* u8 pin, u8 is an output, u8 level: the application has set it */
 #define GS_LINE_SLOW 'Q'   /* without a time: a task has computed for long */
+#define GS_LINE_WAITS 'U'  /* only the time at which a callback was called that is waiting at this pause */
 #define GS_LINE_CRASH 'C'  /* without a time: the cause, a zero byte, and a u32 address for each call */
 #define GS_LINE_TEXT 'T'
 #define GS_LINE_ERROR 'E'  /* why the program ends */

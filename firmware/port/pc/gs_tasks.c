@@ -56,7 +56,7 @@ static void hand_over(uint32_t own)
     gs_line_pass_on();
     while (tasks[next].due_us > until_us) {
         gs_watchdog_switch(GS_WATCHDOG_NO_TASK);
-        gs_watchdog_check_callbacks(count);
+        gs_watchdog_check_callbacks(count, until_us);
         until_us = gs_tasks_on_pause(until_us);
         next = first_due();
     }

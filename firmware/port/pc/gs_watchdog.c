@@ -22,6 +22,7 @@
 #define LIMIT_S 4.0            /* A chip is many times slower, so its own watchdog would have fired long before. */
 #define SLOW_S 0.2             /* From then on, the other boards leave the processors to this one. */
 #define CHIP_LIMIT_US 5000000u /* This is the default of ESP-IDF's task watchdog. */
+#define CALLBACK_MINUTES 10u   /* A callback may wait, as for a pump, but one that takes longer counts as stuck. */
 #define YIELD_GROWTH 1000u     /* Each yield adds a thousandth to a task's time, so the limit takes few of them. */
 #define OUTPUT_MB 16u
 #define MESSAGE_BYTES 64u /* The receiver needs about this much memory for a message, besides its content. */
@@ -181,11 +182,25 @@ void gs_watchdog_leave(void)
     atomic_store_explicit(&watched[running].callback, NULL, memory_order_relaxed);
 }
 
-void gs_watchdog_check_callbacks(uint32_t tasks)
+void gs_watchdog_check_callbacks(uint32_t tasks, uint64_t paused_us)
 {
     for (watched_t *task = watched; task < watched + tasks; ++task) {
-        if (task->callback && !task->has_warned && gs_tasks_now_us() - task->entered_us > CHIP_LIMIT_US) {
-            char text[160];
+        if (!task->callback) {
+            continue;
+        }
+        char text[192];
+        const uint64_t waited_us = paused_us - task->entered_us;
+        if (waited_us > CALLBACK_MINUTES * UINT64_C(60000000)) {
+            snprintf(text, sizeof text,
+                     "%s, called at %.2f s, does not return within %u minutes, which stops task '%s'; move its loop "
+                     "or wait into a task of its own",
+                     task->callback, (double)task->entered_us / 1e6, CALLBACK_MINUTES, task->name);
+            gs_line_fail(text);
+        }
+        uint8_t entered_ms[4];
+        gs_store_u32(entered_ms, (uint32_t)(task->entered_us / 1000));
+        gs_line_put(GS_LINE_WAITS, entered_ms, sizeof entered_ms);
+        if (!task->has_warned && waited_us > CHIP_LIMIT_US) {
             const int len = snprintf(text, sizeof text,
                                      "W gossamer: %s has not returned for 5 s, and holds up task '%s'; a callback "
                                      "must return soon",

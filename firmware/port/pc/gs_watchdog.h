@@ -21,8 +21,8 @@ void gs_watchdog_switch(uint32_t task);
 void gs_watchdog_enter(const char *callback);
 void gs_watchdog_leave(void);
 
-/* Log a warning, once per task, if a callback has been waiting for long. */
-void gs_watchdog_check_callbacks(uint32_t tasks);
+/* Report the callbacks that are waiting at a pause. A long wait gets a warning, and a very long one ends the program. */
+void gs_watchdog_check_callbacks(uint32_t tasks, uint64_t paused_us);
 
 /* Between these two calls, the program may block because its reader or writer on the PC is slow. */
 void gs_watchdog_begin_io(void);

@@ -8,11 +8,22 @@ from typing import Annotated, Any
 import typer
 
 
-def _limit(help_: str, most: float | None = None) -> Any:
-    return typer.Option(min=0, max=most, help=help_, show_default=False)
+def _limit(help_: str) -> Any:
+    return typer.Option(min=0, help=help_, show_default=False)
 
 
-MinAccuracy = Annotated[float | None, _limit("Exit with code 4 if the final mean accuracy is below this value.", 1)]
+def _share(help_: str) -> Any:
+    return typer.Option(callback=_check_share, help=f"{help_} From 0 to 1.", show_default=False)
+
+
+def _check_share(value: float | None) -> float | None:
+    if value is None or 0 <= value <= 1:
+        return value
+    advice = f"; for {value:g} %, write {value / 100:g}" if 1 < value <= 100 else ""
+    raise typer.BadParameter(f"{value:g} is not a share from 0 to 1{advice}")
+
+
+MinAccuracy = Annotated[float | None, _share("Exit with code 4 if the final mean accuracy is below this value.")]
 TargetScore = Annotated[
     float | None, _limit("Exit with code 4 if the final mean of the task's metric is worse than this value.")
 ]
@@ -43,10 +54,10 @@ StopAtTarget = Annotated[
 ]
 FleetAccuracy = Annotated[
     float | None,
-    _limit("Exit with code 4 if a smaller share of all boards' events, or else windows, gets the right class.", 1),
+    _share("Exit with code 4 if a smaller share of all boards' events, or else windows, gets the right class."),
 ]
 MinFound = Annotated[
-    float | None, _limit("Exit with code 4 if a smaller share of all boards' events, faults or runs is found.", 1)
+    float | None, _share("Exit with code 4 if a smaller share of all boards' events, faults or runs is found.")
 ]
 MaxFalseAlarms = Annotated[
     float | None, _limit("Exit with code 4 if a board raises more false alarms per hour than this, on average.")

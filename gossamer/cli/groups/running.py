@@ -148,6 +148,8 @@ def run(
             mend = "give an experiment file or a run folder; to judge a study, repeat `gossamer study` with thresholds"
             raise GossamerError("holds no run", str(experiment), mend)
         check_thresholds(thresholds, experiment, sets)
+        if out is not None:
+            thresholds.check_reference(out)
         request = RunRequest(experiment, sets, on.value, engine.value, out, resume, threads, bench, track, live)
         ending = run_experiment(replace(request, stop_at=stop_score(thresholds, stop_at_target)))
         results.append(judged(ending.read(), thresholds, ending.may_lose))

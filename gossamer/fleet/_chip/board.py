@@ -110,6 +110,11 @@ class ChipBoard(Board):
         """Return the next message of this step. Raises RunError: the board has a fault, or differs from its double."""
         return next(self._step)
 
+    def await_callbacks(self, ms: int) -> None:
+        """Let the double show whether the waiting callbacks return, which the emulator would take minutes for."""
+        if self.double is not None:
+            self.double.await_callbacks(ms)
+
     def _finish_step(self, given: Sequence[Message]) -> Iterator[Message]:
         said, fault = self._listen()
         yield from self._new_lines()

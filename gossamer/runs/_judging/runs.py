@@ -23,6 +23,7 @@ def judge_run(run: Run, thresholds: Thresholds, may_lose: bool | None = None) ->
         raise RunError("is the record of a fleet, whose scores need its traces", str(run.folder), mend)
     thresholds.check_among((*FIGURE_THRESHOLDS, "equal_to", "max_lost"), "a run")
     thresholds.check_metric(run.metric)
+    thresholds.check_reference(run.folder)
     name = run.experiment.experiment.name
     if not run.is_finished:
         message = f"the run has only {run.progress()} rounds, so it is not judged"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, fields
+from pathlib import Path
 
 from gossamer.errors import GossamerError
 from gossamer.record import Run
@@ -49,6 +50,12 @@ class Thresholds:
             raise GossamerError(f"the task is scored by {metric.label}", "--min-accuracy", "use --target")
         if metric.is_fraction and (self.target or 0) > 1:
             raise GossamerError(f"is {self.target:g}", "--target", f"give the {metric.label} from 0 to 1")
+
+    def check_reference(self, folder: Path) -> None:
+        """Refuse to compare the run in a folder with itself. Raises GossamerError."""
+        if self.equal_to is not None and folder.resolve() == self.equal_to.folder.resolve():
+            what = f"{self.equal_to.folder} is the judged run itself, so the check cannot fail"
+            raise GossamerError(what, "--equal-to", "name the folder of another run")
 
 
 def flag(name: str) -> str:
