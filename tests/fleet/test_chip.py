@@ -183,3 +183,11 @@ def test_changed_defaults_take_effect(plan):
     assert "-m 8M" not in options()
     Path("sdkconfig.defaults").write_text("CONFIG_SPIRAM=y\nCONFIG_SPIRAM_MODE_OCT=y\n")
     assert mentions(options(), "-m 8M", "is_octal")
+
+
+@pytest.mark.long
+def test_a_callback_that_never_returns_fails_after_the_last_step(plan, monkeypatch, capsys):
+    shutil.copy(HERE / "busy_app.c", "main/lamp_app.c")
+    monkeypatch.setenv("LOOP", "suspended callback")
+    plan(program=str(build_board(HERE / "busy_app.c")))
+    assert mentions(failure(capsys), "board 0", "on_window", "does not return")
