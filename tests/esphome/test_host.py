@@ -107,14 +107,14 @@ def test_one_board_is_taught_exercises_and_another_reports_them(folder, python, 
         pupil.wait_for("Heard", name)
     assert 50 < pupil.states["Confidence"] <= 100
 
-    # A sensor that is NaN is named once by each of the two blocks that read it. So is a board with another key.
+    # A sensor that is NaN is named once by each of the four blocks that read it. So is a board with another key.
     hello = pack_frame(Frame(MessageType.HELLO, 9, COORDINATOR, 0, 1, bytes(30)), bytes(32))
     with socket.socket(type=socket.SOCK_DGRAM) as stranger:
         stranger.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
         stranger.sendto(b"a packet of another protocol", ("127.255.255.255", start.port))
         stranger.sendto(hello, ("127.255.255.255", start.port))
     idle.wait(lambda: "A board with another key" in idle.log and "Sensor 'z' is unavailable" in idle.log)
-    assert idle.log.count("unavailable") == 2 and idle.states["Guess"] == "unknown"
+    assert idle.log.count("unavailable") == 4 and idle.states["Guess"] == "unknown"
 
     # Alone, after a power cut, the pupil still knows.
     for board in boards:
