@@ -53,5 +53,6 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._quantization.quantize_model import measure_ranges
     from gossamer.codegen._tools._generated import keep as keep_generated
     from gossamer.codegen._weights_file import file_name, fingerprint_of
+    from gossamer.codegen.export import program_files
 
 share_lazily(globals())

@@ -40,14 +40,19 @@ def export(model: Path, folder: Path, settings: Settings, *, with_core: bool = F
     return program
 
 
+def program_files(program: Program) -> dict[str, bytes]:
+    """Return the C and assembly files of a program by their names."""
+    texts = emit(program)
+    source = f"{program.settings.name}.c"
+    texts[source] = with_optimization(texts[source])  # Not in `emit`, whose text gives weights files their fingerprint.
+    return {name: text.encode() for name, text in texts.items()}
+
+
 def write_program(
     program: Program, folder: Path, *, with_core: bool = False, others: Mapping[str, bytes] = MappingProxyType({})
 ) -> list[Path]:
     """Write a program as `export` does, and other files with it; return their paths. Raises as `export`."""
-    texts = emit(program)
-    source = f"{program.settings.name}.c"
-    texts[source] = with_optimization(texts[source])  # Not in `emit`, whose text gives weights files their fingerprint.
-    files = {name: text.encode() for name, text in texts.items()}
+    files = program_files(program)
     if program.settings.weights_file:
         files[file_name(program.settings.name)] = weights_file(program)
     if with_core:

@@ -16,7 +16,7 @@ from gossamer._fitting.limits import NAME, compiled, quantized
 from gossamer._fitting.page import page
 from gossamer._fitting.problem import Problem
 from gossamer._fitting.result import Found
-from gossamer.codegen.emit import emit
+from gossamer.codegen import conversions, find_classes, program_files
 from gossamer.codegen.export import write_all
 from gossamer.errors import GossamerError
 from gossamer.experiment import dump
@@ -74,9 +74,11 @@ def _files(problem: Problem, finalist: Finalist) -> dict[str, bytes]:
     tflite = quantized(finalist.architecture.model, finalist.weights, finalist.ranges, problem.train)
     options, weights = finalist.architecture.options(), io.BytesIO()
     np.save(weights, finalist.weights)
+    program = compiled(tflite)
     files = {
         f"{NAME}.tflite": tflite,
-        **{name: text.encode() for name, text in emit(compiled(tflite)).items()},
+        **program_files(program),
+        **conversions(program, find_classes(program.graph, None, None, lambda note: None)),
         f"{NAME}.toml": dump({"model": {**options, "weights": "weights.npy"}}).encode(),
         "weights.npy": weights.getvalue(),
         **problem.files,
