@@ -39,6 +39,8 @@ RELEASED = (
     "3e352fd4",
     "cc8d4d27",
     "91e00c30",
+    "c33cc2d8",
+    "9aa2413c",
 )
 PACKAGES = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil")
 ROOT = Path(__file__).parent.parent
