@@ -219,6 +219,16 @@ void gs_ledger_remove_entry(gs_ledger_t *ledger, const gs_entry_t *entry)
     gs_ledger_remove_range(ledger, entry->source, entry->version - 1, entry->version);
 }
 
+void gs_ledger_free_source(gs_ledger_t *ledger, uint8_t slot)
+{
+    gs_ledger_remove(ledger, slot, 0, UINT32_MAX, 0);
+}
+
+void gs_ledger_store_have(gs_ledger_t *ledger, uint8_t slot, uint32_t have)
+{
+    gs_ledger_remove(ledger, slot, have, have, have);
+}
+
 /* Skip more than 65,536 versions, to a round number: boards that forget at the same time then agree on it. */
 static void forget_source(gs_ledger_t *ledger, uint8_t slot, uint32_t have)
 {
@@ -244,7 +254,7 @@ uint8_t gs_ledger_admit(gs_ledger_t *ledger, uint16_t board, uint32_t life, bool
     ledger->is_crowded |= has_entries && (slot == GS_NO_SOURCE || gs_ledger_next(ledger, slot, 0));
     if (slot != GS_NO_SOURCE) {
         if (ledger->sources[slot].have) {
-            gs_ledger_remove(ledger, slot, 0, UINT32_MAX, 0);
+            gs_ledger_free_source(ledger, slot);
         }
         ledger->sources[slot] = (gs_source_t){.life = life, .board = board};
     }
@@ -442,7 +452,7 @@ bool gs_ledger_restrict(gs_ledger_t *ledger, uint16_t board, uint32_t life, uint
         }
     }
     if (held == count && have > source->have) {
-        gs_ledger_remove(ledger, slot, have, have, have);
+        gs_ledger_store_have(ledger, slot, have);
     }
     gs_ledger_drop_rescued(ledger, slot);
     return held == count;

@@ -57,6 +57,12 @@ void gs_ledger_remove_range(gs_ledger_t *ledger, uint8_t slot, uint32_t after, u
 
 void gs_ledger_remove_entry(gs_ledger_t *ledger, const gs_entry_t *entry);
 
+/* Remove all entries of a source, and free its slot. Unlike other removals, this lets a neighbour supply them again. */
+void gs_ledger_free_source(gs_ledger_t *ledger, uint8_t slot);
+
+/* Set and store a source's `have`, without removing an entry. */
+void gs_ledger_store_have(gs_ledger_t *ledger, uint8_t slot, uint32_t have);
+
 void gs_ledger_drop_drafts(gs_ledger_t *ledger);
 
 /* Find a source, or give it a slot, which stays free until its `have` is set. */

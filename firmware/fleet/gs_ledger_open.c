@@ -135,7 +135,7 @@ static void carry_over(gs_ledger_t *ledger)
         ledger->lost = ledger->is_foreign ? GS_KEEP_OTHER_LEARNER : GS_KEEP_OTHER_FRONT;
         for (uint8_t slot = 0; slot < GS_SLOTS; ++slot) {
             if (slot != GS_DRAFTS && ledger->sources[slot].have) {
-                gs_ledger_remove(ledger, slot, 0, UINT32_MAX, 0); /* What is left of an earlier time is incomplete. */
+                gs_ledger_free_source(ledger, slot); /* What is left of an earlier time is incomplete. */
             }
         }
         gs_ledger_drop_drafts(ledger);
@@ -143,7 +143,7 @@ static void carry_over(gs_ledger_t *ledger)
     for (uint8_t slot = 0; ledger->lost && slot < GS_SOURCES_MAX; ++slot) {
         const uint32_t have = ledger->sources[slot].have;
         if (have) {
-            gs_ledger_remove(ledger, slot, have, have, have); /* The entry that implied `have` may be gone. */
+            gs_ledger_store_have(ledger, slot, have); /* The entry that implied `have` may be gone. */
         }
     }
     ledger->lost |= ledger->held > ledger->count ? GS_KEEP_SET_ASIDE : 0;

@@ -179,7 +179,7 @@ void gs_ledger_free_incomplete(gs_ledger_t *ledger)
 {
     for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
         if (is_incomplete(ledger, slot)) {
-            gs_ledger_remove(ledger, slot, 0, UINT32_MAX, 0);
+            gs_ledger_free_source(ledger, slot);
         }
     }
     ledger->incomplete = 0;

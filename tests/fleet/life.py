@@ -328,13 +328,14 @@ class Life:
             lesson.names, lesson.may_go = names, True  # the others may have only the first label, or only its removal
 
     def _look(self) -> None:
-        """No sample has vanished from the whole fleet without a reason."""
+        """Each ledger keeps its invariants, and no sample has vanished from the whole fleet without a reason."""
         for number, board in enumerate(self.boards):
             assert board.may_be_damaged or not self.house.damage_reports(number), (
                 "a report of damage that there was not"
             )
             board.is_on = self.house.state(number).is_on
             if board.is_on:
+                self.house.say("check", number)
                 samples, was_full = self.house.samples(number)
                 board.holds = {features for _, features in samples}
                 self.was_full[number] |= was_full or len(samples) == self.keep

@@ -9,6 +9,7 @@
 #include "gs_crc.h"
 #include "gs_fleet.h"
 #include "gs_ledger.h"
+#include "ledger_check.h"
 
 #define BOARDS 200u
 #define SAMPLES_BYTES (64u * GS_FLASH_SECTOR_BYTES)
@@ -189,6 +190,16 @@ static void start(board_t *board, const char *path)
 static const gs_ledger_t *ledger_of(const board_t *board)
 {
     return board->fleet.learning.kind == GS_LEARNER_EXAMPLES ? board->fleet.state : NULL;
+}
+
+static void check_ledger(const board_t *board)
+{
+    static uint8_t flash[SAMPLES_BYTES];
+    static board_t copy = {.flash = flash};
+    if (ledger_of(board)) {
+        memcpy(flash, board->flash, samples_bytes);
+        gs_ledger_check(ledger_of(board), &(gs_flash_driver_t){&copy, on_read, on_erase, on_program, samples_bytes});
+    }
 }
 
 static bool keeps_at(const gs_keep_t *keep, uint32_t place)
@@ -397,6 +408,8 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         samples_bytes = a * GS_FLASH_SECTOR_BYTES;
     } else if (!strcmp(verb, "samples")) {
         list_samples(board);
+    } else if (!strcmp(verb, "check")) {
+        check_ledger(board);
     } else if (!strcmp(verb, "heard")) {
         list_heard(board);
     } else if (!strcmp(verb, "present")) {
