@@ -106,10 +106,8 @@ def begin(folder: Path, kind: str, boards: Sequence[str] = ()) -> tuple[str, ...
         raise RunError("is not a valid experiment name", name, "use up to 64 letters, digits, '.', '_' and '-'")
     if folder.exists() and (not folder.is_dir() or any(folder.iterdir())):
         raise RunError("already exists", str(folder), "choose another name")
-    source = _EXAMPLES / (start.example or f"start/{kind}")
-    shutil.copytree(source, folder, dirs_exist_ok=True, copy_function=shutil.copyfile, ignore=_made)
-    if start.example is not None:
-        _add_board(_EXAMPLES / "start" / kind, folder)
+    for source in filter(None, (start.example, f"start/{kind}")):
+        shutil.copytree(_EXAMPLES / source, folder, dirs_exist_ok=True, copy_function=shutil.copyfile, ignore=_made)
     if start.board is not None:
         _add_board(_EXAMPLES / "start" / start.board, folder)
     file = folder / start.file

@@ -47,6 +47,7 @@ void gs_front_transform(const float *cosine, const float *sine, uint32_t count, 
 #include "gs_light.c"
 #include "gs_signature.c"
 /* Each file defines the front_NAME of a member of `Front` in gossamer/spec/constants.py. */
+#include "gs_front_impact.c"
 #include "gs_front_levels.c"
 #include "gs_front_mel.c"
 #include "gs_front_model.c"

@@ -101,6 +101,17 @@ static inline void gs_front_spectrum(const gs_fleet_config_t *fleet, float *valu
     gs_front_transform(hann + count, hann + count + count / 2, count, re, values);
 }
 
+/* Return the power in one of GS_FRONT_BANDS equal bands of such a spectrum. */
+static inline float gs_front_band_power(const gs_fleet_config_t *fleet, const float *re, const float *im, uint32_t band)
+{
+    const uint32_t wide = fleet->window / 2 / GS_FRONT_BANDS;
+    float power = 0.0f;
+    for (uint32_t i = 1 + band * wide; i < 1 + (band + 1) * wide; ++i) {
+        power = power + (re[i] * re[i] + im[i] * im[i]);
+    }
+    return power;
+}
+
 /* Round to an input of a backbone. */
 static inline int8_t gs_front_int8(float x)
 {

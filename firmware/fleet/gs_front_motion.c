@@ -40,15 +40,10 @@ static float motion_centre(const gs_fleet_config_t *fleet, const int16_t *readin
 
 static void motion_bands(const gs_fleet_config_t *fleet, uint32_t feature, float *centred, float *re, uint8_t *features)
 {
-    const uint32_t wide = fleet->window / 2 / GS_FRONT_BANDS;
     const float *im = centred;
     gs_front_spectrum(fleet, centred, re);
     for (uint32_t band = 0; band < GS_FRONT_BANDS; ++band, ++feature) {
-        float power = 0.0f;
-        for (uint32_t i = 1 + band * wide; i < 1 + (band + 1) * wide; ++i) {
-            power = power + (re[i] * re[i] + im[i] * im[i]);
-        }
-        features[feature] = gs_front_byte(fleet, feature, gs_logf(power + 1.0f));
+        features[feature] = gs_front_byte(fleet, feature, gs_logf(gs_front_band_power(fleet, re, im, band) + 1.0f));
     }
 }
 

@@ -14,7 +14,7 @@ from gossamer.spec import F32
 from gossamer.spec.front import to_bytes
 
 _CLIPPED_SHARE: Final = 0.02
-_KINDS: Final = ("motion", "raw")  # Their scaling is measured on traces, which may be of another machine.
+_KINDS: Final = ("motion", "impact", "raw")  # Their scaling is measured on traces, which may be of another machine.
 
 
 def clipping_notes(fleet: Fleet, trace: Trace, scaling: F32) -> Iterator[str]:
@@ -34,6 +34,6 @@ def clipping_notes(fleet: Fleet, trace: Trace, scaling: F32) -> Iterator[str]:
             break
     if clipped > _CLIPPED_SHARE * total:
         fix = "name this machine's traces in fleet.scaling"
-        if front.kind == "motion":
+        if front.kind != "raw":
             fix += ', or use the front end "vibration", which has fixed steps'
         yield f"{clipped / total:.0%} of the features are clipped, so faults can go unseen; {fix}"

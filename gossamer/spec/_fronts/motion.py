@@ -55,7 +55,7 @@ class Motion(FrontEnd):
         lively = row_sums(np.stack(energies, axis=1))
         columns: list[F32] = []
         for values, energy in zip(centred, energies, strict=True):
-            columns += [fmath.log(energy + np.float32(1)), *_bands(values, tables)]
+            columns += [fmath.log(energy + np.float32(1)), *fmath.log(band_powers(values, tables) + np.float32(1)).T]
         if self.pose:
             columns += _pose(channels, centred, energies)
         if self.shape:
@@ -106,12 +106,12 @@ def power_spectrum(windowed: F32, tables: Tables) -> F32:
     return re * re + im * im
 
 
-def _bands(centred: F32, tables: Tables) -> Sequence[F32]:
-    """Return the logarithm of the power in each band of the spectrum."""
+def band_powers(centred: F32, tables: Tables) -> F32:
+    """Return the power [n, FRONT_BANDS] in equal bands of the spectrum of each row of `centred` [n, N]."""
     window = centred.shape[1]
     power = power_spectrum(np.ascontiguousarray((centred * tables.hann).T), tables).T
     wide = window // 2 // FRONT_BANDS
-    return [fmath.log(row_sums(power[:, 1 + at : 1 + at + wide]) + np.float32(1)) for at in range(0, window // 2, wide)]
+    return row_sums(power[:, 1:].reshape(-1, FRONT_BANDS, wide))
 
 
 def _pose(channels: Sequence[F32], centred: Sequence[F32], energies: Sequence[F32]) -> list[F32]:
