@@ -1,11 +1,13 @@
 """Measure how many knocks an untaught board of the starter `sensor` finds, with one teacher and any mounting.
 
-Run: python benchmarks/knocks.py [--trials 24] [--first 0] [--set KEY=VALUE ...]
+Run: python benchmarks/knocks.py [--trials 6] [--first 0] [--set KEY=VALUE ...]
 
-A trial runs the starter's fleet file and application on two of its synthetic doors, over ESP-NOW's modelled airtime with
-10 % loss. One of the three doors with button presses teaches the fourth. Each sensor gets a random rotation, and each
-trace a random shift against the windows. The scaling remains that of the starter's own traces. The untaught board is
-scored in the last ten of twenty minutes. docs/fleets/front-ends.md has the results.
+A trial runs the starter's fleet file and application on two of its synthetic doors, over ESP-NOW's modelled airtime
+with 10 % loss. One of the three doors with button presses teaches the fourth. Each sensor gets a random rotation, and
+each trace a random shift against the windows. The scaling remains that of the starter's own traces. The untaught board
+is scored in the last ten of twenty minutes, or from the last lesson on if its learner needs no rounds.
+
+docs/fleets/front-ends.md has the results.
 """
 
 from __future__ import annotations
@@ -72,7 +74,7 @@ def meets_target(score: Score) -> bool:
 def main() -> None:
     """Print each trial, and the totals."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--trials", type=int, default=24)
+    parser.add_argument("--trials", type=int, default=6)
     parser.add_argument("--first", type=int, default=0, help="the number of the first trial, which is its seed")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="change the fleet file")
     options = parser.parse_args()

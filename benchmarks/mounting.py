@@ -2,7 +2,7 @@
 
 Run: python benchmarks/mounting.py DATA [--draws 8]
 
-DATA is the folder of benchmarks/senses.py. The discriminant of the learner `examples` is solved in numpy from 20 windows
+DATA is that of benchmarks/senses.py. The discriminant of the learner `examples` is solved in numpy from 20 windows
 per class of one group, and scored on each other group. A group is a person who does seven shoulder exercises with the
 right arm, or a quarter of the recordings of a ceiling fan in eight states. The fan and the first four people helped to
 choose the features of `impact`, so only the last three people are used. docs/fleets/front-ends.md has the results.

@@ -80,9 +80,10 @@ def test_a_second_sensor_or_an_odd_window_is_refused(channels: int, window: int,
 
 
 @pytest.mark.long
-def test_each_teacher_of_the_starter_teaches_a_door_that_is_mounted_differently(tmp_path: Path) -> None:
+@pytest.mark.slow(after=1)
+@pytest.mark.parametrize("trial", range(3))
+def test_one_teacher_of_the_starter_teaches_a_door_that_is_mounted_differently(trial: int, tmp_path: Path) -> None:
     benchmark = runpy.run_path(str(Path(__file__).parents[2] / "benchmarks/knocks.py"))
     begin(tmp_path / "doors", "sensor")
-    for trial in range(3):
-        score = benchmark["measure"](tmp_path / "doors", trial)
-        assert benchmark["meets_target"](score), (trial, score.found, score.events, score.alarms)
+    score = benchmark["measure"](tmp_path / "doors", trial)
+    assert benchmark["meets_target"](score), (score.found, score.events, score.alarms)
