@@ -26,7 +26,7 @@ jobs:
       fail-fast: false
       matrix:
         steps:
-          - lint types generated docs core metadata
+          - lint types generated docs core javascript metadata
           - demo tf
           - systems
           - quick
@@ -110,7 +110,7 @@ jobs:
       fail-fast: false
       matrix:
         steps:
-          - lint types generated docs core metadata
+          - lint types generated docs core javascript metadata
           - demo tf
           - systems --system windows
           - systems --system arm
