@@ -1,4 +1,4 @@
-"""Write down one decentralized-learning experiment and hold the same bits wherever it runs.
+"""A firmware toolchain and digital twin for decentralized federated learning on the ESP32-S3.
 
     import gossamer as gs
 

@@ -1,6 +1,6 @@
 # Settings of the documentation site. scripts/docs.py appends the navigation.
 site_name: Gossamer
-site_description: Decentralized federated learning on microcontrollers
+site_description: A firmware toolchain and digital twin for decentralized federated learning on the ESP32-S3
 docs_dir: source
 site_dir: site
 use_directory_urls: false # so that the pages also open without a server

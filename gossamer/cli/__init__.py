@@ -109,7 +109,7 @@ class _UnderHeadings(Commands):
 app = typer.Typer(
     cls=_UnderHeadings,
     name="gossamer",
-    help="Train and deploy models on ESP32-S3 boards, and simulate them with identical results.",
+    help="A firmware toolchain and digital twin for decentralized federated learning on the ESP32-S3.",
     epilog="Start with `gossamer new NAME`. For details, run `gossamer COMMAND --help`.",
     add_completion=False,
     pretty_exceptions_enable=False,
