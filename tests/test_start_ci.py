@@ -118,6 +118,14 @@ def test_the_page_has_the_same_commands_for_gitlab(new):
     assert [shlex.split(line) for line in script] == commands("tests") + commands("scores")
 
 
+def test_the_page_shows_the_docker_commands_of_the_workflow(new):
+    new("digits")
+    (text,) = (
+        block for block in re.findall(r"```sh\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL) if "docker" in block
+    )
+    assert [shlex.split(line) for line in text.splitlines()] == commands("cluster")
+
+
 def installed_from(monkeypatch, origin):
     record = SimpleNamespace(read_text=lambda name: origin and json.dumps(origin))
     monkeypatch.setattr(_start_ci.metadata, "distribution", lambda name: record)
