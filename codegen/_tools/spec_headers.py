@@ -33,6 +33,7 @@ _NUMBERS = (
     "FLEET_MAGIC", "FLEET_VERSION", "FRONT_BANDS", "ACTIONS_MAX",
     "EXAMPLES_MAX", "WORDINGS_MAX", "SOURCES_MAX", "SEALED", "AEAD_NONCE_BYTES", "AEAD_TAG_BYTES", "SEAL_BYTES",
     "QUESTIONS_KEPT", "VOTERS_MAX", "PICTURE_COPIES", "SIGNATURE_BYTES", "SIGNATURE_SIDE_MIN",
+    "BURST_SHARING_ROUNDS", "TALLY_HEAD_BYTES", "TALLY_SIGNATURES", "TALLY_TEACHERS_MAX",
     "DRIFT_PERCENT_MAX", "DRIFT_SAMPLES_MAX",
 )  # fmt: skip
 _ENUMS: tuple[tuple[str, type[IntEnum] | type[IntFlag]], ...] = (
@@ -72,6 +73,7 @@ _ENUMS: tuple[tuple[str, type[IntEnum] | type[IntFlag]], ...] = (
     ("VERDICT", constants.Verdict),
     ("ASK", constants.Ask),
     ("NOTE", constants.Note),
+    ("BURST_EVENT", constants.BurstEvent),
     ("BLOCK", constants.Block),
     ("TASK", constants.Task),
 )

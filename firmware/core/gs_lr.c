@@ -16,7 +16,7 @@ void gs_lr_init(gs_lr_t *rate, const gs_config_t *config)
 static gs_rules_node_t seen(gs_lr_t *rate, const gs_config_t *config, uint32_t round)
 {
     return (gs_rules_node_t){.round = round,
-                             .rounds = config->rounds,
+                             .rounds = gs_config_schedule_rounds(config),
                              .rate = rate->lr,
                              .first_rate = config->lr,
                              .options = config->rates,

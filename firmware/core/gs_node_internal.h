@@ -57,6 +57,13 @@ static inline uint32_t gs_node_places(const gs_node_t *node)
     return count;
 }
 
+/* The round as schedules and rules count it. */
+static inline uint32_t gs_node_schedule_round(const gs_node_t *node)
+{
+    const gs_plan_t *plan = node->config.model.plan;
+    return plan && node->config.bursts.rounds ? plan->step : node->round;
+}
+
 /* Room for gs_units_sort, until the next message is encoded. */
 static inline uint32_t *gs_policy_room(const gs_node_t *node)
 {
@@ -130,6 +137,9 @@ static inline float gs_node_gradient(gs_node_t *node, const gs_batch_t *batch)
 {
     const gs_config_t *config = &node->config;
     gs_rng_t dropout;
+    if (node->objective) {
+        return node->objective(config->model.plan, node->w, batch, node->gradient);
+    }
     gs_rng_init(&dropout, config->seed, GS_STREAM_DROPOUT, node->round, node->id);
     return gs_nn_gradient(&config->model, node->w, batch, &dropout,
                           node->cursor * config->batch * config->model.dropped, node->gradient, node->scratch);

@@ -98,7 +98,8 @@ size_t gs_segment_encode(gs_node_t *node, uint32_t part, const gs_walk_t *coordi
 
 void gs_segment_send(gs_node_t *node, uint32_t peer, size_t len)
 {
-    if (len) {
+    const gs_plan_t *plan = node->config.model.plan;
+    if (len && !(plan && gs_set_has(plan->skipped, peer))) {
         gs_node_send(node, GS_MESSAGE_SEGMENT, node->peers[peer].id, node->message, len);
     }
 }

@@ -15,7 +15,7 @@ void gs_node_send(gs_node_t *node, uint8_t type, uint16_t dst, const uint8_t *pa
 {
     const bool data = type >= GS_DATA_TYPE_MIN;
     const gs_hmac_key_t *key = gs_node_key(node, type);
-    const size_t room = gs_wire_room(node->config.mtu, key != NULL);
+    const size_t room = gs_wire_room(gs_config_frame_bytes(&node->config), key != NULL);
     const size_t fragments = len ? (len + room - 1) / room : 1;
     uint32_t *seq = data ? &node->state->data_seq : &node->state->control_seq;
     gs_frame_t frame = {.type = type,

@@ -37,10 +37,29 @@ static void classification_soft_gradient(const gs_outputs_t *out, float share, g
     }
 }
 
+/* Take the spared classes out of the softmax, so that they get no gradient (SPEC.md 4.5). */
+static void classification_spare(const gs_outputs_t *out, const gs_losses_t *losses)
+{
+    const gs_plan_t *plan = out->model->plan;
+    for (uint32_t i = 0; i < out->model->classes; ++i) {
+        for (uint32_t s = 0; gs_set_has(plan->spared, i) && s < out->count; ++s) {
+            float *z = out->z + i * out->stride + s;
+            const bool is_rival =
+                gs_plan_has(plan, GS_PLAN_CONTESTS) && *z > out->z[losses->label[s] * out->stride + s];
+            if (i != losses->label[s] && !is_rival) {
+                *z = -0x1p100f;
+            }
+        }
+    }
+}
+
 static void classification_gradient(const gs_outputs_t *out, float share, float *loss)
 {
     gs_losses_t losses;
     classification_labels(out, &losses);
+    if (out->model->plan) {
+        classification_spare(out, &losses);
+    }
     if (out->batch->soft) {
         classification_soft_gradient(out, share, &losses);
     } else {

@@ -12,7 +12,7 @@ static size_t weights_bytes(const gs_config_t *config)
 
 size_t gs_answers_copy_bytes(const gs_config_t *config)
 {
-    return config->policy == GS_POLICY_DPSGD ? 0 : weights_bytes(config);
+    return config->policy == GS_POLICY_DPSGD && !config->bursts.rounds ? 0 : weights_bytes(config);
 }
 
 uint32_t gs_answers_crc(const gs_fleet_t *fleet)

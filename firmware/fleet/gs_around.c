@@ -87,6 +87,12 @@ bool gs_around_hear(gs_around_t *around, uint16_t id, uint32_t now_ms)
     return is_new;
 }
 
+bool gs_around_has(const gs_around_t *around, uint16_t id)
+{
+    const gs_other_t *other = find(around, id);
+    return other && other->is_here;
+}
+
 bool gs_around_note_start(gs_around_t *around, uint16_t id, uint8_t start)
 {
     gs_other_t *other = find(around, id);
@@ -114,12 +120,12 @@ void gs_around_lose_silent(gs_around_t *around, uint32_t now_ms, uint32_t silent
 }
 
 /* Write all that are here, and `own`, in the order of the ring. */
-static uint32_t list_ring(const gs_around_t *around, uint16_t own, uint16_t ring[GS_AROUND_MAX + 1])
+static uint32_t list_ring(const gs_around_t *around, uint16_t own, uint64_t among, uint16_t ring[GS_AROUND_MAX + 1])
 {
     uint32_t count = 0;
     ring[count++] = own;
     for (uint32_t i = 0; i < around->count; ++i) {
-        if (around->others[i].is_here && around->others[i].id != own) {
+        if (around->others[i].is_here && around->others[i].id != own && among >> around->others[i].id % 64 & 1) {
             ring[count++] = around->others[i].id;
         }
     }
@@ -148,8 +154,13 @@ static void sort(uint16_t *ids, uint32_t count)
 
 uint32_t gs_around_choose(const gs_around_t *around, uint16_t own, uint32_t most, uint16_t *ids)
 {
+    return gs_around_choose_among(around, own, UINT64_MAX, most, ids);
+}
+
+uint32_t gs_around_choose_among(const gs_around_t *around, uint16_t own, uint64_t among, uint32_t most, uint16_t *ids)
+{
     uint16_t ring[GS_AROUND_MAX + 1];
-    const uint32_t count = list_ring(around, own, ring);
+    const uint32_t count = list_ring(around, own, among, ring);
     const bool all = count <= GS_AROUND_ALL && count - 1 <= most;
     uint32_t place = 0;
     uint32_t chosen = 0;

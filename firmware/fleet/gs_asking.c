@@ -55,7 +55,6 @@ struct gs_asking {
     uint32_t told[ASKING_COUNTS];
     uint32_t told_ms;
     uint8_t key[GS_SHA256_BYTES];
-    uint32_t counter; /* of sealed messages */
     gs_reassembly_t fragments;
     float *scratch;
     uint8_t *question; /* a message */
@@ -345,13 +344,13 @@ static void count_drop(gs_fleet_t *fleet, uint32_t reason)
     gs_fleet_leave(fleet);
 }
 
-/* Without a cipher nothing is sent. Only a network asks, and it seals nothing else, so the counter is its own. */
+/* Without a cipher nothing is sent. */
 static void send_sealed(gs_fleet_t *fleet, uint8_t type, uint16_t to, const uint8_t *message, size_t len)
 {
     gs_asking_t *asking = fleet->asking;
     const gs_frame_t way = {.type = type, .src = fleet->id, .dst = to};
-    const bool is_sealed = asking->counter < UINT32_MAX &&
-                           gs_seal_close(fleet, asking->key, &way, ++asking->counter, message, len, asking->sealed);
+    const bool is_sealed = fleet->sealed < UINT32_MAX &&
+                           gs_seal_close(fleet, asking->key, &way, ++fleet->sealed, message, len, asking->sealed);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_CIPHER, !is_sealed);
     if (is_sealed) {
         gs_seal_send(fleet, way, asking->sealed, (uint32_t)(len + GS_SEAL_BYTES), asking->frame);

@@ -39,7 +39,10 @@ uint32_t gs_fleet_wish(gs_fleet_t *fleet, gs_wish_t wish, const uint8_t *feature
         return 0;
     }
     const uint32_t place = (fleet->wishes_first + fleet->wishes_count++) % GS_FLEET_WISHES;
-    wish.number = wish.number ? wish.number : ++fleet->last_number;
+    if (wish.number == 0) {
+        wish.number = fleet->last_number + 1;
+        fleet->last_number += 1u + wish.copies;
+    }
     wish.lesson = fleet->lesson;
     fleet->wishes[place] = wish;
     memcpy(fleet->wished + place * gs_fleet_window_bytes(&fleet->fleet), features,

@@ -77,7 +77,7 @@ typedef struct {
     bool quiet;
     bool is_answer; /* the label is a model's, not a person's */
     uint8_t lesson; /* the same in all samples of one lesson */
-    uint8_t copies; /* whose features follow its own; each becomes a sample with the same number */
+    uint8_t copies; /* whose features follow its own; each becomes a sample, and the next numbers are left for them */
 } gs_wish_t;
 
 typedef struct gs_asking gs_asking_t;
@@ -160,6 +160,8 @@ struct gs_fleet {
     gs_asking_t *asking; /* NULL: the board asks nobody */
     uint32_t used_until; /* the greatest number of a data frame that a neighbour remembers of this board */
     bool was_empty;      /* its flash knew of no data frame at the start */
+
+    uint32_t sealed; /* the counter of a network's last encrypted message, whether a question or part of a burst */
 
     gs_signals_t signals;
 };

@@ -47,6 +47,13 @@ static inline void gs_parts_place(const size_t *parts, uint32_t count, void *mem
 bool gs_fleet_first_wish(gs_fleet_t *fleet, gs_sample_t *sample);
 void gs_fleet_end_wish(gs_fleet_t *fleet);
 
+#define GS_WISH_REMOVAL 255u    /* the label of a wish whose number is a board to forget */
+#define GS_WISH_UNDO UINT32_MAX /* or else this number, to undo the last lesson */
+
+/* Behind the guard: queue such a wish. It waits among the labels, so it takes those before it and leaves those after it. */
+gossamer_err_t gs_fleet_wish_removal(gs_fleet_t *fleet, uint32_t number);
+gossamer_err_t gs_fleet_wish_undo(gs_fleet_t *fleet);
+
 /* --- gs_learner_network.c --------------------------------------------------------------------------------------- */
 
 /* Say something to the node as its coordinator. */
@@ -83,6 +90,7 @@ uint32_t gs_fleet_neighbours(gs_fleet_t *fleet, uint16_t ids[GS_FLEET_PEERS_MAX]
 
 /* Tell the node who its neighbours are, where that has changed. */
 void gs_fleet_update_peers(gs_fleet_t *fleet);
+void gs_fleet_set_peers(gs_fleet_t *fleet, const uint16_t *ids, uint32_t count);
 
 /* --- gs_notes.c ------------------------------------------------------------------------------------------------- */
 
@@ -90,7 +98,7 @@ void gs_fleet_update_peers(gs_fleet_t *fleet);
 void gs_notes_add(gs_fleet_t *fleet, uint8_t kind, const void *data, size_t len);
 void gs_notes_tell(gs_fleet_t *fleet, uint8_t kind, const void *data, size_t len);
 
-/* Note the sample at a place. */
+/* Note the sample at a place, or that the place is free. */
 void gs_notes_add_sample(gs_fleet_t *fleet, uint32_t place);
 
 /* For a learner that solves one dense layer: note the report of fleet->learned in the form of a network's, and tell it too. */
@@ -105,7 +113,7 @@ bool gs_notes_work(gs_fleet_t *fleet);
 /* --- gs_update.c ------------------------------------------------------------------------------------------------ */
 
 /* Open the samples, which may have been stored under another image; `features` and `memory` are as gs_keep_open takes them. */
-gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memory);
+gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memory, gs_keep_guest_t guest);
 
 /* For a learner without a node: open fleet->keep, say what a new image kept, and report trouble. `memory` has
    gs_update_store_bytes, aligned to 4. */

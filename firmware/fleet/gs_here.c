@@ -162,9 +162,13 @@ uint32_t gs_fleet_neighbours(gs_fleet_t *fleet, uint16_t ids[GS_FLEET_PEERS_MAX]
 
 void gs_fleet_update_peers(gs_fleet_t *fleet)
 {
-    uint8_t *list = (uint8_t *)fleet->peers;
     uint16_t ids[GS_FLEET_PEERS_MAX];
-    const uint32_t count = gs_fleet_neighbours(fleet, ids);
+    gs_fleet_set_peers(fleet, ids, gs_fleet_neighbours(fleet, ids));
+}
+
+void gs_fleet_set_peers(gs_fleet_t *fleet, const uint16_t *ids, uint32_t count)
+{
+    uint8_t *list = (uint8_t *)fleet->peers;
     if (count == fleet->peers_count && memcmp(list + 2, ids, 2 * (size_t)count) == 0) {
         return;
     }

@@ -18,8 +18,7 @@
 #define CHECK_SHIFT 3u /* The other marks of a sample are a check of its class's name, from 1 to 31, or 0. */
 #define QUIET_MIN 10u  /* places for what nobody named, however little is named */
 
-enum { BY_PERSON, BY_NOBODY, BY_MODEL }; /* the values of keep->quiet */
-#define ASIDE 0x80u                      /* and a bit there */
+#define ASIDE 0x80u /* a bit of keep->quiet */
 
 static size_t sample_bytes(const gs_config_t *config)
 {
@@ -79,7 +78,7 @@ static uint8_t check_of(const gs_keep_t *keep, uint32_t label)
     return keep->image.names ? (uint8_t)(gs_load_u32(keep->image.names + 4 * label) % 31 + 1) : 0;
 }
 
-static gs_err_t add_record(gs_keep_t *keep, uint8_t kind, const void *data, size_t len)
+gs_err_t gs_keep_write_record(gs_keep_t *keep, uint8_t kind, const void *data, size_t len)
 {
     return keep->is_mounted ? gs_log_add(&keep->log, kind, data, len) : GS_ERR_CHECKPOINT;
 }
@@ -111,6 +110,10 @@ static bool has_aside(const gs_keep_t *keep, uint8_t id)
 static bool is_needed(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
 {
     const gs_keep_t *keep = ctx;
+    const gs_log_owner_t *guest = &keep->image.guest.owner;
+    if (kind >= GS_KEEP_GUEST_KINDS) {
+        return guest->is_needed && guest->is_needed(guest->ctx, kind, data, len);
+    }
     if (kind == RECORD_NOTE) {
         return len == keep->note_bytes && memcmp(data, keep->note, len) == 0;
     }
@@ -143,6 +146,9 @@ static void on_class(gs_keep_t *keep, const uint8_t *data)
 static void on_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
 {
     gs_keep_t *keep = ctx;
+    if (kind >= GS_KEEP_GUEST_KINDS && keep->image.guest.visit) {
+        keep->image.guest.visit(keep->image.guest.owner.ctx, kind, data, len);
+    }
     if (kind == RECORD_NOTE && len <= sizeof keep->note) {
         memcpy(keep->note, data, len);
         keep->note_bytes = len;
@@ -175,14 +181,14 @@ static void on_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
     keep->numbers[place] = gs_load_u32(data);
     keep->labels[place] = data[6];
     keep->held_out[place] = data[7];
-    keep->quiet[place] = data[7] & QUIET ? BY_NOBODY : data[7] & ANSWERED ? BY_MODEL : BY_PERSON;
+    keep->quiet[place] = data[7] & QUIET ? GS_BY_NOBODY : data[7] & ANSWERED ? GS_BY_MODEL : GS_BY_PERSON;
     memcpy(features_at(keep, place), data + RECORD_HEAD_BYTES, keep->config->row_bytes);
     keep->count = place >= keep->count ? place + 1 : keep->count;
 }
 
 static void pack_sample(gs_keep_t *keep, uint32_t place)
 {
-    static const uint8_t marks[] = {[BY_NOBODY] = QUIET, [BY_MODEL] = ANSWERED};
+    static const uint8_t marks[] = {[GS_BY_NOBODY] = QUIET, [GS_BY_MODEL] = ANSWERED};
     uint8_t *record = keep->record;
     gs_store_u32(record, keep->numbers[place]);
     gs_store_u16(record + 4, (uint16_t)place);
@@ -196,7 +202,7 @@ static void pack_sample(gs_keep_t *keep, uint32_t place)
 static gs_err_t write_sample(gs_keep_t *keep, uint32_t place)
 {
     pack_sample(keep, place);
-    return add_record(keep, RECORD_SAMPLE, keep->record, sample_bytes(keep->config));
+    return gs_keep_write_record(keep, RECORD_SAMPLE, keep->record, sample_bytes(keep->config));
 }
 
 static void clear_place(gs_keep_t *keep, uint32_t place)
@@ -256,7 +262,7 @@ static gs_err_t close_gaps(gs_keep_t *keep)
 /* `stored` changes after the write: until then the old stamp is needed, and the log moves it along. */
 static gs_err_t put_stamp(gs_keep_t *keep, const gs_stamp_t *stamp)
 {
-    const gs_err_t err = add_record(keep, RECORD_STAMP, stamp, sizeof *stamp);
+    const gs_err_t err = gs_keep_write_record(keep, RECORD_STAMP, stamp, sizeof *stamp);
     keep->stored = *stamp;
     keep->has_stamp = true;
     keep->is_mounted = !err;
@@ -309,7 +315,7 @@ static void record_class(gs_keep_t *keep, uint32_t label, uint8_t id)
     if (keep->image.names) {
         memcpy(record, keep->image.names + 4 * label, 4);
         record[4] = id;
-        keep->is_mounted = add_record(keep, RECORD_CLASS, record, sizeof record) == GS_OK;
+        keep->is_mounted = gs_keep_write_record(keep, RECORD_CLASS, record, sizeof record) == GS_OK;
     }
 }
 
@@ -454,7 +460,11 @@ gs_err_t gs_keep_open_for(gs_keep_t *keep, const gs_config_t *config, uint16_t n
     keep->ids = memset(keep->quiet + places, NO_ID, config->model.classes);
     keep->image = *image;
     keep->stored = image->stamp;
-    const gs_log_owner_t owner = {keep, is_needed, room, record_bytes(config)};
+    gs_log_owner_t owner = {keep, is_needed, room, record_bytes(config)};
+    if (image->guest.owner.room_bytes > owner.room_bytes) {
+        owner.room = image->guest.owner.room;
+        owner.room_bytes = image->guest.owner.room_bytes;
+    }
     keep->is_mounted = gs_log_mount(&keep->log, driver, &owner, on_record) == GS_OK;
     return adopt(keep);
 }
@@ -476,7 +486,7 @@ static uint32_t count_of(const gs_keep_t *keep, uint32_t class)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < keep->count; ++i) {
-        count += class < keep->config->model.classes ? keep->labels[i] == class : keep->quiet[i] == BY_NOBODY;
+        count += class < keep->config->model.classes ? keep->labels[i] == class : keep->quiet[i] == GS_BY_NOBODY;
     }
     return count;
 }
@@ -487,7 +497,7 @@ static uint32_t place_of(const gs_keep_t *keep, uint32_t class, uint32_t at)
     uint32_t place = 0;
     for (;; ++place) {
         const bool counts =
-            class < keep->config->model.classes ? keep->labels[place] == class : keep->quiet[place] == BY_NOBODY;
+            class < keep->config->model.classes ? keep->labels[place] == class : keep->quiet[place] == GS_BY_NOBODY;
         if (counts && at-- == 0) {
             return place;
         }
@@ -515,12 +525,12 @@ static uint32_t spare_persons(const gs_keep_t *keep, uint32_t drawn, bool is_ans
     uint32_t other = keep->count;
     for (uint32_t i = 0; i < keep->count; ++i) {
         const uint32_t place = (drawn + i) % keep->count;
-        if (keep->quiet[place] == BY_MODEL && keep->labels[place] == keep->labels[drawn]) {
+        if (keep->quiet[place] == GS_BY_MODEL && keep->labels[place] == keep->labels[drawn]) {
             return place;
         }
-        other = keep->quiet[place] == BY_MODEL && other == keep->count ? place : other;
+        other = keep->quiet[place] == GS_BY_MODEL && other == keep->count ? place : other;
     }
-    return is_answer && keep->quiet[drawn] == BY_PERSON ? other : drawn;
+    return is_answer && keep->quiet[drawn] == GS_BY_PERSON ? other : drawn;
 }
 
 /* Whether the next place may be filled. In a full store, the samples that are set aside give way like one class. */
@@ -588,10 +598,10 @@ static uint32_t put_sample(gs_keep_t *keep, const gs_sample_t *sample, bool is_a
     }
     const uint8_t stored = is_new ? sample->label : keep->labels[place];
     keep->labels[place] = sample->label;
-    keep->quiet[place] = is_answer ? BY_MODEL : sample->quiet;
+    keep->quiet[place] = is_answer ? GS_BY_MODEL : sample->quiet;
     pack_sample(keep, place);
     keep->labels[place] = stored; /* until a correction is written, the log has to move the old record along */
-    *err = add_record(keep, RECORD_SAMPLE, keep->record, sample_bytes(keep->config));
+    *err = gs_keep_write_record(keep, RECORD_SAMPLE, keep->record, sample_bytes(keep->config));
     keep->labels[place] = sample->label;
     return place;
 }
@@ -616,6 +626,16 @@ gs_err_t gs_keep_put_at(gs_keep_t *keep, uint32_t place, const gs_sample_t *samp
     keep->count = place == keep->count ? place + 1 : keep->count;
     keep->newest = sample->number > keep->newest ? sample->number : keep->newest;
     return write_sample(keep, place);
+}
+
+gs_err_t gs_keep_remove(gs_keep_t *keep, uint32_t place)
+{
+    const uint32_t last = keep->count - 1;
+    clear_place(keep, place);
+    memset(features_at(keep, place), 0, keep->config->row_bytes);
+    const gs_err_t err = place == last ? write_sample(keep, place) : move_sample(keep, last, place);
+    keep->count = last;
+    return err;
 }
 
 gs_err_t gs_keep_drop_all(gs_keep_t *keep)

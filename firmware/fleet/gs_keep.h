@@ -34,9 +34,18 @@ typedef struct {
     uint32_t marks;
 } gs_stamp_t;
 
+#define GS_KEEP_GUEST_KINDS 32u /* Records from this kind on are the guest's. */
+
+/* A learner's own records, which share the flash with the samples. */
+typedef struct {
+    gs_log_owner_t owner; /* Its room is used if it is larger than the store's own. */
+    gs_log_visit_t visit; /* NULL: there is no guest. */
+} gs_keep_guest_t;
+
 typedef struct {
     gs_stamp_t stamp;
     const uint8_t *names; /* a u32 CRC per class, which stay in place; NULL: the image has none */
+    gs_keep_guest_t guest;
 } gs_keep_image_t;
 
 /* What became of the samples of the previous image. */
@@ -50,6 +59,8 @@ enum {
     GS_KEEP_SET_ASIDE = 64,     /* the samples of classes that the image lacks */
 };
 
+enum { GS_BY_PERSON, GS_BY_NOBODY, GS_BY_MODEL }; /* who labelled a sample */
+
 typedef struct {
     const gs_config_t *config;
     uint16_t node;
@@ -59,7 +70,7 @@ typedef struct {
     uint32_t *numbers;
     uint8_t *labels;
     uint8_t *held_out;
-    uint8_t *quiet; /* 0: a person named it; 1: nobody did; 2: a model that was asked did; +128: set aside */
+    uint8_t *quiet; /* GS_BY_...; +128: set aside */
     uint8_t *record;
     uint8_t note[GS_KEEP_NOTE_BYTES]; /* something else that outlives a restart */
     size_t note_bytes;
@@ -100,6 +111,12 @@ uint32_t gs_keep_put_answer(gs_keep_t *keep, const gs_sample_t *sample, gs_err_t
 
 /* Keep a sample, never held out, at a place of the caller's choice: one in use, or `count` if that is below shard_max. */
 gs_err_t gs_keep_put_at(gs_keep_t *keep, uint32_t place, const gs_sample_t *sample);
+
+/* Remove a sample, with one record. The last sample takes its place. */
+gs_err_t gs_keep_remove(gs_keep_t *keep, uint32_t place);
+
+/* Write a record of the guest. */
+gs_err_t gs_keep_write_record(gs_keep_t *keep, uint8_t kind, const void *data, size_t len);
 
 /* Drop all samples, with one record. */
 gs_err_t gs_keep_drop_all(gs_keep_t *keep);

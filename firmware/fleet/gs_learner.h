@@ -21,7 +21,7 @@ typedef struct {
     bool has_signatures; /* The front end's features end with those of gs_signature.h. */
 } gs_learning_t;
 
-typedef struct {
+typedef struct gs_learner {
     /* Return the bytes of memory that the learner needs, or 0 if it refuses its options. */
     size_t (*bytes)(const gs_config_t *config, const gs_learning_t *learning);
     /* Start with what the flash has. fleet->state has those bytes, zeroed and aligned to 16. `key` tags the frames. */
@@ -57,6 +57,8 @@ typedef struct {
     gossamer_err_t (*undo)(gs_fleet_t *fleet);
     /* Behind the guard: gs_signature_judge of a picture's features, against all lessons. May be NULL. */
     uint32_t (*check_view)(const gs_fleet_t *fleet, const uint8_t *features);
+    /* The table that replaces this one for an image with the block BURSTS. NULL refuses such an image. */
+    const struct gs_learner *in_bursts;
 } gs_learner_t;
 
 #endif

@@ -10,10 +10,8 @@
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 
-#define EXAMPLES_FORGET 255u     /* the label of a wish whose number is a board to forget */
-#define EXAMPLES_UNDO UINT32_MAX /* or else this number, to undo the last lesson */
-#define EXAMPLES_FREE 255u       /* the label of a note about a place that was freed */
-#define EXAMPLES_QUIET 16u       /* unlabelled windows that a board shares at most */
+#define EXAMPLES_FREE 255u /* the label of a note about a place that was freed */
+#define EXAMPLES_QUIET 16u /* unlabelled windows that a board shares at most */
 
 typedef struct {
     gs_ledger_t ledger;
@@ -343,9 +341,9 @@ static bool examples_take_wish(gs_fleet_t *fleet, examples_t *own)
         gs_ledger_save_lesson(&own->ledger);
         return false;
     }
-    if (sample.label == EXAMPLES_FORGET && sample.number == EXAMPLES_UNDO) {
+    if (sample.label == GS_WISH_REMOVAL && sample.number == GS_WISH_UNDO) {
         examples_undo_lesson(fleet, own);
-    } else if (sample.label == EXAMPLES_FORGET) {
+    } else if (sample.label == GS_WISH_REMOVAL) {
         const uint32_t words[] = {sample.number, gs_ledger_forget(&own->ledger, (uint16_t)sample.number)};
         gs_sync_announce_forgotten(&own->sync, (uint16_t)sample.number);
         gs_owner_log(fleet, "board # is forgotten; samples withdrawn: #", words[0], words[1]);
@@ -362,30 +360,9 @@ static bool examples_take_wish(gs_fleet_t *fleet, examples_t *own)
     return true;
 }
 
-/* It waits among the labels, so that it takes those before it and leaves those after it. */
-static gossamer_err_t examples_queue_removal(gs_fleet_t *fleet, uint32_t what)
-{
-    if (fleet->wishes_count == GS_FLEET_WISHES) {
-        return GOSSAMER_BUSY;
-    }
-    const uint32_t place = (fleet->wishes_first + fleet->wishes_count++) % GS_FLEET_WISHES;
-    fleet->wishes[place] = (gs_wish_t){.number = what, .label = EXAMPLES_FORGET};
-    return GOSSAMER_OK;
-}
-
 static gossamer_err_t examples_forget(gs_fleet_t *fleet, uint16_t board)
 {
-    return examples_queue_removal(fleet, board);
-}
-
-static gossamer_err_t examples_undo(gs_fleet_t *fleet)
-{
-    if (!fleet->waits) {
-        return examples_queue_removal(fleet, EXAMPLES_UNDO);
-    }
-    fleet->waits = 0; /* the last lesson has not found its window yet */
-    gs_lesson_note(fleet, GS_LESSON_UNDONE, fleet->waiting_label, 0);
-    return GOSSAMER_OK;
+    return gs_fleet_wish_removal(fleet, board);
 }
 
 /* --- work ------------------------------------------------------------------------------------------------------- */
@@ -547,7 +524,7 @@ static const gs_learner_t learner_examples = {.bytes = examples_bytes,
                                               .hear = examples_hear,
                                               .forget = examples_forget,
                                               .seal = examples_seal,
-                                              .undo = examples_undo,
+                                              .undo = gs_fleet_wish_undo,
                                               .check_view = examples_check_view};
 
 #endif

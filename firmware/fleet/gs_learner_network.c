@@ -1,6 +1,8 @@
 /* The learner `network`. It speaks the coordinator's part to its own node (SPEC.md 10.5, 15.6): there is one way through a
-   round, whoever asks for it. */
-#include "gs_fleet_internal.h"
+   round, whoever asks for it. A pacer decides when rounds happen (gs_network.h). */
+#include "gs_bursts.h"
+#include "gs_cosine.h"
+#include "gs_network.h"
 #include "gs_nn.h"
 #include "gs_node_internal.h"
 #include "gs_own_rules.h"
@@ -11,9 +13,13 @@
 #define NUMBERS_AHEAD 4096u             /* of data frames, reserved at once: flash lasts */
 #define NUMBERS_OF_NEWCOMER 0x40000000u /* beyond what a board that began with 1 reaches in its life */
 #define NUMBERS_END 0xFFF00000u
-#define SAVE_MS 600000u
 
 enum { RESTING, LEARNING, MERGING, MEASURING, ANSWERING };
+
+static const gs_pacer_t *pacer_of(const gs_config_t *config)
+{
+    return config->bursts.rounds ? &gs_pacer_bursts : &gs_pacer_periodic;
+}
 
 /* --- what outlives a restart ------------------------------------------------------------------------------------ */
 
@@ -34,13 +40,10 @@ static void read_numbers(gs_fleet_t *fleet)
     }
 }
 
-/* The node has a checkpoint after each round; flash takes one in ten minutes, and those after 1, 2, 4, 8, ... rounds: at first
-   each has much that is new. */
 static gs_err_t on_kv_put(void *ctx, uint32_t slot, const uint8_t *data, size_t len)
 {
     gs_fleet_t *fleet = ctx;
-    const bool is_early = ((fleet->round + 1) & fleet->round) == 0;
-    if (len > 0 && !is_early && fleet->has_saved && gs_fleet_now(fleet) - fleet->saved_ms < SAVE_MS) {
+    if (len > 0 && !pacer_of(fleet->config)->wants_checkpoint(fleet)) {
         return GS_OK;
     }
     const gs_err_t err = gs_flash_put(&fleet->checkpoints, slot, data, len);
@@ -56,6 +59,35 @@ static gs_err_t on_kv_put(void *ctx, uint32_t slot, const uint8_t *data, size_t 
 static size_t on_kv_get(void *ctx, uint32_t slot, uint8_t *data, size_t capacity)
 {
     return gs_flash_get(&((gs_fleet_t *)ctx)->checkpoints, slot, data, capacity);
+}
+
+static void network_on_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
+{
+    gs_fleet_t *fleet = ctx;
+    gs_undo_t *undo = &gs_network_of(fleet)->undo;
+    if (kind == GS_RECORD_UNDO && len == sizeof undo->stored) {
+        memcpy(undo->stored, data, len);
+    } else {
+        pacer_of(fleet->config)->on_record(fleet, kind, data, len);
+    }
+}
+
+static bool network_needs_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
+{
+    gs_fleet_t *fleet = ctx;
+    const gs_undo_t *undo = &gs_network_of(fleet)->undo;
+    if (kind == GS_RECORD_UNDO) {
+        return len == sizeof undo->stored && memcmp(undo->stored, data, len) == 0;
+    }
+    return pacer_of(fleet->config)->needs_record(fleet, kind, data, len);
+}
+
+void gs_network_store(gs_fleet_t *fleet, uint8_t kind, void *held, const void *data, size_t len)
+{
+    if (memcmp(held, data, len) != 0) {
+        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_write_record(&fleet->keep, kind, data, len) != GS_OK);
+        memcpy(held, data, len);
+    }
 }
 
 /* --- a flash that was erased, restored or replaced -------------------------------------------------------------- */
@@ -79,7 +111,7 @@ static void tell_resume(gs_fleet_t *fleet, uint16_t board)
     }
 }
 
-static bool network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+bool gs_network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
 {
     gs_frame_t frame;
     const uint32_t *replays = &fleet->node.counters[GS_METRIC_DROPPED_REPLAY];
@@ -106,6 +138,12 @@ static void network_meet(gs_fleet_t *fleet, uint16_t board, uint32_t rounds)
         fleet->used_until = NUMBERS_OF_NEWCOMER;
     }
     tell_resume(fleet, board);
+    pacer_of(fleet->config)->meet(fleet, board);
+}
+
+static bool network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+{
+    return pacer_of(fleet->config)->hear(fleet, bytes, len);
 }
 
 /* Between rounds. */
@@ -151,7 +189,7 @@ static void on_send(void *ctx, const uint8_t *frame, size_t len)
         fleet->reserved = seq + NUMBERS_AHEAD;
         write_numbers(fleet); /* ahead of the frame: a number must never come again */
     }
-    fleet->port.send(fleet->port.ctx, frame, len);
+    pacer_of(fleet->config)->send(fleet, frame, len);
 }
 
 gs_err_t gs_fleet_tell(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, uint32_t len)
@@ -169,22 +207,24 @@ gs_err_t gs_fleet_tell(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, 
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
 
-enum { NODE, COPY, KEEP, PEERS, RANGES, NETWORK_PARTS };
+enum { NETWORK, NODE, COPY, KEEP, PEERS, RANGES, PACER, NETWORK_PARTS };
 
-static size_t list_network_parts(const gs_config_t *config, size_t parts[NETWORK_PARTS])
+static size_t list_network_parts(const gs_config_t *config, const gs_learning_t *learning, size_t parts[NETWORK_PARTS])
 {
+    parts[NETWORK] = sizeof(gs_network_t);
     parts[NODE] = gs_lean_arena_bytes(config);
     parts[COPY] = gs_answers_copy_bytes(config);
     parts[KEEP] = gs_keep_bytes(config);
     parts[PEERS] = 2 + 2 * (size_t)config->peers_max;
     parts[RANGES] = 2 * sizeof(float) * config->model.layers;
-    return gs_parts_align(parts, NETWORK_PARTS);
+    parts[PACER] = pacer_of(config)->bytes(config, learning);
+    return parts[PACER] ? gs_parts_align(parts, NETWORK_PARTS) : 0;
 }
 
 static size_t network_bytes(const gs_config_t *config, const gs_learning_t *learning)
 {
     size_t parts[NETWORK_PARTS];
-    return learning->options_bytes ? 0 : list_network_parts(config, parts);
+    return learning->options_bytes ? 0 : list_network_parts(config, learning, parts);
 }
 
 /* Go on from the newest checkpoint that is whole, or begin anew. */
@@ -208,7 +248,7 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
     const gs_fleet_port_t *port = &fleet->port;
     size_t parts[NETWORK_PARTS];
     void *at[NETWORK_PARTS];
-    (void)list_network_parts(config, parts);
+    (void)list_network_parts(config, &fleet->learning, parts);
     gs_parts_place(parts, NETWORK_PARTS, fleet->state, at);
     fleet->peers = at[PEERS];
     fleet->peers_count = UINT32_MAX; /* nothing was told yet */
@@ -232,7 +272,10 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
     }
     fleet->node.config.convex = true; /* not by the image, which older firmware must be able to read */
     const uint32_t first_crc = gs_answers_crc(fleet);
-    err = gs_update_open_samples(fleet, gs_node_room(&fleet->node), at[KEEP]);
+    gs_keep_guest_t guest = {{.ctx = fleet, .is_needed = network_needs_record}, network_on_record};
+    gs_network_of(fleet)->pacer = at[PACER];
+    pacer_of(config)->place(fleet, &guest.owner);
+    err = gs_update_open_samples(fleet, gs_node_room(&fleet->node), at[KEEP], guest);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_CHECKPOINTS, !keeps);
     read_numbers(fleet);
     fleet->was_empty = fleet->reserved == 0;
@@ -240,61 +283,72 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
     gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_update_finish(fleet) != GS_OK || err != GS_OK);
     gs_node_skip_numbers(&fleet->node, fleet->reserved);
     gs_answers_open(fleet, parts[COPY] ? at[COPY] : NULL, first_crc);
-    /* A board whose weights start anew learns from its stored samples at once. */
-    fleet->had = fleet->round && fleet->learned.rounds ? fleet->last_number : 0;
-    fleet->began_ms = gs_fleet_now(fleet);
+    pacer_of(config)->open(fleet);
     (void)gs_notes_work(fleet);
     return GS_OK;
 }
 
 /* --- rounds ----------------------------------------------------------------------------------------------------- */
 
+static void store_samples(gs_fleet_t *fleet, const gs_wish_t *wish, gs_sample_t sample)
+{
+    for (uint32_t copy = 0; copy <= wish->copies; ++copy) {
+        gs_err_t err;
+        const uint32_t place = (wish->is_answer ? gs_keep_put_answer : gs_keep_put)(&fleet->keep, &sample, &err);
+        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
+        if (place < fleet->keep.count) {
+            gs_notes_add_sample(fleet, place);
+        }
+        ++sample.number;
+        sample.features += fleet->config->row_bytes;
+    }
+}
+
 /* Take the first of what was said since; returns whether there was anything. */
 static bool take_wish(gs_fleet_t *fleet)
 {
     gs_sample_t sample;
-    gs_err_t err;
     if (!gs_fleet_first_wish(fleet, &sample)) {
+        gs_undo_save(fleet);
         return false;
     }
-    const bool is_answer = fleet->wishes[fleet->wishes_first].is_answer;
-    const uint32_t place = (is_answer ? gs_keep_put_answer : gs_keep_put)(&fleet->keep, &sample, &err);
-    fleet->samples = fleet->keep.count;
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
-    if (place < fleet->keep.count) {
-        gs_notes_add_sample(fleet, place);
+    const gs_wish_t *wish = &fleet->wishes[fleet->wishes_first];
+    const bool is_wanted = pacer_of(fleet->config)->see_wish(fleet, wish);
+    if (wish->label == GS_WISH_REMOVAL) {
+        gs_undo_last_lesson(fleet);
+    } else if (is_wanted) {
+        gs_undo_see(fleet, wish);
+        store_samples(fleet, wish, sample);
     }
+    fleet->samples = fleet->keep.count;
     gs_fleet_end_wish(fleet);
     return true;
 }
 
-static bool is_due(const gs_fleet_t *fleet)
+bool gs_network_is_in_round(const gs_fleet_t *fleet)
 {
-    return fleet->keep.newest - fleet->had >= fleet->fleet.round_new ||
-           gs_fleet_now(fleet) - fleet->began_ms >= 1000 * fleet->fleet.round_every_s;
+    return fleet->stage == LEARNING || fleet->stage == MERGING;
 }
 
-static void begin_round(gs_fleet_t *fleet)
+bool gs_network_begin_round(gs_fleet_t *fleet, const gs_plan_t *plan)
 {
     const gs_keep_t *keep = &fleet->keep;
-    fleet->began_ms = gs_fleet_now(fleet);
-    fleet->had = keep->newest;
-    gs_fleet_update_peers(fleet);
-    if (keep->count == 0 && fleet->node.counters[GS_METRIC_FRAMES_RECEIVED] == 0) {
-        return; /* there is nothing to learn from */
+    if (gs_node_take(&fleet->node, keep->features, keep->labels, keep->held_out, keep->count) != GS_OK) {
+        return false;
     }
-    if (gs_node_take(&fleet->node, keep->features, keep->labels, keep->held_out, keep->count) == GS_OK) {
-        const uint32_t words[] = {fleet->round, keep->count};
-        gs_notes_add(fleet, GS_NOTE_ROUND, words, sizeof words);
-        if (fleet->copy) { /* an author's `begin_round` may change the weights */
-            gs_answers_hold(fleet);
-        }
-        fleet->stage = gs_fleet_tell(fleet, GS_MESSAGE_ROUND, NULL, 0) == GS_OK ? LEARNING : RESTING;
-        fleet->is_stepping = fleet->stage == LEARNING;
-    }
-    if (fleet->is_stepping && !fleet->copy) {
-        gs_answers_hold(fleet);
-    }
+    const gs_round_note_t note = {fleet->round, keep->count, *plan};
+    gs_notes_add(fleet, GS_NOTE_ROUND, &note, sizeof note);
+    gs_coach_prepare(&gs_network_of(fleet)->coach, &fleet->node, plan);
+    fleet->is_stepping = gs_fleet_tell(fleet, GS_MESSAGE_ROUND, NULL, 0) == GS_OK;
+    fleet->stage = fleet->is_stepping ? LEARNING : RESTING;
+    return fleet->is_stepping;
+}
+
+void gs_network_adopt(gs_fleet_t *fleet, const float *weights)
+{
+    gs_notes_add(fleet, GS_NOTE_ADOPT, weights, sizeof(float) * fleet->config->model.parameters);
+    gs_coach_adopt(&fleet->node, weights);
+    fleet->stage = MERGING;
 }
 
 /* No frame may come between the note and the merge: a replay would not know whether it was merged. */
@@ -305,7 +359,7 @@ static void merge(gs_fleet_t *fleet)
     note[4] = fleet->node.config.convex;
     gs_notes_add(fleet, GS_NOTE_MERGE, note, sizeof note);
     (void)gs_fleet_tell(fleet, GS_MESSAGE_COMMIT, NULL, 0);
-    gs_answers_merge(fleet);
+    pacer_of(fleet->config)->merge(fleet);
     while (gs_config_is_frugal(fleet->config) && gs_node_step(&fleet->node)) { /* nor before the report */
     }
     fleet->is_stepping = true;
@@ -324,6 +378,7 @@ static void end_round(gs_fleet_t *fleet)
     fleet->is_new = fleet->is_new && fleet->heard == 0 && fleet->round < GS_NEW_ROUNDS;
     gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE,
                          reported(fleet, GS_METRIC_MESSAGES_REJECTED) || reported(fleet, GS_METRIC_DROPPED_MALFORMED));
+    pacer_of(fleet->config)->end_round(fleet);
 }
 
 /* --- measuring: held-out samples after a round; all of them for the owner's answer ------------------------------ */
@@ -369,13 +424,17 @@ static bool measure_one(gs_fleet_t *fleet)
 static bool work_between_rounds(gs_fleet_t *fleet)
 {
     skip_used_numbers(fleet);
-    if (gs_notes_work(fleet) || take_wish(fleet)) {
+    if (gs_notes_work(fleet)) {
+        gs_network_of(fleet)->has_noted_means = false;
+        return true;
+    }
+    if (take_wish(fleet)) {
         return true;
     }
     if (fleet->asked_for & GS_ASK_WEIGHTS) {
         begin_measuring(fleet, ANSWERING);
-    } else if (is_due(fleet)) {
-        begin_round(fleet);
+    } else {
+        pacer_of(fleet->config)->between_rounds(fleet);
     }
     return fleet->stage != RESTING;
 }
@@ -398,7 +457,7 @@ static void stop_for_rules(gs_fleet_t *fleet)
     }
     gs_fleet_set_trouble(fleet, GS_TROUBLE_RULES, true);
     fleet->is_stepping = false;
-    fleet->stage = fleet->stage == LEARNING || fleet->stage == MERGING ? RESTING : fleet->stage;
+    fleet->stage = gs_network_is_in_round(fleet) ? RESTING : fleet->stage;
 }
 
 static bool network_work(gs_fleet_t *fleet)
@@ -406,11 +465,15 @@ static bool network_work(gs_fleet_t *fleet)
     if (gs_rules_failed(&fleet->node) && !(fleet->trouble & GS_TROUBLE_RULES)) {
         stop_for_rules(fleet);
     }
+    const bool may_merge = pacer_of(fleet->config)->tend(fleet);
     if (fleet->is_stepping) {
         fleet->is_stepping = gs_node_step(&fleet->node);
     } else if (fleet->stage == RESTING) {
         return work_between_rounds(fleet);
     } else if (fleet->stage == LEARNING) {
+        if (!may_merge) {
+            return false;
+        }
         merge(fleet);
     } else if (fleet->stage == MERGING) {
         end_round(fleet);
@@ -442,8 +505,26 @@ static float network_guess(const gs_fleet_t *fleet, const uint8_t *features, gos
     if (gs_config_is_frugal(fleet->config) && !gs_is_finite(guess->probability)) {
         guess->round = 0; /* the weights have diverged in this round, and are replaced at its end */
     }
-    return guess->probability;
+    if (!fleet->config->bursts.has_means) {
+        return guess->probability;
+    }
+    const uint32_t width = fleet->config->row_bytes;
+    const uint8_t *mean = gs_network_of(fleet)->coach.means + guess->label * width;
+    guess->distance = 1.0f - gs_cosine_of_bytes(features, mean, width);
+    return 1.0f - guess->distance;
 }
+
+static const gs_learner_t network_in_bursts = {.bytes = network_bytes,
+                                               .open = network_open,
+                                               .work = network_work,
+                                               .guess = network_guess,
+                                               .hear = network_hear,
+                                               .meet = network_meet,
+                                               .seal = gs_gossip_seal_note,
+                                               .undo = gs_fleet_wish_undo,
+                                               .check_view = gs_bursts_check_view,
+                                               .takes_copies = true,
+                                               .trains = true};
 
 static const gs_learner_t learner_network = {.bytes = network_bytes,
                                              .open = network_open,
@@ -452,6 +533,8 @@ static const gs_learner_t learner_network = {.bytes = network_bytes,
                                              .save = network_save,
                                              .hear = network_hear,
                                              .meet = network_meet,
+                                             .undo = gs_fleet_wish_undo,
+                                             .in_bursts = &network_in_bursts,
                                              .trains = true};
 
 #endif

@@ -63,7 +63,7 @@ void gs_notes_add_sample(gs_fleet_t *fleet, uint32_t place)
     record[2] = keep->labels[place];
     record[3] = keep->held_out[place];
     memcpy(record + 4, keep->features + place * row_bytes, row_bytes);
-    gs_notes_add(fleet, GS_NOTE_SAMPLE, record, 4 + row_bytes);
+    gs_notes_add(fleet, GS_NOTE_SAMPLE, record, place < keep->count ? 4 + row_bytes : 4);
 }
 
 void gs_notes_report_solution(gs_fleet_t *fleet, bool tells)

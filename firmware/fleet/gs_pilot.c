@@ -4,6 +4,13 @@
 #include "gs_nn.h"
 
 #define GS_PARTS
+#include "gs_bursts.c"
+#include "gs_bursts_gossip.c"
+#include "gs_bursts_handover.c"
+#include "gs_coach.c"
+#include "gs_periodic.c"
+#include "gs_tallies.c"
+#include "gs_undo.c"
 #include "gs_update.c"
 /* Each file defines the learner_NAME of a member of `Learner` in gossamer/spec/constants.py. They share their static names. */
 #include "gs_learner_anomaly.c"
@@ -17,6 +24,12 @@ static const gs_learner_t *const learners[] = {GS_EACH_LEARNER(LEARNER_ENTRY)};
 
 enum { PART_LEARNER, PART_SENSING, PART_ROOM, PART_WISHED, PART_ASKING, BOARD_PARTS };
 
+static const gs_learner_t *learner_of(const gs_learning_t *learning, const gs_config_t *config)
+{
+    const gs_learner_t *learner = learning->kind < sizeof learners / sizeof *learners ? learners[learning->kind] : NULL;
+    return learner && config->bursts.rounds ? learner->in_bursts : learner;
+}
+
 static size_t greater(size_t a, size_t b)
 {
     return a > b ? a : b;
@@ -27,7 +40,7 @@ static size_t list_parts(const gs_config_t *config, const gs_fleet_config_t *fle
                          size_t parts[BOARD_PARTS])
 {
     const size_t answer_floats = greater(gs_nn_scratch_floats(&config->model, 1), config->model.values);
-    parts[PART_LEARNER] = learners[learning->kind]->bytes(config, learning);
+    parts[PART_LEARNER] = learner_of(learning, config)->bytes(config, learning);
     parts[PART_SENSING] = gs_fleet_sensing_bytes(fleet);
     parts[PART_ROOM] = sizeof(float) * answer_floats;
     parts[PART_WISHED] = GS_FLEET_WISHES * gs_fleet_window_bytes(fleet);
@@ -47,15 +60,13 @@ static bool load_learning(gs_learning_t *learning, const gs_config_t *config)
     if (block) {
         *learning = (gs_learning_t){gs_load_u32(block), gs_load_f32(block + 4), block + 8, bytes - 8, false};
     }
-    return learning->kind < sizeof learners / sizeof *learners && learners[learning->kind] &&
-           learning->unknown_below >= 0.0f && learning->unknown_below <= 1.0f &&
-           learners[learning->kind]->bytes(config, learning) > 0;
+    return learner_of(learning, config) && learning->unknown_below >= 0.0f && learning->unknown_below <= 1.0f;
 }
 
 static bool takes_asking(const gs_learning_t *learning, const gs_config_t *config)
 {
     size_t bytes;
-    return gs_asking_bytes(config, &bytes) && (bytes == 0 || learners[learning->kind]->trains);
+    return gs_asking_bytes(config, &bytes) && (bytes == 0 || learner_of(learning, config)->trains);
 }
 
 static gs_err_t load(uint16_t id, gs_config_t *config, gs_fleet_config_t *fleet, gs_learning_t *learning,
@@ -67,11 +78,11 @@ static gs_err_t load(uint16_t id, gs_config_t *config, gs_fleet_config_t *fleet,
     err = err ? err : gs_fleet_config_load(fleet, config, bad_word);
     err = err || (load_learning(learning, config) && takes_asking(learning, config)) ? err : GS_ERR_CONFIG;
     err = err || gs_pins_load(&(gs_pins_t){0}, config, id) ? err : GS_ERR_IMAGE_BLOCK;
-    if (!err && learners[learning->kind]->takes_copies) {
+    if (!err && learner_of(learning, config)->takes_copies) {
         fleet->copies = gs_front_get(fleet->front)->plan(fleet).copies;
     }
     learning->has_signatures = !err && gs_front_get(fleet->front)->plan(fleet).has_signature;
-    return err;
+    return err || learner_of(learning, config)->bytes(config, learning) > 0 ? err : GS_ERR_CONFIG;
 }
 
 size_t gs_fleet_bytes(const uint8_t *image, size_t image_len, uint32_t *bad_word)
@@ -125,7 +136,7 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
     fleet->config = config;
     fleet->image = image;
     fleet->image_len = image_len;
-    fleet->learner = learners[fleet->learning.kind];
+    fleet->learner = learner_of(&fleet->learning, config);
     fleet->port = *port;
     fleet->id = fleet->around.own = id;
     fleet->state = at[PART_LEARNER];
@@ -164,6 +175,26 @@ void gs_fleet_end_wish(gs_fleet_t *fleet)
     --fleet->wishes_count;
     gs_fleet_queue_corrections(fleet);
     gs_fleet_leave(fleet);
+}
+
+gossamer_err_t gs_fleet_wish_removal(gs_fleet_t *fleet, uint32_t number)
+{
+    if (fleet->wishes_count == GS_FLEET_WISHES) {
+        return GOSSAMER_BUSY;
+    }
+    const uint32_t place = (fleet->wishes_first + fleet->wishes_count++) % GS_FLEET_WISHES;
+    fleet->wishes[place] = (gs_wish_t){.number = number, .label = GS_WISH_REMOVAL};
+    return GOSSAMER_OK;
+}
+
+gossamer_err_t gs_fleet_wish_undo(gs_fleet_t *fleet)
+{
+    if (!fleet->waits) {
+        return gs_fleet_wish_removal(fleet, GS_WISH_UNDO);
+    }
+    fleet->waits = 0; /* the last lesson has not found its window yet */
+    gs_lesson_note(fleet, GS_LESSON_UNDONE, fleet->waiting_label, 0);
+    return GOSSAMER_OK;
 }
 
 /* --- calls ------------------------------------------------------------------------------------------------------ */

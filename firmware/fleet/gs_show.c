@@ -48,7 +48,8 @@ void gs_show_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
     const gs_fleet_config_t *form = &fleet->fleet;
     gs_show_t *show = &fleet->show;
     const bool has_normal = fleet->learner->normal != NULL;
-    const float likeness = fleet->learner->trains ? guess->probability : 1.0f - guess->distance;
+    const bool has_distance = !fleet->learner->trains || fleet->config->bursts.has_means;
+    const float likeness = has_distance ? 1.0f - guess->distance : guess->probability;
     show->spot.span_ms = ms_of(form, form->span);
     show->spot.step_ms = ms_of(form, form->step);
     show->spot.is_state = has_normal || form->meaning == GS_MEANING_STATE;

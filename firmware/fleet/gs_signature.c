@@ -141,25 +141,35 @@ static uint32_t signature_light_change(const uint8_t *seen, const uint8_t *taugh
     return (8 * (brightness < 16 ? brightness : 16) + 12 * (tint < 16 ? tint : 16)) / 5;
 }
 
-uint32_t gs_signature_judge(const uint8_t signature[GS_SIGNATURE_BYTES], const uint8_t *taught, uint32_t count)
+void gs_signature_compare(gs_view_t *view, const uint8_t signature[GS_SIGNATURE_BYTES], const uint8_t *taught,
+                          uint32_t count)
 {
-    bool is_uncovered = false;
-    bool is_same_light = false;
-    for (uint32_t rank = 0; rank < count; ++rank, taught += GS_SIGNATURE_BYTES) {
+    for (uint32_t rank = 0; rank < count && !view->is_match; ++rank, taught += GS_SIGNATURE_BYTES) {
         const uint32_t layout = signature_distance(signature + SIGNATURE_LAYOUT, taught + SIGNATURE_LAYOUT, false);
         const uint32_t detail = signature_distance(signature + SIGNATURE_DETAIL, taught + SIGNATURE_DETAIL, false);
         const bool is_covered = signature_is_covered(signature, taught);
         const uint32_t light = signature_light_change(signature, taught);
-        if (layout + light < SIGNATURE_LIGHT_LIMIT && layout + detail < SIGNATURE_VIEW_LIMIT && !is_covered) {
-            return 0;
-        }
-        is_uncovered = is_uncovered || !is_covered;
-        is_same_light = is_same_light || light < SIGNATURE_SAME_LIGHT;
+        view->is_compared = true;
+        view->is_match =
+            layout + light < SIGNATURE_LIGHT_LIMIT && layout + detail < SIGNATURE_VIEW_LIMIT && !is_covered;
+        view->is_uncovered |= !is_covered;
+        view->is_same_light |= light < SIGNATURE_SAME_LIGHT;
     }
-    if (count == 0) {
+}
+
+uint32_t gs_signature_verdict(const gs_view_t *view)
+{
+    if (view->is_match || !view->is_compared) {
         return 0;
     }
-    return is_uncovered && !is_same_light ? GS_TROUBLE_NEW_LIGHT : GS_TROUBLE_BLOCKED;
+    return view->is_uncovered && !view->is_same_light ? GS_TROUBLE_NEW_LIGHT : GS_TROUBLE_BLOCKED;
+}
+
+uint32_t gs_signature_judge(const uint8_t signature[GS_SIGNATURE_BYTES], const uint8_t *taught, uint32_t count)
+{
+    gs_view_t view = {0};
+    gs_signature_compare(&view, signature, taught, count);
+    return gs_signature_verdict(&view);
 }
 
 #endif

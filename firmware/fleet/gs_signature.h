@@ -14,4 +14,16 @@ void gs_signature_make(gs_light_shape_t shape, const uint8_t *pixels, uint8_t si
    otherwise GS_TROUBLE_NEW_LIGHT or GS_TROUBLE_BLOCKED. */
 uint32_t gs_signature_judge(const uint8_t signature[GS_SIGNATURE_BYTES], const uint8_t *taught, uint32_t count);
 
+/* The same in steps, for taught signatures that lie in several places. A view starts as zeros. */
+typedef struct {
+    bool is_compared;
+    bool is_match;
+    bool is_uncovered;
+    bool is_same_light;
+} gs_view_t;
+
+void gs_signature_compare(gs_view_t *view, const uint8_t signature[GS_SIGNATURE_BYTES], const uint8_t *taught,
+                          uint32_t count);
+uint32_t gs_signature_verdict(const gs_view_t *view);
+
 #endif

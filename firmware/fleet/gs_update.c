@@ -40,7 +40,7 @@ void gs_update_tell_damage(gs_fleet_t *fleet, const gs_log_t *log, bool is_damag
     }
 }
 
-gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memory)
+gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memory, gs_keep_guest_t guest)
 {
     const gs_config_t *config = fleet->config;
     size_t bytes;
@@ -50,7 +50,8 @@ gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memo
                                            .front_crc = front_crc(&fleet->fleet),
                                            .checkpoint_bytes = (uint32_t)fleet->node.checkpoint_bytes,
                                            .places = config->shard_max},
-                                 .names = bytes == 4 * (size_t)config->model.classes ? names : NULL};
+                                 .names = bytes == 4 * (size_t)config->model.classes ? names : NULL,
+                                 .guest = guest};
     gs_keep_t *keep = &fleet->keep;
     const gs_err_t err = gs_keep_open_for(keep, config, fleet->id, features, memory, &fleet->port.samples, &now);
     fleet->samples = keep->count;
@@ -189,7 +190,8 @@ size_t gs_update_store_bytes(const gs_config_t *config)
 void gs_update_open_store(gs_fleet_t *fleet, void *memory)
 {
     gs_keep_t *keep = &fleet->keep;
-    const gs_err_t err = gs_update_open_samples(fleet, (uint8_t *)memory + gs_keep_bytes(fleet->config), memory);
+    const gs_err_t err =
+        gs_update_open_samples(fleet, (uint8_t *)memory + gs_keep_bytes(fleet->config), memory, (gs_keep_guest_t){0});
     if (fleet->port.log && keep->has_stamp && keep->stored.image_crc != fleet->config->image_crc) {
         tell_samples(fleet, keep->stored.model == fleet->fleet.model);
     }

@@ -2,7 +2,7 @@
 
 fleet.json       format, how many boards there are, the overrides; what the rule file says of [policy], if there is one
 fleet-file.toml  the fleet's file
-NAME.py          its rule file, if it has one; reading a folder never runs it
+NAME.py          its rule files, if it has any; reading a folder never runs them
 backbone.tflite  the model of its front end, if it has one
 experiment.bin   the image
 fleet.key        of `fleet build` alone
@@ -106,6 +106,8 @@ class FleetFolder:
                 files[rule_file.name] = rule_file.read_bytes()
             policy = self.fleet.rules.policy
             info["policy"] = policy.model_dump(exclude={"name", "fifo", *policy.unused()}, exclude_none=True)
+        if (schedule_file := self.fleet.schedule_file) is not None:
+            files[schedule_file.name] = schedule_file.read_bytes()
         return {**files, _INFO: f"{json.dumps(info)}\n".encode()}
 
     def changed(self, overrides: Sequence[str]) -> Fleet:

@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, boards_block, choose_roles, class_crc
 from gossamer.fleet._building.actions import actions_block
+from gossamer.fleet._building.bursts import bursts_block, check_roles
 from gossamer.fleet._building.fit import board_sizes, check_backbone
 from gossamer.fleet._building.front import front_block, front_tables
 from gossamer.fleet._building.given_examples import given_rows
@@ -64,6 +65,8 @@ def build_fleet_image(
     model, options = fleet.rules.network, front_block(front)
     shape = struct.pack("<5I", front.number, front.channels, front.rate_hz, front.window, front.step)
     learns = str(sorted(model.words().items())) if fleet.learner.trains else fleet.kind.name
+    if fleet.bursts:  # Boards whose tallies could never agree must not hear each other.
+        learns += f" bursts {fleet.bursts.has_means:d} {fleet.bursts.teachers}"
     start = b"" if given is None else given.astype("<f4").tobytes()  # boards drop what they learned from other ones
     words = {
         "format": FLEET_VERSION,
@@ -94,7 +97,7 @@ def build_fleet_image(
         behind += pack_block(Block.HOLD, struct.pack("<I", own.hold_ms))
     if own.drift_percent:
         behind += pack_block(Block.DRIFT, struct.pack("<I", own.drift_percent))
-    behind += asking_blocks(fleet, voters) + actions_block(fleet)
+    behind += asking_blocks(fleet, voters) + actions_block(fleet) + bursts_block(fleet)
     if known := (rows or given_rows(fleet)).pack():  # They do not count towards `model`, so boards may differ in them.
         behind += pack_block(Block.GIVEN, known)
 
@@ -104,7 +107,9 @@ def build_fleet_image(
     if not fleet.learner.trains or not fleet.rules.boards.groups:
         return image_with(Roles())
     backbone_bytes = check_backbone(fleet)[0]
-    return image_with(choose_roles(fleet.rules, lambda trial: board_sizes(image_with(trial), 0)[0] + backbone_bytes))
+    roles = choose_roles(fleet.rules, lambda trial: board_sizes(image_with(trial), 0)[0] + backbone_bytes)
+    check_roles(fleet, roles)
+    return image_with(roles)
 
 
 def build_node_image(fleet: Fleet, behind: bytes = b"", seed: int | None = None, given: F32 | None = None) -> bytes:
@@ -115,6 +120,7 @@ def build_node_image(fleet: Fleet, behind: bytes = b"", seed: int | None = None,
     config = fleet.rules.config_words(
         0, fleet.own.keep, fleet.own.peers_max, FeatureType.U8, FEATURE_SCALE, FEATURE_OFFSET
     )
+    config["rounds"] = 2**32 - 1  # Round numbers go on from burst to burst.
     nothing = np.zeros((0, fleet.rules.network.input.numbers), np.uint8), np.zeros(0, np.uint8)
     return build_image(config if seed is None else {**config, "seed_lo": seed}, *nothing, given, behind)
 

@@ -49,10 +49,17 @@ def check_overrides(overrides: Sequence[str]) -> None:
             )
 
 
+def _refuse_bursts(fleet: Fleet) -> None:
+    if fleet.bursts:
+        what = "learns in bursts, whose timing depends on the settings, so its journals cannot be replayed with others"
+        raise RunError(what, str(fleet.path), "compare settings with `gossamer fleet try --set`")
+
+
 class History:
     """Hold what happened to a fleet, in order of time. Raises RunError."""
 
     def __init__(self, folder: FleetFolder) -> None:
+        _refuse_bursts(folder.fleet)
         self._folder = folder
         self._sent_bytes = 0
         self._samples: dict[int, dict[int, bytes]] = {board: {} for board in folder.journals()}  # by place
@@ -77,7 +84,9 @@ class History:
                 is_ours = data.startswith(struct.pack("<II", board, self._crc))
             if not is_ours:
                 continue
-            if kind is Note.SAMPLE:
+            if kind is Note.SAMPLE and len(data) == SAMPLE.size:  # An undo has freed the place.
+                places.pop(SAMPLE.unpack(data)[0], None)
+            elif kind is Note.SAMPLE:
                 places[SAMPLE.unpack_from(data)[0]] = data
             if kind in (Note.SAMPLE, Note.PEERS):
                 yield ms, board, kind, data
@@ -86,7 +95,7 @@ class History:
             elif kind is Note.REPORT:
                 self._sent_bytes += Metrics.parse(data).words["bytes_sent"]
             if kind not in (Note.FRAME, Note.PROGRESS):
-                begun = data if kind is Note.ROUND and int.from_bytes(data[4:], "little") <= len(places) else None
+                begun = data if kind is Note.ROUND and int.from_bytes(data[4:8], "little") <= len(places) else None
 
     def as_it_was(self, weights: Sequence[F32]) -> Outcome:
         """Judge the weights [P] that the boards ended with."""
@@ -98,6 +107,7 @@ class History:
 
     def train(self, fleet: Fleet, seed: int) -> tuple[list[F32], int]:
         """Return the weights [P] that the boards would have ended with, and the bytes that all would have sent."""
+        _refuse_bursts(fleet)
         given = given_for(self._folder, fleet)
         roles = roles_of(build_fleet_image(fleet, scaling=scaling_of(self._folder.image), given=given))
         image, sent_bytes = build_node_image(fleet, roles.block(), seed, given), 0

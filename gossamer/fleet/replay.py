@@ -164,5 +164,7 @@ class _Life:
         self._round = report.words["round"] + 1
         self.found.rounds += 1
         if self._edition is self._editions.own:
-            self.found.weights, self.found.report, self.found.samples = weights, report, tuple(self._samples.values())
+            self.found.weights = self._twin.classifier() if isinstance(self._twin, Twin) else weights
+            self.found.report = report
+            self.found.samples = tuple(self._samples.values())
         return None

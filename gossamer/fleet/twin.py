@@ -61,9 +61,14 @@ class Twin:
 
     def weights(self) -> F32:
         """Return the weights [P]; a chapter has begun."""
-        return np.frombuffer(
-            self._ffi.buffer(self._lib.gs_replay_weights(self._state), self._weights_bytes)[:], np.float32
-        )
+        return self._copy(self._lib.gs_replay_weights(self._state))
+
+    def classifier(self) -> F32:
+        """Return the weights [P] that the board answers with. With means, they are computed from the trained ones."""
+        return self._copy(self._lib.gs_replay_classifier(self._state))
+
+    def _copy(self, weights: Any) -> F32:
+        return np.frombuffer(self._ffi.buffer(weights, self._weights_bytes)[:], np.float32)
 
 
 class SolvingTwin:

@@ -4,6 +4,9 @@
 #include "gs_fleet.h"
 #include "gs_frugal.h"
 
+#define GS_PARTS
+#include "gs_coach.c"
+
 enum { ID, IMAGE_CRC, ROUNDS, CONTROL_SEQ, AGE, CHAPTER_WORDS };
 
 /* Where the build has no rules of an author. */
@@ -14,13 +17,14 @@ struct gs_replay {
     size_t image_len;
     void (*send)(const uint8_t *frame, size_t len);
     gs_node_t node;
+    gs_coach_t coach;
     size_t arena_len;
     uint8_t *labels;
     uint8_t *held_out;
     uint32_t control_seq;
     bool is_paused;   /* the next frame came in the middle of a round, where the node is now */
     float *reported;  /* a frugal node's weights at the end of its last round; frames change them at any time */
-    uint64_t arena[]; /* then those weights, labels and marks */
+    uint64_t arena[]; /* then those weights, the means, labels and marks */
 };
 
 /* Enough for any node of the image. */
@@ -41,7 +45,8 @@ size_t gs_replay_bytes(const uint8_t *image, size_t image_len)
     if (gs_config_load(&config, image, image_len, &bad_word)) {
         return 0;
     }
-    return sizeof(gs_replay_t) + arena_bytes(&config) + weights_bytes(&config) + 2 * (size_t)config.shard_max;
+    return sizeof(gs_replay_t) + arena_bytes(&config) + weights_bytes(&config) + gs_coach_bytes(&config) +
+           2 * (size_t)config.shard_max;
 }
 
 gs_replay_t *gs_replay_begin(void *memory, const uint8_t *image, size_t image_len,
@@ -56,7 +61,9 @@ gs_replay_t *gs_replay_begin(void *memory, const uint8_t *image, size_t image_le
     replay->send = send;
     replay->arena_len = arena_bytes(&config);
     replay->reported = (float *)(void *)((uint8_t *)replay->arena + replay->arena_len);
-    replay->labels = (uint8_t *)replay->reported + weights_bytes(&config);
+    replay->node.config = config;
+    gs_coach_open(&replay->coach, &replay->node.config, replay->reported + config.model.parameters);
+    replay->labels = (uint8_t *)replay->reported + weights_bytes(&config) + gs_coach_bytes(&config);
     replay->held_out = replay->labels + config.shard_max;
     return replay;
 }
@@ -64,6 +71,15 @@ gs_replay_t *gs_replay_begin(void *memory, const uint8_t *image, size_t image_le
 const float *gs_replay_weights(const gs_replay_t *replay)
 {
     return replay->node.config.frugal ? replay->reported : replay->node.w;
+}
+
+const float *gs_replay_classifier(gs_replay_t *replay)
+{
+    if (!replay->node.config.bursts.has_means) {
+        return gs_replay_weights(replay);
+    }
+    gs_coach_classifier(&replay->coach, replay->node.w, replay->reported);
+    return replay->reported;
 }
 
 static void keep_weights(gs_replay_t *replay)
@@ -149,6 +165,24 @@ static bool take_sample(gs_replay_t *replay, const uint8_t *data, size_t len)
     return true;
 }
 
+/* Firmware before release 0.9.0 noted no plan. */
+static bool begin_round(gs_replay_t *replay, const uint8_t *data, size_t len)
+{
+    gs_node_t *node = &replay->node;
+    gs_round_note_t note;
+    if (len != sizeof note && len != offsetof(gs_round_note_t, plan)) {
+        return false;
+    }
+    memcpy(&note, data, len);
+    if (gs_node_take(node, gs_node_room(node), replay->labels, replay->held_out, note.samples) != GS_OK) {
+        return false;
+    }
+    if (len == sizeof note) {
+        gs_coach_prepare(&replay->coach, node, &note.plan);
+    }
+    return tell(replay, GS_MESSAGE_ROUND, note.round, NULL, 0);
+}
+
 bool gs_replay_note(gs_replay_t *replay, uint32_t kind, const uint8_t *data, size_t len)
 {
     gs_node_t *node = &replay->node;
@@ -169,14 +203,19 @@ bool gs_replay_note(gs_replay_t *replay, uint32_t kind, const uint8_t *data, siz
     case GS_NOTE_FRAGMENTS:
         return restore(node->reassembly.places, gs_notes_fragments_bytes(&node->reassembly), data, len);
     case GS_NOTE_SAMPLE:
-        return take_sample(replay, data, len);
+        return len == 4 || take_sample(replay, data, len); /* ROUND says how many places are in use */
     case GS_NOTE_PEERS:
         return tell(replay, GS_MESSAGE_PEERS, 0, data, len);
     case GS_NOTE_ROUND:
-        return len == 8 &&
-               gs_node_take(node, gs_node_room(node), replay->labels, replay->held_out, gs_load_u32(data + 4)) ==
-                   GS_OK &&
-               tell(replay, GS_MESSAGE_ROUND, gs_load_u32(data), NULL, 0);
+        return begin_round(replay, data, len);
+    case GS_NOTE_MEANS:
+        return restore(replay->coach.counts, gs_coach_noted_bytes(&node->config), data, len);
+    case GS_NOTE_ADOPT:
+        if (len != weights_bytes(&node->config)) {
+            return false;
+        }
+        gs_coach_adopt(node, data);
+        return true;
     case GS_NOTE_FRAME:
         (void)gs_node_on_frame(node, data, len); /* the board may have refused it, too */
         return true;
@@ -184,6 +223,6 @@ bool gs_replay_note(gs_replay_t *replay, uint32_t kind, const uint8_t *data, siz
         node->config.convex = len == 5 && data[4]; /* older firmware wrote only the round */
         return (len == 4 || len == 5) && tell(replay, GS_MESSAGE_COMMIT, gs_load_u32(data), NULL, 0);
     default:
-        return kind == GS_NOTE_REPORT;
+        return kind == GS_NOTE_REPORT || kind == GS_NOTE_BURST;
     }
 }

@@ -21,6 +21,9 @@ bool gs_replay_note(gs_replay_t *replay, uint32_t kind, const uint8_t *data, siz
 
 /* The weights, once a chapter has begun. */
 const float *gs_replay_weights(const gs_replay_t *replay);
+
+/* The weights that a board answers with. They differ from the above if it starts from means (SPEC.md 16.3). */
+const float *gs_replay_classifier(gs_replay_t *replay);
 /* cffi: end */
 
 #endif

@@ -44,12 +44,13 @@ from gossamer.experiment._sections import (
     Fractions,
     LinkSection,
     ModelSection,
+    RulesSchedule,
     ScheduleSection,
     TrainSection,
 )
 from gossamer.experiment._topologies import FullTopology, Link
 from gossamer.spec import FleetLearner, learner_class
-from gossamer.spec.constants import DRIFT_PERCENT_MAX, MILESTONES_MAX, MTU_MAX, MTU_MIN, Learner
+from gossamer.spec.constants import DRIFT_PERCENT_MAX, MILESTONES_MAX, MTU_MAX, MTU_MIN, TALLY_TEACHERS_MAX, Learner
 
 NODES: Final = 65534  # the most boards that a fleet can have
 PEERS_MAX: Final = 64
@@ -58,8 +59,8 @@ POLICY_DEFAULTS: Final = {"name": "dpsgd", "bits": 8}
 NORMAL_CLASSES: Final = ("normal", "anomaly")  # of a fleet with `learn_normal_s`
 VIBRATION_CLASSES: Final = ("normal", "louder", "changed")  # These replace them with the front end `vibration`.
 # Samples may fill this much of the 256 KiB partition `samples`; the log needs the rest to move records (gs_log.c).
-_SAMPLES_BYTES: Final = 200_000
-_RECORD_BYTES: Final = 19
+SAMPLES_BYTES: Final = 200_000
+RECORD_BYTES: Final = 19
 _ROW_BYTES_MAX: Final = 1900
 
 
@@ -94,9 +95,10 @@ class FleetSection(LearnerOptions):
     held_out: Annotated[float, Field(ge=0, lt=1)] = 0.2
     """Fraction of the samples that is used to measure accuracy instead of training, in steps of 0.001."""
     round_new: Count = 5
-    """A round begins after this many new samples."""
+    """A round begins after this many new samples. Not with bursts."""
     round_every_s: Annotated[int, Field(ge=1, le=4_000_000)] = 900
-    """A round also begins this many seconds after the previous one."""
+    """A round also begins this many seconds after the previous one. With bursts or `examples`, a board instead renews
+    one sample of the background at this interval."""
     peers: Annotated[int, Field(ge=0, le=PEERS_MAX)] = 4
     """Maximum number of neighbours per board. In a larger fleet, the boards form a ring with half on each side."""
     links: Annotated[tuple[Link, ...], Field(max_length=65535)] = ()
@@ -200,11 +202,27 @@ class FleetModel(Section):
     input: tuple[Count16, Count16, Count16] | None = None
     layers: Layers | None = None
     """The widths of dense layers from features to classes, or one table per layer. Required for `network`, unless
-    `weights` is set."""
+    `weights` or `means` is set."""
     init: Literal["glorot", "he"] = "glorot"
     weights: Annotated[str, Field(min_length=1)] | None = None
     """Trained weights that all boards start from: the folder of a run, a search or another fleet, or a `weights.npz`,
     relative to the fleet file. They bring their layers and feature scaling along."""
+    bursts: bool = False
+    """Train in a burst of rounds after each lesson, encrypt the weights, and stay silent otherwise. `means`, and any
+    schedule but `constant` and `plateau`, switch this on. The defaults are then Gist, AdaStair, a higher `train.lr`
+    and no held-out samples."""
+    burst_rounds: Annotated[int, Field(ge=1, le=1000)] = 16
+    """Rounds of training in a burst. The schedule runs over them as over an experiment's rounds."""
+    means: bool = False
+    """Also share each class's mean features, and start a single dense layer from them, so that all boards answer
+    within seconds. The mean of a single lesson reveals its features to whoever has the fleet's key."""
+    teachers: Annotated[int, Field(ge=1, le=TALLY_TEACHERS_MAX)] | None = None
+    """Number of boards whose means count for each class. The default is as many as fit 10 KiB of RAM, and at least 8."""
+
+    @property
+    def rounds(self) -> int:
+        """Return the number of rounds that schedules and rules run over."""
+        return self.burst_rounds if self.bursts else U32_MAX
 
     @property
     def number(self) -> Learner:
@@ -227,7 +245,7 @@ class FleetTrain(Section):
 
 
 class FleetSchedule(Section):
-    """How the learning rate changes. Only for `model.kind = "network"`."""
+    """The schedules of a network without bursts."""
 
     policy: Literal["constant", "plateau"] = "constant"
     """`plateau` lowers the rate when the training loss stalls, at most eight times."""
@@ -283,7 +301,8 @@ class FleetConfig(Section):
     """Name of the fleet, used for folders and MQTT topics."""
     model: FleetModel
     train: FleetTrain
-    schedule: FleetSchedule
+    schedule: FleetSchedule | ScheduleSection | RulesSchedule
+    """How the learning rate changes. With bursts, this is the table of an experiment."""
     policy: PolicySection
     """What boards send, and how they merge what they receive. Only for `model.kind = "network"`."""
     link: FleetLink
@@ -299,13 +318,13 @@ class FleetConfig(Section):
         """
         train = {name: getattr(self.train, name) for name in ("batch", "local_steps", "lr")} | _given(self.train)
         model = {"layers": (self.fleet.front.features, len(self.fleet.classes))} | _given(self.model)
-        model.pop("kind", None)
+        model = {name: value for name, value in model.items() if name in ModelSection.model_fields}
         return {
-            "experiment": ExperimentSection(name=self.name, seed=1, nodes=NODES, rounds=U32_MAX, pace="free"),
+            "experiment": ExperimentSection(name=self.name, seed=1, nodes=NODES, rounds=self.model.rounds, pace="free"),
             "data": DataSection(set="sensors", validation=self.fleet.held_out),
             "model": ModelSection(**model),
             "train": TrainSection(**train),
-            "schedule": self.schedule.for_node(),
+            "schedule": self.schedule.for_node() if isinstance(self.schedule, FleetSchedule) else self.schedule,
             "policy": self.policy,
             "topology": FullTopology(kind="full"),
             "link": LinkSection(**dict(self.link)),
@@ -349,7 +368,7 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
     found += check_actions(fleet.actions, fleet.classes, fleet.has_states, fleet.background)
     front_problems = check_front(front)
     found += front_problems or _check_boards(fleet)
-    fits = _SAMPLES_BYTES // (front.features + _RECORD_BYTES) if front.features <= _ROW_BYTES_MAX else 0
+    fits = SAMPLES_BYTES // (front.features + RECORD_BYTES) if front.features <= _ROW_BYTES_MAX else 0
     if fleet.keep > fits:
         what = f"is {fleet.keep} samples of {front.features} bytes; a board's flash has room for {fits}"
         found.append((("fleet", "keep"), what, "lower it, or use fewer features"))
@@ -370,7 +389,7 @@ def _fix_for_one_class(fleet: FleetSection, model: FleetModel) -> str | None:
     learner = learner_class(model.number)
     if learner.learns_normal:
         return None  # `_check_learner` refuses its classes.
-    if learner.trains:
+    if learner.trains and not model.means:
         return 'add another, such as "other", or set model.kind = "examples" and fleet.unknown_below'
     if fleet.background is not None:
         return "add another, or remove fleet.background"
@@ -401,7 +420,7 @@ def _check_learner(fleet: FleetSection, model: FleetModel) -> list[Finding]:
     if not learner.trains:
         unused += [("model", name) for name in sorted(model.model_fields_set - {"kind"})]
         unused += [("fleet", "ask")] * (fleet.ask is not None)
-    elif model.layers is None:
+    elif model.layers is None and not model.means:
         found.append((("model", "layers"), "is missing", 'add it, or set kind = "examples"'))
     found += [(key, f"does not apply to the learner '{model.kind}'", "remove it") for key in unused]
     if fleet.watches_vibration and fleet.follow_drift:

@@ -18,6 +18,13 @@ from gossamer.experiment._energy import FleetEnergy, PowerTable
 from gossamer.experiment._explain import Key, explain_unknown
 from gossamer.experiment._fleets.actions import ActionSection, drop_misplaced
 from gossamer.experiment._fleets.ask import AskSection
+from gossamer.experiment._fleets.bursts import (
+    PERIODIC_SCHEDULES,
+    Bursts,
+    add_burst_defaults,
+    check_bursts,
+    check_rules_with_means,
+)
 from gossamer.experiment._fleets.config import (
     NORMAL_CLASSES,
     POLICY_DEFAULTS,
@@ -39,10 +46,11 @@ from gossamer.experiment._free_checks import FREE_POLICIES
 from gossamer.experiment._learning import given_options
 from gossamer.experiment._load import OtherLoader, Tables, _keys, frozen_tables
 from gossamer.experiment._model import Experiment
-from gossamer.experiment._own_rules import complete, selects_rules, short, split
-from gossamer.experiment._policies import BuiltInPolicy, RulesPolicy
+from gossamer.experiment._own_rules import complete, misfits, selects_rules, short, split
+from gossamer.experiment._policies import BuiltInPolicy, GistPolicy, RulesPolicy
 from gossamer.experiment._rules_plan import misplanned
 from gossamer.experiment._section import U32_MAX, Section
+from gossamer.experiment._sections import RulesSchedule, ScheduleSection
 from gossamer.experiment._topologies import FileTopology, Link
 from gossamer.experiment._words import fifo_places
 from gossamer.spec import Backbone, FleetLearner, SpeechEntry, learner_class, learner_named
@@ -67,6 +75,18 @@ class Fleet:
     own: FleetSection
     overrides: tuple[str, ...] = ()
     kind: Learner = Learner.NETWORK
+    bursts: Bursts | None = None
+    declines_bursts: bool = False  # The file says `bursts = false`.
+
+    @property
+    def has_means(self) -> bool:
+        """Whether the boards' network starts from the classes' means."""
+        return self.bursts is not None and self.bursts.has_means
+
+    @property
+    def has_distance(self) -> bool:
+        """Whether a lesson takes effect at once, and a guess is judged by its distance instead of its probability."""
+        return self.has_means or not self.learner.trains
 
     @cached_property
     def learner(self) -> FleetLearner:
@@ -75,7 +95,7 @@ class Fleet:
 
     def experiment(self, boards: int, links: Sequence[Link]) -> Experiment:
         """Return what a record of so many boards says of them; it has two nodes at least, and cannot be run."""
-        head = self.rules.experiment.model_copy(update={"nodes": max(2, boards)})
+        head = self.rules.experiment.model_copy(update={"nodes": max(2, boards), "rounds": U32_MAX})
         policy = self.rules.policy.model_copy(update={"fifo": fifo_places(self.rules, self.own.peers_max)})
         topology = FileTopology(kind="file", links=tuple(links))
         model = self.rules.model
@@ -88,6 +108,11 @@ class Fleet:
     def rule_file(self) -> Path | None:
         """Return the Python file that `policy.name` names, or None for a built-in policy."""
         return split(self.rules.policy.name)[0] if isinstance(self.rules.policy, RulesPolicy) else None
+
+    @property
+    def schedule_file(self) -> Path | None:
+        """Return the Python file that `schedule.policy` names, or None for a built-in schedule."""
+        return split(self.rules.schedule.policy)[0] if isinstance(self.rules.schedule, RulesSchedule) else None
 
 
 def load_fleet(path: Path | str, overrides: Sequence[str] = ()) -> Fleet:
@@ -132,9 +157,12 @@ class FleetLoader(OtherLoader):
             mend = "give it to `gossamer run`"
             raise ExperimentError([Problem(str(self._path), "", "is an experiment, not a fleet", mend)])
         name = tables.pop("name", None)
+        names_policy = isinstance(tables.get("policy"), dict) and "name" in tables["policy"]
         _add_defaults(tables)
         self._override(tables, overrides)
         _add_normal_defaults(tables)
+        has_bursts = add_burst_defaults(tables, names_policy or ("policy", "name") in self._set)
+        self._choose_schedule(tables, has_bursts)
         self._drop_unknown(tables)
         for finding in drop_misplaced(tables.get("fleet"), FleetSection.model_fields):
             self._note(*finding)
@@ -145,21 +173,60 @@ class FleetLoader(OtherLoader):
         overrides = [*overrides, *self._complete_layers(tables)]
         self._refuse_training(tables)
         sections = {section: self._validate_own(tables, section) for section in self.own}
-        sections["policy"] = self._read_policy(tables["policy"], known)
+        rounds = model.rounds if isinstance(model := sections["model"], FleetModel) else U32_MAX
+        sections["policy"] = self._read_policy(tables["policy"], known, rounds)
+        if isinstance(sections["schedule"], RulesSchedule):
+            sections["schedule"] = self._read_schedule(sections["schedule"], sections["policy"], rounds)
         if name is None:
             self._problems.append(Problem(str(self._path), "name", "is missing", 'begin the file with name = "door"'))
         self._check_own(sections)
         if self._problems:
             raise ExperimentError(dict.fromkeys(self._problems))
         config = FleetConfig.model_validate({"name": str(name), **sections})
-        settings = self._node_settings(config)
-        return Fleet(config.name, self._path, settings, config.fleet, tuple(overrides), config.model.number)
+        return Fleet(
+            config.name,
+            self._path,
+            self._node_settings(config),
+            config.fleet,
+            tuple(overrides),
+            config.model.number,
+            Bursts.of(config),
+            declines_bursts=tables["model"].get("bursts") is False,
+        )
 
     def written(self, overrides: Sequence[str]) -> dict[str, Any]:
         """Return the tables of a valid file as they would be with the overrides written into it, without defaults."""
         tables: dict[str, Any] = dict(self._read())
         self._override(tables, overrides)
         return tables
+
+    def _choose_schedule(self, tables: Tables, has_bursts: bool) -> None:
+        """With bursts, read [schedule] as an experiment's. Raises ExperimentError for a schedule of the other mode."""
+        schedule, model = tables["schedule"], tables.get("model")
+        name = schedule.get("policy", "constant") if isinstance(schedule, dict) else "constant"
+        if has_bursts and name == "plateau":
+            self._note(("schedule", "policy"), "is 'plateau', which does not restart with a burst", 'choose "adaloss"')
+            raise ExperimentError(self._problems)
+        if name not in PERIODIC_SCHEDULES and isinstance(model, dict) and model.get("bursts") is False:
+            fix = 'remove model.bursts = false, or choose "constant" or "plateau"'
+            self._note(("schedule", "policy"), f"is {name!r}, which needs bursts", fix)
+            raise ExperimentError(self._problems)
+        if has_bursts:
+            self.own = {**self.own, "schedule": RulesSchedule if selects_rules("schedule", name) else ScheduleSection}
+
+    def _read_schedule(self, schedule: RulesSchedule, policy: Section | None, rounds: int) -> Section:
+        """Complete [schedule] from its rule file, of which a stored folder has a copy."""
+        if not self._may_run("schedule"):
+            schedule = schedule.model_copy(update={"policy": short(schedule.policy)}).only_read(self._path.parent)
+        completed, findings = complete("schedule", schedule, self._path.parent, rounds)
+        if isinstance(policy, RulesPolicy) and self._run_files and not findings and not self._problems:
+            findings += misfits(policy, completed, rounds)
+            file, other = (self._path.parent / split(schedule.policy)[0]).resolve(), split(policy.name)[0]
+            if file.name == other.name and file != other:
+                findings.append((("schedule", "policy"), "has the same file name as policy.name", "rename one file"))
+        for finding in findings:
+            self._note(*finding)
+        return completed
 
     def _complete_front(self, tables: Tables) -> None:
         """Read the backbone, if there is one. Raises ExperimentError, as the other checks depend on it."""
@@ -202,10 +269,18 @@ class FleetLoader(OtherLoader):
                 raise
             self._explain("experiment", {"name": config.name}, error)
             raise ExperimentError(self._problems) from error
-        self._check_all(sections)
+        for finding in check_bursts(config):
+            self._note(*finding)
+        checked = dict(sections)
+        if config.model.bursts and isinstance(config.policy, GistPolicy) and config.policy.success == "sender":
+            # In a burst, a sender without held-out samples weighs as much as its share of all samples.
+            checked["data"] = sections["data"].model_copy(update={"validation": config.fleet.held_out or 0.2})
+        self._check_all(checked)
         settings = Experiment.model_validate(sections)
         if self._run_files and isinstance(config.policy, RulesPolicy):
             for finding in list(unfit_for_fleets(settings, config.fleet.peers_max)) or misplanned(settings):
+                self._note(*finding)
+            for finding in check_rules_with_means(settings) if config.model.means else ():
                 self._note(*finding)
         if self._problems:
             raise ExperimentError(dict.fromkeys(self._problems))
@@ -218,6 +293,8 @@ class FleetLoader(OtherLoader):
             self._note((unknown,), "is not a section of a fleet file", fix)
             del tables[unknown]
         for section, kind in self.own.items():
+            if kind is RulesSchedule:  # Its class declares further options.
+                continue
             table, allowed = tables.get(section), list(kind.model_fields)
             for key in [key for key in table if key not in allowed] if isinstance(table, dict) else []:
                 value = tables[section].pop(key)
@@ -228,7 +305,7 @@ class FleetLoader(OtherLoader):
                         (section, key), "does not apply to fleets", f"remove it; [{section}] has {', '.join(allowed)}"
                     )
 
-    def _read_policy(self, table: Any, known: Mapping[str, Any] | None) -> Section | None:
+    def _read_policy(self, table: Any, known: Mapping[str, Any] | None, rounds: int) -> Section | None:
         """Validate [policy] and complete it from its rule file, or from what is `known`; None if it is wrong."""
         name = table.get("name") if isinstance(table, dict) else "dpsgd"
         if name not in FREE_POLICIES and not selects_rules("policy", name):
@@ -247,7 +324,7 @@ class FleetLoader(OtherLoader):
             policy = policy.model_copy(update={"name": copy}).only_read(self._path.parent)
         if known is not None:
             return policy
-        completed, findings = complete("policy", policy, self._path.parent, U32_MAX)
+        completed, findings = complete("policy", policy, self._path.parent, rounds)
         if isinstance(completed, RulesPolicy) and completed.asks:
             what = "asks neighbours for parts, but the boards of a fleet never wait for each other"
             findings.append((("policy", "name"), what, "use rules that send without being asked"))
@@ -305,7 +382,10 @@ def _add_normal_defaults(tables: Tables) -> None:
 
 
 def _add_speech_defaults(tables: Tables) -> None:
-    """Take the limit from a speech model that has one. It is a cosine, so it only suits the learner `examples`."""
+    """Take the limit from a speech model that has one. It is a cosine, so it suits only `examples` and `means`."""
     match tables:
-        case {"fleet": {"front": {"file": Backbone(speech=SpeechEntry() as entry)}}, "model": {"kind": "examples"}}:
+        case {
+            "fleet": {"front": {"file": Backbone(speech=SpeechEntry() as entry)}},
+            "model": {"kind": "examples"} | {"means": True},
+        }:
             tables["fleet"].setdefault("unknown_below", entry.unknown_below)

@@ -160,7 +160,7 @@ class Statuses:
         here = self._there.get(board)
         status = self.last.get(board) or Status(samples=here.samples if here else 0)
         is_sensing = here is not None and board not in self.ended
-        has_distance = is_sensing and status.guess >= 0 and not self._fleet.learner.trains
+        has_distance = is_sensing and status.guess >= 0 and self._fleet.has_distance
         now = self._name(status.guess) or ("no guess" if board in self.last else "online")
         if board in self.ended:
             now = TRACE_ENDED

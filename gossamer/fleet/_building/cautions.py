@@ -9,6 +9,7 @@ from typing import Final
 
 from gossamer.experiment import SPEECH_MODELS, Fleet, idle_in_fleet, load_fleet
 from gossamer.fleet._building.actions import action_warnings
+from gossamer.fleet._building.bursts import burst_cautions
 from gossamer.fleet._building.given_examples import describe_commands
 from gossamer.fleet._building.wear import wear_warnings
 from gossamer.fleet.folder import FleetFolder
@@ -39,7 +40,8 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
     for problem in (*fleet.own.check_board_pins(), *fleet.own.check_action_pins()):
         yield f"warning: {problem.what}; {problem.fix}"
     for warning in idle_in_fleet(fleet.rules).values():
-        yield f"warning: {warning}"
+        yield f"warning: {warning.replace('experiment.rounds', 'model.burst_rounds')}"
+    yield from burst_cautions(fleet, boards)
     yield from action_warnings(fleet, boards)
     yield from wear_warnings(fleet, image, boards)
     yield from _speech_hint(fleet)
@@ -51,18 +53,19 @@ def _picture_cautions(fleet: Fleet) -> Iterator[str]:
     front = fleet.own.front
     if front.picture is None:
         return
+    can_check = fleet.learner.shares_samples or fleet.has_means
     if front.low_light is None:
         yield (
             "hint: add low_light = true to fleet.front, so that lessons also hold in dim light and a black picture is "
             "unknown; boards must then be taught again, and low_light = false hides this hint"
         )
-    elif front.check_view is None and fleet.learner.shares_samples and min(front.picture[:2]) >= SIGNATURE_SIDE_MIN:
+    elif front.check_view is None and can_check and min(front.picture[:2]) >= SIGNATURE_SIDE_MIN:
         yield (
             "hint: add check_view = true to fleet.front, so that untaught light and a blocked view are unknown; "
             "boards must then be taught again, and check_view = false hides this hint"
         )
-    if front.check_view and not fleet.learner.shares_samples:
-        yield 'warning: fleet.front.check_view rejects no picture, because it needs [model] kind = "examples"'
+    if front.check_view and not can_check:
+        yield 'warning: fleet.front.check_view rejects no picture, because it needs [model] kind = "examples" or means'
 
 
 def _speech_hint(fleet: Fleet) -> Iterator[str]:
@@ -87,7 +90,7 @@ def settle_bits(fleet: Fleet, before: FleetFolder | None) -> tuple[Fleet, list[s
     Flashed boards keep what they have. Other fleets get today's default, with which everything fits that did before.
     """
     given = _policy_options(fleet.path, fleet.overrides)
-    if "name" not in given or "bits" in given:
+    if fleet.bursts or "name" not in given or "bits" in given:
         return fleet, []
     bits, earlier = fleet.rules.policy.bits, before and before.fleet.rules.policy.bits
     if earlier == bits:

@@ -196,6 +196,10 @@ def _options(fleet: Fleet) -> dict[str, Any]:
     values = fleet.rules.identity()
     sections = {name: values.get(name, {}) for name in ("model", "train", "schedule", "policy", "link")}
     sections["model"] = {**sections["model"], "kind": fleet.kind} if fleet.learner.trains else {"kind": fleet.kind}
+    if bursts := fleet.bursts:
+        sections["model"] |= {"bursts": True, "burst_rounds": bursts.rounds}
+        if bursts.has_means:
+            sections["model"] |= {"means": True, "teachers": bursts.teachers}
     sections["fleet"] = fleet.own.model_dump(exclude={"board"})  # The board is no part of the image.
     if fleet.rule_file is not None:
         sections["policy"].pop("fifo", None)  # a stored folder has it written out

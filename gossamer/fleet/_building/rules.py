@@ -11,14 +11,16 @@ from gossamer.spec.image import parse_image
 
 
 def rules_text(fleet: Fleet, image: bytes) -> str | None:
-    """Return the C of the rules that an image needs, or None for a built-in policy. Raises RunError, RulesError."""
-    if (program := fleet.rules.policy.program) is None:
+    """Return the C of the rules that an image needs, or None for built-in ones. Raises RunError, RulesError."""
+    programs = fleet.rules.policy.program, fleet.rules.schedule.program
+    if programs == (None, None):
         return None
     from gossamer.rules import c_source, rules_hash  # here, because most fleets have no rule file
 
-    if rules_hash(program, None) != parse_image(image).config.get("rules_hash"):
-        raise RunError("has changed since the image was built", str(fleet.rule_file), "restore it, or build again")
-    return c_source(program, None)
+    if rules_hash(*programs) != parse_image(image).config.get("rules_hash"):
+        files = " or ".join(str(file) for file in (fleet.rule_file, fleet.schedule_file) if file)
+        raise RunError("has changed since the image was built", files, "restore it, or build again")
+    return c_source(*programs)
 
 
 def rules_sources(fleet: Fleet, image: bytes) -> tuple[Path, ...]:

@@ -50,10 +50,10 @@ def wear_warnings(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
 
 def journal_years(fleet: Fleet, image: bytes, boards: int) -> float:
     """Return the years that the journal of the board with the most neighbours lasts while nobody gives labels."""
-    if not fleet.learner.trains:  # the others get no weights, and at rest at most one sample per round_every_s
+    if fleet.bursts or not fleet.learner.trains:  # At rest, they note at most one sample per round_every_s
         return math.inf
     own, link = fleet.own, fleet.rules.link
-    messages, message_bytes = _received(fleet, min(own.peers_max, boards - 1))
+    messages, message_bytes = round_messages(fleet, min(own.peers_max, boards - 1))
     frames = math.ceil(message_bytes / (link.mtu_bytes - HEADER_BYTES - TAG_BYTES))
     round_bytes = _ROUND_BYTES + messages * frames * _noted(message_bytes / frames + HEADER_BYTES + TAG_BYTES)
     sample_bytes, samples_hz = _noted(4 + own.front.features), _samples_hz(fleet)
@@ -68,7 +68,7 @@ def journal_years(fleet: Fleet, image: bytes, boards: int) -> float:
     return SECTOR_ERASES_MAX * _FILLED * places_of(TABLES[4])["journal"][1] / rate_bytes_s / _YEAR_S
 
 
-def _received(fleet: Fleet, neighbours: int) -> tuple[float, float]:
+def round_messages(fleet: Fleet, neighbours: int) -> tuple[float, float]:
     """Return the messages that a board gets per round, and the bytes of one. Rule files count as sending everything."""
     options, parameters = dict(fleet.rules.policy), fleet.rules.network.parameters
     messages, share = float(neighbours), 1.0

@@ -60,6 +60,7 @@ def _class_columns(fleet: Fleet) -> Columns:
     columns: Columns = {"labels": lambda score: str(score.told)}
     if fleet.learner.trains:
         columns["rounds"] = lambda score: str(score.rounds)
+    if fleet.learner.trains and (fleet.own.held_out or not fleet.bursts):
         columns["held-out"] = lambda score: f"{score.accuracy:.0%}" if score.accuracy >= 0 else "-"
     if has_notices(fleet):
         columns["runs with one right notice"] = lambda s: (

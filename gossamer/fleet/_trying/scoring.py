@@ -88,7 +88,7 @@ def has_events(fleet: Fleet) -> bool:
 
 def follows_reports(fleet: Fleet) -> bool:
     """Tell whether the score counts what `guess->event` reports. A plain network is judged by `--sure` instead."""
-    return not fleet.learner.trains or fleet.own.unknown_below > 0
+    return fleet.has_distance or fleet.own.unknown_below > 0
 
 
 def judge_boards(
@@ -154,7 +154,7 @@ def _scored_time(
         return 0, "with typed commands alone, as no board is taught", []
     if trace.tested_from_ms:
         return trace.tested_from_ms, "on the recordings that no board was taught", []
-    if not fleet.learner.trains and taught_ms < end_ms // 2 and (taught_ms < last_ms or not has_truth(trace)):
+    if fleet.has_distance and taught_ms < end_ms // 2 and (taught_ms < last_ms or not has_truth(trace)):
         return taught_ms, f"after the last label, from {taught_ms / 1000:.0f} s on", []
     if trace.tested_from_ms is None and last_ms <= end_ms // 2:
         return _short_time(fleet, trace, answers)
@@ -165,7 +165,7 @@ def _short_time(fleet: Fleet, trace: Trace, answers: Answers) -> tuple[int, str,
     """Return the same for a trace that ends early. A board that learns at once is not scored on its own lessons."""
     last_ms = int(trace.ms[-1])
     from_ms, ends = last_ms // 2, f"its trace ends after {last_ms / 1000:.0f} s"
-    if answers.told and not fleet.learner.trains:
+    if answers.told and fleet.has_distance:
         from_ms = max(from_ms, answers.told[-1].ms + _SETTLE_MS)
     if from_ms >= last_ms:
         return from_ms, SHORT_TRACE, [f"{ends}, with its lessons, so it is not scored; record more after them"]
@@ -210,7 +210,7 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
         first_ms, last_ms = runs.first_ms[is_event], runs.last_ms[is_event]
         events = Truths(first_ms, last_ms, runs.truth[is_event], (span_ms[0] <= first_ms) & (first_ms < span_ms[1]))
         likeliest = np.asarray(answers.likeliest)
-        likeness = probability if fleet.learner.trains else np.float32(1) - distance
+        likeness = np.float32(1) - distance if fleet.has_distance else probability
         names = (probability > 0) & (likeliest != background)
         guesses = Guesses(ms, likeliest, likeness, names, is_scored, window_ms, step_ms)
         _count_events(score, guesses, events, own.unknown_below)
@@ -263,9 +263,11 @@ def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms
     if fleet.learner.learns_normal and not score.rounds:
         yield "was still learning what is normal at the end; lower fleet.learn_normal_s, or record for longer"
         return
-    if fleet.learner.trains and not score.rounds:
+    if fleet.bursts and not score.rounds:
+        yield "no burst has reached it; one begins 10 s after the last lesson, once two classes have samples"
+    elif fleet.learner.trains and not score.rounds:
         yield f"no round was completed; one begins after {own.round_new} new samples or {own.round_every_s} s"
-    elif fleet.learner.trains and score.accuracy < 0:
+    elif fleet.learner.trains and own.held_out and score.accuracy < 0:
         yield '"held-out" is missing, as none of its own samples is held out'
     elif not score.rounds:
         needed = "a sample" if own.unknown_below else "samples of two classes"

@@ -9,3 +9,4 @@ class Network(FleetLearner):
     """Take all settings from the node's words of the image; the arithmetic is that of any node."""
 
     trains = True
+    requests = ("undo",)

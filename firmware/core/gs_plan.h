@@ -1,0 +1,46 @@
+/* What a board of a fleet asks of its node's next round (SPEC.md 4.5). The journal holds a plan as it lies in memory. */
+#ifndef GS_PLAN_H
+#define GS_PLAN_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define GS_CLASS_SET_BYTES 32u
+
+enum {
+    GS_PLAN_TEACHES = 1,     /* The node trains, even on one class. Otherwise it listens. */
+    GS_PLAN_RELAYS = 2,      /* It shares although it listens. */
+    GS_PLAN_ONLY_SHARES = 4, /* It takes no training step. */
+    GS_PLAN_CONTESTS = 8,    /* A spared class counts for the samples on which it beats the label. */
+    GS_PLAN_NEW_RATE = 16,   /* The schedule starts again. */
+    GS_PLAN_NEW_RUN = 32,    /* So do the optimizer, the policy and the rules. */
+    GS_PLAN_FROM_MEANS = 64, /* The weights start again, as the nearest mean. */
+};
+
+typedef struct {
+    uint32_t flags;
+    uint32_t step;                      /* the round within a burst */
+    float evidence;                     /* a factor on the node's success */
+    float attendance;                   /* with means, a factor on the gradient */
+    uint8_t skipped[8];                 /* the places of the peers that are sent nothing */
+    uint8_t spared[GS_CLASS_SET_BYTES]; /* the classes that training leaves alone */
+} gs_plan_t;
+
+/* `plan` may be NULL. */
+static inline bool gs_plan_has(const gs_plan_t *plan, uint32_t flag)
+{
+    return plan && plan->flags & flag;
+}
+
+/* Sets of small numbers, with one bit for each. */
+static inline bool gs_set_has(const uint8_t *set, uint32_t member)
+{
+    return set[member / 8] >> member % 8 & 1;
+}
+
+static inline void gs_set_add(uint8_t *set, uint32_t member)
+{
+    set[member / 8] |= (uint8_t)(1u << member % 8);
+}
+
+#endif

@@ -1,0 +1,539 @@
+#include "gs_bursts.h"
+
+#include "gs_node_internal.h"
+#include "gs_seal.h"
+
+#ifdef GS_PARTS /* a part of gs_pilot.c */
+
+#define BURSTS_PAUSE_MS 6000u     /* without a lesson, before small changes are published */
+#define BURSTS_CALM_MS 8000u      /* without news, before a burst is called */
+#define BURSTS_PATIENCE_MS 60000u /* Neither waits longer than this while lessons keep coming. */
+#define BURSTS_LEAD_MS 2000u      /* from the call to the first round */
+#define BURSTS_PERIOD_MS 1000u    /* of a round, at least */
+#define BURSTS_SOLO_MS 250u       /* likewise, if a single teacher has nobody to wait for */
+#define BURSTS_REPEATS 3u         /* at most, for the same news */
+#define BURSTS_UNFINISHED 3u      /* starts, after which a board takes itself to be in a restart loop */
+#define BURSTS_PROBATION_MS 15000u
+#define BURSTS_PROBATION_DOUBLINGS 8u
+
+/* --- starting --------------------------------------------------------------------------------------------------- */
+
+enum { BURSTS_STATE, BURSTS_TALLIES, BURSTS_COACH, BURSTS_FRAMES, BURSTS_NEIGHBOURS, BURSTS_LOG, BURSTS_PARTS };
+
+static size_t bursts_list_parts(const gs_config_t *config, const gs_learning_t *learning, size_t parts[BURSTS_PARTS])
+{
+    parts[BURSTS_STATE] = sizeof(gs_burst_state_t);
+    parts[BURSTS_TALLIES] = gs_tallies_bytes(config, learning);
+    parts[BURSTS_COACH] = gs_coach_bytes(config);
+    parts[BURSTS_FRAMES] = 3 * (size_t)config->mtu;
+    parts[BURSTS_NEIGHBOURS] = sizeof(gs_agreement_t) * config->peers_max;
+    parts[BURSTS_LOG] = gs_tally_bytes(config, learning);
+    return gs_parts_align(parts, BURSTS_PARTS);
+}
+
+static size_t bursts_bytes(const gs_config_t *config, const gs_learning_t *learning)
+{
+    size_t parts[BURSTS_PARTS];
+    size_t names_bytes;
+    (void)gs_config_block(config, GS_BLOCK_CLASSES, &names_bytes);
+    const bool is_taken = names_bytes == 4 * (size_t)config->model.classes && !gs_config_is_frugal(config) &&
+                          gs_gossip_message_bytes(config, learning) <= gs_bursts_room(config);
+    return is_taken ? bursts_list_parts(config, learning, parts) : 0;
+}
+
+static void bursts_place(gs_fleet_t *fleet, gs_log_owner_t *log)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_gossip_t *gossip = &bursts->gossip;
+    size_t parts[BURSTS_PARTS];
+    void *at[BURSTS_PARTS];
+    (void)bursts_list_parts(fleet->config, &fleet->learning, parts);
+    gs_parts_place(parts, BURSTS_PARTS, bursts, at);
+    gs_tallies_open(&bursts->tallies, fleet, at[BURSTS_TALLIES]);
+    gs_coach_open(&gs_network_of(fleet)->coach, fleet->config, at[BURSTS_COACH]);
+    gs_seal_derive_key(fleet, gossip->key);
+    gossip->message = at[BURSTS_FRAMES];
+    gossip->sealed = gossip->message + fleet->config->mtu;
+    gossip->heard = gossip->sealed + fleet->config->mtu;
+    gossip->neighbours = at[BURSTS_NEIGHBOURS];
+    log->room = at[BURSTS_LOG];
+    log->room_bytes = bursts->tallies.tally_bytes;
+    bursts->is_saving = true; /* the weights that are carried over from another image */
+}
+
+static void bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (kind == GS_RECORD_BURSTS && len == sizeof bursts->stored) {
+        memcpy(&bursts->stored, data, len);
+    } else if (kind == GS_RECORD_TALLY && gs_tallies_read(&bursts->tallies, data, len)) {
+        (void)gs_tallies_accept(&bursts->tallies, false);
+    }
+}
+
+static bool bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (kind == GS_RECORD_BURSTS) {
+        return len == sizeof bursts->stored && memcmp(&bursts->stored, data, len) == 0;
+    }
+    return kind == GS_RECORD_TALLY && gs_tallies_has(&bursts->tallies, data, len);
+}
+
+void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record)
+{
+    gs_network_store(fleet, GS_RECORD_BURSTS, &gs_bursts_of(fleet)->stored, record, sizeof *record);
+}
+
+static void bursts_note(gs_fleet_t *fleet, uint32_t event, uint32_t number)
+{
+    const uint32_t words[] = {event, number, gs_bursts_of(fleet)->gossip.sent_bytes};
+    gs_notes_add(fleet, GS_NOTE_BURST, words, sizeof words);
+}
+
+/* Bring the weights that answer up to date. Rows that were trained for other classes give way to the nearest mean. */
+static void bursts_answer(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_network_t *network = gs_network_of(fleet);
+    const gs_census_t *census = &bursts->tallies.census;
+    const gs_result_t *result = bursts->is_training ? &bursts->making : &bursts->stored.result;
+    bool knows = result->maturity > 0 || fleet->config->init == GS_INIT_GIVEN;
+    gs_fleet_enter(fleet);
+    if (fleet->config->bursts.has_means) {
+        if (bursts->pooled != census->digest) {
+            gs_tallies_pool(&bursts->tallies, &network->coach);
+            bursts->pooled = census->digest;
+            network->has_noted_means = false;
+        }
+        gs_coach_classifier(&network->coach, knows && result->basis == census->basis ? fleet->node.w : NULL,
+                            fleet->copy);
+        knows = census->classes >= (fleet->learning.unknown_below > 0.0f ? 1u : 2u);
+    } else {
+        memcpy(fleet->copy, fleet->node.w, sizeof(float) * fleet->config->model.parameters);
+    }
+    fleet->learned.weights = fleet->copy;
+    fleet->learned.rounds = !knows ? 0 : fleet->round ? fleet->round : 1;
+    gs_fleet_leave(fleet);
+}
+
+uint32_t gs_bursts_check_view(const gs_fleet_t *fleet, const uint8_t *features)
+{
+    if (!fleet->learning.has_signatures || !fleet->config->bursts.has_means || fleet->learned.rounds == 0) {
+        return 0;
+    }
+    return gs_tallies_judge(&gs_bursts_of(fleet)->tallies, features + fleet->fleet.features - GS_SIGNATURE_BYTES);
+}
+
+/* For so long after its start, a board in a restart loop neither publishes nor calls. */
+static uint32_t bursts_probation_ms(const gs_burst_state_t *bursts)
+{
+    if (bursts->has_disturbed || bursts->stored.unfinished < BURSTS_UNFINISHED) {
+        return 0;
+    }
+    return BURSTS_PROBATION_MS << gs_min_u32(bursts->stored.unfinished - BURSTS_UNFINISHED, BURSTS_PROBATION_DOUBLINGS);
+}
+
+static void bursts_open(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_bursts_record_t record = bursts->stored;
+    const uint32_t crc = gs_answers_crc(fleet);
+    if (fleet->round == 0) {
+        record.result = (gs_result_t){0};
+    } else if (record.result.crc != crc) { /* The power failed between the checkpoint and its record. */
+        record.result = (gs_result_t){.maturity = record.result.maturity ? record.result.maturity : 1, .crc = crc};
+    }
+    record.reserved = record.reserved > INT32_MAX ? 0 : record.reserved; /* This takes 32,768 starts. */
+    gs_bursts_store(fleet, &record);
+    fleet->sealed = record.reserved;
+    bursts->is_saving = false;
+    bursts->must_count = true;
+    bursts->quiet_count = UINT32_MAX;
+    bursts->opened_ms = gs_fleet_now(fleet);
+    bursts->news_ms = bursts->opened_ms;
+    bursts->content_ms = bursts->opened_ms;
+    bursts->call = (gs_call_t){.number = record.result.burst, .period_ms = BURSTS_SOLO_MS};
+    bursts_answer(fleet);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_CIPHER, !fleet->port.aead);
+    if (bursts_probation_ms(bursts) > 0) {
+        gs_owner_log(
+            fleet,
+            "this board has restarted # times while it was learning, so it keeps its lessons to itself for # s; "
+            "check its power supply",
+            record.unfinished, bursts_probation_ms(bursts) / 1000);
+    }
+}
+
+/* --- news ------------------------------------------------------------------------------------------------------- */
+
+static bool bursts_see_wish(gs_fleet_t *fleet, const gs_wish_t *wish)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (!wish->quiet) {
+        bursts->taught_ms = gs_fleet_now(fleet);
+        bursts->news_ms = bursts->taught_ms;
+    } else if (fleet->keep.count != bursts->quiet_count ||
+               gs_fleet_since(fleet, bursts->quiet_ms) >= 1000 * fleet->fleet.round_every_s) {
+        bursts->quiet_count = fleet->keep.count;
+        bursts->quiet_ms = gs_fleet_now(fleet);
+    } else {
+        return false; /* Once the background has all its places, it is renewed slowly, which spares the flash. */
+    }
+    bursts->must_count = true;
+    return true;
+}
+
+/* Record that this start makes work for the fleet, before it does. */
+static void bursts_disturb(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (!bursts->has_disturbed) {
+        gs_bursts_record_t record = bursts->stored;
+        ++record.unfinished;
+        gs_bursts_store(fleet, &record);
+        bursts->has_disturbed = true;
+    }
+}
+
+/* Publish the draft if it is news. Unlabelled windows are news only when their number has doubled. A board without samples
+   leaves the tally of its predecessor alone, so that erasing a board does not make the fleet forget. */
+static void bursts_publish(gs_fleet_t *fleet, const gs_tally_t *before, bool is_overdue)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_tally_t *draft = bursts->tallies.draft;
+    const bool has_doubled = draft->count > 0 && draft->count >= 2u * before->count;
+    if (!has_doubled && (draft->lessons == before->lessons || (draft->count == 0 && !before->is_local))) {
+        return;
+    }
+    if (is_overdue || draft->withdrawals != before->withdrawals || 2u * draft->count >= 3u * before->count) {
+        bursts_disturb(fleet);
+        (void)gs_tallies_accept(&bursts->tallies, true);
+        bursts->news_ms = is_overdue ? bursts->news_ms : gs_fleet_now(fleet);
+    } else if (!bursts->is_withholding) {
+        bursts->is_withholding = true;
+        bursts->withheld_ms = gs_fleet_now(fleet);
+    }
+}
+
+static void bursts_count_samples(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_tally_t *draft = bursts->tallies.draft;
+    const bool is_overdue =
+        bursts->is_withholding && (gs_fleet_since(fleet, bursts->taught_ms) >= BURSTS_PAUSE_MS ||
+                                   gs_fleet_since(fleet, bursts->withheld_ms) >= BURSTS_PATIENCE_MS);
+    if (!bursts->must_count && !is_overdue) {
+        return;
+    }
+    bursts->must_count = false;
+    bursts->is_withholding &= !is_overdue;
+    bursts->samples = 0;
+    bursts->lessons = 0;
+    memset(bursts->classes, 0, sizeof bursts->classes);
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        const gs_tally_t *before = gs_tallies_count(&bursts->tallies, label);
+        bursts->samples += draft->count;
+        bursts->lessons += draft->lessons;
+        if (draft->count > 0) {
+            gs_set_add(bursts->classes, label);
+        }
+        if (gs_tallies_slot_for(&bursts->tallies, label, fleet->id)) {
+            bursts_publish(fleet, before, is_overdue);
+        } else if (draft->lessons && fleet->config->bursts.has_means && !bursts->has_warned_of_room) {
+            bursts->has_warned_of_room = true;
+            gs_owner_log(
+                fleet,
+                "the @ class already has # teachers, so this board's lessons are trained on, but are not in its "
+                "mean; raise model.teachers",
+                label + 1, fleet->config->bursts.teachers);
+        }
+    }
+}
+
+/* --- calling and joining ---------------------------------------------------------------------------------------- */
+
+static uint32_t bursts_news(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    return bursts->tallies.census.digest + bursts->lessons + fleet->config->image_crc;
+}
+
+static bool bursts_can_teach(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    return bursts->samples > 0 && (bursts->tallies.census.classes > 1 || fleet->config->init == GS_INIT_GIVEN);
+}
+
+/* Whether the weights lack something that this board could add. */
+static bool bursts_is_wanted(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_result_t *result = &bursts->stored.result;
+    const bool is_same_news = bursts->training == bursts_news(fleet);
+    if (!bursts_can_teach(fleet) || (is_same_news && (bursts->is_member || bursts->repeats >= BURSTS_REPEATS))) {
+        return false;
+    }
+    return bursts->stored.trained != bursts_news(fleet) || result->digest != bursts->tallies.census.digest ||
+           !(result->roster & gs_roster_of(fleet->id));
+}
+
+/* A round lasts long enough for all who take part to send their messages over one radio channel. */
+static uint16_t bursts_period_ms(const gs_fleet_t *fleet)
+{
+    const uint64_t teachers =
+        fleet->fleet.links ? UINT64_MAX : gs_bursts_of(fleet)->tallies.census.boards | gs_bursts_of(fleet)->call.roster;
+    uint32_t senders = 1;
+    for (uint32_t i = 0; i < fleet->around.count; ++i) {
+        senders += fleet->around.others[i].is_here && teachers & gs_roster_of(fleet->around.others[i].id);
+    }
+    const uint32_t air_ms = gs_min_u32(senders * fleet->config->bursts.air_ms, GS_BURST_PERIOD_MS_MAX);
+    return (uint16_t)(senders == 1 ? BURSTS_SOLO_MS : air_ms > BURSTS_PERIOD_MS ? air_ms : BURSTS_PERIOD_MS);
+}
+
+static void bursts_consider_calling(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_call_t *call = &bursts->call;
+    const bool is_calm = gs_fleet_since(fleet, bursts->news_ms) >= BURSTS_CALM_MS;
+    if (!bursts_is_wanted(fleet)) {
+        bursts->content_ms = gs_fleet_now(fleet);
+        if (is_calm && !bursts->is_member && bursts->stored.unfinished > 0) {
+            gs_bursts_record_t record = bursts->stored;
+            record.unfinished = 0;
+            gs_bursts_store(fleet, &record);
+        }
+        return;
+    }
+    /* Only a member cuts a burst short, and only once in a row, so that steady lessons cannot keep results from coming. */
+    const bool is_time = call->is_on || bursts->is_member
+                             ? is_calm && bursts->is_training && !call->has_cut_short
+                             : is_calm || gs_fleet_since(fleet, bursts->content_ms) >= BURSTS_PATIENCE_MS;
+    if (is_time && !bursts->handover.is_active) {
+        bursts_disturb(fleet);
+        *call = (gs_call_t){.number = call->number + 1,
+                            .called_ms = gs_fleet_now(fleet),
+                            .period_ms = bursts_period_ms(fleet),
+                            .is_on = true,
+                            .has_cut_short = call->is_on};
+    }
+}
+
+/* Whether the time of one of the burst's rounds has come. */
+static bool bursts_has_reached(const gs_fleet_t *fleet, uint32_t step)
+{
+    const gs_call_t *call = &gs_bursts_of(fleet)->call;
+    return !call->is_on || gs_fleet_since(fleet, call->called_ms) >= BURSTS_LEAD_MS + step * call->period_ms;
+}
+
+/* Teachers reach each other directly, unless `links` says who hears whom. Then the untaught boards between them relay. A board
+   whose weights are older than the last burst catches up first, since it would pull the others back. */
+static void bursts_consider_joining(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_call_t *call = &bursts->call;
+    if (bursts->joined == call->number) {
+        return;
+    }
+    const bool is_behind = bursts->handover.is_active && bursts->handover.result.burst != bursts->stored.result.burst;
+    bursts->is_member = (bursts_can_teach(fleet) || fleet->fleet.links) && !is_behind &&
+                        !bursts_has_reached(fleet, (fleet->config->bursts.rounds + 3) / 4);
+    if (!bursts->is_member) {
+        return;
+    }
+    bursts->joined = call->number;
+    bursts->step = 0;
+    bursts->content_ms = gs_fleet_now(fleet);
+    bursts->handover = (gs_handover_t){.refused_crc = bursts->handover.refused_crc};
+    call->roster |= gs_roster_of(fleet->id);
+    for (uint32_t i = 0; i < GS_CLASS_SET_BYTES; ++i) {
+        call->classes[i] |= bursts->classes[i];
+    }
+    bursts_note(fleet, GS_BURST_EVENT_JOINED, call->number);
+}
+
+/* --- rounds ----------------------------------------------------------------------------------------------------- */
+
+static void bursts_note_means(gs_fleet_t *fleet)
+{
+    gs_network_t *network = gs_network_of(fleet);
+    if (fleet->config->bursts.has_means && !network->has_noted_means) {
+        gs_notes_add(fleet, GS_NOTE_MEANS, network->coach.counts, gs_coach_noted_bytes(fleet->config));
+        network->has_noted_means = true;
+    }
+}
+
+/* Before this board's first round of a burst; returns the flags of its plan. */
+static uint32_t bursts_begin_training(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_census_t *census = &bursts->tallies.census;
+    const bool is_other_basis =
+        census->basis != (bursts->is_training ? bursts->making.basis : bursts->stored.result.basis);
+    bursts->has_new_class = census->basis != bursts->stored.result.basis;
+    bursts->repeats = bursts->training == bursts_news(fleet) ? bursts->repeats + 1 : 1;
+    bursts->training = bursts_news(fleet);
+    bursts->making = (gs_result_t){.maturity = bursts->stored.result.maturity + census->samples + 1,
+                                   .digest = census->digest,
+                                   .basis = census->basis,
+                                   .burst = bursts->joined};
+    for (uint32_t place = 0; place < fleet->keep.count; ++place) {
+        bursts->making.evidence += fleet->keep.quiet[place] != GS_BY_NOBODY;
+    }
+    bursts->is_training = true;
+    while (bursts->step < fleet->config->bursts.rounds / 4 && bursts_has_reached(fleet, bursts->step + 1)) {
+        ++bursts->step;
+    }
+    return GS_PLAN_NEW_RATE | GS_PLAN_NEW_RUN | (is_other_basis ? GS_PLAN_FROM_MEANS : 0u);
+}
+
+static gs_plan_t bursts_plan(const gs_fleet_t *fleet, uint32_t flags)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_config_t *config = fleet->config;
+    const uint32_t all = bursts->tallies.census.samples;
+    gs_plan_t plan = {.flags = flags, .step = gs_min_u32(bursts->step, config->bursts.rounds - 1)};
+    uint32_t attending = 0;
+    for (uint32_t label = 0; label < config->model.classes; ++label) {
+        const bool is_known =
+            config->init == GS_INIT_GIVEN || gs_tallies_samples(&bursts->tallies, label, UINT64_MAX) > 0;
+        if (is_known && !gs_set_has(bursts->call.classes, label)) {
+            gs_set_add(plan.spared, label);
+        }
+        attending += gs_tallies_samples(&bursts->tallies, label, bursts->call.roster);
+    }
+    plan.flags |= bursts->samples > 0 ? GS_PLAN_TEACHES : GS_PLAN_RELAYS;
+    plan.flags |= bursts->step >= config->bursts.rounds ? GS_PLAN_ONLY_SHARES : 0u;
+    plan.flags |= bursts->has_new_class ? GS_PLAN_CONTESTS : 0u;
+    /* A relay stands for the teachers behind it. */
+    plan.evidence =
+        bursts->samples > 0 ? (float)bursts->samples / (float)(all > bursts->samples ? all : bursts->samples) : 0.125f;
+    /* A few lessons must not train away what many, whose teachers have gone, have left in the rows. */
+    plan.attendance = bursts->has_new_class || attending >= all ? 1.0f : (float)attending / (float)all;
+    return plan;
+}
+
+static void bursts_begin_round(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    uint16_t ids[GS_FLEET_PEERS_MAX];
+    uint32_t count = gs_fleet_neighbours(fleet, ids);
+    if (!fleet->fleet.links) {
+        count = gs_around_choose_among(&fleet->around, fleet->id, bursts->call.roster, fleet->fleet.peers, ids);
+    }
+    gs_fleet_set_peers(fleet, ids, count);
+    fleet->is_new = false; /* A member has caught up. */
+    const gs_plan_t plan = bursts_plan(fleet, bursts->step == 0 ? bursts_begin_training(fleet) : 0);
+    bursts->making.roster = bursts->call.roster;
+    ++bursts->step;
+    bursts_note_means(fleet);
+    (void)gs_network_begin_round(fleet, &plan);
+}
+
+/* Make the node's weights the result that this board keeps and offers. */
+static void bursts_commit(gs_fleet_t *fleet, bool has_finished)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    bursts->is_saving = true;
+    gs_memory_save(&fleet->node);
+    bursts->is_saving = false;
+    gs_bursts_record_t record = bursts->stored;
+    record.result = bursts->making;
+    record.result.crc = gs_answers_crc(fleet);
+    if (has_finished) {
+        record.trained = bursts->training;
+        record.unfinished = 0;
+    }
+    gs_bursts_store(fleet, &record);
+    bursts_note(fleet, bursts->is_adopting ? GS_BURST_EVENT_ADOPTED : GS_BURST_EVENT_FINISHED, record.result.burst);
+    bursts->is_member = false;
+    bursts->is_training = false;
+    bursts->is_adopting = false;
+    bursts_answer(fleet);
+}
+
+static void bursts_between_rounds(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (fleet->trouble & GS_TROUBLE_RULES) {
+        return;
+    }
+    if (!(fleet->trouble & GS_TROUBLE_TWIN) &&
+        gs_fleet_since(fleet, bursts->opened_ms) >= bursts_probation_ms(bursts)) {
+        bursts_count_samples(fleet);
+        bursts_consider_calling(fleet);
+    }
+    if (fleet->config->bursts.has_means && bursts->pooled != bursts->tallies.census.digest) {
+        bursts_answer(fleet);
+        if (fleet->learned.rounds > 0) {
+            bursts_note(fleet, GS_BURST_EVENT_MEANS, bursts->call.number + 1);
+        }
+    }
+    bursts_consider_joining(fleet);
+    if (bursts->is_member) {
+        if (bursts_has_reached(fleet, bursts->step)) {
+            bursts_begin_round(fleet);
+        }
+    } else if (bursts->is_training) { /* Its burst gave way to one that it cannot join. */
+        bursts_commit(fleet, false);
+    } else {
+        const float *weights = gs_handover_work(fleet);
+        if (weights) {
+            bursts->making = bursts->handover.result;
+            bursts->is_adopting = true;
+            bursts_note_means(fleet);
+            gs_network_adopt(fleet, weights);
+        }
+    }
+}
+
+/* A round merges at the end of its period, when the others' messages have come, unless lessons are piling up. */
+static bool bursts_tend(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    bursts->call.is_on = !bursts_has_reached(fleet, fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS + 2);
+    gs_gossip_work(fleet);
+    gs_fleet_enter(fleet);
+    const bool is_pressed = fleet->wishes_count >= GS_FLEET_WISHES / 2;
+    gs_fleet_leave(fleet);
+    return is_pressed || bursts->joined != bursts->call.number || bursts_has_reached(fleet, bursts->step);
+}
+
+static void bursts_merge(gs_fleet_t *fleet)
+{
+    (void)gs_node_step(&fleet->node);
+}
+
+static bool bursts_wants_checkpoint(const gs_fleet_t *fleet)
+{
+    return gs_bursts_of(fleet)->is_saving;
+}
+
+/* During a burst, a board's weights lean towards its own samples. So it answers with them only if it has no others. */
+static void bursts_end_round(gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (bursts->is_adopting || bursts->step == fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS) {
+        bursts_commit(fleet, !bursts->is_adopting);
+    } else if (fleet->config->bursts.has_means ||
+               (bursts->stored.result.maturity == 0 && fleet->config->init != GS_INIT_GIVEN && bursts->samples > 0)) {
+        bursts_answer(fleet);
+    }
+}
+
+const gs_pacer_t gs_pacer_bursts = {.bytes = bursts_bytes,
+                                    .place = bursts_place,
+                                    .on_record = bursts_on_record,
+                                    .needs_record = bursts_needs_record,
+                                    .open = bursts_open,
+                                    .hear = gs_gossip_hear,
+                                    .meet = gs_gossip_meet,
+                                    .send = gs_gossip_send_frame,
+                                    .see_wish = bursts_see_wish,
+                                    .tend = bursts_tend,
+                                    .between_rounds = bursts_between_rounds,
+                                    .merge = bursts_merge,
+                                    .wants_checkpoint = bursts_wants_checkpoint,
+                                    .end_round = bursts_end_round};
+
+#endif

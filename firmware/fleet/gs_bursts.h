@@ -1,0 +1,164 @@
+/* The pacer of a network that learns in bursts (SPEC.md 16). It has three files:
+
+   - gs_bursts.c publishes this board's tallies, calls a burst when the weights are older than the tallies, and runs its rounds.
+   - gs_bursts_gossip.c encrypts all messages, and exchanges notices and tallies until the neighbours agree.
+   - gs_bursts_handover.c fetches the weights of a neighbour that has a better result.
+
+   No step depends on a particular message. Each compares states and repeats until they are equal, so a lost frame, a restart
+   and an absence are all repaired in the same way. */
+#ifndef GS_BURSTS_H
+#define GS_BURSTS_H
+
+#include "gs_tallies.h"
+
+#define GS_BURST_OVER UINT32_MAX /* the age of a burst that has ended */
+#define GS_BURST_PERIOD_MS_MAX 60000u
+
+/* The first byte of a message of the type BURST. */
+enum { GS_BURST_NOTICE = 1, GS_BURST_LIST, GS_BURST_TALLY, GS_BURST_WANT, GS_BURST_PIECE };
+
+/* Where a set of weights comes from. Results are ranked by their fields in this order. */
+typedef struct {
+    uint32_t maturity; /* the fleet's samples, added up over all bursts that led here; 0: the initial weights */
+    uint32_t evidence; /* the labelled samples of the board that trained them */
+    uint32_t crc;      /* of the weights */
+    uint32_t digest;   /* This and the next are of the census at the start of the burst. */
+    uint32_t basis;
+    uint32_t burst;  /* its number */
+    uint64_t roster; /* its teachers */
+} gs_result_t;
+
+/* The newest burst that a board has heard of. */
+typedef struct {
+    uint32_t number;
+    uint32_t called_ms;
+    uint16_t period_ms;
+    bool is_on;
+    bool has_cut_short; /* It replaced another one, so it will not be replaced itself. */
+    uint64_t roster;
+    uint8_t classes[GS_CLASS_SET_BYTES]; /* that its teachers have samples of */
+} gs_call_t;
+
+/* The record that outlives a restart. */
+typedef struct {
+    gs_result_t result;  /* of the checkpoint */
+    uint32_t trained;    /* the digest and this board's lessons, when it last went through a burst */
+    uint32_t reserved;   /* No counter of the cipher is beyond it. */
+    uint32_t unfinished; /* starts in a row that disturbed the fleet, and ended before it came to rest */
+    uint32_t unused;
+} gs_bursts_record_t;
+
+typedef struct {
+    uint32_t state; /* the CRC of its last notice */
+    uint16_t id;
+} gs_agreement_t;
+
+typedef struct {
+    uint8_t key[GS_SHA256_BYTES];
+    uint8_t *message; /* These three have the size of a frame. */
+    uint8_t *sealed;
+    uint8_t *heard;
+    gs_agreement_t *neighbours;
+    uint32_t neighbour_count;
+    uint32_t state; /* the CRC of this board's notice, when it last looked at its neighbours */
+    uint32_t told_ms;
+    uint32_t wait_ms;
+    uint32_t checked_ms; /* when it last doubted all agreements */
+    uint32_t next_label; /* whose tallies are compared first */
+    uint32_t sent_bytes;
+} gs_gossip_t;
+
+typedef struct {
+    gs_result_t result;
+    uint32_t refused_crc;
+    uint32_t first;   /* missing piece */
+    uint32_t arrived; /* a bit for each piece from that one on */
+    uint32_t asked_ms;
+    uint16_t from;
+    uint8_t awaited; /* pieces */
+    uint8_t tries;   /* since the last piece came */
+    bool is_active;
+} gs_handover_t;
+
+typedef struct {
+    gs_bursts_record_t stored;
+    gs_tallies_t tallies;
+    gs_call_t call;
+    gs_gossip_t gossip;
+    gs_handover_t handover;
+
+    /* This board's samples. */
+    uint8_t classes[GS_CLASS_SET_BYTES];
+    uint32_t samples;
+    uint32_t lessons;     /* their checksum */
+    uint32_t quiet_ms;    /* when one of the background was last taken */
+    uint32_t quiet_count; /* keep.count before that */
+    uint32_t taught_ms;
+    uint32_t withheld_ms;
+    bool must_count;
+    bool is_withholding; /* small changes, until the lessons pause */
+
+    /* Its part in bursts. */
+    gs_result_t making; /* what the node's weights will be, while `is_training` or `is_adopting` */
+    uint32_t training;  /* likewise for `trained` */
+    uint32_t joined;    /* the number of the last burst that it took part in */
+    uint32_t step;
+    uint32_t repeats; /* bursts since the last news */
+    uint32_t opened_ms;
+    uint32_t news_ms;
+    uint32_t content_ms; /* when no burst was last wanted */
+    uint32_t pooled;     /* the digest that answers come from */
+    bool is_member;      /* of the burst `joined`, which has rounds left */
+    bool is_training;    /* The node's weights are no longer those of the stored result. */
+    bool is_adopting;
+    bool is_saving;
+    bool has_new_class;
+    bool has_disturbed;
+    bool has_warned_of_room;
+} gs_burst_state_t;
+
+static inline gs_burst_state_t *gs_bursts_of(const gs_fleet_t *fleet)
+{
+    return gs_network_of(fleet)->pacer;
+}
+
+/* The bytes of a message that fit one encrypted frame. */
+static inline uint32_t gs_bursts_room(const gs_config_t *config)
+{
+    return gs_wire_room(gs_config_frame_bytes(config), true);
+}
+
+/* --- gs_bursts.c ------------------------------------------------------------------------------------------------ */
+
+void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record);
+uint32_t gs_bursts_check_view(const gs_fleet_t *fleet, const uint8_t *features);
+
+/* --- gs_bursts_gossip.c ----------------------------------------------------------------------------------------- */
+
+/* The bytes of the longest message that cannot be cut into pieces. */
+size_t gs_gossip_message_bytes(const gs_config_t *config, const gs_learning_t *learning);
+
+/* These are as in gs_pacer_t and gs_learner_t. */
+bool gs_gossip_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
+void gs_gossip_meet(gs_fleet_t *fleet, uint16_t board);
+void gs_gossip_send_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
+size_t gs_gossip_seal_note(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len, uint8_t *out);
+
+/* Send the first bytes of `message`, which overwrites it. */
+void gs_gossip_send(gs_fleet_t *fleet, uint16_t to, size_t len);
+
+/* Send the notices that are due. */
+void gs_gossip_work(gs_fleet_t *fleet);
+
+/* --- gs_bursts_handover.c --------------------------------------------------------------------------------------- */
+
+/* A neighbour has these weights; fetch them if they are the best so far. */
+void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *result);
+
+/* Take WANT or PIECE; returns whether it is well formed. */
+bool gs_handover_hear(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, size_t len);
+
+/* Between rounds: ask for pieces. Returns the weights once they are complete and sound, and NULL otherwise. */
+const float *gs_handover_work(gs_fleet_t *fleet);
+
+#endif

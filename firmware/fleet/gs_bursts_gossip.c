@@ -1,0 +1,355 @@
+/* The messages of a fleet that learns in bursts (SPEC.md 16.4). A notice sums up a board's state. A board repeats it, at
+   growing intervals, to each neighbour whose last notice was different, and asks for the tallies of classes that differ. */
+#include "gs_bursts.h"
+#include "gs_crc.h"
+#include "gs_seal.h"
+
+#ifdef GS_PARTS /* a part of gs_pilot.c */
+
+#define GOSSIP_GAP_MS 400u     /* at least, between two notices to a neighbour */
+#define GOSSIP_REPEAT_MS 1000u /* before the first repetition */
+#define GOSSIP_CHECK_MS 600000u
+#define GOSSIP_LISTS 3u   /* in answer to one notice */
+#define GOSSIP_TALLIES 2u /* in answer to one list; together these fill half of a board's default inbox */
+#define GOSSIP_HEAD_BYTES 2u
+#define GOSSIP_ITEM_BYTES 10u  /* of a list: u16 board, u32 version, u32 CRC */
+#define GOSSIP_COUNTERS 65536u /* reserved at once */
+
+/* Each class's digest follows, and then the set of the burst's classes. All from `number` on is the board's state. */
+typedef struct {
+    uint8_t kind;
+    uint8_t asks;
+    uint16_t period_ms;
+    uint32_t age_ms;
+    uint32_t unused;
+    uint32_t number;
+    uint64_t roster;
+    gs_result_t result;
+} gossip_notice_t;
+
+static size_t gossip_notice_bytes(const gs_config_t *config)
+{
+    return sizeof(gossip_notice_t) + sizeof(uint32_t) * config->model.classes + (config->model.classes + 7) / 8;
+}
+
+size_t gs_gossip_message_bytes(const gs_config_t *config, const gs_learning_t *learning)
+{
+    const size_t list = GOSSIP_ITEM_BYTES * config->bursts.teachers;
+    const size_t tally = gs_tally_bytes(config, learning);
+    const size_t longer = GOSSIP_HEAD_BYTES + (list > tally ? list : tally);
+    return longer > gossip_notice_bytes(config) ? longer : gossip_notice_bytes(config);
+}
+
+/* --- encryption ------------------------------------------------------------------------------------------------- */
+
+/* Counters are reserved in flash, so that a nonce stays unique even if two starts draw the same random number. */
+static size_t gossip_seal(gs_fleet_t *fleet, const gs_frame_t *way, const uint8_t *message, size_t len, uint8_t *out)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (fleet->sealed >= bursts->stored.reserved) {
+        gs_bursts_record_t record = bursts->stored;
+        record.reserved = fleet->sealed < UINT32_MAX - GOSSIP_COUNTERS ? fleet->sealed + GOSSIP_COUNTERS : UINT32_MAX;
+        gs_bursts_store(fleet, &record);
+    }
+    const bool is_sealed =
+        fleet->sealed < UINT32_MAX && gs_seal_close(fleet, bursts->gossip.key, way, ++fleet->sealed, message, len, out);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_CIPHER, !is_sealed);
+    return is_sealed ? len + GS_SEAL_BYTES : 0;
+}
+
+size_t gs_gossip_seal_note(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len, uint8_t *out)
+{
+    return gossip_seal(fleet, &(gs_frame_t){.type = type, .src = fleet->id, .dst = GS_COORDINATOR}, piece, len, out);
+}
+
+static void gossip_send_sealed(gs_fleet_t *fleet, gs_frame_t frame)
+{
+    gs_gossip_t *gossip = &gs_bursts_of(fleet)->gossip;
+    frame.len = (uint32_t)gossip_seal(fleet, &frame, frame.payload, frame.len, gossip->sealed);
+    frame.payload = gossip->sealed;
+    if (frame.len > 0) {
+        const size_t len = gs_wire_pack(&frame, &fleet->key, gossip->message);
+        gossip->sent_bytes += (uint32_t)len;
+        fleet->port.send(fleet->port.ctx, gossip->message, len);
+    }
+}
+
+void gs_gossip_send_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+{
+    gs_frame_t frame;
+    if (gs_wire_parse(&frame, bytes, len, NULL) == 0) {
+        gossip_send_sealed(fleet, frame);
+    }
+}
+
+void gs_gossip_send(gs_fleet_t *fleet, uint16_t to, size_t len)
+{
+    /* The highest bit keeps these numbers apart from those of the node's frames. */
+    gossip_send_sealed(fleet, (gs_frame_t){.type = GS_MESSAGE_BURST,
+                                           .src = fleet->id,
+                                           .dst = to,
+                                           .seq = ++fleet->published | 1u << 31,
+                                           .fragments = 1,
+                                           .len = (uint32_t)len,
+                                           .payload = gs_bursts_of(fleet)->gossip.message});
+}
+
+/* --- tallies ---------------------------------------------------------------------------------------------------- */
+
+static void gossip_send_list(gs_fleet_t *fleet, uint16_t to, uint32_t label)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    uint8_t *message = bursts->gossip.message;
+    size_t len = GOSSIP_HEAD_BYTES;
+    message[0] = GS_BURST_LIST;
+    message[1] = (uint8_t)label;
+    for (uint32_t slot = 0; slot < fleet->config->bursts.teachers; ++slot) {
+        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, label, slot);
+        if (tally->version > 0) {
+            gs_store_u16(message + len, tally->board);
+            gs_store_u32(message + len + 2, tally->version);
+            gs_store_u32(message + len + 6, tally->crc);
+            len += GOSSIP_ITEM_BYTES;
+        }
+    }
+    gs_gossip_send(fleet, to, len);
+}
+
+/* Whether the sender of a list would accept a tally. */
+static bool gossip_is_missed(const gs_fleet_t *fleet, const gs_tally_t *tally, const uint8_t *list, size_t len)
+{
+    uint32_t lower = 0;
+    for (const uint8_t *item = list + GOSSIP_HEAD_BYTES; item < list + len; item += GOSSIP_ITEM_BYTES) {
+        if (gs_load_u16(item) == tally->board) {
+            return gs_tally_is_newer(tally, gs_load_u32(item + 2), gs_load_u32(item + 6));
+        }
+        lower += gs_load_u16(item) < tally->board;
+    }
+    return tally->version > 0 && lower < fleet->config->bursts.teachers;
+}
+
+static bool gossip_hear_list(gs_fleet_t *fleet, uint16_t from, const uint8_t *list, size_t len)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const size_t tally_bytes = bursts->tallies.tally_bytes;
+    uint8_t *message = bursts->gossip.message;
+    if (list[1] >= fleet->config->model.classes || (len - GOSSIP_HEAD_BYTES) % GOSSIP_ITEM_BYTES) {
+        return false;
+    }
+    for (uint32_t slot = 0, sent = 0; slot < fleet->config->bursts.teachers && sent < GOSSIP_TALLIES; ++slot) {
+        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, list[1], slot);
+        if (gossip_is_missed(fleet, tally, list, len)) {
+            gs_store_u16(message, GS_BURST_TALLY);
+            memcpy(message + GOSSIP_HEAD_BYTES, tally, tally_bytes);
+            message[GOSSIP_HEAD_BYTES + offsetof(gs_tally_t, is_local)] = 0;
+            gs_gossip_send(fleet, from, GOSSIP_HEAD_BYTES + tally_bytes);
+            ++sent;
+        }
+    }
+    return true;
+}
+
+static bool gossip_hear_tally(gs_fleet_t *fleet, const uint8_t *data, size_t len)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_tally_t *tally = bursts->tallies.draft;
+    if (!gs_tallies_read(&bursts->tallies, data, len) || tally->is_local) {
+        return false;
+    }
+    if (gs_tallies_accept(&bursts->tallies, true)) {
+        bursts->news_ms = gs_fleet_now(fleet);
+        bursts->must_count |= tally->board == fleet->id;
+        if (tally->lessons) {
+            gs_signals_arrival(fleet, fleet->config->bursts.has_means);
+        }
+    }
+    return true;
+}
+
+/* --- notices ---------------------------------------------------------------------------------------------------- */
+
+static uint32_t gossip_state_of(const gs_fleet_t *fleet, const uint8_t *notice)
+{
+    const size_t from = offsetof(gossip_notice_t, number);
+    return gs_crc32(0, notice + from, gossip_notice_bytes(fleet->config) - from);
+}
+
+/* Write this board's notice into `message`; returns its state. */
+static uint32_t gossip_write_notice(gs_fleet_t *fleet, bool asks)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_call_t *call = &bursts->call;
+    const size_t classes = fleet->config->model.classes;
+    const gossip_notice_t notice = {.kind = GS_BURST_NOTICE,
+                                    .asks = asks,
+                                    .period_ms = call->period_ms,
+                                    .age_ms = call->is_on ? gs_fleet_since(fleet, call->called_ms) : GS_BURST_OVER,
+                                    .number = call->number,
+                                    .roster = call->roster,
+                                    .result = bursts->stored.result};
+    uint8_t *message = memcpy(bursts->gossip.message, &notice, sizeof notice);
+    memcpy(message + sizeof notice, bursts->tallies.digests, sizeof(uint32_t) * classes);
+    memcpy(message + sizeof notice + sizeof(uint32_t) * classes, call->classes, (classes + 7) / 8);
+    return gossip_state_of(fleet, message);
+}
+
+static void gossip_send_notice(gs_fleet_t *fleet, uint16_t to, bool asks)
+{
+    (void)gossip_write_notice(fleet, asks);
+    gs_gossip_send(fleet, to, gossip_notice_bytes(fleet->config));
+}
+
+static gs_agreement_t *gossip_find(const gs_gossip_t *gossip, uint16_t id)
+{
+    for (uint32_t i = 0; i < gossip->neighbour_count; ++i) {
+        if (gossip->neighbours[i].id == id) {
+            return &gossip->neighbours[i];
+        }
+    }
+    return NULL;
+}
+
+static void gossip_merge_call(gs_fleet_t *fleet, const gossip_notice_t *notice, const uint8_t *classes)
+{
+    gs_call_t *call = &gs_bursts_of(fleet)->call;
+    if (notice->number > call->number) {
+        *call = (gs_call_t){.number = notice->number,
+                            .called_ms = gs_fleet_now(fleet) - notice->age_ms,
+                            .period_ms = notice->period_ms,
+                            .is_on = notice->age_ms != GS_BURST_OVER,
+                            .has_cut_short = call->is_on};
+    }
+    if (notice->number == call->number) {
+        call->roster |= notice->roster;
+        call->period_ms = notice->period_ms > call->period_ms ? notice->period_ms : call->period_ms;
+        for (uint32_t i = 0; i < (fleet->config->model.classes + 7) / 8; ++i) {
+            call->classes[i] |= classes[i];
+        }
+    }
+}
+
+static void gossip_compare_digests(gs_fleet_t *fleet, uint16_t from, const uint8_t *digests)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint32_t classes = fleet->config->model.classes;
+    for (uint32_t i = 0, sent = 0; i < classes && sent < GOSSIP_LISTS; ++i) {
+        const uint32_t label = bursts->gossip.next_label++ % classes;
+        const uint32_t digest = gs_load_u32(digests + sizeof(uint32_t) * label);
+        if (digest != 0 && digest != bursts->tallies.digests[label]) {
+            gossip_send_list(fleet, from, label);
+            ++sent;
+        }
+    }
+}
+
+static bool gossip_hear_notice(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, size_t len)
+{
+    gossip_notice_t notice;
+    if (len != gossip_notice_bytes(fleet->config)) {
+        return false;
+    }
+    memcpy(&notice, message, sizeof notice);
+    if (notice.number > INT32_MAX || notice.result.maturity > INT32_MAX || notice.period_ms > GS_BURST_PERIOD_MS_MAX ||
+        (notice.number > 0 && notice.period_ms == 0)) {
+        return false;
+    }
+    gs_agreement_t *neighbour = gossip_find(&gs_bursts_of(fleet)->gossip, from);
+    if (neighbour) {
+        neighbour->state = gossip_state_of(fleet, message);
+    }
+    gossip_merge_call(fleet, &notice, message + sizeof notice + sizeof(uint32_t) * fleet->config->model.classes);
+    gossip_compare_digests(fleet, from, message + sizeof notice);
+    gs_handover_offer(fleet, from, &notice.result);
+    if (notice.asks) {
+        gossip_send_notice(fleet, from, false);
+    }
+    return true;
+}
+
+void gs_gossip_meet(gs_fleet_t *fleet, uint16_t board)
+{
+    gs_gossip_t *gossip = &gs_bursts_of(fleet)->gossip;
+    gs_agreement_t *neighbour = gossip_find(gossip, board);
+    if (neighbour) {
+        neighbour->state = 0;
+    }
+    gossip->state = 0;
+}
+
+void gs_gossip_work(gs_fleet_t *fleet)
+{
+    gs_gossip_t *gossip = &gs_bursts_of(fleet)->gossip;
+    const uint32_t waited_ms = gs_fleet_since(fleet, gossip->told_ms);
+    if (waited_ms < GOSSIP_GAP_MS || fleet->config->policy == GS_POLICY_LOCAL) {
+        return;
+    }
+    const uint32_t state = gossip_write_notice(fleet, true);
+    if (state == gossip->state && waited_ms < gossip->wait_ms) {
+        return;
+    }
+    const uint32_t longer_ms = gossip->wait_ms + gossip->wait_ms / 2;
+    gossip->wait_ms = state != gossip->state ? GOSSIP_REPEAT_MS : longer_ms < GS_HERE_MS ? longer_ms : GS_HERE_MS;
+    gossip->state = state;
+    gossip->told_ms = gs_fleet_now(fleet);
+    const bool doubts = gs_fleet_since(fleet, gossip->checked_ms) >= GOSSIP_CHECK_MS;
+    gossip->checked_ms = doubts ? gossip->told_ms : gossip->checked_ms;
+
+    uint16_t ids[GS_FLEET_PEERS_MAX];
+    gossip->neighbour_count = gs_fleet_neighbours(fleet, ids);
+    for (uint32_t i = 0; i < gossip->neighbour_count; ++i) {
+        if (doubts || gossip->neighbours[i].id != ids[i]) {
+            gossip->neighbours[i] = (gs_agreement_t){.id = ids[i]};
+        }
+        if (gossip->neighbours[i].state != state && (doubts || gs_around_has(&fleet->around, ids[i]))) {
+            gossip_send_notice(fleet, ids[i], true);
+        }
+    }
+}
+
+/* --- frames ----------------------------------------------------------------------------------------------------- */
+
+static bool gossip_hear_message(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, size_t len)
+{
+    switch (len < GOSSIP_HEAD_BYTES ? 0 : message[0]) {
+    case GS_BURST_NOTICE:
+        return gossip_hear_notice(fleet, from, message, len);
+    case GS_BURST_LIST:
+        return gossip_hear_list(fleet, from, message, len);
+    case GS_BURST_TALLY:
+        return gossip_hear_tally(fleet, message + GOSSIP_HEAD_BYTES, len - GOSSIP_HEAD_BYTES);
+    case GS_BURST_WANT:
+    case GS_BURST_PIECE:
+        return gs_handover_hear(fleet, from, message, len);
+    default:
+        return false;
+    }
+}
+
+bool gs_gossip_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_gossip_t *gossip = &bursts->gossip;
+    gs_frame_t frame;
+    if (bytes[1] == GS_MESSAGE_RESUME) {
+        return gs_network_hear(fleet, bytes, len);
+    }
+    if (gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.dst != fleet->id ||
+        fleet->config->policy == GS_POLICY_LOCAL) {
+        return false;
+    }
+    frame.len = (uint32_t)gs_seal_open(fleet, gossip->key, &frame, frame.payload, frame.len, gossip->heard,
+                                       gs_bursts_room(fleet->config));
+    frame.payload = gossip->heard;
+    if (frame.type == GS_MESSAGE_SEGMENT && frame.len > 0) {
+        return bursts->is_training &&
+               gs_network_hear(fleet, gossip->message, gs_wire_pack(&frame, &fleet->key, gossip->message));
+    }
+    if (frame.type != GS_MESSAGE_BURST || !gossip_hear_message(fleet, frame.src, frame.payload, frame.len)) {
+        gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE, true);
+        return false;
+    }
+    (void)gs_around_hear(&fleet->around, frame.src, gs_fleet_now(fleet));
+    return true;
+}
+
+#endif

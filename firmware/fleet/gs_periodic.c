@@ -1,0 +1,464 @@
+/* The pacer of a network without bursts (SPEC.md 15.6). A round begins after some samples or some time, and a few extra
+   rounds follow a new class, an undo or a newcomer's request.
+
+   Neighbours tell each other how many hops away the nearest teacher of each class is. So an untaught board relays weights
+   only away from their teachers, who would otherwise be held back by their own echo, and training spares the classes whose
+   teachers have gone. */
+#include "gs_network.h"
+#include "gs_seal.h"
+
+#ifdef GS_PARTS /* a part of gs_pilot.c */
+
+#define PERIODIC_SAVE_MS 600000u
+#define PERIODIC_EXTRA_MS 2000u   /* between extra rounds */
+#define PERIODIC_EXTRA_ROUNDS 16u /* for a new class or an undo, and to pass on a model in parts */
+#define PERIODIC_TELL_MS 250u     /* at least, between two messages about changes */
+#define PERIODIC_ASK_MS 3000u     /* before a board without weights first asks for them */
+#define PERIODIC_FAVOURS 8u /* requests that are granted per PERIODIC_SAVE_MS, lest a restart loop keep a board busy */
+#define PERIODIC_GONE 32u   /* hops: the class was taught, but no teacher of it is left */
+#define PERIODIC_NEVER 255u
+#define PERIODIC_RELAY_EVIDENCE 0.0625f
+#define PERIODIC_SLICE 24u /* classes in one message, which then fits the smallest frame */
+
+enum { PERIODIC_KNOWS = 1, PERIODIC_ASKS = 2 }; /* the flags of TEACHERS */
+
+typedef struct {
+    uint8_t *hops; /* [classes] */
+    uint16_t id;
+    bool is_used;
+    bool has_told; /* It has sent TEACHERS, which firmware before release 0.9.0 never does. */
+    bool knows;
+    uint8_t owed; /* rounds in which it gets weights because it asked */
+} periodic_neighbour_t;
+
+/* The record of the classes that the fleet has ever been taught. */
+typedef struct {
+    uint32_t model;
+    uint8_t classes[GS_CLASS_SET_BYTES];
+} periodic_taught_t;
+
+typedef struct {
+    periodic_taught_t taught;
+    uint8_t *hops; /* [classes]: this board's own */
+    uint32_t opened_ms;
+    uint32_t told_ms;
+    uint32_t asked_ms;
+    uint32_t ask_after_ms;
+    uint32_t favours_ms;
+    uint8_t favours;
+    uint8_t extra_rounds;
+    bool is_stale; /* `hops` must be computed again */
+    bool must_tell;
+    bool has_told_knowing;
+    bool restarts_rate;
+    bool contests;
+    periodic_neighbour_t neighbours[]; /* [peers_max]; all hops follow */
+} periodic_t;
+
+static periodic_t *periodic_of(const gs_fleet_t *fleet)
+{
+    return gs_network_of(fleet)->pacer;
+}
+
+static size_t periodic_bytes(const gs_config_t *config, const gs_learning_t *learning)
+{
+    const size_t classes = config->model.classes;
+    (void)learning;
+    return sizeof(periodic_t) + config->peers_max * (sizeof(periodic_neighbour_t) + classes) + classes;
+}
+
+static void periodic_place(gs_fleet_t *fleet, gs_log_owner_t *log)
+{
+    periodic_t *pacer = periodic_of(fleet);
+    const gs_config_t *config = fleet->config;
+    (void)log;
+    pacer->hops = memset(pacer->neighbours + config->peers_max, PERIODIC_NEVER, config->model.classes);
+    for (uint32_t i = 0; i < config->peers_max; ++i) {
+        pacer->neighbours[i].hops = pacer->hops + (i + 1) * config->model.classes;
+    }
+}
+
+static void periodic_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
+{
+    if (kind == GS_RECORD_TAUGHT && len == sizeof(periodic_taught_t)) {
+        memcpy(&periodic_of(fleet)->taught, data, len);
+    }
+}
+
+static bool periodic_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
+{
+    return kind == GS_RECORD_TAUGHT && len == sizeof(periodic_taught_t) &&
+           !memcmp(&periodic_of(fleet)->taught, data, len);
+}
+
+static void periodic_open(gs_fleet_t *fleet)
+{
+    periodic_t *pacer = periodic_of(fleet);
+    if (pacer->taught.model !=
+        fleet->fleet.model) { /* Given weights, and those of older firmware, may know any class. */
+        pacer->taught.model = fleet->fleet.model;
+        memset(pacer->taught.classes, fleet->learned.rounds ? 0xFF : 0, GS_CLASS_SET_BYTES);
+    }
+    /* A board whose weights start anew learns from its stored samples at once. */
+    fleet->had = fleet->round && fleet->learned.rounds ? fleet->last_number : 0;
+    fleet->began_ms = gs_fleet_now(fleet);
+    pacer->opened_ms = fleet->began_ms;
+    pacer->ask_after_ms = PERIODIC_ASK_MS;
+    pacer->is_stale = true;
+}
+
+/* --- neighbours ------------------------------------------------------------------------------------------------- */
+
+static periodic_neighbour_t *periodic_find(const gs_fleet_t *fleet, uint16_t id)
+{
+    for (uint32_t i = 0; i < fleet->config->peers_max; ++i) {
+        periodic_neighbour_t *neighbour = &periodic_of(fleet)->neighbours[i];
+        if (neighbour->is_used && neighbour->id == id) {
+            return neighbour;
+        }
+    }
+    return NULL;
+}
+
+/* Give each neighbour a slot, and tell the node about them if it is between rounds. */
+static void periodic_list_neighbours(gs_fleet_t *fleet)
+{
+    periodic_t *pacer = periodic_of(fleet);
+    uint16_t ids[GS_FLEET_PEERS_MAX];
+    const uint32_t count = gs_fleet_neighbours(fleet, ids);
+    for (uint32_t slot = 0; slot < fleet->config->peers_max; ++slot) {
+        bool stays = false;
+        for (uint32_t i = 0; i < count; ++i) {
+            stays |= ids[i] == pacer->neighbours[slot].id;
+        }
+        pacer->neighbours[slot].is_used &= stays;
+    }
+    periodic_neighbour_t *vacant = pacer->neighbours;
+    for (uint32_t i = 0; i < count; ++i) {
+        if (!periodic_find(fleet, ids[i])) {
+            while (vacant->is_used) {
+                ++vacant;
+            }
+            *vacant = (periodic_neighbour_t){.hops = vacant->hops, .id = ids[i], .is_used = true};
+            memset(vacant->hops, PERIODIC_NEVER, fleet->config->model.classes);
+            pacer->must_tell = true;
+        }
+    }
+    if (!gs_network_is_in_round(fleet)) {
+        gs_fleet_set_peers(fleet, ids, count);
+    }
+}
+
+static void periodic_meet(gs_fleet_t *fleet, uint16_t board)
+{
+    periodic_list_neighbours(fleet);
+    periodic_of(fleet)->must_tell |= periodic_find(fleet, board) != NULL;
+    periodic_of(fleet)->is_stale = true;
+}
+
+static void periodic_hurry(periodic_t *pacer, uint8_t rounds)
+{
+    pacer->extra_rounds = rounds > pacer->extra_rounds ? rounds : pacer->extra_rounds;
+}
+
+/* The rounds in which a whole model reaches a neighbour. */
+static uint8_t periodic_passing_rounds(const gs_fleet_t *fleet)
+{
+    return fleet->node.facts.values < fleet->config->model.parameters ? PERIODIC_EXTRA_ROUNDS : 1;
+}
+
+/* Given weights answer from the start, but they are not yet what the fleet has learned. */
+static bool periodic_knows(const gs_fleet_t *fleet)
+{
+    return fleet->learned.rounds > 0 && fleet->round > 0;
+}
+
+static void periodic_grant(gs_fleet_t *fleet, periodic_neighbour_t *neighbour)
+{
+    periodic_t *pacer = periodic_of(fleet);
+    if (gs_fleet_since(fleet, pacer->favours_ms) >= PERIODIC_SAVE_MS) {
+        pacer->favours_ms = gs_fleet_now(fleet);
+        pacer->favours = 0;
+    }
+    neighbour->owed = periodic_passing_rounds(fleet);
+    if (pacer->favours < PERIODIC_FAVOURS) {
+        ++pacer->favours;
+        periodic_hurry(pacer, neighbour->owed);
+    }
+}
+
+static void periodic_hear_teachers(gs_fleet_t *fleet, periodic_neighbour_t *neighbour, const uint8_t *bytes, size_t len)
+{
+    gs_frame_t frame;
+    if (gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.dst != fleet->id || frame.len < 2 ||
+        frame.payload[1] + frame.len - 2 > fleet->config->model.classes) {
+        return;
+    }
+    memcpy(neighbour->hops + frame.payload[1], frame.payload + 2, frame.len - 2);
+    neighbour->has_told = true;
+    neighbour->knows = frame.payload[0] & PERIODIC_KNOWS;
+    periodic_of(fleet)->is_stale = true;
+    if (frame.payload[0] & PERIODIC_ASKS && frame.payload[1] == 0 && periodic_knows(fleet)) {
+        periodic_grant(fleet, neighbour);
+    }
+}
+
+static bool periodic_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+{
+    periodic_neighbour_t *neighbour = periodic_find(fleet, gs_load_u16(bytes + 4));
+    if (bytes[1] == GS_MESSAGE_TEACHERS) {
+        if (neighbour) {
+            periodic_hear_teachers(fleet, neighbour, bytes, len);
+        }
+        return false; /* It may be a replay, so it shows nothing about where its sender is. */
+    }
+    if (!gs_network_hear(fleet, bytes, len)) {
+        return false;
+    }
+    if (neighbour && !neighbour->has_told) { /* Older firmware shares only if it teaches. */
+        memset(neighbour->hops, 0, fleet->config->model.classes);
+        periodic_of(fleet)->is_stale = true;
+    }
+    const bool ends_message = gs_load_u16(bytes + 16) + 1u == gs_load_u16(bytes + 18);
+    if (ends_message && !periodic_knows(fleet) && !gs_network_is_in_round(fleet)) {
+        periodic_hurry(periodic_of(fleet), periodic_passing_rounds(fleet));
+    }
+    return true;
+}
+
+static void periodic_send(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
+{
+    fleet->port.send(fleet->port.ctx, frame, len);
+}
+
+static void periodic_tell(gs_fleet_t *fleet, uint16_t to, uint8_t flags)
+{
+    /* Firmware that does not know the type drops this round as stale, without reporting a trouble. */
+    const gs_frame_t way = {.type = GS_MESSAGE_TEACHERS, .src = fleet->id, .dst = to, .round = UINT32_MAX};
+    const uint32_t classes = fleet->config->model.classes;
+    for (uint32_t first = 0; first < classes; first += PERIODIC_SLICE) {
+        uint8_t payload[2 + PERIODIC_SLICE] = {flags, (uint8_t)first};
+        uint8_t packed[GS_HEADER_BYTES + sizeof payload + GS_TAG_BYTES];
+        const uint32_t count = classes - first < PERIODIC_SLICE ? classes - first : PERIODIC_SLICE;
+        memcpy(payload + 2, periodic_of(fleet)->hops + first, count);
+        gs_seal_send(fleet, way, payload, 2 + count, packed);
+    }
+}
+
+/* A board without weights asks at growing intervals, once it has heard that there are some. */
+static bool periodic_must_ask(gs_fleet_t *fleet)
+{
+    periodic_t *pacer = periodic_of(fleet);
+    bool is_offered = fleet->is_new;
+    for (uint32_t i = 0; i < fleet->config->peers_max; ++i) {
+        is_offered |= pacer->neighbours[i].is_used && pacer->neighbours[i].knows;
+    }
+    if (!is_offered || periodic_knows(fleet)) {
+        pacer->asked_ms = gs_fleet_now(fleet);
+    }
+    return gs_fleet_since(fleet, pacer->asked_ms) >= pacer->ask_after_ms;
+}
+
+static bool periodic_tend(gs_fleet_t *fleet)
+{
+    periodic_t *pacer = periodic_of(fleet);
+    const bool knows = periodic_knows(fleet);
+    const bool asks = periodic_must_ask(fleet);
+    const uint32_t silent_ms = gs_fleet_since(fleet, pacer->told_ms);
+    const bool is_due = asks || pacer->must_tell || knows != pacer->has_told_knowing || silent_ms >= GS_GONE_MS;
+    if (!is_due || pacer->is_stale || silent_ms < PERIODIC_TELL_MS || fleet->config->policy == GS_POLICY_LOCAL) {
+        return true;
+    }
+    for (uint32_t i = 0; i < fleet->config->peers_max; ++i) {
+        if (pacer->neighbours[i].is_used) {
+            periodic_tell(fleet, pacer->neighbours[i].id, knows ? PERIODIC_KNOWS : asks ? PERIODIC_ASKS : 0);
+        }
+    }
+    pacer->told_ms = gs_fleet_now(fleet);
+    pacer->must_tell = false;
+    pacer->has_told_knowing = knows;
+    if (asks) {
+        pacer->asked_ms = pacer->told_ms;
+        pacer->ask_after_ms += pacer->ask_after_ms < GS_GONE_MS ? pacer->ask_after_ms : 0;
+    }
+    return true;
+}
+
+/* --- rounds ----------------------------------------------------------------------------------------------------- */
+
+/* Find the classes that this board trains on. A board that has only seen the background teaches none. */
+static void periodic_find_own(const gs_keep_t *keep, uint8_t classes[GS_CLASS_SET_BYTES])
+{
+    bool is_taught = false;
+    for (uint32_t place = 0; place < keep->count; ++place) {
+        is_taught |= keep->quiet[place] != GS_BY_NOBODY;
+    }
+    for (uint32_t place = 0; is_taught && place < keep->count; ++place) {
+        if (!keep->held_out[place]) {
+            gs_set_add(classes, keep->labels[place]);
+        }
+    }
+}
+
+static uint8_t periodic_hops_by_neighbours(const gs_fleet_t *fleet, uint32_t label)
+{
+    const periodic_t *pacer = periodic_of(fleet);
+    uint8_t least = gs_set_has(pacer->taught.classes, label) ? PERIODIC_GONE : PERIODIC_NEVER;
+    for (uint32_t i = 0; i < fleet->config->peers_max; ++i) {
+        const periodic_neighbour_t *neighbour = &pacer->neighbours[i];
+        if (neighbour->is_used && neighbour->hops[label] < least && gs_around_has(&fleet->around, neighbour->id)) {
+            least = neighbour->hops[label] < PERIODIC_GONE ? (uint8_t)(neighbour->hops[label] + 1) : PERIODIC_GONE;
+        }
+    }
+    return least;
+}
+
+static void periodic_find_hops(gs_fleet_t *fleet)
+{
+    periodic_t *pacer = periodic_of(fleet);
+    periodic_taught_t taught = pacer->taught;
+    uint8_t own[GS_CLASS_SET_BYTES] = {0};
+    periodic_list_neighbours(fleet);
+    periodic_find_own(&fleet->keep, own);
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        const uint8_t hops = gs_set_has(own, label) ? 0 : periodic_hops_by_neighbours(fleet, label);
+        const bool is_first = !gs_set_has(taught.classes, label);
+        /* After a start, a board hears of all classes again. */
+        const bool is_news = is_first || gs_fleet_since(fleet, pacer->opened_ms) > 2 * GS_HERE_MS;
+        if (hops < PERIODIC_GONE && pacer->hops[label] >= PERIODIC_GONE && is_news && periodic_knows(fleet)) {
+            periodic_hurry(pacer, PERIODIC_EXTRA_ROUNDS);
+            pacer->restarts_rate = true;
+            pacer->contests |= is_first;
+        }
+        if (hops != PERIODIC_NEVER) {
+            gs_set_add(taught.classes, label);
+        }
+        pacer->must_tell |= hops != pacer->hops[label];
+        pacer->hops[label] = hops;
+    }
+    gs_network_store(fleet, GS_RECORD_TAUGHT, &pacer->taught, &taught, sizeof taught);
+    pacer->is_stale = false;
+}
+
+static bool periodic_see_wish(gs_fleet_t *fleet, const gs_wish_t *wish)
+{
+    periodic_t *pacer = periodic_of(fleet);
+    pacer->is_stale = true;
+    if (wish->label == GS_WISH_REMOVAL && periodic_knows(fleet)) {
+        periodic_hurry(pacer, PERIODIC_EXTRA_ROUNDS);
+        pacer->restarts_rate = true;
+    }
+    return true;
+}
+
+/* Whether a neighbour has asked for weights, or is farther than this board from the teachers of some class. */
+static bool periodic_is_downstream(const gs_fleet_t *fleet, const periodic_neighbour_t *neighbour)
+{
+    bool is_farther = false;
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        is_farther |= neighbour->hops[label] > periodic_of(fleet)->hops[label];
+    }
+    return is_farther || neighbour->owed > 0;
+}
+
+static gs_plan_t periodic_plan(const gs_fleet_t *fleet)
+{
+    const periodic_t *pacer = periodic_of(fleet);
+    gs_plan_t plan = {.flags =
+                          (pacer->restarts_rate ? GS_PLAN_NEW_RATE : 0u) | (pacer->contests ? GS_PLAN_CONTESTS : 0u),
+                      .evidence = 1.0f};
+    uint32_t own = 0;
+    uint32_t living = 0;
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        own += pacer->hops[label] == 0;
+        living += pacer->hops[label] < PERIODIC_GONE;
+        if (pacer->hops[label] == PERIODIC_GONE) {
+            gs_set_add(plan.spared, label);
+        }
+    }
+    if (own > 0 && (living > 1 || pacer->contests)) {
+        plan.flags |= GS_PLAN_TEACHES;
+    } else if (periodic_knows(fleet)) {
+        plan.flags |= GS_PLAN_RELAYS;
+        plan.evidence = PERIODIC_RELAY_EVIDENCE;
+        for (uint32_t place = 0; place < fleet->peers_count; ++place) {
+            if (!periodic_is_downstream(fleet, periodic_find(fleet, fleet->peers[1 + place]))) {
+                gs_set_add(plan.skipped, place);
+            }
+        }
+    }
+    return plan;
+}
+
+static void periodic_begin_round(gs_fleet_t *fleet)
+{
+    periodic_t *pacer = periodic_of(fleet);
+    const gs_plan_t plan = periodic_plan(fleet);
+    bool has_work = fleet->keep.count > 0 || fleet->node.counters[GS_METRIC_FRAMES_RECEIVED] > 0;
+    for (uint32_t place = 0; place < fleet->peers_count; ++place) {
+        periodic_neighbour_t *neighbour = periodic_find(fleet, fleet->peers[1 + place]);
+        has_work |= gs_plan_has(&plan, GS_PLAN_RELAYS) && !gs_set_has(plan.skipped, place);
+        if (neighbour->owed > 0) {
+            --neighbour->owed;
+        }
+    }
+    fleet->began_ms = gs_fleet_now(fleet);
+    fleet->had = fleet->keep.newest;
+    pacer->restarts_rate = false;
+    if (pacer->extra_rounds > 0 && --pacer->extra_rounds == 0) {
+        pacer->contests = false;
+    }
+    if (!has_work || fleet->trouble & GS_TROUBLE_RULES) {
+        return;
+    }
+    if (fleet->copy) { /* an author's `begin_round` may change the weights */
+        gs_answers_hold(fleet);
+    }
+    if (gs_network_begin_round(fleet, &plan) && !fleet->copy) {
+        gs_answers_hold(fleet);
+    }
+}
+
+static void periodic_between_rounds(gs_fleet_t *fleet)
+{
+    const periodic_t *pacer = periodic_of(fleet);
+    const uint32_t waited_ms = gs_fleet_since(fleet, fleet->began_ms);
+    const bool is_due = fleet->keep.newest - fleet->had >= fleet->fleet.round_new ||
+                        waited_ms >= 1000 * fleet->fleet.round_every_s ||
+                        (pacer->extra_rounds > 0 && waited_ms >= PERIODIC_EXTRA_MS);
+    if (is_due || pacer->is_stale) {
+        periodic_find_hops(fleet);
+    }
+    if (is_due) {
+        periodic_begin_round(fleet);
+    }
+}
+
+/* The flash takes one checkpoint in ten minutes, and those after 1, 2, 4, 8, ... rounds: at first each has much that is new. */
+static bool periodic_wants_checkpoint(const gs_fleet_t *fleet)
+{
+    const bool is_early = ((fleet->round + 1) & fleet->round) == 0;
+    return is_early || !fleet->has_saved || gs_fleet_since(fleet, fleet->saved_ms) >= PERIODIC_SAVE_MS;
+}
+
+static void periodic_end_round(gs_fleet_t *fleet)
+{
+    periodic_of(fleet)->is_stale = true; /* The node takes no new peers during a round. */
+}
+
+const gs_pacer_t gs_pacer_periodic = {.bytes = periodic_bytes,
+                                      .place = periodic_place,
+                                      .on_record = periodic_on_record,
+                                      .needs_record = periodic_needs_record,
+                                      .open = periodic_open,
+                                      .hear = periodic_hear,
+                                      .meet = periodic_meet,
+                                      .send = periodic_send,
+                                      .see_wish = periodic_see_wish,
+                                      .tend = periodic_tend,
+                                      .between_rounds = periodic_between_rounds,
+                                      .merge = gs_answers_merge,
+                                      .wants_checkpoint = periodic_wants_checkpoint,
+                                      .end_round = periodic_end_round};
+
+#endif

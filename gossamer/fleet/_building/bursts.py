@@ -1,0 +1,73 @@
+"""Fit the rounds of a fleet's bursts to its radio, and write the block BURSTS (SPEC.md 16.1)."""
+
+from __future__ import annotations
+
+import math
+import struct
+from collections.abc import Iterator
+from typing import Final
+
+from gossamer.air import Channel
+from gossamer.errors import RunError
+from gossamer.experiment import Fleet, RadioSection
+from gossamer.fleet._building.wear import round_messages
+from gossamer.spec import Roles
+from gossamer.spec.constants import BURST_SHARING_ROUNDS, HEADER_BYTES, SEAL_BYTES, TAG_BYTES, Block
+from gossamer.spec.image import pack_block
+
+_FRAGMENT_BYTES: Final = 240  # of a frame, in one ESP-NOW packet
+_OVERHEAD_BYTES: Final = HEADER_BYTES + SEAL_BYTES + TAG_BYTES
+_LOAD: Final = 0.8  # The rounds leave the rest of the channel to other messages.
+_PERIOD_MS_MAX: Final = 60_000
+_SLOW_S: Final = 120
+_SEND_LESS: Final = "choose a smaller model, fewer policy.bits, or Gist with more policy.segments"
+
+
+def air_ms(fleet: Fleet) -> int:
+    """Return the share of a round that one board needs to send its messages over ESP-NOW."""
+    messages, message_bytes = round_messages(fleet, fleet.own.peers_max)
+    frames = math.ceil(message_bytes / (fleet.rules.link.mtu_bytes - _OVERHEAD_BYTES))
+    fragments = messages * (message_bytes + frames * _OVERHEAD_BYTES) / _FRAGMENT_BYTES
+    return math.ceil(1000 * fragments * Channel.of(RadioSection(kind="esp_now")).turn_s(_FRAGMENT_BYTES) / _LOAD)
+
+
+def bursts_block(fleet: Fleet) -> bytes:
+    """Return the block, or nothing for a fleet without bursts. Raises RunError if the radio is far too slow."""
+    if (bursts := fleet.bursts) is None:
+        return b""
+    if (needed_ms := air_ms(fleet)) > _PERIOD_MS_MAX // 2:
+        what = f"a board's messages of one round would occupy the radio for {needed_ms / 1000:.0f} s"
+        raise RunError(what, str(fleet.path), _SEND_LESS)
+    return pack_block(Block.BURSTS, struct.pack("<4I", bursts.rounds, needed_ms, bursts.teachers, bursts.has_means))
+
+
+def check_roles(fleet: Fleet, roles: Roles) -> None:
+    """Raise RunError if boards of a fleet with bursts would be frugal."""
+    if fleet.bursts and roles.has_frugal:
+        what = "frugal boards cannot learn in bursts, which need a second copy of the weights"
+        raise RunError(
+            what, str(fleet.path), "choose a smaller model or boards with PSRAM, or set model.bursts = false"
+        )
+
+
+def burst_cautions(fleet: Fleet, boards: int) -> Iterator[str]:
+    """Yield the hint for a network without bursts, and the warnings for one with them."""
+    if (bursts := fleet.bursts) is None:
+        if fleet.learner.trains and not fleet.declines_bursts:
+            yield (
+                "hint: with bursts = true under [model], boards learn sooner, encrypt their weights and rest when "
+                "idle; they keep their samples, and bursts = false hides this hint"
+            )
+        return
+    if (burst_s := (bursts.rounds + BURST_SHARING_ROUNDS) * boards * air_ms(fleet) / 1000) > _SLOW_S:
+        yield (
+            f"warning: if all {boards} boards are taught, a burst takes {burst_s / 60:.0f} minutes, because its rounds "
+            f"wait for ESP-NOW's airtime; {_SEND_LESS}"
+        )
+    if "round_new" in fleet.own.model_fields_set:
+        yield "warning: fleet.round_new has no effect with bursts, which follow every lesson; remove it"
+    if fleet.rules.policy.robust != "none":
+        yield (
+            "warning: policy.robust protects the rounds of a burst, but afterwards all boards take one teacher's "
+            "weights; set model.bursts = false if a board that has the key may lie"
+        )
