@@ -162,9 +162,15 @@ def _policy(policy: PolicySection, network: Model, data: DataSection) -> Iterato
                 "is 1, so no segment is left to draw besides the head",
                 "allowed 2 or more when policy.head is set",
             )
-        if policy.success != "equal" and data.validation == 0:
-            mend = "set data.validation above 0, or success = 'equal'"
-            yield ("policy", "success"), f"{policy.success!r} needs validation samples", mend
+        if data.set != "sensors":  # For a fleet, this depends on its bursts, which its record does not describe.
+            yield from check_success(policy, data)
+
+
+def check_success(policy: GistPolicy, data: DataSection) -> Iterator[Finding]:
+    """Yield a finding if Gist has no samples to measure a sender's success on."""
+    if policy.success != "equal" and data.validation == 0:
+        mend = "set data.validation above 0, or success = 'equal'"
+        yield ("policy", "success"), f"{policy.success!r} needs validation samples", mend
 
 
 def _robust(policy: PolicySection) -> Iterator[Finding]:

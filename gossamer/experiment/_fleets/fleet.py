@@ -13,6 +13,7 @@ from pydantic import TypeAdapter, ValidationError
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._assumptions import unfit_for_fleets
 from gossamer.experiment._boards import BoardGroup, BoardsSection
+from gossamer.experiment._checks import check_success
 from gossamer.experiment._dump import as_toml_line
 from gossamer.experiment._energy import FleetEnergy, PowerTable
 from gossamer.experiment._explain import Key, explain_unknown
@@ -271,12 +272,12 @@ class FleetLoader(OtherLoader):
             raise ExperimentError(self._problems) from error
         for finding in check_bursts(config):
             self._note(*finding)
-        checked = dict(sections)
-        if config.model.bursts and isinstance(config.policy, GistPolicy) and config.policy.success == "sender":
-            # In a burst, a sender without held-out samples weighs as much as its share of all samples.
-            checked["data"] = sections["data"].model_copy(update={"validation": config.fleet.held_out or 0.2})
-        self._check_all(checked)
+        self._check_all(sections)
         settings = Experiment.model_validate(sections)
+        # In a burst, a sender without held-out samples weighs as much as its share of all samples.
+        if isinstance(config.policy, GistPolicy) and not (config.model.bursts and config.policy.success == "sender"):
+            for finding in check_success(config.policy, settings.data):
+                self._note(*finding)
         if self._run_files and isinstance(config.policy, RulesPolicy):
             for finding in list(unfit_for_fleets(settings, config.fleet.peers_max)) or misplanned(settings):
                 self._note(*finding)
