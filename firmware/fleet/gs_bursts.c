@@ -89,6 +89,7 @@ static void bursts_note(gs_fleet_t *fleet, uint32_t event, uint32_t number)
 {
     const uint32_t words[] = {event, number, gs_bursts_of(fleet)->gossip.sent_bytes};
     gs_notes_add(fleet, GS_NOTE_BURST, words, sizeof words);
+    gs_notes_tell(fleet, GS_NOTE_BURST, words, sizeof words);
 }
 
 /* Bring the weights that answer up to date. Rows that were trained for other classes give way to the nearest mean. */
