@@ -48,7 +48,7 @@ from gossamer.fleet.journal import SAMPLE
 from gossamer.fleet.replay import replay
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec import RATE_HZ, spot_events
-from gossamer.spec._wordings import fit, refine
+from gossamer.spec._wordings import cosine, fit, further_wordings, refine
 from gossamer.spec.front import to_bytes
 from gossamer.starts import begin
 
@@ -76,12 +76,13 @@ WAYS = {  # Whether the commands are typed, and how many of them are taught.
     "typed": (True, 0),
     "typed, one taught": (True, 1),
     "typed and taught": (True, len(TEN)),
+    "taught other words": (True, len(TEN)),
     "only taught": (False, len(TEN)),
 }
 TASKS = {
-    "wake words": ("typed", "typed and taught", "only taught"),
+    "wake words": ("typed", "typed and taught", "taught other words", "only taught"),
     "one wake word": ("typed", "typed and taught", "only taught"),
-    "two digits": ("typed", "typed and taught", "only taught"),
+    "two digits": ("typed", "typed and taught", "taught other words", "only taught"),
     "one word apart": ("typed", "typed, one taught", "typed and taught"),
     "on and off": ("typed",),
     "ten commands": ("typed", "typed and taught"),
@@ -289,6 +290,7 @@ def answering(run: Path, board: int, fleet: Fleet) -> Callable[[NDArray[np.uint8
     assert replayed.difference is None
     samples = [(note[2], note[SAMPLE.size :]) for note in replayed.samples]
     prototypes = refine(given_rows(fleet).wordings, samples)
+    further = further_wordings(given_rows(fleet).wordings, samples)
     classes = len(fleet.own.classes)
 
     def taught_distances(windows: NDArray[np.uint8]) -> NDArray[np.float32]:
@@ -306,6 +308,7 @@ def answering(run: Path, board: int, fleet: Fleet) -> Callable[[NDArray[np.uint8
 
     def distances(windows: NDArray[np.uint8]) -> NDArray[np.float32]:
         candidates = [taught_distances(windows)] if samples else []
+        candidates += (1 - cosine(windows.astype(np.int64) - 128, wording.direction) for wording in further)
         if prototypes:
             means, greatest = fit(prototypes, np.pad(windows, ((EARLIER, 0), (0, 0)), "edge"), EARLIER)
             chosen = means.argmin(axis=1)
@@ -432,6 +435,8 @@ def main() -> None:
                 draw = np.random.default_rng(turn)
                 home = draw_home(task, given, talk, turn, draw)
                 home = replace(home, lessons=[lesson for lesson in home.lessons if lesson[1] < taught_classes])
+                if way == "taught other words":
+                    home = replace(home, classes=fleet.own.classes)  # The starter's texts are unlike all recordings.
                 options = [f"fleet.classes={json.dumps(home.classes)}", f"fleet.typed={json.dumps(is_typed)}"]
                 figures = measure(load_fleet(fleet.path, [*given.set, *options]), home, backgrounds, draw)
                 for figure, values in figures.items():

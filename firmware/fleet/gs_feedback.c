@@ -21,6 +21,7 @@ static const struct {
     [GOSSAMER_SIGNAL_CLASS] = {{255, 255, 255}, RHYTHM("###....")}, /* once for the first class, and so on */
     [GOSSAMER_SIGNAL_ALARM] = {{255, 0, 0}, RHYTHM("")},
     [GOSSAMER_SIGNAL_NOTICE] = {{255, 128, 0}, RHYTHM("####............................")}, /* It repeats. */
+    [GOSSAMER_SIGNAL_AGAIN] = {{255, 128, 0}, RHYTHM("#######..##..##")},
 };
 
 void gs_feedback_begin(gs_feedback_t *feedback, gossamer_signal_t signal, uint8_t label, uint32_t now_ms)

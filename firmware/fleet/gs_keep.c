@@ -653,3 +653,4 @@ gs_err_t gs_keep_drop_all(gs_keep_t *keep)
 #include "gs_ledger_open.c"
 #include "gs_ledger_own.c"
 #include "gs_ledger_rescue.c"
+#include "gs_ledger_undo.c"

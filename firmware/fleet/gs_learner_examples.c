@@ -26,7 +26,7 @@ typedef struct {
     bool owes_report; /* to a new chapter */
     bool has_evicted;
     uint8_t lesson;       /* of the last labelled sample, as gs_wish_t has it */
-    bool owes_comparison; /* of that lesson with the other classes */
+    gs_sample_t unjudged; /* the number and label of that sample until its lesson is judged; else the number is 0 */
     uint32_t evicted_ms;  /* when that was last logged */
     uint32_t full_ms;     /* when the store was last full */
     uint32_t quiet_ms;    /* when an unlabelled window was last taken */
@@ -283,6 +283,9 @@ static void examples_add(gs_fleet_t *fleet, examples_t *own, gs_sample_t sample,
     if (sample.quiet ? !examples_takes_quiet(fleet, own, &old) : examples_find(&own->ledger, &sample, true) != NULL) {
         return;
     }
+    if (!sample.quiet) {
+        own->unjudged = (gs_sample_t){.number = sample.number, .label = sample.label};
+    }
     for (uint32_t row = 0; row <= copies; ++row, sample.features += fleet->config->row_bytes) {
         examples_store(fleet, own, &sample, sample.quiet ? old : examples_find(&own->ledger, &sample, false));
     }
@@ -297,41 +300,57 @@ static void examples_tell_lesson(gs_fleet_t *fleet, uint32_t outcome, uint8_t la
 
 static void examples_undo_lesson(gs_fleet_t *fleet, examples_t *own)
 {
-    const gs_entry_t *last = gs_ledger_last_taught(&own->ledger);
-    examples_tell_lesson(fleet, last ? GS_LESSON_UNDONE : GS_LESSON_NO_UNDO, last ? last->label : 0, 0);
-    if (last) {
-        gs_ledger_undo(&own->ledger);
-    }
+    uint8_t label = 0;
+    const bool is_undone = gs_ledger_undo(&own->ledger, 1u + fleet->fleet.copies, &label);
+    examples_tell_lesson(fleet, is_undone ? GS_LESSON_UNDONE : GS_LESSON_NO_UNDO, label, 0);
 }
 
 static float examples_distance(const examples_t *own, const uint8_t *features, uint8_t label)
 {
-    return gs_typed_is_in_use(&own->typed, label) ? gs_typed_distance(&own->typed, features, label)
-                                                  : gs_discriminant_distance(&own->solver, features, label);
+    return gs_typed_has_text(&own->pool.given, label) ? gs_typed_distance(&own->typed, features, label)
+                                                      : gs_discriminant_distance(&own->solver, features, label);
 }
 
-/* Once the class means are up to date: warn if the last lesson's word is within the limit of another class. Two typed
-   commands may be that close by design, so the lesson must then also fit the other's text better. */
-static void examples_compare_lesson(gs_fleet_t *fleet, examples_t *own, const gs_entry_t *last)
+/* Return another class within whose limit a lesson's word is, or else the lesson's class. Two typed commands may be that
+   close by design, so the lesson must then also fit the other's text better. */
+static uint8_t examples_closest_class(const gs_fleet_t *fleet, const examples_t *own, const gs_entry_t *last)
 {
     if (fleet->learning.unknown_below == 0.0f || !gs_lesson_is_of_sound(fleet, last->label)) {
-        return;
+        return last->label;
     }
     const uint8_t *features = gs_ledger_offer(&own->ledger, last).features;
     float least = 1.0f - fleet->learning.unknown_below;
     uint8_t closest = last->label;
     for (uint8_t label = 0; label < fleet->config->model.classes; ++label) {
         const float distance = examples_distance(own, features, label);
-        const bool are_typed = gs_typed_is_in_use(&own->typed, label) && gs_typed_is_in_use(&own->typed, last->label);
+        const bool are_typed =
+            gs_typed_has_text(&own->pool.given, label) && gs_typed_has_text(&own->pool.given, last->label);
         const bool is_told_apart = are_typed && gs_typed_prefers(&own->typed, features, last->label, label);
         if (label != last->label && distance < least && !is_told_apart) {
             least = distance;
             closest = label;
         }
     }
+    return closest;
+}
+
+/* Once the solution has a lesson: warn about it, and give the signal that gs_lesson_accept has left open. */
+static void examples_judge_lesson(gs_fleet_t *fleet, const examples_t *own, const gs_entry_t *last)
+{
+    const uint8_t *features = gs_ledger_offer(&own->ledger, last).features;
+    const bool is_unlike = gs_typed_is_unlike(&own->pool.given, features, last->label);
+    const bool is_unused = is_unlike && !gs_typed_has_further(&own->typed, features, last->label);
+    const uint8_t closest = examples_closest_class(fleet, own, last);
+    gs_fleet_enter(fleet);
     if (closest != last->label) {
-        examples_tell_lesson(fleet, GS_LESSON_CLOSE, last->label, closest);
+        gs_lesson_note(fleet, GS_LESSON_CLOSE, last->label, closest);
+    } else if (is_unused) {
+        gs_lesson_note(fleet, GS_LESSON_UNLIKE, last->label, 0);
     }
+    if (is_unlike) {
+        gs_signals_show(fleet, is_unused ? GOSSAMER_SIGNAL_AGAIN : GOSSAMER_SIGNAL_STORED);
+    }
+    gs_fleet_leave(fleet);
 }
 
 static bool examples_take_wish(gs_fleet_t *fleet, examples_t *own)
@@ -352,7 +371,7 @@ static bool examples_take_wish(gs_fleet_t *fleet, examples_t *own)
         const uint8_t lesson = fleet->wishes[fleet->wishes_first].lesson;
         if (!sample.quiet && lesson != own->lesson) {
             own->lesson = lesson;
-            own->ledger.begins_lesson = own->owes_comparison = true;
+            gs_ledger_end_lesson(&own->ledger);
         }
         examples_add(fleet, own, sample, fleet->wishes[fleet->wishes_first].copies);
     }
@@ -367,13 +386,12 @@ static gossamer_err_t examples_forget(gs_fleet_t *fleet, uint16_t board)
 
 /* --- work ------------------------------------------------------------------------------------------------------- */
 
-/* A new wording can be overruled by old lessons, so each start names the classes whose text has no effect. */
-static void examples_list_overruled(gs_fleet_t *fleet, const examples_t *own)
+/* Old lessons can keep a wording alive after its text was changed, so each start names the classes with further wordings. */
+static void examples_list_further(gs_fleet_t *fleet, const examples_t *own)
 {
-    for (uint8_t label = 0; label < fleet->config->model.classes; ++label) {
-        if (gs_typed_is_overruled(&own->typed, label)) {
-            gs_owner_log(fleet, "the @ class follows its lessons, which sound nothing like its text", label + 1u, 0);
-        }
+    for (uint32_t further = 0; further < own->typed.further_count; ++further) {
+        const uint8_t label = own->typed.further_labels[further];
+        gs_owner_log(fleet, "the @ class also answers to lessons that sound nothing like its text", label + 1u, 0);
     }
 }
 
@@ -398,10 +416,9 @@ static void examples_solve(gs_fleet_t *fleet, examples_t *own)
     /* One class wins every window, so only a limit on the distance makes its answers mean anything. */
     const bool has_wordings = pool->given.wordings > 0;
     const bool is_alone = head->classes == 1 && fleet->learning.unknown_below == 0.0f && !has_wordings;
-    const gs_entry_t *last = own->owes_comparison ? gs_ledger_last_taught(&own->ledger) : NULL;
-    const bool was_typed = last && gs_typed_is_in_use(&own->typed, last->label);
+    const gs_entry_t *last = own->unjudged.number ? examples_find(&own->ledger, &own->unjudged, true) : NULL;
     own->is_solving = false;
-    own->owes_comparison = false;
+    own->unjudged.number = 0;
     ++fleet->round;
     gs_fleet_enter(fleet);
     gs_discriminant_set_means(&own->solver);
@@ -417,12 +434,10 @@ static void examples_solve(gs_fleet_t *fleet, examples_t *own)
     gs_fleet_leave(fleet);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_ONE_CLASS, is_alone && gs_pool_label(pool, 0) != fleet->fleet.background);
     gs_notes_report_solution(fleet, true);
-    if (was_typed && gs_typed_is_overruled(&own->typed, last->label)) {
-        examples_tell_lesson(fleet, GS_LESSON_UNLIKE, last->label, 0);
-    } else if (last) {
-        examples_compare_lesson(fleet, own, last);
+    if (last) {
+        examples_judge_lesson(fleet, own, last);
     } else if (fleet->round == 1) {
-        examples_list_overruled(fleet, own);
+        examples_list_further(fleet, own);
     }
     if (fleet->port.on_round) {
         fleet->port.on_round(fleet->port.ctx, fleet->round, -1.0f);

@@ -30,6 +30,7 @@
 #define GS_SLOTS (GS_RESCUED + GS_SOURCES_MAX)
 #define GS_COPIES_ABOVE 0x80000000u /* The versions of a source that begins with copies are greater. */
 #define GS_ASIDE 255u               /* the label of an entry that is set aside */
+#define GS_LESSONS_LISTED 16u
 
 enum {
     GS_SOURCE_COPIED = 1, /* This board removed entries of it because it had their copies. */
@@ -84,10 +85,10 @@ typedef struct {
     uint32_t boards[2];
 } gs_ledger_roster_t;
 
-/* This board's last lesson; little-endian words. It names no versions, because a draft gets another when it is published. */
+/* One of this board's lessons; little-endian words. It names no versions, because a draft gets another when it is published. */
 typedef struct {
-    uint32_t number;  /* counts up, so that no two records are equal */
-    uint32_t samples; /* 0: there is none to undo */
+    uint32_t number;  /* of its last sample, among all that this board was taught */
+    uint32_t samples; /* 0: it was undone */
     uint32_t crc;     /* of the features of its last sample */
 } gs_ledger_lesson_t;
 
@@ -136,8 +137,10 @@ typedef struct {
     bool is_foreign; /* another learner wrote to the flash last */
     gs_ledger_stamp_t stamp;
     gs_ledger_roster_t roster;
-    gs_ledger_lesson_t lesson;
-    bool begins_lesson; /* the next sample that is not quiet does; the owner sets it */
+    gs_ledger_lesson_t lessons[GS_LESSONS_LISTED]; /* the newest first */
+    uint32_t lesson_count;
+    uint32_t lesson_number; /* the greatest so far */
+    bool is_lesson_open;    /* The next sample that is not quiet belongs to the newest lesson. */
     bool is_lesson_unsaved;
     uint64_t present;      /* the boards that are there */
     uint64_t incomplete;   /* a bit per slot whose source may have lost entries; 0 once the ledger is open */
@@ -212,14 +215,15 @@ bool gs_ledger_restrict(gs_ledger_t *ledger, uint16_t board, uint32_t life, uint
 gs_entry_t *gs_ledger_add(gs_ledger_t *ledger, uint8_t label, bool quiet, const uint8_t *features,
                           const gs_entry_t *old, uint32_t random);
 
-/* Store which samples the last lesson has, if that has changed. Until then, a restart leaves nothing to undo. */
+/* Store which samples the last lesson has, if that has changed. */
 void gs_ledger_save_lesson(gs_ledger_t *ledger);
 
-/* The last sample of this board's last lesson, or NULL if that is gone. */
-const gs_entry_t *gs_ledger_last_taught(const gs_ledger_t *ledger);
+/* Likewise, and let the next sample begin another lesson. */
+void gs_ledger_end_lesson(gs_ledger_t *ledger);
 
-/* Remove the samples of that lesson, which must not be gone. Other ledgers learn of it as of any removal. */
-void gs_ledger_undo(gs_ledger_t *ledger);
+/* Remove this board's newest lesson that is in use, and set *label to its class. Returns false if there is none. A lesson that is
+   no longer listed is taken to have `window_samples` entries. Other ledgers learn of this as of any removal. */
+bool gs_ledger_undo(gs_ledger_t *ledger, uint32_t window_samples, uint8_t *label);
 
 static inline uint64_t gs_ledger_bit(uint16_t board)
 {

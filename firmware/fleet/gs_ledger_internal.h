@@ -78,6 +78,16 @@ gs_entry_t *gs_ledger_insert(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t
 /* Remove the first draft if it has become an entry already. */
 void gs_ledger_drop_published(gs_ledger_t *ledger);
 
+/* --- gs_ledger_undo.c ------------------------------------------------------------------------------------------- */
+
+/* Put a lesson into the list, in place of its earlier states. One without samples leaves the list. */
+void gs_ledger_list_lesson(gs_ledger_t *ledger, gs_ledger_lesson_t lesson);
+
+bool gs_ledger_needs_lesson(const gs_ledger_t *ledger, const uint8_t *data, size_t len);
+
+/* Count a new entry towards the open lesson, or begin a lesson with it. */
+void gs_ledger_extend_lesson(gs_ledger_t *ledger, const gs_entry_t *entry);
+
 /* --- gs_ledger_copies.c ----------------------------------------------------------------------------------------- */
 
 /* Choose a life for a new source of a board. It follows the known ones, so that these give way first in a full store. */

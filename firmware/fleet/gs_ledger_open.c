@@ -56,7 +56,7 @@ static bool ledger_needs(void *ctx, uint8_t kind, const uint8_t *data, size_t le
     if (!is_of_ledger(ledger, kind, data, len)) {
         return (kind == RECORD_START && len == sizeof ledger->stamp && memcmp(data, &ledger->stamp, len) == 0) ||
                (kind == RECORD_ROSTER && len == sizeof ledger->roster && memcmp(data, &ledger->roster, len) == 0) ||
-               (kind == RECORD_LESSON && len == sizeof ledger->lesson && memcmp(data, &ledger->lesson, len) == 0);
+               (kind == RECORD_LESSON && gs_ledger_needs_lesson(ledger, data, len));
     }
     const uint8_t slot = slot_of_record(ledger, kind, data);
     const uint32_t upto = gs_load_u32(data + AT_UPTO);
@@ -99,8 +99,10 @@ static void load_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len
         memcpy(&ledger->roster, data, len);
         ledger->has_roster = true;
     }
-    if (kind == RECORD_LESSON && len == sizeof ledger->lesson) {
-        memcpy(&ledger->lesson, data, len);
+    if (kind == RECORD_LESSON && len == sizeof(gs_ledger_lesson_t)) {
+        gs_ledger_lesson_t lesson;
+        memcpy(&lesson, data, len);
+        gs_ledger_list_lesson(ledger, lesson);
     }
     if (!is_of_ledger(ledger, kind, data, len)) {
         return;

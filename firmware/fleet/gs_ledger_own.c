@@ -1,5 +1,4 @@
-/* A board's own samples in the ledger: its source, who may know it, its drafts and its last lesson (SPEC.md 15.12). */
-#include "gs_crc.h"
+/* A board's own samples in the ledger: its source, who may know it, and its drafts (SPEC.md 15.12). */
 #include "gs_ledger_internal.h"
 
 #include <string.h>
@@ -124,72 +123,11 @@ gs_entry_t *gs_ledger_add(gs_ledger_t *ledger, uint8_t label, bool quiet, const 
     const bool is_draft = (!ledger->is_vouched && ledger->own != GS_NO_SOURCE) || ledger->is_merging ||
                           must_merge(ledger) || gs_ledger_next(ledger, GS_DRAFTS, 0);
     gs_entry_t *entry = append(ledger, offer, is_draft, old, random);
-    if (!quiet) {
-        const uint32_t samples = ledger->begins_lesson ? 1 : ledger->lesson.samples + 1;
-        const uint32_t crc = gs_crc32(0, features, ledger->owner.config->row_bytes);
-        ledger->lesson = (gs_ledger_lesson_t){ledger->lesson.number + 1, entry ? samples : 0, crc};
-        ledger->begins_lesson = false;
-        ledger->is_lesson_unsaved = true;
+    if (entry && !quiet) {
+        gs_ledger_extend_lesson(ledger, entry);
     }
     gs_ledger_make_room(ledger);
     return entry && entry->version ? entry : NULL;
-}
-
-void gs_ledger_save_lesson(gs_ledger_t *ledger)
-{
-    if (ledger->is_lesson_unsaved) {
-        ledger->is_lesson_unsaved = false;
-        gs_ledger_store_record(ledger, RECORD_LESSON, &ledger->lesson, sizeof ledger->lesson);
-    }
-}
-
-/* The newest entry of a source, up to a version, that is not quiet; or NULL. */
-static const gs_entry_t *newest_taught(const gs_ledger_t *ledger, uint8_t slot, uint32_t upto)
-{
-    const gs_entry_t *newest = NULL;
-    for (uint32_t rank = 0; rank < ledger->held; ++rank) {
-        const gs_entry_t *entry = gs_ledger_entry_at(ledger, rank);
-        if (entry->source == slot && !entry->quiet && entry->version <= upto &&
-            (!newest || entry->version > newest->version)) {
-            newest = entry;
-        }
-    }
-    return newest;
-}
-
-const gs_entry_t *gs_ledger_last_taught(const gs_ledger_t *ledger)
-{
-    const gs_entry_t *last = NULL;
-    for (uint8_t slot = 0; ledger->lesson.samples > 0 && slot < GS_SLOTS; ++slot) {
-        const bool is_own = ledger->sources[slot].have && ledger->sources[slot].board == ledger->owner.board;
-        const gs_entry_t *entry = is_own ? newest_taught(ledger, slot, UINT32_MAX) : NULL;
-        if (entry && entry->label != GS_ASIDE && (!last || gs_ledger_is_older(ledger, last, entry)) &&
-            gs_crc32(0, gs_ledger_offer(ledger, entry).features, ledger->owner.config->row_bytes) ==
-                ledger->lesson.crc) {
-            last = entry;
-        }
-    }
-    return last;
-}
-
-/* A lesson has one class, and a full store drops the oldest of a class first. So if some of the lesson's samples are gone, the
-   entry before the others is of another class. Quiet samples between them go with them. */
-void gs_ledger_undo(gs_ledger_t *ledger)
-{
-    const gs_entry_t *last = gs_ledger_last_taught(ledger);
-    const gs_entry_t *first = last;
-    for (uint32_t found = 1; found < ledger->lesson.samples; ++found) {
-        const gs_entry_t *before = newest_taught(ledger, last->source, first->version - 1);
-        first = before && before->label == last->label ? before : first;
-    }
-    /* A rescued lesson can come back from a neighbour, and must then be there to undo again. */
-    if (last->source < GS_RESCUED) {
-        ledger->lesson.samples = 0;
-        ledger->is_lesson_unsaved = true;
-        gs_ledger_save_lesson(ledger); /* first, or a power cut could leave it to name an earlier, equal sample */
-    }
-    ledger->sources[last->source].marks |= GS_SOURCE_UNDONE;
-    gs_ledger_remove_range(ledger, last->source, first->version - 1, last->version);
 }
 
 /* Whether a draft from before this start has become an entry already: the power went between the two records of that, or the

@@ -69,8 +69,8 @@ static bool stands_out(const gs_fleet_t *fleet, const gs_recent_window_t *window
                               fleet->fleet.features) < NOISE_LIKE;
 }
 
-/* A cough, or a loud first word before a pause, can be livelier than the whole command. Such a lesson would overrule the
-   command's text, so it gives way to the window that fits the text best, if that one fits well. */
+/* A cough, or a loud first word before a pause, can be livelier than the whole command. Such a lesson would have no
+   effect, so it gives way to the window that fits the text best, if that one fits well. */
 static gs_recent_window_t *prefer_text(const gs_fleet_t *fleet, gs_recent_window_t *chosen, uint8_t label,
                                        uint32_t now_ms, uint32_t last_ms)
 {
@@ -120,6 +120,12 @@ bool gs_lesson_is_silent(const gs_fleet_t *fleet, const gs_recent_window_t *wind
 void gs_lesson_accept(gs_fleet_t *fleet, const gs_recent_window_t *window, uint8_t label)
 {
     gs_lesson_note(fleet, window->is_clipped ? GS_LESSON_CLIPPED : GS_LESSON_TAUGHT, label, 0);
+    gs_given_t given;
+    if (gs_given_load(&given, fleet->config) &&
+        gs_typed_is_unlike(&given, gs_recent_features(&fleet->recent, window), label)) {
+        gs_signals_show(fleet,
+                        GOSSAMER_SIGNAL_NONE); /* Only the next solution shows whether the lesson has an effect. */
+    }
 }
 
 void gs_lesson_tell(gs_fleet_t *fleet)
@@ -134,11 +140,11 @@ void gs_lesson_tell(gs_fleet_t *fleet)
         [GS_LESSON_CLOSE] = "the lesson of the @ class sounds like the @ class; undo it if it was a mistake, or choose "
                             "words that differ more",
         [GS_LESSON_UNDONE] = "the last lesson, of the @ class, is undone",
-        [GS_LESSON_NO_UNDO] = "this board has no lesson to undo; only the last one can be undone",
+        [GS_LESSON_NO_UNDO] = "this board has no lesson to undo",
         [GS_LESSON_RATE] = "the lesson of the @ class is refused, as the audio has a wrong sample rate; check the "
                            "microphone's clock",
-        [GS_LESSON_UNLIKE] = "the lessons of the @ class sound nothing like its text, so only they count now; undo the "
-                             "last one if it was a mistake",
+        [GS_LESSON_UNLIKE] =
+            "the lesson of the @ class sounds nothing like its text; teach it again to add that wording, or undo it",
     };
     const gs_lesson_t *lesson = &fleet->shown.lesson;
     if (texts[lesson->outcome]) {

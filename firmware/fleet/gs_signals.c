@@ -106,6 +106,13 @@ void gs_signals_lesson(gs_fleet_t *fleet, uint32_t outcome)
     }
 }
 
+void gs_signals_show(gs_fleet_t *fleet, gossamer_signal_t signal)
+{
+    if (gs_feedback_signal(&fleet->signals.feedback, gs_fleet_now(fleet)) != GOSSAMER_SIGNAL_CUE) {
+        begin_signal(fleet, signal, 0);
+    }
+}
+
 gossamer_err_t gs_signals_result(gs_fleet_t *fleet, gossamer_err_t err)
 {
     gs_fleet_enter(fleet);

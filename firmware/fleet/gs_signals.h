@@ -37,6 +37,9 @@ void gs_signals_window(gs_fleet_t *fleet, const gossamer_guess_t *guess);
 /* Behind the guard: show what became of a lesson, which is GS_LESSON_... */
 void gs_signals_lesson(gs_fleet_t *fleet, uint32_t outcome);
 
+/* Behind the guard: replace the signal of a lesson. A cue goes on, since the next lesson has then begun. */
+void gs_signals_show(gs_fleet_t *fleet, gossamer_signal_t signal);
+
 /* Show the result of a call that teaches, where no outcome does. Returns `err`. */
 gossamer_err_t gs_signals_result(gs_fleet_t *fleet, gossamer_err_t err);
 

@@ -11,28 +11,34 @@
 #define EQUAL_LESSONS 3u    /* From so many on, the lessons weigh as much as the text. */
 #define PROTOTYPE_LENGTH 127.0f
 #define FARTHEST 2.0f
-
-enum {
-    WORDING_UNTAUGHT,
-    WORDING_TAUGHT,
-    WORDING_OVERRULED /* The lessons of its class sound nothing like the text, and decide alone. */
-};
+/* Two recordings of one command nearly always have a greater cosine, and two moments of talk hardly ever. */
+#define AGREE_ABOVE 0.6f
+#define STRAYS_MAX 32u /* So many lessons of a class are compared with each other, which bounds the time. */
 
 size_t gs_typed_bytes(const gs_given_t *given)
 {
-    return given->wordings * (given->features + sizeof(uint8_t));
+    return given->wordings * (2 * given->features + sizeof(bool) + sizeof(uint8_t));
 }
 
 void gs_typed_open(gs_typed_t *typed, const gs_pool_t *pool, void *memory)
 {
     int8_t *prototypes = memory;
     *typed = (gs_typed_t){.pool = pool, .prototypes = prototypes};
-    typed->states = (uint8_t *)(prototypes + pool->given.wordings * pool->given.features);
+    typed->is_taught = (bool *)(prototypes + 2 * pool->given.wordings * pool->given.features);
+    typed->further_labels = (uint8_t *)(typed->is_taught + pool->given.wordings);
+}
+
+/* Count the wordings, among which the further ones follow those with a text. */
+static uint32_t all_wordings(const gs_typed_t *typed)
+{
+    return typed->pool->given.wordings + typed->further_count;
 }
 
 static uint8_t wording_label(const gs_typed_t *typed, uint32_t wording)
 {
-    return gs_given_wording(&typed->pool->given, wording)[0];
+    const gs_given_t *given = &typed->pool->given;
+    return wording < given->wordings ? gs_given_wording(given, wording)[0]
+                                     : typed->further_labels[wording - given->wordings];
 }
 
 static const uint8_t *wording_text(const gs_typed_t *typed, uint32_t wording)
@@ -65,6 +71,26 @@ float gs_typed_text_cosine(const gs_given_t *given, const uint8_t *features, uin
 {
     uint32_t nearest;
     return find_nearest_text(given, features, label, &nearest);
+}
+
+bool gs_typed_has_text(const gs_given_t *given, uint8_t label)
+{
+    for (uint32_t wording = 0; wording < given->wordings; ++wording) {
+        if (gs_given_wording(given, wording)[0] == label) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool gs_typed_is_unlike(const gs_given_t *given, const uint8_t *features, uint8_t label)
+{
+    return gs_typed_has_text(given, label) && gs_typed_text_cosine(given, features, label) <= GS_TYPED_ALIKE_ABOVE;
+}
+
+static float wording_distance(const gs_typed_t *typed, const uint8_t *features, uint32_t wording)
+{
+    return gs_cosine_distance(features, wording_prototype(typed, wording), typed->pool->given.features);
 }
 
 /* Scale a vector to the length 1, unless it is 0. */
@@ -102,6 +128,13 @@ static void add_text(const gs_typed_t *typed, uint32_t wording, float weight, fl
     }
 }
 
+static void add_lesson(const gs_typed_t *typed, const uint8_t *features, float *sum)
+{
+    for (uint32_t i = 0; i < typed->pool->given.features; ++i) {
+        sum[i] = sum[i] + (float)(features[i] - 128);
+    }
+}
+
 static void set_prototype(gs_typed_t *typed, uint32_t wording, float *vector)
 {
     int8_t *prototype = wording_prototype(typed, wording);
@@ -111,13 +144,12 @@ static void set_prototype(gs_typed_t *typed, uint32_t wording, float *vector)
     }
 }
 
-/* Set a wording's state, and mix its text with the lessons that are nearest to it. Those never outweigh the text, because
+/* Mix a wording's text with the lessons that are nearest to it. Those never outweigh the text, because
    they may all be in one voice. */
 static void mix_with_lessons(gs_typed_t *typed, uint32_t wording, float *sum)
 {
     const gs_pool_t *pool = typed->pool;
     const uint8_t label = wording_label(typed, wording);
-    int32_t unlike_lead = 0;
     uint32_t lessons = 0;
     memset(sum, 0, sizeof(float) * pool->given.features);
     for (uint32_t rank = 0; rank < pool->count; ++rank) {
@@ -127,15 +159,12 @@ static void mix_with_lessons(gs_typed_t *typed, uint32_t wording, float *sum)
         const uint8_t *features = gs_pool_features(pool, rank);
         uint32_t nearest;
         const bool is_alike = find_nearest_text(&pool->given, features, label, &nearest) > GS_TYPED_ALIKE_ABOVE;
-        unlike_lead += is_alike ? -1 : 1;
         if (is_alike && nearest == wording) {
             ++lessons;
-            for (uint32_t i = 0; i < pool->given.features; ++i) {
-                sum[i] = sum[i] + (float)(features[i] - 128);
-            }
+            add_lesson(typed, features, sum);
         }
     }
-    typed->states[wording] = unlike_lead > 0 ? WORDING_OVERRULED : lessons > 0 ? WORDING_TAUGHT : WORDING_UNTAUGHT;
+    typed->is_taught[wording] = lessons > 0;
     make_unit(sum, pool->given.features);
     const bool has_few = lessons > 0 && lessons < EQUAL_LESSONS;
     add_text(typed, wording, has_few ? (float)(EQUAL_LESSONS + 1) / (float)(lessons + 1) : 1.0f, sum);
@@ -150,7 +179,7 @@ static void follow_closest(gs_typed_t *typed, uint32_t wording, float *vector)
     float greatest = CLOSE_ABOVE;
     uint32_t closest = wording;
     for (uint32_t other = 0; other < given->wordings; ++other) {
-        if (typed->states[other] != WORDING_TAUGHT) {
+        if (!typed->is_taught[other]) {
             continue;
         }
         const float cosine =
@@ -171,6 +200,87 @@ static void follow_closest(gs_typed_t *typed, uint32_t wording, float *vector)
     set_prototype(typed, wording, vector);
 }
 
+bool gs_typed_has_further(const gs_typed_t *typed, const uint8_t *features, uint8_t label)
+{
+    for (uint32_t wording = typed->pool->given.wordings; wording < all_wordings(typed); ++wording) {
+        if (wording_label(typed, wording) == label && wording_distance(typed, features, wording) < 1.0f - AGREE_ABOVE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool sounds_agree(const gs_typed_t *typed, const uint8_t *a, const uint8_t *b)
+{
+    return gs_cosine_of_bytes(a, b, typed->pool->given.features) > AGREE_ABOVE;
+}
+
+/* Whether no wording accounts for a lesson. One that fits the text of another class must not take that command away. */
+static bool is_stray(const gs_typed_t *typed, const uint8_t *features, uint8_t label)
+{
+    if (!gs_typed_is_unlike(&typed->pool->given, features, label)) {
+        return false;
+    }
+    for (uint32_t wording = 0; wording < typed->pool->given.wordings; ++wording) {
+        if (sounds_agree(typed, features, wording_text(typed, wording))) {
+            return false;
+        }
+    }
+    return !gs_typed_has_further(typed, features, label);
+}
+
+/* Return the first lesson with which the most others agree, or NULL if no two agree. */
+static const uint8_t *find_most_agreed(const gs_typed_t *typed, const uint8_t *const *lessons, uint32_t count)
+{
+    const uint8_t *best = NULL;
+    uint32_t most = 0;
+    for (uint32_t one = 0; one < count && most < count - 1; ++one) {
+        uint32_t agreeing = 0;
+        for (uint32_t other = 0; other < count; ++other) {
+            agreeing += other != one && sounds_agree(typed, lessons[one], lessons[other]);
+        }
+        if (agreeing > most) {
+            most = agreeing;
+            best = lessons[one];
+        }
+    }
+    return best;
+}
+
+/* Make a further wording of the largest group of a class's stray lessons, if any of them agree. */
+static void add_further(gs_typed_t *typed, uint8_t label, float *sum)
+{
+    const gs_pool_t *pool = typed->pool;
+    const uint8_t *strays[STRAYS_MAX] = {NULL};
+    uint32_t count = 0;
+    for (uint32_t rank = 0; rank < pool->count && count < STRAYS_MAX; ++rank) {
+        if (gs_pool_label(pool, rank) == label && is_stray(typed, gs_pool_features(pool, rank), label)) {
+            strays[count++] = gs_pool_features(pool, rank);
+        }
+    }
+    const uint8_t *centre = find_most_agreed(typed, strays, count);
+    if (!centre) {
+        return;
+    }
+    memset(sum, 0, sizeof(float) * pool->given.features);
+    for (uint32_t stray = 0; stray < count; ++stray) {
+        if (sounds_agree(typed, centre, strays[stray])) {
+            add_lesson(typed, strays[stray], sum);
+        }
+    }
+    set_prototype(typed, all_wordings(typed), sum);
+    typed->further_labels[typed->further_count++] = label;
+}
+
+/* Each text has a turn for its class, and so does each further wording while there is room. */
+static void find_further(gs_typed_t *typed, float *scratch)
+{
+    typed->further_count = 0;
+    for (uint32_t turn = 0; turn < all_wordings(typed) && typed->further_count < typed->pool->given.wordings; ++turn) {
+        add_further(typed, wording_label(typed, turn), scratch);
+    }
+}
+
 void gs_typed_refine(gs_typed_t *typed, float *scratch)
 {
     const uint32_t wordings = typed->pool->given.wordings;
@@ -179,35 +289,11 @@ void gs_typed_refine(gs_typed_t *typed, float *scratch)
         mix_with_lessons(typed, wording, scratch);
     }
     for (uint32_t wording = 0; wording < wordings; ++wording) {
-        if (typed->states[wording] == WORDING_UNTAUGHT) {
+        if (!typed->is_taught[wording]) {
             follow_closest(typed, wording, scratch);
         }
     }
-}
-
-static bool has_wording(const gs_typed_t *typed, uint8_t label, bool is_overruled)
-{
-    for (uint32_t wording = 0; wording < typed->pool->given.wordings; ++wording) {
-        if (wording_label(typed, wording) == label) {
-            return (typed->states[wording] == WORDING_OVERRULED) == is_overruled;
-        }
-    }
-    return false;
-}
-
-bool gs_typed_is_in_use(const gs_typed_t *typed, uint8_t label)
-{
-    return has_wording(typed, label, false);
-}
-
-bool gs_typed_is_overruled(const gs_typed_t *typed, uint8_t label)
-{
-    return has_wording(typed, label, true);
-}
-
-static float wording_distance(const gs_typed_t *typed, const uint8_t *features, uint32_t wording)
-{
-    return gs_cosine_distance(features, wording_prototype(typed, wording), typed->pool->given.features);
+    find_further(typed, scratch);
 }
 
 /* A wording's distances from the windows that count. */
@@ -233,7 +319,7 @@ static wording_fit_t fit_wording(const gs_typed_t *typed, const gs_typed_heard_t
 float gs_typed_distance(const gs_typed_t *typed, const uint8_t *features, uint8_t label)
 {
     float least = FARTHEST;
-    for (uint32_t wording = 0; wording < typed->pool->given.wordings; ++wording) {
+    for (uint32_t wording = 0; wording < all_wordings(typed); ++wording) {
         const float distance =
             wording_label(typed, wording) == label ? wording_distance(typed, features, wording) : least;
         least = distance < least ? distance : least;
@@ -252,16 +338,13 @@ bool gs_typed_prefers(const gs_typed_t *typed, const uint8_t *features, uint8_t 
 
    The greatest distance says whether the winner was said at all. A command that is said by itself fits every window that
    contains it, whereas running talk, or a first word whose second is still to come, fits only for a moment. */
-void gs_typed_guess(const gs_typed_t *typed, const gs_typed_heard_t *heard, gossamer_guess_t *guess)
+static void guess_by_texts(const gs_typed_t *typed, const gs_typed_heard_t *heard, gossamer_guess_t *guess)
 {
     const uint32_t wordings = typed->pool->given.wordings;
     uint32_t best = wordings;
     wording_fit_t best_fit = {FARTHEST, FARTHEST};
     float second = FARTHEST;
     for (uint32_t wording = 0; wording < wordings; ++wording) {
-        if (typed->states[wording] == WORDING_OVERRULED) {
-            continue;
-        }
         const wording_fit_t fit = fit_wording(typed, heard, wording);
         const bool is_first = best == wordings;
         const bool is_rival = !is_first && wording_label(typed, wording) != wording_label(typed, best);
@@ -273,14 +356,11 @@ void gs_typed_guess(const gs_typed_t *typed, const gs_typed_heard_t *heard, goss
             second = fit.mean;
         }
     }
-    if (best == wordings) {
-        return;
-    }
     const float scale = heard->earlier > 0 ? text_length(typed, best) / PLAIN_LENGTH : 1.0f;
     const float distance = scale * best_fit.greatest;
     const float least = scale * best_fit.mean;
     second = scale * second;
-    if (typed->has_samples && !gs_typed_is_in_use(typed, guess->label)) {
+    if (typed->has_samples && !gs_typed_has_text(&typed->pool->given, guess->label)) {
         if (guess->distance <= distance) {
             return;
         }
@@ -289,6 +369,27 @@ void gs_typed_guess(const gs_typed_t *typed, const gs_typed_heard_t *heard, goss
     guess->label = wording_label(typed, best);
     guess->distance = distance;
     guess->probability = second > 0.0f && least > 0.0f ? second / (least + second) : 1.0f;
+}
+
+static float further_probability(const gossamer_guess_t *beaten, uint8_t label, float distance)
+{
+    const float probability = beaten->distance / (distance + beaten->distance);
+    return label == beaten->label && beaten->probability > probability ? beaten->probability : probability;
+}
+
+/* A further wording is judged by one window, like a class that is only taught. */
+void gs_typed_guess(const gs_typed_t *typed, const gs_typed_heard_t *heard, gossamer_guess_t *guess)
+{
+    guess_by_texts(typed, heard, guess);
+    for (uint32_t wording = typed->pool->given.wordings; wording < all_wordings(typed); ++wording) {
+        const float distance = wording_distance(typed, heard->features, wording);
+        if (distance < guess->distance) {
+            guess->probability =
+                distance > 0.0f ? further_probability(guess, wording_label(typed, wording), distance) : 1.0f;
+            guess->label = wording_label(typed, wording);
+            guess->distance = distance;
+        }
+    }
 }
 
 #endif

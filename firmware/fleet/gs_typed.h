@@ -1,4 +1,6 @@
-/* Typed commands: the prototype of each wording, refined by the lessons that sound like it (SPEC.md 15.22). */
+/* Typed commands: the prototype of each wording, refined by the lessons that sound like it (SPEC.md 15.22).
+
+   Lessons that are unlike their texts never replace them. Those that agree with each other become a *further wording*. */
 #ifndef GS_TYPED_H
 #define GS_TYPED_H
 
@@ -10,9 +12,11 @@
 
 typedef struct {
     const gs_pool_t *pool;
-    int8_t *prototypes; /* [wordings][features] */
-    uint8_t *states;    /* [wordings]: what the lessons have done to each */
-    bool has_samples;   /* The pool had some when the prototypes were computed. */
+    int8_t *prototypes;      /* [2 * wordings][features]: those of the texts, and then those of the further wordings */
+    bool *is_taught;         /* [wordings] */
+    uint8_t *further_labels; /* [wordings] */
+    uint32_t further_count;
+    bool has_samples; /* The pool had some when the prototypes were computed. */
 } gs_typed_t;
 
 size_t gs_typed_bytes(const gs_given_t *given);
@@ -23,13 +27,15 @@ void gs_typed_open(gs_typed_t *typed, const gs_pool_t *pool, void *memory);
 /* Compute the prototypes from a sorted pool. `scratch` has one float per feature. Nobody may use them meanwhile. */
 void gs_typed_refine(gs_typed_t *typed, float *scratch);
 
-/* Whether a class has wordings, and its lessons have not overruled them. */
-bool gs_typed_is_in_use(const gs_typed_t *typed, uint8_t label);
+bool gs_typed_has_text(const gs_given_t *given, uint8_t label);
 
-/* Whether a class has wordings that its lessons have overruled. */
-bool gs_typed_is_overruled(const gs_typed_t *typed, uint8_t label);
+/* Whether a class has texts, and a lesson's features sound like none of them. */
+bool gs_typed_is_unlike(const gs_given_t *given, const uint8_t *features, uint8_t label);
 
-/* The distance from a window's features to a class whose wordings are in use. */
+/* Whether a class has a further wording with which the features agree. */
+bool gs_typed_has_further(const gs_typed_t *typed, const uint8_t *features, uint8_t label);
+
+/* The distance from a window's features to the nearest wording of a class that has a text. */
 float gs_typed_distance(const gs_typed_t *typed, const uint8_t *features, uint8_t label);
 
 /* The cosine between a window's features and the nearest text of a class, or -1 if the class has no wording. */

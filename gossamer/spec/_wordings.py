@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Sequence
 from functools import reduce
 from typing import Final, NamedTuple
@@ -14,6 +15,8 @@ from gossamer.spec.nn import ordered_sum
 
 ALIKE_ABOVE: Final = np.float32(0.5)
 _CLOSE_ABOVE: Final = np.float32(0.5)
+_AGREE_ABOVE: Final = np.float32(0.6)
+_STRAYS_MAX: Final = 32
 _EQUAL_LESSONS: Final = 3
 _PLAIN_LENGTH: Final = np.float32(256)
 _PROTOTYPE_LENGTH: Final = np.float32(127)
@@ -31,31 +34,59 @@ class Guess(NamedTuple):
 
 
 class Prototype(NamedTuple):
-    """What a wording in use is compared with. Its text's length sets `scale`."""
+    """What a wording with a text is compared with. Its text's length sets `scale`."""
 
     label: int
     direction: _I64
     scale: np.float32
 
 
+class Further(NamedTuple):
+    """A wording that consists of lessons, which are unlike the texts of their class."""
+
+    label: int
+    direction: _I64
+
+
 def refine(wordings: Sequence[Row], samples: Sequence[Row]) -> list[Prototype]:
-    """Return the prototype of each wording that the samples have not overruled."""
-    in_use = []
+    """Return the prototype of each wording that has a text."""
+    assigned = []
     for label in sorted({label for label, _ in wordings}):
         texts = [_centred(features) for other, features in wordings if other == label]
         lessons = [_centred(features) for other, features in samples if other == label]
         cosines = np.array([[cosine(lesson, text) for text in texts] for lesson in lessons]).reshape(-1, len(texts))
         is_alike = cosines.max(axis=1) > ALIKE_ABOVE
-        if 2 * is_alike.sum() < len(lessons):
-            continue
         for place, text in enumerate(texts):
             chosen = np.flatnonzero(is_alike & (cosines.argmax(axis=1) == place))
-            in_use.append((label, text, [lessons[at] for at in chosen]))
-    taught = [(text, _mix(text, lessons)) for _, text, lessons in in_use if lessons]
+            assigned.append((label, text, [lessons[at] for at in chosen]))
+    taught = [(text, _mix(text, lessons)) for _, text, lessons in assigned if lessons]
     return [
         Prototype(label, _mix(text, lessons) if lessons else _follow(text, taught), _length(text) / _PLAIN_LENGTH)
-        for label, text, lessons in in_use
+        for label, text, lessons in assigned
     ]
+
+
+def further_wordings(wordings: Sequence[Row], samples: Sequence[Row]) -> list[Further]:
+    """Return the wordings that groups of agreeing lessons add to the texts."""
+    found: list[Further] = []
+    turns = deque(sorted(label for label, _ in wordings))
+    while turns and len(found) < len(wordings):
+        label = turns.popleft()
+        lessons = [_centred(features) for other, features in sorted(samples) if other == label]
+        strays = np.array([lesson for lesson in lessons if _is_stray(lesson, label, wordings, found)][:_STRAYS_MAX])
+        groups = [strays[cosine(strays, lesson) > _AGREE_ABOVE] for lesson in strays]
+        if groups and len(largest := max(groups, key=len)) > 1:
+            found.append(Further(label, _rounded(np.add.reduce(largest).astype(np.float32))))
+            turns.append(label)
+    return found
+
+
+def _is_stray(lesson: _I64, label: int, wordings: Sequence[Row], further: Sequence[Further]) -> bool:
+    for other, text in wordings:
+        if cosine(lesson, _centred(text)) > (ALIKE_ABOVE if other == label else _AGREE_ABOVE):
+            return False
+    distances = (np.float32(1) - cosine(lesson, direction) for other, direction in further if other == label)
+    return all(distance >= np.float32(1) - _AGREE_ABOVE for distance in distances)
 
 
 def fit(prototypes: Sequence[Prototype], windows: NDArray[np.uint8], earlier: int) -> tuple[_F32, _F32]:
@@ -67,11 +98,20 @@ def fit(prototypes: Sequence[Prototype], windows: NDArray[np.uint8], earlier: in
     return mean.astype(np.float32), np.max(by_age, axis=0).astype(np.float32)
 
 
-def decide(prototypes: Sequence[Prototype], windows: Sequence[bytes], taught: Guess | None) -> Guess:
+def decide(
+    prototypes: Sequence[Prototype], windows: Sequence[bytes], taught: Guess | None, further: Sequence[Further] = ()
+) -> Guess:
     """Return the guess for the last of the windows that count. `taught` is the discriminant's, if there are samples."""
-    if not prototypes:
-        assert taught is not None  # Only samples overrule wordings.
-        return taught
+    guess = _decide_by_texts(prototypes, windows, taught)
+    for label, direction in further:
+        distance = np.float32(np.float32(1) - cosine(_centred(windows[-1]), direction))
+        if distance < guess.distance:
+            probability = guess.distance / (distance + guess.distance) if distance > 0 else np.float32(1)
+            guess = Guess(label, max(probability, guess.probability) if label == guess.label else probability, distance)
+    return guess
+
+
+def _decide_by_texts(prototypes: Sequence[Prototype], windows: Sequence[bytes], taught: Guess | None) -> Guess:
     rows = np.array([list(window) for window in windows], np.uint8)
     means, greatest = (values[0] for values in fit(prototypes, rows, len(rows) - 1))
     labels = np.array([prototype.label for prototype in prototypes])

@@ -89,6 +89,17 @@ static void check_roles(const gs_ledger_t *ledger)
     }
 }
 
+static void check_lessons(const gs_ledger_t *ledger)
+{
+    CHECK(ledger->lesson_count <= GS_LESSONS_LISTED);
+    CHECK(!ledger->is_lesson_unsaved || ledger->is_lesson_open);
+    CHECK(!ledger->is_lesson_open || (ledger->lesson_count > 0 && ledger->lessons[0].number == ledger->lesson_number));
+    for (uint32_t at = 0; at < ledger->lesson_count; ++at) {
+        CHECK(ledger->lessons[at].samples > 0 && ledger->lessons[at].number <= ledger->lesson_number);
+        CHECK(at == 0 || ledger->lessons[at].number < ledger->lessons[at - 1].number);
+    }
+}
+
 /* The slot in which one ledger has a source of another, or GS_NO_SOURCE. */
 static uint8_t same_source(const gs_ledger_t *ledger, const gs_ledger_t *other, uint8_t slot)
 {
@@ -131,6 +142,7 @@ static void gs_ledger_check(const gs_ledger_t *ledger, const gs_flash_driver_t *
         }
     }
     check_roles(ledger);
+    check_lessons(ledger);
     if (ledger->is_mounted) {
         check_flash(ledger, copy);
     }

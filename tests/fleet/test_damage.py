@@ -301,6 +301,33 @@ def test_a_rare_class_that_only_the_damaged_board_has_outlasts_a_full_store(hous
     assert set(rare) <= set(house.samples(1)[0])
 
 
+def test_a_lost_entry_is_noticed_although_a_lost_removal_leaves_as_many_gaps(house: House) -> None:
+    start(house, 0, 1)
+    taught = teach(house, 0, 6)
+    house.run(2000)
+    house.say("undo", 0, 0)
+    house.run(2000)
+    (removal,) = (record for record in house.records(1) if record.kind == REMOVAL)
+    house.damage(1, removal.offset, 1)
+    destroy(house, 1, taught[1])
+    start(house, 1)
+    check_all_have(house, [0, 1], taught[:-1])
+
+
+def test_undo_keeps_its_order_after_a_neighbour_has_copied_some_lessons(house: House) -> None:
+    start(house, 0, 1)
+    taught = teach(house, 0, 5)
+    house.run(2000)
+    house.say("off", 0)
+    destroy(house, 1, taught[3])
+    start(house, 1, 2)
+    house.run(80_000)
+    start(house, 0)
+    for left in 5, 4, 3, 2:
+        check_all_have(house, [0, 1, 2], taught[:left])
+        house.say("undo", 0, 0)
+
+
 def test_a_rescued_lesson_can_be_undone(house: House) -> None:
     start(house, 0)
     taught = teach(house, 0, 6)

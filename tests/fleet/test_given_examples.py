@@ -71,7 +71,7 @@ def test_typed_commands_are_known_at_the_first_start(house):
     assert house.state(1).samples == 0
 
 
-def test_lessons_unlike_the_text_decide_until_they_are_withdrawn(house):
+def test_lessons_unlike_the_text_add_a_wording_once_they_agree(house):
     start(house, GivenRows(wordings=[(0, house.make(0)), (1, house.make(1))]))
     probe = house.make(0)
     before = house.show(1, probe)
@@ -80,28 +80,38 @@ def test_lessons_unlike_the_text_decide_until_they_are_withdrawn(house):
         return [house.show(1, house.make(sound)).label for sound in (0, 1, 3)]
 
     teach_as(house, 0, 0, sounds_like=3)
-    assert heard() == [UNKNOWN, 1, 0]
+    teach_as(house, 0, 0, sounds_like=2)
+    assert heard() == [0, 1, UNKNOWN]
+    teach_as(house, 0, 0, sounds_like=3)
+    assert heard() == [0, 1, 0] and house.show(1, house.make(2)).label == UNKNOWN
     house.say("undo", 0)
     house.run(3000)
     assert heard() == [0, 1, UNKNOWN]
 
-    house.logs.clear()
-    for _ in range(3):
-        teach_as(house, 0, 0, sounds_like=3)
-    assert sum("nothing like its text" in line for lines in house.logs.values() for line in lines) == 1
+    for sound in 3, 2:
+        teach_as(house, 0, 0, sounds_like=sound)
+    assert heard() == [0, 1, 0] and house.show(1, house.make(2)).label == 0
+    assert sum("nothing like its text" in line for lines in house.logs.values() for line in lines) == 2
     house.say("forget", 1, 0)
     house.run(3000)
     assert house.show(1, probe)[:4] == before[:4]
 
 
-def test_a_new_wording_keeps_the_lessons_and_says_if_they_overrule_it(house):
+def test_lessons_under_the_wrong_button_do_not_take_a_typed_command_away(house):
+    said = blend(0, 3, 1, 0)
+    start(house, GivenRows([(0, said)] * 3, [(0, blend(3, 0, 0, 0)), (1, blend(0, 3, 0, 0))]), boards=[0])
+    assert [house.show(0, window).label for window in (blend(3, 0, 0, 0), said)] == [0, 1]
+
+
+def test_a_new_wording_is_heard_beside_the_lessons_of_the_old_one(house):
     start(house, GivenRows(wordings=[(0, house.make(0))]))
-    taught = [teach_as(house, 0, 0, sounds_like=0), teach_as(house, 0, 1, sounds_like=1)]
+    taught = [teach_as(house, 0, label, sounds_like=label) for label in (0, 0, 1)]
     house.say("off", 1)
     start(house, GivenRows(wordings=[(0, house.make(3))]), boards=[1])
     taught.append(teach_as(house, 0, 2, sounds_like=2))
     house.agree([0, 1], taught)
-    assert "the 1st class follows its lessons, which sound nothing like its text" in house.logs[1]
+    assert "the 1st class also answers to lessons that sound nothing like its text" in house.logs[1]
+    assert [house.show(1, house.make(sound)).label for sound in (3, 0)] == [0, 0]
 
 
 def test_guesses_have_the_bits_of_the_specification(house):
@@ -109,16 +119,17 @@ def test_guesses_have_the_bits_of_the_specification(house):
     start(house, None, boards=[0])  # Without wordings, this board shows the discriminant's guess.
     start(house, GivenRows(wordings=wordings), boards=[1])
     samples = []
-    for label, sound in (None, None), (0, 0), (0, 4), (0, 7), (2, 2), (3, 3), (1, 1), (0, 0):
+    for label, sound in (None, None), (0, 0), (0, 4), (0, 7), (2, 2), (3, 3), (1, 1), (0, 0), (3, 3), (0, 7):
         if label is not None:
             samples.append(teach_as(house, 0, label, sound))
         assert house.samples(1)[0] == sorted(samples)
         prototypes = _wordings.refine(wordings, samples)
+        further = _wordings.further_wordings(wordings, samples)
         for window in map(house.make, range(8)):
             plain, guess = house.show(0, window), house.show(1, window)
             taught = _wordings.Guess(plain.likeliest, *np.float32(plain[2:4])) if samples else None
-            assert guess[1:4] == _wordings.decide(prototypes, [window], taught)
-    assert [prototype.label for prototype in prototypes] == [0, 0, 1]
+            assert guess[1:4] == _wordings.decide(prototypes, [window], taught, further)
+    assert [wording.label for wording in further] == [0, 3]
 
 
 def blend(*weights):

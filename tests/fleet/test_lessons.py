@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Iterator
+from itertools import chain
 from pathlib import Path
 
 import numpy as np
@@ -114,15 +115,14 @@ def test_an_undo_takes_all_samples_of_one_lesson_from_all_boards_for_good(house:
     house.agree([0, 1, 2], kept + mistake)
     house.say("off", 2)
     undo(house, 0)
-    undo(house, 0)
-    assert mentions(house.logs[0], "2nd class", "undone") and mentions(house.logs[0][-1], "no lesson")
+    assert mentions(house.logs[0], "2nd class", "undone")
     house.agree([0, 1], kept)
     house.say("off", 0)
     house.on(1, 2)  # board 2 still has the lesson, and its teacher is away
     house.agree([1, 2], kept)
     house.on(0)
     undo(house, 0)
-    house.agree([0, 1, 2], kept + long_lesson(house, 0, 2))
+    house.agree([0, 1, 2], kept[:3] + kept[6:] + long_lesson(house, 0, 2))
 
 
 @pytest.mark.long
@@ -144,15 +144,73 @@ def test_a_lesson_can_be_undone_after_a_restart_as_a_draft_or_once_published(hou
 
 
 @pytest.mark.long
-def test_equal_lessons_are_undone_once_also_across_a_restart(house: House) -> None:
+def test_equal_lessons_are_undone_one_by_one_also_across_a_restart(house: House) -> None:
     house.on(0)
-    kept = [house.teach(0, 0), same := (1, house.make(1)), same]
+    kept = [house.teach(0, 0), same := (1, house.make(1))]
     for _ in range(3):
         house.say("add", 0, 1, same[1].hex())
     for _ in range(2):
         undo(house, 0)
         house.on(0)
     house.agree([0], kept)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("has_neighbour", [False, True])
+def test_undo_goes_back_lesson_by_lesson_through_restarts_and_a_log_that_wraps(
+    house: House, has_neighbour: bool
+) -> None:
+    house.build("fleet.labels=state")
+    house.say("sectors", 4)
+    boards = [0, 1] if has_neighbour else [0]
+    house.on(*boards)
+    draw = np.random.default_rng(0)
+    lessons = [long_lesson(house, 0, 0, windows) for windows in (3, 2)]
+    for _ in range(250):
+        if draw.random() < 0.3:
+            house.on(0)
+            house.run(1500)
+        if len(lessons) == 2 or (len(lessons) < 16 and draw.random() < 0.55):
+            lessons.append(long_lesson(house, 0, int(draw.integers(2)), int(draw.integers(1, 4))))
+            house.run(500)
+        else:
+            undo(house, 0)
+            lessons.pop()
+        house.say("check", 0)
+        assert house.samples(0)[0] == sorted(chain(*lessons))
+    house.on(0)
+    for _ in lessons[1:]:
+        undo(house, 0)
+    house.agree(boards, lessons[0])
+
+
+@pytest.mark.long
+def test_undo_reaches_every_lesson_of_its_board_and_none_of_another(house: House) -> None:
+    house.on(0, 1)
+    taught = [house.teach(0, turn // 3 % 4) for turn in range(24)]
+    others = [house.teach(1, 0)]
+    house.agree([0, 1], taught + others)
+    while taught:
+        undo(house, 0)
+        taught.pop()
+        assert house.samples(0)[0] == sorted(taught + others)
+    undo(house, 0)
+    assert mentions(house.logs[0][-1], "no lesson")
+    house.agree([0, 1], others)
+
+
+@pytest.mark.long
+def test_a_lesson_that_a_power_cut_interrupts_is_undone_before_the_earlier_ones(house: House) -> None:
+    house.on(0)
+    kept = [house.teach(0, 0), house.teach(0, 1)]
+    for writes in range(1, 9):
+        house.say("cut", 0, writes)
+        newest = house.teach(0, 1)
+        house.say("cut", 0, 0)
+        house.on(0)
+        if newest in house.samples(0)[0]:
+            undo(house, 0)
+        assert house.samples(0)[0] == kept
 
 
 @pytest.mark.long

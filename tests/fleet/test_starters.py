@@ -84,7 +84,9 @@ def test_the_accelerometer_fills_its_fifo_and_recovers_from_an_overflow_or_a_pow
     ("doing", "done"),
     [
         ("###" + "." * 40 + "##.....##.....####" + "." * 40, "1,3"),
-        ("#" * 100 + "." * 20, ""),
+        ("#" * 90 + "." * 20, ""),
+        ("." + "#" * 99 + "." * 40, "1"),
+        ("." + "#" * 300 + "." * 5 + "#" * 100 + "." * 40 + "##" + "." * 40, "undoes,I,undoes,I,1"),
         ("12\r\n" + "5\x7f2\n", "12,2"),
         ("forget 3\nforget\nforget -1\n", "forgets 3,I,W,W"),
         ("living room\n7\nliving\n", "1,4,W"),

@@ -72,6 +72,7 @@ typedef enum {
     GOSSAMER_SIGNAL_CLASS,     /* a class was recognized */
     GOSSAMER_SIGNAL_ALARM,     /* an anomaly lasts */
     GOSSAMER_SIGNAL_NOTICE,    /* a machine's vibration has changed */
+    GOSSAMER_SIGNAL_AGAIN, /* a lesson is unlike its typed command, and has no effect until another agrees with it */
 } gossamer_signal_t;
 
 /* The state of the LED at one moment. A plain LED is lit if any colour is not 0. */
@@ -115,7 +116,7 @@ gossamer_err_t gossamer_feed_picture(const uint8_t *pixels, size_t bytes);
 gossamer_err_t gossamer_region(uint16_t frame_width, uint16_t frame_height, uint32_t region[4]);
 
 /* Remove the samples of this board's last lesson, which is one call of `gossamer_label` or `gossamer_add`, from all
-   boards. Earlier lessons cannot be undone. The log says what was removed. Needs `[model] kind = "examples"`. */
+   boards. Call it again for the one before. The log says what was removed. Needs `[model] kind = "examples"`. */
 gossamer_err_t gossamer_undo(void);
 
 /* Remove the samples of one board from all boards. Needs `[model] kind = "examples"`. */

@@ -18,10 +18,9 @@ OUTCOMES: Final[dict[int, str]] = {
     Lesson.CLIPPED: "a lesson of '{name}' is clipped; undo it, and teach it from farther away or with less gain",
     Lesson.CLOSE: "a lesson of '{name}' sounds like '{other}'; undo it if it was a mistake, or choose words that "
     "differ more",
-    Lesson.UNLIKE: "the lessons of '{name}' sound nothing like its text, so only they count now; undo the last one if "
-    "it was a mistake",
+    Lesson.UNLIKE: "a lesson of '{name}' sounds nothing like its text; teach it again to add that wording, or undo it",
     Lesson.UNDONE: "the last lesson, of '{name}', was undone",
-    Lesson.NO_UNDO: "there is no lesson to undo; only the last one can be undone",
+    Lesson.NO_UNDO: "there is no lesson to undo",
 }
 _NOTE: Final = struct.Struct("<3I")  # the outcome, the class, and the one that it resembles
 

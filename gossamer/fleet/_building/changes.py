@@ -171,8 +171,8 @@ def _reworded(before: Fleet, fleet: Fleet) -> Iterator[str]:
             names.append(repr(name))
     if names:
         yield (
-            f"if the lessons of {' or '.join(names)} sound nothing like the new wording, they decide; "
-            "rename the class to leave them behind"
+            f"if the lessons of {' or '.join(names)} sound nothing like the new wording, boards answer to both; "
+            "rename the class to leave the lessons behind"
         )
 
 

@@ -14,6 +14,7 @@
 
 #define POLL_MS 20    /* longer than a button bounces */
 #define SERIES_MS 600 /* a pause of this length ends a series of presses */
+#define UNDO_MS 2000  /* a press of this length undoes a lesson */
 #define FORGET "forget "
 
 static const char *const TAG = "controls";
@@ -125,10 +126,21 @@ static uint8_t poll_console(void)
     return 0;
 }
 
+/* Return false if the learner cannot undo, so that a long press counts like a short one. */
+static bool undo_by_button(void)
+{
+    const gossamer_err_t err = gossamer_undo();
+    if (err != GOSSAMER_NO_USE) {
+        controls_report(err);
+    }
+    return err != GOSSAMER_NO_USE;
+}
+
 uint8_t controls_wait(void)
 {
     uint8_t presses = 0;
     bool was_down = false;
+    uint32_t down_ms = UNDO_MS; /* A button that is stuck, or held since the start, undoes nothing. */
     for (uint32_t up_ms = 0; presses == 0 || up_ms < SERIES_MS; controls_pause(POLL_MS)) {
         const bool is_down = board_is_pressed();
         const uint8_t typed = poll_console();
@@ -138,6 +150,12 @@ uint8_t controls_wait(void)
         presses = (uint8_t)(presses + (is_down && !was_down && presses < UINT8_MAX));
         up_ms = is_down ? 0 : up_ms + POLL_MS;
         was_down = is_down;
+        if (!is_down) {
+            down_ms = 0;
+        } else if (down_ms < UNDO_MS) {
+            down_ms += POLL_MS;
+            presses = down_ms >= UNDO_MS && undo_by_button() ? 0 : presses;
+        }
     }
     return presses;
 }

@@ -10,7 +10,8 @@
 void controls_open(void);
 
 /* Wait until the owner presses the button N times in a row, or types "N" or the name of the Nth class, and return
-   N, which is 1 to 255. Meanwhile the line "undo" withdraws the last lesson, and "forget N" what board N was taught. */
+   N, which is 1 to 255. Meanwhile a press of two seconds or the line "undo" withdraws the last lesson, and the line
+   "forget N" what board N was taught. */
 uint8_t controls_wait(void);
 
 /* Wait for a time. The LED shows the board's signals only while this function or controls_wait runs. */

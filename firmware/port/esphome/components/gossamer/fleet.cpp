@@ -488,12 +488,12 @@ static std::string describe_lesson(uint32_t outcome, const std::string &name, co
         return "'" + name + "' sounds like '" + other +
                "'; undo it if it was a mistake, or choose words that differ more";
     case GS_LESSON_UNLIKE:
-        return "The lessons of '" + name +
-               "' sound nothing like its text, so only they count now; undo the last one if it was a mistake";
+        return "The lesson of '" + name +
+               "' sounds nothing like its text; teach it again to add that wording, or undo it";
     case GS_LESSON_UNDONE:
         return "Undid the last lesson, of '" + name + "'";
     case GS_LESSON_NO_UNDO:
-        return "There is no lesson to undo; only the last one can be undone";
+        return "There is no lesson to undo";
     default:
         return "Taught '" + name + "'";
     }
