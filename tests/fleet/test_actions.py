@@ -97,6 +97,8 @@ def test_a_strapping_pin_gets_a_warning(tmp_path: Path) -> None:
     [
         (['off = "shaken"'], ["starts off", "never changes", "`on`"]),
         ([SHAKEN, 'start = "on"'], ["starts on", "never changes", "`off`"]),
+        ([SHAKEN], ["is on", "restart", "`off`"]),
+        (['off = "shaken"', 'start = "on"'], ["is off", "restart", "`on`"]),
         (['pulse = "shaken"', 'start = "on"'], ["first pulse", "active_low"]),
     ],
 )
@@ -109,7 +111,7 @@ def test_an_output_that_cannot_do_what_was_meant_gets_a_warning(
 
 
 def test_an_absent_board_and_an_older_starter_get_warnings(tmp_path: Path) -> None:
-    fleet = load_fleet(write(tmp_path, EVENTS + action(4, SHAKEN, "boards = [4]")))
+    fleet = load_fleet(write(tmp_path, EVENTS + action(4, 'toggle = "shaken"', "boards = [4]")))
     assert not list(action_warnings(fleet, 5)) and mentions(action_warnings(fleet, 4), "pin 4", "0 to 3")
     (tmp_path / "main").mkdir()
     (tmp_path / "main/main.c").write_text("void teach(void) { controls_light(true); }")

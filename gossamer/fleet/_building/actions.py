@@ -33,9 +33,14 @@ def action_warnings(fleet: Fleet, boards: int) -> Iterator[str]:
                 "check `boards` in its action"
             )
         effects = set(action.effects.values())
+        other = "off" if action.start == "on" else "on"
         if effects == {Effect[action.start.upper()]}:
-            other = "off" if action.start == "on" else "on"
             yield f"warning: pin {action.pin} starts {action.start}, and never changes; name a class in `{other}`"
+        elif effects == {Effect[other.upper()]}:
+            yield (
+                f"warning: once pin {action.pin} is {other}, only a restart switches it {action.start} again; "
+                f"name a class in `{action.start}`, or use `toggle` or `pulse`"
+            )
         elif effects == {Effect.PULSE} and action.start == "on":
             yield (
                 f"warning: pin {action.pin} is on from the start until its first pulse ends; "

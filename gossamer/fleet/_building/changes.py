@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from enum import Enum, auto
@@ -10,9 +11,9 @@ from typing import Any, Final
 import numpy as np
 
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet
+from gossamer.experiment import Fleet, as_toml
 from gossamer.fleet.folder import FleetFolder
-from gossamer.fleet.image import fleet_words, has_same_front, scaling_of
+from gossamer.fleet.image import fleet_words, given_rows_of, has_same_front, scaling_of
 from gossamer.spec import GivenRows
 from gossamer.spec.constants import Block
 from gossamer.spec.image import Image, parse_image
@@ -27,6 +28,7 @@ class Harm(Enum):
     WEIGHTS = auto()
     ALL_SAMPLES = auto()
     SOME_SAMPLES = auto()
+    RECORDED_LESSONS = auto()  # These are in the image, and come from `fleet.lessons`.
     PROGRAM = auto()  # The program has to change together with the image.
     MIXED_IMAGES = auto()  # Boards cannot work together until all of them have the new image.
     OLD_FIRMWARE = auto()  # The firmware of an earlier version cannot take the image.
@@ -85,6 +87,7 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
         costs=[
             *_model_costs(old, new, has_weights, is_same_model),
             *lost_samples,
+            *_lost_lessons(before, fleet, image, has_same_features),
             *_program_costs(before.fleet, fleet, old, new),
         ],
         keeps_weights=has_weights and is_same_model,
@@ -129,6 +132,25 @@ def _lost_samples(before: Fleet, fleet: Fleet, has_same_features: bool) -> Itera
         scope = "of the fleet, as soon as one is flashed" if fleet.learner.shares_samples else "each"
         samples = f"up to {before.own.keep - fleet.own.keep} samples {scope}, because fleet.keep is lower"
         yield Cost(Harm.SOME_SAMPLES, f"boards lose {samples}", samples)
+
+
+def _lost_lessons(before: FleetFolder, fleet: Fleet, image: bytes, has_same_features: bool) -> Iterator[Cost]:
+    old = given_rows_of(before.image)
+    new = given_rows_of(image)
+    folders = [name for name in before.fleet.own.lessons if name not in fleet.own.lessons]
+    classes = before.fleet.own.classes
+    kept = {features for _, features in new.examples}
+    lost = {classes[label] for label, features in old.examples if features not in kept}
+    if not folders and not (has_same_features and old.wordings == new.wordings):
+        # The same recordings may now give other features, so only their number can be compared.
+        counts = Counter(classes[label] for label, _ in old.examples)
+        lost &= set(counts - Counter(fleet.own.classes[label] for label, _ in new.examples))
+    if lost:
+        lessons = f"recorded lessons of {', '.join(map(repr, sorted(lost)))}"
+        fix = "restore their recordings and labels in the folders of fleet.lessons"
+        if folders:
+            fix = f"write lessons = {as_toml([*folders, *fleet.own.lessons])} under [fleet] in {fleet.path.name}"
+        yield Cost(Harm.RECORDED_LESSONS, f"boards lose {lessons}; to keep them, {fix}", lessons)
 
 
 def _program_costs(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Iterator[Cost]:
