@@ -77,6 +77,8 @@ def test_undoing_and_resetting_reach_all_boards_and_the_recordings(site: Path, t
         note();
         await fleet.restore(fleet.save());
         fleet.undo(0);
+        note();
+        fleet.undo(0);
         fleet.undo(0);
         note();
         await fleet.reset();
@@ -85,10 +87,11 @@ def test_undoing_and_resetting_reach_all_boards_and_the_recordings(site: Path, t
     states, outcomes = run(site, tmp_path, script)
     assert states == [
         [[[1, 1, 1]] * 3, 3, [True, True, False]],
-        [[[1, 0, 1]] * 3, 2, [False, True, False]],
+        [[[1, 0, 1]] * 3, 2, [True, True, False]],
+        [[[0, 0, 1]] * 3, 1, [False, True, False]],
         [[[0, 0, 0]] * 3, 0, [False, False, False]],
     ]
-    assert outcomes == ["taught", "taught", "taught", "undone", "no-undo"]
+    assert outcomes == ["taught", "taught", "taught", "undone", "undone", "no-undo"]
 
 
 def test_a_lesson_that_is_not_stored_says_why_and_leaves_nothing(site: Path, tmp_path: Path) -> None:
@@ -243,7 +246,7 @@ def test_typed_commands_give_the_image_and_the_warnings_of_the_downloaded_fleet_
     assert [code for code, _ in refusals] == ["wording"] * 4 and mentions(refusals[2][1], "LAMP ON", "lamp on")
 
     shutil.unpack_archive(tmp_path / "download.zip", tmp_path)
-    fleet = load_fleet(tmp_path / "lessons.toml")
+    fleet = load_fleet(tmp_path / "mine.toml")
     assert {name: list(fleet.own.commands.texts_of(name)) for name in fleet.own.classes} == classes
     assert bytes.fromhex(image) == image_of(fleet, {})
     at_build = [line for line in describe_commands(fleet) if line.startswith("warning")]
@@ -285,6 +288,18 @@ def test_leds_and_pins_show_what_the_firmware_does(tmp_path: Path) -> None:
     assert changes == [(4, True, began_ms), (5, True, began_ms), (5, False, began_ms + 2000)]
     assert pins[0] == [{"pin": 4, "level": True}] and len(pins[2]) == 2
     assert actions_left == [{"name": "b", "verb": "off", "pin": 4}] and pins_left == [{"pin": 4, "level": False}]
+
+
+def test_the_led_shows_success_for_an_unlike_lesson_only_once_another_agrees(tmp_path: Path) -> None:
+    script = """
+        const lights = collect(fleet, "light");
+        return [0, 1, 3].map((turn) => {
+            say(fleet, turns, turn, 0, 0);
+            fleet.idle(3000);
+            const signals = lights.splice(0).filter(({ board }) => board === 0).map(({ signal }) => signal);
+            return [...new Set(signals)].filter((signal) => !["none", "cue"].includes(signal));
+        });"""
+    assert run(site_of(tmp_path, ["fleet.say.a=computer"]), tmp_path, script) == [["again"], ["again"], ["stored"]]
 
 
 def test_a_camera_takes_rgba_refuses_darkness_and_gives_up_without_a_picture(tmp_path: Path) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+import tomllib
 import wave
 import zipfile
 from pathlib import Path
@@ -49,11 +50,12 @@ on = "c"
 NAMES = ["b", ' "Tür", <b>\t\\ ', "a"]
 
 
-def unpacked(folder: Path) -> Fleet:
+def unpacked(folder: Path, file: str = "mine.toml") -> Fleet:
     with zipfile.ZipFile(folder / "download.zip") as download:
         assert download.testzip() is None
         download.extractall(folder)
-    return load_fleet(folder / "lessons.toml")
+    assert [path.name for path in folder.glob("*.toml")] == [file]
+    return load_fleet(folder / file)
 
 
 def without_times(guesses: list[dict[str, Any]]) -> list[dict[str, Any]]:
@@ -125,6 +127,52 @@ def test_boards_that_start_with_downloaded_words_answer_as_those_that_were_taugh
     assert mentions(printed.err, "warning", "start with the lessons", "score")
 
 
+@pytest.mark.long
+@needs_zig
+@needs_node
+def test_a_renamed_class_keeps_its_lessons_and_actions_in_the_page_and_in_the_fleet_file(tmp_path: Path) -> None:
+    (tmp_path / "mine.toml").write_text(f'{FILE}keep = 30  # my note\nsay.c = [\n"computer",\n]\n{ACTIONS}')
+    write_site([load_fleet(tmp_path / "mine.toml")], tmp_path / "site")
+    turns([0, 1, 1]).tofile(tmp_path / "turns")
+    script = """
+        const first = await load();
+        const turns = await sound("turns");
+        [0, 1].forEach((turn) => say(first, turns, turn, 0, turn));
+        for (const [oldName, name] of ["ax", "ba", "xb"]) await first.rename(oldName, name);
+        const refusals = [await refusal(() => first.rename("a", "c"))];
+        const fleet = await load();
+        const { name, bytes } = await first.download();
+        await fleet.upload({ name, bytes });
+        for (const end of [0, 40, 3000]) {
+            refusals.push(await refusal(() => fleet.upload({ name, bytes: bytes.subarray(0, end) })));
+        }
+        const events = collect(fleet, "event");
+        say(fleet, turns, 2);
+        await writeFile("download.zip", (await fleet.download()).bytes);
+        const heard = [counts(fleet), events.map(({ label }) => label), fleet.boards[1].pins[0]];
+        return [heard, refusals.map(([code]) => code)];"""
+    heard, refusals = run_script(tmp_path / "site", tmp_path, script)
+    assert heard == [[[1, 1, 0]] * 3, [1, 1, 1], {"pin": 5, "level": True}]
+    assert refusals == ["classes", "damaged", "damaged", "damaged"]
+    text = unpacked(tmp_path).path.read_text()
+    options = tomllib.loads(text)["fleet"]
+    assert options["classes"] == ["b", "a", "c"] and options["say"]["c"] == ["computer"] and "# my note" in text
+    assert options["actions"] == [
+        {
+            "pin": 4,
+            "pulse": ["b"],
+            "off": ["a", "c"],
+            "pulse_s": 1.5,
+            "active_low": True,
+            "start": "on",
+            "boards": [0, 2],
+        },
+        {"pin": 5, "pulse": ["c"], "pulse_s": 3, "toggle": ["a"]},
+        {"pin": 6, "on": ["c"]},
+    ]
+    assert (tmp_path / "lessons/0.told.txt").read_text().split()[2::3] == ["b", "a"]
+
+
 def examples_of(image: bytes) -> list[tuple[int, bytes]]:
     return list(GivenRows.parse(parse_image(image).blocks[Block.GIVEN], 96).examples)
 
@@ -151,7 +199,7 @@ def test_boards_that_start_with_downloaded_pictures_answer_as_those_that_were_ta
         [4, 5, 6].forEach(show);
         return guesses;"""
     taught = run_script(starter_site(), tmp_path, script, path="1/", names=NAMES, labels=[0, 1, 2, 1])
-    write_site([unpacked(tmp_path)], tmp_path / "again")
+    write_site([unpacked(tmp_path, "camera.toml")], tmp_path / "again")
     started = run_script(tmp_path / "again", tmp_path, script, path="0/", names=NAMES, labels=[])
     assert without_times(started) == without_times(taught) and len({guess["label"] for guess in taught}) > 1
 
@@ -178,6 +226,28 @@ def test_folders_add_up_and_a_refused_lesson_is_named(tmp_path: Path, capfd: pyt
     (tmp_path / "first/me.told.txt").write_text("1\t3\tc\n")
     assert main(command) == 0
     assert mentions(capfd.readouterr().out, "changed: fleet.lessons")
+
+
+@pytest.mark.long
+def test_dropping_recorded_lessons_needs_replace(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    write_lessons(tmp_path / "first", [0, 1], "ab")
+    write_lessons(tmp_path / "other", [2, 3], "ab")
+
+    def builds(options: str, *flags: str) -> bool:
+        capfd.readouterr()
+        (tmp_path / "mine.toml").write_text(FILE + options)
+        return main(["fleet", "build", str(tmp_path / "mine.toml"), "-o", str(tmp_path / "out"), *flags]) == 0
+
+    assert builds('lessons = ["first"]')
+    assert not builds("")
+    assert mentions(capfd.readouterr().err, "'a', 'b'", 'lessons = ["first"]', "--replace")
+    assert not builds('lessons = ["other"]')
+    (tmp_path / "first").rename(tmp_path / "moved")
+    assert builds('lessons = ["moved", "other"]')
+    (tmp_path / "other/me.told.txt").write_text("1\t3\ta\n")
+    assert not builds('lessons = ["moved", "other"]\nsay.c = "computer"')
+    assert mentions(capfd.readouterr().err, "lessons of 'b'", "restore")
+    assert builds("", "--replace")
 
 
 @pytest.mark.long

@@ -15,7 +15,7 @@ from tests.typed.test_pronouncing import READINGS, REFUSALS, SOUNDS, WRONG_CORRE
 
 PROGRAM = """
 import { readFileSync } from "node:fs";
-import { CommandEncoder, EncoderError, Letters, WordingError, pronounce } from "./typed.mjs";
+import { CommandEncoder, EncoderError, Letters, WordingError, pronounce } from "./runtime/typed.js";
 
 const [lettersFile, encoderFile] = process.argv.slice(2);
 const letters = new Letters(readFileSync(lettersFile));
@@ -63,7 +63,7 @@ def test_javascript_agrees_with_python(tmp_path):
         *(("stop", corrections, False) for corrections, _ in WRONG_CORRECTIONS),
         *((wording, {"Lúna": "l uw1 n ah0", "я": "Y AA"}, False) for wording in mixtures),
     ]
-    shutil.copy(ROOT / "gossamer/fleet/_browser/runtime/typed.js", tmp_path / "typed.mjs")
+    shutil.copytree(ROOT / "gossamer/fleet/_browser/runtime", tmp_path / "runtime")
     (tmp_path / "main.mjs").write_text(PROGRAM)
     command = ["node", tmp_path / "main.mjs", ROOT / "gossamer/_typed/english.letters", MODELS / "english_2.text"]
     results, crc, is_damage_found = json.loads(subprocess.check_output(command, input=json.dumps(cases).encode()))

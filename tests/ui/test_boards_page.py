@@ -120,6 +120,13 @@ def at_rate(rate_hz: int) -> str:
     )
 
 
+def rename(visitor: Visitor, label: int, name: str) -> None:
+    field = visitor.tab.locator("#classes .name").nth(label)
+    field.fill(name)
+    field.press("Enter")
+    visitor.sees("#outcome", f"“{name}” keeps")
+
+
 # --- what the page is for ---------------------------------------------------------------------------------------------
 
 
@@ -170,6 +177,11 @@ def test_a_lesson_survives_a_reload_works_at_another_rate_and_can_be_saved_and_d
     visitor.sees("#outcome", "forgotten")
     visitor.load()
     visitor.boards_hold(0, 0, 0)
+    with visitor.tab.expect_file_chooser() as chooser:
+        visitor.press("Load recordings")
+    chooser.value.set_files(tmp_path / "lessons.zip")
+    visitor.boards_hold(1, 1, 1)
+    visitor.sees("#kept", "1 lesson stored")
 
 
 def test_a_typed_command_needs_no_lesson_and_a_guessed_pronunciation_can_be_corrected(visit: Visit) -> None:
@@ -198,7 +210,8 @@ def test_a_typed_command_needs_no_lesson_and_a_guessed_pronunciation_can_be_corr
 def test_the_leds_and_lamps_follow_the_firmware(visit: Visit) -> None:
     visitor = visit()
     visitor.boards_show("pins", ["pin 4 off"] * 3)
-    visitor.teach("lights on")
+    rename(visitor, 0, WORD)
+    visitor.teach(WORD)
     visitor.boards_show("pins", ["pin 4 on"] * 3)
     # The teacher's LED is white while it listens and then green, and its neighbours' is blue when the lesson arrives.
     teacher, *others = visitor.tab.evaluate("lights.map((colors) => [...colors])")
@@ -206,13 +219,12 @@ def test_the_leds_and_lamps_follow_the_firmware(visit: Visit) -> None:
     assert all("rgb(0 0 255)" in colors and "rgb(0 255 0)" not in colors for colors in others)
 
 
-def test_renaming_or_removing_a_class_names_the_pin_that_it_no_longer_switches(visit: Visit) -> None:
+def test_removing_a_class_names_the_pin_that_it_no_longer_switches(visit: Visit) -> None:
     visitor = visit()
-    name = visitor.tab.locator("#classes .name").first
-    name.fill("lamp on")
-    name.press("Enter")
+    rename(visitor, 0, "lamp on")
+    visitor.press("Remove lamp on")
     visitor.sees("#outcome", "pin 4")
-    assert "“lights on”" in visitor.tab.inner_text("#outcome")
+    assert "“lamp on”" in visitor.tab.inner_text("#outcome")
     visitor.press("Remove lights off")
     visitor.sees("#outcome", "“lights off”")
     visitor.press("Remove open the blinds")
@@ -271,6 +283,20 @@ def test_the_page_fits_a_phone_works_by_keyboard_and_cannot_reach_other_sites(vi
     policy = tab.locator("meta[http-equiv=Content-Security-Policy]").get_attribute("content")
     sources = {source for rule in policy.split(";") for source in rule.split()[1:]}
     assert "default-src 'none'" in policy and sources == {"'none'", "'self'", "'wasm-unsafe-eval'"}
+
+
+def test_a_phone_shows_the_boards_while_one_teaches_and_the_way_to_real_ones(visit: Visit) -> None:
+    visitor = visit()
+    tab = visitor.tab
+    tab.set_viewport_size({"width": 375, "height": 667})
+    visitor.add(WORD)
+    visitor.teach(WORD)
+    tab.evaluate("scrollTo(0, document.body.scrollHeight)")
+    tab.screenshot(path="/tmp/le/phone.png")
+    stage = tab.locator(".stage").bounding_box()
+    assert stage["y"] >= 0 and stage["height"] < 667 / 2
+    tab.get_by_role("link", name="real boards").click()
+    visitor.sees("#onward", "gossamer fleet flash words.toml")
 
 
 @pytest.mark.parametrize("rate_hz", [44_100, 48_000])
@@ -424,9 +450,9 @@ def test_an_edited_fleet_file_names_the_classes_that_it_displaces_and_its_own_le
     with visitor.tab.expect_download() as download:
         visitor.press("Save recordings")
     begin(tmp_path / "words", "words")
-    with zipfile.ZipFile(download.value.path()) as archive:
-        archive.extractall(tmp_path / "words")
-    saved = tmp_path / "words/lessons.toml"
+    shutil.unpack_archive(download.value.path(), tmp_path / "saved", "zip")
+    shutil.copytree(tmp_path / "saved/lessons", tmp_path / "words/lessons")
+    saved = tmp_path / "saved/words.toml"
     saved.write_text(saved.read_text("utf-8").replace('name = "words"', 'name = "again"'), "utf-8")
     write_site([load_fleet(tmp_path / "words/words.toml"), load_fleet(saved)], tmp_path / "site")
     with FileServer(tmp_path / "site") as server, visits(profile, server.address) as visit_edited:
@@ -435,7 +461,7 @@ def test_an_edited_fleet_file_names_the_classes_that_it_displaces_and_its_own_le
         visitor.add(WORD)
         visitor.sees("#outcome", "are back")
         visitor.boards_hold(1, 1, 1)
-        assert "lessons-2.toml" in str(visitor.tab.evaluate(_TOUR))
+        assert "words.toml --trace lessons-2" in str(visitor.tab.evaluate(_TOUR))
         visitor = visit_edited(query="?fleet=again")
         assert visitor.tab.locator("#classes .known").last.inner_text() == "lessons from the fleet file"
 
@@ -457,21 +483,19 @@ def test_a_second_tab_cannot_overwrite_the_first_and_takes_over_from_it(visit: V
 
 def test_names_stay_text_and_lessons_return_with_their_name(visit: Visit, lesson: Record) -> None:
     visitor = visit(lesson)
-    name = visitor.tab.locator("#classes .name").last
-    name.fill(MARKUP)
-    name.press("Enter")
-    visitor.sees("#outcome", "set aside")
-    visitor.boards_hold(0, 0, 0)
+    rename(visitor, -1, MARKUP)
+    visitor.boards_hold(1, 1, 1)
     visitor.add(MARKUP)
     visitor.sees("#outcome", f"already a class “{MARKUP}”")
     visitor.press(f"Teach {MARKUP}")
     visitor.sees("#prompt", MARKUP)
+    visitor.boards_hold(2, 2, 2)
     visitor.boards_show("answer", [MARKUP] * 3)
     assert visitor.tab.locator("main img, aside img").count() == 0 and visitor.tab.evaluate("violations") == []
     visitor.press(f"Remove {MARKUP}")
     visitor.boards_hold(0, 0, 0)
-    visitor.add(WORD)
-    visitor.boards_hold(1, 1, 1)
+    visitor.add(MARKUP)
+    visitor.boards_hold(2, 2, 2)
 
 
 def test_a_fleet_that_cannot_start_is_explained(profile: Any, tmp_path: Path) -> None:

@@ -11,7 +11,8 @@ from typing import Any, Final
 from gossamer._typed import TextEncoder, advice
 from gossamer._typed.commands import WORDINGS_MAX
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet, FleetLoader, as_toml, can_be_typed, dump, text_encoder
+from gossamer.experiment import Fleet, can_be_typed, text_encoder
+from gossamer.fleet._browser.fleet_text import text_around_classes
 from gossamer.fleet.image import scaling_of
 from gossamer.spec.constants import (
     CONFIG_WORDS,
@@ -34,7 +35,6 @@ _CLASSES_MAX: Final = 12  # A fleet file may have more, but the page adds none b
 _FLASH_BYTES: Final = 0x40000  # The size of a board's partition `samples`.
 _TICK_MS: Final = 10
 _INSTEAD: Final = "leave out --live, and try it with traces"
-_CHANGED_IN_PAGE: Final = ("classes", "typed", "say", "pronounce", "lessons", "actions")
 
 
 def check_runnable(fleet: Fleet) -> None:
@@ -152,18 +152,18 @@ def _layout(fleet: Fleet, image: bytes) -> dict[str, Any]:
 
 
 def _download(fleet: Fleet) -> dict[str, Any]:
-    """Return the fleet file up to the options that the page appends, and a name for new lessons that is still free."""
-    tables = FleetLoader(fleet.path).written(fleet.overrides)
-    name = tables.pop("name")
-    last = {key: value for key, value in tables.pop("fleet").items() if key not in _CHANGED_IN_PAGE}
+    """Return the fleet file around the options that the page writes, and a name for new lessons that is still free."""
+    head, tail = text_around_classes(fleet)
     home = fleet.path.parent
     folder = "lessons"
     number = 1
-    while (home / folder).exists() or (home / f"{folder}.toml").exists():
+    while (home / folder).exists():
         number += 1
         folder = f"lessons-{number}"
     return {
         "folder": folder,
         "earlierFolders": fleet.own.lessons,
-        "fileHead": f"name = {as_toml(name)}\n\n{dump({**tables, 'fleet': last})}",
+        "file": fleet.path.name,
+        "fileHead": head,
+        "fileTail": tail,
     }

@@ -102,11 +102,11 @@ export class ClassList {
   }
 
   async #rename(oldName, name) {
-    const renamed = ({ say }) => ({ name, say: say.map((wording) => (wording === oldName ? name : wording)) });
-    const note = this.#setAsideNote(oldName);
-    const isDone = await this.#change((classes) => classes.map((entry) => (entry.name === oldName ? renamed(entry) : entry)));
-    if (isDone) report(note);
-    return isDone;
+    if (!(await this.#enqueue(() => this.#fleet.rename(oldName, name)))) return false;
+    const notes = [`${quoted(name)} keeps the lessons and actions of ${quoted(oldName)}.`];
+    if (this.#fleet.givenClasses.has(name)) notes.push("Before you flash, also rename its labels in the project's folders of lessons.");
+    report(notes.join(" "));
+    return true;
   }
 
   async #remove(name) {
@@ -125,12 +125,17 @@ export class ClassList {
     return parts.length ? `The ${parts.join(" and the ")} for ${quoted(name)} are set aside. They return with that name.` : "";
   }
 
-  /** Apply `edit` to the classes once earlier changes are done, and tell whether the boards accepted the result. */
   #change(edit, options) {
+    const classes = () => this.#fleet.classes.map(({ name, say }) => ({ name, say }));
+    return this.#enqueue(() => this.#fleet.setClasses(edit(classes()), options));
+  }
+
+  /** Make a change once the earlier ones are done, and tell whether the boards accepted it. */
+  #enqueue(change) {
     this.#changes = this.#changes.then(async () => {
       try {
         this.#fleet.cancelLesson();
-        await this.#fleet.setClasses(edit(this.#fleet.classes.map(({ name, say }) => ({ name, say }))), options);
+        await change();
         return true;
       } catch (error) {
         report(error.message);

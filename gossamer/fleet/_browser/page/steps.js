@@ -8,7 +8,7 @@ const SHOWN = 3;
 /** Return the steps as [key, title, detail]. A detail in a list is a command line. */
 export function tour(fleet) {
   const isSound = fleet.input === "sound";
-  const folder = fleet.downloadFolder;
+  const { downloadFile: file, downloadFolder: folder } = fleet;
   const typed = fleet.classes.find(({ say }) => say.length);
   const unknown = fleet.classes.find((_, label) => !isKnown(fleet, label));
   const steps = [["start", isSound ? "Start listening" : "Start the camera", "Allow it when the browser asks."]];
@@ -27,9 +27,9 @@ export function tour(fleet) {
   steps.push(
     ["miss", "Switch a radio off, and teach", "That board misses the lesson."],
     ["catch up", "Switch the radio on again", "The board catches up by itself."],
-    ["download", "Save your recordings", "You get a fleet file with your lessons."],
-    ["try", "Play them on your PC", [`gossamer fleet try ${folder}.toml --trace ${folder}`]],
-    ["flash", "Flash real boards", [`gossamer fleet flash ${folder}.toml`]],
+    ["download", "Save your recordings", "Unpack them into your project."],
+    ["try", "Play them on your PC", [`gossamer fleet try ${file} --trace ${folder}`]],
+    ["flash", "Flash real boards", [`gossamer fleet flash ${file}`]],
   );
   return steps;
 }
@@ -49,6 +49,8 @@ export class Steps {
 
   constructor(fleet, teaching) {
     this.#fleet = fleet;
+    for (const name of document.querySelectorAll("#onward .file")) name.textContent = fleet.downloadFile;
+    byId("starter").textContent = fleet.input === "sound" ? "words" : "camera";
     fleet.on("event", ({ board, label }) => {
       this.#done.add("recognize");
       const isByRadio = board !== teaching.teacher && fleet.boards[board].samples[label] > 0;

@@ -24,7 +24,7 @@ function describe(fleet, { board, label, outcome, other }) {
     case "close":
       return `Board ${board} stored the lesson, but it is much like ${quoted(fleet.classes[other]?.name)}. Undo it if that was a mistake.`;
     case "unlike":
-      return `Board ${board} stored the lesson. It sounds nothing like the typed text, so now only the lessons count.`;
+      return `Board ${board} stored the lesson, but it sounds nothing like the typed text. Teach it again to add that wording, or undo it.`;
     case "silent":
       return `Board ${board} heard nothing, so it stored no lesson. Press Teach again, and speak at once.`;
     case "dark":

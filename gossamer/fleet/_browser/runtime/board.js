@@ -3,7 +3,8 @@ import { bytesOf } from "./bytes.js";
 import { FleetError } from "./errors.js";
 
 export const UNKNOWN = 255;
-const SIGNALS = ["none", "cue", "stored", "refused", "neighbour", "class", "alarm"]; // These are gossamer_signal_t.
+// These are gossamer_signal_t.
+const SIGNALS = ["none", "cue", "stored", "refused", "neighbour", "class", "alarm", "notice", "again"];
 
 export class Board {
   #calls;

@@ -1,12 +1,13 @@
-// Pack the recordings of lessons as a trace folder (docs/fleets/traces.md), with a fleet file whose boards start with them.
+// Pack the recordings of lessons as a trace folder (docs/fleets/traces.md), with a new version of the fleet file that names it.
 //
 // As in the page, every board senses all recordings, and is told the class of those that were taught on it. They are then
 // played once more without labels, because `gossamer fleet try` scores the second half of the time.
 import { actionsFor } from "./actions.js";
 import { concat, utf8 } from "./bytes.js";
 import { FleetError } from "./errors.js";
-import { png, wav, zip } from "./formats.js";
+import { png, unzip, wav, zip } from "./formats.js";
 
+const SAVED_ENDING = ".page";
 const MARGIN_MS = 0.5; // A label's span is this much shorter at each end, so that rounding cannot move it by a row.
 
 /** Write a string as TOML and the label tracks read it. */
@@ -96,22 +97,22 @@ function typingLines({ classes, pronounce }) {
 
 function fleetFile(description, edition, hasRecordings) {
   const { classes } = edition;
-  const { fileHead, folder, earlierFolders } = description.download;
+  const { fileHead, fileTail, folder, earlierFolders } = description.download;
   const lines = [
     `classes = ${list(classes.map(({ name }) => name))}`,
     ...(description.typing ? typingLines(edition) : []),
     `lessons = ${list(hasRecordings ? [...earlierFolders, folder] : earlierFolders)}`,
-    ...actionsFor(description, classes).flatMap(actionLines),
   ];
-  return `${fileHead}${lines.join("\n")}\n`;
+  const actions = actionsFor(description, classes).flatMap(actionLines);
+  return [`${fileHead}${lines.join("\n")}\n${fileTail}`.trimEnd(), ...actions, ""].join("\n");
 }
 
-function readme({ input, download: { folder } }, hasRecordings) {
+function readme({ input, download: { file, folder } }, hasRecordings) {
   const starter = input === "sound" ? "words" : "camera";
   const aboutRecordings = `
 To play the recordings to boards on this PC:
 
-    gossamer fleet try my-fleet/${folder}.toml --trace my-fleet/${folder}
+    gossamer fleet try my-fleet/${file} --trace my-fleet/${folder}
 
 The boards are then tested on the recordings that they were taught with, so the score says nothing about new ones.
 `;
@@ -119,27 +120,38 @@ The boards are then tested on the recordings that they were taught with, so the 
 
     gossamer new my-fleet --from ${starter}
 
-${folder}.toml is that fleet file with the classes and lessons from the browser. To put them on a board:
+Let it replace ${file}, which then has the classes and lessons from the browser. If the page was not started from
+your own ${file}, copy your settings into the new one, above all the line "board = ...". To flash a board:
 
-    gossamer fleet flash my-fleet/${folder}.toml
+    gossamer fleet flash my-fleet/${file}
 ${hasRecordings ? aboutRecordings : ""}`;
 }
 
-/** Return `{name, bytes}` of the ZIP file. `edition` has `classes` and `pronounce`. Throws FleetError. */
-export async function packDownload(description, edition, recordings, boardCount) {
+/** Return `{name, bytes}` of the ZIP file. `edition` has `classes` and `pronounce`, and `saved` is the state that
+ *  the page can load again. Throws FleetError. */
+export async function packDownload(description, edition, recordings, boardCount, saved) {
   const hasRecordings = recordings.length > 0;
   if (!hasRecordings && !edition.classes.some(({ say }) => say.length > 0)) {
     throw new FleetError("empty", "There is nothing to download yet. Teach a board first.");
   }
-  const { folder } = description.download;
+  const { file, folder } = description.download;
   const boards = Array.from({ length: boardCount }, (_, board) => board);
   const traceFiles = description.input === "sound" ? soundFiles : pictureFiles;
   const fleetText = fleetFile(description, edition, hasRecordings);
   const traces = hasRecordings ? await traceFiles(description, recordings, boards) : [];
   const files = [
-    [`${folder}.toml`, utf8(fleetText)],
+    [file, utf8(fleetText)],
+    [`${folder}${SAVED_ENDING}`, saved],
     [`${folder}.txt`, utf8(readme(description, hasRecordings))],
     ...traces.map(([path, bytes]) => [`${folder}/${path}`, bytes]),
   ];
   return { name: `${description.name}-lessons.zip`, bytes: zip(files) };
+}
+
+/** Return the saved state in a download, or in the file of it that holds that state. Throws FleetError. */
+export function savedIn(name, bytes) {
+  const found = [[name, bytes], ...unzip(bytes)].find(([path]) => path.endsWith(SAVED_ENDING));
+  if (found) return found[1];
+  const older = "If it is from Gossamer 0.8 or earlier, unpack it, and run its fleet file with gossamer fleet try --live.";
+  throw new FleetError("damaged", `${name} has no recordings that this page can load. ${older}`);
 }

@@ -7,14 +7,14 @@
 //   event      {label}                                    A word was recognized, or a class has appeared.
 //   listening  {label, active}                            The time to speak or to show begins or ends.
 //   lesson     {label, outcome, other, stored}            "taught" and "clipped" are stored. "close" may follow them, with
-//                                                         the similar class in `other`, or "unlike" if the lessons now
-//                                                         overrule the typed text. The other outcomes are "silent", "dark",
+//                                                         the similar class in `other`, or "unlike" if it fits no wording
+//                                                         of a typed command yet. The other outcomes are "silent", "dark",
 //                                                         "rate", "no-sample", "cancelled", "undone" and "no-undo".
 //   send       {to, bytes, kind, lost}                    A frame has left; `to` is null if it is for all boards.
 //   receive    {from, bytes, kind}                        `kind` is "lesson" if the frame carries a sample, or else "other".
 //   samples    {counts}                                   The board's samples per class have changed.
 //   light      {signal, red, green, blue}                 The LED has changed; colours are from 0 to 255. The signal is
-//                                                         "none", "cue", "stored", "refused", "neighbour" or "class".
+//                                                         "none", "cue", "stored", "again", "refused", "neighbour" or "class".
 //   pin        {pin, level}                               An output was switched. `level` is true for on, even if it is
 //                                                         active low. A restart puts all outputs into their safe states.
 //   status     {troubles}                                 The names of the board's troubles, such as "clipped".
@@ -28,6 +28,7 @@ import { checkedClasses } from "./classes.js";
 import { Commands } from "./commands.js";
 import { FleetError } from "./errors.js";
 import { checkImage, givenClasses, withClasses } from "./image.js";
+import { renamedFileNames, renamedFlash, withFileNames } from "./renaming.js";
 import { erasedFlash, packSaved, unpackSaved } from "./saved.js";
 import { Hearing, Sight } from "./senses.js";
 
@@ -74,6 +75,7 @@ class Fleet {
   #description;
   #module;
   #fileImage;
+  #fileNames; // The present name of each class of the fleet file.
   #readFile;
   #commands = null;
   #key;
@@ -93,6 +95,7 @@ class Fleet {
     this.#description = description;
     this.#module = module;
     this.#fileImage = image;
+    this.#fileNames = description.classes.map(({ name }) => name);
     this.#readFile = readFile;
     this.#key = crypto.getRandomValues(new Uint8Array(description.keyBytes));
     this.#sense = description.input === "sound" ? new Hearing(description) : new Sight(description);
@@ -103,8 +106,9 @@ class Fleet {
     // Each class has `name`, its wordings in `say`, `warnings` about them, and their words in `pronounced`.
     this.classes = description.classes;
     this.pronounce = description.pronounce;
-    this.givenClasses = givenClasses(image, description); // A Set of the names that `fleet.lessons` has lessons for.
-    this.downloadFolder = description.download.folder; // The download's fleet file has this name too.
+    this.givenClasses = new Set(); // The names that `fleet.lessons` has lessons for.
+    this.downloadFolder = description.download.folder;
+    this.downloadFile = description.download.file;
     this.actions = []; // Each is {name, verb, pin}.
     this.image = image; // This is experiment.bin as the boards have it now.
     this.nowMs = 0;
@@ -234,7 +238,7 @@ class Fleet {
     this.#flush();
   }
 
-  /** Remove a board's last lesson from all boards. A "lesson" event follows. */
+  /** Remove a board's last lesson from all boards, which can be repeated. A "lesson" event follows. */
   undo(board) {
     this.#needNoLesson();
     this.#running[board].undo();
@@ -277,8 +281,7 @@ class Fleet {
     this.#stopListening();
     this.#lesson = null;
     if (stored) {
-      for (const earlier of this.#recordings) earlier.canUndo &&= earlier.board !== board;
-      this.#recordings.push({ board, name: this.classes[label].name, canUndo: true, ...this.#sense.recording() });
+      this.#recordings.push({ board, name: this.classes[label].name, ...this.#sense.recording() });
     }
     this.#emit("lesson", { board, label, outcome, other: null, stored });
   }
@@ -288,7 +291,10 @@ class Fleet {
       this.#endLesson(outcome);
       return;
     }
-    if (outcome === "undone") this.#recordings = this.#recordings.filter((one) => one.board !== board || !one.canUndo);
+    if (outcome === "undone") {
+      const last = this.#recordings.findLast((one) => one.board === board && one.name === this.classes[label].name);
+      this.#recordings = this.#recordings.filter((one) => one !== last);
+    }
     this.#emit("lesson", { board, label, outcome, other: outcome === "close" ? other : null, stored: false });
   }
 
@@ -304,6 +310,20 @@ class Fleet {
   setClasses(classes, { pronounce = {} } = {}) {
     const merged = () => Object.entries({ ...this.pronounce, ...pronounce }).filter(([, sounds]) => sounds !== "");
     return this.#restart(() => ({ classes, pronounce: Object.fromEntries(merged()) }), () => this.#state());
+  }
+
+  /** Give a class another name. It keeps its lessons and actions, and a wording that was its name follows. */
+  rename(oldName, name) {
+    const renamed = (text) => (text === oldName ? name : text);
+    const getWanted = () => ({
+      classes: this.classes.map((one) => (one.name === oldName ? { name, say: one.say.map(renamed) } : one)),
+      pronounce: this.pronounce,
+      fileNames: renamedFileNames(this.#fileNames, oldName, name),
+    });
+    return this.#restart(getWanted, () => ({
+      flashes: this.#running.map((board) => renamedFlash(board.flash, oldName, name)),
+      recordings: this.#recordings.map((recording) => ({ ...recording, name: renamed(recording.name) })),
+    }));
   }
 
   /** Delete all lessons and recordings. */
@@ -327,12 +347,21 @@ class Fleet {
   /** Return `{name, bytes}` of a ZIP file with the recordings as a trace folder, and a fleet file that starts with them. */
   async download() {
     const { packDownload } = await import("./download.js");
-    return packDownload(this.#description, this, this.#currentRecordings(), BOARDS);
+    const recordings = this.#currentRecordings();
+    const saved = packSaved(this.#description, { ...this.#state(), recordings });
+    return packDownload(withFileNames(this.#description, this.#fileNames), this, recordings, BOARDS, saved);
+  }
+
+  /** Like `restore`, but from what `download` returned. */
+  async upload({ name, bytes }) {
+    const { savedIn } = await import("./download.js");
+    return this.restore(savedIn(name, bytes));
   }
 
   #state() {
     const flashes = this.#running.map((board) => board.flash);
-    return { classes: this.classes, pronounce: this.pronounce, flashes, recordings: this.#recordings };
+    const { classes, pronounce } = this;
+    return { classes, pronounce, fileNames: this.#fileNames, flashes, recordings: this.#recordings };
   }
 
   /** Replace the boards, one restart after the other. The old ones run on while the new ones are being prepared, so the
@@ -350,6 +379,7 @@ class Fleet {
   /** Check the wanted `classes` and `pronounce`, and return them together with their image. */
   async #prepare(wanted) {
     const classes = checkedClasses(this.#description, wanted.classes);
+    const fileNames = wanted.fileNames ?? this.#fileNames;
     let typed = { rows: [], notes: [], corrections: {} };
     if (classes.some(({ say }) => say.length > 0)) {
       this.#commands ??= await Commands.load(this.#description.typing, this.#readFile);
@@ -358,11 +388,12 @@ class Fleet {
     return {
       classes: classes.map((one, label) => ({ ...one, pronounced: [], warnings: [], ...typed.notes[label] })),
       pronounce: typed.corrections,
-      image: withClasses(this.#fileImage, this.#description, classes, typed.rows),
+      fileNames,
+      image: withClasses(this.#fileImage, withFileNames(this.#description, fileNames), classes, typed.rows),
     };
   }
 
-  #switchOver(running, { classes, pronounce, image }, { flashes, recordings }) {
+  #switchOver(running, { classes, pronounce, fileNames, image }, { flashes, recordings }) {
     const stores = running.map(() => new Map());
     const pins = running.map(() => []);
     running.forEach((board, id) => {
@@ -379,7 +410,10 @@ class Fleet {
     this.classes = classes;
     this.pronounce = pronounce;
     this.image = image;
-    this.actions = actionsFor(this.#description, classes).flatMap(({ pin, effects }) =>
+    this.#fileNames = fileNames;
+    const description = withFileNames(this.#description, fileNames);
+    this.givenClasses = givenClasses(this.#fileImage, description);
+    this.actions = actionsFor(description, classes).flatMap(({ pin, effects }) =>
       effects.map((effect) => ({ ...effect, pin })),
     );
     for (const board of this.boards) {
@@ -433,7 +467,7 @@ class Fleet {
   #countSamples(board) {
     const counts = this.classes.map(() => 0);
     for (const label of this.#stores[board.id].values()) if (label !== UNKNOWN) ++counts[label];
-    board.canUndo = this.#currentRecordings().some((recording) => recording.board === board.id && recording.canUndo);
+    board.canUndo = this.#currentRecordings().some((recording) => recording.board === board.id);
     if (String(counts) === String(board.samples)) return;
     board.samples = counts;
     this.#emit("samples", { board: board.id, counts });

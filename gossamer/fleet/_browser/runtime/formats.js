@@ -1,5 +1,5 @@
-// Write the few file formats of a download: WAV, PNG, and ZIP without compression.
-import { concat, crc32, u16, u32, utf8 } from "./bytes.js";
+// The few file formats of a download: WAV, PNG, and ZIP without compression.
+import { concat, crc32, u16, u32, utf8, viewOf } from "./bytes.js";
 
 /** Return a WAV file of the bytes of 16-bit mono samples. */
 export function wav(samples, rateHz) {
@@ -53,4 +53,19 @@ export function zip(files, date = new Date()) {
   const listing = concat(directory);
   const end = concat([utf8("PK\x05\x06"), u16(0, 0, files.length, files.length), u32(listing.length, at), u16(0)]);
   return concat([...entries, listing, end]);
+}
+
+/** Return the `[path, bytes]` pairs of a file that `zip` has written; none if it is no ZIP file. */
+export function unzip(bytes) {
+  const headBytes = 30;
+  const view = viewOf(bytes);
+  const text = (from, to) => new TextDecoder().decode(bytes.subarray(from, to));
+  const files = [];
+  for (let at = 0; at + headBytes <= bytes.length && text(at, at + 4) === "PK\x03\x04"; ) {
+    const nameEnd = at + headBytes + view.getUint16(at + 26, true);
+    const end = nameEnd + view.getUint32(at + 18, true);
+    files.push([text(at + headBytes, nameEnd), bytes.subarray(nameEnd, end)]);
+    at = end;
+  }
+  return files;
 }

@@ -22,7 +22,7 @@ function fileEdition({ classes, pronounce }) {
   return { classes, pronounce };
 }
 
-export function packSaved(description, { classes, pronounce, flashes, recordings }) {
+export function packSaved(description, { classes, pronounce, fileNames, flashes, recordings }) {
   const used = flashes.map(withoutErasedEnd);
   const text = utf8(
     JSON.stringify({
@@ -30,6 +30,7 @@ export function packSaved(description, { classes, pronounce, flashes, recordings
       file: fileEdition(description),
       classes: classes.map(({ name, say }) => ({ name, say })),
       pronounce,
+      fileNames,
       flashBytes: used.map((flash) => flash.length),
       recordings: recordings.map(({ data, ...about }) => ({ ...about, bytes: data.length })),
     }),
@@ -67,8 +68,9 @@ export function unpackSaved(description, saved) {
     return flash;
   });
   const recordings = about.recordings.map(({ bytes, ...recording }) => ({ ...recording, data: take(bytes) }));
-  const { classes, pronounce } = JSON.stringify(about.file) === JSON.stringify(fileEdition(description)) ? about : description;
   const namesOf = (list) => list.map(({ name }) => name);
+  const isSameFile = JSON.stringify(about.file) === JSON.stringify(fileEdition(description));
+  const { classes, pronounce, fileNames = namesOf(description.classes) } = isSameFile ? about : description;
   const displaced = namesOf(about.classes).filter((name) => !namesOf(classes).includes(name));
-  return { classes, pronounce, flashes, recordings, displaced };
+  return { classes, pronounce, fileNames, flashes, recordings, displaced };
 }

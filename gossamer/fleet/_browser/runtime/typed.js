@@ -3,9 +3,11 @@
 // This is a port of gossamer/_typed, whose modules describe the methods and the files. Both give the same words,
 // messages and numbers (tests/typed/test_javascript.py). All arithmetic is in integers that a double holds exactly.
 //
-//   const { letters, encoder } = await loadTyped("english.letters", "english_2.text");
+//   const letters = new Letters(lettersBytes); // of english.letters
+//   const encoder = new CommandEncoder(encoderBytes); // of english_2.text
 //   const words = pronounce("lamp 2 on", {}, letters); // [{ text, phonemes, isGuessed }, ...]
 //   const prototype = encoder.prototype(words.flatMap((word) => word.phonemes)); // an Int8Array
+import { crc32 } from "./bytes.js";
 
 /** A reason why a command cannot be typed: `what` is wrong, and `fix` says what to do. */
 export class TypedError extends Error {
@@ -25,20 +27,6 @@ export class EncoderError extends TypedError {}
 export const PHONEMES = Object.freeze(
   "AA AE AH AO AW AY B CH D DH EH ER EY F G HH IH IY JH K L M N NG OW OY P R S SH T TH UH UW V W Y Z ZH".split(" "),
 );
-
-/** Fetch gossamer/_typed/english.letters and a speech model's .text file. */
-export async function loadTyped(lettersUrl, encoderUrl) {
-  const [letters, encoder] = await Promise.all([fetchBytes(lettersUrl), fetchBytes(encoderUrl)]);
-  return { letters: new Letters(letters), encoder: new CommandEncoder(encoder) };
-}
-
-async function fetchBytes(url) {
-  const response = await fetch(url);
-  if (!response.ok) {
-    throw new TypedError(`${url} cannot be loaded (status ${response.status})`, "reload the page");
-  }
-  return new Uint8Array(await response.arrayBuffer());
-}
 
 // Reading aloud (reading.py)
 
@@ -335,15 +323,6 @@ const WINDOW_MS = 900;
 const RETRAIN = "copy the file that `gossamer models speech` wrote together with the model";
 
 const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
-
-function crc32(bytes) {
-  let crc = ~0;
-  for (const byte of bytes) {
-    crc ^= byte;
-    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0xedb88320 : 0);
-  }
-  return ~crc >>> 0;
-}
 
 function positions(durationsMs) {
   const totalMs = sum(durationsMs);
