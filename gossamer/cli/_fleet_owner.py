@@ -30,6 +30,7 @@ from gossamer.fleet import (
     Sense,
     Store,
     check_build_folder,
+    doubt_about_key,
     flashed_name,
     history,
     import_recordings,
@@ -52,6 +53,13 @@ _FOR_CABLE = "release.bin"
 _GATHER_S: Final = 1.0  # for the broker to deliver every board's last HERE
 
 
+def _checked_key(built: FleetFolder) -> bytes:
+    """Return the key of the boards' frames. Warn if it looks wrong, because all boards would then seem offline."""
+    if doubt := doubt_about_key(built.path):
+        note(f"warning: {doubt}")
+    return built.key()
+
+
 def watch_boards(
     folder: Path, broker: str, name: str | None, out: Path | None, records: bool, seconds: int | None
 ) -> None:
@@ -59,7 +67,7 @@ def watch_boards(
     from gossamer.cli._emu import ending_on_signals
 
     built = FleetFolder.read(folder)
-    key, out = built.key(), out or Path("runs") / f"{built.fleet.name}-watch"
+    key, out = _checked_key(built), out or Path("runs") / f"{built.fleet.name}-watch"
     if records and built.fleet.own.journal != "broker":
         what = "these boards do not publish their journals, which contain their samples"
         raise RunError(what, "--record", f'write journal = "broker" {_REBUILD}')
@@ -108,7 +116,7 @@ def fetch_boards(
     check_free(out)
     wanted = set(nodes or range(built.boards))
     if broker is not None:
-        key = built.key()
+        key = _checked_key(built)
         with closing(FleetBroker(broker, _name(built, name))) as met:
             answers = met.fetch(key, wanted, timeout_s, None if nodes else _leave_out)
     elif built.has_journals:
@@ -263,7 +271,7 @@ def answer_boards(
     from gossamer.runs import ModelTeacher, require_asking  # loads the compiler
 
     built = FleetFolder.read(folder)
-    own, key, asked = built.fleet.own, built.key(), 0
+    own, key, asked = built.fleet.own, _checked_key(built), 0
     require_asking(built.fleet, str(folder))
     if person and own.ask is not None and not own.ask.learn:
         print("warning: with fleet.ask.learn = false, boards learn nothing from a person's answers; set it to true")
@@ -303,7 +311,7 @@ def forget_board(folder: Path, board: int, broker: str, name: str | None, timeou
         raise RunError(what, str(folder), 'only a fleet with kind = "examples" under [model] can')
     if board >= built.boards:
         raise RunError(f"there is no board {board}", str(folder), f"choose one of 0 to {built.boards - 1}")
-    asker, begun_s = Forgetter(built.key(), board), time.monotonic()
+    asker, begun_s = Forgetter(_checked_key(built), board), time.monotonic()
 
     def is_done() -> bool:
         waited_s = time.monotonic() - begun_s
@@ -312,6 +320,8 @@ def forget_board(folder: Path, board: int, broker: str, name: str | None, timeou
 
     with closing(FleetBroker(broker, _name(built, name))) as met:
         met.converse(asker, is_done)
+    if not asker.there and doubt_about_key(folder):
+        raise RunError("no board answers to this folder's fleet.key", str(folder), "see the warning above")
     if not asker.there:
         fix = "switch one on, or give its name at the broker as --name"
         raise RunError("no board of this fleet is online", broker, fix)

@@ -178,6 +178,12 @@ def test_a_catch_up_is_one_signal(tmp_path: Path) -> None:
     assert signals(events, 1) == [NEIGHBOUR] and flashes(events, 1, NEIGHBOUR) == [(120, "0000ff"), (600, "0000ff")]
 
 
+def test_switching_on_ends_a_pulse_so_that_the_output_stays_on(tmp_path: Path) -> None:
+    lamp = action(4, 'pulse = "shaken"', 'on = "quiet"', "pulse_s = 8")
+    events = live(tmp_path, STATES + lamp, 34, Life([(4, 12), (18, 21)], {2: TEACH_QUIET, 6: TEACH_SHAKEN}))
+    assert [is_high for at_s, is_high in switches(events, 0, 4) if at_s > 18] == [True, True]
+
+
 FOLLOWING = (
     action(4, 'during = "shaken"')
     + action(5, 'on = "quiet"', 'off = "shaken"')

@@ -292,7 +292,6 @@ def test_a_phone_shows_the_boards_while_one_teaches_and_the_way_to_real_ones(vis
     visitor.add(WORD)
     visitor.teach(WORD)
     tab.evaluate("scrollTo(0, document.body.scrollHeight)")
-    tab.screenshot(path="/tmp/le/phone.png")
     stage = tab.locator(".stage").bounding_box()
     assert stage["y"] >= 0 and stage["height"] < 667 / 2
     tab.get_by_role("link", name="real boards").click()

@@ -1,4 +1,7 @@
-/* Learns what a knock at the door is. The button, short: "that was a knock"; long: "that was nothing". */
+/* Learns what a knock at the door is. The button, short: "that was a knock"; for a second: "that was nothing";
+   for four seconds: undo the last lesson. */
+#include <string.h>
+
 #include "driver/i2c_master.h"
 #include "driver/usb_serial_jtag.h"
 #include "esp_log.h"
@@ -8,6 +11,7 @@
 #include "gossamer_board.h"
 
 #define LONG_MS 800
+#define UNDO_MS 4000
 
 enum { NOTHING, KNOCK }; /* `classes` of door.toml */
 
@@ -48,7 +52,7 @@ static void on_window(void *ctx, const gossamer_guess_t *guess)
     }
 }
 
-/* The name of a class, typed into `gossamer board monitor`, labels the last five seconds. */
+/* The name of a class, typed into `gossamer board monitor`, labels the last five seconds; "undo" takes that back. */
 static void read_keyboard(void)
 {
     static char line[128];
@@ -59,7 +63,11 @@ static void read_keyboard(void)
         } else if (len > 0) {
             line[len] = '\0';
             len = 0;
-            gossamer_label(gossamer_class(line), 5000);
+            if (strcmp(line, "undo") == 0) {
+                gossamer_undo();
+            } else {
+                gossamer_label(gossamer_class(line), 5000);
+            }
         }
     }
 }
@@ -82,15 +90,21 @@ void app_main(void)
     const bool has_keyboard = usb_serial_jtag_driver_install(&console) == ESP_OK;
     board_open();
     gossamer_start(&app);
-    for (uint32_t held_ms = 0;; vTaskDelay(pdMS_TO_TICKS(20))) {
+    uint32_t held_ms = UNDO_MS; /* A button that is held since the start does nothing. */
+    for (;; vTaskDelay(pdMS_TO_TICKS(20))) {
         show_light();
         if (has_keyboard) {
             read_keyboard();
         }
         if (board_is_pressed()) {
             held_ms += 20;
-        } else if (held_ms > 0) {
-            gossamer_label(held_ms < LONG_MS ? KNOCK : NOTHING, 3000 + held_ms);
+            if (held_ms == UNDO_MS) {
+                gossamer_undo();
+            }
+        } else {
+            if (held_ms > 0 && held_ms < UNDO_MS) {
+                gossamer_label(held_ms < LONG_MS ? KNOCK : NOTHING, 3000 + held_ms);
+            }
             held_ms = 0;
         }
     }

@@ -12,7 +12,7 @@ _CHANGED_IN_PAGE: Final = frozenset({"classes", "typed", "say", "pronounce", "le
 
 
 def text_around_classes(fleet: Fleet) -> tuple[str, str]:
-    """Return the text before and after the page's options. It keeps its comments unless other options are overridden."""
+    """Return the text before and after the page's options. Comments stay unless other options are overridden."""
     loader = FleetLoader(fleet.path)
     tables = _without_changed(loader.written(fleet.overrides))
     if tables == _without_changed(loader.written(())) and (parts := _cut(fleet.path.read_text("utf-8-sig"))):

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from gossamer.errors import RunError
+from gossamer.fleet._building.fingerprints import doubt_about_key
 from gossamer.fleet._releases.courier import Courier, Status
 from gossamer.fleet._releases.review import Review, loses, review
 from gossamer.fleet._releases.signing import HEAD_BYTES, OWNER_KEY, OwnerKey, Parcel
@@ -70,6 +71,8 @@ class Rollout:
             with self._store.checked_out(planned) as stored:
                 fleet = stored.fleet
         self.warnings = list(check_wiring(fleet, built.path, f"release {newest.number}"))
+        if doubt := doubt_about_key(built.path):
+            self.warnings.append(f"warning: {doubt}")
         self._key = OwnerKey.read(built.path / OWNER_KEY)
         self.courier = Courier(read_fleet_key(built.path), self._parcel)
         self._reviews: dict[int, Review] = {}  # by the CRC of the image that a board runs
