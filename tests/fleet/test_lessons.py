@@ -241,8 +241,8 @@ def test_a_power_cut_leaves_all_of_an_undone_lesson_or_nothing(house: House, wri
 
 
 @pytest.mark.long
-def test_a_network_cannot_undo(tmp_path: Path) -> None:
-    house = House(tmp_path, "network")
+def test_an_anomaly_detector_cannot_undo(tmp_path: Path) -> None:
+    house = House(tmp_path, "anomaly")
     house.on(0)
     assert house.say("undo", 0) == [str(NO_USE)]
     house.close()
