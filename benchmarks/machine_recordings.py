@@ -29,6 +29,8 @@ BEFORE_FAULT_S = 60
 FAULT_S = 90
 SNAPSHOT_S = 10  # The time from one snapshot of a bearing to the next.
 SMOOTHED = 6  # So many snapshots are averaged, because the spectrum of a single one is mostly chance.
+COLD_RUNS = ("1-vd1", "1-vd3", "2-vd", "3-vd1", "3-vd3")  # The small fan's tone moves by 6 to 28 Hz in these.
+WARM_RUNS = ("1-vd2", "3-vd2")
 HZ = np.arange(0, RATE_HZ // 2 + 1, dtype=np.float64)
 
 
@@ -120,6 +122,35 @@ def conditioner(clone: Path) -> Iterator[Life]:
     faulty = {speed: read_seconds(folder / f"{speed}_1", STANDARD_GRAVITY) for speed in names}
     for first_s in (0, 120):
         yield switched_life(f"from {first_s} s", healthy, faulty, first_s)
+
+
+def _small_fan(clone: Path, taught_runs: Sequence[str]) -> Iterator[Life]:
+    """Learn from one healthy recording, hear the other six, and end with clogging and with friction."""
+    folder = clone / "ml_state_monitor/ml_app/v1/in_sensor_data/validation"
+    draw = np.random.default_rng(0)
+
+    def read(run: str, state: str) -> Signal:
+        counts = np.loadtxt(folder / f"200Hz_5Vfan-{run}-{state}.csv", delimiter=",", skiprows=1, usecols=(2, 3, 4))
+        return _upsampled(counts[: len(counts) // 200 * 200] / 4096, 200, draw)  # One g is 4,096 counts.
+
+    healthy = {run: read(run, "on") for run in sorted(COLD_RUNS + WARM_RUNS)}
+    for taught in taught_runs:
+        parts = [(healthy[taught], "normal")]
+        parts += [(signal, "normal") for run, signal in healthy.items() if run != taught]
+        for fault in ("clog", "friction"):
+            parts.append((healthy[taught][-BEFORE_FAULT_S * RATE_HZ :], "normal"))
+            parts.append((read(taught, fault)[-FAULT_S * RATE_HZ :], "anomaly"))  # By then its start is over.
+        yield Life(f"taught by {taught}", parts)
+
+
+def cold_small_fan(clone: Path) -> Iterator[Life]:
+    """A small fan, taught by each recording that begins while its speed still changes."""
+    return _small_fan(clone, COLD_RUNS)
+
+
+def warm_small_fan(clone: Path) -> Iterator[Life]:
+    """The same fan, taught by each recording in which its speed has settled."""
+    return _small_fan(clone, WARM_RUNS)
 
 
 def bearing_life(folder: Path) -> Life:

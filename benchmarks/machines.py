@@ -1,12 +1,12 @@
 """Measure the false alarms of the starter `machine`, and the faults that it finds, on public recordings.
 
-Run: python benchmarks/machines.py DIR [NAME ...]
+Run: python benchmarks/machines.py DIR [NAME ...] [--set fleet.sensitivity=0.5]
 
 DIR holds clones of the repositories in SOURCES, each under its own name; missing ones are left out.
 docs/results/senses.md has the results. The firmware runs on this PC with the starter's fleet file, and is scored as by
 `gossamer fleet try`. machine_recordings.py says how each recording becomes the readings of the starter's sensor.
 
-The machines were divided before any was measured. Those that are not marked as unseen chose the settings.
+The detector was designed with these recordings at hand, so none of them is an independent test.
 """
 
 from __future__ import annotations
@@ -41,17 +41,23 @@ class Source:
 
     repository: str
     read: Callable[[Path], Iterator[Life]]
-    is_unseen: bool = False
+    is_synthesized: bool = False  # Only its spectra or levels were recorded.
 
 
 SOURCES = {
+    "small-fan-cold": Source("nxp-appcodehub/ap-ml-state-monitor", recordings.cold_small_fan),
+    "small-fan-warm": Source("nxp-appcodehub/ap-ml-state-monitor", recordings.warm_small_fan),
     "fan": Source("ShawnHymel/tinyml-example-anomaly-detection", recordings.fan),
     "conditioner": Source("LucasBelucci/Projeto-Sensor-Arduino", recordings.conditioner),
-    "seeded-bearings": Source("XiongMeijing/CWRU-1", recordings.seeded_bearings),
-    "learning-bearings": Source("wkzs111/phm-ieee-2012-data-challenge-dataset", recordings.learning_bearings),
-    "rig": Source("analogdevicesinc/CbM-Datasets", recordings.rig, is_unseen=True),
-    "pump": Source("waico/SKAB", recordings.pump, is_unseen=True),
-    "test-bearings": Source("wkzs111/phm-ieee-2012-data-challenge-dataset", recordings.test_bearings, is_unseen=True),
+    "seeded-bearings": Source("XiongMeijing/CWRU-1", recordings.seeded_bearings, is_synthesized=True),
+    "learning-bearings": Source(
+        "wkzs111/phm-ieee-2012-data-challenge-dataset", recordings.learning_bearings, is_synthesized=True
+    ),
+    "rig": Source("analogdevicesinc/CbM-Datasets", recordings.rig, is_synthesized=True),
+    "pump": Source("waico/SKAB", recordings.pump, is_synthesized=True),
+    "test-bearings": Source(
+        "wkzs111/phm-ieee-2012-data-challenge-dataset", recordings.test_bearings, is_synthesized=True
+    ),
 }
 
 
@@ -93,7 +99,7 @@ def describe(results: Sequence[Faults]) -> str:
     share = sum(faults.false_windows for faults in results) / sum(faults.normal_windows for faults in results)
     found = sum(faults.faults_found for faults in results)
     return (
-        f"{hours:5.2f} healthy hours, {notices} notices ({notices / hours:.2f} per hour), {louder} louder, "
+        f"{hours:5.2f} healthy hours, {notices} notices and {louder} louder ({(notices + louder) / hours:.2f}/h), "
         f"{share:.1%} of that time in either state; {found} of {sum(faults.faults for faults in results)} faults"
     )
 
@@ -103,8 +109,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("folder", type=Path, help="the folder with the clones")
     parser.add_argument("names", nargs="*", help=f"any of {', '.join(SOURCES)}; the default is all")
+    parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="change a fleet option")
     given = parser.parse_args()
-    fleet = load_fleet(STARTER)
+    fleet = load_fleet(STARTER, given.set)
     groups: dict[str, list[Faults]] = {}
     for name, source in SOURCES.items():
         clone = given.folder / Path(source.repository).name
@@ -120,7 +127,7 @@ def main() -> None:
         print(f"{name:30}{describe(results)}", flush=True)
         if reported:
             print(f"{'':30}{sum(reported)} of {len(reported)} were in either state while they were worn")
-        groups.setdefault("all unseen machines" if source.is_unseen else "all that chose settings", []).extend(results)
+        groups.setdefault("all synthesized" if source.is_synthesized else "all real", []).extend(results)
     if not groups:
         parser.error(f"{given.folder} has none of the clones")
     for name, results in groups.items():

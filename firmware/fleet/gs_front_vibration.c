@@ -5,13 +5,12 @@
 
 #ifdef GS_PARTS /* a part of gs_front.c */
 
-#define VIBRATION_BANDS_MAX 64u
 #define VIBRATION_BOOST 64.0f /* It keeps the noise of a coarse sensor well above the 1 that is added to each power. */
 
 static bool vibration_has_bands(const gs_fleet_config_t *fleet)
 {
     const uint64_t first = 2 * (uint64_t)fleet->window;
-    if (fleet->table_floats < first + GS_FRONT_BANDS || fleet->table_floats > first + VIBRATION_BANDS_MAX) {
+    if (fleet->table_floats < first + GS_FRONT_BANDS || fleet->table_floats > first + GS_VIBRATION_BANDS_MAX) {
         return false;
     }
     float below = 0.0f;

@@ -497,7 +497,7 @@ static size_t anomaly_bytes(const gs_config_t *config, const gs_learning_t *lear
     const bool fits = anomaly_places(config, anomaly_follows(config)) >= ANOMALY_LESSON &&
                       config->row_bytes <= ANOMALY_FEATURES_MAX &&
                       (config->model.classes == 2 || anomaly_follows(config)) && config->model.layers == 1 &&
-                      gs_model_is_perceptron(&config->model);
+                      gs_model_is_perceptron(&config->model) && gs_machine_sensitivity(config) > 0;
     return fits && learning->options_bytes >= 4 && gs_drift_read_bound(config, &bound) ? anomaly_parts(config, parts)
                                                                                        : 0;
 }

@@ -44,12 +44,25 @@ static inline uint32_t gs_machine_ms(const gs_fleet_t *fleet, uint32_t readings)
     return 1000 * readings / fleet->fleet.rate_hz; /* A span has at most 65,536 readings. */
 }
 
+/* Return the percentage in the block SENSITIVITY: 100 if there is no such block, and 0 if it is malformed. */
+static inline uint16_t gs_machine_sensitivity(const gs_config_t *config)
+{
+    size_t bytes;
+    const uint8_t *block = gs_config_block(config, GS_BLOCK_SENSITIVITY, &bytes);
+    if (!block) {
+        return 100;
+    }
+    const uint32_t percent = bytes == 4 ? gs_load_u32(block) : 0;
+    return percent >= GS_SENSITIVITY_PERCENT_MIN && percent <= GS_SENSITIVITY_PERCENT_MAX ? (uint16_t)percent : 0;
+}
+
 /* Go on with what the store has; returns the number of its taught samples. `machine` has gs_machine_bytes of zeros. */
 static inline uint32_t gs_machine_open(gs_fleet_t *fleet, gs_machine_t *machine)
 {
     const gs_keep_t *keep = &fleet->keep;
     const size_t len = fleet->fleet.features;
     gs_watch_t *watch = &machine->watch;
+    watch->sensitivity_percent = gs_machine_sensitivity(fleet->config);
     machine->copy = (uint8_t *)(machine + 1);
     watch->waiting = machine->copy + len;
     watch->followed = watch->waiting + len;

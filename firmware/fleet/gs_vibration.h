@@ -7,6 +7,7 @@
 
 #include "gs_fleet_config.h"
 
+#define GS_VIBRATION_BANDS_MAX 64u
 #define GS_VIBRATION_STEPS_PER_DB 2
 #define GS_VIBRATION_UNIT 64 /* The length of the direction, if the readings are gravity alone. */
 

@@ -44,7 +44,8 @@ typedef struct {
 } gs_bursts_t;
 
 typedef struct {
-    uint8_t state; /* GS_WATCH_... */
+    uint8_t state;                /* GS_WATCH_... */
+    uint16_t sensitivity_percent; /* It divides the limit of "changed". */
     gs_hold_t changed;
     gs_hold_t louder;
     gs_bursts_t bursts;
@@ -105,6 +106,16 @@ static inline int32_t gs_watch_level_rise(const gs_fleet_config_t *form, const u
     return greatest;
 }
 
+/* Offer a rise to the three greatest so far, which are in falling order. */
+static inline void gs_watch_keep_greatest(int32_t top[3], int32_t rise)
+{
+    for (size_t rank = 0; rank < 3; ++rank) {
+        const int32_t lesser = rise < top[rank] ? rise : top[rank];
+        top[rank] = rise < top[rank] ? top[rank] : rise;
+        rise = lesser;
+    }
+}
+
 /* Return the sum of the three greatest rises of bands. Each band is compared with the loudest of the sample's same band and
    its two neighbours, because a tone that moves into the next band is not louder. */
 static inline int32_t gs_watch_bands_rise(const gs_fleet_config_t *form, const uint8_t *sample, const uint8_t *features)
@@ -117,12 +128,38 @@ static inline int32_t gs_watch_bands_rise(const gs_fleet_config_t *form, const u
             uint8_t before = sample[at];
             before = at > first && sample[at - 1] > before ? sample[at - 1] : before;
             before = at + 1 < end && sample[at + 1] > before ? sample[at + 1] : before;
-            int32_t rise = features[at] - before;
-            for (size_t rank = 0; rank < 3; ++rank) {
-                const int32_t lesser = rise < top[rank] ? rise : top[rank];
-                top[rank] = rise < top[rank] ? top[rank] : rise;
-                rise = lesser;
-            }
+            gs_watch_keep_greatest(top, features[at] - before);
+        }
+    }
+    return top[0] + top[1] + top[2];
+}
+
+/* Copy bands in falling order. Spectra mostly fall already, which suits an insertion sort. */
+static inline void gs_watch_sort(const uint8_t *bands, size_t count, uint8_t sorted[GS_VIBRATION_BANDS_MAX])
+{
+    for (size_t band = 0; band < count; ++band) {
+        size_t at = band;
+        for (; at > 0 && sorted[at - 1] < bands[band]; --at) {
+            sorted[at] = sorted[at - 1];
+        }
+        sorted[at] = bands[band];
+    }
+}
+
+/* Return the sum of the three greatest rises by rank: a channel's k-th loudest band is compared with the sample's k-th
+   loudest. A tone keeps its rank however far it moves, as it does while a machine gathers speed. */
+static inline int32_t gs_watch_ranks_rise(const gs_fleet_config_t *form, const uint8_t *sample, const uint8_t *features)
+{
+    const size_t bands = gs_vibration_bands(form);
+    int32_t top[3] = {-UINT8_MAX, -UINT8_MAX, -UINT8_MAX};
+    for (uint32_t channel = 0; channel < form->channels; ++channel) {
+        const size_t first = gs_vibration_at(form, channel) + 1;
+        uint8_t before[GS_VIBRATION_BANDS_MAX];
+        uint8_t now[GS_VIBRATION_BANDS_MAX];
+        gs_watch_sort(sample + first, bands, before);
+        gs_watch_sort(features + first, bands, now);
+        for (size_t rank = 0; rank < bands; ++rank) {
+            gs_watch_keep_greatest(top, now[rank] - before[rank]);
         }
     }
     return top[0] + top[1] + top[2];
@@ -131,8 +168,10 @@ static inline int32_t gs_watch_bands_rise(const gs_fleet_config_t *form, const u
 static inline bool gs_watch_exceeds(const gs_fleet_config_t *form, const uint8_t *sample, const uint8_t *features,
                                     int32_t margin)
 {
+    const int32_t allowed = GS_WATCH_LOUDER_BANDS - 3 * margin;
     return gs_watch_level_rise(form, sample, features) > GS_WATCH_LOUDER_LEVEL - margin ||
-           gs_watch_bands_rise(form, sample, features) > GS_WATCH_LOUDER_BANDS - 3 * margin;
+           (gs_watch_bands_rise(form, sample, features) > allowed &&
+            gs_watch_ranks_rise(form, sample, features) > allowed);
 }
 
 /* Lower a window's score against the taught samples by means of the followed ones. */
@@ -155,8 +194,9 @@ static inline gs_finding_t gs_watch_judge(const gs_watch_t *watch, const gs_flee
     const size_t len = form->features;
     const uint32_t least = GS_WATCH_NEAREST * GS_WATCH_FLOOR * form->features;
     const int32_t margin = watch->louder.state ? GS_WATCH_HYSTERESIS : 0;
-    gs_finding_t found = {
-        .limit = limit > least ? limit : least, .nearest = nearest[0], .rise = INT32_MAX, .is_louder = true};
+    gs_finding_t found = {.nearest = nearest[0], .rise = INT32_MAX, .is_louder = true};
+    /* A limit is below 2^30 and the sensitivity at least a quarter, so this fits. */
+    found.limit = (uint32_t)(100 * (uint64_t)(limit > least ? limit : least) / watch->sensitivity_percent);
     found.score = gs_watch_score(watch, features, len, score);
     found.is_changed = found.score > found.limit;
     for (uint32_t i = 0; i < GS_WATCH_NEAREST; ++i) {

@@ -97,6 +97,8 @@ def build_fleet_image(
         behind += pack_block(Block.HOLD, struct.pack("<I", own.hold_ms))
     if own.drift_percent:
         behind += pack_block(Block.DRIFT, struct.pack("<I", own.drift_percent))
+    if own.sensitivity_percent != 100:
+        behind += pack_block(Block.SENSITIVITY, struct.pack("<I", own.sensitivity_percent))
     behind += asking_blocks(fleet, voters) + actions_block(fleet) + bursts_block(fleet)
     if known := (rows or given_rows(fleet)).pack():  # They do not count towards `model`, so boards may differ in them.
         behind += pack_block(Block.GIVEN, known)

@@ -71,18 +71,22 @@ class _Bursts:
 class Watch:
     """A board with the front end `vibration`, from the end of a learning time that gave it the samples `taught`."""
 
-    def __init__(self, front: Vibration, mean_of: int, hold_ms: int, taught: U8) -> None:
+    def __init__(
+        self, front: Vibration, mean_of: int, hold_ms: int, taught: U8, sensitivity_percent: int = 100
+    ) -> None:
         span = front.window + (mean_of - 1) * front.step
         self._channels = front.channels
         self._step_ms = 1000 * front.step // front.rate_hz
         self._stride = -(-span // front.step)
         self._hold_ms = hold_ms
+        self._sensitivity_percent = sensitivity_percent
         self._taught = taught.astype(np.int64)
         self._scores = np.array(anomaly.own_scores(taught))
         self._limit = max(anomaly.limit(taught), NEAREST * _FLOOR * front.features)
         self._levels = self._spectra(self._taught)[..., 0]
         bands = np.pad(self._spectra(self._taught)[..., 1:], ((0, 0), (0, 0), (1, 1)))
         self._bands = np.maximum.reduce([bands[..., :-2], bands[..., 1:-1], bands[..., 2:]])
+        self._ranks = np.sort(self._spectra(self._taught)[..., 1:])
         self.followed = self._taught[:0]
         self._young_until_ms = np.zeros(_FOLLOWED, np.int64)
         self._waiting: _I64 | None = None
@@ -103,7 +107,7 @@ class Watch:
         squares = _squares(self._taught, features)
         nearest = np.argsort(squares, kind="stable")[:NEAREST]
         median = int(np.sort(self._scores[nearest])[1])
-        limit = max(self._limit, median + median // 2)
+        limit = 100 * max(self._limit, median + median // 2) // self._sensitivity_percent
         score = self._score(features, int(np.add.reduce(squares[nearest])), now_ms)
         levels, bands = self._rises(features)
         has_turned = self._has_turned(features)
@@ -132,8 +136,9 @@ class Watch:
         """Return for each taught sample how far the level has risen, and the three bands that rose most together."""
         spectra = self._spectra(features)
         levels = (spectra[:, 0] - self._levels).max(axis=1)
-        bands = np.sort((spectra[:, 1:] - self._bands).reshape(len(levels), -1))[:, -3:]
-        return levels, np.add.reduce(bands, axis=1)
+        by_frequency = _three_greatest(spectra[:, 1:] - self._bands)
+        by_rank = _three_greatest(np.sort(spectra[:, 1:]) - self._ranks)  # A tone that only moves keeps its rank.
+        return levels, np.minimum(by_frequency, by_rank)
 
     def _has_turned(self, features: _I64) -> bool:
         before, now = (row[-self._channels - 1 : -1] - 128 for row in (self._taught[0], features))
@@ -181,6 +186,11 @@ class Watch:
             has_ended = self._has_bursts() and bursts.pause_ms > self._hold_ms + 2 * bursts.longest_ms
             if has_ended or bursts.pause_ms > _PAUSE_HOLDS * self._hold_ms:
                 self._bursts = _Bursts()
+
+
+def _three_greatest(rises: _I64) -> _I64:
+    """Return the sum of each sample's three greatest rises [samples, channels, bands]."""
+    return np.asarray(np.add.reduce(np.sort(rises.reshape(len(rises), -1))[:, -3:], axis=1))
 
 
 def _exceeds(levels: _I64, bands: _I64, margin: int) -> bool:

@@ -160,6 +160,7 @@ ACCEPTED = {
     "add `hold: 15s`": MACHINE,
     "write `accelerometer:` in place of": MACHINE,
     "name: Changed band": SHAKEN,
+    "sensitivity: 0.5": f"{SHAKEN}  sensitivity: 50%\n",
     "follow_drift: 1.5": f"{MACHINE}  hold: 15s\n  follow_drift: 150%\n",
     "name: It is b": f"mqtt: {{broker: localhost}}\n{GOOD}  sensors: fast\n  buttons: {{class: b, name: It is b}}\n",
 }

@@ -59,6 +59,8 @@ def fleet_of(kind):
             fleet.front, bundle, kind == "checked view", [40, 50, 25, 20.5] if kind == "region" else []
         )
         return replace(fleet, front=front), bundle
+    if kind == "sensitivity":
+        return replace(fleet_of("vibration")[0], sensitivity_percent=50), None
     motion = plan.sensor_front([G] * 3, 20)
     return {
         "mel": image.Fleet(["lights", "Küche", 'say "stop"'], plan.sound_front(None), True, 200, 0.7),
@@ -84,6 +86,7 @@ def fleet_of(kind):
         "levels",
         "anomaly",
         "drift",
+        "sensitivity",
         "vibration",
         "words",
         "pictures",

@@ -50,7 +50,16 @@ from gossamer.experiment._sections import (
 )
 from gossamer.experiment._topologies import FullTopology, Link
 from gossamer.spec import FleetLearner, learner_class
-from gossamer.spec.constants import DRIFT_PERCENT_MAX, MILESTONES_MAX, MTU_MAX, MTU_MIN, TALLY_TEACHERS_MAX, Learner
+from gossamer.spec.constants import (
+    DRIFT_PERCENT_MAX,
+    MILESTONES_MAX,
+    MTU_MAX,
+    MTU_MIN,
+    SENSITIVITY_PERCENT_MAX,
+    SENSITIVITY_PERCENT_MIN,
+    TALLY_TEACHERS_MAX,
+    Learner,
+)
 
 NODES: Final = 65534  # the most boards that a fleet can have
 PEERS_MAX: Final = 64
@@ -120,6 +129,9 @@ class FleetSection(LearnerOptions):
     follow_drift: Annotated[float, Field(ge=0, le=DRIFT_PERCENT_MAX / 100)] | None = None
     """Let the limit of anomalies rise with slow drift, by at most this fraction, in steps of 0.01. Only with
     `learn_normal_s`, and not with the front end `vibration`."""
+    sensitivity: Annotated[float, Field(ge=SENSITIVITY_PERCENT_MIN / 100, le=SENSITIVITY_PERCENT_MAX / 100)] = 1.0
+    """How readily a machine is reported as `changed`. It multiplies the distance, so 0.5 gives fewer false notices and
+    misses more faint faults. Only with `learn_normal_s` and the front end `vibration`."""
     ask: AskSection | None = None
     actions: tuple[ActionSection, ...] = ()
     """Output pins that classes switch."""
@@ -181,6 +193,11 @@ class FleetSection(LearnerOptions):
     def drift_percent(self) -> int:
         """Return the bound of drift as the image has it."""
         return round(100 * (self.follow_drift or 0))
+
+    @property
+    def sensitivity_percent(self) -> int:
+        """Return the sensitivity as the image has it."""
+        return round(100 * self.sensitivity)
 
     @property
     def pairs(self) -> list[Link]:
@@ -425,6 +442,8 @@ def _check_learner(fleet: FleetSection, model: FleetModel) -> list[Finding]:
     found += [(key, f"does not apply to the learner '{model.kind}'", "remove it") for key in unused]
     if fleet.watches_vibration and fleet.follow_drift:
         found.append((("fleet", "follow_drift"), "does not apply to the front end 'vibration'", "remove it"))
+    if fleet.sensitivity != 1 and not fleet.watches_vibration:
+        found.append((("fleet", "sensitivity"), "needs learn_normal_s and the front end 'vibration'", "remove it"))
     classes = VIBRATION_CLASSES if fleet.watches_vibration else NORMAL_CLASSES
     if fleet.learn_normal_s is not None and fleet.classes != classes:
         found.append((("fleet", "classes"), "does not apply to a fleet with learn_normal_s", "remove it"))

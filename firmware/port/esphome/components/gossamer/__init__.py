@@ -351,6 +351,7 @@ def _final_validate(config: ConfigType) -> None:
         front = replace(front, mean_of=8) if front.kind == "motion" else front
         fleet = _image.Fleet(classes, front, True, keep, learn_normal_s=config[CONF_LEARN_NORMAL].total_seconds)
         fleet = replace(fleet, drift_percent=round(100 * config.get(CONF_FOLLOW_DRIFT, 0)))
+        fleet = replace(fleet, sensitivity_percent=round(100 * config.get(_machine.CONF_SENSITIVITY, 1)))
         if front.kind == "motion" and any(_unit(entry) in _MOTION_UNITS for entry in config[CONF_SENSORS]):
             _LOGGER.info(_machine.HINT)
         if CONF_HOLD not in config:

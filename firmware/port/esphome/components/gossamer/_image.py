@@ -87,6 +87,7 @@ class Fleet:
     drift_percent: int = 0
     command_options: dict[str, Any] = field(default_factory=dict)  # These are `typed`, `say` and `pronounce`.
     wordings: Sequence[tuple[int, bytes]] = ()  # The label and the prototype of each typed wording.
+    sensitivity_percent: int = 100
 
     def image(self) -> bytes:
         """Return the image."""
@@ -127,6 +128,7 @@ class Fleet:
             "LEARNER": struct.pack("<If", learner, self.unknown_below) + own,
             "HOLD": struct.pack("<I", self.hold_ms) if self.hold_ms else b"",
             "DRIFT": struct.pack("<I", self.drift_percent) if self.drift_percent else b"",
+            "SENSITIVITY": struct.pack("<I", self.sensitivity_percent) if self.sensitivity_percent != 100 else b"",
             "GIVEN": _given.GivenRows(wordings=self.wordings).pack(),
         }
 
@@ -146,6 +148,8 @@ class Fleet:
             fleet["hold_s"] = self.hold_ms / 1000
         if self.drift_percent:
             fleet["follow_drift"] = self.drift_percent / 100
+        if self.sensitivity_percent != 100:
+            fleet["sensitivity"] = self.sensitivity_percent / 100
         sections: dict[str, dict[str, Any]] = {
             "model": {"kind": "anomaly" if self.learn_normal_s else "examples"},
             "link": {"mtu_bytes": MTU_BYTES},

@@ -13,8 +13,10 @@ from esphome.types import ConfigType
 
 from ..gossamer_base import _inputs
 from ..gossamer_base._sources import FIRMWARE, add_sources
+from . import _image
 
 CONF_ACCELEROMETER: Final = "accelerometer"
+CONF_SENSITIVITY: Final = "sensitivity"
 CLASSES: Final = ["normal", "louder", "changed"]
 HINT: Final = (
     "A machine that warms up raises alarms; with an MPU-6050, write `accelerometer:` in place of `sensors` "
@@ -37,6 +39,10 @@ def _device(value: Any) -> ConfigType:
 
 SCHEMA: Final = {
     cv.Optional(CONF_ACCELEROMETER): cv.All(cv.requires_component("i2c"), _device),
+    cv.Optional(CONF_SENSITIVITY): cv.All(
+        cv.unbounded_percentage,
+        cv.Range(_image.constants.SENSITIVITY_PERCENT_MIN / 100, _image.constants.SENSITIVITY_PERCENT_MAX / 100),
+    ),
     cv.Optional(_CONF_LEVEL): sensor.sensor_schema(
         unit_of_measurement="dB", icon="mdi:vibrate", state_class="measurement", accuracy_decimals=1
     ),
@@ -49,7 +55,7 @@ def add_defaults(config: ConfigType) -> ConfigType:
     if not isinstance(config, dict):
         return config
     if CONF_ACCELEROMETER not in config:
-        if key := next((key for key in (_CONF_LEVEL, _CONF_BAND) if key in config), None):
+        if key := next((key for key in (CONF_SENSITIVITY, _CONF_LEVEL, _CONF_BAND) if key in config), None):
             raise cv.Invalid("This is only for `accelerometer`; remove it", [key])
         return config
     if key := next((key for key in ("classes", "follow_drift") if key in config), None):
