@@ -39,6 +39,9 @@ class TracesSection(Section):
     """Decimal separator. `auto` detects it from the numbers."""
     files: _Name | None = None
     """Pattern for the names of the files to read, such as `"Accelerometer.csv"`. By default, all are read."""
+    rows: dict[_Name, str | int] | None = None
+    """Read only the rows with these values in these columns, such as `{ Sensor = "A" }` for a file in which several
+    sensors take turns. By default, all are read."""
     boards: Annotated[int, Field(ge=1, le=1000)] = 4
     """Number of boards among which recordings that are sorted by class are split."""
     teach: Count = 1

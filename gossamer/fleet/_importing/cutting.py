@@ -266,7 +266,7 @@ class Cutter:
         wanted = Wanted.of(self._target.fleet)
         if has_no_time:
             stated = {"rate_hz": wanted.options.rate_hz or wanted.rate_hz, "channels": (), "time": None, "decimal": "."}
-            wanted = replace(wanted, options=wanted.options.model_copy(update=stated))
+            wanted = replace(wanted, options=wanted.options.model_copy(update=stated | {"rows": None}))
         with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:
             file = path if content is None else Path(folder) / name.removesuffix(".gz")
             if content is not None:

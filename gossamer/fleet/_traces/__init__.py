@@ -2,7 +2,7 @@
 
 folders   which files are recordings, and of which board or class
 formats   a file as a table; `logs` for what a serial port printed
-columns   which column is the time, a channel, a pin or a label
+columns   which column is the time, a channel, a pin or a label; `interleaved` for sensors that take turns
 cells     the cells of a block as numbers and classes
 times     the time column in milliseconds
 counts    readings in the sensor's counts

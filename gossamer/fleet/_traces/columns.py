@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -27,6 +28,7 @@ _BESIDE_TIME: Final = frozenset({"date", "stamp", "utc", "iso", "in", "since", "
 _WITH_UNIT: Final = re.compile(r"(.+?)\s*[(\[](?!\d+[)\]])([^()\[\]]*)[)\]]")  # `acc[0]` has none
 _PIN: Final = re.compile(r"gpio[ _]?(\d{1,2})")
 _AXIS: Final = re.compile(r"(.*?)([xyz])")
+_ACCELEROMETER: Final = re.compile(r"acc|vib|^a?$")
 _SENSOR_LOGGER: Final = "seconds_elapsed"
 HEADER_WORDS: Final = frozenset({"ms", "time", "timestamp", "label", "truth"})
 
@@ -90,13 +92,13 @@ def find_layout(
     where = findings.where
     units = (*table.units, *[""] * len(table.names))
     columns = [column_of(place, name, units[place]) for place, name in enumerate(table.names)]
-    named = [_named(name, columns, "channels", where) for name in options.channels] if table.is_named else []
+    named = [named_column(name, columns, "channels", where) for name in options.channels] if table.is_named else []
     if not table.is_named and all(name.isdecimal() for name in options.channels):
-        named = [_named(name, columns, "channels", where) for name in options.channels]
+        named = [named_column(name, columns, "channels", where) for name in options.channels]
     if len(set(named)) < len(named):
         raise RunError("fleet.traces.channels names one column twice", where, "name each channel once")
     rest = [column for column in columns if column not in named]
-    time = _named(options.time, rest, "time", where) if options.time else _time(rest, count - len(named))
+    time = named_column(options.time, rest, "time", where) if options.time else _time(rest, count - len(named))
     pins = {column: int(pin[1]) for column in rest if (pin := _PIN.fullmatch(column.key))}
     said = [column for column in rest if column.key in ("label", "truth")]
     roles = [*(f"gpio{pin}" for pin in pins.values()), *(column.key for column in said)]
@@ -106,6 +108,8 @@ def find_layout(
     if (highest := max(pins.values(), default=0)) >= PINS:
         raise RunError(f"has a column gpio{highest}", where, f"allowed gpio0 .. gpio{PINS - 1}")
     rest = [column for column in rest if column != time and column not in pins and column not in said]
+    selecting = [column for name in options.rows or () for column in alike(name, columns)]
+    rest = [column for column in rest if column not in selecting]
     channels = named or _channels(rest, head, count, reference, findings)
     if not named and table.is_named:
         is_sorted = any(column.key == _SENSOR_LOGGER for column in columns)  # that app writes z, y, x
@@ -139,7 +143,8 @@ def alike(name: str, columns: Sequence[Column]) -> list[Column]:
     )
 
 
-def _named(name: str, columns: Sequence[Column], option: str, where: str) -> Column:
+def named_column(name: str, columns: Sequence[Column], option: str, where: str) -> Column:
+    """Return the column that an option of `fleet.traces` names. Raises RunError."""
     found = alike(name, columns)
     if not found:
         fix = meant(name, [column.name for column in columns])
@@ -180,11 +185,43 @@ def _channels(
     if len(found) != count:
         fix = f"record all {count}, or set fleet.front.channels = {len(found) or 1}"
         if len(found) > count:
-            fix = f"choose them, such as fleet.traces.channels = {_toml(found[:count])}"
+            fix = f"choose them, such as fleet.traces.channels = {_toml(_likely_channels(found, head, count))}"
             if found[0].name.isdecimal() or found[0].place == 0 and len(found) == count + 1:
                 fix = f'if the first is the time, set fleet.traces.time = "{found[0].name}"; otherwise {fix}'
         raise RunError(f"has {len(found)} channels ({_listed(found)}); the fleet has {count}", findings.where, fix)
     return found
+
+
+def _likely_channels(columns: Sequence[Column], head: Block, count: int) -> list[Column]:
+    """Return the columns to suggest: an accelerometer's axes, then other axes, then those that vary like a signal."""
+    sensors = {column: _sensor_of(column) for column in columns}
+    axes = Counter(sensors.values())
+
+    def doubts(column: Column) -> tuple[bool, bool, bool]:
+        sensor = sensors[column]
+        is_axis = sensor is not None and axes[sensor] > 1  # The word "humidity" ends in y, too.
+        is_acceleration = is_axis and _ACCELEROMETER.search(sensor or "") is not None
+        return not is_acceleration, not is_axis, not is_axis and not _rises_and_falls(head.columns[column.place])
+
+    return sorted(sorted(columns, key=doubts)[:count], key=lambda column: column.place)
+
+
+def _sensor_of(column: Column) -> str | None:
+    """Return what a name such as `accX` or `x_axis` has beside its axis, or None if it has no axis."""
+    others = [word for word in column.words if word not in ("x", "y", "z")]
+    if len(others) < len(column.words):
+        return " ".join(others)
+    axis = _AXIS.fullmatch(column.key)
+    return axis[1] if axis else None
+
+
+def _rises_and_falls(cells: Cells) -> bool:
+    """Tell whether a column often does both, unlike a setting or a time."""
+    values = cells if isinstance(cells, np.ndarray) else numbers(cells, ".")
+    if values is None:
+        return True
+    steps = np.diff(values)
+    return bool(10 * min((steps > 0).sum(), (steps < 0).sum()) > len(steps))
 
 
 def _no_channel(column: Column, cells: Cells) -> str:

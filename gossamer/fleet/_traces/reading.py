@@ -22,6 +22,7 @@ from gossamer.fleet._traces.counts import Counts
 from gossamer.fleet._traces.formats import is_imported, open_table
 from gossamer.fleet._traces.history import HISTORY_TAIL_MS, history_table, is_history
 from gossamer.fleet._traces.holding import hold_readings
+from gossamer.fleet._traces.interleaved import check_one_sensor, select_rows
 from gossamer.fleet._traces.plain import plain_layout, plain_table
 from gossamer.fleet._traces.rates import F64, Rate, measure_rate, resample
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, Rows, Spool, blank_rows, is_gap, spans
@@ -79,7 +80,7 @@ def read_recording(path: Path, wanted: Wanted, reference: Reference | None = Non
     if is_own := is_imported(path):
         wanted = replace(wanted, options=TracesSection())
     options = wanted.options
-    is_stated = options.channels or options.time or options.time_unit or options.rate_hz
+    is_stated = options.channels or options.time or options.time_unit or options.rate_hz or options.rows
     plain = plain_layout(path) if wanted.is_lenient and not is_stated else None
     wanted = replace(wanted, is_lenient=plain is not None and len(plain.channels) == wanted.channels)
     try:
@@ -117,12 +118,16 @@ def _read(path: Path, wanted: Wanted, reference: Reference | None, plain: Layout
         table = plain_table(path, wanted.classes) if plain else open_table(path, header, findings, wanted.classes)
         if is_export := is_history(table):
             table = history_table(table, options, findings)
+        if options.rows:
+            table = select_rows(table, options.rows, findings.where)
         blocks = table.blocks()
         if (head := next(blocks, None)) is None:
             raise RunError("has no rows", str(path))
         layout = plain or find_layout(table, head, wanted.channels, options, reference, findings)
         places = [column.place for column in (layout.time, *layout.channels) if column]
         mark = table.mark(places, "fleet.traces.decimal", findings) if options.decimal == "auto" else options.decimal
+        if not is_export:
+            check_one_sensor(table, Page(str(path), head, mark), layout, findings)
         clock = None
         if layout.time:
             clock = Clock(layout.time, Page(str(path), head, mark), options.time_unit, wanted.rate_hz)
