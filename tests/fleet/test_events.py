@@ -128,13 +128,31 @@ def test_faults_are_scored_on_windows_within_one_truth() -> None:
 
 
 def test_an_alarm_that_outlasts_its_fault_is_not_false_and_finds_no_other() -> None:
-    truths = truths_of((1, 100, 0), (101, 200, 1), (201, 300, 0), (301, 400, 1), (401, 420, 1), (421, 500, 0))
-    ms = np.arange(10, 501, 10)
+    truths = truths_of(
+        (1, 100, 0), (101, 200, 1), (201, 300, 0), (301, 400, 1), (401, 449, 0), (450, 470, 1), (471, 550, 0)
+    )
+    ms = np.arange(10, 551, 10)
     distances = np.where((ms > 100) & (ms <= 200) | (ms > 300) & (ms <= 400), 2, 0.5).astype(np.float32)
-    rings = (ms >= 140) & (ms < 240) | (ms >= 340) & (ms < 440) | (ms >= 490)
-    watched = Watched(ms, distances, rings, np.array([140, 340, 490]), 10, 10, 30)
+    rings = (ms >= 140) & (ms < 240) | (ms >= 340) & (ms < 490) | (ms >= 540)
+    watched = Watched(ms, distances, rings, np.array([140, 340, 540]), 10, 10, 30)
     found = judge_faults(watched, truths)
     wrong = [(own.first_ms, own.last_ms, own.truth) for own in list_wrong_alarms(found, watched, truths)]
-    assert wrong == [(401, 420, 1), (450, 500, 0)]
+    assert wrong == [(450, 470, 1), (500, 550, 0)]
     assert (found.found_after_ms, found.too_short) == ((39, 39, None), 1)
-    assert (found.false_alarms_ms, found.false_windows) == ((490,), 2)
+    assert (found.false_alarms_ms, found.false_windows) == ((540,), 2)
+
+
+@pytest.mark.parametrize(
+    ("between", "pause_ms", "is_read", "faults"),
+    [(255, 2, True, 1), (255, 300, False, 1), (0, 30, True, 1), (0, 300, True, 2), (255, 300, True, 2)],
+    ids=["seam", "no readings", "brief calm", "long calm", "long unknown time"],
+)
+def test_faults_are_one_unless_an_alarm_could_end_between_them(between, pause_ms, is_read, faults) -> None:
+    resumed_ms = 201 + pause_ms
+    truths = truths_of((1, 100, 0), (101, 200, 1), (201, resumed_ms - 1, between), (resumed_ms, 700, 1))
+    ms = np.arange(10, 701, 10)
+    ms = ms[is_read | (ms <= 200) | (ms >= resumed_ms)]
+    watched = Watched(ms, np.zeros(len(ms), np.float32), ms < 0, ms[:0], 10, 10, 30)
+    found = judge_faults(watched, truths)
+    missed = [(one.first_ms, one.last_ms) for one in list_wrong_alarms(found, watched, truths)]
+    assert found.faults == faults and missed == ([(101, 700)] if faults == 1 else [(101, 200), (resumed_ms, 700)])

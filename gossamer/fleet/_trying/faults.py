@@ -1,4 +1,4 @@
-"""Score a board that reports anomalies (docs/fleets/fleet-examples.md)."""
+"""Score a board that reports anomalies (docs/fleets/machines.md)."""
 
 from __future__ import annotations
 
@@ -30,6 +30,11 @@ class Watched:
     hold_ms: int
     is_louder: NDArray[np.bool_] | None = None  # where boards tell the alarm "louder" from the notice "changed"
 
+    @property
+    def due_ms(self) -> int:
+        """Return the time by which an alarm follows the start of its fault, and outlasts its end."""
+        return self.span_ms + self.hold_ms + (self.step_ms if self.hold_ms else 0)
+
 
 @dataclass(frozen=True)
 class Faults:
@@ -54,12 +59,14 @@ class Faults:
 
 def judge_faults(watched: Watched, truths: Truths) -> Faults:
     """Judge what a board reported; `truths` covers the whole trace, also where nothing is known."""
+    truths = _without_seams(truths, watched.span_ms)
     first, end = truths.overlapped(watched.ends_ms, watched.span_ms)
     stretch = np.minimum(first, len(truths.label) - 1)
     within = (end - first == 1) & truths.is_asked[stretch]
     is_fault = within & (truths.label[stretch] == ANOMALY)
-    # An alarm outlasts its fault by the hold time.
-    due_ms = watched.span_ms + watched.hold_ms + (watched.step_ms if watched.hold_ms else 0)
+    truths = _with_whole_faults(truths, watched)
+    stretch = np.searchsorted(truths.first_ms, watched.ends_ms, "right") - 1
+    due_ms = watched.due_ms
     is_normal = within & ~_follows_fault(watched.ends_ms, due_ms, truths)
     is_louder = np.zeros_like(watched.rings) if watched.is_louder is None else watched.is_louder
     is_masked = _was_false_before(watched, is_normal, truths)
@@ -91,6 +98,33 @@ def judge_faults(watched: Watched, truths: Truths) -> Faults:
     )
 
 
+def _without_seams(truths: Truths, span_ms: int) -> Truths:
+    """Join stretches of one truth across unknown time that is shorter than a window, as between imported files."""
+    known = np.flatnonzero(truths.is_asked)
+    is_near = truths.first_ms[known[1:]] - truths.last_ms[known[:-1]] < span_ms
+    return _joined(truths, known, is_near & (np.diff(truths.label[known]) == 0))
+
+
+def _with_whole_faults(truths: Truths, watched: Watched) -> Truths:
+    """Join faults between which an alarm cannot end, because the pause is too short or the board judged nothing."""
+    faults = np.flatnonzero(truths.label == ANOMALY)
+    ended_ms = truths.last_ms[faults[:-1]]
+    resumed_ms = truths.first_ms[faults[1:]]
+    windows = np.searchsorted(watched.ends_ms, resumed_ms) - np.searchsorted(watched.ends_ms, ended_ms, "right")
+    has_normal = np.diff(np.cumsum(truths.label == NORMAL)[faults]) > 0
+    is_unwatched = ~has_normal & (windows * watched.step_ms <= watched.hold_ms)
+    return _joined(truths, faults, is_unwatched | (resumed_ms - ended_ms < watched.due_ms))
+
+
+def _joined(truths: Truths, stretches: NDArray[np.intp], goes_on: NDArray[np.bool_]) -> Truths:
+    """Extend each of some stretches [n] to the end of the next of them, wherever `goes_on` [n - 1] says so."""
+    begins = np.ones(len(truths.label), np.bool_)
+    for earlier, later in zip(stretches[:-1][goes_on], stretches[1:][goes_on], strict=True):
+        begins[earlier + 1 : later + 1] = False
+    ends = np.roll(begins, -1)
+    return Truths(truths.first_ms[begins], truths.last_ms[ends], truths.label[begins], truths.is_asked[begins])
+
+
 def _was_false_before(watched: Watched, is_normal: NDArray[np.bool_], truths: Truths) -> NDArray[np.bool_]:
     """Tell for each stretch whether the report that was on at its start had already been on in healthy time."""
     windows = np.arange(len(is_normal))
@@ -107,6 +141,7 @@ def _reported_since(watched: Watched, since_ms: _I64) -> NDArray[np.bool_]:
 
 def list_wrong_alarms(faults: Faults, watched: Watched, truths: Truths) -> list[Mistake]:
     """Return each missed fault, and each false alarm from the windows that raised it to its last one."""
+    truths = _with_whole_faults(_without_seams(truths, watched.span_ms), watched)
     missed_ms = [ms for ms, after_ms in zip(faults.began_ms, faults.found_after_ms, strict=True) if after_ms is None]
     ended_ms = truths.last_ms[np.searchsorted(truths.first_ms, missed_ms)].tolist()
     wrong = [Mistake(first_ms, last_ms, ANOMALY, NORMAL) for first_ms, last_ms in zip(missed_ms, ended_ms, strict=True)]
@@ -124,9 +159,8 @@ def explain_faults(faults: Faults, *, follows: bool = False) -> Iterator[str]:
     if times_ms := faults.false_alarms_ms:
         times = ", ".join(f"{ms / 1000:.0f} s" for ms in times_ms[:_TIMES_LISTED])
         more = " and later" if len(times_ms) > _TIMES_LISTED else ""
-        fix = "let it learn what the machine did then, or raise fleet.hold_s"
-        if not follows:
-            fix += " or fleet.follow_drift"
+        options = "raise fleet.hold_s or " + ("lower fleet.sensitivity" if follows else "fleet.follow_drift")
+        fix = f"let it learn what the machine did then, including a cold start, or {options}"
         yield f"raised {counted(len(times_ms), 'false alarm')}, at {times}{more}; {fix}"
     if faults.masked:
         yield f"{counted(faults.masked, 'fault')} began during a false alarm, which does not count as finding one"
