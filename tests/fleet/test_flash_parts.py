@@ -479,7 +479,9 @@ def test_the_monitor_speaks_in_names(tmp_path: Path) -> None:
         unknown, b"I (1) gossamer: board 5 runs\nW (2) gossamer: the lesson of the 2nd class is refused\n"
     )
     assert list(heard)[1] == "board 5  warning: the lesson of 'knock' is refused"
-    assert list(keyboard.hear(known, b"I (3) words: heard word 2\n")) == ["board 2  words: heard 'knock'"]
+    assert list(keyboard.hear(known, b"I (3) words: heard word 2\n")) == [
+        "board 2  words: heard word 2 (heard 'knock')"
+    ]
     assert mentions(keyboard.help, "nothing | knock", "undo", "forget N")
     for typed in "board 5", "knock", "undo", "2", "board 2", " forget 5 ":
         keyboard.type(typed, streams)

@@ -2,25 +2,49 @@
 
 import pytest
 
+from gossamer.experiment import load_fleet
+from gossamer.fleet._flashing.console import for_owner
 from gossamer.fleet._trying.log_lines import in_plain_words
+from gossamer.fleet._trying.narration import Narrator
+from gossamer.fleet.boards import Event
+from tests.fleet.sensors import write_fleet
 
 
 @pytest.mark.parametrize(
-    ("line", "printed"),
+    ("line", "appended"),
     [
-        ("I words: heard word 2", "I words: heard 'lights off'"),
-        ("I words: say word 1 now", "I words: say 'lights on' now"),
-        ("I camera: sees class 1", "I camera: sees 'lights on'"),
-        ("I camera: show class 2 now", "I camera: show 'lights off' now"),
+        ("I words: heard word 2", "heard 'lights off'"),
+        ("I words: say word 1 now", "say 'lights on' now"),
+        ("I camera: sees class 1", "sees 'lights on'"),
+        ("I camera: show class 2 now", "show 'lights off' now"),
         ("I gpio: pin 21 is 1", "sets pin 21 high, which switches a XIAO's LED off"),
         ("I gpio: pin 21 is 0", "sets pin 21 low, which switches a XIAO's LED on"),
         ("I gpio: pin 4 is 0", "sets pin 4 low"),
     ],
 )
-def test_a_line_of_a_starter_is_explained(line: str, printed: str) -> None:
-    assert in_plain_words(line, ["lights on", "lights off"]) == printed
+def test_a_line_of_a_starter_is_explained(line: str, appended: str) -> None:
+    assert in_plain_words(line, ["lights on", "lights off"]) == f"{line} ({appended})"
 
 
 @pytest.mark.parametrize("line", ["I words: say word 3 now", "I words: heard word 0", "I mine: class 1 of 2 is rare"])
 def test_other_lines_and_numbers_without_a_class_stay(line: str) -> None:
     assert in_plain_words(line, ["lights on", "lights off"]) == line
+
+
+@pytest.mark.parametrize(
+    ("logged", "printed"),
+    [
+        ("I words: heard word 2", "I words: heard word 2 (heard 'shaken')"),
+        ("I mine: the 2nd class is rare", "I mine: the 2nd class is rare"),
+        ("I gossamer: the 2nd class is rare", "I gossamer: 'shaken' is rare"),
+    ],
+)
+def test_an_applications_line_is_printed_whole_even_after_its_action(logged, printed, tmp_path) -> None:
+    fleet = load_fleet(write_fleet(tmp_path, 1, ()))
+    narrator = Narrator()
+    assert narrator.line(Event(0, "O", 500, (4, True, True), (1, 1)), fleet).endswith("'shaken': pin 4 on")
+    assert narrator.line(Event(0, "T", 500, (logged,)), fleet).endswith(f"board 0  {printed}")
+
+
+def test_the_monitor_leaves_an_applications_words_alone() -> None:
+    assert for_owner("I (7) mine: the 2nd class is rare", ["a", "b"]) == "mine: the 2nd class is rare"

@@ -62,11 +62,12 @@ def plain(line: str) -> str:
 
 def for_owner(line: str, classes: Sequence[str]) -> str:
     """Return a line without ESP-IDF's prefix, and with the names of classes, which boards know only by their CRCs."""
+    line = name_ordinals(line, classes)
     if prefix := _LOGGED.match(line):
         line = _LEVELS[prefix[1]] + line[prefix.end() :]
     line = re.sub(r"^board \d+ runs$", "is running", line)  # the caller puts the board's number in front
     names = {f"{class_crc(name):08x}": name for name in classes}
-    return _CLASS.sub(lambda found: names.get(found[1], found[0]), name_ordinals(line, classes))
+    return _CLASS.sub(lambda found: names.get(found[1], found[0]), line)
 
 
 def lines_after_restart(bench: UsbBench, port: Port, is_over: Callable[[], bool]) -> Iterator[str]:

@@ -6,7 +6,7 @@ from collections import defaultdict
 from typing import Any, Final
 
 from gossamer.experiment import Fleet
-from gossamer.fleet._trying.log_lines import in_plain_words, name_ordinals, recognized_class
+from gossamer.fleet._trying.log_lines import in_plain_words, name_ordinals
 from gossamer.fleet.boards import Event
 from gossamer.spec import UNKNOWN
 
@@ -51,8 +51,6 @@ class Narrator:
         match event.kind, event.values:
             case "O", _:
                 return self._pin_change(event, fleet)
-            case "T", (text,) if (label := recognized_class(text, classes)) is not None:
-                return self._recognition(event, fleet, label)
             case "T", (text,) if not text.startswith(LIGHT_LINE):
                 return in_plain_words(name_ordinals(text, classes), classes)
             case "L", (label, err, _):
