@@ -258,3 +258,13 @@ def test_an_example_generates_a_project(name, folder, python, tmp_path):
         (tmp_path / "commands.toml").write_text(COMMANDS)
         expected = build_fleet_image(load_fleet(tmp_path / "commands.toml"))
         assert (project / "gossamer-fleet" / "experiment.bin").read_bytes() == expected
+
+
+def test_a_stored_speech_model_in_format_2_keeps_its_settings(tmp_path):
+    shutil.copy(ROOT / "tests/stored/esphome-2.zip", tmp_path / "mine.zip")
+    (tmp_path / "board.yaml").write_text(f"{WORDS.replace('english_2', 'mine.zip')}{HEAD}{CHIP}}}\n")
+    done = esphome("compile", "--only-generate", "board.yaml", cwd=tmp_path)
+    assert done.returncode == 0, done.stdout
+    fleet = FleetFolder.read(tmp_path / ".esphome/build/board/gossamer-fleet")
+    assert (fleet.fleet.own.unknown_below, fleet.fleet.own.front.features) == (0.55, 8)
+    assert build_fleet_image(fleet.fleet) == fleet.image

@@ -42,11 +42,11 @@ def folder(tmp_path_factory):
     if not shutil.which("g++") or not Path("/usr/include/psa/crypto.h").exists():
         pytest.skip("g++ or Mbed TLS is missing: apt install g++ libmbedtls-dev")
     folder = tmp_path_factory.mktemp("esphome")
-    shutil.copy(Path(__file__).parents[1] / "stored" / "esphome-1.zip", folder / "rows.zip")  # of ROWS_MODEL
+    for number, name in (1, "rows"), (3, "from_int16"):  # The first is that of ROWS_MODEL.
+        shutil.copy(Path(__file__).parents[1] / "stored" / f"esphome-{number}.zip", folder / f"{name}.zip")
     real, wide = plain("real", (1, 3), DType.FLOAT32), Tensor("wide", (1, 3), DType.INT16, quantized(2**-15))
-    for name, kind, first, last in ("from_int16", "DEQUANTIZE", wide, real), ("to_int16", "QUANTIZE", real, wide):
-        (folder / f"{name}.tflite").write_bytes(write(one_operator(kind, [first], last, Options())))
-        assert main(["models", "esphome", str(folder / f"{name}.tflite"), "-o", str(folder / f"{name}.zip")]) == 0
+    (folder / "to_int16.tflite").write_bytes(write(one_operator("QUANTIZE", [real], wide, Options())))
+    assert main(["models", "esphome", str(folder / "to_int16.tflite"), "-o", str(folder / "to_int16.zip")]) == 0
     return folder
 
 

@@ -109,6 +109,13 @@ def test_an_answer_that_differs_from_the_pc_fails(plan, capsys):
 
 
 @pytest.mark.long
+def test_an_output_that_differs_from_the_pc_fails(plan, capsys):
+    plan(changes="O", at_ms=0)
+    said = failure(capsys, "--set", 'fleet.actions=[{ pin = 6, toggle = "shaken" }]')
+    assert mentions(said, "board 1", "change of an output differs", "on the chip", "on the PC")
+
+
+@pytest.mark.long
 def test_a_panic_fails_the_job_with_its_backtrace(plan, capsys):
     plan(prints=CONSOLES["null"])
     cause = "board 1", "at 2 s", "panic", "StoreProhibited", "function_0x42024692", "main.c:1", "1/console.log"

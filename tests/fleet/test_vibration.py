@@ -42,6 +42,17 @@ FLEET = 'name = "machine"\n[fleet]\nlearn_normal_s = 60\nfront = { kind = "vibra
 MOTION = 'fleet.front={ kind = "motion", channels = 3, rate_hz = 1000, window = 512, step = 512, mean_of = 8 }'
 NORMAL, LOUDER, CHANGED = 0, 1, 2
 ONE_G = 2048
+FORGETS_AFTER_460_S = """
+#include "freertos/task.h"
+#include "gossamer.h"
+void app_main(void)
+{
+    static const gossamer_app_t app = {0};
+    gossamer_start(&app);
+    vTaskDelay(pdMS_TO_TICKS(460000));
+    gossamer_forget(0);
+}
+"""
 
 
 def seconds(count, rate_hz=1000):
@@ -71,8 +82,8 @@ def trace_of(readings, pressed_s=()):
 
 
 @contextmanager
-def board(folder, readings, pressed_s=()) -> Iterator[Air]:
-    fleet = load_fleet(write_files(folder, {}, FLEET))
+def board(folder, readings, pressed_s=(), options=()) -> Iterator[Air]:
+    fleet = load_fleet(write_files(folder, {}, FLEET), options)
     (folder / "run").mkdir()
     image = FleetFolder.write(folder / "run", fleet, build_fleet_image(fleet), 1).image
     with Air(build_board(APP), image, KEY, [trace_of(readings, pressed_s)], folder / "run") as air:
@@ -80,8 +91,8 @@ def board(folder, readings, pressed_s=()) -> Iterator[Air]:
         yield air
 
 
-def play(folder, readings, pressed_s=()):
-    with board(folder, readings, pressed_s) as air:
+def play(folder, readings, pressed_s=(), options=()):
+    with board(folder, readings, pressed_s, options) as air:
         return list(air.run(len(readings) - 1))
 
 
@@ -98,12 +109,12 @@ def log(events):
     return "\n".join(event.values[0] for event in events if event.kind == "T")
 
 
-def assert_numpy_agrees(folder, readings, events):
+def assert_numpy_agrees(folder, readings, events, sensitivity_percent=100):
     front = load_fleet(folder / "fleet.toml").own.front.definition
     single = to_bytes(front.read(trace_of(readings).windows(1000, 512, 512))[0], *front.scaling()).astype(int)
     features = ((np.lib.stride_tricks.sliding_window_view(single, 8, axis=0).sum(-1) + 4) // 8).astype(np.uint8)
     found = watched(events)
-    watch = Watch(front, 8, 15_000, features[: 14 * 8 : 8])
+    watch = Watch(front, 8, 15_000, features[: 14 * 8 : 8], sensitivity_percent)
     expected = [watch.take(row) for row in features[-len(found) :]]
     assert [(event.values[0], event.more[0]) for event in found] == [(one.state, one.distance) for one in expected]
     return watch
@@ -214,6 +225,53 @@ def test_bursts_are_one_alarm_but_a_bump_is_none(tmp_path):
     assert 270 < went[1][1] < 370 and went[2][1] > 424
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(("kept", "state"), [(0, CHANGED), (1, LOUDER)], ids=["moves", "is added"])
+def test_a_tone_is_louder_only_if_it_is_added(kept, state, tmp_path):
+    """An added tone raises the level by only 3 dB, so the bands decide."""
+    time_s = seconds(130)
+    first, second = (np.sin(2 * np.pi * hz * time_s) for hz in (40, 80))
+    readings = motor(time_s, 0.2) + 400 * np.where(time_s < 80, first, kept * first + second)[:, None]
+    events = play(tmp_path, readings)
+    assert [each for each, _ in states(events)] == [NORMAL, state]
+    assert_numpy_agrees(tmp_path, readings, events)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("percent", "decibels", "state"),
+    [(100, 3, CHANGED), (25, 3, NORMAL), (25, 8, LOUDER), (100, 1.5, NORMAL), (200, 1.5, CHANGED)],
+)
+def test_the_sensitivity_moves_the_notice_but_not_the_alarm(percent, decibels, state, tmp_path):
+    time_s = seconds(130)
+    readings = motor(time_s, np.where(time_s < 80, 1, 10 ** (decibels / 20)))
+    events = play(tmp_path, readings, options=[f"fleet.sensitivity={percent / 100}"])
+    last_state, since_s = states(events)[-1]
+    assert last_state == state and (since_s > 80) == (state != NORMAL)
+    assert_numpy_agrees(tmp_path, readings, events, percent)
+
+
+@pytest.mark.parametrize("options", [["fleet.sensitivity=0"], ["fleet.sensitivity=3"], ["fleet.sensitivity=2", MOTION]])
+def test_a_sensitivity_that_cannot_work_is_refused(options, tmp_path):
+    with pytest.raises(ExperimentError, match="sensitivity"):
+        load_fleet(write_files(tmp_path, {}, FLEET), options)
+
+
+@pytest.mark.long
+def test_forgetting_drops_the_followed_samples(tmp_path):
+    """The board follows the motor down by 5 dB and up again. Once it has learned anew, a jump to there is a change."""
+    time_s = seconds(660)
+    readings = motor(time_s, 10 ** (np.interp(time_s, [60, 400, 440, 441, 600, 601], [0, -5, -5, 0, 0, -5]) / 20))
+    app = tmp_path / "forgets.c"
+    app.write_text(FORGETS_AFTER_460_S)
+    image = build_fleet_image(load_fleet(write_files(tmp_path, {}, FLEET)))
+    with Air(build_board(app), image, KEY, [trace_of(readings)], tmp_path) as air:
+        air.step_ms = 10_000
+        events = list(air.run(659_000))
+    went = states(events)
+    assert "relearns" in log(events) and [state for state, _ in went] == [NORMAL, CHANGED] and went[1][1] > 600
+
+
 def saturate(readings):
     return readings * (400, 1, 1)
 
@@ -303,7 +361,33 @@ def test_a_fault_during_a_false_alarm_is_not_found(tmp_path, capfd):
 
 
 @pytest.mark.long
-def test_the_starter_on_a_real_fan(monkeypatch):
+def test_a_fault_that_is_stored_as_many_files_counts_once(tmp_path, capfd, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    write_files(tmp_path, {}, FLEET)
+    for name, gain, files in ("normal", 1, 30), ("anomaly", 4, 12):
+        Path("recorded", name).mkdir(parents=True)
+        for number, readings in enumerate(np.split(motor(seconds(5 * files), gain), files)):
+            rows = np.column_stack([np.arange(5000), readings])
+            np.savetxt(f"recorded/{name}/{number:02}.csv", rows, "%d", ",", header="ms,x,y,z", comments="")
+    assert main(["fleet", "traces", "recorded"]) == 0
+    capfd.readouterr()
+    assert main(["fleet", "try", "fleet.toml", "--app", str(APP), "--json"]) == 0
+    faults = json.loads(capfd.readouterr().out)["boards"][0]["faults"]
+    assert (faults["faults"], faults["faults_found"]) == (1, 1) and 15_000 < faults["found_after_ms"][0] < 25_000
+    assert faults["normal_ms"] > 45_000, "windows that span two healthy files count as healthy time"
+
+
+@pytest.mark.long
+def test_the_cold_start_of_a_real_fan_that_was_taught_warm_is_not_louder(tmp_path, capfd):
+    file = write_files(tmp_path, {"0.csv.gz": outside("unseen/cold_start/0.csv.gz").read_bytes()}, FLEET)
+    options = ["--app", str(APP), "-o", str(tmp_path / "run"), "--set", "fleet.learn_normal_s=240", "--json"]
+    assert main(["fleet", "try", str(file), *options]) == 0
+    faults = json.loads(capfd.readouterr().out)["boards"][0]["faults"]
+    assert faults["normal_ms"] > 30_000 and faults["louder_windows"] == 0
+
+
+@pytest.fixture
+def real_fan(monkeypatch):
     """The fan changes its speed every 20 s, and at last gets a coin on a blade at each speed."""
     with np.load(outside("senses/data/fan/fan.npz")) as fan:
         recorded = {name: fan[name] / ONE_G for name in fan}
@@ -315,8 +399,17 @@ def test_the_starter_on_a_real_fan(monkeypatch):
     healthy = {speed: recorded[speed] for speed in ("off", "low", "med", "high")}
     faulty = {speed: recorded[f"{speed}_coin"] for speed in ("high", "med", "low")}
     trace = machines.trace_of(machine_recordings.switched_life("fan", healthy, faulty))
-    faults = machines.run_board(load_fleet(machines.STARTER), trace)
-    assert faults.normal_ms > 600_000 and (faults.false_alarms_ms, faults.false_windows) == ((), 0)
-    at_high_speed, *at_others = faults.found_after_ms
-    assert all(ms and 15_000 <= ms <= 60_000 for ms in at_others) and len(at_others) == 2
-    assert at_high_speed is None, "docs/results/senses.md states this miss; test_machine.py has a fleet that finds it"
+    return machines.run_board(load_fleet(machines.STARTER), trace)
+
+
+@pytest.mark.long
+def test_the_starter_on_a_real_fan(real_fan):
+    assert real_fan.normal_ms > 600_000 and (real_fan.false_alarms_ms, real_fan.false_windows) == ((), 0)
+    _, at_medium_speed, at_low_speed = real_fan.found_after_ms
+    assert 15_000 <= at_medium_speed <= 60_000 and 15_000 <= at_low_speed <= 60_000
+
+
+@pytest.mark.long
+@pytest.mark.xfail(reason="it resembles healthy drift (docs/results/senses.md)", raises=AssertionError, strict=False)
+def test_the_starter_finds_the_coin_at_high_speed(real_fan):
+    assert real_fan.found_after_ms[0] is not None
