@@ -89,7 +89,7 @@ STARTS: Final[Mapping[str, Start]] = {
     "camera": _starter(
         "camera", "boards that learn what they see", prepares="make_edges.py", thresholds="--min-accuracy 0.9"
     ),
-    "machine": _starter("machine", "boards that learn how a machine normally vibrates"),
+    "machine": _starter("machine", "boards that learn how a machine normally vibrates (experimental)"),
     "meter": _starter("meter", "boards that learn from a power meter when a washing machine has finished"),
 }
 
