@@ -40,9 +40,13 @@ from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions,
 from gossamer.fleet._traces.rows import blank_rows
 from gossamer.fleet._trying.espnow import RadioModel
 from gossamer.fleet.boards import STEP_MS, Air, Board, build_board
+from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.image import build_fleet_image
+from gossamer.fleet.journal import read_journal
 from gossamer.fleet.trace import trace_of
+from gossamer.spec.constants import BurstEvent, Note
 from gossamer.spec.front import to_bytes
+from gossamer.spec.wire import Header
 
 FRONTS = {
     "digits": 'kind = "words", file = "english_2"',
@@ -216,11 +220,12 @@ def situation(name: str, task: Task, draw: int) -> Situation:
 
 
 class Outcome(NamedTuple):
-    """The accuracies [tests, judged boards], the most that a board sent after the last lesson, and its RAM."""
+    """The accuracies [tests, judged boards], the most that a board sent for its last burst, and its RAM."""
 
     percent: NDArray[np.float64]
     sent_bytes: int
     ram_bytes: int
+    load: float  # of the radio channel, over the whole run
 
 
 class _ScriptedAir(Air):
@@ -247,6 +252,13 @@ def _write_script(made: Situation, board: Board, after_s: Sequence[int]) -> None
             now_s = step.at_s
 
 
+def _last_burst_bytes(board: Board, sent_bytes: int) -> int:
+    """Return what a board has sent since it last joined a burst, which includes passing on the result."""
+    entries = read_journal(board.folder / JOURNAL).entries
+    notes = (struct.unpack("<3I", entry.data) for entry in entries if entry.kind is Note.BURST)
+    return sent_bytes - max((before for event, _, before in notes if event == BurstEvent.JOINED), default=sent_bytes)
+
+
 def play(made: Situation, learner: str, work: Path, after_s: Sequence[int] = (60,)) -> Outcome:
     """Run a situation in an empty folder. `learner` is one of LEARNERS, followed by any "/KEY=VALUE"."""
     name, *overrides = learner.split("/")
@@ -258,13 +270,12 @@ def play(made: Situation, learner: str, work: Path, after_s: Sequence[int] = (60
     buffers = RadioOptions(True, declared(INBOX)[1], declared(OPEN_FRAMES)[1], work)
     air.radio = RadioModel(buffers, made.boards, fleet.rules.link.mtu_bytes, fleet.rules.link.reassembly or 2)
     air.idle_step_ms = 4 * STEP_MS
-    sent: Counter[bytes] = Counter()  # by the sender's two bytes
+    sent: Counter[int] = Counter()
     random = np.random.default_rng(made.draw)
     last_s = made.last_s
 
     def fate(frame: bytes) -> list[bytes]:
-        if air.ms >= 1000 * last_s:
-            sent[frame[4:6]] += len(frame)
+        sent[Header.of(frame).src] += len(frame)
         return [] if random.random() < LOSS else [frame]
 
     air.fate = fate
@@ -282,7 +293,8 @@ def play(made: Situation, learner: str, work: Path, after_s: Sequence[int] = (60
         lines = [event.values[0] for event in air.run(1000 * (last_s + max(after_s) + 1)) if event.kind == "T"]
     right = np.array([int(line.split()[-1]) for line in lines if "score:" in line])
     percent = 100 * right.reshape(len(after_s), len(made.judged)) / len(made.tested)
-    return Outcome(percent, max(sent.values(), default=0), board_sizes(image)[0])
+    burst_bytes = max(_last_burst_bytes(board, sent[board.number]) for board in air.boards) if fleet.bursts else 0
+    return Outcome(percent, burst_bytes, board_sizes(image)[0], 1000 * air.radio.report().air_s / air.ms)
 
 
 def _describe(outcomes: Sequence[Outcome]) -> str:
@@ -290,7 +302,9 @@ def _describe(outcomes: Sequence[Outcome]) -> str:
     means = " ".join(f"{value:5.1f}" for value in percent.mean((0, 2)))
     sent_kb = max(outcome.sent_bytes for outcome in outcomes) / 1000
     worst = percent[:, -1].min(1).mean()
-    return f"{means} %, worst board {worst:5.1f} %, sent {sent_kb:4.0f} kB, RAM {outcomes[0].ram_bytes / 1000:3.0f} kB"
+    load = max(outcome.load for outcome in outcomes)
+    costs = f"burst {sent_kb:3.0f} kB, RAM {outcomes[0].ram_bytes / 1000:5.1f} kB, channel {load:4.0%}"
+    return f"{means} %, worst board {worst:5.1f} %, {costs}"
 
 
 def main() -> None:

@@ -11,8 +11,9 @@
 #define BURSTS_LEAD_MS 2000u      /* from the call to the first round */
 #define BURSTS_PERIOD_MS 1000u    /* of a round, at least */
 #define BURSTS_SOLO_MS 250u       /* likewise, if a single teacher has nobody to wait for */
-#define BURSTS_REPEATS 3u         /* at most, for the same news */
-#define BURSTS_UNFINISHED 3u      /* starts, after which a board takes itself to be in a restart loop */
+#define BURSTS_LEADER_MS 10000u /* for which boards wait for the leader's result, rather than fetch one after another */
+#define BURSTS_REPEATS 3u       /* at most, for the same news */
+#define BURSTS_UNFINISHED 3u    /* starts, after which a board takes itself to be in a restart loop */
 #define BURSTS_PROBATION_MS 15000u
 #define BURSTS_PROBATION_DOUBLINGS 8u
 
@@ -239,7 +240,7 @@ static void bursts_count_samples(gs_fleet_t *fleet)
         if (draft->count > 0) {
             gs_set_add(bursts->classes, label);
         }
-        if (gs_tallies_slot_for(&bursts->tallies, label, fleet->id)) {
+        if (gs_tallies_has_room(&bursts->tallies)) {
             bursts_publish(fleet, before, is_overdue);
         } else if (draft->lessons && fleet->config->bursts.has_means && !bursts->has_warned_of_room) {
             bursts->has_warned_of_room = true;
@@ -310,7 +311,9 @@ static void bursts_consider_calling(gs_fleet_t *fleet)
     const bool is_time = call->is_on || bursts->is_member
                              ? is_calm && bursts->is_training && !call->has_cut_short
                              : is_calm || gs_fleet_since(fleet, bursts->content_ms) >= BURSTS_PATIENCE_MS;
-    if (is_time && !bursts->handover.is_active) {
+    const bool is_waiting =
+        bursts->training == bursts_news(fleet) && gs_bursts_expects_better(fleet, &bursts->stored.result);
+    if (is_time && !is_waiting && !bursts->handover.is_active) {
         bursts_disturb(fleet);
         *call = (gs_call_t){.number = call->number + 1,
                             .called_ms = gs_fleet_now(fleet),
@@ -325,6 +328,15 @@ static bool bursts_has_reached(const gs_fleet_t *fleet, uint32_t step)
 {
     const gs_call_t *call = &gs_bursts_of(fleet)->call;
     return !call->is_on || gs_fleet_since(fleet, call->called_ms) >= BURSTS_LEAD_MS + step * call->period_ms;
+}
+
+bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result)
+{
+    const gs_call_t *call = &gs_bursts_of(fleet)->call;
+    const uint32_t length_ms =
+        BURSTS_LEAD_MS + (fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS) * call->period_ms;
+    return result->burst == call->number && result->rank < call->leader &&
+           gs_fleet_since(fleet, call->called_ms) < length_ms + BURSTS_LEADER_MS;
 }
 
 /* Teachers reach each other directly, unless `links` says who hears whom. Then the untaught boards between them relay. A board
@@ -346,6 +358,11 @@ static void bursts_consider_joining(gs_fleet_t *fleet)
     bursts->step = 0;
     bursts->content_ms = gs_fleet_now(fleet);
     bursts->handover = (gs_handover_t){.refused_crc = bursts->handover.refused_crc};
+    bursts->rank = fleet->id;
+    for (uint32_t place = 0; place < fleet->keep.count; ++place) {
+        bursts->rank += fleet->keep.quiet[place] == GS_BY_NOBODY ? 0 : 1u << 16;
+    }
+    call->leader = bursts->rank > call->leader ? bursts->rank : call->leader;
     call->roster |= gs_roster_of(fleet->id);
     for (uint32_t i = 0; i < GS_CLASS_SET_BYTES; ++i) {
         call->classes[i] |= bursts->classes[i];
@@ -375,12 +392,10 @@ static uint32_t bursts_begin_training(gs_fleet_t *fleet)
     bursts->repeats = bursts->training == bursts_news(fleet) ? bursts->repeats + 1 : 1;
     bursts->training = bursts_news(fleet);
     bursts->making = (gs_result_t){.maturity = bursts->stored.result.maturity + census->samples + 1,
+                                   .rank = bursts->rank,
                                    .digest = census->digest,
                                    .basis = census->basis,
                                    .burst = bursts->joined};
-    for (uint32_t place = 0; place < fleet->keep.count; ++place) {
-        bursts->making.evidence += fleet->keep.quiet[place] != GS_BY_NOBODY;
-    }
     bursts->is_training = true;
     while (bursts->step < fleet->config->bursts.rounds / 4 && bursts_has_reached(fleet, bursts->step + 1)) {
         ++bursts->step;
@@ -406,9 +421,9 @@ static gs_plan_t bursts_plan(const gs_fleet_t *fleet, uint32_t flags)
     plan.flags |= bursts->samples > 0 ? GS_PLAN_TEACHES : GS_PLAN_RELAYS;
     plan.flags |= bursts->step >= config->bursts.rounds ? GS_PLAN_ONLY_SHARES : 0u;
     plan.flags |= bursts->has_new_class ? GS_PLAN_CONTESTS : 0u;
-    /* A relay stands for the teachers behind it. */
+    /* A relay stands for all teachers behind it. It mostly returns what it was sent, so less would hardly couple them. */
     plan.evidence =
-        bursts->samples > 0 ? (float)bursts->samples / (float)(all > bursts->samples ? all : bursts->samples) : 0.125f;
+        bursts->samples > 0 ? (float)bursts->samples / (float)(all > bursts->samples ? all : bursts->samples) : 1.0f;
     /* A few lessons must not train away what many, whose teachers have gone, have left in the rows. */
     plan.attendance = bursts->has_new_class || attending >= all ? 1.0f : (float)attending / (float)all;
     return plan;
@@ -420,12 +435,14 @@ static void bursts_begin_round(gs_fleet_t *fleet)
     uint16_t ids[GS_FLEET_PEERS_MAX];
     uint32_t count = gs_fleet_neighbours(fleet, ids);
     if (!fleet->fleet.links) {
-        count = gs_around_choose_among(&fleet->around, fleet->id, bursts->call.roster, fleet->fleet.peers, ids);
+        const uint64_t teachers =
+            bursts->call.roster | bursts->tallies.census.boards; /* The roster may be under way. */
+        count = gs_around_choose_among(&fleet->around, fleet->id, teachers, fleet->fleet.peers, ids);
     }
     gs_fleet_set_peers(fleet, ids, count);
     fleet->is_new = false; /* A member has caught up. */
     const gs_plan_t plan = bursts_plan(fleet, bursts->step == 0 ? bursts_begin_training(fleet) : 0);
-    bursts->making.roster = bursts->call.roster;
+    bursts->making.roster = bursts->call.is_ambiguous ? gs_roster_of(fleet->id) : bursts->call.roster;
     ++bursts->step;
     bursts_note_means(fleet);
     (void)gs_network_begin_round(fleet, &plan);

@@ -20,7 +20,7 @@ enum { GS_BURST_NOTICE = 1, GS_BURST_LIST, GS_BURST_TALLY, GS_BURST_WANT, GS_BUR
 /* Where a set of weights comes from. Results are ranked by their fields in this order. */
 typedef struct {
     uint32_t maturity; /* the fleet's samples, added up over all bursts that led here; 0: the initial weights */
-    uint32_t evidence; /* the labelled samples of the board that trained them */
+    uint32_t rank;     /* of the board that trained them: its labelled samples, and then its number */
     uint32_t crc;      /* of the weights */
     uint32_t digest;   /* This and the next are of the census at the start of the burst. */
     uint32_t basis;
@@ -31,9 +31,11 @@ typedef struct {
 /* The newest burst that a board has heard of. */
 typedef struct {
     uint32_t number;
+    uint32_t leader; /* the greatest rank among its members */
     uint32_t called_ms;
     uint16_t period_ms;
     bool is_on;
+    bool is_ambiguous;  /* Other boards have used its number at another time, so the roster proves nothing. */
     bool has_cut_short; /* It replaced another one, so it will not be replaced itself. */
     uint64_t roster;
     uint8_t classes[GS_CLASS_SET_BYTES]; /* that its teachers have samples of */
@@ -51,6 +53,7 @@ typedef struct {
 typedef struct {
     uint32_t state; /* the CRC of its last notice */
     uint16_t id;
+    bool was_told; /* at `told_ms` */
 } gs_agreement_t;
 
 typedef struct {
@@ -61,10 +64,13 @@ typedef struct {
     gs_agreement_t *neighbours;
     uint32_t neighbour_count;
     uint32_t state; /* the CRC of this board's notice, when it last looked at its neighbours */
+    uint32_t looked_ms;
     uint32_t told_ms;
     uint32_t wait_ms;
     uint32_t checked_ms; /* when it last doubted all agreements */
     uint32_t next_label; /* whose tallies are compared first */
+    uint32_t listed[4];  /* the digests that it has lately sent lists for */
+    uint32_t listed_ms;
     uint32_t sent_bytes;
 } gs_gossip_t;
 
@@ -102,6 +108,7 @@ typedef struct {
     gs_result_t making; /* what the node's weights will be, while `is_training` or `is_adopting` */
     uint32_t training;  /* likewise for `trained` */
     uint32_t joined;    /* the number of the last burst that it took part in */
+    uint32_t rank;      /* which it joined with */
     uint32_t step;
     uint32_t repeats; /* bursts since the last news */
     uint32_t opened_ms;
@@ -129,6 +136,9 @@ static inline uint32_t gs_bursts_room(const gs_config_t *config)
 }
 
 /* --- gs_bursts.c ------------------------------------------------------------------------------------------------ */
+
+/* Whether a result is of the last burst, whose leader's better one can still be expected. */
+bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result);
 
 void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record);
 uint32_t gs_bursts_check_view(const gs_fleet_t *fleet, const uint8_t *features);

@@ -8,6 +8,8 @@
 
 #define GOSSIP_GAP_MS 400u     /* at least, between two notices to a neighbour */
 #define GOSSIP_REPEAT_MS 1000u /* before the first repetition */
+#define GOSSIP_SHARE_MS 80u    /* The gap is at least this for each board, since all share one channel. */
+#define GOSSIP_TRIP_MS 750u    /* within which an answer usually comes */
 #define GOSSIP_CHECK_MS 600000u
 #define GOSSIP_LISTS 3u   /* in answer to one notice */
 #define GOSSIP_TALLIES 2u /* in answer to one list; together these fill half of a board's default inbox */
@@ -21,8 +23,8 @@ typedef struct {
     uint8_t asks;
     uint16_t period_ms;
     uint32_t age_ms;
-    uint32_t unused;
     uint32_t number;
+    uint32_t leader;
     uint64_t roster;
     gs_result_t result;
 } gossip_notice_t;
@@ -156,9 +158,10 @@ static bool gossip_hear_tally(gs_fleet_t *fleet, const uint8_t *data, size_t len
     if (!gs_tallies_read(&bursts->tallies, data, len) || tally->is_local) {
         return false;
     }
+    const bool had_room = gs_tallies_has_room(&bursts->tallies);
     if (gs_tallies_accept(&bursts->tallies, true)) {
         bursts->news_ms = gs_fleet_now(fleet);
-        bursts->must_count |= tally->board == fleet->id;
+        bursts->must_count |= tally->board == fleet->id || had_room != gs_tallies_has_room(&bursts->tallies);
         if (tally->lessons) {
             gs_signals_arrival(fleet, fleet->config->bursts.has_means);
         }
@@ -185,6 +188,7 @@ static uint32_t gossip_write_notice(gs_fleet_t *fleet, bool asks)
                                     .period_ms = call->period_ms,
                                     .age_ms = call->is_on ? gs_fleet_since(fleet, call->called_ms) : GS_BURST_OVER,
                                     .number = call->number,
+                                    .leader = call->leader,
                                     .roster = call->roster,
                                     .result = bursts->stored.result};
     uint8_t *message = memcpy(bursts->gossip.message, &notice, sizeof notice);
@@ -213,19 +217,55 @@ static void gossip_merge_call(gs_fleet_t *fleet, const gossip_notice_t *notice, 
 {
     gs_call_t *call = &gs_bursts_of(fleet)->call;
     if (notice->number > call->number) {
-        *call = (gs_call_t){.number = notice->number,
-                            .called_ms = gs_fleet_now(fleet) - notice->age_ms,
-                            .period_ms = notice->period_ms,
-                            .is_on = notice->age_ms != GS_BURST_OVER,
-                            .has_cut_short = call->is_on};
+        *call =
+            (gs_call_t){.number = notice->number,
+                        .called_ms = gs_fleet_now(fleet) - (notice->age_ms < INT32_MAX ? notice->age_ms : INT32_MAX),
+                        .period_ms = notice->period_ms,
+                        .is_on = notice->age_ms != GS_BURST_OVER,
+                        .has_cut_short = call->is_on};
     }
     if (notice->number == call->number) {
+        const uint32_t age_ms = gs_fleet_since(fleet, call->called_ms);
+        const uint32_t apart_ms = age_ms > notice->age_ms ? age_ms - notice->age_ms : notice->age_ms - age_ms;
+        call->is_ambiguous |=
+            notice->roster & ~call->roster && apart_ms > fleet->config->bursts.rounds * call->period_ms / 2;
+        call->leader = notice->leader > call->leader ? notice->leader : call->leader;
         call->roster |= notice->roster;
         call->period_ms = notice->period_ms > call->period_ms ? notice->period_ms : call->period_ms;
         for (uint32_t i = 0; i < (fleet->config->model.classes + 7) / 8; ++i) {
             call->classes[i] |= classes[i];
         }
     }
+}
+
+/* Several neighbours usually bring the same news at once, and only the first is asked for it. */
+static bool gossip_is_first_with(gs_fleet_t *fleet, uint32_t digest)
+{
+    gs_gossip_t *gossip = &gs_bursts_of(fleet)->gossip;
+    if (gs_fleet_since(fleet, gossip->listed_ms) >= GOSSIP_TRIP_MS) {
+        memset(gossip->listed, 0, sizeof gossip->listed);
+    }
+    for (size_t i = 0; i < sizeof gossip->listed / sizeof *gossip->listed; ++i) {
+        if (gossip->listed[i] == digest) {
+            return false;
+        }
+    }
+    memmove(gossip->listed + 1, gossip->listed, sizeof gossip->listed - sizeof *gossip->listed);
+    gossip->listed[0] = digest;
+    gossip->listed_ms = gs_fleet_now(fleet);
+    return true;
+}
+
+/* A neighbour needs no answer if this board's own notice has just left for it, or soon will. One that is catching up
+   needs it at once, to ask for the next tallies. */
+static bool gossip_must_answer(gs_fleet_t *fleet, const gs_agreement_t *neighbour, bool has_changed)
+{
+    const gs_gossip_t *gossip = &gs_bursts_of(fleet)->gossip;
+    const uint32_t state = gossip_write_notice(fleet, false);
+    if (neighbour->state != state) {
+        return state == gossip->state && (has_changed || gossip->wait_ms > 2 * GOSSIP_REPEAT_MS);
+    }
+    return state != gossip->state || !neighbour->was_told || gs_fleet_since(fleet, gossip->told_ms) >= GOSSIP_TRIP_MS;
 }
 
 static void gossip_compare_digests(gs_fleet_t *fleet, uint16_t from, const uint8_t *digests)
@@ -235,7 +275,7 @@ static void gossip_compare_digests(gs_fleet_t *fleet, uint16_t from, const uint8
     for (uint32_t i = 0, sent = 0; i < classes && sent < GOSSIP_LISTS; ++i) {
         const uint32_t label = bursts->gossip.next_label++ % classes;
         const uint32_t digest = gs_load_u32(digests + sizeof(uint32_t) * label);
-        if (digest != 0 && digest != bursts->tallies.digests[label]) {
+        if (digest != 0 && digest != bursts->tallies.digests[label] && gossip_is_first_with(fleet, digest)) {
             gossip_send_list(fleet, from, label);
             ++sent;
         }
@@ -254,13 +294,14 @@ static bool gossip_hear_notice(gs_fleet_t *fleet, uint16_t from, const uint8_t *
         return false;
     }
     gs_agreement_t *neighbour = gossip_find(&gs_bursts_of(fleet)->gossip, from);
+    const bool has_changed = neighbour && neighbour->state != gossip_state_of(fleet, message);
     if (neighbour) {
         neighbour->state = gossip_state_of(fleet, message);
     }
     gossip_merge_call(fleet, &notice, message + sizeof notice + sizeof(uint32_t) * fleet->config->model.classes);
     gossip_compare_digests(fleet, from, message + sizeof notice);
     gs_handover_offer(fleet, from, &notice.result);
-    if (notice.asks) {
+    if (notice.asks && (!neighbour || gossip_must_answer(fleet, neighbour, has_changed))) {
         gossip_send_notice(fleet, from, false);
     }
     return true;
@@ -280,19 +321,20 @@ void gs_gossip_work(gs_fleet_t *fleet)
 {
     gs_gossip_t *gossip = &gs_bursts_of(fleet)->gossip;
     const uint32_t waited_ms = gs_fleet_since(fleet, gossip->told_ms);
-    if (waited_ms < GOSSIP_GAP_MS || fleet->config->policy == GS_POLICY_LOCAL) {
+    if (waited_ms < GOSSIP_GAP_MS || waited_ms < GOSSIP_SHARE_MS * fleet->around.count ||
+        fleet->config->policy == GS_POLICY_LOCAL) {
         return;
     }
     const uint32_t state = gossip_write_notice(fleet, true);
-    if (state == gossip->state && waited_ms < gossip->wait_ms) {
+    if (state == gossip->state && gs_fleet_since(fleet, gossip->looked_ms) < gossip->wait_ms) {
         return;
     }
     const uint32_t longer_ms = gossip->wait_ms + gossip->wait_ms / 2;
     gossip->wait_ms = state != gossip->state ? GOSSIP_REPEAT_MS : longer_ms < GS_HERE_MS ? longer_ms : GS_HERE_MS;
     gossip->state = state;
-    gossip->told_ms = gs_fleet_now(fleet);
+    gossip->looked_ms = gs_fleet_now(fleet);
     const bool doubts = gs_fleet_since(fleet, gossip->checked_ms) >= GOSSIP_CHECK_MS;
-    gossip->checked_ms = doubts ? gossip->told_ms : gossip->checked_ms;
+    gossip->checked_ms = doubts ? gossip->looked_ms : gossip->checked_ms;
 
     uint16_t ids[GS_FLEET_PEERS_MAX];
     gossip->neighbour_count = gs_fleet_neighbours(fleet, ids);
@@ -300,7 +342,10 @@ void gs_gossip_work(gs_fleet_t *fleet)
         if (doubts || gossip->neighbours[i].id != ids[i]) {
             gossip->neighbours[i] = (gs_agreement_t){.id = ids[i]};
         }
-        if (gossip->neighbours[i].state != state && (doubts || gs_around_has(&fleet->around, ids[i]))) {
+        gossip->neighbours[i].was_told =
+            gossip->neighbours[i].state != state && (doubts || gs_around_has(&fleet->around, ids[i]));
+        if (gossip->neighbours[i].was_told) {
+            gossip->told_ms = gossip->looked_ms;
             gossip_send_notice(fleet, ids[i], true);
         }
     }
@@ -348,7 +393,9 @@ bool gs_gossip_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
         gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE, true);
         return false;
     }
-    (void)gs_around_hear(&fleet->around, frame.src, gs_fleet_now(fleet));
+    if (gs_around_hear(&fleet->around, frame.src, gs_fleet_now(fleet))) { /* Its HERE was lost. */
+        gs_gossip_meet(fleet, frame.src);
+    }
     return true;
 }
 

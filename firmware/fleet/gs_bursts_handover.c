@@ -44,7 +44,7 @@ static bool handover_is_better(const gs_result_t *a, const gs_result_t *b)
     if (a->maturity != b->maturity) {
         return a->maturity > b->maturity;
     }
-    return a->evidence != b->evidence ? a->evidence > b->evidence : memcmp(a, b, sizeof *a) > 0;
+    return a->rank != b->rank ? a->rank > b->rank : memcmp(a, b, sizeof *a) > 0;
 }
 
 void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *result)
@@ -52,7 +52,8 @@ void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *resu
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_handover_t *handover = &bursts->handover;
     if (bursts->is_member || bursts->is_training || bursts->is_adopting || result->maturity == 0 ||
-        result->crc == handover->refused_crc || !handover_is_better(result, &bursts->stored.result)) {
+        gs_bursts_expects_better(fleet, result) || result->crc == handover->refused_crc ||
+        !handover_is_better(result, &bursts->stored.result)) {
         return;
     }
     if (memcmp(result, &handover->result, sizeof *result) == 0) {

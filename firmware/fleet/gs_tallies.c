@@ -5,6 +5,8 @@
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 
+#define TALLY_STORE_BYTES 0x40000u /* The partition of the samples; each takes 16 bytes besides its features. */
+
 _Static_assert(sizeof(gs_tally_t) == GS_TALLY_HEAD_BYTES, "a tally has no padding");
 
 static uint32_t tally_signatures_max(const gs_config_t *config, const gs_learning_t *learning)
@@ -70,6 +72,11 @@ static uint32_t tally_label(const gs_tallies_t *tallies, uint32_t key)
     return label;
 }
 
+bool gs_tallies_has_room(const gs_tallies_t *tallies)
+{
+    return gs_tallies_slot_for(tallies, tally_label(tallies, tallies->draft->key), tallies->fleet->id) != NULL;
+}
+
 static uint32_t tally_draft_crc(const gs_tallies_t *tallies)
 {
     const size_t from = offsetof(gs_tally_t, board);
@@ -85,6 +92,7 @@ bool gs_tallies_read(gs_tallies_t *tallies, const uint8_t *data, size_t len)
     const gs_tally_t *draft = memcpy(tallies->draft, data, len);
     return tally_label(tallies, draft->key) < fleet->config->model.classes && draft->crc == tally_draft_crc(tallies) &&
            draft->version > 0 && draft->version <= INT32_MAX &&
+           draft->count <= TALLY_STORE_BYTES / (fleet->config->row_bytes + 16) &&
            draft->signatures <= tally_signatures_max(fleet->config, &fleet->learning);
 }
 
@@ -98,7 +106,7 @@ bool gs_tallies_has(const gs_tallies_t *tallies, const uint8_t *data, size_t len
     return held && memcmp(held, data, len) == 0;
 }
 
-/* No board can have more samples than it stores, so an absurd count weighs no more than a full store. */
+/* No board weighs more than one with a full store. */
 static uint32_t tally_weight(const gs_tallies_t *tallies, const gs_tally_t *tally)
 {
     const uint32_t most = tallies->fleet->config->shard_max;

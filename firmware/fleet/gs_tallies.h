@@ -70,6 +70,9 @@ bool gs_tallies_read(gs_tallies_t *tallies, const uint8_t *data, size_t len);
    is none. */
 const gs_tally_t *gs_tallies_count(gs_tallies_t *tallies, uint32_t label);
 
+/* Whether the draft's class has room for a tally of this board. */
+bool gs_tallies_has_room(const gs_tallies_t *tallies);
+
 /* Put the draft into the table if it wins, after writing it to the flash if `stores`. Returns whether it won. */
 bool gs_tallies_accept(gs_tallies_t *tallies, bool stores);
 

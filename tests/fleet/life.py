@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from gossamer.spec.constants import Trouble
-from tests.fleet.sharing import ASIDE, ERASED, RANDOM, SECTOR_BYTES, House
+from tests.fleet.sharing import ASIDE, BURSTS, ERASED, RANDOM, SECTOR_BYTES, House
 
 CLASSES = ["a", "b", "c", "d"]
 WRAP_MS = 2**32
@@ -70,6 +70,7 @@ class Life:
         self.forgotten_at: dict[int, int] = {}
         self.was_full = [False for _ in self.numbers]
         self.story: list[str] = []
+        self.last_result = b""
         self.house.say("tick", TICK_MS)
         self.sectors = 4 if self.keep == 12 else 8  # few, so that the log wraps
         self.rescued: set[bytes] = set()  # A damaged board may share these before it hears of their withdrawal.
@@ -274,7 +275,7 @@ class Life:
     def _build(self, names: list[str], gain: float = 1) -> Image:
         sets = [f"fleet.keep={self.keep}", f"fleet.round_every_s={10 + self.updates % 2}"][: 1 + self.has_classes]
         sets += [f"fleet.classes={names}"] if self.has_classes else [f"fleet.learn_normal_s={60 + self.updates}"]
-        if self.house.learner == "network":
+        if self.house.learner in ("network", "bursts"):
             sets.append(f"model.layers=[12, {len(names)}]")
         self.house.build(*sets, gain=gain)
         path = shutil.copy(self.folder / "image", self.folder / f"{len(list(self.folder.iterdir()))}.bin")
@@ -360,6 +361,18 @@ class Life:
             if used:
                 assert {self.house.state(number).weights for number in self.numbers} == {self.house.expected(used)}
 
+    def _check_result(self) -> None:
+        """After a burst, all boards have the same new weights, and neither train nor write any more."""
+        self.house.run(170_000)  # A board that has lost its power several times in a row waits for a while.
+        states = [self.house.state(number) for number in self.numbers]
+        assert len({state.weights for state in states}) == 1 and states[0].weights != self.last_result
+        assert not any(state.trouble & ~Trouble.STRANGER for state in states)
+        self.last_result = states[0].weights
+        before = [self.house.costs(number) for number in self.numbers]
+        assert self.house.traffic(60_000)[0] <= 8 * len(self.boards)
+        for number, (rounds, _, writes) in enumerate(before):
+            assert rounds > 0 and self.house.costs(number)[::2] == (rounds, writes)
+
     def _check_heard(self) -> None:
         """Every board is present for all, is heard by its neighbours once it has something to say, and then rests."""
         for number in self.numbers:
@@ -370,6 +383,9 @@ class Life:
                 assert self.house.say("add", number, label, features.hex()) == ["0"]
         self.house.run(70_000)
         self._look()
+        if self.house.learner in BURSTS:
+            self._check_result()
+            return
         for number in self.numbers:
             self.house.heard(number)
         data_frames, heres = self.house.traffic(60_000)

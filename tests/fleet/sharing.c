@@ -31,6 +31,8 @@ typedef struct {
     uint32_t wipes;         /* its start's nonce only changes when the flash cannot keep nonces apart */
     uint32_t counter;       /* of its last nonce */
     uint32_t group;         /* frames stay within one */
+    uint32_t sent_bytes;    /* to boards and to the owner */
+    uint32_t writes;        /* and erases of its flash */
     bool was_full;          /* its store, since that was last asked */
     bool has_heard[BOARDS]; /* a data frame of each, likewise */
 } board_t;
@@ -79,6 +81,7 @@ static gs_err_t on_program(void *ctx, uint32_t offset, const uint8_t *data, size
 {
     board_t *board = ctx;
     const bool is_cut = board->cut_in && --board->cut_in == 0;
+    ++board->writes;
     const size_t done = board->is_broken ? 0 : is_cut ? draw((uint32_t)len + 1) : len;
     for (size_t i = 0; i < done; ++i) {
         board->flash[offset + i] = data ? board->flash[offset + i] & data[i] : 0xFF;
@@ -132,7 +135,8 @@ static frame_t *copy_frame(frame_t *old, const uint8_t *bytes, size_t len)
 
 static void on_send(void *ctx, const uint8_t *bytes, size_t len)
 {
-    const board_t *from = ctx;
+    board_t *from = ctx;
+    from->sent_bytes += (uint32_t)len;
     const bool is_data = bytes[1] >= GS_DATA_TYPE_MIN;
     CHECK(len <= FRAME_BYTES && (!is_data || len <= from->fleet.config->mtu));
     if (is_data) {
@@ -292,6 +296,24 @@ static void attack(board_t *board)
     deliver(board, bytes, draw(20) ? len : draw((uint32_t)len));
 }
 
+/* Give a board a message of the type BURST from a board that does not exist. */
+static void inject(board_t *board, const char *hex)
+{
+    uint8_t payload[FRAME_BYTES] = {GS_SEALED};
+    uint8_t bytes[GS_HEADER_BYTES + FRAME_BYTES + GS_TAG_BYTES];
+    gs_frame_t frame = {.type = GS_MESSAGE_BURST,
+                        .src = BOARDS - 1,
+                        .dst = board->fleet.id,
+                        .seq = 1,
+                        .fragments = 1,
+                        .payload = payload};
+    for (; hex[0]; hex += 2) {
+        payload[ENVELOPE_BYTES + frame.len++] = (uint8_t)strtol((const char[]){hex[0], hex[1], 0}, NULL, 16);
+    }
+    frame.len += GS_SEAL_BYTES;
+    deliver(board, bytes, gs_wire_pack(&frame, &board->fleet.key, bytes));
+}
+
 static void print_hex(const void *data, size_t len)
 {
     for (size_t i = 0; i < len; ++i) {
@@ -438,6 +460,10 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         printf("%d", gs_fleet_forget(fleet, (uint16_t)b));
     } else if (!strcmp(verb, "undo")) {
         printf("%d", gs_fleet_undo(fleet));
+    } else if (!strcmp(verb, "inject")) {
+        inject(board, rest);
+    } else if (!strcmp(verb, "costs")) {
+        printf("%u %u %u", fleet->round, board->sent_bytes, board->writes);
     } else if (!strcmp(verb, "attack")) {
         for (uint32_t i = 0; i < b; ++i) {
             attack(board);

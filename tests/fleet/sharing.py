@@ -37,6 +37,10 @@ LEARNERS = {
     "network": FLEET.format(model="layers = [12, 4]", classes=CLASSES + "\nround_every_s = 10"),
     "anomaly": FLEET.format(model='kind = "anomaly"', classes='classes = ["normal", "anomaly"]'),
 }
+BURSTS = {
+    "means": FLEET.format(model="means = true", classes=CLASSES),
+    "bursts": FLEET.format(model="bursts = true\nlayers = [12, 8, 4]", classes=CLASSES),
+}
 ASIDE = 255  # the label of a sample whose class the image lacks
 SECTOR_BYTES = 4096
 ERASED, RANDOM = 255, 256  # values for House.damage
@@ -55,6 +59,12 @@ class State(NamedTuple):
     samples: int
     trouble: Trouble
     weights: bytes
+
+
+class Costs(NamedTuple):
+    rounds: int
+    sent_bytes: int
+    flash_writes: int
 
 
 class Record(NamedTuple):
@@ -87,7 +97,7 @@ class House:
 
     def build(self, *overrides: str, gain: float = 1, rows: GivenRows | None = None) -> Fleet:
         """Make the image with which boards start from now on; readings become features unchanged."""
-        (self._folder / "fleet.toml").write_text(LEARNERS[self.learner])
+        (self._folder / "fleet.toml").write_text((LEARNERS | BURSTS)[self.learner])
         self.fleet = load_fleet(self._folder / "fleet.toml", overrides)
         scaling = np.repeat(np.array([[128], [gain]], np.float32), self.fleet.own.front.features, axis=1)
         self._image.write_bytes(build_fleet_image(self.fleet, scaling=scaling, rows=rows))
@@ -113,6 +123,9 @@ class House:
     def state(self, board: int) -> State:
         is_on, samples, trouble, weights = self.say("ask", board)
         return State(is_on == "1", int(samples), Trouble(int(trouble)), bytes.fromhex(weights))
+
+    def costs(self, board: int) -> Costs:
+        return Costs(*map(int, self.say("costs", board)))
 
     def samples(self, board: int) -> tuple[list[Sample], bool]:
         """Return what a board stores, and whether its store has been full since the last call."""

@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 
 from tests.fleet.life import Life
-from tests.fleet.sharing import LEARNERS
+from tests.fleet.sharing import BURSTS, LEARNERS
 
 pytestmark = pytest.mark.long
 
 
 @pytest.mark.parametrize("seed", range(20))
-@pytest.mark.parametrize("learner", LEARNERS)
+@pytest.mark.parametrize("learner", LEARNERS | BURSTS)
 def test_a_whole_life(learner: str, seed: int, tmp_path: Path) -> None:
     life = Life(tmp_path, learner, seed)
     try:

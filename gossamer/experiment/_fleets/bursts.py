@@ -26,9 +26,9 @@ from gossamer.spec.constants import (
 )
 
 # These defaults were chosen on the validation tasks of benchmarks/bursts.py.
-_GIST: Final = {"name": "gist", "segments": 4, "sends": 4, "threshold": 1, "spread": "round_robin"}
+_GIST: Final = {"name": "gist", "segments": 4, "sends": 4, "threshold": 1, "spread": "round_robin", "fifo": 8}
 _ADASTAIR: Final = {"policy": "adastair", "milestones": [0.5, 0.75], "stair_factor": 4}
-_RATE_WITH_MEANS: Final = 1.0
+_RATE_WITH_MEANS: Final = 0.5
 _RATE_FROM_RANDOM: Final = 0.1
 PERIODIC_SCHEDULES: Final = ("constant", "plateau")
 _TALLIES_BYTES: Final = 10_240  # By default, the tallies take this much RAM, but have room for _TEACHERS_MIN.

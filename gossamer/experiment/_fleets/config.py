@@ -234,7 +234,7 @@ class FleetModel(Section):
     """Also share each class's mean features, and start a single dense layer from them, so that all boards answer
     within seconds. The mean of a single lesson reveals its features to whoever has the fleet's key."""
     teachers: Annotated[int, Field(ge=1, le=TALLY_TEACHERS_MAX)] | None = None
-    """Number of boards whose means count for each class. The default is as many as fit 10 KiB of RAM, and at least 8."""
+    """Number of boards whose means count for each class. The default is as many as fit 10 KiB, and at least 8."""
 
     @property
     def rounds(self) -> int:

@@ -1,0 +1,77 @@
+"""The options of bursts: what switches them on, and which combinations are refused with a fix."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+
+from gossamer.errors import GossamerError
+from gossamer.experiment import load_fleet
+from gossamer.fleet._building.bursts import burst_cautions
+from gossamer.fleet._building.fit import board_sizes
+from gossamer.fleet.image import build_fleet_image, fleet_words
+from tests.fleet.sharing import LEARNERS
+from tests.messages import mentions
+
+BURSTS, MEANS = "model.bursts=true", "model.means=true"
+
+
+@pytest.fixture
+def load(tmp_path):
+    (tmp_path / "fleet.toml").write_text(LEARNERS["network"])
+    return lambda *overrides: load_fleet(tmp_path / "fleet.toml", overrides)
+
+
+def image_of(fleet):
+    return build_fleet_image(fleet, scaling=np.ones((2, fleet.own.front.features), np.float32))
+
+
+def test_an_existing_file_gets_a_hint_but_neither_bursts_nor_means(load):
+    assert load().bursts is None and mentions(burst_cautions(load(), 4), "hint", "bursts = true")
+    assert not list(burst_cautions(load("model.bursts=false"), 4))
+    assert image_of(load("model.bursts=false")) == image_of(load())
+    assert not load("schedule.policy=adastair").bursts.has_means
+    assert len({fleet_words(image_of(fleet))["model"] for fleet in (load(), load(BURSTS), load(MEANS))}) == 3
+
+
+def test_named_tables_have_the_defaults_of_an_experiment(load):
+    rules = load("policy.name=gist", "schedule.policy=adastair").rules
+    assert (rules.policy.segments, rules.policy.sends, rules.schedule.milestones) == (5, 7, (0.4, 0.65, 0.75))
+    rules = load(BURSTS, "policy.segments=2").rules
+    assert (rules.policy.name, rules.policy.segments, rules.schedule.policy) == ("gist", 2, "adastair")
+
+
+@pytest.mark.parametrize(
+    ("overrides", "words"),
+    [
+        ([MEANS, "model.layers=[12, 8, 4]"], ["model.means", "single dense layer", "bursts = true"]),
+        ([MEANS, "model.bursts=false"], ["model.means", "remove bursts = false"]),
+        ([MEANS, "train.lr=3"], ["train.lr", "below 2"]),
+        ([BURSTS, "model.teachers=3"], ["model.teachers", "means = true"]),
+        (["model.burst_rounds=5"], ["model.burst_rounds", "bursts = true"]),
+        ([BURSTS, "schedule.policy=plateau"], ["schedule.policy", "adaloss"]),
+        (["model.bursts=false", "schedule.policy=cosine"], ["schedule.policy", "needs bursts"]),
+        (["schedule.policy=adastar"], ["schedule.policy", "adastair"]),
+        ([BURSTS, "schedule.milestones=[0.99]"], ["schedule.milestones", "model.burst_rounds"]),
+        (["schedule.policy=adaloss", "model.burst_rounds=3"], ["schedule.patience", "model.burst_rounds"]),
+        ([BURSTS, "link.mtu_bytes=100"], ["link.mtu_bytes", "raise it"]),
+        ([BURSTS, "model.layers=[12, 3000, 4]", "policy.name=dpsgd", "policy.bits=32"], ["radio", "policy.bits"]),
+    ],
+)
+def test_what_does_not_work_is_refused_with_a_fix(load, overrides, words):
+    with pytest.raises(GossamerError) as raised:
+        image_of(load(*overrides))
+    assert mentions(str(raised.value), *words)
+
+
+def test_a_slow_burst_gets_a_warning(load):
+    assert not list(burst_cautions(load(BURSTS), 8))
+    assert mentions(burst_cautions(load(BURSTS, "model.layers=[12, 1000, 4]"), 8), "minutes", "smaller model")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("teachers", [1, 64])
+def test_boards_accept_the_shortest_frames_that_the_loader_does(load, teachers):
+    options = MEANS, f"model.teachers={teachers}"
+    least = load(*options).bursts.frame_bytes(4)
+    assert board_sizes(image_of(load(*options, f"link.mtu_bytes={least}")))[0] > 0
