@@ -19,7 +19,7 @@ ROUNDS = 20  # of one burst, with those that only share
 TALLY_RECORD = 34
 CONVOLUTION = (
     "model.input=[12, 1, 1]",
-    'model.layers=[{ kind = "conv", channels = 4, kernel = [3, 1], activation = "relu" }, { kind = "flatten" },'
+    'model.layers=[{ kind = "conv", filters = 4, kernel = [3, 1], activation = "relu" }, { kind = "flatten" },'
     ' { kind = "dense", width = 4 }]',
 )
 both_modes = pytest.mark.parametrize("house", BURSTS, indirect=True)

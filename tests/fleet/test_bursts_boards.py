@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 import runpy
 import shutil
-import struct
 from pathlib import Path
 
 import numpy as np
@@ -46,9 +45,8 @@ def rates_by_burst(board):
             bursts.append([])
         elif kind is Note.REPORT:
             words = Metrics.parse(data).words
-            rate, loss = struct.unpack("<2f", struct.pack("<2I", words["lr"], words["train_loss"]))
-            if not math.isnan(loss):
-                bursts[-1].append(rate)
+            if not math.isnan(words["train_loss"]):
+                bursts[-1].append(words["lr"])
     return [rates for rates in bursts if len(rates) == 8]
 
 

@@ -19,8 +19,10 @@ static i2c_master_dev_handle_t mpu6050;
 
 static bool open_sensor(void *ctx)
 {
-    const i2c_master_bus_config_t pins = {.i2c_port = I2C_NUM_0, .sda_io_num = BOARD_SENSOR_SDA,
-                                          .scl_io_num = BOARD_SENSOR_SCL, .clk_source = I2C_CLK_SRC_DEFAULT,
+    const i2c_master_bus_config_t pins = {.i2c_port = I2C_NUM_0,
+                                          .sda_io_num = BOARD_SENSOR_SDA,
+                                          .scl_io_num = BOARD_SENSOR_SCL,
+                                          .clk_source = I2C_CLK_SRC_DEFAULT,
                                           .glitch_ignore_cnt = 7};
     const i2c_device_config_t device = {.device_address = 0x68, .scl_speed_hz = 400000};
     const uint8_t wake[] = {0x6b, 0};
