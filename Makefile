@@ -1,6 +1,6 @@
 # Every command sets itself up: .venv is made and filled when it is missing or pyproject.toml changed.
 .DEFAULT_GOAL := help
-.PHONY: help try demo demo-emu test test-long test-all test-tf test-esphome lint types generated docs format bench soak clean setup setup-dev
+.PHONY: help try demo demo-pc demo-emu test test-long test-all test-tf test-esphome lint types generated docs format bench soak clean setup setup-dev
 .NOTPARALLEL:
 
 export PATH := $(CURDIR)/.venv/bin:$(PATH)
@@ -34,15 +34,20 @@ try: ## Teach three boards with your own voice, in a browser
 	@echo "try: building the firmware as WebAssembly, which takes a while the first time"
 	@gossamer fleet try examples/start/words/words.toml $(TOUR) --live </dev/null
 
+# The toolchain installs during the first runs. Unlike `&`, a pipe lets Ctrl-C stop both. The second call reports any error.
 demo: setup ## Run one experiment as a simulation, as processes and emulated; compare bit by bit; export a model
+	@gossamer toolchain install </dev/null >/dev/null 2>&1 | $(MAKE) --no-print-directory demo-pc
+	@if gossamer toolchain install </dev/null; then $(MAKE) --no-print-directory demo-emu; \
+		else echo "demo: done, but for the emulated nodes (see above)"; fi
+	@echo "demo: to teach three boards with your own voice, in a browser: make try"
+
+demo-pc: # of demo
 	@rm -rf runs/demo-*
 	gossamer run $(DIGITS) --on sim --engine numpy --out runs/demo-sim </dev/null
 	gossamer run $(DIGITS) --on host --out runs/demo-host </dev/null
 	gossamer compare runs/demo-sim runs/demo-host --report runs/demo.html </dev/null
 	gossamer codegen runs/demo-sim --name digits --out runs/demo-model </dev/null
-	@if gossamer toolchain install </dev/null; then $(MAKE) --no-print-directory demo-emu; \
-		else echo "demo: done, but for the emulated nodes (see above)"; fi
-	@echo "demo: to teach three boards with your own voice, in a browser: make try"
+	@echo "demo: next are the emulated nodes, once their toolchain is installed"
 
 demo-emu: # of demo, where there is an emulator
 	@rm -rf runs/demo-emu*
@@ -50,7 +55,7 @@ demo-emu: # of demo, where there is an emulator
 	gossamer run $(DIGITS) $(FEWER) --on host --out runs/demo-emu-host </dev/null
 	gossamer run $(DIGITS) $(FEWER) --on sim --engine numpy --out runs/demo-emu-sim </dev/null
 	gossamer compare runs/demo-emu-sim runs/demo-emu-host runs/demo-emu </dev/null
-	@python -c 'import tflite_micro' 2>/dev/null || python -m pip install -qq --no-input -e '.[emu,hil,check]' </dev/null || true
+	@python -c 'import tflite_micro' 2>/dev/null || python -m pip install -qq --no-input --no-compile 'gossamer-twin[check]' </dev/null || true
 	gossamer codegen runs/demo-model/digits.tflite -o runs/demo-model-esp32s3 --name digits --target esp32s3 \
 		--check --samples 5 </dev/null
 
