@@ -45,6 +45,7 @@ from gossamer.fleet.recall import recall
 from gossamer.fleet.watch import watching
 from gossamer.keys import keep_out_of_git
 from gossamer.record import check_free, is_run
+from gossamer.report import BUTTONS
 from gossamer.spec import NEAREST
 from gossamer.words import counted
 
@@ -88,12 +89,11 @@ def _name(built: FleetFolder, given: str | None) -> str:
 
 
 def _explain_home(fleet: Fleet) -> None:
-    if fleet.own.home == "off" and not fleet.learner.trains:
+    if fleet.own.home == "off" and fleet.has_distance:
         note(f'these boards do not publish their answers; to see them, write home = "show" or "teach" {_REBUILD}')
     elif requests_of(fleet):
-        normal = '"This is normal, too" and ' * ("normal" in fleet.learner.requests)
-        undo = '"Undo last lesson" and ' if "undo" in fleet.learner.requests else ""
-        print(f'that page offers {normal}{undo}"Forget" for each board', flush=True)
+        buttons = " and ".join(f'"{text}"' for request, text in BUTTONS.items() if request in requests_of(fleet))
+        print(f"that page offers {buttons} for each board", flush=True)
 
 
 def _say(text: str) -> None:
@@ -150,6 +150,8 @@ def _learned_words(fleet: Fleet, answer: Learned) -> str:
     samples = ", ".join(f"{answer.labels.count(label)} {text}" for label, text in enumerate(fleet.own.classes))
     if not fleet.learner.trains:
         return samples
+    if fleet.bursts and not fleet.own.held_out:
+        return f"{counted(answer.rounds, 'round')}; {samples}"
     right = f"{answer.right} of {answer.held_out} held-out samples right"
     return f"{counted(answer.rounds, 'round')}; {samples}; {right}"
 

@@ -12,6 +12,7 @@ from typing import Final
 
 from gossamer._results.recorded import RecordWriteError
 from gossamer.errors import RunError
+from gossamer.fleet._broker.burst_log import BurstLog
 from gossamer.fleet._broker.lessons import describe_lesson, parse_lesson
 from gossamer.fleet._broker.questions import Counts
 from gossamer.fleet._broker.status import NORMAL_MS, Status, Statuses
@@ -40,6 +41,7 @@ class Watcher:
     def __init__(self, folder: FleetFolder, key: bytes, recorder: Recorder) -> None:
         self.say: Callable[[int, str], None] = lambda board, text: None
         self.on_lesson: Callable[[int, int, int], None] = lambda board, outcome, label: None
+        self.on_burst: Callable[[int, str], None] = lambda board, text: self.say(board, text)
         self.records = False  # the journals that boards send
         self.there: dict[int, Here] = {}
         self.troubles: dict[int, int] = {}  # by board, the bits of all that it has reported
@@ -57,6 +59,7 @@ class Watcher:
         self._joiners: dict[int, Joiner] = {}
         self._whole: set[int] = set()  # boards whose journal has no gap since its last chapter
         self._warned: set[tuple[int, str]] = set()
+        self._bursts = BurstLog(recorder.folder) if folder.fleet.bursts else None
 
     def hear(self, ms: int, frame: bytes) -> bool:
         """Take a frame; return whether it is one of this fleet's."""
@@ -79,9 +82,14 @@ class Watcher:
                 report = Metrics.parse(entry.data)
                 self.rows.add(board, report, (ms - self._begun_ms) / 1000)
                 done, right, asked = (report.words[name] for name in ("round", "test_correct", "test_count"))
-                if self._folder.fleet.learner.trains:
+                if self._bursts:
+                    self._bursts.add_round(board, report)
+                elif self._folder.fleet.learner.trains:
                     known = f", {right} of {asked} held-out samples right" if asked else ""
                     self.say(board, f"round {done + 1}{known}")
+            elif entry.kind is Note.BURST and self._bursts:
+                if line := self._bursts.add_note(board, ms, _time_text(ms), entry.data):
+                    self.on_burst(board, line)
             elif entry.kind is Note.STATUS:
                 self._hear_status(board, ms, Status.parse(entry.data))
             elif entry.kind is Note.LESSON:
@@ -93,12 +101,14 @@ class Watcher:
                 self.asking[board] = Counts.parse(entry.data)
                 self.say(board, str(self.asking[board]))
         self.statuses.write()
+        if self._bursts:
+            self._bursts.write()
         return True
 
     def see(self, event: Event) -> None:
         """Take a window of a board on this PC, whose answers are shown even if it would not publish them."""
         fleet, here = self._folder.fleet, self.there.get(event.board)
-        is_plain = fleet.learner.trains and not fleet.own.unknown_below
+        is_plain = not fleet.has_distance and not fleet.own.unknown_below
         if event.kind != "W" or fleet.own.home != "off" or is_plain or here is None:
             return
         (label, _, rounds), (distance, _, spotted) = event.values, event.more
@@ -182,9 +192,7 @@ class Watcher:
                 self._tell(board, f"{'trouble' if trouble & here.trouble else 'over'}: {text}")
 
     def _hear_status(self, board: int, ms: int, status: Status) -> None:
-        is_virtual = ms < _UNIX_MS
-        when = f"{ms / 1000:.1f} s" if is_virtual else time.strftime("%b %d %H:%M:%S", time.localtime(ms / 1000))
-        for text in self.statuses.take(board, status, when):
+        for text in self.statuses.take(board, status, _time_text(ms)):
             self.say(board, text)
 
     def _keep(self, board: int, ms: int, piece: bytes) -> None:
@@ -203,6 +211,11 @@ class Watcher:
         troubles = [words for trouble, words in TROUBLES.items() if here is not None and trouble & here.trouble]
         self.recorder.event(f"board {board} {text}", board=board, there=here is not None, troubles=troubles)
         self.say(board, text)
+
+
+def _time_text(ms: int) -> str:
+    is_virtual = ms < _UNIX_MS
+    return f"{ms / 1000:.1f} s" if is_virtual else time.strftime("%b %d %H:%M:%S", time.localtime(ms / 1000))
 
 
 @contextmanager

@@ -14,7 +14,8 @@ from gossamer.comparison import compare
 from gossamer.errors import RunError
 from gossamer.files import write_whole
 from gossamer.report._assets import COLORS, SCRIPT, asset
-from gossamer.report._boards import BOARDS, BOARDS_FORMAT, REQUESTS, TRACE_ENDED, read_boards
+from gossamer.report._boards import BOARDS, BOARDS_FORMAT, BUTTONS, REQUESTS, TRACE_ENDED, read_boards
+from gossamer.report._bursts import Burst, BurstPart, read_bursts, write_bursts
 from gossamer.report._chart import (
     ACCURACY_NOTE,
     Series,

@@ -14,7 +14,7 @@ from gossamer.report._markup import card
 BOARDS: Final = "boards.json"  # in a run folder; gossamer/fleet/_broker/status.py writes it
 BOARDS_FORMAT: Final = 1
 REQUESTS: Final = "requests"  # a folder beside it: one file per button that was pressed on the live page
-_BUTTONS: Final = {"normal": "This is normal, too", "undo": "Undo last lesson", "forget": "Forget"}
+BUTTONS: Final = {"normal": "This is normal, too", "undo": "Undo last lesson", "forget": "Forget"}
 _LISTED: Final = 50
 TRACE_ENDED: Final = "its trace has ended"
 _SILENT: Final = "silent sensor"
@@ -61,5 +61,5 @@ def _row(board: Mapping[str, Any], offers: list[str]) -> str:
         board["events"],
         board["samples"],
     ]
-    buttons = [f'<button value="{board["board"]} {offer}">{_BUTTONS[offer]}</button>' for offer in offers]
+    buttons = [f'<button value="{board["board"]} {offer}">{BUTTONS[offer]}</button>' for offer in offers]
     return f"<tr>{''.join(f'<td>{cell}</td>' for cell in cells + [' '.join(buttons)] * bool(offers))}</tr>"

@@ -9,6 +9,7 @@ from gossamer._results.recorded import Recorded, read_events
 from gossamer.comparison import Comparison
 from gossamer.report._assets import COLORS, SCRIPT, STYLE
 from gossamer.report._boards import boards_section, mend_ended, read_boards
+from gossamer.report._bursts import bursts_section, read_bursts
 from gossamer.report._chart import Series, measured_chart, score_chart
 from gossamer.report._clips import clips_section
 from gossamer.report._comparing import agreement, differing_options, run_mark, verdicts
@@ -88,9 +89,18 @@ def _single(tallies: Sequence[Tally], options: str, has_buttons: bool = False) -
             charts, rest = f"<h2>Details</h2>{charts}", _folded("Last state of the boards, and logs", rest, is_open)
         return heading(name, facts, ending(run, events)) + answers + charts + rest + _footer(run)
     parts = [heading(name, _facts(run), ending(run, events)), *map(warning_card, run.warnings_by(tally.sums)), answers]
-    if review:
+    bursts = read_bursts(run.folder) if run.of_fleet else None
+    if review and bursts is None:
         parts.append("<h2>Rounds and guesses</h2>")
-    if not run.rounds:
+    if bursts is not None:
+        parts.append(bursts_section(bursts, run.nodes))
+        if confusion or timeline:
+            parts += ["<h2>Guesses</h2>", grid([confusion], "lists"), grid([timeline])]
+        parts.append(boards)
+        if run.rounds:
+            charts = _legend(tallies) + grid(_charts(tallies))
+            parts += [grid([Nodes(tally, events).attention()]), _folded("All rounds of all bursts", charts, False)]
+    elif not run.rounds:
         parts += ["<p>No round has ended.</p>", grid([confusion, timeline]), boards]
     else:
         nodes, (first, *others) = Nodes(tally, events), _charts(tallies) or [""]
@@ -102,7 +112,8 @@ def _single(tallies: Sequence[Tally], options: str, has_buttons: bool = False) -
             parts += [_legend(tallies), grid([nodes.graph(), first, nodes.attention(), *others])]
         parts += [_figures(tallies, ()), cost_section(tallies, _POINTS_LEAST)]
         options = nodes.details() + options
-    return "".join([*parts, log_section(run, events), "<h2>Details</h2>", options, _footer(run)])
+    logs = log_section(run, events, by_time=bursts is not None)
+    return "".join([*parts, logs, "<h2>Details</h2>", options, _footer(run)])
 
 
 def _folded(summary: str, inside: str, is_open: bool) -> str:

@@ -74,15 +74,15 @@ def headline_tiles(headlines: Sequence[Headline]) -> str:
 
 def answers_section(review: Review) -> str:
     """Return the main result, the headline figures, what to teach next, and the tables of scores."""
-    boards = _table_card("Score of each board", review.boards, left=(0, 1), most=_ROWS_LISTED)
+    boards = table_card("Score of each board", review.boards, left=(0, 1), most=_ROWS_LISTED)
     cards = [
-        _table_card("Lessons and score of each class", review.classes, left=(0,)) if review.classes else "",
-        _table_card("Events found against false alarms", review.limits, left=(0,)) if review.limits else "",
+        table_card("Lessons and score of each class", review.classes, left=(0,)) if review.classes else "",
+        table_card("Events found against false alarms", review.limits, left=(0,)) if review.limits else "",
     ]
     is_narrow = not review.limits and all(len(row) <= _COLUMNS_BESIDE for row in review.boards.rows)
     tables = grid([boards, *cards], "lists") if is_narrow else boards + grid(cards, "lists")
     if review.runs:
-        tables += _table_card("Notices", review.runs, left=range(len(review.runs.rows[0])), most=_ROWS_LISTED)
+        tables += table_card("Notices", review.runs, left=range(len(review.runs.rows[0])), most=_ROWS_LISTED)
     region = region_card(review.region) if review.region else ""
     caveat = _verdict("Not a real test", review.caveat) if review.caveat else ""
     picture = spread_card(review.spread) if review.spread else ""
@@ -102,7 +102,7 @@ def unscored_section(status: Mapping[str, Any]) -> str:
         if lessons[fewest] < max(lessons.values()):
             advice = _advice(fewest, "It has had the fewest lessons since watching began.")
     table = ScoreTable([["class", "lessons"], *([name, str(count)] for name, count in lessons.items())], basis, [])
-    return limit + advice + grid([_table_card("Lessons so far", table, left=(0,))])
+    return limit + advice + grid([table_card("Lessons so far", table, left=(0,))])
 
 
 def _advice(teach_next: str, reason: str) -> str:
@@ -114,7 +114,9 @@ def _verdict(title: str, text: str) -> str:
     return f'<p class="card verdict other"><b>{title}</b><span>{with_code(text)}</span></p>'
 
 
-def _table_card(title: str, table: ScoreTable, left: Container[int], most: int | None = None) -> str:
+def table_card(title: str, table: ScoreTable, left: Container[int], most: int | None = None) -> str:
+    """Return a table in a card, with at most `most` rows. The columns in `left` hold text, and the others numbers."""
+
     def cells(row: Sequence[str], tag: str) -> str:
         return "".join(
             f"<{tag}{'' if at in left else ' class=n'}>{with_units(cell)}</{tag}>" for at, cell in enumerate(row)

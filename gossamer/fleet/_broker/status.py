@@ -96,7 +96,7 @@ class Statuses:
     def write(self, *, at_once: bool = False) -> None:
         """Write the file if it has changed, a few times per second at most. A network that tells nothing has none."""
         fleet = self._fleet
-        if (fleet.learner.trains and not self.last) or (not at_once and time.monotonic() < self._due_s):
+        if (not fleet.has_distance and not self.last) or (not at_once and time.monotonic() < self._due_s):
             return
         self._due_s = time.monotonic() + _WRITE_EVERY_S
         is_mute = fleet.own.home == "off" and not self.last

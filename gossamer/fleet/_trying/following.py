@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 from gossamer.experiment import Fleet
+from gossamer.fleet._trying.narration import BURST_EVENT
 from gossamer.fleet._trying.scoring import Answers, count_lessons
 from gossamer.fleet.boards import Air, Event
 from gossamer.fleet.watch import Watcher
@@ -37,6 +38,8 @@ class Follower:
         self._notes: deque[tuple[int, int, int, int]] = deque()
         watcher.statuses.is_tried = True
         watcher.on_lesson = lambda board, outcome, label: self._notes.append((air.ms, board, outcome, label))
+        self._burst_events: deque[Event] = deque()
+        watcher.on_burst = lambda board, text: self._burst_events.append(Event(board, BURST_EVENT, air.ms, (text,)))
 
     def hear(self, ms: int, frame: bytes) -> None:
         """Pass a frame to the watcher, which must know by then whose trace has ended."""
@@ -46,6 +49,7 @@ class Follower:
     def run(self, end_ms: int, speed: float | None) -> Iterator[Event]:
         """Yield the events of `Air.run`. The end of a trace is a broken sensor to a board, but is not shown as one."""
         for event in self._air.run(end_ms, speed):
+            yield from self._bursts_before(event.ms)
             self._catch_up(self._air.ms)
             self.answers[event.board].append(event)
             if event.kind == "L":
@@ -58,6 +62,11 @@ class Follower:
             misleads = event.kind == "T" and event.board in self._watcher.statuses.ended and _SILENT in event.values[0]
             yield replace(event, values=(TRACE_ENDED,)) if misleads else event
         self._catch_up(end_ms + 1)
+        yield from self._bursts_before(end_ms + 1)
+
+    def _bursts_before(self, ms: int) -> Iterator[Event]:
+        while self._burst_events and self._burst_events[0].ms < ms:
+            yield self._burst_events.popleft()
 
     def _catch_up(self, ms: int) -> None:
         """Act on what happened before a time."""

@@ -12,6 +12,7 @@ from gossamer.spec import UNKNOWN
 
 _CAUSES: Final = ("start", "class", "pulse_end")  # These are in the order of gs_pin_cause_t.
 LIGHT_LINE: Final = "I board_light: "  # The stand-in for a board logs each blink, which only its log file keeps.
+BURST_EVENT: Final = "burst"  # The kind of an event whose value is a line about a burst.
 _TEXTS_PER_S: Final = 200  # A board's console could not carry many more.
 _OUTCOMES: Final = (  # These are in the order of gossamer_err_t.
     "",
@@ -63,9 +64,11 @@ class Narrator:
                 return text and f"{text} during a lesson, which switches nothing"
             case "R", _ if fleet.learner.learns_normal:
                 return "has learned what is normal"
-            case "R", (rounds, accuracy) if fleet.learner.trains:
+            case "R", (rounds, accuracy) if fleet.learner.trains and not fleet.bursts:
                 known = f", {accuracy:.0%} of held-out samples right" if accuracy >= 0 else ""
                 return f"round {rounds}{known}"
+            case kind, (text,) if kind == BURST_EVENT:
+                return str(text)
         return None
 
     def _recognition(self, event: Event, fleet: Fleet, label: int) -> str | None:

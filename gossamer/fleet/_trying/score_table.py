@@ -58,7 +58,7 @@ def count_text(part: int, whole: int) -> str:
 
 def _class_columns(fleet: Fleet) -> Columns:
     columns: Columns = {"labels": lambda score: str(score.told)}
-    if fleet.learner.trains:
+    if fleet.learner.trains and not fleet.bursts:
         columns["rounds"] = lambda score: str(score.rounds)
     if fleet.learner.trains and (fleet.own.held_out or not fleet.bursts):
         columns["held-out"] = lambda score: f"{score.accuracy:.0%}" if score.accuracy >= 0 else "-"

@@ -241,6 +241,11 @@ def _count_events(score: Score, guesses: Guesses, events: Truths, limit: float) 
     score.by_limit = tuple(count_reports(guesses, events, other) for other in LIMITS)
 
 
+def _has_learned(fleet: Fleet, answers: Answers, score: Score) -> bool:
+    """Tell whether a board can answer. With means, it needs no round for that."""
+    return score.rounds > 0 or (fleet.has_means and math.isfinite(answers.learned_ms))
+
+
 def _has_later_events(fleet: Fleet, trace: Trace, end_ms: int) -> bool:
     own = fleet.own
     no_events = [NOBODY, own.classes.index(own.background)] if own.background else [NOBODY]
@@ -263,13 +268,14 @@ def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms
     if fleet.learner.learns_normal and not score.rounds:
         yield "was still learning what is normal at the end; lower fleet.learn_normal_s, or record for longer"
         return
-    if fleet.bursts and not score.rounds:
+    has_learned = _has_learned(fleet, answers, score)
+    if fleet.bursts and not fleet.has_means and not has_learned:
         yield "no burst has reached it; one begins 10 s after the last lesson, once two classes have samples"
-    elif fleet.learner.trains and not score.rounds:
+    elif not fleet.has_distance and not has_learned:
         yield f"no round was completed; one begins after {own.round_new} new samples or {own.round_every_s} s"
     elif fleet.learner.trains and own.held_out and score.accuracy < 0:
         yield '"held-out" is missing, as none of its own samples is held out'
-    elif not score.rounds:
+    elif not has_learned:
         needed = "a sample" if own.unknown_below else "samples of two classes"
         yield f"learned nothing: it needs {needed}, its own or its neighbours'"
     if score.scored == SHORT_TRACE and span_ms[0] >= trace.ms[-1]:
