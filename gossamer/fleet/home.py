@@ -134,17 +134,20 @@ def _of_learner(fleet: Fleet) -> dict[str, dict[str, Any]]:
         "learning": {"platform": "sensor"},
         "anomaly": {"platform": "binary_sensor"},
     }
-    if not fleet.learner.trains:
+    if fleet.has_distance:
         distance = "value_json.distance / 1000 if value_json.guess >= 0 else None"
         found["distance"] = _sensor("Distance", distance, state_class="measurement", suggested_display_precision=2)
-        found["accuracy"] = found["rounds"] = {"platform": "sensor"}
+    if not fleet.learner.trains:
+        found["rounds"] = {"platform": "sensor"}
+    if not fleet.learner.trains or (fleet.bursts and not fleet.own.held_out):
+        found["accuracy"] = {"platform": "sensor"}
     if fleet.learner.learns_normal:
         rings = f"('ON' if value_json.guess == {ANOMALY} else 'OFF') if value_json.guess >= 0 else None"
         name = fleet.own.classes[ANOMALY].title()
         found["anomaly"] = _sensor(name, rings, device_class="problem") | {"platform": "binary_sensor"}
         time = {"device_class": "duration", "unit_of_measurement": "s"}
         found["learning"] = _sensor("Learning time left", "value_json.learning_s", **time)
-    elif not fleet.learner.trains or fleet.own.unknown_below:
+    elif fleet.has_distance or fleet.own.unknown_below:
         last = f"{_literal(_states(fleet))}[value_json.event] if value_json.event >= 0 else None"
         found["event"] = _sensor("Last event", last, device_class="enum", options=_states(fleet))
         found["events"] = _sensor("Events", "value_json.events", state_class="total_increasing")

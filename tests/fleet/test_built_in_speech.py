@@ -25,7 +25,7 @@ from gossamer.starts import begin
 from tests.fleet.sensing import RATE_HZ, STEP
 from tests.fleet.test_front_models import image_of
 from tests.fleet.test_sensing import SOUND, assert_streams_agree
-from tests.fleet.words_starter import only_teach
+from tests.fleet.words_starter import only_teach, share_weights
 from tests.messages import mentions
 from tests.outside import outside
 
@@ -129,3 +129,20 @@ def test_an_untaught_board_hears_people_who_taught_nothing(tmp_path: Path, capfd
     teacher, board = json.loads(capfd.readouterr().out)["boards"]
     assert (teacher["told"], board["told"], board["events"], board["alarms"]) == (9, 0, 30, 0)
     assert board["found"] >= 23
+
+
+@pytest.mark.long
+def test_boards_that_share_weights_hear_taught_commands_and_ignore_talk(
+    file: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    share_weights(file)
+    (home := tmp_path / "home").mkdir()
+    said = commands("jackson", 8)
+    write_trace(home / "0", said[:9], 2, [".txt", ".told.txt"])
+    write_trace(home / "1", said[9:], 45, [".txt"])
+    (home / "2.wav").write_bytes(gzip.decompress(outside("senses/data/talk").joinpath("talk.wav.gz").read_bytes()))
+    assert main(["fleet", "try", str(file), "--trace", str(home), "-o", str(tmp_path / "run"), "--json"]) == 0
+    found = json.loads(capfd.readouterr().out)
+    _, untaught, in_talk = found["boards"]
+    assert untaught["found"] >= 13 and (untaught["events"], untaught["alarms"], in_talk["alarms"]) == (15, 0, 0)
+    assert found["unknown_below"]["limits"][0]["alarms"] > 10, "without the model's limit, talk would be commands"

@@ -29,6 +29,7 @@ from gossamer.spec.front import to_bytes
 from tests.fleet.sensing import U8, Probe, dense, eye, fleet_of, scaling_for, with_oracle, write_file
 from tests.fleet.test_commands import has_emulator
 from tests.fleet.test_front_models import tried
+from tests.fleet.words_starter import share_weights
 from tests.messages import mentions
 
 LOW_LIGHT = 'kind = "model", low_light = true'
@@ -274,10 +275,13 @@ def test_a_neighbour_knows_at_dusk_what_was_taught_by_day(tmp_path: Path, capfd:
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("learner", ["examples", "means"])
 def test_the_starter_knows_a_garage_at_dusk_and_not_in_the_dark(
-    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+    learner: str, tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     assert main(["new", str(tmp_path / "p"), "--from", "camera"]) == 0
+    if learner == "means":
+        share_weights(tmp_path / "p/camera.toml")
     file, names = tmp_path / "p/camera.toml", {"closed": "nothing", "half": "ball", "open": "cup"}
     dusk = [(taken(at_dusk(garage(door)), 3, seed), "", name) for door, name in names.items() for seed in range(4)]
     night = [(taken(plain(1), 1, seed), "", "nothing") for seed in range(40)]

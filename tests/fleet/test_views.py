@@ -25,6 +25,7 @@ from gossamer.spec.constants import IMAGE_HEADER_BYTES, Trouble
 from gossamer.spec.front import to_bytes
 from tests.fleet.sensing import Probe, dense, eye, fleet_of, scaling_for, with_oracle
 from tests.fleet.test_low_light import OK, UNKNOWN, at_dusk, garage, plain, taken, write_pictures
+from tests.fleet.words_starter import share_weights
 from tests.messages import mentions
 
 VIEWS = Trouble.NEW_LIGHT | Trouble.BLOCKED
@@ -179,8 +180,11 @@ def tried(file: Path, capfd, *words):
 
 
 @pytest.mark.long
-def test_the_starter_asks_for_lessons_at_night_and_any_board_can_give_them(tmp_path, capfd):
+@pytest.mark.parametrize("learner", ["examples", "means"])
+def test_the_starter_asks_for_lessons_at_night_and_any_board_can_give_them(learner, tmp_path, capfd):
     assert main(["new", str(tmp_path / "p"), "--from", "camera"]) == 0
+    if learner == "means":
+        share_weights(tmp_path / "p/camera.toml")
     doors = {"closed": "nothing", "open": "cup"}
     wait = [(taken(garage("open")), "", "")] * 10
     day, night = ([(taken(draw(door)), name, "") for door, name in doors.items()] for draw in (garage, by_lamp))

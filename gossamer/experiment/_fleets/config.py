@@ -66,6 +66,7 @@ PEERS_MAX: Final = 64
 _PATIENCE_MAX: Final = 1_000_000  # rounds
 POLICY_DEFAULTS: Final = {"name": "dpsgd", "bits": 8}
 NORMAL_CLASSES: Final = ("normal", "anomaly")  # of a fleet with `learn_normal_s`
+USE_EXAMPLES: Final = 'write only kind = "examples" under [model]'
 VIBRATION_CLASSES: Final = ("normal", "louder", "changed")  # These replace them with the front end `vibration`.
 # Samples may fill this much of the 256 KiB partition `samples`; the log needs the rest to move records (gs_log.c).
 SAMPLES_BYTES: Final = 200_000
@@ -433,9 +434,12 @@ def _check_learner(fleet: FleetSection, model: FleetModel) -> list[Finding]:
     unused = [("fleet", name) for name in sorted(fleet.model_fields_set & {*others, *learner.unused})]
     found: list[Finding] = []
     if fleet.lessons and not learner.takes_given:
-        unused.append(("fleet", "lessons"))
+        fix = f"remove it and teach the boards, or {USE_EXAMPLES}" if learner.trains else "remove it"
+        found.append((("fleet", "lessons"), f"does not apply to the learner '{model.kind}'", fix))
     if not learner.trains:
-        unused += [("model", name) for name in sorted(model.model_fields_set - {"kind"})]
+        for name in sorted(model.model_fields_set - {"kind"}):
+            fix = "remove it, or remove model.kind to share weights" if name in ("means", "bursts") else "remove it"
+            found.append((("model", name), f"does not apply to the learner '{model.kind}'", fix))
         unused += [("fleet", "ask")] * (fleet.ask is not None)
     elif model.layers is None and not model.means:
         found.append((("model", "layers"), "is missing", 'add it, or set kind = "examples"'))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from gossamer._typed import SUFFIX, EncoderError, TextEncoder, TypedError, beside, built_in
 from gossamer._typed.commands import CommandError
 from gossamer.experiment._explain import Finding
-from gossamer.experiment._fleets.config import FleetModel, FleetSection
+from gossamer.experiment._fleets.config import USE_EXAMPLES, FleetModel, FleetSection
 from gossamer.experiment._fleets.front import SPEECH_MODELS, FrontSection
 from gossamer.experiment._section import Section
 from gossamer.spec import learner_class
@@ -37,7 +37,7 @@ def check_typed(fleet: FleetSection, model: Section | None) -> list[Finding]:
     commands = fleet.commands
     key = ("fleet", "typed" if fleet.typed else "say")
     if commands.names and isinstance(model, FleetModel) and not learner_class(model.number).takes_given:
-        fix = 'remove it, or set kind = "examples" under [model]'
+        fix = f"remove it and teach the commands, or {USE_EXAMPLES}"
         return [(key, f"does not apply to the learner '{model.kind}'", fix)]
     if commands.names and (refusal := _refusal(fleet)):
         return [(key, *refusal)]

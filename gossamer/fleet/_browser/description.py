@@ -45,7 +45,7 @@ def check_runnable(fleet: Fleet) -> None:
         raise RunError(f"a browser has a microphone and a camera, but fleet.front is {front.kind!r}", where, _INSTEAD)
     if not fleet.learner.shares_samples:
         what = f"the page runs only boards that share examples, but these have the learner {fleet.kind.name.lower()!r}"
-        raise RunError(what, where, _INSTEAD)
+        raise RunError(what, where, f'write only kind = "examples" under [model], or {_INSTEAD}')
 
 
 def remarks(fleet: Fleet) -> Iterator[str]:

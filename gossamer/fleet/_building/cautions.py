@@ -79,7 +79,7 @@ def _speech_hint(fleet: Fleet) -> Iterator[str]:
         f'hint: for spoken commands, write front = {{ kind = "words", file = "{SPEECH_MODELS[-1]}" }} without '
         "unknown_below, to use the newest speech model and its limit; boards must then be taught again"
     )
-    if not (has_limit or fleet.learner.trains or own.background is not None or "unknown_below" in own.model_fields_set):
+    if fleet.has_distance and not (has_limit or own.background is not None or "unknown_below" in own.model_fields_set):
         hint += "; with the present front end, set unknown_below (0.7 is a start), or every sound gets a class"
     yield hint
 
