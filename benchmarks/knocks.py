@@ -5,7 +5,7 @@ Run: python benchmarks/knocks.py [--trials 6] [--first 0] [--set KEY=VALUE ...]
 A trial runs the starter's fleet file and application on two of its synthetic doors, over ESP-NOW's modelled airtime
 with 10 % loss. One of the three doors with button presses teaches the fourth. Each sensor gets a random rotation, and
 each trace a random shift against the windows. The scaling remains that of the starter's own traces. The untaught board
-is scored in the last ten of twenty minutes, or from the last lesson on if its learner needs no rounds.
+is scored from the last lesson on, which leaves 12 or more of the 20 minutes. Without means, the last ten are scored.
 
 docs/fleets/front-ends.md has the results.
 """
