@@ -157,6 +157,7 @@ static void bursts_open(gs_fleet_t *fleet)
     bursts->content_ms = bursts->opened_ms;
     bursts->call = (gs_call_t){.number = record.result.burst, .period_ms = BURSTS_SOLO_MS};
     bursts_answer(fleet);
+    bursts->reported = bursts->pooled;
     gs_fleet_set_trouble(fleet, GS_TROUBLE_CIPHER, !fleet->port.aead);
     if (bursts_probation_ms(bursts) > 0) {
         gs_owner_log(
@@ -481,7 +482,8 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
         bursts_count_samples(fleet);
         bursts_consider_calling(fleet);
     }
-    if (fleet->config->bursts.has_means && bursts->pooled != bursts->tallies.census.digest) {
+    if (fleet->config->bursts.has_means && bursts->reported != bursts->tallies.census.digest) {
+        bursts->reported = bursts->tallies.census.digest;
         bursts_answer(fleet);
         if (fleet->learned.rounds > 0) {
             bursts_note(fleet, GS_BURST_EVENT_MEANS, bursts->call.number + 1);

@@ -115,6 +115,7 @@ typedef struct {
     uint32_t news_ms;
     uint32_t content_ms; /* when no burst was last wanted */
     uint32_t pooled;     /* the digest that answers come from */
+    uint32_t reported;   /* the digest whose means the owner last heard of */
     bool is_member;      /* of the burst `joined`, which has rounds left */
     bool is_training;    /* The node's weights are no longer those of the stored result. */
     bool is_adopting;

@@ -17,9 +17,11 @@ from gossamer.fleet._browser.description import check_runnable
 from gossamer.fleet.fetch import Fetcher
 from gossamer.fleet.home import discovery
 from gossamer.fleet.image import build_fleet_image
+from gossamer.fleet.journal import read_journal
 from gossamer.fleet.recall import recall
 from gossamer.fleet.watch import watching
 from gossamer.report import read_bursts
+from gossamer.spec.constants import BurstEvent, Note
 from gossamer.starts import begin
 from tests.fleet.sensors import open_air, write_fleet
 from tests.fleet.test_commands import needs_emulator
@@ -37,7 +39,7 @@ def door_file(tmp_path: Path) -> Path:
 
 @pytest.fixture(scope="module")
 def doors(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Return a new `sensor` project, whose folder `run` has its first burst."""
+    """Return a new `sensor` project, whose folder `run` has its first bursts."""
     project = tmp_path_factory.mktemp("means") / "doors"
     begin(project, "sensor")
     assert main(["fleet", "try", str(project / "door.toml"), "--seconds=100", "-o", str(project / "run")]) == 0
@@ -93,6 +95,13 @@ def test_a_try_is_replayed_fetched_and_exported(doors: Path, tmp_path: Path, cap
     assert main(["codegen", run, "--out", str(tmp_path / "c")]) == 0
     said = capfd.readouterr().out
     assert "4 of 4 nodes: the same bits" in said and "held-out" not in said
+
+
+@pytest.mark.long
+def test_means_that_arrive_during_a_round_are_reported(doors: Path) -> None:
+    """Board 2 is taught its second knock at 40.5 s, during the first burst."""
+    notes = [entry for entry in read_journal(doors / "run/0/journal.bin").entries if entry.kind is Note.BURST]
+    assert any(40_500 < note.ms < 46_000 and note.data[0] == BurstEvent.MEANS for note in notes)
 
 
 @pytest.mark.long
