@@ -123,8 +123,8 @@ void gs_lesson_accept(gs_fleet_t *fleet, const gs_recent_window_t *window, uint8
     gs_given_t given;
     if (gs_given_load(&given, fleet->config) &&
         gs_typed_is_unlike(&given, gs_recent_features(&fleet->recent, window), label)) {
-        gs_signals_show(fleet,
-                        GOSSAMER_SIGNAL_NONE); /* Only the next solution shows whether the lesson has an effect. */
+        /* Only the next solution shows whether the lesson has an effect. */
+        gs_signals_show(fleet, GOSSAMER_SIGNAL_NONE);
     }
 }
 
