@@ -194,17 +194,23 @@ static gs_err_t clear_ahead(gs_log_t *log, bool again)
     return log->driver.erase(log->driver.ctx, ahead * GS_FLASH_SECTOR_BYTES);
 }
 
-/* Go on in the sector ahead, which is erased. */
+/* Go on in the sector ahead, which is erased. If its head cannot be written, the next record tries again: the log must not
+   move on to sectors that were never cleared. */
 static gs_err_t turn(gs_log_t *log)
 {
     uint8_t head[SECTOR_HEAD_BYTES];
+    gs_store_u32(head, MAGIC);
+    gs_store_u32(head + 4, log->sequence + 1);
+    gs_store_u32(head + 8, gs_crc32(0, head, 8));
+    const gs_err_t err = write_at(log, after(log, log->sector), 0, head, sizeof head);
+    if (err) {
+        log->at = GS_FLASH_SECTOR_BYTES;
+        return err;
+    }
     log->sector = after(log, log->sector);
     log->at = SECTOR_HEAD_BYTES;
-    gs_store_u32(head, MAGIC);
-    gs_store_u32(head + 4, ++log->sequence);
-    gs_store_u32(head + 8, gs_crc32(0, head, 8));
-    const gs_err_t err = write_at(log, log->sector, 0, head, sizeof head);
-    return err ? err : clear_ahead(log, false);
+    ++log->sequence;
+    return clear_ahead(log, false);
 }
 
 /* Find the newest sector; returns whether there is one. */

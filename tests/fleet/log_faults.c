@@ -95,11 +95,42 @@ static bool cut_once(uint32_t cut)
     return went;
 }
 
+static gs_err_t refuse_to_program(void *ctx, uint32_t offset, const uint8_t *data, size_t len)
+{
+    (void)ctx;
+    (void)offset;
+    (void)data;
+    (void)len;
+    return GS_ERR_CHECKPOINT;
+}
+
+/* A flash refuses some records and then works again, without a restart. What it takes from then on must last. */
+static void refuse_for_a_while(uint32_t refusals)
+{
+    static things_t things;
+    uint8_t data[LONGEST];
+    gs_log_t log;
+    memset(memory, 0xFF, sizeof memory);
+    cut_at = 0;
+    CHECK(mount(&log, &things) == GS_OK);
+    const uint32_t last = 600 + refusals;
+    for (uint32_t value = 1; value <= last; ++value) {
+        const bool refuses = value >= 600 && value < last;
+        log.driver.program = refuses ? refuse_to_program : driver.program;
+        things.newest[0] = value;
+        CHECK((gs_log_add(&log, 7, data, make(data, 0, value)) != GS_OK) == refuses);
+    }
+    CHECK(mount(&log, &things) == GS_OK && things.newest[0] == last);
+}
+
 int main(void)
 {
     uint32_t cut = 1;
     while (cut_once(cut)) {
         cut += cut < 200 ? 1 : 1 + cut % 5;
+    }
+    for (uint32_t refusals = 1; refusals < 600; refusals += 50) {
+        refuse_for_a_while(refusals);
     }
     printf("cuts %u\n", cut);
     return 0;
