@@ -142,6 +142,11 @@ def test_the_cable_warns_of_a_loss_in_a_release_that_was_never_sent(
     assert mentions(update(out, capfd, "--cable", "--node", "0"), "release 1 or 2 lose")
 
 
+def test_a_switch_to_bursts_asks_for_the_new_program(out: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    assert mentions(rebuild(out, "model.bursts=true"), "0.9.0", "flash the program too", "keep their samples")
+    assert mentions(update(out, capfd, "--cable", "--node", "0", code=2), "0.9.0", "flash the program too")
+
+
 def test_git_ignores_a_release_for_the_cable(out: Path, capfd: pytest.CaptureFixture[str]) -> None:
     update(out, capfd, "--cable", "--node", "0")
     assert "/release.bin" in (out / ".gitignore").read_text().splitlines()

@@ -159,7 +159,10 @@ def _program_costs(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Itera
         yield Cost(Harm.PROGRAM, "classes get other numbers: change them in the application, and flash the program too")
     if new.config.get("rules_hash") not in (None, old.config.get("rules_hash")):
         yield Cost(Harm.PROGRAM, "the rules are part of the program: build and flash that too")
-    if Block.LEARNER in new.blocks and Block.LEARNER not in old.blocks:
+    if Block.BURSTS in new.blocks and Block.BURSTS not in old.blocks:
+        sentence = "firmware before version 0.9.0 has no bursts, and refuses the new image: flash the program too"
+        yield Cost(Harm.OLD_FIRMWARE, sentence)
+    elif Block.LEARNER in new.blocks and Block.LEARNER not in old.blocks:
         sentence = "firmware without learners and unknown_below refuses the new image: flash the program too"
         yield Cost(Harm.OLD_FIRMWARE, sentence)
 

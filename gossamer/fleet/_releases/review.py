@@ -25,13 +25,14 @@ class Review:
     """What boards lose and keep in going from one release to another.
 
     `kept` has nouns, such as "weights". With `starts_untrained`, the new weights are random, so a trial cannot fairly
-    compare them with the old.
+    compare them with the old. `caveats` say which earlier firmware cannot run the release.
     """
 
     losses: list[str]
     kept: list[str]
     starts_untrained: bool
     changes_actions: bool = False
+    caveats: tuple[str, ...] = ()
 
 
 def _changes(store: Store, before: Release, after: Release) -> Changes:
@@ -78,7 +79,8 @@ def review(store: Store, before: Release, after: Release) -> Review:
         raise RunError(tight[0].what, where, tight[0].fix)  # Without Wi-Fi, the release could not be taken back.
     is_other_model = fleet_words(old.image)["model"] != fleet_words(new.image)["model"]
     starts_untrained = is_other_model and not parse_image(new.image).given.size
-    return Review(_losses(changes), _kept(changes), starts_untrained, "fleet.actions" in changes.options)
+    caveats = tuple(cost.sentence for cost in changes.costs if cost.harm is Harm.OLD_FIRMWARE)
+    return Review(_losses(changes), _kept(changes), starts_untrained, "fleet.actions" in changes.options, caveats)
 
 
 def loses(store: Store, before: Release, after: Release) -> bool:

@@ -178,6 +178,7 @@ class Rollout:
     def _check_losses(self, reviews: Sequence[Review]) -> None:
         losses = dict.fromkeys(f"  {loss}" for found in reviews for loss in found.losses)
         if losses and not self._plan.anew:
+            losses |= dict.fromkeys(f"  {caveat}" for found in reviews for caveat in found.caveats)
             lines = ["cannot keep all that boards have learned:", *losses, "Nothing was sent. Add --anew to go ahead."]
             raise RunError("\n".join(lines), f"release {self._release.number}")
 
