@@ -13,6 +13,8 @@
 #define PERIODIC_EXTRA_MS 2000u   /* between extra rounds */
 #define PERIODIC_EXTRA_ROUNDS 16u /* for a new class or an undo, and to pass on a model in parts */
 #define PERIODIC_TELL_MS 250u     /* at least, between two messages about changes */
+#define PERIODIC_REPEATS 2u       /* of such a message, PERIODIC_EXTRA_MS apart, since frames get lost */
+#define PERIODIC_CHECK_MS 5000u   /* between two looks at who is still there */
 #define PERIODIC_ASK_MS 3000u     /* before a board without weights first asks for them */
 #define PERIODIC_FAVOURS 8u /* requests that are granted per PERIODIC_SAVE_MS, lest a restart loop keep a board busy */
 #define PERIODIC_GONE 32u   /* hops: the class was taught, but no teacher of it is left */
@@ -20,12 +22,20 @@
 #define PERIODIC_RELAY_EVIDENCE 0.0625f
 #define PERIODIC_SLICE 24u /* classes in one message, which then fits the smallest frame */
 
-enum { PERIODIC_KNOWS = 1, PERIODIC_ASKS = 2 }; /* the flags of TEACHERS */
+/* The flags of TEACHERS. */
+enum {
+    PERIODIC_KNOWS = 1,   /* The sender has weights. */
+    PERIODIC_ASKS = 2,    /* It asks for some. */
+    PERIODIC_WONDERS = 4, /* It has had no TEACHERS from the receiver. */
+    PERIODIC_UNDONE = 8,  /* A lesson has just been undone somewhere. */
+};
 
 typedef struct {
     uint8_t *hops; /* [classes] */
+    uint32_t first_shared_ms;
     uint16_t id;
     bool is_used;
+    bool has_shared;
     bool has_told; /* It has sent TEACHERS, which firmware before release 0.9.0 never does. */
     bool knows;
     uint8_t owed; /* rounds in which it gets weights because it asked */
@@ -41,17 +51,21 @@ typedef struct {
     periodic_taught_t taught;
     uint8_t *hops; /* [classes]: this board's own */
     uint32_t opened_ms;
+    uint32_t checked_ms;
     uint32_t told_ms;
     uint32_t asked_ms;
     uint32_t ask_after_ms;
     uint32_t favours_ms;
     uint8_t favours;
     uint8_t extra_rounds;
+    uint8_t repeats;
     bool is_stale; /* `hops` must be computed again */
     bool must_tell;
     bool has_told_knowing;
     bool restarts_rate;
     bool contests;
+    bool tells_undo;
+    bool has_unsaved_news;
     periodic_neighbour_t neighbours[]; /* [peers_max]; all hops follow */
 } periodic_t;
 
@@ -94,9 +108,9 @@ static bool periodic_needs_record(const gs_fleet_t *fleet, uint8_t kind, const u
 static void periodic_open(gs_fleet_t *fleet)
 {
     periodic_t *pacer = periodic_of(fleet);
-    if (pacer->taught.model !=
-        fleet->fleet.model) { /* Given weights, and those of older firmware, may know any class. */
+    if (pacer->taught.model != fleet->fleet.model) {
         pacer->taught.model = fleet->fleet.model;
+        /* Given weights, and those of older firmware, may know any class. */
         memset(pacer->taught.classes, fleet->learned.rounds ? 0xFF : 0, GS_CLASS_SET_BYTES);
     }
     /* A board whose weights start anew learns from its stored samples at once. */
@@ -161,6 +175,22 @@ static void periodic_hurry(periodic_t *pacer, uint8_t rounds)
     pacer->extra_rounds = rounds > pacer->extra_rounds ? rounds : pacer->extra_rounds;
 }
 
+static void periodic_see_news(periodic_t *pacer)
+{
+    periodic_hurry(pacer, PERIODIC_EXTRA_ROUNDS);
+    pacer->restarts_rate = true;
+    pacer->has_unsaved_news = true;
+}
+
+/* A class whose only lesson was undone has no teacher, but must not keep what it has taken from the others. */
+static void periodic_see_undo(periodic_t *pacer)
+{
+    periodic_see_news(pacer);
+    pacer->contests = true;
+    pacer->tells_undo = true;
+    pacer->must_tell = true;
+}
+
 /* The rounds in which a whole model reaches a neighbour. */
 static uint8_t periodic_passing_rounds(const gs_fleet_t *fleet)
 {
@@ -173,17 +203,35 @@ static bool periodic_knows(const gs_fleet_t *fleet)
     return fleet->learned.rounds > 0 && fleet->round > 0;
 }
 
-static void periodic_grant(gs_fleet_t *fleet, periodic_neighbour_t *neighbour)
+/* Count a neighbour's request for extra rounds; returns whether it is granted. */
+static bool periodic_grant(gs_fleet_t *fleet)
 {
     periodic_t *pacer = periodic_of(fleet);
     if (gs_fleet_since(fleet, pacer->favours_ms) >= PERIODIC_SAVE_MS) {
         pacer->favours_ms = gs_fleet_now(fleet);
         pacer->favours = 0;
     }
-    neighbour->owed = periodic_passing_rounds(fleet);
-    if (pacer->favours < PERIODIC_FAVOURS) {
-        ++pacer->favours;
-        periodic_hurry(pacer, neighbour->owed);
+    if (pacer->favours == PERIODIC_FAVOURS) {
+        return false;
+    }
+    ++pacer->favours;
+    return true;
+}
+
+static void periodic_hear_flags(gs_fleet_t *fleet, periodic_neighbour_t *neighbour, uint8_t flags)
+{
+    periodic_t *pacer = periodic_of(fleet);
+    neighbour->knows = flags & PERIODIC_KNOWS;
+    pacer->must_tell |= (flags & PERIODIC_WONDERS) != 0;
+    if (flags & PERIODIC_ASKS && periodic_knows(fleet)) {
+        neighbour->owed = periodic_passing_rounds(fleet);
+        if (periodic_grant(fleet)) {
+            periodic_hurry(pacer, neighbour->owed);
+        }
+    }
+    /* An undo is told in the first quarter of its rounds, so its echo is over before the second half. */
+    if (flags & PERIODIC_UNDONE && pacer->extra_rounds < PERIODIC_EXTRA_ROUNDS / 2 && periodic_grant(fleet)) {
+        periodic_see_undo(pacer);
     }
 }
 
@@ -196,10 +244,9 @@ static void periodic_hear_teachers(gs_fleet_t *fleet, periodic_neighbour_t *neig
     }
     memcpy(neighbour->hops + frame.payload[1], frame.payload + 2, frame.len - 2);
     neighbour->has_told = true;
-    neighbour->knows = frame.payload[0] & PERIODIC_KNOWS;
     periodic_of(fleet)->is_stale = true;
-    if (frame.payload[0] & PERIODIC_ASKS && frame.payload[1] == 0 && periodic_knows(fleet)) {
-        periodic_grant(fleet, neighbour);
+    if (frame.payload[1] == 0) {
+        periodic_hear_flags(fleet, neighbour, frame.payload[0]);
     }
 }
 
@@ -215,9 +262,10 @@ static bool periodic_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
     if (!gs_network_hear(fleet, bytes, len)) {
         return false;
     }
-    if (neighbour && !neighbour->has_told) { /* Older firmware shares only if it teaches. */
-        memset(neighbour->hops, 0, fleet->config->model.classes);
-        periodic_of(fleet)->is_stale = true;
+    if (neighbour && !neighbour->has_shared) {
+        neighbour->has_shared = true;
+        neighbour->first_shared_ms = gs_fleet_now(fleet);
+        periodic_of(fleet)->must_tell |= !neighbour->has_told;
     }
     const bool ends_message = gs_load_u16(bytes + 16) + 1u == gs_load_u16(bytes + 18);
     if (ends_message && !periodic_knows(fleet) && !gs_network_is_in_round(fleet)) {
@@ -265,14 +313,23 @@ static bool periodic_tend(gs_fleet_t *fleet)
     const bool knows = periodic_knows(fleet);
     const bool asks = periodic_must_ask(fleet);
     const uint32_t silent_ms = gs_fleet_since(fleet, pacer->told_ms);
-    const bool is_due = asks || pacer->must_tell || knows != pacer->has_told_knowing || silent_ms >= GS_GONE_MS;
+    const bool has_changed = pacer->must_tell || knows != pacer->has_told_knowing;
+    const bool is_due = asks || has_changed || silent_ms >= (pacer->repeats ? PERIODIC_EXTRA_MS : GS_GONE_MS);
     if (!is_due || pacer->is_stale || silent_ms < PERIODIC_TELL_MS || fleet->config->policy == GS_POLICY_LOCAL) {
         return true;
     }
+    const uint8_t flags = (uint8_t)((knows ? PERIODIC_KNOWS : 0) | (asks ? PERIODIC_ASKS : 0) |
+                                    (pacer->tells_undo ? PERIODIC_UNDONE : 0));
     for (uint32_t i = 0; i < fleet->config->peers_max; ++i) {
-        if (pacer->neighbours[i].is_used) {
-            periodic_tell(fleet, pacer->neighbours[i].id, knows ? PERIODIC_KNOWS : asks ? PERIODIC_ASKS : 0);
+        const periodic_neighbour_t *neighbour = &pacer->neighbours[i];
+        if (neighbour->is_used) {
+            periodic_tell(fleet, neighbour->id, neighbour->has_told ? flags : (uint8_t)(flags | PERIODIC_WONDERS));
         }
+    }
+    if (has_changed) {
+        pacer->repeats = PERIODIC_REPEATS;
+    } else if (pacer->repeats > 0) {
+        --pacer->repeats;
     }
     pacer->told_ms = gs_fleet_now(fleet);
     pacer->must_tell = false;
@@ -313,22 +370,52 @@ static uint8_t periodic_hops_by_neighbours(const gs_fleet_t *fleet, uint32_t lab
     return least;
 }
 
+/* A neighbour that shares weights and does not answer TEACHERS has older firmware, which shares only if it teaches. */
+static void periodic_find_older_teachers(gs_fleet_t *fleet)
+{
+    for (uint32_t i = 0; i < fleet->config->peers_max; ++i) {
+        const periodic_neighbour_t *neighbour = &periodic_of(fleet)->neighbours[i];
+        if (neighbour->has_shared && !neighbour->has_told &&
+            gs_fleet_since(fleet, neighbour->first_shared_ms) >= PERIODIC_CHECK_MS) {
+            memset(neighbour->hops, 0, fleet->config->model.classes);
+        }
+    }
+}
+
+/* Count the classes whose nearest teacher is at most so far away. */
+static uint32_t periodic_classes_within(const gs_fleet_t *fleet, uint32_t hops)
+{
+    uint32_t count = 0;
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        count += periodic_of(fleet)->hops[label] <= hops;
+    }
+    return count;
+}
+
+/* Whether a class that had no teacher has got one. After a start, a board merely hears of all teachers again. */
+static bool periodic_is_news(const gs_fleet_t *fleet, uint32_t label, uint8_t hops)
+{
+    const periodic_t *pacer = periodic_of(fleet);
+    const bool is_lesson = hops == 0 && pacer->hops[label] == PERIODIC_GONE;
+    return hops < PERIODIC_GONE && pacer->hops[label] >= PERIODIC_GONE &&
+           (is_lesson || !gs_set_has(pacer->taught.classes, label) ||
+            gs_fleet_since(fleet, pacer->opened_ms) > 2 * GS_HERE_MS);
+}
+
 static void periodic_find_hops(gs_fleet_t *fleet)
 {
     periodic_t *pacer = periodic_of(fleet);
     periodic_taught_t taught = pacer->taught;
     uint8_t own[GS_CLASS_SET_BYTES] = {0};
+    bool has_news = false;
     periodic_list_neighbours(fleet);
+    periodic_find_older_teachers(fleet);
     periodic_find_own(&fleet->keep, own);
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
         const uint8_t hops = gs_set_has(own, label) ? 0 : periodic_hops_by_neighbours(fleet, label);
-        const bool is_first = !gs_set_has(taught.classes, label);
-        /* After a start, a board hears of all classes again. */
-        const bool is_news = is_first || gs_fleet_since(fleet, pacer->opened_ms) > 2 * GS_HERE_MS;
-        if (hops < PERIODIC_GONE && pacer->hops[label] >= PERIODIC_GONE && is_news && periodic_knows(fleet)) {
-            periodic_hurry(pacer, PERIODIC_EXTRA_ROUNDS);
-            pacer->restarts_rate = true;
-            pacer->contests |= is_first;
+        if (periodic_is_news(fleet, label, hops)) {
+            has_news = true;
+            pacer->contests |= !gs_set_has(taught.classes, label) && periodic_knows(fleet);
         }
         if (hops != PERIODIC_NEVER) {
             gs_set_add(taught.classes, label);
@@ -337,6 +424,10 @@ static void periodic_find_hops(gs_fleet_t *fleet)
         pacer->hops[label] = hops;
     }
     gs_network_store(fleet, GS_RECORD_TAUGHT, &pacer->taught, &taught, sizeof taught);
+    if (has_news && periodic_classes_within(fleet, PERIODIC_GONE) > 1) {
+        periodic_see_news(pacer);
+    }
+    pacer->checked_ms = gs_fleet_now(fleet);
     pacer->is_stale = false;
 }
 
@@ -344,9 +435,8 @@ static bool periodic_see_wish(gs_fleet_t *fleet, const gs_wish_t *wish)
 {
     periodic_t *pacer = periodic_of(fleet);
     pacer->is_stale = true;
-    if (wish->label == GS_WISH_REMOVAL && periodic_knows(fleet)) {
-        periodic_hurry(pacer, PERIODIC_EXTRA_ROUNDS);
-        pacer->restarts_rate = true;
+    if (wish->label == GS_WISH_REMOVAL && periodic_knows(fleet) && periodic_classes_within(fleet, 0) > 0) {
+        periodic_see_undo(pacer);
     }
     return true;
 }
@@ -361,22 +451,32 @@ static bool periodic_is_downstream(const gs_fleet_t *fleet, const periodic_neigh
     return is_farther || neighbour->owed > 0;
 }
 
+/* A model that has never seen the background would predict it for no window, so no board would ever sample it. */
+static bool periodic_lacks_background(const gs_fleet_t *fleet)
+{
+    return fleet->fleet.has_background && periodic_of(fleet)->hops[fleet->fleet.background] == PERIODIC_NEVER;
+}
+
+/* Training needs a second class to tell the own one from. */
+static bool periodic_teaches(const gs_fleet_t *fleet)
+{
+    const uint32_t reach = periodic_of(fleet)->contests ? PERIODIC_GONE : PERIODIC_GONE - 1;
+    const uint32_t own = periodic_classes_within(fleet, 0);
+    return own > 1 || (own == 1 && periodic_classes_within(fleet, reach) > 1 && !periodic_lacks_background(fleet));
+}
+
 static gs_plan_t periodic_plan(const gs_fleet_t *fleet)
 {
     const periodic_t *pacer = periodic_of(fleet);
     gs_plan_t plan = {.flags =
                           (pacer->restarts_rate ? GS_PLAN_NEW_RATE : 0u) | (pacer->contests ? GS_PLAN_CONTESTS : 0u),
                       .evidence = 1.0f};
-    uint32_t own = 0;
-    uint32_t living = 0;
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        own += pacer->hops[label] == 0;
-        living += pacer->hops[label] < PERIODIC_GONE;
         if (pacer->hops[label] == PERIODIC_GONE) {
             gs_set_add(plan.spared, label);
         }
     }
-    if (own > 0 && (living > 1 || pacer->contests)) {
+    if (periodic_teaches(fleet)) {
         plan.flags |= GS_PLAN_TEACHES;
     } else if (periodic_knows(fleet)) {
         plan.flags |= GS_PLAN_RELAYS;
@@ -408,6 +508,7 @@ static void periodic_begin_round(gs_fleet_t *fleet)
     if (pacer->extra_rounds > 0 && --pacer->extra_rounds == 0) {
         pacer->contests = false;
     }
+    pacer->tells_undo &= pacer->extra_rounds > PERIODIC_EXTRA_ROUNDS * 3 / 4;
     if (!has_work || fleet->trouble & GS_TROUBLE_RULES) {
         return;
     }
@@ -419,14 +520,22 @@ static void periodic_begin_round(gs_fleet_t *fleet)
     }
 }
 
+/* The extra rounds of a board without weights wait until some have come, unless it is among the fleet's first teachers. */
+static bool periodic_can_hurry(const gs_fleet_t *fleet)
+{
+    const bool is_pioneer = !fleet->is_new && periodic_teaches(fleet) && !periodic_lacks_background(fleet);
+    const bool has_received = fleet->node.counters[GS_METRIC_FRAMES_RECEIVED] > 0;
+    return periodic_knows(fleet) || has_received || is_pioneer;
+}
+
 static void periodic_between_rounds(gs_fleet_t *fleet)
 {
     const periodic_t *pacer = periodic_of(fleet);
     const uint32_t waited_ms = gs_fleet_since(fleet, fleet->began_ms);
     const bool is_due = fleet->keep.newest - fleet->had >= fleet->fleet.round_new ||
                         waited_ms >= 1000 * fleet->fleet.round_every_s ||
-                        (pacer->extra_rounds > 0 && waited_ms >= PERIODIC_EXTRA_MS);
-    if (is_due || pacer->is_stale) {
+                        (pacer->extra_rounds > 0 && waited_ms >= PERIODIC_EXTRA_MS && periodic_can_hurry(fleet));
+    if (is_due || pacer->is_stale || gs_fleet_since(fleet, pacer->checked_ms) >= PERIODIC_CHECK_MS) {
         periodic_find_hops(fleet);
     }
     if (is_due) {
@@ -434,16 +543,20 @@ static void periodic_between_rounds(gs_fleet_t *fleet)
     }
 }
 
-/* The flash takes one checkpoint in ten minutes, and those after 1, 2, 4, 8, ... rounds: at first each has much that is new. */
+/* The flash takes one checkpoint in ten minutes, and those after 1, 2, 4, 8, ... rounds: at first each has much that is new.
+   It also takes the outcome of extra rounds, lest a power cut bring back a lesson that was undone. */
 static bool periodic_wants_checkpoint(const gs_fleet_t *fleet)
 {
     const bool is_early = ((fleet->round + 1) & fleet->round) == 0;
-    return is_early || !fleet->has_saved || gs_fleet_since(fleet, fleet->saved_ms) >= PERIODIC_SAVE_MS;
+    const bool ends_news = periodic_of(fleet)->has_unsaved_news && periodic_of(fleet)->extra_rounds == 0;
+    return is_early || ends_news || !fleet->has_saved || gs_fleet_since(fleet, fleet->saved_ms) >= PERIODIC_SAVE_MS;
 }
 
 static void periodic_end_round(gs_fleet_t *fleet)
 {
-    periodic_of(fleet)->is_stale = true; /* The node takes no new peers during a round. */
+    periodic_t *pacer = periodic_of(fleet);
+    pacer->has_unsaved_news &= pacer->extra_rounds > 0;
+    pacer->is_stale = true; /* The node takes no new peers during a round. */
 }
 
 const gs_pacer_t gs_pacer_periodic = {.bytes = periodic_bytes,

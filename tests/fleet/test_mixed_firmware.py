@@ -11,8 +11,10 @@ import pytest
 
 from gossamer.experiment import load_fleet
 from gossamer.fleet.boards import Air, build_board
+from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.image import build_fleet_image, scaling_of
 from gossamer.fleet.owner import Here
+from gossamer.fleet.replay import replay
 from gossamer.native import executable
 from gossamer.spec.constants import HEADER_BYTES, MessageType, Note, Trouble
 from gossamer.spec.messages import Metrics
@@ -127,6 +129,53 @@ def test_networks_hear_each_other_across_restarts_a_replacement_and_an_upgrade(r
             air.wait(45)
             assert air.merged(0) > before[0] and air.merged(1) > before[1]
             assert [here.trouble for here in air.heres.values()] == [0, 0]
+
+
+@pytest.mark.parametrize("released", ["9aa2413c"], indirect=True)
+class TestBesideTheLastFirmwareWithoutRelays:
+    def test_an_older_teacher_is_relayed_to_an_older_listener(self, released: Path, tmp_path: Path) -> None:
+        with Mixed(released, {0, 2}, write_fleet(tmp_path / "fleet", 80, (0,), boards=3), tmp_path / "run") as air:
+            air.fate = lambda frame: [] if {frame[4], frame[6]} == {0, 2} else [frame]
+            air.wait(80)
+            assert air.merged(2) > 0 and air.merged(0) == 0
+            assert [here.trouble for here in air.heres.values()] == [0, 0, 0]
+
+    def test_its_lessons_are_undone_and_the_journal_of_both_replays(self, released: Path, tmp_path: Path) -> None:
+        with Mixed(released, {0}, write_fleet(tmp_path / "fleet", 60, (0,)), tmp_path / "run") as air:
+            air.wait(65)
+            air.restart(0)
+            air.wait(2)
+            before = air.heres[0]
+            air.programs = build_board(Path(__file__).with_name("undoing_app.c")), released
+            air.old.clear()
+            for _ in range(2):
+                air.restart(0)
+                air.wait(1)
+                assert air.heres[0].rounds >= before.rounds > 0
+                air.wait(9)
+            air.old.add(0)
+            air.restart(0)
+            air.wait(2)
+            assert (air.heres[0].samples, air.heres[0].trouble) == (before.samples - 2, 0)
+            rounds = [len(list(air.reports(board))) for board in (0, 1)]
+        boards = replay(FleetFolder.read(tmp_path / "run"))
+        assert [(board.difference, board.gaps, board.rounds) for board in boards] == [(None, [], n) for n in rounds]
+
+    def test_it_refuses_bursts_and_the_new_program_keeps_its_samples(self, released: Path, tmp_path: Path) -> None:
+        file = write_fleet(tmp_path / "fleet", 40, (0,))
+        with Mixed(released, {0}, file, tmp_path / "run") as air:
+            air.wait(45)
+            air.restart(0)
+            air.wait(2)
+            before = air.heres.pop(0)
+            bursts = build_fleet_image(load_fleet(file, ["model.bursts=true"]), scaling=scaling_of(air.image))
+            air.restart(0, image=bursts)
+            said = [event.values[0] for event in air.run(air.ms + 2000) if event.kind == "T"]
+            assert 0 not in air.heres and any("experiment image" in line for line in said), said
+            air.old.clear()
+            air.restart(0)
+            air.wait(2)
+            assert air.heres[0].samples == before.samples >= 6
 
 
 def test_examples_agree_across_restarts_a_renamed_class_and_an_upgrade(released: Path, tmp_path: Path) -> None:

@@ -109,7 +109,9 @@ def test_damage_is_a_gap_and_a_torn_end_is_told(copy: Path) -> None:
     (copy / "0/journal.bin").write_bytes(data[:9000] + data[9003:-5])
     (copy / "1/journal.bin").unlink()
     first, last = replay(FleetFolder.read(copy))
-    assert (len(first.gaps), first.is_torn, first.difference, first.confirmed) == (1, True, None, 0)
+    assert (len(first.gaps), first.is_torn, first.difference) == (1, True, None)
+    relayed = sum(frame[4] == 2 for frame in notes_of(copy / "0", Note.FRAME))
+    assert first.confirmed == relayed < first.frames  # Nothing confirms the frames of board 1.
     assert (last.difference, last.skipped) == (None, 0)
     assert main(["fleet", "replay", str(copy), "--seeds", "1"]) == 0
 

@@ -98,7 +98,7 @@ static void on_send(void *ctx, const uint8_t *frame, size_t len)
 {
     board_t *from = ctx;
     const uint16_t to = gs_load_u16(frame + 6);
-    if (frame[1] >= GS_DATA_TYPE_MIN && frame[1] != GS_MESSAGE_RESUME) {
+    if (frame[1] >= GS_DATA_TYPE_MIN && frame[1] != GS_MESSAGE_RESUME && frame[1] != GS_MESSAGE_TEACHERS) {
         CHECK(gs_load_u32(frame + 12) > from->newest_seq);
         from->newest_seq = gs_load_u32(frame + 12);
     }
@@ -191,7 +191,7 @@ static void work(board_t *board)
     for (uint32_t i = 0; i < board->count; ++i) {
         const frame_t *frame = &board->waiting[i];
         const bool is_taken = gs_fleet_on_frame(&board->fleet, frame->bytes, frame->len);
-        CHECK(is_taken || frame->bytes[1] == GS_MESSAGE_RESUME ||
+        CHECK(is_taken || frame->bytes[1] == GS_MESSAGE_RESUME || frame->bytes[1] == GS_MESSAGE_TEACHERS ||
               !is_neighbour(board, gs_load_u16(frame->bytes + 4))); /* from its first round on */
         if (is_taken && frame->bytes[1] >= GS_DATA_TYPE_MIN) {
             board->unheard[gs_load_u16(frame->bytes + 4)] = 0;
