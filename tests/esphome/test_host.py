@@ -198,10 +198,10 @@ def test_spoken_words_at_16_khz_through_a_backbone(folder, start, tmp_path, caps
     teacher.call("undo")
     pupil.wait_for("Examples", 5)
     teacher.press("Undo last lesson")
-    teacher.wait(lambda: "no lesson to undo" in teacher.states["Last lesson"])
+    pupil.wait_for("Examples", 4)
     teacher.call("label", name="jarvis")  # nobody has spoken to it for seconds
     teacher.wait(lambda: "Refused 'jarvis'" in teacher.states["Last lesson"] and "Refused 'jarvis'" in teacher.log)
-    assert teacher.states["Examples"] == 5 and teacher.log.count("Taught 'jarvis'") == 3 and "1st" not in teacher.log
+    assert teacher.states["Examples"] == 4 and teacher.log.count("Taught 'jarvis'") == 3 and "1st" not in teacher.log
     teacher.call("label", name="alexa")
     teacher.wait(lambda: "There is no class 'alexa'" in teacher.log)
     for board in boards:
