@@ -507,14 +507,14 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
     }
 }
 
-/* A round merges at the end of its period, when the others' messages have come, unless lessons are piling up. */
+/* A round merges at the end of its period, when the others' messages have come, unless it holds up a lesson. */
 static bool bursts_tend(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     bursts->call.is_on = !bursts_has_reached(fleet, fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS + 2);
     gs_gossip_work(fleet);
     gs_fleet_enter(fleet);
-    const bool is_pressed = fleet->wishes_count >= GS_FLEET_WISHES / 2;
+    const bool is_pressed = fleet->wishes_count > 0 && fleet->node.n_val > 0;
     gs_fleet_leave(fleet);
     return is_pressed || bursts->joined != bursts->call.number || bursts_has_reached(fleet, bursts->step);
 }
@@ -533,10 +533,11 @@ static bool bursts_wants_checkpoint(const gs_fleet_t *fleet)
 static void bursts_end_round(gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool has_others =
+        fleet->config->bursts.has_means || fleet->config->init == GS_INIT_GIVEN || bursts->stored.result.maturity > 0;
     if (bursts->is_adopting || bursts->step == fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS) {
         bursts_commit(fleet, !bursts->is_adopting);
-    } else if (fleet->config->bursts.has_means ||
-               (bursts->stored.result.maturity == 0 && fleet->config->init != GS_INIT_GIVEN && bursts->samples > 0)) {
+    } else if (!has_others && bursts->samples > 0) {
         bursts_answer(fleet);
     }
 }

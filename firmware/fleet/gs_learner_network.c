@@ -471,8 +471,8 @@ static bool network_work(gs_fleet_t *fleet)
     } else if (fleet->stage == RESTING) {
         return work_between_rounds(fleet);
     } else if (fleet->stage == LEARNING) {
-        if (!may_merge) {
-            return false;
+        if (!may_merge) { /* Lessons must not wait in RAM meanwhile. A merge reads only held-out samples. */
+            return fleet->node.n_val == 0 && take_wish(fleet);
         }
         merge(fleet);
     } else if (fleet->stage == MERGING) {
