@@ -6,6 +6,7 @@ reads the layers themselves, and works with every backend of Keras.
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import shutil
@@ -21,6 +22,7 @@ import numpy as np
 
 from gossamer.errors import GossamerError
 from gossamer.models._frameworks._chain import Chain, Value
+from gossamer.models._frameworks._keras_versions import code_in, keras2_config
 from gossamer.models._frameworks.steps import (
     EPSILON,
     BatchNorm,
@@ -179,33 +181,55 @@ def convert(path: Path, *, loops: bool = False) -> bytes:
     with _quiet():
         # A program that uses TensorFlow keeps its settings: with ours, its random operators would need seeds.
         tf = sys.modules.get("tensorflow") or tensorflow()
+        with _refusing(path, "it cannot be read as a Keras model", "save the model again"):
+            keras = _library_for(tf, path)
         with _refusing(
             path,
-            f"Keras {tf.keras.__version__} cannot load it",
+            f"Keras {keras.__version__} cannot load it",
             "convert it to .tflite with a Keras version that loads it",
         ):
-            model = _load(tf, path)
+            model = _load(keras, path)
         with _refusing(path, f"TensorFlow {tf.__version__} cannot convert it", "convert it to .tflite yourself"):
             if any(None in given.shape[1:] for given in model.inputs):
                 raise ConversionError(
                     "an input has a dynamic dimension other than the batch", str(path), "give the input a fixed shape"
                 )
-            is_changed = [_simplify(tf, layer, loops) for layer in _within(model)]
+            is_changed = [_simplify(tf, keras, layer, loops) for layer in _within(model)]
             has_order = len(model.inputs) > 1 or len(model.outputs) > 1
             if has_order or any(is_changed):
-                model = _numbered(tf.keras, model)
+                model = _numbered(tf, keras, model)
             content: bytes = tf.lite.TFLiteConverter.from_keras_model(model).convert()
             return _in_order(content) if has_order else content
 
 
-def _load(tf: Any, path: Path) -> Any:
+def _library_for(tf: Any, path: Path) -> Any:
+    """Return the major version of Keras that saved a file. Raises ConversionError if it holds code."""
+    config = keras2_config(path)
+    if config is None:
+        return tf.keras
+    if code := next(code_in(json.loads(config)), None):
+        what = f"it contains {code}, and code from a model's file is not run"
+        raise ConversionError(what, str(path), "load the model in your own program, and convert it to .tflite there")
+    try:
+        import tf_keras
+    except ImportError:
+        if hasattr(tf.keras, "ops") and re.search(
+            "hard_sigmoid|time_major|DepthwiseConv|SeparableConv|OpLambda", config
+        ):
+            what = "Keras 2 saved it, and Keras 3 refuses or changes some of its layers"
+            raise ConversionError(what, str(path), 'install tf_keras: pip install "gossamer-twin[tf]"') from None
+        return tf.keras
+    return tf_keras
+
+
+def _load(keras: Any, path: Path) -> Any:
     """Load a model by what its file contains. Keras goes by the suffix, which Keras 2 also gave to HDF5 files."""
     suffix = ".keras" if zipfile.is_zipfile(path) else ".h5"
     if path.suffix == suffix or not path.is_file():
-        return tf.keras.models.load_model(path, compile=False)
+        return keras.models.load_model(path, compile=False)
     with tempfile.TemporaryDirectory() as folder:
         copy = shutil.copyfile(path, Path(folder) / f"{path.stem}{suffix}")
-        return tf.keras.models.load_model(copy, compile=False)
+        return keras.models.load_model(copy, compile=False)
 
 
 @contextmanager
@@ -219,14 +243,15 @@ def _refusing(path: Path, what: str, mend: str) -> Iterator[None]:
         raise ConversionError(f"{what}: {first_sentence(error)}", str(path), mend) from error
 
 
-def _simplify(tf: Any, layer: Any, loops: bool) -> bool:
+def _simplify(tf: Any, keras: Any, layer: Any, loops: bool) -> bool:
     """Let a layer compute the same with operators that a microcontroller has; tell whether it was changed."""
-    if isinstance(layer, tf.keras.layers.RNN):
-        # For Keras 2, the converter writes an LSTM operator instead of a loop, which keeps its state between calls.
-        layer.unroll = not loops or tf.keras.__version__.startswith("2.") or _steps(layer) == 1
+    if isinstance(layer, keras.layers.RNN):
+        # Otherwise an LSTM of Keras 2 becomes the converter's LSTM operator, which keeps its state between calls.
+        layer._could_use_gpu_kernel = False
+        layer.unroll = not loops or _steps(layer) == 1
         layer.cell.dropout = layer.cell.recurrent_dropout = 0.0  # else it draws masks, though it uses none
         return True
-    if type(layer) is tf.keras.layers.Embedding:
+    if type(layer) is keras.layers.Embedding:
         layer.call = lambda inputs: tf.gather(layer.embeddings, tf.cast(inputs, "int32"))  # no SELECT for indices < 0
         return True
     return False
@@ -239,13 +264,25 @@ def _steps(layer: Any) -> int | None:
     return shape[1] if shape and isinstance(shape[1], int) else None
 
 
-def _numbered(keras: Any, model: Any) -> Any:
+def _numbered(tf: Any, keras: Any, model: Any) -> Any:
     """Return the model with numbers in the names of its ends, for a batch of 1 where it leaves that open."""
     inputs = [
         keras.Input(given.shape[1:], batch_size=given.shape[0] or 1, dtype=given.dtype, name=f"in{number}_{given.name}")
         for number, given in enumerate(model.inputs)
     ]
-    return keras.Model(inputs, keras.tree.flatten(model(inputs if len(inputs) > 1 else inputs[0])))
+    results = model(inputs if len(inputs) > 1 else inputs[0])
+    flatten = keras.tree.flatten if hasattr(keras, "tree") else tf.nest.flatten
+    outputs = flatten(results)
+    if len(outputs) == 1:
+        return keras.Model(inputs, outputs)
+    keys = {id(tensor): key for key, tensor in results.items()} if isinstance(results, dict) else {}
+    names = getattr(model, "output_names", None) or ["output"] * len(outputs)
+    named = {}
+    for number, tensor in enumerate(outputs):
+        name = re.sub(r"[^\w.-]", "_", f"out{number}_{keys.get(id(tensor), names[number])}", flags=re.ASCII)
+        # The signature gets the dictionary's key with Keras 3, and the last layer's name with Keras 2.
+        named[name] = keras.layers.Activation("linear", name=name)(tensor)
+    return keras.Model(inputs, named)
 
 
 def _in_order(content: bytes) -> bytes:

@@ -6,6 +6,7 @@ import importlib.util
 import re
 import subprocess
 import sys
+import warnings
 from pathlib import Path
 from typing import Any
 
@@ -108,3 +109,65 @@ def test_a_model_in_memory_is_exported_as_its_file_is(tmp_path: Path) -> None:
     one, other = ((tmp_path / name / "model.c").read_text() for name in ("object", "file"))
     comments = re.compile(r"/\*.*?\*/", re.DOTALL)  # they name layers, which Keras numbers through a session
     assert comments.sub("", one) == comments.sub("", other)
+
+
+def keras2() -> Any:
+    tensorflow()
+    keras = pytest.importorskip("tf_keras")
+    warnings.filterwarnings("ignore", "You are saving your model as an HDF5 file")
+    keras.utils.set_random_seed(1)
+    return keras
+
+
+@pytest.mark.parametrize(
+    "file", ["gate.h5", "gate.keras", "separable.h5", "recurrent.h5", "recurrent.keras", "expression.h5"]
+)
+def test_the_c_computes_what_keras_2_does(file: str, tmp_path: Path) -> None:
+    keras = keras2()
+    layers, x = keras.layers, keras.Input((60, 4))
+    match Path(file).stem:
+        case "gate":
+            y = layers.Dense(3, activation="hard_sigmoid")(x)
+        case "separable":
+            y = layers.SeparableConv1D(2, 3)(layers.DepthwiseConv1D(3)(x))
+        case "recurrent":
+            y = layers.Bidirectional(layers.LSTM(3, return_sequences=True, dropout=0.2))(x)
+            y = layers.SimpleRNN(2)(layers.GRU(3, return_sequences=True)(y))
+        case "expression":
+            y = (x / 127.5 - 1)[:, :3]
+    model = keras.Model(x, y)
+    model.save(tmp_path / file)
+    program = compile_file(tmp_path / file, Settings())
+    assert len(program.calls) < 150  # Recurrent layers are loops.
+    (built,) = host.build([program])
+    for window in np.random.default_rng(0).normal(0, 1, (2, 1, 60, 4)).astype(np.float32):
+        np.testing.assert_allclose(built.invoke([window])[0], model(window), atol=1e-5)
+
+
+@pytest.mark.parametrize("file", ["model.h5", "model.keras"])
+def test_code_in_a_file_of_keras_2_is_not_run(file: str, tmp_path: Path) -> None:
+    keras = keras2()
+    inner = keras.layers.TimeDistributed(keras.layers.Lambda(lambda x: x * 2))
+    keras.Sequential([keras.Input((2, 3)), inner]).save(tmp_path / file)
+    with pytest.raises(gs.GossamerError, match="contains a Lambda"):
+        gs.export(tmp_path / file, out=tmp_path)
+
+
+def test_keras_3_does_not_stand_in_where_it_differs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    keras = keras2()
+    for name in ("relu", "hard_sigmoid"):
+        keras.Sequential([keras.Input((3,)), keras.layers.Dense(2, name)]).save(tmp_path / f"{name}.h5")
+    monkeypatch.setitem(sys.modules, "tf_keras", None)
+    gs.export(tmp_path / "relu.h5", out=tmp_path)
+    with pytest.raises(gs.GossamerError, match="install tf_keras"):
+        gs.export(tmp_path / "hard_sigmoid.h5", out=tmp_path)
+
+
+@pytest.mark.parametrize("version", [2, 3])
+def test_outputs_keep_their_names(version: int, tmp_path: Path) -> None:
+    keras = keras2() if version == 2 else tensorflow().keras
+    x = keras.Input((2,))
+    sizes = {"temperature": 1, "humidity": 2, "pressure": 3}
+    model = keras.Model(x, [keras.layers.Dense(size, name=name)(x) for name, size in sizes.items()])
+    report = gs.export(model, out=tmp_path).report
+    assert mentions(report, "out0", " temperature, 1x1", "out1", " humidity, 1x2", "out2", " pressure, 1x3")
