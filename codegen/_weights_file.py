@@ -8,8 +8,6 @@ firmware/port/model/gs_weights.h describes the layout.
 
 from __future__ import annotations
 
-import hashlib
-import re
 import struct
 import zlib
 from collections.abc import Iterable, Iterator, Mapping
@@ -17,6 +15,7 @@ from typing import Final, SupportsIndex
 
 from gossamer.codegen._esp32s3.placement import Key, key_of
 from gossamer.codegen._esp32s3.text import pasted
+from gossamer.codegen._linking import hash_of_code
 from gossamer.codegen._output import WEIGHTS_MAGIC, WEIGHTS_SUFFIX
 from gossamer.codegen.lower._calls import Field, Table
 
@@ -24,7 +23,6 @@ _HEAD_BYTES: Final = 32
 _ALIGN: Final = 16
 _READ_PAST_BYTES: Final = 64  # vector loops load ahead of what they use
 _PART_VALUES: Final = 64  # an optimizer takes minutes for one function with thousands of assignments
-_COMMENT: Final = re.compile(r"/\*.*?\*/", re.DOTALL)
 # The members of gs_q8_channels_t. Which of them a layer uses depends on its weights, so the loader assigns them all.
 _CHANNELS: Final[dict[str, Field]] = {
     **dict.fromkeys(("bias", "multipliers", "shifts", "factors", "offsets", "below")),
@@ -79,8 +77,7 @@ class WeightsFile:
 
     def finish(self, lines: Iterable[str]) -> tuple[list[str], bytes]:
         """Return the lines of the loader and the file, given all the other code of the model."""
-        code = "\n".join([*lines, *self._loader(b"")])
-        fingerprint = hashlib.sha256(" ".join(_COMMENT.sub("", code).split()).encode()).digest()[:16]
+        fingerprint = hash_of_code([*lines, *self._loader(b"")])[:16]
         return list(self._loader(fingerprint)), self._content(fingerprint)
 
     def _loader(self, fingerprint: bytes) -> Iterator[str]:

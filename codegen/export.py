@@ -10,6 +10,7 @@ from types import MappingProxyType
 from gossamer._system import system
 from gossamer.codegen._formats.read import read_model
 from gossamer.codegen._kernel_copies import copies
+from gossamer.codegen._linking import with_link_check
 from gossamer.codegen._optimization import with_optimization
 from gossamer.codegen._output import write_all, write_generated
 from gossamer.codegen._weights_file import file_name
@@ -42,7 +43,7 @@ def export(model: Path, folder: Path, settings: Settings, *, with_core: bool = F
 
 def program_files(program: Program) -> dict[str, bytes]:
     """Return the C and assembly files of a program by their names."""
-    texts = emit(program)
+    texts = with_link_check(program.settings.name, emit(program))
     source = f"{program.settings.name}.c"
     texts[source] = with_optimization(texts[source])  # Not in `emit`, whose text gives weights files their fingerprint.
     return {name: text.encode() for name, text in texts.items()}

@@ -29,6 +29,10 @@ class Package(StrEnum):
 _IDF_HEADERS: Final = "sdkconfig esp_attr esp_err esp_heap_caps esp_log esp_system esp_timer esp_types stored_sample"
 _CORE_HEADERS: Final = "binary client eeprom esp fs pgmspace pins_arduino print sd server spi stream udp usb wifi wire"
 _HEADERS: Final = {Package.ESP_IDF: _IDF_HEADERS.split(), Package.ARDUINO: f"{_IDF_HEADERS} {_CORE_HEADERS}".split()}
+# The standard headers of glibc, musl, newlib, picolibc or libstdc++ include these. Those of C itself are refused.
+LIBRARY_HEADERS: Final = (
+    "alloca endian features ieeefp libintl newlib picolibc pthread reent sched semaphore strings syscall unistd"
+).split()
 # A component has the name of its folder, and replaces ESP-IDF's own of that name.
 _COMPONENTS: Final = (
     "main bootloader console cxx driver efuse esp_common esp_rom esp_system esp_timer freertos hal heap json log lwip "
@@ -77,11 +81,12 @@ def check_package_names(package: Package, name: str, folder: Path) -> None:
 
 def package_files(package: Package, contents: Contents) -> dict[str, bytes]:
     """Return all files of a package by their paths in it."""
-    texts = _component(contents) if package is Package.ESP_IDF else _library(contents)
-    return source_files(contents.programs, contents.headers) | {path: text.encode() for path, text in texts.items()}
+    sources, symbol = source_files(contents.programs, contents.headers)
+    texts = _component(contents, symbol) if package is Package.ESP_IDF else _library(contents)
+    return sources | {path: text.encode() for path, text in texts.items()}
 
 
-def _component(contents: Contents) -> dict[str, str]:
+def _component(contents: Contents, symbol: str) -> dict[str, str]:
     program = contents.largest
     name = program.settings.name
     needs_psram = program.settings.psram or (program.ends is not None and program.ends.size_bytes > _FREE_RAM_BYTES)
@@ -97,6 +102,8 @@ To use the model in your own project, copy this folder into its `components` fol
         "CMakeLists.txt": f"""\
 idf_component_register(SRC_DIRS "src/{name}" INCLUDE_DIRS "src")
 target_compile_options(${{COMPONENT_LIB}} PRIVATE -O2 -ffp-contract=off)
+# A second component whose model is named {name} causes a link error, instead of taking this one's place.
+target_link_libraries(${{COMPONENT_LIB}} INTERFACE "-u {symbol}")
 """,
         "example/CMakeLists.txt": f"""\
 cmake_minimum_required(VERSION 3.16)
@@ -115,7 +122,7 @@ idf_component_register(SRCS "main.c" PRIV_REQUIRES ${{model}} esp_timer{" esp_ps
 # Builds the example for this computer, and runs it. idf.py does not use this file.
 .PHONY: run
 run:
-\t$(CC) -O2 -I../src main/main.c ../src/{name}/*.c -o {name}_example
+\t$(CC) -O2 {"-iquote" if name in LIBRARY_HEADERS else "-I"}../src main/main.c ../src/{name}/*.c -o {name}_example
 \t./{name}_example
 """,
         "example/main/main.c": c_program(program, contents.classes, contents.sample),

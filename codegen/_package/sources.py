@@ -9,27 +9,34 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from gossamer.codegen._kernel_copies import copies
+from gossamer.codegen._linking import definition_of, link_symbol, request_of
 from gossamer.codegen._optimization import with_optimization
 from gossamer.codegen.emit import comment, emit
 from gossamer.codegen.program import Program, Target
 from gossamer.formats import GENERATED_BANNER
 
 
-def source_files(programs: Mapping[Target, Program], headers: Mapping[str, bytes]) -> dict[str, bytes]:
-    """Return the files by their paths in the package. `headers` are further public ones."""
+def source_files(programs: Mapping[Target, Program], headers: Mapping[str, bytes]) -> tuple[dict[str, bytes], str]:
+    """Return the files by their paths in the package, and their `link_symbol`. `headers` are further public ones."""
     first = next(iter(programs.values()))
     name = first.settings.name
     model = f"Model: {comment(Path(first.file).name)}, SHA-256 {first.graph.sha256 or 'none'}"
-    texts = {f"{name}.h": _header(name, programs), f"{name}/{name}_target.h": _choice(name, programs)}
-    for target, program in programs.items():
-        texts |= {f"{name}/{file}": text for file, text in _guarded(program, target)}
+    emitted = {target: emit(program) for target, program in programs.items()}
+    symbol = link_symbol(name, (text for target in sorted(emitted) for text in emitted[target].values()))
+    texts = {
+        f"{name}.h": _header(name, programs) + request_of(symbol),
+        f"{name}/{name}_target.h": _choice(name, programs),
+    }
+    for target, code in emitted.items():
+        code[f"{name}.c"] += definition_of(symbol)
+        texts |= {f"{name}/{file}": text for file, text in _guarded(name, code, target)}
     files = {}
     for file, text in texts.items():
         whole = f"{GENERATED_BANNER}\n   {model} */\n{text}"
         files[file] = (with_optimization(whole) if file.endswith(".c") else whole).encode()
     kernels = copies(call.kernel for program in programs.values() for call in program.calls)
     files |= {f"{name}/{file}": data for file, data in kernels.items()} | dict(headers)
-    return {f"src/{file}": data for file, data in files.items()}
+    return {f"src/{file}": data for file, data in files.items()}, symbol
 
 
 def _choice(name: str, programs: Mapping[Target, Program]) -> str:
@@ -59,11 +66,10 @@ def _header(name: str, programs: Mapping[Target, Program]) -> str:
     return "\n".join([f'#include "{name}/{name}_target.h"', "", *lines, ""])
 
 
-def _guarded(program: Program, target: Target) -> Iterator[tuple[str, str]]:
+def _guarded(name: str, texts: Mapping[str, str], target: Target) -> Iterator[tuple[str, str]]:
     """Yield a program's files under names of their own, with sources that are empty for the other target."""
-    name = program.settings.name
     condition = f"{'' if target is Target.ESP32S3 else '!'}{name.upper()}_VECTORS"
-    for file, text in emit(program).items():
+    for file, text in texts.items():
         code = text.partition("*/\n")[2]  # The first comment says how to compile loose files.
         if file.endswith(".h"):
             yield f"{name}_{target}.h", code

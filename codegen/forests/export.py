@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+from gossamer.codegen._linking import with_link_check
 from gossamer.codegen._output import write_generated
 from gossamer.codegen.export import check_name
 from gossamer.codegen.forests.emit import emit_forest
@@ -31,7 +32,8 @@ def compile_source(source: Source, settings: ForestSettings) -> ForestProgram:
 
 def write_forest(program: ForestProgram, folder: Path) -> list[Path]:
     """Write the C files into a folder, which is made if it is missing; return their paths. Raises GossamerError."""
-    files = {name: text.encode() for name, text in emit_forest(program).items()}
+    texts = with_link_check(program.settings.name, emit_forest(program))
+    files = {name: text.encode() for name, text in texts.items()}
     if any((folder / name).resolve() == Path(program.file).resolve() for name in files):
         raise ForestError("the C code would be written over the model", program.file, "give another --name or --out")
     return write_generated(folder, files)
