@@ -30,11 +30,19 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._inspection.check import check as check_with_oracle
     from gossamer.codegen._inspection.oracle import find_judge
     from gossamer.codegen._inspection.plan_page import program_page
-    from gossamer.codegen._labels import Classes, detected_classes, find_classes, last_operator, read_labels
+    from gossamer.codegen._label_files import read_labels
+    from gossamer.codegen._labels import Classes, detected_classes, find_classes, last_operator
     from gossamer.codegen._literals import real
     from gossamer.codegen._output import WEIGHTS_SUFFIX, refuse_foreign, write_all
-    from gossamer.codegen._package.folder import write_package, written_before
-    from gossamer.codegen._package.kinds import Contents, Package, check_package_names, package_files, title_of
+    from gossamer.codegen._package.folder import namesakes, write_package, written_before
+    from gossamer.codegen._package.kinds import (
+        LIBRARY_HEADERS,
+        Contents,
+        Package,
+        check_package_names,
+        package_files,
+        title_of,
+    )
     from gossamer.codegen._package.sample import choose_sample, has_values
     from gossamer.codegen._passes import cutting, fold, shapes, streaming
     from gossamer.codegen._passes._float_ends import drop_float_ends
@@ -52,6 +60,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._quantization.quantize_file import quantize_on, quantized_samples, real_outputs
     from gossamer.codegen._quantization.quantize_model import measure_ranges
     from gossamer.codegen._tools._generated import keep as keep_generated
+    from gossamer.codegen._usage import usage_lines, usage_warnings
     from gossamer.codegen._weights_file import file_name, fingerprint_of
     from gossamer.codegen.export import program_files
 

@@ -34,6 +34,8 @@ def conversions(program: Program, classes: Classes | None = None) -> dict[str, b
         "",
         *(f"typedef {ctype(tensor)} {name}_{end}_t;" for end, tensor in (inputs | outputs).items()),
     ]
+    if program.layout.state_bytes:
+        lines += ["", f"#define {name.upper()}_HAS_STATE 1 /* Call {name}_reset before each separate window. */"]
     if any(tensor.dtype is not DType.FLOAT32 for tensor in inputs.values()):
         lines += _rounding(name)
     for end, tensor in inputs.items():
@@ -130,13 +132,17 @@ def _scaling(macro: str, tensor: Tensor) -> Iterator[str]:
 def _class_finder(name: str, end: str, classes: Classes) -> Iterator[str]:
     getter = f"{name}_get_{end}"
     yield ""
-    if classes.threshold is not None:
+    if classes.is_index:
+        yield "/* Return the class that the model has chosen. The output holds its number, not scores. */"
+    elif classes.threshold is not None:
         yield f"/* Return class 1 if the only output is above {classes.threshold:g}, and else class 0. */"
     else:
         yield f"/* Return the class with the highest of the {classes.count} scores that begin at `out`. */"
     yield f"static inline size_t {name}_class(const {name}_{end}_t *out)"
     yield "{"
-    if classes.threshold is not None:
+    if classes.is_index:
+        yield f"    return (size_t)(int32_t){getter}(out, 0);"
+    elif classes.threshold is not None:
         yield f"    return {getter}(out, 0) > {decimal(np.float32(classes.threshold))};"
     else:
         yield "    size_t best = 0;"

@@ -210,7 +210,11 @@ def _header(program: Program) -> Iterator[str]:
     for stem, tensors in (("in", graph.inputs), ("out", graph.outputs)):
         for label, tensor in zip(_labels(stem, tensors), tensors, strict=True):
             yield ""
-            yield f"/* {comment(tensor.name)}: {tensor.dtype.value} {shape_text(tensor.shape)} */"
+            description = graph.description(tensor)
+            title = f"{comment(description.name)}, the tensor " if description.name not in ("", tensor.name) else ""
+            yield f"/* {title}{comment(tensor.name)}: {tensor.dtype.value} {shape_text(tensor.shape)} */"
+            if description.normalization:
+                yield f"/* Normalize it as {description.normalization}, according to the model's metadata. */"
             macro = f"{name.upper()}_{label.upper()}"
             yield f"#define {macro}_COUNT {tensor.size}u"
             yield from _shape_macros(macro, tensor)
@@ -235,7 +239,8 @@ def _header(program: Program) -> Iterator[str]:
     yield f"{prototype(program)};"
     if program.layout.state_bytes:
         yield ""
-        yield f"/* Forget all earlier input. Call it before the first {name}_invoke; the state lives in the arena. */"
+        yield f"/* Forget all earlier input, which the arena remembers. Call it before the first {name}_invoke,"
+        yield "   and before each separate window or recording. Leave it out only within one continuous stream. */"
         yield f"{_reset_prototype(program)};"
     if program.ends is not None:
         yield ""

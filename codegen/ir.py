@@ -402,6 +402,29 @@ class Variable:
         return data[0] if data and data == data[:1] * len(data) else None
 
 
+@dataclass(frozen=True)
+class Normalization:
+    """How raw values, such as pixels of 0..255, become real ones. There is one number, or one for each channel."""
+
+    mean: tuple[float, ...]
+    deviation: tuple[float, ...]
+    is_bgr: bool = False
+
+    def __str__(self) -> str:
+        def listed(values: tuple[float, ...]) -> str:
+            return f"{values[0]:g}" if len(set(values)) == 1 else f"[{', '.join(f'{one:g}' for one in values)}]"
+
+        return f"(x - {listed(self.mean)}) / {listed(self.deviation)}{' with blue first' if self.is_bgr else ''}"
+
+
+@dataclass(frozen=True)
+class Description:
+    """What a model's file says about an input or an output."""
+
+    name: str = ""  # The name that its author gave it. Converters replace that in the tensor's own name.
+    normalization: Normalization | None = None
+
+
 @dataclass(eq=False)
 class Graph:
     """A model: operators in an order that can run."""
@@ -415,6 +438,11 @@ class Graph:
     notes: tuple[str, ...] = ()  # what its reader tells the user, such as a changed layout
     states: tuple[tuple[int, int], ...] = ()  # for the quantizer: numbers of an input, and of the output that it is fed
     is_rewritten: bool = False  # Its reader replaced parts of a .tflite file that tflite-micro cannot run.
+    descriptions: Mapping[str, Description] = field(default_factory=dict)  # The keys are the names of tensors.
+
+    def description(self, tensor: Tensor) -> Description:
+        """Return what the file says about an input or an output, which may be nothing."""
+        return self.descriptions.get(tensor.name, Description())
 
     @property
     def results(self) -> list[Tensor]:

@@ -45,6 +45,11 @@ class Picture:
         scale, zero_point = scale_of(self.tensor)
         return np.asarray(np.rint(self.reals / scale) + zero_point)
 
+    def is_like(self, other: Picture) -> bool:
+        """Tell whether two normalizations differ by at most two levels of a pixel, as 127.5 and 128 do."""
+        level = np.ptp(other.reals) / 255
+        return self.is_bgr == other.is_bgr and bool(np.abs(self.reals - other.reals).max() <= 2 * level)
+
     def mismatch(self) -> str | None:
         """Say so if the input's quantization was made for clearly other values than these."""
         if self.tensor.dtype is DType.FLOAT32:
@@ -85,6 +90,27 @@ def picture_of(graph: Graph, values: str, file: str) -> Picture:
     if len(reals) > channels:
         raise ModelError(f"{values} is for three channels, and the model takes one", "--camera", _FORMS)
     return Picture(tensor, height, width, is_planar, is_bgr, np.broadcast_to(reals, (channels, 256)))
+
+
+def stated_values(graph: Graph) -> str | None:
+    """Return the value of --camera that the model's metadata asks for, or None if it describes no picture."""
+    stated = graph.description(graph.inputs[0]).normalization
+    if stated is None:
+        return None
+
+    def number(value: float) -> str:
+        return np.format_float_positional(value, precision=6, trim="-")
+
+    if len(set(stated.mean)) == len(set(stated.deviation)) == 1:
+        values = "..".join(number((pixel - stated.mean[0]) / stated.deviation[0]) for pixel in (0, 255))
+    else:
+        values = "/".join(",".join(number(one / 255) for one in part) for part in (stated.mean, stated.deviation))
+    values = f"bgr:{values}" if stated.is_bgr else values
+    try:
+        picture_of(graph, values, graph.name)
+    except ModelError:
+        return None
+    return values
 
 
 def _reals(values: str) -> NDArray[np.float64]:

@@ -20,6 +20,7 @@ from flatbuffers.number_types import Int32Flags
 
 from gossamer.codegen._formats import _keras_loops, _scans, _schema
 from gossamer.codegen._formats._custom import CUSTOM_KINDS, TRANSPOSED_WITH_BIAS, as_transpose_conv, read_custom
+from gossamer.codegen._formats._metadata import descriptions_of
 from gossamer.codegen._formats._read_tensor import is_packed, read_tensor
 from gossamer.codegen._formats._read_variables import Variables
 from gossamer.codegen._formats._vectors import DAMAGE, FileError, Vectors
@@ -84,6 +85,7 @@ class _Model:
             for i in range(self.vectors.count(self.model, "OperatorCodes", _TABLES_MOST))
         ]
         graph = self._graph(0, subgraphs - 1)
+        graph.descriptions = descriptions_of(self.model, graph, self.vectors)
         if self.fixed:
             graph = self.fixed.applied_to(graph)
         if any(isinstance(operator.options, _keras_loops.LoopOptions) for operator in graph.operators):

@@ -20,10 +20,12 @@ class Reader:
     only when it is called.
 
     A file goes to a reader that `recognizes` it by its first 64 bytes or more, or else to the reader that lists its
-    suffix. A format whose shapes or branches can depend on its inputs also has `read_fixed`.
+    suffix. A format whose shapes or branches can depend on its inputs also has `read_fixed`. If `read` refuses
+    unsupported operators itself, `read_for_cut` returns the part of the model that comes before them.
     """
 
     read: Callable[[bytes, Path], Graph | bytes]
     suffixes: tuple[str, ...]  # in lower case, with the dot
     recognizes: Callable[[bytes], bool] | None = None
     read_fixed: Callable[[bytes, Path, Fixed], Graph] | None = None
+    read_for_cut: Callable[[bytes, Path, Fixed | None], Graph] | None = None

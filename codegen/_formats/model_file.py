@@ -26,7 +26,7 @@ READERS: Final = [
 ]
 
 
-def load(path: Path, fixed: Fixed | None = None) -> Graph | bytes:
+def load(path: Path, fixed: Fixed | None = None, *, is_for_cut: bool = False) -> Graph | bytes:
     """Return what a file's reader makes of it: a graph, or the bytes of a .tflite model.
 
     A graph has the `fixed` inputs built in, and bytes do not. A file that no reader claims counts as a .tflite file.
@@ -34,8 +34,12 @@ def load(path: Path, fixed: Fixed | None = None) -> Graph | bytes:
     """
     data = plain_bytes(path, "the path of a model's file")
     reader = find_reader(path, data) or _TFLITE
+    model: Graph | bytes
     try:
-        model = reader.read_fixed(data, path, fixed) if fixed and reader.read_fixed else reader.read(data, path)
+        if is_for_cut and reader.read_for_cut:
+            model = reader.read_for_cut(data, path, fixed)
+        else:
+            model = reader.read_fixed(data, path, fixed) if fixed and reader.read_fixed else reader.read(data, path)
     except OperatorError as refused:
         raise ModelError.of(refused, str(path)) from None
     if not isinstance(model, Graph):

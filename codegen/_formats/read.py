@@ -17,7 +17,7 @@ def read_model(path: Path, *, keep_unsupported: bool = False, fixed: Fixed | Non
 
     `keep_unsupported` is for a graph that will be cut: it leaves the refusal of unknown operators to `shapes.infer`.
     """
-    model = load(path, fixed)
+    model = load(path, fixed, is_for_cut=keep_unsupported)
     if isinstance(model, Graph):
         return model
     return parse_model(model, str(path), keep_unsupported=keep_unsupported, fixed=fixed)

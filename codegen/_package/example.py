@@ -137,7 +137,7 @@ class _Example:
         """Return the whole program, with the platform's own beginning and end."""
         name = self.name
         headers = [f"{name}.h", f"{name}_io.h", *([f"{name}_camera.h"] if self.finds_boxes else [])]
-        includes = "".join(f"#include <{header}>\n" for header in headers) + '\n#include "stored_sample.h"\n'
+        includes = "".join(f'#include "{header}"\n' for header in headers) + '\n#include "stored_sample.h"\n'
         if self.uses_heap:
             memory = f'#ifdef ESP_PLATFORM\n#include "esp_heap_caps.h"\n#endif\n\n{_ALLOCATE}'
         else:
@@ -183,7 +183,7 @@ class _Example:
     def _invocation(self) -> Iterator[str]:
         name = self.name
         if self.program.layout.state_bytes:
-            yield f"{name}_reset({self.memories});"
+            yield f"{name}_reset({self.memories}); /* needed before each separate window, but not within a stream */"
         for end, tensor in self.inputs.items():
             if is_stored_as_reals(tensor):
                 loop = f"for (size_t i = 0; i < {self.macro}_{end.upper()}_COUNT; ++i)"
@@ -203,7 +203,8 @@ class _Example:
             end = list(self.outputs)[classes.output]
             score = _Value(f"{name}_get_{end}({end}, {'best' if classes.threshold is None else 0})", "%.3f")
             yield f"const size_t best = {name}_class({end});"
-            yield from self.say("class: ", self._class("best"), " (score ", score, ")")
+            scored = () if classes.is_index else (" (score ", score, ")")
+            yield from self.say("class: ", self._class("best"), *scored)
         else:
             for end, tensor in self.outputs.items():
                 value = _Value(f"{name}_get_{end}({end}, i)", "%g")

@@ -9,6 +9,7 @@ import hashlib
 import json
 import os
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from pathlib import Path, PurePosixPath
 from typing import Final
 
@@ -42,6 +43,17 @@ def written_before(folder: Path, title: str) -> dict[str, str]:
     if found != title:
         raise GossamerError(f"holds the {found}, so nothing was written", str(folder), "choose another --out")
     return {name: digest for name, digest in hashes.items() if _is_inside(name)}
+
+
+def namesakes(folder: Path, name: str) -> list[Path]:
+    """Return the packages next to a folder whose model has this name, and is another model than the folder's."""
+    header = f"src/{name}.h"
+    found = []
+    for manifest in sorted(folder.resolve().parent.glob(f"*/{MANIFEST}")):
+        with suppress(OSError):  # A package of another name has no such header.
+            if (manifest.parent / header).read_bytes() != (folder / header).read_bytes():
+                found.append(manifest.parent)
+    return found
 
 
 def write_package(folder: Path, title: str, files: Mapping[str, bytes], note: Callable[[str], None]) -> list[Path]:

@@ -40,6 +40,8 @@ from gossamer.codegen import (
     read_samples,
     source,
     title_of,
+    usage_lines,
+    usage_warnings,
 )
 from gossamer.codegen import CheckOutcome as Outcome
 from gossamer.codegen import check_with_oracle as check
@@ -159,7 +161,10 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
                     listener.say(line)
     for line in last_lines:
         listener.say(line)
-    for warning in verdict.warnings if verdict else ():  # last, where they are seen
+    warnings = list(verdict.warnings) if verdict else []
+    for part in parts:
+        warnings += usage_warnings(part.program, request.camera, was_quantized=request.quantize is not None)
+    for warning in warnings:  # last, where they are seen
         listener.warn(warning)
     return Written(
         tuple(files),
@@ -169,7 +174,7 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
         sum(part.program.placement.fast_bytes for part in parts),
         sum(report.cycles for report in reports) if equal and reports else None,
         tuple(report.values() for report in reports),
-        (*([camera.warning] if camera and camera.warning else ()), *(verdict.warnings if verdict else ())),
+        (*([camera.warning] if camera and camera.warning else ()), *warnings),
         verdict.values() if verdict else None,
         verdict.shortfall(request.min_snr) if verdict else None,
     )
@@ -216,7 +221,7 @@ def _compile(request: ModelRequest, settings: Settings, listener: Listener) -> l
         if model.resolve() == request.model.resolve():
             what = f"the {'int8' if request.quantize else 'new'} model would be written over this one"
             raise GossamerError(what, str(model), "give another --name or --out")
-        graph = parse_model(part.content, str(model))
+        graph = replace(parse_model(part.content, str(model)), descriptions=part.descriptions)
         program = compile_graph(graph, replace(settings, name=name), str(model))
         plan = request.plan and request.plan.with_stem(request.plan.stem + part.suffix)
         compiled.append(_Compiled(model, graph, program, _plan(plan, program, part.verdict), part))
@@ -253,6 +258,7 @@ def _report(part: _Compiled, request: ModelRequest, written: Sequence[Path], lis
         *((f"wrote {model}", *part.rewritten.lines) if part.rewritten else ()),
         *([f"wrote {request.out}, the {title_of(Package(request.package), settings.name)}"] if request.package else ()),
         *account(request.out, program, written),
+        *usage_lines(program),
         *program.graph.notes,
     ):
         listener.say(line)

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from enum import StrEnum
 from numbers import Integral, Real
 from pathlib import Path
 from typing import Any, Final
 
+from gossamer._exporting._names import name_warnings
 from gossamer._exporting.common import Listener, Written
 from gossamer.codegen import Fixed, Package, Precision
 from gossamer.codegen.forests.files import holds_trees
@@ -103,6 +105,14 @@ def _fix_for(key: str, value: Any) -> str:
 def export_source(kind: Kind, source: Any, out: Path, given: Mapping[str, Any], listener: Listener) -> Written:
     """Export a path, or a fitted estimator, with checked options in the types that the command line gives them."""
     options = _DEFAULTS | dict(given)
+    written = _export(kind, source, out, options, listener)
+    warnings = tuple(name_warnings(options["name"], out, is_package="package" in options))
+    for warning in warnings:
+        listener.warn(warning)
+    return replace(written, warnings=(*written.warnings, *warnings))
+
+
+def _export(kind: Kind, source: Any, out: Path, options: dict[str, Any], listener: Listener) -> Written:
     if kind is Kind.EXPERIMENT:
         from gossamer._exporting.experiments import export_experiment
 

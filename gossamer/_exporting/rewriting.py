@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -19,7 +19,7 @@ from gossamer.codegen import (
     streaming,
     write_marked,
 )
-from gossamer.codegen.ir import DType, Graph, ModelError, OperatorError, Tensor, shape_text
+from gossamer.codegen.ir import Description, DType, Graph, ModelError, OperatorError, Tensor, shape_text
 
 
 @dataclass(frozen=True)
@@ -43,6 +43,7 @@ class Part:
     suffix: str  # of its name: none, _head or _tail
     content: bytes  # of its .tflite file
     lines: tuple[str, ...]  # for the report
+    descriptions: Mapping[str, Description]  # The file does not hold these.
     verdict: Verdict | None = None  # on the whole model, if it was quantized
 
 
@@ -54,9 +55,13 @@ def rewrite(model: Path, wanted: Rewrite, note: Callable[[str], None]) -> list[P
         raise ModelError.of(refused, str(model)) from None
 
 
-def list_cuts(model: Path, constants: Sequence[str] = (), open_shapes: Sequence[str] = ()) -> list[str]:
+def list_cuts(
+    model: Path, constants: Sequence[str], open_shapes: Sequence[str], note: Callable[[str], None]
+) -> list[str]:
     """Return a table of the places where a model can be cut. Raises ModelError."""
     graph = read_model(model, keep_unsupported=True, fixed=Fixed.parse(constants, open_shapes))
+    for line in graph.notes:
+        note(line)
     return cutting.candidates_table(_with_shapes(graph))
 
 
@@ -69,26 +74,35 @@ def _rewrite(model: Path, wanted: Rewrite, note: Callable[[str], None]) -> list[
         graph = shapes.infer(cutting.head(graph, _named(graph, names)))
         graph = cutting.head(graph, graph.outputs)  # without the operators that only computed shapes
         lines.append(f"ends at {_listed(graph.outputs)}")
+    original = graph
     if wanted.quantize is not None:  # before a split, so that both parts have the same scales at the cut
         graph, verdict = quantize_on(graph, wanted.quantize, str(model), replace(wanted.quantizing, is_cut=is_ended))
         lines += verdict.lines
     if wanted.integer_ends:
         before, graph = graph, drop_float_ends(graph, str(model))
         lines += _conversions(before, graph)
+    graph = _described_like(graph, original)
     tails = []
     if wanted.split:
         graph = shapes.infer(graph)
         graph, tail = cutting.split(graph, _named(graph, names))
         lines.append(f"the head returns {_listed(graph.outputs)}")
-        tails.append(Part("_tail", write_marked(tail), ("the tail takes the head's outputs, in the same order",)))
+        line = "the tail takes the head's outputs, in the same order"
+        tails.append(Part("_tail", write_marked(tail), (line,), tail.descriptions))
     if wanted.stream:
         streamed = streaming.stream(fold.fold(shapes.infer(graph)), wanted.stream_rows, str(model))
         if tails and [one.shape for one in streamed.graph.outputs] != [one.shape for one in graph.outputs]:
             what = "a streaming head returns only new rows at this cut, but the tail needs the whole window"
             raise ModelError(what, "--split", "cut where the time axis has ended, or leave out --stream")
         lines += _feeding(streamed, graph)
-        graph = streamed.graph
-    return [Part("_head" if tails else "", write_marked(graph), tuple(lines), verdict), *tails]
+        graph = _described_like(streamed.graph, graph)
+    return [Part("_head" if tails else "", write_marked(graph), tuple(lines), graph.descriptions, verdict), *tails]
+
+
+def _described_like(graph: Graph, original: Graph) -> Graph:
+    """Carry the descriptions of the inputs and outputs over a pass that keeps their order, but may rename them."""
+    pairs = zip([*graph.inputs, *graph.outputs], [*original.inputs, *original.outputs], strict=True)
+    return replace(graph, descriptions={new.name: original.description(old) for new, old in pairs})
 
 
 def _places(graph: Graph, places: Sequence[str], note: Callable[[str], None]) -> list[Tensor]:

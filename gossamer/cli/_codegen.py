@@ -31,7 +31,7 @@ def export(
     if given.get("cut") == ["list"]:
         from gossamer._exporting.rewriting import list_cuts
 
-        print(*list_cuts(source, given.get("constant", ()), given.get("shape", ())), sep="\n")
+        print(*list_cuts(source, given.get("constant", ()), given.get("shape", ()), note), sep="\n")
         return True
     if not as_json:
         return _has_passed(export_source(kind, source, out, given, CONSOLE))

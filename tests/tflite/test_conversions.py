@@ -12,7 +12,8 @@ import pytest
 import gossamer as gs
 from gossamer.codegen._conversions import conversions
 from gossamer.codegen._formats.write import write
-from gossamer.codegen._labels import find_classes, read_labels
+from gossamer.codegen._label_files import read_labels
+from gossamer.codegen._labels import find_classes
 from gossamer.codegen.ir import DType, ModelError, Options, Tensor
 from gossamer.codegen.program import compile_graph
 from tests.tflite.single import int8, one_operator, plain, quantized
@@ -121,6 +122,8 @@ def test_labels_come_from_the_metadata_if_they_fit(tmp_path):
     assert find_classes(relu(), tmp_path / "m.tflite", None, notes.append).labels == NAMES
     assert find_classes(relu(4), tmp_path / "m.tflite", None, notes.append) is None
     assert len(notes) == 1 and "3 labels in the model's metadata are left out" in notes[0]
+    (tmp_path / "m.h").write_text(f"const unsigned char model[] = {{{', '.join(map(hex, packed.getvalue()))}}};")
+    assert find_classes(relu(), tmp_path / "m.h", None, notes.append).labels == NAMES
 
 
 def test_labels_of_ultralytics(tmp_path):
@@ -138,3 +141,43 @@ def test_one_score_decides_between_two_labels(kind, threshold, tmp_path):
     assert (
         find_classes(one_operator(kind, [x], y, Options()), None, tmp_path / "labels.txt", print).threshold == threshold
     )
+
+
+@pytest.mark.parametrize("name", ["labels.csv", "labels.txt"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "index,name\n2,Pointer\n0,Open\n1,Close",
+        "Name;Class ID\nPointer;3\nOpen;1\nClose;2",
+        "label,class\n2,Pointer\n0,Open\n1,Close",
+        "code,gesture\n2.0,Pointer\n0.0,Open\n1.0,Close",
+        ",class_name,label,count\n0,Pointer,2,70\n1,Open,0,90\n2,Close,1,80",
+        "\tname\n2\tPointer\n0\tOpen\n1\tClose",
+        "id,name\n1,Open\n5,Close\n90,Pointer",
+        "name,count\nOpen,90\nClose,7\nPointer,20",
+        "name,priority\nOpen,3\nClose,1\nPointer,2",
+        "Pointer,2\nOpen,0\nClose,1",
+        '3, "Pointer"\n1, "Open"\n2, "Close"',
+        "Pointer: 2\nOpen: 0\nClose: 1",
+        "Pointer 2\nOpen 0\nClose 1",
+        "2. Pointer\n0. Open\n1. Close",
+    ],
+)
+def test_a_column_of_numbers_orders_the_labels(name, text, tmp_path):
+    (tmp_path / name).write_text(text)
+    assert read_labels(tmp_path / name) == ("Open", "Close", "Pointer")
+
+
+@pytest.mark.parametrize(
+    "text", ["1 finger\n2 fingers", "Class 1\nClass 0", "none\n1\n0", "1,5 kg\n2,5 kg", "2\n0\n1", "fan 2\npump 1"]
+)
+def test_numbers_can_be_part_of_the_names(text, tmp_path):
+    (tmp_path / "labels.txt").write_text(text)
+    assert read_labels(tmp_path / "labels.txt") == tuple(text.splitlines())
+
+
+@pytest.mark.parametrize("text", ["id,name\n0,a\n0,b", "id,name\n7,a\n0,b", "id,index,name\n0,1,a\n1,0,b", "2 a\n1 b"])
+def test_numbers_that_leave_the_order_unclear_are_refused(text, tmp_path):
+    (tmp_path / "labels.csv").write_text(text)
+    with pytest.raises(ModelError, match="number the lines from 0"):
+        read_labels(tmp_path / "labels.csv")

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import importlib.util
 import re
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -20,12 +21,14 @@ from gossamer.errors import GossamerError
 _BEGINNING: Final = re.compile(rb"\x08[\x03-\x1f][\x12\x1a\x22\x28\x3a\x42]")
 
 
-def _read(data: bytes, path: Path, fixed: Fixed | None = None) -> Graph:
+def _read(data: bytes, path: Path, fixed: Fixed | None = None, *, is_for_cut: bool = False) -> Graph:
     if importlib.util.find_spec("onnx") is None:
         raise GossamerError("reading ONNX needs the package onnx", str(path), 'pip install "gossamer-twin[onnx]"')
     from gossamer.codegen._formats._onnx.convert import read_graph
 
-    return read_graph(data, path, fixed)
+    return read_graph(data, path, fixed, is_for_cut=is_for_cut)
 
 
-READER: Final = Reader(_read, (".onnx",), lambda data: _BEGINNING.match(data) is not None, _read)
+READER: Final = Reader(
+    _read, (".onnx",), lambda data: _BEGINNING.match(data) is not None, _read, partial(_read, is_for_cut=True)
+)

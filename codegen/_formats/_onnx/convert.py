@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -11,7 +12,17 @@ from typing import Final
 import numpy as np
 
 from gossamer.codegen._formats import channels
-from gossamer.codegen._formats._onnx import conversions, folding, loading, logic, recurrent, spectra, windows
+from gossamer.codegen._formats._onnx import (
+    conversions,
+    folding,
+    loading,
+    logic,
+    metadata,
+    recurrent,
+    spectra,
+    trimming,
+    windows,
+)
 from gossamer.codegen._formats._onnx.builder import CONVERTERS, Builder, dtype_of, per_tensor, unscaled
 from gossamer.codegen._formats._onnx.framewise import with_framewise_loops
 from gossamer.codegen._formats._onnx.fusing import fuse
@@ -31,11 +42,21 @@ _NAMED_MOST: Final = 20  # operators in one message
 _DYNAMIC: Final = ("ConvInteger", "DynamicQuantizeLinear", "MatMulInteger")
 
 
-def read_graph(data: bytes, path: Path, fixed: Fixed | None = None) -> Graph:
-    """Return the graph of an ONNX file's bytes; external data lie beside `path`. Raises ModelError."""
+def read_graph(data: bytes, path: Path, fixed: Fixed | None = None, *, is_for_cut: bool = False) -> Graph:
+    """Return the graph of an ONNX file's bytes; external data lie beside `path`. Raises ModelError.
+
+    With `is_for_cut`, the graph ends before any node that cannot be converted.
+    """
     file, fixed = str(path), fixed or Fixed()
     model = loading.load(data, path)
-    refused = folding.unsupported(model, {*CONVERTERS, "Upsample"}, fixed)  # which `upgraded` makes Resize
+    supported = {*CONVERTERS, "Upsample"}  # `upgraded` makes that a Resize.
+    dropped = []
+    if is_for_cut:  # --constant may settle an If, so that is still reported.
+        nodes = [node for node in folding.unsupported(model, supported, fixed) if node.op_type != "If"]
+        dropped = [folding.kind_of(node) for node in nodes]
+        if nodes:
+            trimming.end_model_before(model, nodes)
+    refused = [folding.kind_of(node) for node in folding.unsupported(model, supported, fixed)]
     if set(refused) - {"If"}:  # no option helps
         _check_operators(refused, file)
     inputs, notes = folding.settle_inputs(model, fixed, file)
@@ -43,9 +64,27 @@ def read_graph(data: bytes, path: Path, fixed: Fixed | None = None) -> Graph:
     network = folding.fold(loading.upgraded(model, file), inputs, notes, file)
     network = conversions.with_wide_pairs_joined(network)
     with np.errstate(all="ignore"):  # weights that are no finite numbers stay so
+        if is_for_cut:
+            network = _convertible_part(network, dropped, file)
         graph, rounded = to_integers(fuse(_with_best_layouts(network, file)))
     graph = _named(with_framewise_loops(_without_idle(_without_copies(graph))))
+    graph = replace(graph, descriptions=metadata.descriptions_of(model, graph))
     return replace(graph, name=path.stem, notes=(*network.notes, *_notes(graph, network, rounded)))
+
+
+def _convertible_part(network: Network, dropped: Sequence[str], file: str) -> Network:
+    """End a network before its refused nodes. `dropped` are the kinds of those that the model has already lost."""
+    refused: list[Node] = []
+    with suppress(ModelError):
+        _converted(network, [], file, refused.append)
+    if not refused and not dropped:
+        return network
+    part = trimming.network_before(network, refused)
+    if not part.outputs:
+        _check_operators(dropped, file)
+        return network
+    kinds = _counted([*(node.kind for node in refused), *dropped])
+    return replace(part, notes=[*part.notes, f"the model is read only up to its unsupported nodes: {kinds}"])
 
 
 def _check_operators(kinds: Sequence[str], file: str) -> None:
@@ -58,7 +97,7 @@ def _check_operators(kinds: Sequence[str], file: str) -> None:
     elif any("." in kind for kind in kinds):
         mend = "export the model with standard operators only, and before any runtime has optimized it"
     else:
-        mend = "replace them, or end the model before them with onnx.utils.extract_model (docs/models/onnx.md)"
+        mend = "replace them, or end the model before them with --cut; --cut list shows the places"
     raise ModelError(f"unsupported operators: {_counted(kinds)}", file, mend)
 
 
@@ -95,7 +134,9 @@ def _cost(graph: Graph) -> tuple[int, int]:
     return sum(one.output.size for one in graph.operators if one.kind == "TRANSPOSE"), len(graph.operators)
 
 
-def _converted(network: Network, turned: Collection[Value], file: str) -> Graph:
+def _converted(
+    network: Network, turned: Collection[Value], file: str, on_refusal: Callable[[Node], None] = lambda node: None
+) -> Graph:
     """Convert every node, and name all that are refused."""
     read = {value for node in network.nodes for value in node.inputs if value}
     builder = Builder(read | {value for _, value in network.outputs})
@@ -106,6 +147,7 @@ def _converted(network: Network, turned: Collection[Value], file: str) -> Graph:
             try:
                 _convert(builder, node)
             except (NodeError, OperatorError) as refused:
+                on_refusal(node)
                 refusals.setdefault((node.kind, one_line(refused.reason)), (node.name, refused.mend))
                 builder.views |= {value: _stand_in(value) for value in node.outputs if value}
                 builder.operators.clear()

@@ -30,21 +30,23 @@ _ELEMENTS_MOST: Final = 1 << 26  # of one tensor, and of all computed constants 
 _RANK_MOST: Final = 8
 
 
-def unsupported(model: onnx.ModelProto, supported: Collection[str], fixed: Fixed) -> list[str]:
-    """List the kinds of the nodes that the outputs need, and that can be neither converted nor computed now."""
+def unsupported(model: onnx.ModelProto, supported: Collection[str], fixed: Fixed) -> list[onnx.NodeProto]:
+    """List the nodes that the outputs need, and that can be neither converted nor computed now."""
     varying = {one.name for one in _inputs(model.graph) if one_line(one.name) not in fixed.constants}
     found = []
     for node in _needed(model.graph):
         is_varying = node.op_type not in open_inputs.MEASURING and not varying.isdisjoint(node.input)
-        if node.domain not in STANDARD:
-            found.append(one_line(f"{node.domain}.{node.op_type}"))
-        elif is_varying and node.op_type not in supported:
-            found.append(one_line(node.op_type))
-        elif str(node.op_type).startswith(_NEVER_FOLDED):
-            found.append(one_line(node.op_type))
+        is_foreign = node.domain not in STANDARD or str(node.op_type).startswith(_NEVER_FOLDED)
+        if is_foreign or (is_varying and node.op_type not in supported):
+            found.append(node)
         if is_varying or node.op_type == "If":
             varying.update(node.output)
     return found
+
+
+def kind_of(node: onnx.NodeProto) -> str:
+    """Name a node's operator, with its domain unless that is the standard one."""
+    return one_line(node.op_type if node.domain in STANDARD else f"{node.domain}.{node.op_type}")
 
 
 def settle_inputs(model: onnx.ModelProto, fixed: Fixed, file: str) -> tuple[list[Value], list[str]]:
@@ -82,16 +84,17 @@ def _needed(graph: onnx.GraphProto) -> list[onnx.NodeProto]:
     needed, found = {one.name for one in graph.output}, []
     for node in reversed(list(expanded(graph.node))):
         if not needed.isdisjoint(node.output):
-            needed.update(filter(None, _read_by(node)))
+            needed.update(filter(None, read_by(node)))
             found.append(node)
     return found[::-1]
 
 
-def _read_by(node: onnx.NodeProto) -> Iterable[str]:
+def read_by(node: onnx.NodeProto) -> Iterable[str]:
+    """Yield the names of the tensors that a node reads, also within its subgraphs."""
     yield from node.input
     for attribute in node.attribute:
         for inner in attribute.g.node:
-            yield from _read_by(inner)
+            yield from read_by(inner)
 
 
 def _input(declared: onnx.ValueInfoProto, shape: Shape, fixed: Fixed, file: str) -> Value:

@@ -36,5 +36,10 @@ def _not(builder: Builder, node: Node) -> View:
 
 @converts("Where")
 def _where(builder: Builder, node: Node) -> View:
+    if builder.take(node, 1).tensor.dtype is DType.INT32:
+        # tflite-micro selects no int32. This is y + condition * (x - y), which is exact even if the difference wraps.
+        condition = builder.map("CAST", builder.take(node, 0), dtype=DType.INT32)
+        difference = builder.combine("SUB", builder.take(node, 1), builder.take(node, 2))
+        return builder.combine("ADD", builder.combine("MUL", condition, difference), builder.take(node, 2))
     operands = builder.take(node, 0), builder.real(node, 1), builder.real(node, 2)
     return builder.combine("SELECT_V2", *operands, dtype=DType.FLOAT32)
