@@ -68,8 +68,8 @@ def _table_with_header(lines: list[str], *, is_table: bool) -> tuple[str, ...]:
         titled = {re.sub(r"[\s_-]", "", title.lower()): cells for title, *cells in reversed(columns) if cells}
         numbers = {title: found for title, cells in titled.items() if (found := _numbers(cells))}
         texts = [title for title in titled if title not in numbers]
-        known = [title for title in _NAME_TITLES if title in titled]
-        names = [title for title in known if title in texts]
+        known: list[str] = [title for title in _NAME_TITLES if title in titled]
+        names: list[str] = [title for title in known if title in texts]
         is_header = number == 0 and bool(numbers and texts) and not any(title.isdecimal() for title in numbers)
         if not names and is_header and len(texts) == 1:
             names = texts
