@@ -92,7 +92,7 @@ class Bench:
         except GossamerError as error:
             raise error.with_traceback(None) from None
         if not (verdict := door.judge(run)):
-            raise AssertionError("; ".join(verdict.unmet))
+            raise AssertionError("; ".join(verdict.failures))
         return run
 
     def close(self) -> None:
