@@ -192,10 +192,11 @@ static void pack_sample(gs_keep_t *keep, uint32_t place)
     uint8_t *record = keep->record;
     gs_store_u32(record, keep->numbers[place]);
     gs_store_u16(record + 4, (uint16_t)place);
-    const uint32_t check = is_aside(keep, place) ? 0 : check_of(keep, keep->labels[place]);
+    const uint32_t check =
+        is_aside(keep, place) ? (uint32_t)keep->held_out[place] >> CHECK_SHIFT : check_of(keep, keep->labels[place]);
     record[6] = is_aside(keep, place) ? keep->labels[place] : keep->ids[keep->labels[place]];
     record[7] =
-        (uint8_t)((keep->held_out[place] ? HELD_OUT : 0) | marks[keep->quiet[place] & ~ASIDE] | check << CHECK_SHIFT);
+        (uint8_t)((keep->held_out[place] & HELD_OUT) | marks[keep->quiet[place] & ~ASIDE] | check << CHECK_SHIFT);
     memcpy(record + RECORD_HEAD_BYTES, features_at(keep, place), keep->config->row_bytes);
 }
 
@@ -379,7 +380,9 @@ static void give_labels(gs_keep_t *keep)
     for (uint32_t place = 0; place < keep->count; ++place) {
         const uint32_t label = label_of_id(keep, keep->labels[place]);
         const bool is_gone = label == keep->config->model.classes;
-        keep->held_out[place] &= HELD_OUT;
+        if (!is_gone) { /* A sample that is set aside keeps its check there. */
+            keep->held_out[place] &= HELD_OUT;
+        }
         const bool was_dropped = keep->numbers[place] <= keep->stored.dropped_until;
         if (was_dropped || (is_gone && keep->changes & GS_KEEP_BY_POSITION)) {
             keep->changes |= was_dropped ? 0 : GS_KEEP_CLASS_GONE;
@@ -401,11 +404,16 @@ static gs_err_t adopt(gs_keep_t *keep)
     if (keep->stored.places <= keep->config->shard_max) {
         keep->changes = 0; /* records beyond the places were dropped earlier */
     }
-    if (keep->log.is_damaged && !keep->has_stamp && keep->image.names) {
+    /* A power cut during the recovery can leave a log that looks intact, and has classes but no stamp. */
+    bool is_damaged = keep->log.is_damaged;
+    for (size_t i = 0; i < sizeof keep->recorded; ++i) {
+        is_damaged |= keep->recorded[i] && !keep->has_stamp;
+    }
+    if (is_damaged && !keep->has_stamp && keep->image.names) {
         keep->stored.marks = NAMED; /* The stamp is gone, but the records of classes may not be. */
     }
     drop_unusable(keep);
-    if (keep->log.is_damaged && keep->image.names && keep->stored.marks & NAMED) {
+    if (is_damaged && keep->image.names && keep->stored.marks & NAMED) {
         restore_classes(keep);
     }
     give_ids(keep);
