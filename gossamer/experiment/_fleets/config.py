@@ -131,8 +131,8 @@ class FleetSection(LearnerOptions):
     """Let the limit of anomalies rise with slow drift, by at most this fraction, in steps of 0.01. Only with
     `learn_normal_s`, and not with the front end `vibration`."""
     sensitivity: Annotated[float, Field(ge=SENSITIVITY_PERCENT_MIN / 100, le=SENSITIVITY_PERCENT_MAX / 100)] = 1.0
-    """How readily a machine is reported as `changed`. It multiplies the distance, so 0.5 gives fewer false notices and
-    misses more faint faults. Only with `learn_normal_s` and the front end `vibration`."""
+    """How readily a machine is reported as `changed`. It multiplies the distance, so 0.5 ignores more small changes,
+    including faint faults. Only with `learn_normal_s` and the front end `vibration`."""
     ask: AskSection | None = None
     actions: tuple[ActionSection, ...] = ()
     """Output pins that classes switch."""
