@@ -181,24 +181,38 @@ uint32_t gs_around_choose_among(const gs_around_t *around, uint16_t own, uint64_
     return chosen;
 }
 
+static gs_window_t window_of(const gs_other_t *other)
+{
+    gs_window_t window = {.greatest = other->greatest};
+    memcpy(&window.seen, other->seen, sizeof other->seen);
+    return window;
+}
+
 bool gs_around_is_new(const gs_around_t *around, uint16_t id, uint32_t seq)
 {
     const gs_other_t *other = find(around, id);
-    return !other || gs_window_is_new(&other->window, seq);
+    if (!other) {
+        return true;
+    }
+    const gs_window_t window = window_of(other);
+    return gs_window_is_new(&window, seq);
 }
 
 void gs_around_note(gs_around_t *around, uint16_t id, uint32_t seq)
 {
     gs_other_t *other = find(around, id);
     if (other) {
-        gs_window_note(&other->window, seq);
+        gs_window_t window = window_of(other);
+        gs_window_note(&window, seq);
+        other->greatest = window.greatest;
+        memcpy(other->seen, &window.seen, sizeof other->seen);
     }
 }
 
 uint32_t gs_around_greatest(const gs_around_t *around, uint16_t id)
 {
     const gs_other_t *other = find(around, id);
-    return other ? other->window.greatest : 0;
+    return other ? other->greatest : 0;
 }
 
 size_t gs_around_pack(const gs_around_t *around, uint8_t out[GS_AROUND_NOTE_BYTES])
@@ -206,7 +220,7 @@ size_t gs_around_pack(const gs_around_t *around, uint8_t out[GS_AROUND_NOTE_BYTE
     gs_store_u16(out, (uint16_t)around->count);
     for (uint32_t i = 0; i < around->count; ++i) {
         gs_store_u16(out + 2 + 6 * i, around->others[i].id);
-        gs_store_u32(out + 4 + 6 * i, around->others[i].window.greatest);
+        gs_store_u32(out + 4 + 6 * i, around->others[i].greatest);
     }
     return 2 + 6 * (size_t)around->count;
 }
@@ -216,9 +230,9 @@ void gs_around_unpack(gs_around_t *around, const uint8_t *data, size_t len)
     around->count = 0;
     const uint32_t count = len < 2 ? 0 : gs_load_u16(data);
     for (uint32_t i = 0; i < count && i < GS_AROUND_MAX && 2 + 6 * (size_t)(i + 1) <= len; ++i) {
+        gs_other_t *other = &around->others[around->count++];
+        *other = (gs_other_t){.id = gs_load_u16(data + 2 + 6 * i), .greatest = gs_load_u32(data + 4 + 6 * i)};
         /* Which of the numbers before it had come is not known any more: all of them count as old. */
-        around->others[around->count++] =
-            (gs_other_t){.id = gs_load_u16(data + 2 + 6 * i),
-                         .window = {.seen = UINT64_MAX, .greatest = gs_load_u32(data + 4 + 6 * i)}};
+        memset(other->seen, 0xFF, sizeof other->seen);
     }
 }

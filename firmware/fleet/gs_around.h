@@ -17,7 +17,9 @@ typedef struct {
     bool is_here;
     uint8_t start; /* a hash of the nonce in its last HERE */
     uint32_t heard_ms;
-    gs_window_t window; /* of its data frames; it stays when the board leaves */
+    /* The gs_window_t of its data frames, which stays when the board leaves. That type's padding would cost 256 bytes. */
+    uint32_t greatest;
+    uint8_t seen[sizeof(uint64_t)];
 } gs_other_t;
 
 typedef struct {

@@ -116,7 +116,8 @@ gossamer_err_t gossamer_feed_picture(const uint8_t *pixels, size_t bytes);
 gossamer_err_t gossamer_region(uint16_t frame_width, uint16_t frame_height, uint32_t region[4]);
 
 /* Remove the samples of this board's last lesson, which is one call of `gossamer_label` or `gossamer_add`, from all
-   boards. Call it again for the one before. The log says what was removed. Needs `[model] kind = "examples"`. */
+   boards. Call it again for the one before. The log says what was removed. A network trains on without the samples, but
+   its weights may keep a trace of them. An anomaly detector returns `GOSSAMER_NO_USE`. */
 gossamer_err_t gossamer_undo(void);
 
 /* Remove the samples of one board from all boards. Needs `[model] kind = "examples"`. */
