@@ -529,15 +529,17 @@ static bool bursts_wants_checkpoint(const gs_fleet_t *fleet)
     return gs_bursts_of(fleet)->is_saving;
 }
 
-/* During a burst, a board's weights lean towards its own samples. So it answers with them only if it has no others. */
+/* During a burst, a board's weights lean towards its own samples. So it answers with them only if it has no others, or with
+   means from the middle on, since a burst of many teachers can be long. */
 static void bursts_end_round(gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const bool has_others =
         fleet->config->bursts.has_means || fleet->config->init == GS_INIT_GIVEN || bursts->stored.result.maturity > 0;
+    const bool is_settling = fleet->config->bursts.has_means && 2 * bursts->step > fleet->config->bursts.rounds;
     if (bursts->is_adopting || bursts->step == fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS) {
         bursts_commit(fleet, !bursts->is_adopting);
-    } else if (!has_others && bursts->samples > 0) {
+    } else if ((!has_others || is_settling) && bursts->samples > 0) {
         bursts_answer(fleet);
     }
 }
