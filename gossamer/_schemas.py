@@ -90,6 +90,12 @@ def _fleet() -> Schema:
     for name in ("model", "train", "schedule", "link"):  # where a fleet says nothing else, options mean the same
         own, general = (_members(file.model_fields[name].annotation)[0] for file in (FleetConfig, Experiment))
         tables[name] = _table(own, general)
+    periodic = tables["schedule"]
+    in_bursts = [_table(cls) for cls in _members(Experiment.model_fields["schedule"].annotation)]
+    in_bursts[0]["properties"]["policy"] = _bare(in_bursts[0]["properties"]["policy"])
+    in_bursts[0]["properties"]["policy"]["enum"].remove("constant")
+    in_bursts[0]["description"] = "The schedules of an experiment, which run over each burst."
+    tables["schedule"] = {"description": "How the learning rate changes.", **_choice("policy", [periodic, *in_bursts])}
     tables["fleet"] = _table(FleetSection, *map(learner_class, Learner))
     policies = [_table(cls) for cls in _members(PolicySection)]
     for policy in policies:
