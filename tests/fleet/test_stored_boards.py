@@ -13,7 +13,7 @@ from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.replay import replay
 from tests.fleet.browser import needs_node, needs_zig
-from tests.fleet.sensors import APP, KEY
+from tests.fleet.sensors import APP, KEY, parts_of, write_fleet
 from tests.fleet.sharing import House
 from tests.fleet.test_browser_runtime import run, site_of
 from tests.fleet.test_damage import check_all_have, start
@@ -53,6 +53,18 @@ def test_a_machine_keeps_its_alarm_and_its_taught_and_followed_samples(tmp_path)
         air.step_ms = 10_000
         went = states(air.run(59_000))
     assert [state for state, _ in went] == [LOUDER, NORMAL] and went[0][1] < 6
+
+
+def test_an_untaught_board_keeps_the_means_and_the_result_of_a_burst(tmp_path):
+    subprocess.run(["tar", "-xf", STORED / "fleet-means.tar.gz", "-C", tmp_path], check=True)
+    stored = FleetFolder.read(tmp_path / "run")
+    assert all(board.difference is None and board.rounds >= 20 for board in replay(stored))
+    program, _, key, traces, _ = parts_of(write_fleet(tmp_path / "new", 20, labelled=()), tmp_path / "unused")
+    with Air(program, stored.image, key, traces, stored.path) as air:
+        air.stop(air.boards[0])
+        windows = [event for event in air.run(7000) if event.kind == "W"]
+    shaken_ms = [window.ms for window in windows if window.values[0] == 1]
+    assert shaken_ms and all(3000 < ms < 5000 for ms in shaken_ms) and windows[0].values[2] > 20
 
 
 @needs_zig
