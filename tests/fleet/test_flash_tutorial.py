@@ -24,6 +24,7 @@ from gossamer.fleet._flashing import console
 from gossamer.fleet.partitions import table_of
 from gossamer.hil import usb
 from tests.fleet.flashing import IMAGE, PSRAM_CAP, SAMPLES, Chip, install_idf, plugged
+from tests.fleet.releasing import needs_mbedtls
 from tests.hil.idf.nodes import Board
 from tests.hil.idf.project import RADIO, SERIAL, build
 from tests.link.test_mqtt import until
@@ -105,6 +106,7 @@ def owner(capfd: pytest.CaptureFixture[str]) -> Iterator[list[str]]:
     raise KeyboardInterrupt
 
 
+@needs_mbedtls
 def test_one_command_flashes_four_boards_and_the_keyboard_teaches_them(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -113,7 +115,8 @@ def test_one_command_flashes_four_boards_and_the_keyboard_teaches_them(
     drivers = str(Path(__file__).with_name("door_drivers.c")), "-Wl,--wrap=stub_log", "-Wno-unused-parameter"
     pins = f"-I{pins_folder(load_fleet(Path('doors/door.toml')).own.board[0])}"
     quickly = "-O0", "-g0", "-fno-sanitize=all"  # test_idf.py runs the same firmware under sanitizers
-    program = build(tmp_path, SERIAL | RADIO, Path("doors/main/main.c"), *drivers, pins, *quickly)
+    cipher = "-DGS_HAS_PSA", "-lmbedcrypto"
+    program = build(tmp_path, SERIAL | RADIO, Path("doors/main/main.c"), *drivers, pins, *quickly, *cipher)
     doors = [Door(tmp_path, program, name) for name in range(4)]
     list_on_usb(monkeypatch, *doors)
     with plugged(*doors), ExitStack() as stack:
