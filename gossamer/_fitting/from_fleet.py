@@ -44,7 +44,8 @@ class _Loader(FleetLoader):
         trains = isinstance(model, dict) and learner_named(model.get("kind", "network")).trains
         if isinstance(own, FleetSection) and trains:
             self.input = model.get("input")
-            tables["model"] = {"layers": [own.front.features, len(own.classes)]}
+            pacing: dict[str, Any] = {name: model[name] for name in ("bursts", "burst_rounds") if name in model}
+            tables["model"] = {"layers": [own.front.features, len(own.classes)], **pacing}
 
 
 @dataclass(frozen=True, eq=False)

@@ -6,10 +6,12 @@ import json
 import re
 import shutil
 from pathlib import Path
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
 
+from gossamer._fitting.from_fleet import fleet_problem
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
@@ -102,6 +104,12 @@ def test_means_that_arrive_during_a_round_are_reported(doors: Path) -> None:
     """Board 2 is taught its second knock at 40.5 s, during the first burst."""
     notes = [entry for entry in read_journal(doors / "run/0/journal.bin").entries if entry.kind is Note.BURST]
     assert any(40_500 < note.ms < 46_000 and note.data[0] == BurstEvent.MEANS for note in notes)
+
+
+@pytest.mark.long
+def test_fit_reads_the_starter_with_its_board_and_its_schedule(doors: Path) -> None:
+    problem = fleet_problem(doors / "door.toml", ["fleet.traces.files=0.csv"], 1, Mock())
+    assert set(problem.train.y.tolist()) == {0, 1}
 
 
 @pytest.mark.long

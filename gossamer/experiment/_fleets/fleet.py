@@ -167,9 +167,9 @@ class FleetLoader(OtherLoader):
         self._drop_unknown(tables)
         for finding in drop_misplaced(tables.get("fleet"), FleetSection.model_fields):
             self._note(*finding)
-        self._complete_front(tables)
         for finding in complete_boards(tables.get("fleet")):
             self._note(*finding)
+        self._complete_front(tables)
         _add_speech_defaults(tables)
         overrides = [*overrides, *self._complete_layers(tables)]
         self._refuse_training(tables)
