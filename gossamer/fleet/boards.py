@@ -32,6 +32,7 @@ from gossamer.toolchain import pack_identity
 
 Message = tuple[bytes, bytes]  # kind and data, as firmware/port/pc/gs_line.h has them
 STEP_MS: Final = 250  # frames are under way for up to so long; boards go on side by side meanwhile
+_OUTSIDE_ROUNDS: Final = (MessageType.RESUME, MessageType.TEACHERS)  # Reports do not count these frames as sent.
 _LIVELY_MS: Final = 3000  # after a frame between boards, for which the steps stay short
 _LAST_TEXTS: Final = 10  # So many lines are passed on from the step in which a board fails.
 _HEAD: Final = struct.Struct("<cI")
@@ -312,7 +313,7 @@ class Air:
                     if board.number in self._silenced:
                         continue
                     copies = [] if data in self._dropped else fates[data]
-                    if not copies and not are_doubles:
+                    if not copies and not are_doubles and Header.of(data).type not in _OUTSIDE_ROUNDS:
                         self.lost(board.number)
                     for copy in copies:
                         _carry(board, copy, running)

@@ -193,7 +193,9 @@ def _judge_events(
         during = answers[slice(*np.searchsorted(ends, [first_ms[event], last_ms[event] + window_ms + 1]))]
         if (others := during[during != background]).size:
             guessed[event] = np.bincount(others).argmax()
-    meets = np.searchsorted(first_ms, ends, "right") > np.searchsorted(last_ms, ends - window_ms)
+    is_event = runs.truth != background  # An event that began before the span is not counted, but is no false alarm.
+    begun = np.searchsorted(runs.first_ms[is_event], ends, "right")
+    meets = begun > np.searchsorted(runs.last_ms[is_event], ends - window_ms)
     alarming = (answers != background) & ~meets
     begins, is_missed = alarming & ~np.append(False, alarming[:-1]), guessed != truth
     alarms = answers[begins].tolist()

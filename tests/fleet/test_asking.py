@@ -153,7 +153,8 @@ def test_bad_answers_are_dropped_and_counted_and_a_late_one_still_teaches(tmp_pa
         desk.run(12_000)
     assert desk.closed[0][:2] == (2, 1) and not any(answers for _, answers, _ in desk.closed[1:])
     assert desk.store() == {desk.features(0): (2, 0), desk.features(9): (1, 0)}
-    assert mentions(desk.said[-1], "1 answered", "3 late, 2 repeated, 9 invalid")
+    counts = [line for line in desk.said if not line.startswith("round ")]
+    assert mentions(counts[-1], "1 answered", "3 late, 2 repeated, 9 invalid")
 
 
 def test_answers_teach_nothing_without_learn(tmp_path: Path) -> None:
