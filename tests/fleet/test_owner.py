@@ -202,7 +202,7 @@ def test_mistakes_are_told_before_anything_is_written(
     assert says in capfd.readouterr().err and [path.name for path in tmp_path.iterdir()] == ["out"]
 
 
-@pytest.mark.parametrize(("home", "presses"), [("show", []), ("teach", ["0 3000", "1 3000"])])
+@pytest.mark.parametrize(("home", "presses"), [("show", []), ("teach", ["0 3000", "1 3000", "undo"])])
 def test_discovery_has_what_home_assistant_requires(home: str, presses: list[str], file: Path) -> None:
     """By "Device discovery payload" of its MQTT integration."""
     topic, message = discovery(load_fleet(file, [f"fleet.home={home}"]), "hall.1", 3, 3000)

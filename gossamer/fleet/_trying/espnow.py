@@ -117,8 +117,10 @@ class RadioModel:
         self._ideal.run(work)
         self._real.run(work)
         lost = frames.keys() - self._real.complete - spoiled
-        self._messages += len(frames)
-        self._lost.update(self._real.causes.get(name, REASSEMBLY) for name in lost)
+        # TEACHERS can be lost too, but it is repeated, so the report leaves it out.
+        reported = {name for name, parts in frames.items() if Header.of(parts[0]).type != MessageType.TEACHERS}
+        self._messages += len(reported)
+        self._lost.update(self._real.causes.get(name, REASSEMBLY) for name in lost & reported)
         return {frame for name in lost for frame in frames[name]}
 
     def report(self) -> RadioReport:
