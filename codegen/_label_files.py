@@ -65,7 +65,7 @@ def _table_with_header(lines: list[str], *, is_table: bool) -> tuple[str, ...]:
         if not line.strip():
             continue
         columns = _columns(lines[number:])
-        titled = {re.sub(r"[\s_-]", "", title.lower()): cells for title, *cells in reversed(columns) if cells}
+        titled = {re.sub(r"[\s_.:()-]", "", title.lower()): cells for title, *cells in reversed(columns) if any(cells)}
         numbers = {title: found for title, cells in titled.items() if (found := _numbers(cells))}
         texts = [title for title in titled if title not in numbers]
         known: list[str] = [title for title in _NAME_TITLES if title in titled]
@@ -75,17 +75,18 @@ def _table_with_header(lines: list[str], *, is_table: bool) -> tuple[str, ...]:
             names = texts
         if (names := names or known) and (is_table or is_header):
             numbers.pop(names[0], None)
-            return _sorted_by(_index_column(numbers), titled[names[0]])
+            return _sorted_by(_index_column(numbers, list(titled)[-1]), titled[names[0]])
     return ()
 
 
-def _index_column(columns: Mapping[str, list[int]]) -> list[int]:
+def _index_column(columns: Mapping[str, list[int]], leftmost: str) -> list[int]:
     """Choose the column that numbers the classes, or none if the rows' order counts. Raises ValueError."""
     indices = {title: cells for title, cells in columns.items() if title and _INDEX_TITLE.fullmatch(title)}
     # pandas writes the rows' numbers without a title, so any other column is preferred.
     others = {title: cells for title, cells in columns.items() if title and _counts_from(0, cells)}
     untitled = {title: cells for title, cells in columns.items() if not title}
-    for candidates in (indices, others, untitled):
+    leading = {title: cells for title, cells in columns.items() if title == leftmost}  # in any language
+    for candidates in (indices, others, untitled, leading):
         for first in (0, 1):
             counting = {title: cells for title, cells in candidates.items() if _counts_from(first, cells)}
             if len({tuple(cells) for cells in counting.values()}) > 1:

@@ -149,6 +149,8 @@ def test_one_score_decides_between_two_labels(kind, threshold, tmp_path):
     [
         "index,name\n2,Pointer\n0,Open\n1,Close",
         "Name;Class ID\nPointer;3\nOpen;1\nClose;2",
+        "Label,No.\nPointer,3\nOpen,1\nClose,2",
+        "Nummer;Geste;\n3;Pointer;\n1;Open;\n2;Close;",
         "label,class\n2,Pointer\n0,Open\n1,Close",
         "code,gesture\n2.0,Pointer\n0.0,Open\n1.0,Close",
         ",class_name,label,count\n0,Pointer,2,70\n1,Open,0,90\n2,Close,1,80",
