@@ -124,7 +124,9 @@ static void log_troubles(const gs_fleet_t *fleet, uint32_t before, uint32_t now)
          "a board of another fleet, or with another model or speech model, is ignored, and both keep their samples; "
          "if it is yours, flash both from one build",
          "the board of another fleet is gone"},
-        {GS_TROUBLE_NONSENSE, "a neighbour's messages are invalid and ignored; give all boards the same image",
+        {GS_TROUBLE_NONSENSE,
+         "a neighbour's messages are invalid and ignored; give all boards the same image, or lower train.lr if weights "
+         "grow",
          "the neighbours' messages are valid again"},
         {GS_TROUBLE_RATE,
          "the audio does not arrive at 8000 samples per second, so answers and lessons are wrong; resample it",

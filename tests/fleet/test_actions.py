@@ -15,6 +15,7 @@ import pytest
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
+from gossamer.experiment._fleets.actions import ActionSection, check_actions
 from gossamer.fleet import front_sources, image_of, read_recordings
 from gossamer.fleet._building.actions import action_warnings, actions_block
 from gossamer.fleet.boards import Air, build_board
@@ -254,3 +255,9 @@ def test_under_esp_idf_a_relay_is_safe_and_home_assistant_gets_each_event_once(t
         hear_until("events", 0)
     assert fired == [name, name]
     assert "drives" not in board.said.partition("running release 2")[2]
+
+
+def test_a_renamed_class_is_not_mistaken_for_its_opposite() -> None:
+    lamp = ActionSection(pin=4, on=("lights on",), off=("lights off",))
+    ((_, _, fix),) = check_actions([lamp], ["lamp on", "lights off"], False, None)
+    assert "lamp on" in fix and "lights off" not in fix

@@ -101,7 +101,9 @@ def _check_classes(
     for option in _EFFECTS:
         for name in getattr(action, option):
             if name not in classes:
-                yield explain_choice((*key, option), name, classes)
+                # A class that another effect has is no likely fix, however alike "lights on" and "lights off" look.
+                taken = {named for effect in _EFFECTS if effect != option for named in getattr(action, effect)}
+                yield explain_choice((*key, option), name, [one for one in classes if one not in taken] or classes)
             elif name == unreported:
                 yield (*key, option), f"is {name!r}, the background, which is never an event", "name another class"
             elif keys.setdefault(name, option) != option:

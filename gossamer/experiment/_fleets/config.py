@@ -442,7 +442,7 @@ def _check_learner(fleet: FleetSection, model: FleetModel) -> list[Finding]:
             found.append((("model", name), f"does not apply to the learner '{model.kind}'", fix))
         unused += [("fleet", "ask")] * (fleet.ask is not None)
     elif model.layers is None and not model.means:
-        found.append((("model", "layers"), "is missing", 'add it, or set kind = "examples"'))
+        found.append((("model", "layers"), "is missing", 'add it, or set kind = "examples" or means = true'))
     found += [(key, f"does not apply to the learner '{model.kind}'", "remove it") for key in unused]
     if fleet.watches_vibration and fleet.follow_drift:
         found.append((("fleet", "follow_drift"), "does not apply to the front end 'vibration'", "remove it"))
