@@ -137,6 +137,22 @@ def test_classes_outlive_their_teacher_and_a_later_one_is_added(house, options):
     assert_all_know(house, [0, 1, 2])
 
 
+@pytest.mark.parametrize("house", ["bursts"], indirect=True)
+def test_an_heir_leaves_the_rows_of_a_lost_teachers_classes_alone(house):
+    def rows():
+        return np.frombuffer(house.state(1).weights, np.float32)[:48].reshape(4, 12)
+
+    house.build("model.layers=[12, 4]")
+    house.on(0, 1)
+    teach(house, 0)
+    house.run(MINUTE_MS)
+    house.say("off", 0)
+    before = rows()
+    teach(house, 1, [0, 1])
+    house.run(MINUTE_MS)
+    assert (rows() != before).any(1).tolist() == [True, True, False, False]
+
+
 @both_modes
 def test_an_erased_teacher_gets_its_classes_back(house):
     house.on(0, 1)
