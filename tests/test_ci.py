@@ -163,7 +163,7 @@ STAND_INS = {
     ".venv/bin": "actionlint apt-get check-jsonschema clang-format docker-registry gossamer hf micromamba mypy python "
     "ruff shellcheck",
     ".venv-tf/bin": "python",
-    "scripts": "check_core check_parts setup",
+    "scripts": "check_core check_javascript check_parts setup",
 }
 GIT = 'case $2 in HEAD) echo "$COMMIT" ;; --is-shallow-repository) echo false ;; esac'
 needs_linux = pytest.mark.skipif(sys.platform != "linux" or not shutil.which("make"), reason="CI needs Linux and make")

@@ -56,7 +56,7 @@ def test_mistakes_in_the_file_are_told_with_their_lines(tmp_path: Path) -> None:
         (["fleet.links=[[1, 1]]"], "links a board to itself"),
         (["fleet.links=[[0, 2]]"], "names board 2, but the boards are 0 to 1"),
         ([f"fleet.links={[[0, n] for n in range(1, 66)]}"], "gives a board 65 neighbours; allowed 64"),
-        (["schedule.policy=cosine"], "allowed constant, plateau"),
+        (["schedule.policy=cosine", "model.bursts=false"], "needs bursts"),
         (["schedule.policy=plateau", "schedule.patience=0.3"], "allowed 1 .. 1000000 rounds"),
         (["policy.name=fedavg"], "'fedavg', which fleets do not support; allowed gist, dpsgd, epidemic, topk, local\n"),
         (["fleet.front.window=40"], "--set fleet.front.window=40: fleet.front.window: is 40; allowed 32"),

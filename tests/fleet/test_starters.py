@@ -119,7 +119,8 @@ def test_a_starter_learns_and_its_commands_work(
     last = json.loads(printed.out)["boards"][-1]
     assert last["told"] == 0 and "warning" not in printed.err
     if kind == "machine":
-        assert (last["faults"]["faults_found"], last["faults"]["false_windows"]) == (2, 0)
+        # The weight stays on the blade at both speeds, so the two recordings are one fault.
+        assert [last["faults"][name] for name in ("faults", "faults_found", "false_windows")] == [1, 1, 0]
         assert printed.err.count("machine: anomaly:") == 2, "once per board, and not when the speed changes"
     else:
         assert last["found"] >= 12 and last["alarms"] <= 2 if kind == "words" else last["right"] >= 32

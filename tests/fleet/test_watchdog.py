@@ -92,7 +92,7 @@ def test_a_crash_is_named_with_its_line(try_loop, loop, cause, statement):
 
 @pytest.mark.long
 def test_a_loop_that_allocates_is_ended(try_loop):
-    code, _, err = try_loop("allocate", "4", boards=1)
+    code, _, err = try_loop("allocate", "60", boards=1)  # A virtual machine can take seconds to supply the pages.
     assert code == 2 and mentions(err, "board 0", "512 MB", "'worker'")
 
 
