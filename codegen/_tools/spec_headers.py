@@ -1,6 +1,7 @@
 """Write `firmware/core/gs_spec.h` from `gossamer/spec/constants.py`, so that both forms share one set of numbers.
 
 `gs_task.c`, the table of the tasks, is written from there, too, and `gs_flash_times.h` from `gossamer/_flash_chip.py`.
+`gs_line_messages.h` comes from `gossamer/fleet/_messages.py`.
 
 Run: python -m codegen.spec_headers [--check]
 """
@@ -14,6 +15,7 @@ from enum import IntEnum, IntFlag
 
 from gossamer._flash_chip import PAGE_PROGRAM_US, SECTOR_ERASE_US
 from gossamer.codegen._tools._generated import keep
+from gossamer.codegen._tools._line_header import LINE_HEADER, line_header
 from gossamer.native import FIRMWARE
 from gossamer.spec import constants
 
@@ -196,6 +198,7 @@ def _flash_times() -> str:
 def main() -> int:
     """Write the files, or check that they are up to date."""
     texts = {HEADER: header(), HEADER.with_name("gs_task.c"): task_table(), _FLASH_TIMES: _flash_times()}
+    texts[LINE_HEADER] = line_header()
     return keep("spec_headers", texts, __doc__)
 
 

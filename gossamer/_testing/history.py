@@ -8,7 +8,7 @@ from typing import Final, Generic, TypeVar
 
 from gossamer.door import SURE
 from gossamer.experiment import Fleet
-from gossamer.fleet import LIGHT_LINE, follows_reports
+from gossamer.fleet import LIGHT_LINE, Line, follows_reports
 from gossamer.fleet.boards import Event
 from gossamer.spec import UNKNOWN
 
@@ -63,25 +63,25 @@ class History:
 
     def see(self, event: Event) -> None:
         """Take the board's next event."""
-        match event.kind, event.values:
-            case "T", (text,):
-                self.log.append((event.ms, text))
-                self.lines.entries.append((event.ms, text))
-                if text.startswith(LIGHT_LINE):
-                    self._drive(event.ms, LIGHT, text != _DARK)
+        match event.kind:
+            case Line.TEXT:
+                self.log.append((event.ms, event.text))
+                self.lines.entries.append((event.ms, event.text))
+                if event.text.startswith(LIGHT_LINE):
+                    self._drive(event.ms, LIGHT, event.text != _DARK)
                 else:
-                    self.note(event.ms, text)
-            case "W", _:
+                    self.note(event.ms, event.text)
+            case Line.WINDOW:
                 self._see_window(event)
-            case "O", (pin, _, is_high):
-                self._drive(event.ms, pin, is_high)
-                self.note(event.ms, f"(an action sets pin {pin} {level_name(is_high)})")
-            case "V", (pin, is_output, is_high):
-                self._drive(event.ms, pin, is_high if is_output else None)
-                if is_output:
-                    self.set_inputs.discard(pin)
+            case Line.PIN:
+                self._drive(event.ms, event.pin, event.is_high)
+                self.note(event.ms, f"(an action sets pin {event.pin} {level_name(event.is_high)})")
+            case Line.GPIO:
+                self._drive(event.ms, event.pin, event.is_high if event.is_output else None)
+                if event.is_output:
+                    self.set_inputs.discard(event.pin)
                 else:
-                    self.set_inputs.add(pin)
+                    self.set_inputs.add(event.pin)
 
     def lose_power(self, ms: int) -> None:
         """Note that no pin is driven any more, and that the LED is dark."""
@@ -103,14 +103,13 @@ class History:
 
     def _label_of(self, window: Event) -> int:
         """Return the class that a window reports, by the same rules as the scores of `fleet try`."""
-        label, probability, rounds = window.values
         if self._fleet.own.has_states:
-            is_reported = probability > 0
+            is_reported = window.probability > 0
         elif follows_reports(self._fleet):
-            return int(window.more[2])
+            return window.reported
         else:
-            is_reported = rounds > 0 and probability >= SURE
-        return int(label) if is_reported else UNKNOWN
+            is_reported = window.rounds > 0 and window.probability >= SURE
+        return window.label if is_reported else UNKNOWN
 
     def _drive(self, ms: int, pin: int, is_high: bool | None) -> None:
         if is_high == self.levels.get(pin):

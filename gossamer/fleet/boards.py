@@ -10,13 +10,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final, Self, cast
+from typing import Any, Final, Generic, Self, TypeVar, cast
 
 from gossamer._system import system
 from gossamer.errors import RunError, describe_ending
 from gossamer.experiment import BoardKind
 from gossamer.fleet._broker.sealing import serve
 from gossamer.fleet._building.board_files import pins_folder
+from gossamer.fleet._messages import KINDS, TIME_BYTES, Line, Way, time_of
 from gossamer.fleet._trying.crashes import crash_error
 from gossamer.fleet._trying.energy import Meter
 from gossamer.fleet._trying.espnow import RadioModel, Work
@@ -30,11 +31,13 @@ from gossamer.spec.constants import COORDINATOR, DATA_TYPE_MIN, MessageType, Not
 from gossamer.spec.wire import Header
 from gossamer.toolchain import pack_identity
 
-Message = tuple[bytes, bytes]  # kind and data, as firmware/port/pc/gs_line.h has them
+Message = tuple[bytes, bytes]  # The code of a member of `Line`, and the data.
 STEP_MS: Final = 250  # frames are under way for up to so long; boards go on side by side meanwhile
 _OUTSIDE_ROUNDS: Final = (MessageType.RESUME, MessageType.TEACHERS)  # Reports do not count these frames as sent.
 _LIVELY_MS: Final = 3000  # after a frame between boards, for which the steps stay short
 _LAST_TEXTS: Final = 10  # So many lines are passed on from the step in which a board fails.
+_FIRST_FIELDS: Final = 3
+_T = TypeVar("_T")
 _HEAD: Final = struct.Struct("<cI")
 _IDF: Final = FIRMWARE / "port/esp_idf/components/gossamer_node/portable"
 _FOLDERS: Final = ("core", "fleet", "fleet/include", "port/bare", "port/pc", "port/pc/include")
@@ -44,25 +47,51 @@ _OFFERED: Final = (
 _FLAGS: Final = ("-D_DEFAULT_SOURCE", *(f"-I{FIRMWARE / folder}" for folder in _FOLDERS), f"-I{_IDF}", "-pthread")
 
 
+class _Field(Generic[_T]):
+    """A property of `Event` that returns the message's field of the same name."""
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        self._name = name
+        self._places = {str(kind): list(kind.fields).index(name) for kind in Line if name in kind.fields}
+
+    def __get__(self, event: Event | None, owner: type) -> _T:
+        if event is None or (place := self._places.get(event.kind)) is None:
+            raise AttributeError(f"{event} has no field {self._name!r}")
+        value: _T = event.values[place] if place < _FIRST_FIELDS else event.more[place - _FIRST_FIELDS]
+        return value
+
+
 @dataclass(frozen=True)
 class Event:
-    """Tell what a board did: W: a window, A: an answer, R: a round, L: a label, T: a text, X: a failed start.
-
-    O is a change of an output: its pin, whether it is on, and its level; `more` has the cause and the class.
-    V is a change that the application makes itself: the pin, whether it is an output, and its level.
-    """
+    """What a board did at a time. `kind` is a member of `Line`, which names the fields that the event has."""
 
     board: int
     kind: str
     ms: int
-    values: tuple[Any, ...]
-    more: tuple[Any, ...] = ()  # of a window: its distance, its likeliest class and its event; see gs_line.h
+    values: tuple[Any, ...]  # The first three fields, or a text.
+    more: tuple[Any, ...] = ()  # The other fields.
 
+    label = _Field[int]()
+    probability = _Field[float]()
+    rounds = _Field[int]()
+    distance = _Field[float]()
+    likeliest = _Field[int]()
+    reported = _Field[int]()
+    waited_ms = _Field[int]()
+    answers = _Field[int]()
+    accuracy = _Field[float]()
+    error = _Field[int]()
+    reach_ms = _Field[int]()
+    pin = _Field[int]()
+    is_on = _Field[bool]()
+    is_high = _Field[bool]()
+    is_output = _Field[bool]()
+    cause = _Field[int]()
 
-_VALUES: Final = {
-    kind: struct.Struct(form)
-    for kind, form in {"W": "<BfIfBB", "A": "<BfIBB", "R": "<If", "L": "<BBI", "O": "<B??BB", "V": "<B??"}.items()
-}
+    @property
+    def text(self) -> str:
+        """The text of an event without fields, such as a line of the log."""
+        return str(self.values[0])
 
 
 def build_board(
@@ -119,11 +148,11 @@ class Board:
 
     def hear(self) -> Message:
         """Wait for the next message of its line, and be its cipher meanwhile. Raises RunError: it has ended."""
-        while (message := self._read())[0] == b"K":
+        while (message := self._read())[0] == Line.AEAD.code:
             job, data = message[1], self._read()[1]
             self.sent_crc = zlib.crc32(job + data, self.sent_crc)
             if not self.is_double:
-                self.say([(b"K", serve(job, data))])
+                self.say([(Line.AEAD.code, serve(job, data))])
         return message
 
     def _read(self) -> Message:
@@ -134,15 +163,15 @@ class Board:
             raise RunError(f"its program {describe_ending(self.process.wait())}", where, "see its output above")
         kind, length = _HEAD.unpack(head)
         data = self.process.stdout.read(length)
-        if kind == b"E":
+        if kind == Line.ERROR.code:
             raise RunError(data.decode("utf-8", "replace"), where)
-        if kind == b"C" and not self.is_double:  # An emulated double reports its costs under this kind.
+        if kind == Line.CRASH.code:
             raise crash_error(data, self.process.wait(), Path(cast("list[str]", self.process.args)[0]), where)
-        if kind == b"Q":
+        if kind == Line.SLOW.code:
             self.on_slow()
             return self._read()
-        if kind == b"U":
-            self.waiting_since_ms.add(int.from_bytes(data, "little"))
+        if kind == Line.WAITS.code:
+            self.waiting_since_ms.update(Line.WAITS.unpack(data))
             return self._read()
         return kind, data
 
@@ -151,8 +180,8 @@ class Board:
         awaited = set(self.waiting_since_ms)
         while self.process is not None and awaited & self.waiting_since_ms:
             ms += STEP_MS
-            self.say([(b"G", struct.pack("<I", ms))])
-            if any(kind == b"Z" for kind, _ in iter(self.hear, (b"P", b""))):
+            self.say([Line.GO.pack(until_ms=ms)])
+            if any(kind == Line.RESET.code for kind, _ in iter(self.hear, Line.PAUSE.pack())):
                 return
 
     def cut(self) -> None:
@@ -235,11 +264,11 @@ class Air:
         name = f"trace-{self.ms}.bin"  # The board still has its last file open.
         trace.write(board.folder / name)
         board.trace = trace
-        self._set_input(board, None, (b"Y", name.encode()))
+        self._set_input(board, None, (Line.TRACE.code, name.encode()))
 
     def hold_pin(self, board: Board, pin: int, is_high: bool | None) -> None:
         """Hold an input at a level whatever the trace says; None releases it."""
-        self._set_input(board, pin, (b"H", bytes([pin, is_high is not None, bool(is_high)])))
+        self._set_input(board, pin, Line.HOLD.pack(pin=pin, is_held=is_high is not None, is_high=bool(is_high)))
 
     def set_radio(self, board: Board, is_on: bool) -> None:
         """Let a board's frames arrive, in both directions, or drop them."""
@@ -269,8 +298,8 @@ class Air:
 
     def _logged(self, events: Iterable[Event]) -> Iterator[Event]:
         for event in events:
-            if event.kind == "T":
-                self._logs[event.board].note(f"{event.ms / 1000:.2f} s: {event.values[0]}".encode())
+            if event.kind == Line.TEXT:
+                self._logs[event.board].note(f"{event.ms / 1000:.2f} s: {event.text}".encode())
             yield event
 
     def _set_input(self, board: Board, pin: int | None, message: Message) -> None:
@@ -283,7 +312,7 @@ class Air:
 
     def _step(self) -> list[Event]:
         running = [board for board in self.boards if board.process is not None]
-        return self._let_go(running, lambda board: [(b"F", frame) for frame in board.coming], self.owner)
+        return self._let_go(running, lambda board: [(Line.FRAME.code, frame) for frame in board.coming], self.owner)
 
     def _let_go(
         self, running: Sequence[Board], given: Callable[[Board], list[Message]], owner: Callable[[int, bytes], object]
@@ -292,11 +321,11 @@ class Air:
         for board in running:
             if board.number in self._silenced:
                 board.coming.clear()
-            board.say([*board.unsent_inputs, *given(board), (b"G", struct.pack("<I", self.ms))])
+            board.say([*board.unsent_inputs, *given(board), Line.GO.pack(until_ms=self.ms)])
             board.coming.clear()
             board.unsent_inputs.clear()
         said = {board.number: self._collect(board, running) for board in running}
-        fates = {data: self._fate_of(data) for told in said.values() for kind, data in told if kind == b"F"}
+        fates = {data: self._fate_of(data) for told in said.values() for kind, data in told if kind == Line.FRAME.code}
         are_doubles = any(board is not self.boards[board.number] for board in running)  # they repeat the boards' frames
         if self.radio is not None and not are_doubles:
             dropped = self.radio.step({number: list(_work_of(told, fates)) for number, told in said.items()})
@@ -308,7 +337,7 @@ class Air:
         for board in running:
             pieces = []
             for kind, data in said[board.number]:
-                if kind == b"F":
+                if kind == Line.FRAME.code:
                     board.sent_crc = zlib.crc32(data, board.sent_crc)
                     if board.number in self._silenced:
                         continue
@@ -319,15 +348,15 @@ class Air:
                         _carry(board, copy, running)
                     if Header.of(data).dst == COORDINATOR:
                         owner(self.ms, data)
-                elif kind == b"N":
-                    pieces.append((int.from_bytes(data[:4], "little"), data[4:]))
-                elif kind.islower():
+                elif kind == Line.NOTE.code:
+                    pieces.append((time_of(data), data[TIME_BYTES:]))
+                elif KINDS[kind].way is Way.CALL:
                     board.calls.append((kind, data))
-                elif kind not in (b"S", b"B", b"Z"):
+                elif kind not in (Line.SENDS.code, Line.BUSY.code, Line.RESET.code):
                     events.append(event_of(board.number, kind.decode(), data))
             if pieces:
                 append_pieces(board.folder / JOURNAL, pieces)
-            if any(kind == b"Z" for kind, _ in said[board.number]):
+            if any(kind == Line.RESET.code for kind, _ in said[board.number]):
                 self.stop(board)
                 self.start(board)
         return sorted(events, key=lambda event: event.ms)
@@ -348,10 +377,10 @@ class Air:
 
             board.on_slow = suspend_others
             try:
-                said.extend(iter(board.hear, (b"P", b"")))
+                said.extend(iter(board.hear, Line.PAUSE.pack()))
             except RunError:
-                texts = [data for kind, data in said if kind == b"T"]
-                self._last_texts = [event_of(board.number, "T", data) for data in texts[-_LAST_TEXTS:]]
+                texts = [data for kind, data in said if kind == Line.TEXT.code]
+                self._last_texts = [event_of(board.number, Line.TEXT, data) for data in texts[-_LAST_TEXTS:]]
                 raise
         return said
 
@@ -363,14 +392,14 @@ def _work_of(said: Sequence[Message], fates: Mapping[bytes, Sequence[bytes]]) ->
     """Yield what keeps a board from its inbox. The model itself adds the journal's notes of received frames."""
     ms = 0
     for kind, data in said:
-        if kind in (b"S", b"B", b"N"):
-            ms = int.from_bytes(data[:4], "little")
-        if kind == b"F":
+        if kind in (Line.SENDS.code, Line.BUSY.code, Line.NOTE.code):
+            ms = time_of(data)
+        if kind == Line.FRAME.code:
             yield Work(ms, data, arrives=data in fates[data])
-        elif kind == b"B":
-            yield Work(ms, flash_us=int.from_bytes(data[4:], "little"))
-        elif kind == b"N" and data[5] != Note.FRAME:
-            yield Work(ms, piece_bytes=len(data) - 4)
+        elif kind == Line.BUSY.code:
+            yield Work(ms, flash_us=Line.BUSY.unpack(data)[0])
+        elif kind == Line.NOTE.code and data[TIME_BYTES + 1] != Note.FRAME:
+            yield Work(ms, piece_bytes=len(data) - TIME_BYTES)
 
 
 def _carry(source: Board, frame: bytes, boards: Sequence[Board]) -> None:
@@ -382,5 +411,6 @@ def _carry(source: Board, frame: bytes, boards: Sequence[Board]) -> None:
 
 def event_of(board: int, kind: str, data: bytes) -> Event:
     """Return the event that a message of a board's line tells."""
-    values = _VALUES[kind].unpack_from(data, 4) if kind in _VALUES else (data[4:].decode("utf-8", "replace"),)
-    return Event(board, kind, int.from_bytes(data[:4], "little"), values[:3], values[3:])
+    line = KINDS[kind.encode()]
+    values = line.unpack(data) if line.fields else (data[TIME_BYTES:].decode("utf-8", "replace"),)
+    return Event(board, line, time_of(data), values[:_FIRST_FIELDS], values[_FIRST_FIELDS:])

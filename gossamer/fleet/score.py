@@ -11,6 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._field_orders import other_order
+from gossamer.fleet._messages import Line
 from gossamer.fleet._traces.rows import spans
 from gossamer.fleet._trying.events import Outcome, event_pairs
 from gossamer.fleet._trying.faults import Faults
@@ -77,14 +78,14 @@ def judge(
     score = Score(confusion=Confusion(span_ms[0]))
     times, labels = array("q"), array("B")
     for event in events:
-        if event.kind == "R":
-            score.rounds, score.accuracy = event.values
-        elif event.kind == "L":
-            score.told += event.values[1] == 0
-        elif event.kind == "W" and event.ms >= span_ms[0]:
-            label, probability, _ = event.values
+        if event.kind == Line.ROUND:
+            score.rounds = event.rounds
+            score.accuracy = event.accuracy
+        elif event.kind == Line.LABEL:
+            score.told += event.error == 0
+        elif event.kind == Line.WINDOW and event.ms >= span_ms[0]:
             times.append(event.ms)
-            labels.append(label if background is None or probability >= sure else background)
+            labels.append(event.label if background is None or event.probability >= sure else background)
     if not times or not has_truth(trace):
         return score
     ends, answers = np.frombuffer(times, np.int64), np.frombuffer(labels, np.uint8)

@@ -16,6 +16,7 @@ from gossamer.fleet._broker.burst_log import BurstLog
 from gossamer.fleet._broker.lessons import describe_lesson, parse_lesson
 from gossamer.fleet._broker.questions import Counts
 from gossamer.fleet._broker.status import NORMAL_MS, Status, Statuses
+from gossamer.fleet._messages import Line
 from gossamer.fleet._releases.store import Store
 from gossamer.fleet.boards import Event
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
@@ -109,13 +110,13 @@ class Watcher:
         """Take a window of a board on this PC, whose answers are shown even if it would not publish them."""
         fleet, here = self._folder.fleet, self.there.get(event.board)
         is_plain = not fleet.has_distance and not fleet.own.unknown_below
-        if event.kind != "W" or fleet.own.home != "off" or is_plain or here is None:
+        if event.kind != Line.WINDOW or fleet.own.home != "off" or is_plain or here is None:
             return
-        (label, _, rounds), (distance, _, spotted) = event.values, event.more
+        guess = event.label if event.rounds else -1
         status = self.statuses.last.setdefault(event.board, Status())
-        status = replace(status, guess=label if rounds else -1, samples=here.samples, distance=round(1000 * distance))
-        if spotted != UNKNOWN:
-            status = replace(status, event=spotted, events=status.events + 1)
+        status = replace(status, guess=guess, samples=here.samples, distance=round(1000 * event.distance))
+        if event.reported != UNKNOWN:
+            status = replace(status, event=event.reported, events=status.events + 1)
         self._hear_status(event.board, event.ms, status)
         self.statuses.write()
 

@@ -12,7 +12,7 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
-from gossamer.fleet import Answerer, Answers, Counts, RadioOptions, Teacher, judge_boards, leave_radio
+from gossamer.fleet import Answerer, Answers, Counts, Line, RadioOptions, Teacher, judge_boards, leave_radio
 from gossamer.fleet.boards import Air, Event
 from gossamer.fleet.score import Score
 from gossamer.fleet.trace import Trace
@@ -69,7 +69,7 @@ class Questions:
 
     def see(self, event: Event) -> None:
         """Take an event of a board."""
-        if event.kind == "A":
+        if event.kind == Line.ANSWER:
             self._closed[event.board].append(event)
 
     def judge(
@@ -82,13 +82,13 @@ class Questions:
         found = []
         for board, score in enumerate(judge_boards(self._fleet, traces, helped, end_ms, sure)):
             closed, from_ms = self._closed[board], score.confusion.from_ms
-            waits = [event.values[2] for event in closed if event.more[0]]
+            waits = [event.waited_ms for event in closed if event.answers]
             found.append(
                 Asked(
                     questions=len(closed),
                     in_time=len(waits),
                     mean_ms=sum(waits) / len(waits) if waits else None,
-                    longest_ms=max((event.values[2] for event in closed), default=None),
+                    longest_ms=max((event.waited_ms for event in closed), default=None),
                     bytes=self._bytes[board],
                     withheld=counts.get(board, Counts()).withheld,
                     scored=len(own[board].ms) - bisect_left(own[board].ms, from_ms),
@@ -119,13 +119,14 @@ class Questions:
 
 
 def _window_ms(closed: Event) -> int:
-    waited_ms: int = closed.values[2]
-    return closed.ms - waited_ms
+    return closed.ms - closed.waited_ms
 
 
 def _with_answers(own: Answers, closed: Sequence[Event]) -> Answers:
     helped = deepcopy(own)
     for event in closed:
         at = bisect_left(helped.ms, _window_ms(event))
-        helped.labels[at], helped.probabilities[at], helped.likeliest[at] = *event.values[:2], event.more[1]
+        helped.labels[at] = event.label
+        helped.probabilities[at] = event.probability
+        helped.likeliest[at] = event.likeliest
     return helped

@@ -19,6 +19,7 @@ from gossamer.fleet import (
     ChipProgram,
     Draw,
     Follower,
+    Line,
     Margins,
     Meter,
     RadioModel,
@@ -157,8 +158,8 @@ class Trying:
     def run(self, until_ms: int) -> Iterator[Event]:
         """Go on until a time, and yield what the boards do. Raises RunError."""
         for event in self._follower.run(until_ms, self._request.speed):
-            if event.kind == "X":
-                raise RunError(f"board {event.board} does not start: {event.values[0]}", str(self.fleet.path))
+            if event.kind == Line.FAILED:
+                raise RunError(f"board {event.board} does not start: {event.text}", str(self.fleet.path))
             self._questions.see(event)
             yield event
 

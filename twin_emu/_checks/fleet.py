@@ -17,6 +17,7 @@ from typing import Final, Self
 
 from gossamer import toolchain
 from gossamer.errors import RunError
+from gossamer.fleet import Line
 from gossamer.fleet.boards import Air, Board, Event, Message
 from gossamer.fleet.trace import Trace
 from gossamer.link.processes import die_with
@@ -95,7 +96,7 @@ class EmulatedAir(Air):
 
     def costs(self, board: int) -> Costs:
         """Return what a board took so far."""
-        self.doubles[board].say([(b"C", bytes(4))])
+        self.doubles[board].say([(Line.COSTS.code, bytes(4))])
         memory_bytes, *cycles, samples, heard = struct.unpack(f"<{2 + len(_WORK)}IQ", self.doubles[board].hear()[1])
         counts = {name: round(INSTRUCTIONS_A_CYCLE * count) for name, count in zip(_WORK, cycles, strict=True) if count}
         return Costs(memory_bytes, counts, round(INSTRUCTIONS_A_CYCLE * heard * RATE_HZ / samples) if samples else None)
@@ -111,7 +112,8 @@ class EmulatedAir(Air):
         answers = self._let_go(running, self._calls, lambda ms, frame: None)
         for double in running:
             here, there = (
-                [e for e in told if e.board == double.number and e.kind in "WA"] for told in (events, answers)
+                [e for e in told if e.board == double.number and e.kind in (Line.WINDOW, Line.ANSWER)]
+                for told in (events, answers)
             )
             if repr(here) != repr(there) or double.sent_crc != self.boards[double.number].sent_crc:  # NaN is NaN
                 raise RunError(
@@ -124,8 +126,8 @@ class EmulatedAir(Air):
         board, frames, calls = self.boards[double.number], self._unread[double.number], []
         frames.extend(double.coming)
         for kind, data in board.calls:
-            more = frames.popleft() if kind == b"f" and frames else b""
-            if kind == b"i":
+            more = frames.popleft() if kind == Line.CALL_FRAME.code and frames else b""
+            if kind == Line.CALL_INIT.code:
                 more = b"".join((board.folder / name).read_bytes() for name in ("identity.bin", "experiment.bin"))
             calls.append((kind, data + more))
         board.calls.clear()

@@ -121,8 +121,7 @@ static struct {
 static void set_gpio(unsigned pin, bool is_output, bool is_high)
 {
     if (!gpios[pin].is_told || gpios[pin].is_output != is_output || gpios[pin].is_high != is_high) {
-        const uint8_t fields[] = {(uint8_t)pin, is_output, is_high};
-        gs_line_tell(GS_LINE_GPIO, fields, sizeof fields);
+        gs_line_send_gpio((uint8_t)pin, is_output, is_high);
     }
     gpios[pin].is_output = is_output;
     gpios[pin].is_high = is_high;

@@ -197,9 +197,7 @@ void gs_watchdog_check_callbacks(uint32_t tasks, uint64_t paused_us)
                      task->callback, (double)task->entered_us / 1e6, CALLBACK_MINUTES, task->name);
             gs_line_fail(text);
         }
-        uint8_t entered_ms[4];
-        gs_store_u32(entered_ms, (uint32_t)(task->entered_us / 1000));
-        gs_line_put(GS_LINE_WAITS, entered_ms, sizeof entered_ms);
+        gs_line_send_waits((uint32_t)(task->entered_us / 1000));
         if (!task->has_warned && waited_us > CHIP_LIMIT_US) {
             const int len = snprintf(text, sizeof text,
                                      "W gossamer: %s has not returned for 5 s, and holds up task '%s'; a callback "

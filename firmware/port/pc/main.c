@@ -114,10 +114,8 @@ static gs_err_t write_flash(void *ctx, uint32_t offset, const uint8_t *data, siz
 
 static void tell_busy(uint32_t us)
 {
-    uint8_t word[4];
-    gs_store_u32(word, us);
     if (!is_starting) {
-        gs_line_tell(GS_LINE_BUSY, word, sizeof word);
+        gs_line_send_busy(us);
     }
 }
 
@@ -201,9 +199,8 @@ static void on_note(void *ctx, const uint8_t *piece, size_t len)
 
 static void on_set_pin(void *ctx, const gs_pin_change_t *change)
 {
-    const uint8_t fields[] = {change->pin, change->is_on, change->is_high, (uint8_t)change->cause, change->label};
     (void)ctx;
-    gs_line_tell(GS_LINE_PIN, fields, sizeof fields);
+    gs_line_send_pin(change->pin, change->is_on, change->is_high, (uint8_t)change->cause, change->label);
 }
 
 /* --- gs_os.h ---------------------------------------------------------------------------------------------------- */
@@ -236,10 +233,11 @@ static uint64_t wait_for_go_us(void)
             open_trace((const char *)data, len);
             gs_tasks_interrupt();
         } else if (kind == GS_LINE_HOLD) {
-            gs_trace_hold(data[0] % GS_TRACE_PINS, data[1], data[2]);
+            const gs_line_hold_t hold = gs_line_read_hold(data);
+            gs_trace_hold(hold.pin % GS_TRACE_PINS, hold.is_held, hold.is_high);
         }
     }
-    return 1000 * (uint64_t)gs_load_u32(data);
+    return 1000 * (uint64_t)gs_line_read_go(data).until_ms;
 }
 
 /* The first GO is sent without waiting for the board, so it comes before the answer to anything that a starting board asks. */
@@ -346,30 +344,9 @@ static gs_os_block_t play(void)
     return (gs_os_block_t){0};
 }
 
-static void on_forget(uint16_t board)
-{
-    uint8_t word[2];
-    gs_store_u16(word, board);
-    tell_call(GS_CALL_FORGET, word, sizeof word);
-}
-
 static void on_undo(void)
 {
     tell_call(GS_CALL_UNDO, "", 0);
-}
-
-static void on_normal(uint32_t for_ms)
-{
-    uint8_t word[4];
-    gs_store_u32(word, for_ms);
-    tell_call(GS_CALL_NORMAL, word, sizeof word);
-}
-
-static void on_cue(uint32_t for_ms)
-{
-    uint8_t word[4];
-    gs_store_u32(word, for_ms);
-    tell_call(GS_CALL_CUE, word, sizeof word);
 }
 
 static void restart(void)
@@ -431,10 +408,10 @@ bool gs_os_open(gs_os_board_t *board)
     }
     board->has_trace = true;
     board->play = plan.is_sound || plan.look ? play : NULL;
-    board->on_forget = on_forget;
+    board->on_forget = tells_calls ? gs_line_send_call_forget : NULL;
     board->on_undo = on_undo;
-    board->on_normal = on_normal;
-    board->on_cue = on_cue;
+    board->on_normal = tells_calls ? gs_line_send_call_normal : NULL;
+    board->on_cue = tells_calls ? gs_line_send_call_cue : NULL;
     board->on_answer = on_answer;
     open_flash(SAMPLES_BYTES + kept_bytes);
     board->port = (gs_fleet_port_t){.now_ms = on_now_ms,
@@ -528,10 +505,10 @@ bool gs_os_read(const gossamer_app_t *app, int16_t *channels)
 
 void gs_os_on_label(uint8_t label, uint32_t last_ms, gossamer_err_t err)
 {
-    uint8_t said[6] = {label, (uint8_t)err};
-    gs_store_u32(said + 2, last_ms);
-    gs_line_tell(GS_LINE_LABEL, said, sizeof said);
-    tell_call(GS_CALL_LABEL, said, sizeof said);
+    gs_line_send_label(label, (uint8_t)err, last_ms);
+    if (tells_calls) {
+        gs_line_send_call_label(label, (uint8_t)err, last_ms);
+    }
 }
 
 void gs_os_on_add(const uint8_t *features, size_t len, uint8_t label)
@@ -551,10 +528,7 @@ void gs_os_on_window(const gossamer_guess_t *guess)
 
 void gs_os_on_round(uint32_t round, float accuracy)
 {
-    uint8_t words[8];
-    gs_store_u32(words, round);
-    gs_store_f32(words + 4, accuracy);
-    gs_line_tell(GS_LINE_ROUND, words, sizeof words);
+    gs_line_send_round(round, accuracy);
     gs_watchdog_enter("on_round");
 }
 

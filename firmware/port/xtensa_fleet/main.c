@@ -7,7 +7,6 @@
 #include "gs_fleet.h"
 #include "gs_line.h"
 
-#define LINE_COSTS 'C' /* asked for and told: u32 bytes of memory, then the rest of `costs` */
 #define SAMPLES_BYTES 0x40000u
 #define CHECKPOINTS_BYTES 0x80000u
 #define IMAGE_BYTES_MAX 0x100000u
@@ -197,22 +196,22 @@ static uint32_t call(char kind, const uint8_t *data, size_t len)
         sense(data, len);
         return WINDOW;
     case GS_CALL_LABEL:
-        (void)gs_fleet_label(&fleet, data[0], gs_load_u32(data + 2));
+        (void)gs_fleet_label(&fleet, gs_line_read_call_label(data).label, gs_line_read_call_label(data).reach_ms);
         return PILOT;
     case GS_CALL_ADD:
         (void)gs_fleet_add(&fleet, data + 1, data[0]);
         return PILOT;
     case GS_CALL_FORGET:
-        (void)gs_fleet_forget(&fleet, gs_load_u16(data));
+        (void)gs_fleet_forget(&fleet, gs_line_read_call_forget(data).board);
         return PILOT;
     case GS_CALL_UNDO:
         (void)gs_fleet_undo(&fleet);
         return PILOT;
     case GS_CALL_NORMAL:
-        (void)gs_fleet_normal(&fleet, gs_load_u32(data));
+        (void)gs_fleet_normal(&fleet, gs_line_read_call_normal(data).for_ms);
         return PILOT;
     case GS_CALL_CUE:
-        (void)gs_fleet_cue(&fleet, gs_load_u32(data));
+        (void)gs_fleet_cue(&fleet, gs_line_read_call_cue(data).for_ms);
         return PILOT;
     case GS_CALL_CLOSE:
         close_question();
@@ -241,8 +240,8 @@ int main(void)
         get(data, len - 4);
         if (kind == GS_LINE_GO) {
             gs_line_put(GS_LINE_PAUSE, "", 0);
-        } else if (kind == LINE_COSTS) {
-            gs_line_put(LINE_COSTS, &costs, sizeof costs);
+        } else if (kind == GS_LINE_COSTS) {
+            gs_line_put(GS_LINE_COSTS, &costs, sizeof costs);
         } else if (kind == GS_CALL_INIT) {
             start(data);
         } else if (fleet.config) {

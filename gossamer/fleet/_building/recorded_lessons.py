@@ -17,6 +17,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.front import front_sources
 from gossamer.fleet._building.recordings import Say, read_recordings
+from gossamer.fleet._messages import Line
 from gossamer.fleet._traces.cells import UnknownClassError
 from gossamer.fleet.boards import Air, Event, build_board
 from gossamer.fleet.folder import JOURNAL
@@ -89,11 +90,11 @@ def _learn(fleet: Fleet, image: bytes, folder: Path, say: Say) -> Counter[Row]:
 
 def _complaint(event: Event, fleet: Fleet) -> str | None:
     """Return what a board says about a lesson that went wrong, if the event is that. Raises RunError."""
-    if event.kind == "X":
-        raise RunError(f"boards do not start: {event.values[0]}", str(fleet.path))
-    if event.kind == "L" and event.values[1] not in _EXPLAINED:
-        return f"the label {fleet.own.classes[event.values[0]]!r} is ignored, because the board has no window for it"
-    if event.kind == "T" and (found := _ABOUT_LESSONS.search(event.values[0])):
+    if event.kind == Line.FAILED:
+        raise RunError(f"boards do not start: {event.text}", str(fleet.path))
+    if event.kind == Line.LABEL and event.error not in _EXPLAINED:
+        return f"the label {fleet.own.classes[event.label]!r} is ignored, because the board has no window for it"
+    if event.kind == Line.TEXT and (found := _ABOUT_LESSONS.search(event.text)):
         return found[0]
     return None
 

@@ -20,20 +20,21 @@ from gossamer.fleet._chip import console
 from gossamer.fleet._chip.console import Fault
 from gossamer.fleet._chip.emulator import CONSOLE
 from gossamer.fleet._chip.project import ChipProgram
+from gossamer.fleet._messages import Line
 from gossamer.fleet.boards import Board, Message, event_of
 from gossamer.fleet.trace import Trace
 
 _FRAMES: Final = "frames.bin"
 _ERRORS: Final = "qemu.log"
 _WORD: Final = struct.Struct("<I")
-_PAUSE: Final = (b"P", b"")
+_PAUSE: Final = Line.PAUSE.pack()
 _COMPARED: Final = {
-    b"W": "answer",
-    b"A": "answer to a question",
-    b"R": "round",
-    b"L": "lesson",
-    b"O": "change of an output",
-    b"F": "frame",
+    Line.WINDOW.code: "answer",
+    Line.ANSWER.code: "answer to a question",
+    Line.ROUND.code: "round",
+    Line.LABEL.code: "lesson",
+    Line.PIN.code: "change of an output",
+    Line.FRAME.code: "frame",
 }
 _WHY_DIFFERENT: Final = (
     "look for uninitialized memory, code under ESP_PLATFORM, or a CONFIG_FREERTOS_HZ other than 1000"
@@ -88,7 +89,7 @@ class ChipBoard(Board):
             self.process = subprocess.Popen(
                 self.program.command, cwd=self.folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors
             )
-        super().say([(b"I", struct.pack("<II", self.starts << 16 | self.number, ms))])
+        super().say([Line.START.pack(number=self.starts << 16 | self.number, ms=ms)])
         threading.Thread(target=self._watch, args=(self.process,), daemon=True).start()
 
     def cut(self) -> None:
@@ -99,11 +100,11 @@ class ChipBoard(Board):
 
     def say(self, messages: Sequence[Message]) -> None:
         """Begin a step, whose last message gives its end. Frames wait in a file, so they take none of the heap."""
-        if frames := b"".join(_WORD.pack(len(data)) + data for kind, data in messages if kind == b"F"):
+        if frames := b"".join(_WORD.pack(len(data)) + data for kind, data in messages if kind == Line.FRAME.code):
             with (self.folder / _FRAMES).open("ab") as file:
                 file.write(frames)
-        super().say([message for message in messages if message[0] != b"F"])
-        self._step_ms = (self._step_ms[1], *_WORD.unpack(messages[-1][1]))
+        super().say([message for message in messages if message[0] != Line.FRAME.code])
+        self._step_ms = (self._step_ms[1], *Line.GO.unpack(messages[-1][1]))
         self._step = self._finish_step(messages)
 
     def hear(self) -> Message:
@@ -120,12 +121,12 @@ class ChipBoard(Board):
         yield from self._new_lines()
         if fault is not None:
             raise self._error(fault)
-        has_failed = any(kind == b"X" for kind, _ in said)
+        has_failed = any(kind == Line.FAILED.code for kind, _ in said)
         if self.double is not None and not has_failed:
             self.double.say(given)  # Only now, so that a fault which both have is reported with the chip's backtrace.
             self._compare(said, list(iter(self.double.hear, _PAUSE)))
         for kind, data in said:
-            yield kind, (data + self._last_line.partition(": ")[2].encode() if kind == b"X" else data)
+            yield kind, (data + self._last_line.partition(": ")[2].encode() if kind == Line.FAILED.code else data)
         yield _PAUSE
 
     def _listen(self) -> tuple[list[Message], Fault | None]:
@@ -134,13 +135,13 @@ class ChipBoard(Board):
         self._waiting_since_s = time.monotonic()
         try:
             for kind, data in iter(self._read, _PAUSE):
-                if kind == b"J":
+                if kind == Line.FAULT.code:
                     task, what = data.decode("utf-8", "replace").split("\0")
                     problem, _, fix = what.partition("; ")
                     return said, Fault(
                         f"task {task!r} {problem}", fix or None, console.backtrace_of(self._tail(), task)
                     )
-                if kind == b"M":
+                if kind == Line.MARGIN.code:
                     self.margins.note(data[_WORD.size :].decode("utf-8", "replace"), *_WORD.unpack_from(data))
                 else:
                     said.append((kind, data))
@@ -187,7 +188,7 @@ class ChipBoard(Board):
         for logged_ms, line in console.log_lines(text):
             ms = min(max(ms, logged_ms or 0), end_ms)
             self._last_line = line
-            yield b"T", _WORD.pack(ms) + line.encode()
+            yield Line.TEXT.code, _WORD.pack(ms) + line.encode()
 
     def _compare(self, on_chip: Sequence[Message], on_pc: Sequence[Message]) -> None:
         for kind, name in _COMPARED.items():
@@ -196,7 +197,7 @@ class ChipBoard(Board):
                 if first != second:
                     what = f"its {name} differs: {_show(kind, first)} on the chip, and {_show(kind, second)} on the PC"
                     raise self._error(Fault(what, _WHY_DIFFERENT))
-        self.margins.equal_answers += sum(kind == b"W" for kind, _ in on_chip)
+        self.margins.equal_answers += sum(kind == Line.WINDOW.code for kind, _ in on_chip)
 
     def _error(self, fault: Fault) -> RunError:
         calls = console.decode(fault.addresses, self.program.elf, self.program.addr2line)
@@ -208,7 +209,7 @@ class ChipBoard(Board):
 def _show(kind: bytes, data: bytes | None) -> str:
     if data is None:
         return "none"
-    if kind == b"F":
+    if kind == Line.FRAME.code:
         return f"{len(data)} bytes that end with {data[-4:].hex()}"
     event = event_of(0, kind.decode(), data)
     return f"{(*event.values, *event.more)} at {event.ms} ms"

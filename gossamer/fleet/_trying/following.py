@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 from gossamer.experiment import Fleet
+from gossamer.fleet._messages import Line
 from gossamer.fleet._trying.narration import BURST_EVENT
 from gossamer.fleet._trying.scoring import Answers, count_lessons
 from gossamer.fleet.boards import Air, Event
@@ -52,14 +53,14 @@ class Follower:
             yield from self._bursts_before(event.ms)
             self._catch_up(self._air.ms)
             self.answers[event.board].append(event)
-            if event.kind == "L":
+            if event.kind == Line.LABEL:
                 self._show_lessons()
             self._watcher.see(event)
-            if event.kind == "T" and _IGNORES_REGION in event.values[0]:
+            if event.kind == Line.TEXT and _IGNORES_REGION in event.text:
                 self.ignoring_region.add(event.board)
-            if event.kind == "T" and event.board in self.ignoring_region and _BLAMES_SIZE in event.values[0]:
+            if event.kind == Line.TEXT and event.board in self.ignoring_region and _BLAMES_SIZE in event.text:
                 continue
-            misleads = event.kind == "T" and event.board in self._watcher.statuses.ended and _SILENT in event.values[0]
+            misleads = event.kind == Line.TEXT and event.board in self._watcher.statuses.ended and _SILENT in event.text
             yield replace(event, values=(TRACE_ENDED,)) if misleads else event
         self._catch_up(end_ms + 1)
         yield from self._bursts_before(end_ms + 1)

@@ -68,9 +68,8 @@ def confusion_of(fleet: Fleet, score: Score) -> Counter[tuple[int, int]]:
 def _labels(answers: Answers, end_ms: int) -> list[int]:
     slots = [BLANK] * _SLOTS
     for event in answers.told:
-        label, error, _ = event.values
-        if not error:
-            slots[min(_SLOTS * event.ms // end_ms, _SLOTS - 1)] = label
+        if not event.error:
+            slots[min(_SLOTS * event.ms // end_ms, _SLOTS - 1)] = event.label
     return slots
 
 

@@ -42,11 +42,10 @@ class LessonBook:
         self.counts = Counter[int]()
 
     def add(self, event: Event) -> None:
-        """Take an event L."""
-        label, error, reach_ms = event.values
-        remark = _ERRORS.get(error, "refused") if error else ""
-        self.labels.append(Label(event.ms, label, reach_ms, not error, remark))
-        self.counts[label] += not error
+        """Take the event of a label."""
+        remark = _ERRORS.get(event.error, "refused") if event.error else ""
+        self.labels.append(Label(event.ms, event.label, event.reach_ms, not event.error, remark))
+        self.counts[event.label] += not event.error
 
     def amend(self, outcome: int, label: int) -> None:
         """Take a note LESSON. A board can refuse a label after accepting it, when it has heard the rest of the word."""

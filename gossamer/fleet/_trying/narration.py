@@ -6,6 +6,7 @@ from collections import defaultdict
 from typing import Any, Final
 
 from gossamer.experiment import Fleet
+from gossamer.fleet._messages import Line
 from gossamer.fleet._trying.log_lines import in_plain_words, name_ordinals
 from gossamer.fleet.boards import Event
 from gossamer.spec import UNKNOWN
@@ -35,7 +36,7 @@ class Narrator:
 
     def line(self, event: Event, fleet: Fleet) -> str | None:
         """Take the next event, and return its line if it has one."""
-        count = self._count_text(event) if event.kind == "T" else 0
+        count = self._count_text(event) if event.kind == Line.TEXT else 0
         if count > _TEXTS_PER_S + 1:
             return None
         text = "(further log lines of this second are not shown)" if count > _TEXTS_PER_S else self._text(event, fleet)
@@ -49,26 +50,27 @@ class Narrator:
 
     def _text(self, event: Event, fleet: Fleet) -> str | None:
         classes = fleet.own.classes
-        match event.kind, event.values:
-            case "O", _:
+        match event.kind:
+            case Line.PIN:
                 return self._pin_change(event, fleet)
-            case "T", (text,) if not text.startswith(LIGHT_LINE):
-                return in_plain_words(name_ordinals(text, classes), classes)
-            case "L", (label, err, _):
-                return f"label: {classes[label] if label < len(classes) else label}{_OUTCOMES[err]}"
-            case "W", _ if fleet.learner.learns_normal and event.more[2] != UNKNOWN:
-                return f"{classes[event.more[2]]}, distance {event.more[0]:.2f}"
-            case "W", _ if _switches(fleet, event.board, event.more[2]) and not fleet.own.has_states:
+            case Line.TEXT if not event.text.startswith(LIGHT_LINE):
+                return in_plain_words(name_ordinals(event.text, classes), classes)
+            case Line.LABEL:
+                name = classes[event.label] if event.label < len(classes) else event.label
+                return f"label: {name}{_OUTCOMES[event.error]}"
+            case Line.WINDOW if fleet.learner.learns_normal and event.reported != UNKNOWN:
+                return f"{classes[event.reported]}, distance {event.distance:.2f}"
+            case Line.WINDOW if _switches(fleet, event.board, event.reported) and not fleet.own.has_states:
                 # A change of a pin would have come before its window, so the board must be muted.
-                text = self._recognition(event, fleet, event.more[2])
+                text = self._recognition(event, fleet, event.reported)
                 return text and f"{text} during a lesson, which switches nothing"
-            case "R", _ if fleet.learner.learns_normal:
+            case Line.ROUND if fleet.learner.learns_normal:
                 return "has learned what is normal"
-            case "R", (rounds, accuracy) if fleet.learner.trains and not fleet.bursts:
-                known = f", {accuracy:.0%} of held-out samples right" if accuracy >= 0 else ""
-                return f"round {rounds}{known}"
-            case kind, (text,) if kind == BURST_EVENT:
-                return str(text)
+            case Line.ROUND if fleet.learner.trains and not fleet.bursts:
+                known = f", {event.accuracy:.0%} of held-out samples right" if event.accuracy >= 0 else ""
+                return f"round {event.rounds}{known}"
+            case kind if kind == BURST_EVENT:
+                return event.text
         return None
 
     def _recognition(self, event: Event, fleet: Fleet, label: int) -> str | None:
@@ -79,9 +81,11 @@ class Narrator:
         return _perception(fleet, label)
 
     def _pin_change(self, event: Event, fleet: Fleet) -> str:
-        pin, is_on, is_high = event.values
-        cause = _CAUSES[event.more[0]]
-        label = event.more[1]
+        pin = event.pin
+        is_on = event.is_on
+        is_high = event.is_high
+        cause = _CAUSES[event.cause]
+        label = event.label
         name = None if label == UNKNOWN else fleet.own.classes[label]
         change = {"time_s": event.ms / 1000, "pin": pin, "on": is_on, "high": is_high, "cause": cause, "class": name}
         self.pin_changes[event.board].append(change)

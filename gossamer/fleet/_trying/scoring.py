@@ -11,6 +11,7 @@ from typing import Final
 import numpy as np
 
 from gossamer.experiment import Fleet
+from gossamer.fleet._messages import Line
 from gossamer.fleet._trying.clipping import clipping_notes
 from gossamer.fleet._trying.events import (
     LIMITS,
@@ -51,26 +52,26 @@ class Answers:
     def append(self, event: Event) -> None:
         """Take the board's next event."""
         self._board = event.board
-        if event.kind == "W":
+        if event.kind == Line.WINDOW:
             self.ms.append(event.ms)
-            if event.values[2]:
+            if event.rounds:
                 self.learned_ms = min(self.learned_ms, event.ms)
-            self.labels.append(event.values[0])
-            self.probabilities.append(event.values[1])
-            self.distances.append(event.more[0])
-            self.likeliest.append(event.more[1])
-            if event.more[2] != UNKNOWN:
+            self.labels.append(event.label)
+            self.probabilities.append(event.probability)
+            self.distances.append(event.distance)
+            self.likeliest.append(event.likeliest)
+            if event.reported != UNKNOWN:
                 self.reported_ms.append(event.ms)
-        elif event.kind == "L":
+        elif event.kind == Line.LABEL:
             self.told.append(event)
             self.lessons.add(event)
-        elif event.kind == "R":
+        elif event.kind == Line.ROUND:
             self._round = [event]
 
     def __iter__(self) -> Iterator[Event]:
         yield from (*self.told, *self._round)
         for ms, label, probability in zip(self.ms, self.labels, self.probabilities, strict=True):
-            yield Event(self._board, "W", ms, (label, probability, 0))
+            yield Event(self._board, Line.WINDOW, ms, (label, probability, 0))
 
 
 def count_lessons(boards: Iterable[Answers]) -> Counter[int]:
@@ -221,14 +222,18 @@ def _before_hold(answers: Answers, events: Iterable[Event]) -> Iterator[Event]:
     """Give each window its own class. The state follows later by design, which is no mistake of the window."""
     likeliest = iter(answers.likeliest)
     for event in events:
-        yield Event(event.board, "W", event.ms, (next(likeliest), *event.values[1:])) if event.kind == "W" else event
+        yield _relabelled(event, next(likeliest)) if event.kind == Line.WINDOW else event
 
 
 def _as_background(event: Event, background: int | None) -> Event:
     """Count "unknown" as the background class, if there is one."""
-    if event.kind != "W" or event.values[0] != UNKNOWN or background is None:
+    if event.kind != Line.WINDOW or event.label != UNKNOWN or background is None:
         return event
-    return Event(event.board, "W", event.ms, (background, *event.values[1:]))
+    return _relabelled(event, background)
+
+
+def _relabelled(window: Event, label: int) -> Event:
+    return Event(window.board, Line.WINDOW, window.ms, (label, window.probability, window.rounds))
 
 
 def _count_events(score: Score, guesses: Guesses, events: Truths, limit: float) -> None:
@@ -254,7 +259,7 @@ def _has_later_events(fleet: Fleet, trace: Trace, end_ms: int) -> bool:
 
 def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms: tuple[int, int]) -> Iterator[str]:
     """Say why a board has dashes in the table, and which labels it could not use."""
-    refused = [event.values[1] for event in answers.told if event.values[1]]
+    refused = [event.error for event in answers.told if event.error]
     fixes = {
         1: "arrived faster than it can store samples; label less often, or raise fleet.front.step",
         2: "arrived without a recent complete window; label after the readings",

@@ -229,10 +229,11 @@ static void wait_for_go(void)
             gs_player_open((const char *)data);
             wake_dozers();
         } else if (kind == GS_LINE_HOLD) {
-            gs_player_hold(data[0], data[1], data[2]);
+            const gs_line_hold_t hold = gs_line_read_hold(data);
+            gs_player_hold(hold.pin, hold.is_held, hold.is_high);
         }
     }
-    until_us = 1000 * (uint64_t)gs_load_u32(data);
+    until_us = 1000 * (uint64_t)gs_line_read_go(data).until_ms;
 }
 
 static void check_yields(void)

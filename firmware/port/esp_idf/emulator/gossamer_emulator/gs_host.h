@@ -11,10 +11,6 @@
 
 #include "gs_line.h"
 
-#define GS_LINE_START 'I'  /* The first that comes: u32 number of this start, u32 ms. */
-#define GS_LINE_MARGIN 'M' /* u32 least free bytes so far, and the name of a task; without a name, of the heap. */
-#define GS_LINE_FAULT 'J'  /* A task's name, a zero byte, and what is wrong. The console has the backtraces. */
-
 #define GS_HOST_MESSAGE_BYTES 32u /* None that comes is longer, because frames arrive in a file. */
 
 /* Wait for a message, and return its kind. Its data are followed by a zero byte. */

@@ -54,12 +54,13 @@ static volatile bool has_wifi;
 void __wrap_app_main(void)
 {
     uint8_t data[GS_HOST_MESSAGE_BYTES];
-    (void)gs_host_get(data); /* GS_LINE_START */
-    start_number = gs_load_u32(data);
+    (void)gs_host_get(data);
+    const gs_line_start_t start = gs_line_read_start(data);
+    start_number = start.number;
     frames = gs_host_open("frames.bin");
     gs_player_open("trace.bin");
     esp_rom_printf("The application starts.\n");
-    gs_clock_begin(gs_load_u32(data + 4));
+    gs_clock_begin(start.ms);
     __real_app_main();
     gs_clock_end(xTaskGetCurrentTaskHandle());
 }
@@ -147,10 +148,8 @@ bool __wrap_gs_os_receive(gs_os_item_t *item)
 
 static void tell_busy(uint32_t us)
 {
-    uint8_t word[sizeof us];
-    gs_store_u32(word, us);
     if (!is_starting) {
-        gs_line_tell(GS_LINE_BUSY, word, sizeof word);
+        gs_line_send_busy(us);
     }
 }
 
@@ -177,16 +176,13 @@ static void add_note(void *ctx, const uint8_t *piece, size_t len)
 
 static void set_pin(void *ctx, const gs_pin_change_t *change)
 {
-    const uint8_t fields[] = {change->pin, change->is_on, change->is_high, (uint8_t)change->cause, change->label};
-    gs_line_tell(GS_LINE_PIN, fields, sizeof fields);
+    gs_line_send_pin(change->pin, change->is_on, change->is_high, (uint8_t)change->cause, change->label);
     real_port.set_pin(ctx, change);
 }
 
 void __wrap_gs_os_on_label(uint8_t label, uint32_t last_ms, gossamer_err_t err)
 {
-    uint8_t fields[2 + sizeof last_ms] = {label, (uint8_t)err};
-    gs_store_u32(fields + 2, last_ms);
-    gs_line_tell(GS_LINE_LABEL, fields, sizeof fields);
+    gs_line_send_label(label, (uint8_t)err, last_ms);
     __real_gs_os_on_label(label, last_ms, err);
 }
 
@@ -198,10 +194,7 @@ void __wrap_gs_os_on_window(const gossamer_guess_t *guess)
 
 void __wrap_gs_os_on_round(uint32_t round, float accuracy)
 {
-    uint8_t fields[sizeof round + sizeof accuracy];
-    gs_store_u32(fields, round);
-    gs_store_f32(fields + sizeof round, accuracy);
-    gs_line_tell(GS_LINE_ROUND, fields, sizeof fields);
+    gs_line_send_round(round, accuracy);
     __real_gs_os_on_round(round, accuracy);
 }
 

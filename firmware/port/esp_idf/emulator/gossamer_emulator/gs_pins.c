@@ -15,8 +15,7 @@ static void set_pin(unsigned pin, bool is_output, bool is_high)
     const uint64_t new_outputs = is_output ? outputs | bit : outputs & ~bit;
     const uint64_t new_levels = is_high ? levels | bit : levels & ~bit;
     if (!(told & bit) || new_outputs != outputs || new_levels != levels) {
-        const uint8_t fields[] = {(uint8_t)pin, is_output, is_high};
-        gs_line_tell(GS_LINE_GPIO, fields, sizeof fields);
+        gs_line_send_gpio((uint8_t)pin, is_output, is_high);
     }
     outputs = new_outputs;
     levels = new_levels;

@@ -1,0 +1,115 @@
+"""The messages on the line between a fleet's board and the twin that runs it.
+
+A message is a letter, a u32 length, and that many bytes. Numbers are little-endian. After a change here, `make format`
+writes the C side, `firmware/port/pc/gs_line_messages.h`.
+"""
+
+from __future__ import annotations
+
+import struct
+from enum import Enum, StrEnum, unique
+from typing import Any, Final, Self
+
+_FORMATS: Final = {"bool": "?", "u8": "B", "u16": "H", "u32": "I", "f32": "f"}
+
+
+class Way(Enum):
+    """Who sends a message, and whether its fields follow the board's time, which is a u32 in ms."""
+
+    TIMED = "From the board, after its time"
+    UNTIMED = "From the board, without a time"
+    TO_BOARD = "From the twin"
+    BOTH = "In both directions, without a time"
+    CALL = "The calls of gs_fleet.h, after their time. A board reports them on request, and its double repeats them"
+
+
+@unique
+class Line(StrEnum):
+    """A kind of message, which equals its letter. One with `fields` has nothing else; others describe their data."""
+
+    code: bytes
+    way: Way
+    meaning: str
+    fields: dict[str, str]
+    layout: struct.Struct
+
+    def __new__(cls, letter: str, way: Way, meaning: str, fields: str = "") -> Self:
+        """Make a member from its row below."""
+        kind = str.__new__(cls, letter)
+        kind._value_ = letter
+        kind.code = letter.encode()
+        kind.way = way
+        kind.meaning = meaning
+        kind.fields = {name: form for form, name in (field.split() for field in fields.split(",") if field)}
+        kind.layout = struct.Struct("<" + "".join(_FORMATS[form] for form in kind.fields.values()))
+        return kind
+
+    WINDOW = (
+        "W",
+        Way.TIMED,
+        "The answer to a window.",
+        "u8 label, f32 probability, u32 rounds, f32 distance, u8 likeliest, u8 reported",
+    )
+    ANSWER = (
+        "A",
+        Way.TIMED,
+        "A question to the other boards has ended.",
+        "u8 label, f32 probability, u32 waited_ms, u8 answers, u8 likeliest",
+    )
+    ROUND = "R", Way.TIMED, "A round has ended.", "u32 rounds, f32 accuracy"
+    LABEL = "L", Way.TIMED, "The board was given a label.", "u8 label, u8 error, u32 reach_ms"
+    PIN = "O", Way.TIMED, "An action has set an output.", "u8 pin, bool is_on, bool is_high, u8 cause, u8 label"
+    GPIO = "V", Way.TIMED, "The application has set a pin.", "u8 pin, bool is_output, bool is_high"
+    TEXT = "T", Way.TIMED, "A line of the log."
+    NOTE = "N", Way.TIMED, "A piece for the journal."
+    SENDS = "S", Way.TIMED, "The next frame is sent at this time."
+    BUSY = "B", Way.TIMED, "A real board would spend this long on a write to its flash.", "u32 flash_us"
+    FAILED = "X", Way.TIMED, "The reason why the fleet did not start."
+    RESET = "Z", Way.TIMED, "The board waits to be started again."
+
+    PAUSE = "P", Way.UNTIMED, "All is done until the time that was given."
+    SLOW = "Q", Way.UNTIMED, "A task has computed for long."
+    WAITS = "U", Way.UNTIMED, "A callback is still waiting at this pause.", "u32 called_ms"
+    CRASH = "C", Way.UNTIMED, "The cause of a crash, a zero byte, and a u32 address for each call."
+    ERROR = "E", Way.UNTIMED, "The reason why the program ends."
+    MARGIN = "M", Way.UNTIMED, "The least free bytes so far as a u32, and a task's name, or none for the heap."
+    FAULT = "J", Way.UNTIMED, "A task's name, a zero byte, and what is wrong. The chip's console has the backtraces."
+
+    START = "I", Way.TO_BOARD, "The first message to an emulated chip.", "u32 number, u32 ms"
+    GO = "G", Way.TO_BOARD, "Go on until a time.", "u32 until_ms"
+    TRACE = "Y", Way.TO_BOARD, "The name of a file in the board's folder, which is its trace from now on."
+    HOLD = "H", Way.TO_BOARD, "Hold an input whatever the trace says.", "u8 pin, bool is_held, bool is_high"
+
+    FRAME = "F", Way.BOTH, "A frame of the radio."
+    AEAD = "K", Way.BOTH, "A job for the cipher, or its result; see gs_line_ask_aead."
+    COSTS = "$", Way.BOTH, "A request for a double's costs, or those costs; see port/xtensa_fleet/main.c."
+
+    CALL_INIT = "i", Way.CALL, "The nonce."
+    CALL_SENSE = "s", Way.CALL, "An i16 for each channel, or a picture, or nothing for a gap."
+    CALL_LABEL = "l", Way.CALL, "A label.", "u8 label, u8 error, u32 reach_ms"
+    CALL_ADD = "a", Way.CALL, "A sample: its label as a u8, and its features."
+    CALL_FORGET = "x", Way.CALL, "Forget a board's lessons.", "u16 board"
+    CALL_NORMAL = "n", Way.CALL, "Learn what is normal.", "u32 for_ms"
+    CALL_CUE = "c", Way.CALL, "A lesson is about to begin.", "u32 for_ms"
+    CALL_UNDO = "u", Way.CALL, "Undo a lesson."
+    CALL_FRAME = "f", Way.CALL, "Take the next frame."
+    CALL_WORK = "w", Way.CALL, "Do a piece of learning."
+    CALL_CLOSE = "q", Way.CALL, "End a question."
+    CALL_AEAD = "k", Way.CALL, "The result of the cipher."
+
+    def pack(self, **values: float) -> tuple[bytes, bytes]:
+        """Return a message to a board, given its fields."""
+        return self.code, self.layout.pack(*(values[name] for name in self.fields))
+
+    def unpack(self, data: bytes) -> tuple[Any, ...]:
+        """Return the fields of a message in their order, without its time."""
+        return self.layout.unpack(data[TIME_BYTES:] if self.way in (Way.TIMED, Way.CALL) else data)
+
+
+TIME_BYTES: Final = 4
+KINDS: Final = {kind.code: kind for kind in Line}
+
+
+def time_of(data: bytes) -> int:
+    """Return the time in ms with which a message begins."""
+    return int.from_bytes(data[:TIME_BYTES], "little")
