@@ -63,7 +63,9 @@ def report_refusal(arguments: Sequence[str], command: str, text: str) -> None:
 def _print(verdict: Verdict, values: Mapping[str, Any], for_programs: bool) -> None:
     with aside(for_programs):
         for check in verdict.checks:
-            if check.passed and "--" in check.name:
+            if check.passed and not check.is_evidence:
+                print(f"not evidence: {check.message}")
+            elif check.passed and "--" in check.name:
                 print(f"passed: {check.message}")
     sys.stdout.flush()
     for text in verdict.failures:

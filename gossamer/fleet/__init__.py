@@ -57,7 +57,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._traces.rows import NOBODY, PINS, is_gap
     from gossamer.fleet._trying.energy import Draw, Meter
     from gossamer.fleet._trying.espnow import REASSEMBLY, RadioModel, RadioReport, fits_radio
-    from gossamer.fleet._trying.events import LIMITS
+    from gossamer.fleet._trying.events import LIMITS, rate_bound
     from gossamer.fleet._trying.following import Follower
     from gossamer.fleet._trying.guess_file import write_guesses
     from gossamer.fleet._trying.limits import weigh_limits

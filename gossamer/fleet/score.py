@@ -58,6 +58,7 @@ class Score:
     by_limit: tuple[Outcome, ...] = ()  # for each value of `unknown_below` in steps of 0.01
     confusion: Confusion = field(default_factory=Confusion, compare=False, repr=False)  # for the report
     notices: Notices | None = field(default=None, kw_only=True)  # of a board that follows a slow sensor's states
+    is_synthetic: bool = field(default=False, kw_only=True)  # The board heard synthetic voices.
 
 
 def judge(

@@ -179,6 +179,7 @@ class Trying:
                 score.notes += (_IGNORED_REGION,)
             if self._setup.is_synthetic:  # made-up words support neither a limit nor remarks on the owner's words
                 score.by_limit = ()
+                score.is_synthetic = True
                 score.notes += (_SYNTHETIC,)
             else:
                 score.notes += tuple(dict.fromkeys(watcher.lessons.get(board, ())))

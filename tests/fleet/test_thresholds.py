@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import subprocess
 import sys
+from collections import Counter
 from pathlib import Path
 from shutil import copytree
 from types import SimpleNamespace
@@ -17,11 +18,12 @@ from gossamer.cli import main
 from gossamer.experiment import load_fleet
 from gossamer.fleet._trying.faults import Faults
 from gossamer.fleet._trying.notices import Notices, Run
-from gossamer.fleet.score import Score
+from gossamer.fleet.score import Confusion, Score
 from tests.messages import mentions
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 DOOR, MACHINE, METER = "door/door.toml", "start/machine/machine.toml", "start/meter/meter.toml"
+WORDS = "start/words/words.toml"
 
 
 def tried(file: str, *scores: Score) -> SimpleNamespace:
@@ -52,6 +54,60 @@ def test_a_threshold_with_nothing_to_measure_fails() -> None:
     assert gs.judge(result)
 
 
+def events(found: int, of: int, quiet_h: float = 10, **more) -> Score:
+    return Score(rounds=1, events=of, found=found, quiet_h=quiet_h, **more)
+
+
+@pytest.mark.parametrize("threshold", ["min_found", "min_accuracy", "max_false_alarms"])
+def test_a_board_or_a_class_that_finds_nothing_fails(threshold: str) -> None:
+    deaf = tried(WORDS, events(98, 98, named=98), events(0, 2, named=2))
+    assert mentions(gs.judge(deaf, **{threshold: 0.9}).unmet, "board 1", "0 of 2 events")
+    confusion = Confusion(events=Counter({(0, 0): 97, (1, 0): 1, (1, 255): 2, (255, 0): 1}))
+    one_class = tried(WORDS, events(97, 100, named=100, confusion=confusion))
+    assert mentions(gs.judge(one_class, **{threshold: 0.9}).unmet, "'lights off'", "0 of 3 events")
+    confusion.events[1, 1] = 1
+    assert gs.judge(one_class, **{threshold: 0.9})
+
+
+def test_the_same_holds_for_states_and_faults() -> None:
+    states = Score(rounds=1, windows=100, right=96, confusion=Confusion(windows=Counter({(0, 0): 96, (1, 0): 4})))
+    assert mentions(gs.judge(tried(METER, states), min_accuracy=0.9).unmet, "'finished'", "0 of 4 windows")
+    machine = Score(rounds=1, faults=Faults(0.5, 2, 0, 0, 0, 0, 0, normal_ms=1_800_000))
+    assert mentions(gs.judge(tried(MACHINE, machine), max_false_alarms=1).unmet, "board 0", "0 of 2 faults")
+
+
+def test_events_that_are_not_reported_do_not_pass_for_accuracy() -> None:
+    assert measured(tried(WORDS, events(0, 10, named=10)))[0] == 0
+    assert mentions(gs.judge(tried(WORDS, events(2, 10, named=10)), min_accuracy=0.9).not_evidence, "only 2")
+
+
+# The upper 95 % limits of a Poisson mean are 3.00 after no event, and 6.30 after two.
+@pytest.mark.parametrize(
+    ("alarms", "hours", "limit", "is_evidence"),
+    [(0, 2.9, 1, False), (0, 3.1, 1, True), (2, 3.1, 2, False), (2, 3.2, 2, True), (0, 1000, 0, False)],
+)
+def test_a_rate_from_too_short_a_time_is_not_evidence(alarms, hours, limit, is_evidence) -> None:
+    board = events(5, 5, hours, alarms=alarms)
+    verdict = gs.judge(tried(WORDS, board, board), max_false_alarms=limit)
+    assert verdict and verdict.checks[-1].is_evidence == is_evidence
+    assert ("not evidence" in str(verdict)) != is_evidence
+
+
+@pytest.mark.long
+def test_synthetic_voices_are_not_evidence(tmp_path, monkeypatch, capsys) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert main(["new", "w", "--from", "words"]) == 0
+    capsys.readouterr()
+    assert main(["fleet", "try", "w/words.toml", "--min-found", "0.9", "--json", "--junit", "junit.xml"]) == 0
+    printed = capsys.readouterr()
+    found = json.loads(printed.out)
+    assert mentions(found["not_evidence"], "--min-found", "synthetic")
+    assert [check["name"] for check in found["checks"] if not check["is_evidence"]] == ["--min-found"]
+    assert "not evidence: the share found" in printed.err and "passed:" not in printed.err
+    suite = ElementTree.parse("junit.xml").getroot()
+    assert suite.get("skipped") == "1" and "synthetic" in suite.find("*[@name='--min-found']/skipped").get("message")
+
+
 def test_a_machine_is_judged_by_its_faults() -> None:
     faults = Faults(0.9, 4, 3, 0, 0, 0, 0, normal_ms=1_800_000, false_alarms_ms=(5,))
     assert measured(tried(MACHINE, Score(rounds=1, faults=faults))) == [None, 0.75, 2]
@@ -76,5 +132,6 @@ def test_fleet_try_fails_a_job(
     found = json.loads(capsys.readouterr().out)
     events, hits = (sum(board[key] for board in found["boards"]) for key in ("events", "found"))
     assert found["found"] == hits / events < 1 and found["exit_code"] == 4
-    (failure,) = ElementTree.parse("junit.xml").getroot().findall("*/failure")
+    failure, alarms = ElementTree.parse("junit.xml").getroot().findall("*/failure")
     assert mentions(failure.attrib["message"], f"{hits} of {events}", "--min-found 1")
+    assert mentions(alarms.attrib["message"], "--max-false-alarms", "is not met", "0 of")

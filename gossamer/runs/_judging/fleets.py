@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 from gossamer.experiment import Fleet
-from gossamer.fleet import has_events, unit_of
+from gossamer.fleet import NOBODY, has_events, rate_bound, unit_of
 from gossamer.fleet.score import Score
 from gossamer.runs._judging.thresholds import Thresholds, flag
 from gossamer.runs._judging.verdict import Check, Verdict
@@ -15,6 +16,7 @@ from gossamer.words import counted
 
 _HOUR_MS: Final = 3_600_000
 _NOTHING: Final = (0, 0.0)
+_SYNTHETIC: Final = "the voices are synthetic; import recordings with `gossamer fleet traces RECORDINGS`"
 
 Count = tuple[int, float]  # A board's count, and the total or the hours that it is divided by.
 
@@ -64,11 +66,11 @@ def judge_fleet(fleet: Fleet, scores: Sequence[Score], thresholds: Thresholds) -
     thresholds.check_among(ratios, "a fleet")
     checks = [Check("finished", True, f"{counted(len(scores), 'board')} ran to the end")]
     for name in thresholds.given():
-        checks.append(_check(ratios[name](fleet, scores), flag(name), getattr(thresholds, name), scores))
+        checks.append(_check(ratios[name](fleet, scores), flag(name), getattr(thresholds, name), fleet, scores))
     return Verdict(fleet.name, tuple(checks))
 
 
-def _check(ratio: _Ratio, option: str, limit: float, scores: Sequence[Score]) -> Check:
+def _check(ratio: _Ratio, option: str, limit: float, fleet: Fleet, scores: Sequence[Score]) -> Check:
     if (value := ratio.value) is None:
         notes = dict.fromkeys(note for score in scores for note in score.notes)
         reason = ratio.instead or "; ".join(notes) or f"the scored part of the traces has no {ratio.unit}"
@@ -78,13 +80,53 @@ def _check(ratio: _Ratio, option: str, limit: float, scores: Sequence[Score]) ->
         message = f"{ratio}, but {option} {limit:g} is not met: board {', '.join(silent)} neither learned nor answered"
         return Check(option, False, message, value, limit)
     if value <= limit if ratio.is_rate else value >= limit:
-        return Check(option, True, f"{ratio}, which meets {option} {limit:g}", value, limit)
+        if (ratio.is_rate or limit > 0) and (blanks := ", and ".join(_blanks(ratio, fleet, scores))):
+            return Check(option, False, f"{ratio}, but {option} {limit:g} is not met: {blanks}", value, limit)
+        message = f"{ratio}, which meets {option} {limit:g}"
+        if doubts := "; also, ".join(_doubts(ratio, limit, scores)):
+            message += f", but {doubts}"
+        return Check(option, True, message, value, limit, is_evidence=not doubts)
     message = f"{ratio}, {'above' if ratio.is_rate else 'below'} {option} {limit:g}"
     by_board = {number: part / whole for number, (part, whole) in enumerate(ratio.counts) if whole}
     if len(set(by_board.values())) > 1:
         worst = (max if ratio.is_rate else min)(by_board, key=by_board.__getitem__)
         message += f"; the worst is board {worst}, with {by_board[worst]:.4g}"
     return Check(option, False, message, value, limit)
+
+
+def _blanks(ratio: _Ratio, fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:
+    """Name each board and class that is never right. A sum would hide it, and a deaf board has no false alarms."""
+    hits = _found(fleet, scores) if ratio.is_rate else ratio
+    for number, (part, whole) in enumerate(hits.counts):
+        if whole and not part:
+            yield f"board {number} recognized 0 of {whole:.0f} {hits.unit}"
+    pairs = Counter[tuple[int, int]]()
+    for score in scores:
+        if hits.unit in ("events", unit_of(fleet)):  # Faults and runs have no classes.
+            pairs += score.confusion.events if has_events(fleet) else score.confusion.windows
+    for label in sorted({truth for truth, _ in pairs} - {NOBODY}):
+        if not pairs[label, label]:
+            total = sum(count for (truth, _), count in pairs.items() if truth == label)
+            yield f"{fleet.own.classes[label]!r} was recognized in 0 of {total} {hits.unit}"
+
+
+def _doubts(ratio: _Ratio, limit: float, scores: Sequence[Score]) -> Iterator[str]:
+    """Yield the reasons why a figure that meets its limit is not evidence."""
+    part, whole = ratio.sums
+    if any(score.is_synthetic for score in scores):
+        yield _SYNTHETIC
+    if ratio.is_rate:
+        longest_h = max(hours for _, hours in ratio.counts)  # Boards may have sensed the same, so hours do not add up.
+        if (bound := rate_bound(part * longest_h / whole, longest_h)) > limit:
+            yield f"the true rate may be up to {bound:,.1f} (95 % confidence); {_time_needed(limit)}"
+    elif ratio.unit == "events" and (found := sum(score.found for score in scores)) / whole < limit:
+        yield f"only {found} of them were reported; lower fleet.unknown_below, and judge by --min-found"
+
+
+def _time_needed(limit: float) -> str:
+    if limit == 0:
+        return "no recording can show a rate of 0, so give a higher limit"
+    return f"record for longer, which takes {rate_bound(0, 1) / limit:.2g} h on one board if there is no false alarm"
 
 
 def _is_silent(score: Score) -> bool:
@@ -97,7 +139,9 @@ def _accuracy(fleet: Fleet, scores: Sequence[Score]) -> _Ratio:
         return _Ratio("accuracy", (), "windows", "a fleet that learns what is normal has no accuracy; use --min-found")
     if not has_events(fleet):
         return _Ratio("accuracy", [(score.right, score.windows) for score in scores], unit_of(fleet))
-    counts = [(score.found if score.named is None else score.named, score.events) for score in scores]
+    counts = [
+        (score.named if score.found and score.named is not None else score.found, score.events) for score in scores
+    ]
     return _Ratio("accuracy", counts, "events")
 
 

@@ -17,11 +17,11 @@ _NOT_XML: Final = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uf
 
 @dataclass(frozen=True)
 class Case:
-    """A test case. The start of `text` is the message of a failure or an error."""
+    """A test case. The start of `text` is the message of one that did not pass."""
 
     subject: str
     name: str
-    outcome: Literal["passed", "failure", "error"]
+    outcome: Literal["passed", "failure", "error", "skipped"]
     text: str = ""
     seconds: float = 0.0
 
@@ -30,6 +30,7 @@ def write_junit(path: Path, suite_name: str, cases: Sequence[Case]) -> None:
     """Write one test suite. Raises RunError."""
     outcomes = [case.outcome for case in cases]
     counts = {"tests": len(cases), "failures": outcomes.count("failure"), "errors": outcomes.count("error")}
+    counts["skipped"] = outcomes.count("skipped")
     suite = ElementTree.Element("testsuite", {"name": suite_name} | {key: str(n) for key, n in counts.items()})
     for case in cases:
         subject, name, text = (_NOT_XML.sub("\ufffd", own) for own in (case.subject, case.name, case.text))

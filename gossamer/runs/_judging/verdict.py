@@ -31,6 +31,8 @@ class Check:
     """The threshold."""
     exit_code: int = UNMET_EXIT
     """The command's exit code if this check fails."""
+    is_evidence: bool = True
+    """False if it passed on data that cannot show that a real board would. The message says why."""
 
 
 @dataclass(frozen=True, repr=False)
@@ -58,6 +60,11 @@ class Verdict:
         return [check.message for check in self.checks if not check.passed and check.exit_code == UNMET_EXIT]
 
     @property
+    def not_evidence(self) -> list[str]:
+        """The messages of the checks that passed, but are not evidence."""
+        return [check.message for check in self.checks if check.passed and not check.is_evidence]
+
+    @property
     def exit_code(self) -> int:
         """The exit code of the command that judges this result."""
         codes = {check.exit_code for check in self.checks if not check.passed}
@@ -67,10 +74,12 @@ class Verdict:
         return self.passed
 
     def __str__(self) -> str:
-        return "\n".join(f"failed: {text}" for text in self.failures) or "passed"
+        lines = [f"failed: {text}" for text in self.failures] or ["passed"]
+        return "\n".join([*lines, *(f"not evidence: {text}" for text in self.not_evidence)])
 
     def __repr__(self) -> str:
-        return f"<Verdict of {self.subject}: {'; '.join(self.failures) or 'passed'}>"
+        passed = "passed, but not all of it is evidence" if self.not_evidence else "passed"
+        return f"<Verdict of {self.subject}: {'; '.join(self.failures) or passed}>"
 
     def write_junit(self, path: str | Path) -> None:
         """Write a JUnit report with one test case per check. Raises GossamerError."""
@@ -79,14 +88,22 @@ class Verdict:
 
 def junit_cases(verdict: Verdict) -> list[Case]:
     """Return one test case per check."""
-    return [
-        Case(verdict.subject, check.name, "passed" if check.passed else "failure", check.message)
-        for check in verdict.checks
-    ]
+    return [_case(verdict.subject, check) for check in verdict.checks]
+
+
+def _case(subject: str, check: Check) -> Case:
+    if check.passed and not check.is_evidence:
+        return Case(subject, check.name, "skipped", f"not evidence: {check.message}")
+    return Case(subject, check.name, "passed" if check.passed else "failure", check.message)
 
 
 def describe_verdict(verdict: Verdict) -> dict[str, Any]:
     """Return the keys that `--json` has for every judged result."""
-    keys = ("name", "passed", "message", "measured", "limit")
+    keys = ("name", "passed", "message", "measured", "limit", "is_evidence")
     checks = [{key: getattr(check, key) for key in keys} for check in verdict.checks]
-    return {"checks": checks, "unmet": verdict.unmet, "exit_code": verdict.exit_code}
+    return {
+        "checks": checks,
+        "unmet": verdict.unmet,
+        "not_evidence": verdict.not_evidence,
+        "exit_code": verdict.exit_code,
+    }
