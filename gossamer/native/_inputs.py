@@ -7,11 +7,17 @@ import os
 import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 _INCLUDE: Final = re.compile(
     rb'(?:#[ \t]*include|__has_include[ \t]*\(|\.incbin|\.include)[ \t]*(?:["<]([^">\n]+)|(\w))'
 )
+
+
+class _File(NamedTuple):
+    text: bytes
+    digest: bytes
+    included: list[str]
 
 
 class Inputs:
@@ -27,7 +33,7 @@ class Inputs:
         given = [flag[2:] for flag in flags if flag.startswith("-I")]
         self._folders = [*given, *map(str, folders)]
         self._forced = [name for flag, name in zip(flags, flags[1:], strict=False) if flag == "-include"]
-        self._files: dict[str, tuple[bytes, list[str]]] = {}
+        self._files: dict[str, _File] = {}
         self._found: dict[str, list[str]] = {}
         self._beside: dict[tuple[str, str], list[str]] = {}
 
@@ -35,20 +41,32 @@ class Inputs:
         """Return a hash of a source file and of all that it includes. Raises OSError."""
         digest = hashlib.sha256(os.fsencode(source.name))
         seen: dict[str, int] = {}
-        pending = [str(source.absolute()), *(path for name in self._forced for path in self._find(name, os.curdir))]
-        for path in pending:  # grows while it is walked
+        for path in self._walk(source):
             if path not in seen:
                 seen[path] = len(seen)
-                content, included = self._read(path)
-                digest.update(content)
-                pending += included
+                digest.update(self._read(path).digest)
             digest.update(seen[path].to_bytes(4))
         return digest.hexdigest()
 
-    def _read(self, path: str) -> tuple[bytes, list[str]]:
+    def mentions(self, source: Path, word: str) -> bool:
+        """Tell whether a word occurs in a source file or in anything that it includes. Raises OSError."""
+        return any(word.encode() in self._read(path).text for path in set(self._walk(source)))
+
+    def _walk(self, source: Path) -> list[str]:
+        """List a source and the files that it includes, each as often as an include names it."""
+        seen = set()
+        paths = [str(source.absolute()), *(path for name in self._forced for path in self._find(name, os.curdir))]
+        for path in paths:  # grows while it is walked
+            if path not in seen:
+                seen.add(path)
+                paths += self._read(path).included
+        return paths
+
+    def _read(self, path: str) -> _File:
         if path not in self._files:
             text = Path(path).read_bytes()
-            self._files[path] = hashlib.sha256(text).digest(), list(self._included(text, os.path.dirname(path)))
+            included = list(self._included(text, os.path.dirname(path)))
+            self._files[path] = _File(text, hashlib.sha256(text).digest(), included)
         return self._files[path]
 
     def _included(self, text: bytes, folder: str) -> Iterator[str]:

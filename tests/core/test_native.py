@@ -63,6 +63,15 @@ def test_a_change_of_header_or_flags_builds_anew(tmp_path: Path, cache: Path) ->
     assert len(built(cache)) == 3
 
 
+def test_a_file_of_the_firmware_is_compiled_again_only_for_options_that_it_reads(tmp_path, cache, monkeypatch):
+    monkeypatch.setattr("gossamer.native._build.FIRMWARE", tmp_path)
+    path = source(tmp_path / "c", "GS_READ")
+    assert answer(path, ("-DGS_READ=1",)) == answer(path, ("-DGS_READ=1", "-DGS_OTHER=3")) == 1
+    assert len(list((cache / "objects").glob("*.o"))) == 1
+    assert answer(path, ("-DGS_READ=2",)) == 2
+    assert answer(path, ("-DGS_READ=GS_OTHER", "-DGS_OTHER=3")) == 3
+
+
 def test_included_files_count_wherever_they_are(tmp_path: Path) -> None:
     path = source(tmp_path / "c", 0)
     (tmp_path / "c" / "answer.h").write_text('#include "../far.c"\n')
@@ -131,7 +140,7 @@ def test_programs_and_libraries_share_the_objects_of_the_core_and_the_kernels(
     (tmp_path / "main.c").write_text("int main(void) { return 0; }\n")
     executable("program", [*shared, tmp_path / "main.c"], (*flags, "-D_DEFAULT_SOURCE", "-pthread", "-Wl,-O1"))
     assert len(list((cache / "objects").glob("*.o"))) == 3
-    shared_path("library", shared, (*flags, "-DGS_LANES=1"))
+    shared_path("library", shared, (*flags, "-DNDEBUG"))
     assert len(list((cache / "objects").glob("*.o"))) == 5
 
 

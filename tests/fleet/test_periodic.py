@@ -58,6 +58,7 @@ def all_know_everything(house: House, boards: Iterable[int]) -> None:
     assert found == dict.fromkeys(found, set(CLASSES))
 
 
+@pytest.mark.long
 def test_an_untaught_board_takes_weights_in_its_first_seconds(house: House) -> None:
     house.on(0, 1)
     for label in (0, 1, 0, 1, 0):
