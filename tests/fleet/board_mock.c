@@ -96,6 +96,10 @@ esp_err_t i2c_master_bus_rm_device(i2c_master_dev_handle_t device)
 esp_err_t i2c_master_transmit(i2c_master_dev_handle_t device, const uint8_t *data, size_t len, int timeout_ms)
 {
     const int address = (int)(uintptr_t)device;
+    if (address != absent && len == 4) {
+        printf("message %d %d %d %d %d\n", address, data[0], data[1], data[2], data[3]);
+        return ESP_OK;
+    }
     if (address == absent || len != 2) {
         return ESP_ERR_TIMEOUT;
     }
@@ -207,7 +211,12 @@ int main(int count, char **words)
     absent = atoi(words[2]);
     for (int i = 3; i < count; ++i) {
         printf("> %s\n", words[i]);
-        take(words[i]);
+        unsigned number, value;
+        if (sscanf(words[i], "axp2101[%x]=%x", &number, &value) == 2) {
+            registers[AXP2101][number] = (uint8_t)value;
+        } else {
+            take(words[i]);
+        }
     }
     return 0;
 }

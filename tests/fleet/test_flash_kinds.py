@@ -15,6 +15,7 @@ from gossamer.fleet._flashing.idf import find_idf
 from gossamer.fleet._flashing.kinds import Kinds
 from gossamer.fleet._flashing.program import Variant
 from gossamer.fleet._releases.rollout import Plan, Rollout
+from gossamer.fleet._releases.wiring import check_wiring
 from gossamer.fleet.folder import FleetFolder
 from gossamer.fleet.partitions import build_folder, planned_release
 from tests.fleet.flashing import APP, PSRAM_CAP, Chip, plugged
@@ -143,3 +144,11 @@ def test_outputs_are_not_sent_to_boards_whose_pins_they_were_not_checked_against
     built = build(BOTH, "train.lr=0.03")
     with pytest.raises(RunError, match=f"board 1 .*{CORE}"):
         Rollout(built, Plan(), planned_release(built, 4))
+
+
+@pytest.mark.long
+def test_a_voice_pe_that_was_flashed_before_it_used_its_bus_still_gets_releases(tmp_path: Path) -> None:
+    board = "home-assistant-voice-pe"
+    fleet = load_fleet(Path(__file__).parents[2] / "examples/start/words/words.toml", [f'fleet.board="{board}"'])
+    Register.read(tmp_path).enter(0, "34:85:18:00:00:00", Flashed(board, "cadab3e3"))  # 0.8.0 wrote this checksum.
+    assert not list(check_wiring(fleet, tmp_path, "release 2"))

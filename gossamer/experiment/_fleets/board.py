@@ -15,6 +15,7 @@ from gossamer.experiment._section import Section
 Sense = Literal["microphone", "camera", "sensor"]  # The part of a board that a fleet learns from.
 Pin = Annotated[int, Field(ge=0, le=48)]
 _Byte = Annotated[int, Field(ge=0, le=255)]
+_Address = Annotated[int, Field(ge=0x08, le=0x77)]
 _Label = Annotated[str, Field(min_length=1)]
 CODECS: Final = ("es7210", "es8311")
 OCTAL_PSRAM_PINS: Final = range(33, 38)
@@ -32,7 +33,7 @@ class I2cPins(Section):
 class RegisterValue(Section):
     """A value in a register of a chip on the board's `bus`."""
 
-    address: Annotated[int, Field(ge=0x08, le=0x77)]
+    address: _Address
     """The chip's 7-bit address."""
     register_: _Byte = Field(alias="register")
     """The register's number."""
@@ -40,6 +41,37 @@ class RegisterValue(Section):
     """The bits to write."""
     mask: _Byte = 0xFF
     """The bits that change."""
+
+
+class RegisterRange(Section):
+    """A condition on a register of a chip on the board's `bus`."""
+
+    address: _Address
+    """The chip's 7-bit address."""
+    register_: _Byte = Field(alias="register")
+    """The register's number."""
+    mask: _Byte = 0xFF
+    """The bits that count."""
+    between: Annotated[tuple[_Byte, ...], Field(min_length=2, max_length=2)]
+    """The lowest and the highest value of those bits for which the condition holds."""
+
+
+class PowerStep(RegisterValue):
+    """A value that is written at the start, to switch a part of the board on."""
+
+    unless: tuple[RegisterRange, ...] = ()
+    """The value is not written if all of these conditions hold."""
+
+
+class MicrophoneSetup(Section):
+    """A message that configures an audio processor on the board's `bus`."""
+
+    address: _Address
+    """The processor's 7-bit address."""
+    send: Annotated[tuple[_Byte, ...], Field(min_length=1, max_length=32)]
+    """The message's bytes."""
+    after_ms: Annotated[int, Field(ge=0, le=10_000)] = 0
+    """The time that the processor needs to start."""
 
 
 class Button(Section):
@@ -95,6 +127,7 @@ class Microphone(Section):
     """The owner wires it, so its pins are free in fleets that do not listen."""
     gain: Annotated[float, Field(ge=0.01, le=1000)] | None = None
     """The factor for its samples: by default 16, and 2 behind a codec. Lower it if the board reports clipping."""
+    setup: MicrophoneSetup | None = None
 
     @property
     def factor(self) -> float:
@@ -163,7 +196,7 @@ class BoardKind(Section):
     """Pins that are set high at the start."""
     low: tuple[Pin, ...] = ()
     """Pins that are set low at the start."""
-    power: tuple[RegisterValue, ...] = ()
+    power: tuple[PowerStep, ...] = ()
     """What is written at the start, to switch the board's parts on."""
     reserved: dict[str, tuple[Pin, ...]] = {}
     """Pins of other parts, such as `{ display = [4, 5] }`."""
@@ -175,6 +208,11 @@ class BoardKind(Section):
     def profile(self) -> Profile:
         """Return the board's flash and PSRAM."""
         return BoardGroup(module=self.module, flash=self.flash, psram=self.psram, psram_mode=self.psram_mode).profile
+
+    @property
+    def is_psram_known(self) -> bool:
+        """Tell whether the description says how much PSRAM the board has, which may be none."""
+        return self.module is not None or self.psram is not None
 
     @property
     def has_octal_psram(self) -> bool:
@@ -226,6 +264,8 @@ class BoardKind(Section):
             yield ("camera",), "has only one of sda and scl", "give both, or neither for a camera on the board's bus"
         elif self.camera is not None and self.camera.sda is None:
             on_bus.append("camera")
+        if self.microphone is not None and self.microphone.setup is not None:
+            on_bus.append("microphone.setup")
         if on_bus and self.bus is None:
             yield ("bus",), f"is missing, but {on_bus[0]} needs it", "add bus = { sda = PIN, scl = PIN }"
 
@@ -241,7 +281,7 @@ _OPTIONS_BY_KIND: Final[dict[str, dict[str, tuple[tuple[str, ...], tuple[str, ..
     "light": {"plain": (("pin",), ("lit",)), "ws2812": (("pin",), ("count",)), "i2c": (("on", "off"), ())},
     "microphone": {
         "pdm": ((), ("external",)),
-        "i2s": (("word_select",), ("channel", "secondary", "external")),
+        "i2s": (("word_select",), ("channel", "secondary", "external", "setup")),
         **dict.fromkeys(CODECS, _CODEC_OPTIONS),
     },
 }

@@ -20,6 +20,9 @@ from gossamer.experiment._fleets.board import (
     I2cPins,
     Light,
     Microphone,
+    MicrophoneSetup,
+    PowerStep,
+    RegisterRange,
     RegisterValue,
     Sense,
 )
@@ -35,7 +38,10 @@ _TABLES: Final[Mapping[str, type[Section]]] = {
     "microphone": Microphone,
     "camera": Camera,
     **dict.fromkeys(("sensor", "bus"), I2cPins),
-    **dict.fromkeys(("power", "on", "off", "flag"), RegisterValue),
+    "setup": MicrophoneSetup,
+    "power": PowerStep,
+    "unless": RegisterRange,
+    **dict.fromkeys(("on", "off", "flag"), RegisterValue),
 }
 
 

@@ -31,7 +31,7 @@ class PinProblem:
 def check_pins(kinds: Sequence[BoardKind], sense: Sense, uses: Iterable[tuple[int, str]]) -> Iterator[PinProblem]:
     """Yield the problems of further pins, each given with its purpose, on all these kinds of board."""
     purposes: dict[int, str] = {}
-    may_be_octal = not kinds or any(kind.module is None and kind.psram is None for kind in kinds)
+    may_be_octal = not kinds or not all(kind.is_psram_known for kind in kinds)
     for pin, purpose in uses:
         owners = [(kind, owner) for kind in kinds if (owner := _owners(kind, sense).get(pin))]
         if refusal := _refusal_by_chip(pin):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from gossamer.experiment import CODECS, DEFAULT_BOARD, BoardKind, Fleet, RegisterValue, named_boards
@@ -64,8 +64,15 @@ def _c_value(value: object) -> str:
 
 
 def _registers(values: Sequence[RegisterValue]) -> str:
-    rows = ((value.address, value.register_, value.value, value.mask) for value in values)
-    return " ".join("{" + ", ".join(f"{byte:#04x}" for byte in row) + "}," for row in rows)
+    return _rows((value.address, value.register_, value.value, value.mask) for value in values)
+
+
+def _rows(rows: Iterable[Sequence[int]]) -> str:
+    return " ".join(f"{{{_bytes(row)}}}," for row in rows)
+
+
+def _bytes(values: Sequence[int]) -> str:
+    return ", ".join(f"{byte:#04x}" for byte in values)
 
 
 def _general(kind: BoardKind) -> _Macros:
@@ -79,6 +86,13 @@ def _general(kind: BoardKind) -> _Macros:
     yield "LOW_PINS", f"{sum(1 << pin for pin in kind.low):#x}ull"
     if kind.power:
         yield "POWER", _registers(kind.power)
+    conditions = [
+        (at, condition.address, condition.register_, condition.mask, *sorted(condition.between))
+        for at, step in enumerate(kind.power)
+        for condition in step.unless
+    ]
+    if conditions:
+        yield "POWER_UNLESS", _rows(conditions)
 
 
 def _controls(kind: BoardKind) -> _Macros:
@@ -114,6 +128,10 @@ def _microphone(kind: BoardKind) -> _Macros:
     yield "MICROPHONE_IS_RIGHT", microphone.channel == "right"
     yield "MICROPHONE_IS_SECONDARY", microphone.secondary
     yield "MICROPHONE_GAIN", f"{microphone.factor}f"
+    if (setup := microphone.setup) is not None:
+        yield "MICROPHONE_SETUP_ADDRESS", f"{setup.address:#04x}"
+        yield "MICROPHONE_SETUP_SEND", _bytes(setup.send)
+        yield "MICROPHONE_SETUP_AFTER_MS", setup.after_ms
 
 
 def _camera(kind: BoardKind) -> _Macros:

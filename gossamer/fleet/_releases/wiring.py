@@ -35,6 +35,9 @@ def _difference(fleet: Fleet, flashed: Flashed) -> str | None:
     kind = next((kind for kind in fleet.own.board if kind.name == flashed.board), None)
     if kind is None:
         return f"was flashed as {flashed.board}, which this release's fleet.board does not name"
-    if kind.wiring(fleet.own.sense) != flashed.wiring:
+    accepted = [kind]
+    if kind.microphone is not None and kind.microphone.setup is not None:
+        accepted.append(kind.model_copy(update={"bus": None}))  # Up to 0.8.0, the Voice PE did not use its bus.
+    if all(version.wiring(fleet.own.sense) != flashed.wiring for version in accepted):
         return f"was flashed with other pins than this release gives {kind.name}"
     return None

@@ -28,6 +28,9 @@ static const char *const TAG = "board";
 
 #if defined(BOARD_BUS_SDA)
 
+#define BUS_HZ 100000
+#define TIMEOUT_MS 50
+
 static i2c_master_bus_handle_t bus;
 
 static esp_err_t open_bus(void)
@@ -43,10 +46,22 @@ static esp_err_t open_bus(void)
 
 #endif
 
-#if defined(BOARD_POWER) || defined(BOARD_LIGHT_ON) || defined(BOARD_BUTTON_FLAG)
+#if defined(BOARD_POWER) || defined(BOARD_LIGHT_ON) || defined(BOARD_BUTTON_FLAG) || \
+    defined(BOARD_MICROPHONE_SETUP_SEND)
 
-#define BUS_HZ 100000
-#define TIMEOUT_MS 50
+/* Each user of a chip keeps a handle of its own, so that tasks share nothing but the bus, which has a lock. */
+static esp_err_t attach(uint8_t address, i2c_master_dev_handle_t *chip)
+{
+    const i2c_device_config_t config = {.device_address = address, .scl_speed_hz = BUS_HZ};
+    if (!bus) {
+        return ESP_ERR_INVALID_STATE;
+    }
+    return *chip ? ESP_OK : i2c_master_bus_add_device(bus, &config, chip);
+}
+
+#endif
+
+#if defined(BOARD_POWER) || defined(BOARD_LIGHT_ON) || defined(BOARD_BUTTON_FLAG)
 
 /* Some bits of a chip's register. The generated header gives the first four fields. */
 typedef struct {
@@ -56,22 +71,12 @@ typedef struct {
     uint8_t mask;
 } bits_t;
 
-/* Each user of a chip keeps a handle of its own, so that tasks share nothing but the bus, which has a lock. */
-static esp_err_t attach(const bits_t *bits, i2c_master_dev_handle_t *chip)
-{
-    const i2c_device_config_t config = {.device_address = bits->address, .scl_speed_hz = BUS_HZ};
-    if (!bus) {
-        return ESP_ERR_INVALID_STATE;
-    }
-    return *chip ? ESP_OK : i2c_master_bus_add_device(bus, &config, chip);
-}
-
 static esp_err_t write_bits(const bits_t *bits, i2c_master_dev_handle_t *chips, size_t count)
 {
     esp_err_t err = ESP_OK;
     for (size_t i = 0; i < count && err == ESP_OK; ++i) {
         uint8_t before = 0;
-        err = attach(&bits[i], &chips[i]);
+        err = attach(bits[i].address, &chips[i]);
         if (err == ESP_OK && bits[i].mask != UINT8_MAX) {
             err = i2c_master_transmit_receive(chips[i], &bits[i].number, 1, &before, 1, TIMEOUT_MS);
         }
@@ -97,6 +102,41 @@ static esp_err_t open_output(int pin, gpio_mode_t mode, bool level)
     return gpio_config(&config);
 }
 
+#if defined(BOARD_POWER_UNLESS)
+
+/* Find out whether a step of BOARD_POWER has conditions under `unless`, and all of them hold. */
+static esp_err_t check_unless(size_t step, bool *is_skipped)
+{
+    static const struct {
+        size_t step;
+        uint8_t address;
+        uint8_t number;
+        uint8_t mask;
+        uint8_t lowest;
+        uint8_t highest;
+    } conditions[] = {BOARD_POWER_UNLESS};
+    static i2c_master_dev_handle_t chips[COUNT(conditions)];
+    for (size_t i = 0; i < COUNT(conditions); ++i) {
+        if (conditions[i].step != step) {
+            continue;
+        }
+        vTaskDelay(pdMS_TO_TICKS(SETTLE_MS)); /* An earlier step may have started the measurement. */
+        uint8_t value = 0;
+        esp_err_t err = attach(conditions[i].address, &chips[i]);
+        if (err == ESP_OK) {
+            err = i2c_master_transmit_receive(chips[i], &conditions[i].number, 1, &value, 1, TIMEOUT_MS);
+        }
+        value &= conditions[i].mask;
+        *is_skipped = err == ESP_OK && value >= conditions[i].lowest && value <= conditions[i].highest;
+        if (!*is_skipped) {
+            return err;
+        }
+    }
+    return ESP_OK;
+}
+
+#endif
+
 static esp_err_t power_up(void)
 {
     esp_err_t err = ESP_OK;
@@ -111,7 +151,18 @@ static esp_err_t power_up(void)
 #if defined(BOARD_POWER)
     static const bits_t power[] = {BOARD_POWER};
     static i2c_master_dev_handle_t chips[COUNT(power)];
-    err = err == ESP_OK ? write_bits(power, chips, COUNT(power)) : err;
+    for (size_t step = 0; step < COUNT(power) && err == ESP_OK; ++step) {
+        bool is_skipped = false;
+#if defined(BOARD_POWER_UNLESS)
+        err = check_unless(step, &is_skipped);
+#endif
+        if (is_skipped) {
+            ESP_LOGW(TAG, "a supply is left as it is, because `unless` holds for power[%u] of %s", (unsigned)step,
+                     BOARD_NAME);
+        } else if (err == ESP_OK) {
+            err = write_bits(&power[step], &chips[step], 1);
+        }
+    }
 #endif
 #if defined(BOARD_POWER) || BOARD_HIGH_PINS || BOARD_LOW_PINS
     vTaskDelay(pdMS_TO_TICKS(SETTLE_MS));
@@ -165,7 +216,7 @@ bool board_is_pressed(void)
     static const bits_t flag[] = {BOARD_BUTTON_FLAG};
     static i2c_master_dev_handle_t chip;
     uint8_t flags;
-    return attach(flag, &chip) == ESP_OK &&
+    return attach(flag->address, &chip) == ESP_OK &&
            i2c_master_transmit_receive(chip, &flag->number, 1, &flags, 1, TIMEOUT_MS) == ESP_OK &&
            (flags & flag->value) != 0 && write_bits(flag, &chip, 1) == ESP_OK;
 #else
@@ -185,6 +236,21 @@ static esp_err_t open_button(void)
 #endif
 }
 
+/* --- the audio processor ------------------------------------------------------------------------------------------ */
+
+static esp_err_t open_audio_processor(void)
+{
+#if defined(BOARD_MICROPHONE_SETUP_SEND)
+    static const uint8_t message[] = {BOARD_MICROPHONE_SETUP_SEND};
+    static i2c_master_dev_handle_t chip;
+    vTaskDelay(pdMS_TO_TICKS(BOARD_MICROPHONE_SETUP_AFTER_MS));
+    const esp_err_t err = attach(BOARD_MICROPHONE_SETUP_ADDRESS, &chip);
+    return err == ESP_OK ? i2c_master_transmit(chip, message, sizeof message, TIMEOUT_MS) : err;
+#else
+    return ESP_OK;
+#endif
+}
+
 /* --- all parts ---------------------------------------------------------------------------------------------------- */
 
 esp_err_t board_open(void)
@@ -192,7 +258,10 @@ esp_err_t board_open(void)
     static const struct {
         const char *name;
         esp_err_t (*open)(void);
-    } parts[] = {{"power supply", power_up}, {"button", open_button}, {"light", open_light}};
+    } parts[] = {{"power supply", power_up},
+                 {"button", open_button},
+                 {"light", open_light},
+                 {"audio processor", open_audio_processor}};
     static bool is_open[COUNT(parts)];
     esp_err_t first = ESP_OK;
     for (size_t i = 0; i < COUNT(parts); ++i) {
