@@ -71,6 +71,9 @@ def run_step(board, plan):
 
 
 def main():
+    if "--version" in sys.argv:
+        print("QEMU emulator version", json.loads(os.environ["MOCK_QEMU"]).get("version", "9.2.2"))
+        return
     if "help" in sys.argv:
         print("Supported machines are:\nesp32                Espressif ESP32 machine\nesp32s3              Espressif")
         return

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import sys
 from pathlib import Path
@@ -12,6 +13,7 @@ import pytest
 import gossamer as gs
 from gossamer._pytest_plugin import _gossamer_bench, gossamer_fleet  # noqa: F401
 from gossamer.cli import main
+from gossamer.errors import RunError
 from gossamer.fleet._chip import console, emulator
 from gossamer.fleet._flashing import idf
 from gossamer.fleet.boards import build_board
@@ -66,6 +68,11 @@ def plan(project, monkeypatch):
 
     set_plan()
     return set_plan
+
+
+def qemu_options():
+    gs.try_fleet("fleet.toml", "chip", seconds=1, out="tried")
+    return " ".join(json.loads(Path("tried/0/arguments.json").read_text()))
 
 
 def failure(capsys, *options):
@@ -183,13 +190,38 @@ def test_an_application_that_only_esp_idf_builds_runs_uncompared(plan, capsys):
 
 @pytest.mark.long
 def test_changed_defaults_take_effect(plan):
-    def options():
-        gs.try_fleet("fleet.toml", "chip", seconds=1, out="tried")
-        return " ".join(json.loads(Path("tried/0/arguments.json").read_text()))
-
-    assert "-m 8M" not in options()
+    assert "-m 8M" not in qemu_options()
     Path("sdkconfig.defaults").write_text("CONFIG_SPIRAM=y\nCONFIG_SPIRAM_MODE_OCT=y\n")
-    assert mentions(options(), "-m 8M", "is_octal")
+    assert mentions(qemu_options(), "-m 8M", "is_octal")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("module", "sizes"), [("", ["8M"]), (', module = "n8r2"', ["2M"]), (', module = "n8"', [])])
+def test_a_board_has_the_usual_psram_unless_it_names_its_module(plan, module, sizes):
+    board = f'[fleet]\nboard = {{ like = "esp32-s3-devkitc-1"{module} }}\n'
+    Path("fleet.toml").write_text(Path("fleet.toml").read_text().replace("[fleet]\n", board))
+    Path("sdkconfig.defaults").write_text("CONFIG_SPIRAM=y\n")
+    assert re.findall(r" -m (\w+)", qemu_options()) == sizes
+
+
+@pytest.mark.long
+def test_an_old_emulator_runs_all_but_programs_with_octal_psram(plan, capsys):
+    plan(version="9.0.0")
+    assert "nvram.esp32c3.efuse" in qemu_options()
+    Path("sdkconfig.defaults").write_text("CONFIG_SPIRAM=y\nCONFIG_SPIRAM_MODE_OCT=y\n")
+    assert mentions(failure(capsys), "QEMU 9.0.0", "octal PSRAM", "5.4.3", "5.5.2")
+
+
+def test_an_old_emulator_on_the_path_does_not_hide_a_newer_one(project):
+    newer = project / "espressif/tools/qemu-xtensa/10/qemu/bin" / QEMU
+    write_script(newer, "echo esp32s3 version 10.0.0")
+    write_script(project / "bin" / QEMU, "echo esp32s3 version 9.0.0")
+    assert emulator.find_qemu(idf.find_idf()).path == newer
+
+
+def test_an_esp_idf_whose_emulator_lacks_the_chip_is_told_to_upgrade(project):
+    with pytest.raises(RunError, match=r"QEMU 8\.2\.0.*5\.4\.3, 5\.5\.2"):
+        emulator.find_qemu(idf.Idf(project / "idf", (5, 3, 0)))
 
 
 @pytest.mark.long

@@ -15,7 +15,7 @@ from gossamer.errors import RunError, need_linux
 from gossamer.experiment import Fleet
 from gossamer.files import write_together
 from gossamer.fleet._building.project import LINK, link_project, linked_folder
-from gossamer.fleet._chip.emulator import find_qemu, qemu_command
+from gossamer.fleet._chip.emulator import Qemu, find_qemu, qemu_command
 from gossamer.fleet._flashing.idf import Idf, find_idf
 from gossamer.fleet._flashing.program import Program, Variant
 from gossamer.fleet.partitions import flash_mb_of, program_files
@@ -54,7 +54,7 @@ class ChipProgram:
         return bytes(flash)
 
 
-def find_chip_tools() -> tuple[Idf, Path]:
+def find_chip_tools() -> tuple[Idf, Qemu]:
     """Return the owner's ESP-IDF and Espressif's QEMU. Raises RunError with the command that installs one."""
     if IS_WINDOWS:  # There, QEMU's standard streams would change the line endings in binary messages.
         need_linux("--on chip", RunError)
@@ -63,10 +63,12 @@ def find_chip_tools() -> tuple[Idf, Path]:
 
 
 def build_for_chip(
-    tools: tuple[Idf, Path], fleet: Fleet, app: Path, image: bytes, boards: int, say: Callable[[str], None]
+    tools: tuple[Idf, Qemu], fleet: Fleet, app: Path, image: bytes, boards: int, say: Callable[[str], None]
 ) -> Sequence[ChipProgram]:
     """Return the program of each board; boards with the same module share one. Raises RunError, OSError."""
     idf, qemu = tools
+    for warning in qemu.warnings():
+        say(warning)
     project = _project_of(fleet, app)
     generated = project / _GENERATED
     _write_changed(generated, program_files(fleet, image, flash_mb_of(linked_folder(fleet.path.parent))))
@@ -136,7 +138,16 @@ def _renew_settings(variant: Variant) -> None:
         _write_changed(record.parent, {record.name: digest})
 
 
-def _describe(variant: Variant, program: Program, qemu: Path) -> ChipProgram:
+def _psram_mb(variant: Variant) -> int:
+    """Return the size of a board's PSRAM, or the usual one if the fleet file does not say which module it has."""
+    if variant.profile is not None:
+        return variant.profile.psram_bytes >> 20
+    if variant.kind is not None and variant.kind.is_psram_known:
+        return variant.kind.profile.psram_bytes >> 20
+    return _USUAL_PSRAM_MB
+
+
+def _describe(variant: Variant, program: Program, qemu: Qemu) -> ChipProgram:
     folder = variant.configured.parent
     description = json.loads((folder / "project_description.json").read_bytes())
     if "gossamer_emulator" not in description["build_components"]:
@@ -144,9 +155,8 @@ def _describe(variant: Variant, program: Program, qemu: Path) -> ChipProgram:
         raise RunError("does not use Gossamer's fleet.cmake, which --on chip needs", str(variant.project), fix)
     compiler = Path(description["c_compiler"])
     settings = variant.settings()
-    profile = variant.profile or (variant.kind.profile if variant.kind else None)
-    psram_mb = profile.psram_bytes >> 20 if profile else _USUAL_PSRAM_MB
-    command = qemu_command(qemu, psram_mb if program.uses_psram else 0, is_octal=settings.get("SPIRAM_MODE_OCT") == "y")
+    psram_mb = _psram_mb(variant) if program.uses_psram else 0
+    command = qemu_command(qemu, psram_mb, is_octal=settings.get("SPIRAM_MODE_OCT") == "y")
     flash_mb = int(settings["ESPTOOLPY_FLASHSIZE"].strip('"MB'))
     addr2line = compiler.with_name(re.sub(r"gcc(?=(\.exe)?$)", "addr2line", compiler.name))
     return ChipProgram(program, flash_mb << 20, command, (folder / description["app_elf"]).resolve(), addr2line)
