@@ -183,7 +183,11 @@ def _library(contents: Contents) -> dict[str, str]:
     }
     usage = f"""\
 For the Arduino IDE, copy this folder into `Arduino/libraries`, open File > Examples > {name} > RunSample, and upload.
-The serial monitor shows the answer at 115200 baud. For PlatformIO, copy this folder into your project's `lib`.
+The serial monitor shows the answer at 115200 baud. If the cable is in the ESP32-S3's own USB socket, enable
+Tools > USB CDC On Boot before you upload, or the monitor stays empty.
+
+For PlatformIO, copy this folder into your project's `lib`. There, the same setting is
+`build_flags = -DARDUINO_USB_CDC_ON_BOOT=1`.
 """
     return {
         "README.md": _readme(program, usage),

@@ -113,6 +113,7 @@ def test_the_sketch_names_the_class_of_a_real_digit(tmp_path):
 
 def test_the_library_has_what_the_specification_requires(tmp_path):
     gs.export(relu(), out=tmp_path / "lib", name="relu", package="arduino")
+    assert "USB CDC On Boot" in (tmp_path / "lib/README.md").read_text()
     properties = dict(line.split("=", 1) for line in (tmp_path / "lib/library.properties").read_text().splitlines())
     assert properties.keys() >= {"name", "version", "author", "maintainer", "sentence", "paragraph", "url"}
     assert {path.name for path in (tmp_path / "lib/src").glob("*.*")} == set(properties["includes"].split(","))
