@@ -2,6 +2,7 @@
 esp32:
   variant: esp32s3
   flash_size: 8MB
+  flash_mode: qio # Models load from the flash almost twice as fast as with the default, dio.
   framework:
     type: esp-idf
 

@@ -9,6 +9,12 @@ esphome:
     - delay: 10ms
     - output.turn_off: xmos_reset
     - delay: 3s
+    # After a reset, its channel 1 has only echo cancellation. Add noise suppression, as the original firmware does.
+    - lambda: |-
+        const uint8_t message[] = {0xf1, 0x40, 1, 3};  // Resource, command, length and stage.
+        if (id(xmos).write(message, sizeof message) != i2c::ERROR_OK) {
+          ESP_LOGE("xmos", "The audio chip does not answer; start the original firmware once");
+        }
     - output.turn_on: amplifier
 
 packages:
@@ -74,6 +80,8 @@ media_player:
     announcement_pipeline: { speaker: resampled, format: FLAC, sample_rate: 48000, num_channels: 2 }
 
 i2c: { sda: GPIO5, scl: GPIO6, frequency: 400kHz }
+
+i2c_device: { id: xmos, address: 0x42 }
 
 i2s_audio:
   - { id: microphone_bus, i2s_bclk_pin: GPIO13, i2s_lrclk_pin: GPIO14 }

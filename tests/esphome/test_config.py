@@ -252,6 +252,10 @@ def test_an_example_generates_a_project(name, folder, python, tmp_path):
     assert "gossamer_core" in (project / "src" / "idf_component.yml").read_text()
     cmake = (project / "gossamer_core" / "CMakeLists.txt").read_text()
     assert "-ffp-contract=off" in cmake and ("_vector.S" in cmake) == (name not in ("washer", "vibration", "machine"))
+    assert "CONFIG_ESPTOOLPY_FLASHMODE_QIO=y" in (project / f"sdkconfig.{name}").read_text()
+    if name == "voice-pe":  # The original firmware selects noise suppression with this message.
+        program = (project / "src" / "main.cpp").read_text()
+        assert all(part in program for part in ("xmos->set_i2c_address(0x42)", "{0xf1, 0x40, 1, 3}", "xmos->write("))
     if name == "commands":
         fleet = FleetFolder.read(project / "gossamer-fleet").fleet.own
         assert fleet.unknown_below == fleet.front.file.speech.unknown_below and "built-in speech" not in done.stdout
