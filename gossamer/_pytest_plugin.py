@@ -6,7 +6,7 @@ pytest loads it wherever Gossamer is installed, so the rest is imported only whe
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
@@ -14,6 +14,8 @@ if TYPE_CHECKING:
     from gossamer._testing import RunningFleet
     from gossamer._testing.bench import Bench
     from gossamer.record import Run
+
+_NOT_EVIDENCE: Final = "not evidence"
 
 
 def pytest_addhooks(pluginmanager: pytest.PytestPluginManager) -> None:
@@ -43,11 +45,24 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
 
 
+def pytest_terminal_summary(terminalreporter: Any) -> None:
+    """List the tests that passed without showing that a real board would."""
+    lines = [
+        f"{report.nodeid}: {reason}"
+        for report in terminalreporter.stats.get("passed", ())
+        for key, reason in report.user_properties
+        if key == _NOT_EVIDENCE
+    ]
+    if lines:
+        terminalreporter.section(_NOT_EVIDENCE, yellow=True)
+        terminalreporter.line("\n".join(lines))
+
+
 @pytest.fixture
 def _gossamer_bench(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Bench]:
     from gossamer._testing.bench import Bench
 
-    bench = Bench(request.node, tmp_path_factory.mktemp("gossamer"))
+    bench = Bench(request.node, tmp_path_factory.mktemp("gossamer"), _NOT_EVIDENCE)
     request.config.pluginmanager.register(bench)
     yield bench
     request.config.pluginmanager.unregister(bench)
@@ -65,5 +80,8 @@ def gossamer_fleet(_gossamer_bench: Bench) -> Callable[..., RunningFleet]:
 
 @pytest.fixture
 def gossamer_run(_gossamer_bench: Bench) -> Callable[..., Run]:
-    """Run an experiment with the arguments of `gossamer.run`, or with `on="docker"`. A lost node fails the test."""
+    """Run an experiment with the arguments of `gossamer.run`, or with `on="docker"`.
+
+    A lost node fails the test, unless the further argument `max_lost` allows so many.
+    """
     return _gossamer_bench.run

@@ -71,6 +71,17 @@ def test_the_jobs_pass(new, kind):
 
 
 @pytest.mark.long
+def test_the_lamp_of_the_tutorial_leaves_the_test_green(new):
+    new("words")
+    (lamp,) = re.findall(
+        r"```toml\n(\[\[fleet.actions.*?)```", PAGE.with_name("teach-boards.md").read_text("utf-8"), re.S
+    )
+    Path("words.toml").write_text(Path("words.toml").read_text() + lamp)
+    done = run_tests_job()
+    assert done.returncode == 0 and mentions(done.stdout, "not evidence", "synthetic", "1 passed"), done.stdout
+
+
+@pytest.mark.long
 def test_a_worse_accuracy_fails(new):
     new("csv")
     change("experiment.toml", "lr = 0.1", "lr = 0.0001")

@@ -13,6 +13,7 @@ from xml.etree import ElementTree
 import pytest
 
 import gossamer as gs
+from gossamer._pytest_plugin import _gossamer_bench, gossamer_run  # noqa: F401
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.record import Recorder, read_run
@@ -49,6 +50,16 @@ def record_cluster(file: Path, *sets: str, lost: tuple[int, ...] = (), returned:
             recorder.append(place.round(number))
         recorder.facts({"lost": list(lost)})
         recorder.finish()
+
+
+def test_the_fixture_says_which_nodes_were_lost_and_can_allow_it(gossamer_run) -> None:  # noqa: F811
+    record_cluster(TINY, *REMOTE, lost=(1, 2))
+    options = {"set": dict(option.split("=") for option in REMOTE), "out": "run", "resume": True}
+    for allowed in None, 1:
+        with pytest.raises(AssertionError) as raised:
+            gossamer_run(TINY, "emu", max_lost=allowed, **options)
+        assert mentions(str(raised.value), "nodes 1, 2", "2 of 3", "max_lost=2")
+    assert gossamer_run(TINY, "emu", max_lost=2, **options).is_finished
 
 
 def test_a_folder_is_judged_like_its_run(capsys: pytest.CaptureFixture[str]) -> None:

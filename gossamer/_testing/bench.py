@@ -16,8 +16,9 @@ from gossamer import door
 from gossamer._testing.clock import Clock
 from gossamer._testing.running import RunningFleet
 from gossamer.door import try_request
-from gossamer.errors import GossamerError
+from gossamer.errors import GossamerError, RunError
 from gossamer.record import Run
+from gossamer.runs import SYNTHETIC_VOICES
 from gossamer.runs.trying import open_try
 
 _RUN_PLACES: Final = ("sim", "host", "emu", "docker", "hil")
@@ -29,7 +30,8 @@ _LINES_SHOWN: Final = 10
 class Bench:
     """Serves one test, for which it is registered as a plug-in. Its folders are below `scratch` until it closes."""
 
-    def __init__(self, test: pytest.Item, scratch: Path) -> None:
+    def __init__(self, test: pytest.Item, scratch: Path, doubt_key: str) -> None:
+        self._doubt_key = doubt_key  # This property of a test says why it is not evidence.
         self._test = test
         self._scratch = scratch
         self._kept = test.config.rootpath / "runs" / "failed" / _folder_name(test.nodeid)
@@ -70,10 +72,12 @@ class Bench:
             clock = Clock(self._stack.enter_context(open_try(request, print)))
         except GossamerError as error:
             raise error.with_traceback(None) from None
+        if clock.trying.is_synthetic:
+            clock.doubts.append(SYNTHETIC_VOICES)
         self._clocks.append(clock)
         return RunningFleet(clock, self._locate)
 
-    def run(self, experiment: Any, on: str | None = None, **options: Any) -> Run:
+    def run(self, experiment: Any, on: str | None = None, *, max_lost: int | None = None, **options: Any) -> Run:
         """Call `gossamer.run`. Raises GossamerError, and AssertionError if a node is lost without permission."""
         __tracebackhide__ = True
         place: Any = on or self._test.config.getoption("gossamer_run_on")
@@ -91,8 +95,8 @@ class Bench:
             )
         except GossamerError as error:
             raise error.with_traceback(None) from None
-        if not (verdict := door.judge(run)):
-            raise AssertionError("; ".join(verdict.failures))
+        if not (verdict := door.judge(run, max_lost=max_lost)):
+            raise AssertionError("; ".join(verdict.failures).replace("--max-lost ", "max_lost="))
         return run
 
     def close(self) -> None:
@@ -104,6 +108,19 @@ class Bench:
             if self._has_failed and any(self._scratch.iterdir()):
                 shutil.copytree(self._scratch, self._kept)
             shutil.rmtree(self._scratch, ignore_errors=True)
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_runtest_call(self, item: pytest.Item) -> None:
+        """Finish a test whose function has returned. In a teardown, a failure would leave it counted as passed."""
+        if item is not self._test:
+            return
+        try:
+            for clock in self._clocks:
+                clock.run_out()
+        except RunError as error:
+            raise pytest.fail.Exception(f"after the test's last step, {error}", pytrace=False) from None
+        doubts = dict.fromkeys(doubt for clock in self._clocks for doubt in clock.doubts)
+        item.user_properties += [(self._doubt_key, doubt) for doubt in doubts]
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_makereport(self, item: pytest.Item) -> Any:

@@ -5,10 +5,13 @@ from __future__ import annotations
 import heapq
 import math
 from collections.abc import Callable
+from typing import Final
 
 from gossamer._testing.history import History
 from gossamer.errors import GossamerError, RunError
 from gossamer.runs.trying import Trying
+
+_RUN_OUT_MS: Final = 10_000  # A task that hangs within 5 s of the end is noticed after another 5 s.
 
 
 class Clock:
@@ -17,6 +20,7 @@ class Clock:
     def __init__(self, trying: Trying) -> None:
         self.trying = trying
         self.histories = [History(trying.fleet) for _ in trying.air.boards]
+        self.doubts: list[str] = []  # These are the reasons why the test is not evidence if it passes.
         self._edges: list[tuple[int, int, int, bool]] = []  # A heap of the time, the board, the pin and "is pressed".
         self._error: RunError | None = None
 
@@ -38,23 +42,36 @@ class Clock:
     def run(self, until_ms: int, found_ms: Callable[[], int | None] = lambda: None) -> int | None:
         """Go on until a time, or until `found_ms` returns one, which is then the result. Raises RunError."""
         __tracebackhide__ = True
-        air = self.trying.air
-        while (found := found_ms()) is None and air.ms < until_ms:
-            while self._edges and self._edges[0][0] <= air.ms:
-                _, board, pin, is_pressed = heapq.heappop(self._edges)
-                air.hold_pin(air.boards[board], pin, False if is_pressed else None)
-            next_edge_ms = self._edges[0][0] if self._edges else until_ms
-            self._step(min(until_ms, next_edge_ms, air.ms + max(air.step_ms, air.idle_step_ms)))
-            if self._error is not None:  # The traceback within Gossamer would only bury the message.
-                raise self._error.with_traceback(None)
+        while (found := found_ms()) is None and self.ms < until_ms:
+            self.step(until_ms)
         return found
 
-    def _step(self, until_ms: int) -> None:
+    def step(self, until_ms: int) -> None:
+        """Go on by one step, but not beyond a time. Raises RunError."""
+        __tracebackhide__ = True
+        air = self.trying.air
+        while self._edges and self._edges[0][0] <= air.ms:
+            _, board, pin, is_pressed = heapq.heappop(self._edges)
+            air.hold_pin(air.boards[board], pin, False if is_pressed else None)
+        next_edge_ms = self._edges[0][0] if self._edges else until_ms
+        end_ms = min(until_ms, next_edge_ms, air.ms + max(air.step_ms, air.idle_step_ms))
         try:
-            for event in self.trying.run(until_ms) if self._error is None else ():
+            for event in self.trying.run(end_ms) if self._error is None else ():
                 self.histories[event.board].see(event)
         except RunError as error:
             self._error = error
+        if self._error is not None:  # The traceback within Gossamer would only bury the message.
+            raise self._error.with_traceback(None)
+
+    def run_out(self) -> None:
+        """Run on after a test's end, to see whether its last steps crash or hang a board. Raises RunError."""
+        if self._error is not None:  # The test has seen this error, and has passed, so it expected it.
+            return
+        for history in self.histories:
+            history.note(self.ms, "(the test ends)")
+        self.run(self.ms + _RUN_OUT_MS)
+        for board in self.trying.air.boards:
+            board.await_callbacks(self.ms)
 
 
 def milliseconds(seconds: float, name: str) -> int:

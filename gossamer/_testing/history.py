@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable
+from itertools import takewhile
 from typing import Final, Generic, TypeVar
 
+from gossamer._testing.levels import KEPT, Level, Levels, level_name
 from gossamer.door import SURE
 from gossamer.experiment import Fleet
-from gossamer.fleet import LIGHT_LINE, Line, follows_reports
+from gossamer.fleet import LIGHT_LINE, PIN_CAUSES, Line, follows_reports
 from gossamer.fleet.boards import Event
 from gossamer.spec import UNKNOWN
 
 LIGHT: Final = -1  # The LED is kept like a pin with this number, which is high while it is lit.
 
 _DARK: Final = f"{LIGHT_LINE}#000000"
-_KEPT: Final = 100_000  # So many entries of each kind are kept, which bounds the memory of a long test.
+_BOOT_MS: Final = 5000  # An application has set up its pins by then.
 _SHOWN: Final = 10
 _T = TypeVar("_T")
 
@@ -24,7 +26,7 @@ class Unread(Generic[_T]):
     """Values with their times in ms, which no expectation has passed yet."""
 
     def __init__(self) -> None:
-        self.entries: deque[tuple[int, _T]] = deque(maxlen=_KEPT)
+        self.entries: deque[tuple[int, _T]] = deque(maxlen=KEPT)
 
     def take(self, matches: Callable[[_T], object]) -> tuple[int, _T] | None:
         """Remove the entries up to the first that matches, and return that one."""
@@ -33,33 +35,38 @@ class Unread(Generic[_T]):
                 return entry
         return None
 
+    def peek(self, matches: Callable[[_T], object], from_ms: int) -> tuple[int, _T] | None:
+        """Return the first entry from a time on that matches, and remove none."""
+        recent = list(takewhile(lambda entry: entry[0] >= from_ms, reversed(self.entries)))
+        return next((entry for entry in reversed(recent) if matches(entry[1])), None)
+
 
 class History:
-    """A board's log, its answers and the levels of its pins. The level of a pin that is not driven is None."""
+    """A board's log, its answers and the levels of its pins."""
 
     def __init__(self, fleet: Fleet) -> None:
-        self.log: deque[tuple[int, str]] = deque(maxlen=_KEPT)
+        self.log: deque[tuple[int, str]] = deque(maxlen=KEPT)
         self.last_lines: deque[str] = deque(maxlen=_SHOWN)
-        self.levels: dict[int, bool] = {}
         self.set_inputs: set[int] = set()  # The application has set these pins, although they are not outputs.
-        self.changed_ms: dict[int, int] = {}  # This is the time of each pin's last change.
+        self.action_levels: dict[int, bool] = {}  # These are the levels that `fleet.actions` have last set.
         self.reported_ms: dict[int, int] = {}  # This is the time at which each class was last reported.
+        self.answered_ms = -1  # This is the time of the last window.
         self.since_ms = 0  # A level that began before this time is not the result of what the test last did or saw.
         self.lines = Unread[str]()
         self.labels = Unread[int]()
-        self.pins: dict[int, Unread[bool | None]] = {}
+        self.pins = defaultdict[int, Levels](Levels)
         self._fleet = fleet
         self._last_label = UNKNOWN
-        self._drive(0, LIGHT, False)
+        self._booted_ms = 0
+        self.get_power(0)
 
     def skip(self, ms: int) -> None:
         """Leave all that has happened out of later expectations, except for the pins' present levels."""
         self.lines.entries.clear()
         self.labels.entries.clear()
-        self.pins.clear()
         self.since_ms = ms
-        for pin, is_high in self.levels.items():
-            self._unread_levels(pin).entries.append((self.changed_ms[pin], is_high))
+        for levels in self.pins.values():
+            levels.skip()
 
     def see(self, event: Event) -> None:
         """Take the board's next event."""
@@ -74,7 +81,8 @@ class History:
             case Line.WINDOW:
                 self._see_window(event)
             case Line.PIN:
-                self._drive(event.ms, event.pin, event.is_high)
+                self.pins[event.pin].drive(Level(event.ms, event.is_high, PIN_CAUSES[event.cause] == "start"))
+                self.action_levels[event.pin] = event.is_high
                 self.note(event.ms, f"(an action sets pin {event.pin} {level_name(event.is_high)})")
             case Line.GPIO:
                 self._drive(event.ms, event.pin, event.is_high if event.is_output else None)
@@ -85,8 +93,15 @@ class History:
 
     def lose_power(self, ms: int) -> None:
         """Note that no pin is driven any more, and that the LED is dark."""
-        for pin in list(self.levels):
+        self.action_levels.clear()
+        for pin in self.pins:
             self._drive(ms, pin, False if pin == LIGHT else None)
+
+    def get_power(self, ms: int) -> None:
+        """Note that the board boots."""
+        self._booted_ms = ms + _BOOT_MS
+        self.pins.clear()
+        self._drive(ms, LIGHT, False)
 
     def note(self, ms: int, text: str) -> None:
         """Add a line to those that a failure shows."""
@@ -94,7 +109,9 @@ class History:
 
     def _see_window(self, event: Event) -> None:
         label = self._label_of(event)
+        self.answered_ms = event.ms
         if label != UNKNOWN:
+            self._booted_ms = 0  # A pin that is set up only now may be the application's response.
             self.labels.entries.append((event.ms, label))
             self.reported_ms[label] = event.ms
             if label != self._last_label:
@@ -112,19 +129,8 @@ class History:
         return window.label if is_reported else UNKNOWN
 
     def _drive(self, ms: int, pin: int, is_high: bool | None) -> None:
-        if is_high == self.levels.get(pin):
-            return
-        self._unread_levels(pin).entries.append((ms, is_high))
-        self.changed_ms[pin] = ms
-        if is_high is None:
-            del self.levels[pin]
-        else:
-            self.levels[pin] = is_high
-
-    def _unread_levels(self, pin: int) -> Unread[bool | None]:
-        return self.pins.setdefault(pin, Unread())
-
-
-def level_name(is_high: bool) -> str:
-    """Return the word for a pin's level."""
-    return "high" if is_high else "low"
+        """Take a level that the application sets. The first after a start is that of the boot."""
+        now = self.pins[pin].now
+        if is_high != now.is_high:
+            is_first = now.is_from_boot and (now.is_high is None or now.ms == ms)
+            self.pins[pin].drive(Level(ms, is_high, is_first and ms < self._booted_ms))

@@ -8,11 +8,13 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from gossamer._testing.clock import Clock, milliseconds
-from gossamer._testing.history import LIGHT, Unread, level_name
+from gossamer._testing.history import LIGHT, Unread
+from gossamer._testing.levels import level_name
 from gossamer.errors import GossamerError
 from gossamer.fleet import PINS, read_played, true_spans
 
 _RELEASE_MS: Final = 200  # This pause between two presses is short enough for the starters to count them together.
+_LINE_BYTES: Final = 255  # With its end, such a line fills the console's buffer.
 _T = TypeVar("_T")
 
 
@@ -60,7 +62,8 @@ class RunningBoard:
 
     An expectation runs the whole fleet until it is met, and returns that time in seconds. After `within_s`, it raises
     AssertionError. It sees what has happened since the test last ran the fleet or acted on a board, and after the
-    previous match of its kind on this board.
+    previous match of its kind on this board. One with `for_s` runs the fleet for that long, and raises AssertionError
+    as soon as it is violated.
     """
 
     number: int
@@ -89,7 +92,13 @@ class RunningBoard:
     @property
     def pins(self) -> dict[int, bool]:
         """The GPIO numbers that the application or `fleet.actions` drive now, and whether each is high."""
-        return {pin: is_high for pin, is_high in sorted(self._history.levels.items()) if pin != LIGHT}
+        levels = {pin: levels.now.is_high for pin, levels in sorted(self._history.pins.items()) if pin != LIGHT}
+        return {pin: is_high for pin, is_high in levels.items() if is_high is not None}
+
+    @property
+    def action_pins(self) -> dict[int, bool]:
+        """The GPIO numbers of its `fleet.actions`, and whether the action has last set each of them high."""
+        return dict(sorted(self._history.action_levels.items()))
 
     def truth(self, name: str) -> list[tuple[float, float]]:
         """Return the first and last second of each time that its trace shows a class. There must be at least one."""
@@ -122,6 +131,14 @@ class RunningBoard:
             self._button_free_ms = from_ms + hold_ms + _RELEASE_MS
         self._acted(f"presses pin {pin}")
 
+    def type(self, line: str) -> None:
+        """Type a line on the USB console, such as `undo` or a class's name. `usb_serial_jtag_read_bytes` gets it."""
+        __tracebackhide__ = True
+        if len(line.encode()) > _LINE_BYTES:
+            raise GossamerError("does not fit into the console's buffer", "line", f"type up to {_LINE_BYTES} bytes")
+        self._air.type_keys(self._board, f"{line}\n".encode())
+        self._acted(f"types {line!r}")
+
     def power_off(self) -> None:
         """Cut the power. The board keeps its flash."""
         self._air.stop(self._board)
@@ -134,6 +151,7 @@ class RunningBoard:
         if not self._has_power:
             self._air.start(self._board)
             self._started_ms = self._clock.ms
+            self._history.get_power(self._clock.ms)
         self._has_power = True
         self._acted("restores the power")
 
@@ -150,7 +168,7 @@ class RunningBoard:
     def expect_log(self, text: str | re.Pattern[str], *, within_s: float) -> float:
         """Wait for a log line that contains a text, or a match of a compiled regular expression."""
         __tracebackhide__ = True
-        pattern = re.compile(re.escape(text)) if isinstance(text, str) else text
+        pattern = _pattern(text)
 
         def explain() -> str:
             earlier_ms = [ms for ms, line in self._history.log if pattern.search(line)]
@@ -175,26 +193,50 @@ class RunningBoard:
         return self._expect(find, within_s, f"report {name!r}", explain)
 
     def expect_pin(self, pin: int, *, high: bool, within_s: float) -> float:
-        """Wait until an output takes a level, or keeps an earlier one for `within_s`. An undriven pin has none."""
+        """Wait until an output takes a level. One that it has already, or gets at boot, must last for `within_s`."""
         __tracebackhide__ = True
         self._check_pin(pin)
-        wanted = f"set pin {pin} {level_name(high)}"
-        until_ms = self._clock.ms + milliseconds(within_s, "within_s")
-
-        def find() -> int | None:
-            return self._find_level(pin, high, until_ms)
-
-        return self._expect(find, within_s, wanted, lambda: self._describe_pins(pin))
+        wanted = f"set pin {pin} {level_name(bool(high))}"
+        return self._expect_level(pin, bool(high), within_s, wanted, lambda: self._describe_pins(pin))
 
     def expect_light(self, *, lit: bool, within_s: float) -> float:
-        """Wait until the LED is lit in any colour, or dark, which it may be already."""
+        """Wait until the LED is lit in any colour, or dark. If it is so since boot, that must last for `within_s`."""
         __tracebackhide__ = True
 
         def explain() -> str:
-            return f"it has been {'dark' if lit else 'lit'} since {self._history.changed_ms[LIGHT] / 1000:g} s"
+            return f"it has been {'dark' if lit else 'lit'} since {self._history.pins[LIGHT].now.ms / 1000:g} s"
 
-        wanted = f"switch its LED {'on' if lit else 'off'}"
-        return self._expect(lambda: self._find_level(LIGHT, lit), within_s, wanted, explain)
+        return self._expect_level(LIGHT, bool(lit), within_s, f"switch its LED {'on' if lit else 'off'}", explain)
+
+    def expect_no_log(self, text: str | re.Pattern[str], *, for_s: float) -> None:
+        """Check that no log line contains a text, or a match of a compiled regular expression."""
+        __tracebackhide__ = True
+        self._expect_none(self._history.lines, _pattern(text).search, for_s, lambda line: f"logged {line!r}")
+
+    def expect_no_class(self, name: str | None = None, *, for_s: float) -> None:
+        """Check that the board does not report this class, or any but the background. It must sense something."""
+        __tracebackhide__ = True
+        own = self._fleet.own
+        names = [other for other in own.classes if other != own.background] if name is None else [name]
+        labels = {self._label(other) for other in names}
+        history = self._history
+        self._expect_none(history.labels, labels.__contains__, for_s, lambda label: f"reported {own.classes[label]!r}")
+        if history.answered_ms < history.since_ms:
+            what = f"board {self.number} has sensed no whole window since {history.since_ms / 1000:g} s"
+            raise AssertionError(f"{what}, so it could not have reported a class; play a recording, or wait for longer")
+
+    def expect_pin_stays(self, pin: int, *, high: bool, for_s: float) -> None:
+        """Check that an output has a level all the time, without even a pulse. The level may be that of the boot."""
+        __tracebackhide__ = True
+        self._check_pin(pin)
+        self._expect_steady(pin, bool(high), for_s, lambda is_high: f"had pin {pin} {level_name(is_high)}")
+        if pin not in self.pins:
+            raise AssertionError(f"board {self.number} did not keep a level; {self._describe_pins(pin)}")
+
+    def expect_light_stays(self, *, lit: bool, for_s: float) -> None:
+        """Check that the LED is lit, or dark, all the time."""
+        __tracebackhide__ = True
+        self._expect_steady(LIGHT, bool(lit), for_s, lambda is_lit: f"had its LED {'lit' if is_lit else 'dark'}")
 
     def _find(self, unread: Unread[_T], matches: Callable[[_T], object]) -> int | None:
         if (entry := unread.take(matches)) is None:
@@ -202,15 +244,65 @@ class RunningBoard:
         self._history.since_ms = max(self._history.since_ms, entry[0])
         return entry[0]
 
-    def _find_level(self, pin: int, is_high: bool, until_ms: int = 0) -> int | None:
-        """An earlier level must last until `until_ms`, or an inverted pin would pass with the level that it leaves."""
-        unread, since_ms = self._history.pins.get(pin, Unread()), self._history.since_ms
-        while (entry := unread.take(lambda level: level == bool(is_high))) is not None:
-            is_new = entry[0] >= since_ms
-            if is_new or not unread.entries:
-                unread.entries.appendleft(entry)  # The level lasts, so it can be expected again.
-                return max(entry[0], since_ms) if is_new or self._clock.ms >= until_ms else None
-        return None
+    def _expect_level(self, pin: int, is_high: bool, within_s: float, wanted: str, explain: Callable[[], str]) -> float:
+        """An earlier level must last, or an inverted pin would pass with the level that it is about to leave."""
+        __tracebackhide__ = True
+        levels = self._history.pins[pin]
+        since_ms = self._history.since_ms
+        until_ms = self._clock.ms + milliseconds(within_s, "within_s")
+        had_it_at_boot = False
+
+        def find() -> int | None:
+            nonlocal had_it_at_boot
+            if change := levels.take_change(is_high, since_ms):
+                return change.ms
+            now = levels.now
+            if now.is_high != is_high:
+                return None
+            had_it_at_boot |= now.is_from_boot
+            must_last = pin != LIGHT or now.is_from_boot
+            return None if must_last and self._clock.ms < until_ms else max(now.ms, since_ms)
+
+        found_s = self._expect(find, within_s, wanted, explain)
+        if had_it_at_boot:
+            stays = "expect_light_stays" if pin == LIGHT else "expect_pin_stays"
+            what = f"board {self.number} was expected to {wanted}, but booted that way"
+            self._clock.doubts.append(f"{what}; expect the other level first, or use {stays}")
+        return found_s
+
+    def _expect_steady(self, pin: int, is_high: bool, for_s: float, describe: Callable[[bool | None], str]) -> None:
+        __tracebackhide__ = True
+        history = self._history
+
+        def find(from_ms: int) -> tuple[int, bool | None] | None:
+            other = history.pins[pin].other_than(is_high, history.since_ms)
+            return None if other is None else (max(other.ms, history.since_ms), other.is_high)
+
+        self._forbid(find, for_s, describe)
+
+    def _expect_none(
+        self, unread: Unread[_T], matches: Callable[[_T], object], for_s: float, describe: Callable[[_T], str]
+    ) -> None:
+        __tracebackhide__ = True
+        self._forbid(lambda from_ms: unread.peek(matches, from_ms), for_s, describe)
+
+    def _forbid(
+        self, find: Callable[[int], tuple[int, _T] | None], for_s: float, describe: Callable[[_T], str]
+    ) -> None:
+        """Run for a time, and fail if `find` returns something. It is given the time up to which it has looked."""
+        __tracebackhide__ = True
+        until_ms = self._clock.ms + milliseconds(for_s, "for_s")
+        if until_ms == self._clock.ms:
+            raise GossamerError(f"is {for_s!r}, in which nothing can happen", "for_s", "give a time from 0.001")
+        if not self._has_power:
+            raise AssertionError(f"board {self.number} cannot show anything, because its power is off")
+        looked_ms = 0
+        while self._clock.ms < until_ms:
+            self._clock.step(until_ms)
+            if (found := find(looked_ms)) is not None:
+                what = f"board {self.number} {describe(found[1])} at {found[0] / 1000:g} s"
+                raise AssertionError(f"{what}, which the test rules out until {until_ms / 1000:g} s")
+            looked_ms = self._clock.ms
 
     def _expect(
         self, find: Callable[[], int | None], within_s: float, wanted: str, explain: Callable[[], str]
@@ -227,12 +319,12 @@ class RunningBoard:
     def _describe_pins(self, wanted: int) -> str:
         history = self._history
         states = [
-            f"pin {pin} has been {level_name(is_high)} since {history.changed_ms[pin] / 1000:g} s"
+            f"pin {pin} has been {level_name(is_high)} since {history.pins[pin].now.ms / 1000:g} s"
             for pin, is_high in self.pins.items()
         ]
         if wanted in history.set_inputs:
             states.insert(0, f"pin {wanted} is not an output (see gpio_set_direction)")
-        elif wanted not in history.levels:
+        elif wanted not in self.pins:
             states.insert(0, f"pin {wanted} is not driven")
         return ", and ".join(states)
 
@@ -252,3 +344,7 @@ class RunningBoard:
         __tracebackhide__ = True
         if pin not in range(PINS):
             raise GossamerError(f"is {pin!r}", "pin", "give a GPIO number")
+
+
+def _pattern(text: str | re.Pattern[str]) -> re.Pattern[str]:
+    return re.compile(re.escape(text)) if isinstance(text, str) else text

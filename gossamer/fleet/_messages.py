@@ -79,6 +79,7 @@ class Line(StrEnum):
     GO = "G", Way.TO_BOARD, "Go on until a time.", "u32 until_ms"
     TRACE = "Y", Way.TO_BOARD, "The name of a file in the board's folder, which is its trace from now on."
     HOLD = "H", Way.TO_BOARD, "Hold an input whatever the trace says.", "u8 pin, bool is_held, bool is_high"
+    KEY = ">", Way.TO_BOARD, "A key is typed on the USB console.", "u8 key"
 
     FRAME = "F", Way.BOTH, "A frame of the radio."
     AEAD = "K", Way.BOTH, "A job for the cipher, or its result; see gs_line_ask_aead."
@@ -106,6 +107,7 @@ class Line(StrEnum):
         return self.layout.unpack(data[TIME_BYTES:] if self.way in (Way.TIMED, Way.CALL) else data)
 
 
+PIN_CAUSES: Final = ("start", "class", "pulse_end")  # These are in the order of gs_pin_cause_t.
 TIME_BYTES: Final = 4
 KINDS: Final = {kind.code: kind for kind in Line}
 

@@ -270,6 +270,10 @@ class Air:
         """Hold an input at a level whatever the trace says; None releases it."""
         self._set_input(board, pin, Line.HOLD.pack(pin=pin, is_held=is_high is not None, is_high=bool(is_high)))
 
+    def type_keys(self, board: Board, keys: bytes) -> None:
+        """Type on a board's USB console. The keys are lost if it has no power."""
+        board.unsent_inputs += [Line.KEY.pack(key=key) for key in keys]
+
     def set_radio(self, board: Board, is_on: bool) -> None:
         """Let a board's frames arrive, in both directions, or drop them."""
         if is_on:

@@ -24,6 +24,7 @@ from gossamer.fleet import (
     Meter,
     RadioModel,
     RadioReport,
+    Recordings,
     Teacher,
     build_for_chip,
     cautions,
@@ -140,6 +141,7 @@ class Trying:
         self.fleet = setup.fleet
         self.traces = setup.traces
         self.folder = setup.folder
+        self.is_synthetic = setup.is_synthetic
         self.air = air
         self._request = request
         self._setup = setup
@@ -242,12 +244,15 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
     chip_tools = find_chip_tools() if request.chip else None
     app = request.app or fleet.path.parent / "main"
     check_backbone(fleet)
-    read = read_recordings(fleet, request.traces, say)
+    if request.idle_boards is not None and fleet.own.front.definition.scaling() is not None:
+        read = Recordings({}, {})  # Neither the boards nor the scaling need any.
+    else:
+        read = read_recordings(fleet, request.traces, say)
     image = image_of(fleet, read, say=say)
     if request.idle_boards is None:
         traces = teach_run(fleet, list(read.values()), say)
     else:
-        traces = [idle_trace(str(number), next(iter(read.values()))) for number in range(request.idle_boards)]
+        traces = [idle_trace(str(number), fleet) for number in range(request.idle_boards)]
     check_boards(fleet, len(traces))
     for line in *describe_start(fleet), *lesson_warnings(fleet, request.traces):
         say(line)
@@ -276,7 +281,8 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
         say(line)
     kept = request.out or Path("runs") / f"{fleet.name}-try"
     check_output(fleet, kept)
-    return _Setup(fleet, app, image, traces, read.is_synthetic, program, chips, rules, radio, teacher, kept)
+    is_synthetic = read.is_synthetic and request.idle_boards is None
+    return _Setup(fleet, app, image, traces, is_synthetic, program, chips, rules, radio, teacher, kept)
 
 
 def _model_radio(fleet: Fleet, app: Path, boards: int) -> RadioModel | None:

@@ -5,8 +5,6 @@
 #include <unistd.h>
 
 #include "driver/gpio.h"
-#include "driver/usb_serial_jtag.h"
-#include "driver/usb_serial_jtag_vfs.h"
 #include "esp_log.h"
 #include "esp_timer.h"
 #include "freertos/task.h"
@@ -174,26 +172,4 @@ int gpio_get_level(gpio_num_t pin)
 {
     gs_tasks_poll();
     return gs_trace_level((uint32_t)(gs_tasks_now_us() / 1000), (unsigned)pin % GS_TRACE_PINS);
-}
-
-/* --- console: nobody types -------------------------------------------------------------------------------------- */
-
-esp_err_t usb_serial_jtag_driver_install(usb_serial_jtag_driver_config_t *config)
-{
-    (void)config;
-    return ESP_OK;
-}
-
-void usb_serial_jtag_vfs_use_driver(void)
-{
-}
-
-int usb_serial_jtag_read_bytes(void *into, uint32_t length, TickType_t ticks)
-{
-    (void)into;
-    (void)length;
-    if (ticks > 0) {
-        vTaskDelay(ticks);
-    }
-    return 0;
 }

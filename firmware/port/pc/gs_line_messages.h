@@ -193,6 +193,18 @@ static inline gs_line_hold_t gs_line_read_hold(const uint8_t *data)
     return (gs_line_hold_t){data[0], data[1], data[2]};
 }
 
+/* A key is typed on the USB console. */
+#define GS_LINE_KEY '>'
+
+typedef struct {
+    uint8_t key;
+} gs_line_key_t;
+
+static inline gs_line_key_t gs_line_read_key(const uint8_t *data)
+{
+    return (gs_line_key_t){data[0]};
+}
+
 /* --- In both directions, without a time --- */
 
 /* A frame of the radio. */

@@ -13,6 +13,7 @@
 #include "../native/gs_aligned.h"
 #include "esp_log.h"
 #include "gs_bytes.h"
+#include "gs_console.h"
 #include "gs_identity.h"
 #include "gs_line.h"
 #include "gs_os.h"
@@ -232,6 +233,8 @@ static uint64_t wait_for_go_us(void)
         } else if (kind == GS_LINE_TRACE) {
             open_trace((const char *)data, len);
             gs_tasks_interrupt();
+        } else if (kind == GS_LINE_KEY) {
+            gs_console_type(gs_line_read_key(data).key);
         } else if (kind == GS_LINE_HOLD) {
             const gs_line_hold_t hold = gs_line_read_hold(data);
             gs_trace_hold(hold.pin % GS_TRACE_PINS, hold.is_held, hold.is_high);

@@ -26,6 +26,11 @@ _ROW_MS: Final = 10
 _EVENT_S: Final = 2.0  # a board remembers its windows for a few seconds only
 
 
+def sound_row_ms(rate_hz: int) -> int:
+    """Return the length of a row, which has a whole number of both samples and milliseconds."""
+    return math.lcm(_ROW_MS, 1000 // math.gcd(1000, rate_hz))
+
+
 def read_sound_trace(fleet: Fleet, path: Path, *, with_labels: bool = True) -> tuple[Trace, list[str]]:
     """Return a trace with a block of samples per row, and warnings. Raises RunError."""
     front, name = fleet.own.front, split_name(path)[0]
@@ -37,7 +42,7 @@ def read_sound_trace(fleet: Fleet, path: Path, *, with_labels: bool = True) -> t
         read_track(Entry(track), duration_s, notes, classes) if with_labels and track.exists() else []
         for track in tracks
     )
-    row_ms = math.lcm(_ROW_MS, 1000 // math.gcd(1000, front.rate_hz))  # whole samples, in whole milliseconds
+    row_ms = sound_row_ms(front.rate_hz)
     block = front.rate_hz * row_ms // 1000
     if not (count := len(audio.samples) // block):
         raise RunError(f"lasts under {row_ms} ms", str(path), "record a longer one")

@@ -6,12 +6,11 @@ from collections import defaultdict
 from typing import Any, Final
 
 from gossamer.experiment import Fleet
-from gossamer.fleet._messages import Line
+from gossamer.fleet._messages import PIN_CAUSES, Line
 from gossamer.fleet._trying.log_lines import in_plain_words, name_ordinals
 from gossamer.fleet.boards import Event
 from gossamer.spec import UNKNOWN
 
-_CAUSES: Final = ("start", "class", "pulse_end")  # These are in the order of gs_pin_cause_t.
 LIGHT_LINE: Final = "I board_light: "  # The stand-in for a board logs each blink, which only its log file keeps.
 BURST_EVENT: Final = "burst"  # The kind of an event whose value is a line about a burst.
 _TEXTS_PER_S: Final = 200  # A board's console could not carry many more.
@@ -84,7 +83,7 @@ class Narrator:
         pin = event.pin
         is_on = event.is_on
         is_high = event.is_high
-        cause = _CAUSES[event.cause]
+        cause = PIN_CAUSES[event.cause]
         label = event.label
         name = None if label == UNKNOWN else fleet.own.classes[label]
         change = {"time_s": event.ms / 1000, "pin": pin, "on": is_on, "high": is_high, "cause": cause, "class": name}

@@ -16,6 +16,7 @@ from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.media import is_media, listens
 from gossamer.fleet._traces.pictures import read_picture
 from gossamer.fleet._traces.rows import MS_MAX, blank_rows
+from gossamer.fleet._traces.sounds import sound_row_ms
 from gossamer.fleet.trace import read_fleet_trace
 
 _PICTURE_S: Final = 10  # A single picture stays in view for so long.
@@ -24,9 +25,11 @@ _QUIET_AFTER: Final = 2.0
 _COLUMNS: Final = ("ms", "readings", "is_read", "pins", "said", "truth")
 
 
-def idle_trace(name: str, like: Trace) -> Trace:
-    """Return a trace without readings, for the same sensor as another."""
-    return replace(trace_of(name, blank_rows(1, like.readings.shape[1])), block=like.block)
+def idle_trace(name: str, fleet: Fleet) -> Trace:
+    """Return a trace without readings, for a fleet's sensor."""
+    front = fleet.own.front
+    block = front.rate_hz * sound_row_ms(front.rate_hz) // 1000 if listens(fleet) else 1
+    return replace(trace_of(name, blank_rows(1, block * front.channels)), block=block)
 
 
 def read_played(fleet: Fleet, path: Path, from_ms: int, started_ms: int) -> Trace:

@@ -16,7 +16,7 @@ from gossamer.words import counted
 
 _HOUR_MS: Final = 3_600_000
 _NOTHING: Final = (0, 0.0)
-_SYNTHETIC: Final = "the voices are synthetic; import recordings with `gossamer fleet traces RECORDINGS`"
+SYNTHETIC_VOICES: Final = "the voices are synthetic; import recordings with `gossamer fleet traces RECORDINGS`"
 
 Count = tuple[int, float]  # A board's count, and the total or the hours that it is divided by.
 
@@ -114,7 +114,7 @@ def _doubts(ratio: _Ratio, limit: float, scores: Sequence[Score]) -> Iterator[st
     """Yield the reasons why a figure that meets its limit is not evidence."""
     part, whole = ratio.sums
     if any(score.is_synthetic for score in scores):
-        yield _SYNTHETIC
+        yield SYNTHETIC_VOICES
     if ratio.is_rate:
         longest_h = max(hours for _, hours in ratio.counts)  # Boards may have sensed the same, so hours do not add up.
         if (bound := rate_bound(part * longest_h / whole, longest_h)) > limit:

@@ -1,6 +1,8 @@
 """Run with `pytest`. Gossamer's docs/start/ci.md describes the fixture."""
 
-OUTPUTS = {}  # List the pins that are driven at the end, and whether each is high, as in {4: True}.
+# List the pins that your own code drives, and whether each is high at the end of the test, as in {4: True}.
+# The pins of fleet.actions need no entry, but one here checks their level too.
+OUTPUTS = {}
 
 
 def test_an_untaught_board_sees_the_last_class(gossamer_fleet):
@@ -10,4 +12,4 @@ def test_an_untaught_board_sees_the_last_class(gossamer_fleet):
     fleet.run_until(shown_s - 0.5)
     board.expect_class(fleet.classes[-1], within_s=3)
     board.expect_log(f"sees class {len(fleet.classes)}", within_s=1)
-    assert board.pins == OUTPUTS, "the driven pins or their levels differ from OUTPUTS"
+    assert board.pins == board.action_pins | OUTPUTS, "the driven pins or their levels differ from OUTPUTS"

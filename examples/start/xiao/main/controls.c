@@ -106,6 +106,7 @@ static uint8_t poll_console(void)
     static char line[128];
     static size_t len;
     char key;
+    bool has_echo = false;
     while (has_console && usb_serial_jtag_read_bytes(&key, 1, 0) == 1) {
         if (key == '\r' || key == '\n') {
             if (len > 0) {
@@ -121,6 +122,9 @@ static uint8_t poll_console(void)
             line[len++] = key;
             putchar(key); /* the monitor does not show what is typed */
         }
+        has_echo = true;
+    }
+    if (has_echo) {
         fflush(stdout);
     }
     return 0;

@@ -4,12 +4,12 @@ get_filename_component(firmware "${CMAKE_CURRENT_LIST_DIR}/../../../.." ABSOLUTE
 
 idf_component_register(
     SRCS gs_clock.c gs_devices.c gs_host.c gs_margins.c gs_os_emulator.c gs_pins.c gs_player.c gs_waits.c
-        gs_watchdogs.c
+        gs_watchdogs.c "${firmware}/port/pc/gs_console.c"
     PRIV_INCLUDE_DIRS
         "${firmware}/core" "${firmware}/fleet" "${firmware}/fleet/include" "${firmware}/port/bare" "${firmware}/port/pc"
         "${firmware}/port/esp_idf/components/gossamer_node/src"
         "${firmware}/port/esp_idf/components/gossamer_node/portable"
-    PRIV_REQUIRES esp_driver_gpio esp_driver_i2s esp_timer
+    PRIV_REQUIRES esp_driver_gpio esp_driver_i2s esp_driver_usb_serial_jtag esp_timer
     WHOLE_ARCHIVE)
 target_compile_options(${COMPONENT_LIB} PRIVATE -Wall -Wextra -Wno-unused-parameter)
 

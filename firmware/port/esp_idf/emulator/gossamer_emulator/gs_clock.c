@@ -2,6 +2,7 @@
 
 #include "esp_attr.h"
 #include "freertos/semphr.h"
+#include "gs_console.h"
 #include "gs_host.h"
 #include "gs_margins.h"
 #include "gs_player.h"
@@ -228,6 +229,8 @@ static void wait_for_go(void)
         if (kind == GS_LINE_TRACE) {
             gs_player_open((const char *)data);
             wake_dozers();
+        } else if (kind == GS_LINE_KEY) {
+            gs_console_type(gs_line_read_key(data).key);
         } else if (kind == GS_LINE_HOLD) {
             const gs_line_hold_t hold = gs_line_read_hold(data);
             gs_player_hold(hold.pin, hold.is_held, hold.is_high);

@@ -1,4 +1,4 @@
-/* The drivers of devices that QEMU lacks. As on the PC, nothing answers on I2C, nobody types, and I2S hears silence. */
+/* The drivers of devices that QEMU lacks. As on the PC, nothing answers on I2C, and I2S hears silence. */
 #include <string.h>
 
 #include "driver/i2s_pdm.h"
@@ -7,7 +7,7 @@
 #include "gs_clock.h"
 #include "gs_waits.h"
 
-/* --- I2C and the USB console; these ignore their arguments, so they need no driver's header ----------------------- */
+/* --- I2C; these ignore their arguments, so they need no driver's header ------------------------------------------- */
 
 static esp_err_t time_out(void)
 {
@@ -19,23 +19,6 @@ esp_err_t __wrap_i2c_master_receive(void) __attribute__((alias("time_out")));
 esp_err_t __wrap_i2c_master_transmit_receive(void) __attribute__((alias("time_out")));
 esp_err_t __wrap_i2c_master_probe(void) __attribute__((alias("time_out")));
 esp_err_t __wrap_i2c_master_cmd_begin(void) __attribute__((alias("time_out")));
-
-esp_err_t __wrap_usb_serial_jtag_driver_install(void)
-{
-    return ESP_OK;
-}
-
-void __wrap_usb_serial_jtag_vfs_use_driver(void)
-{
-}
-
-int __wrap_usb_serial_jtag_read_bytes(void *into, uint32_t length, TickType_t ticks)
-{
-    if (ticks > 0) {
-        gs_virtual_vTaskDelay(ticks);
-    }
-    return 0;
-}
 
 /* --- I2S ---------------------------------------------------------------------------------------------------------- */
 

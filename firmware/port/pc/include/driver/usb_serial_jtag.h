@@ -1,4 +1,4 @@
-/* The names of ESP-IDF 5.x's header of this name that applications use, for this PC: nobody types. */
+/* The names of ESP-IDF 5.x's header of this name that applications use, for this PC, where a test types. */
 #pragma once
 #include "esp_err.h"
 #include "freertos/FreeRTOS.h"
