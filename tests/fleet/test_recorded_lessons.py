@@ -222,7 +222,7 @@ def test_folders_add_up_and_a_refused_lesson_is_named(tmp_path: Path, capfd: pyt
     file.write_text(f'{FILE}lessons = ["first", "second"]\n')
     assert main(command) == 0
     assert [label for label, _ in examples_of((tmp_path / "out/experiment.bin").read_bytes())] == [1, 2, 2]
-    assert mentions(capfd.readouterr().err, "warning", str(tmp_path / "first/me"), "refused")
+    assert mentions(capfd.readouterr().err, "warning", str(tmp_path / "first/me"), "'a'", "refused")
     (tmp_path / "first/me.told.txt").write_text("1\t3\tc\n")
     assert main(command) == 0
     assert mentions(capfd.readouterr().out, "changed: fleet.lessons")
@@ -256,6 +256,15 @@ def test_a_recording_that_two_folders_share_counts_once(tmp_path: Path) -> None:
     write_lessons(tmp_path / "later", [0, 1, 2], "abc")
     (tmp_path / "mine.toml").write_text(f'{FILE}lessons = ["first", "later"]\n')
     assert [label for label, _ in examples_of(image_of(load_fleet(tmp_path / "mine.toml"), {}))] == [0, 1, 2]
+
+
+@pytest.mark.long
+def test_more_lessons_than_a_board_keeps_get_one_warning(tmp_path: Path) -> None:
+    write_lessons(tmp_path / "many", [0, 1, 2] * 4, "abc" * 4)
+    (tmp_path / "mine.toml").write_text(f'{FILE}lessons = ["many"]\nkeep = 8\n')
+    said: list[str] = []
+    image_of(load_fleet(tmp_path / "mine.toml"), {}, say=said.append)
+    assert sum("fleet.keep" in line for line in said) == 1
 
 
 def test_the_lessons_of_a_removed_class_are_refused_with_a_fix_that_keeps_the_others(tmp_path: Path) -> None:

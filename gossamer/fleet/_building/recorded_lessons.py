@@ -6,7 +6,6 @@ on this PC, and the examples are what those boards have stored afterwards.
 
 from __future__ import annotations
 
-import re
 import tempfile
 from collections import Counter
 from collections.abc import Iterator
@@ -15,24 +14,26 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet
+from gossamer.fleet._broker.lessons import describe_lesson
 from gossamer.fleet._building.front import front_sources
 from gossamer.fleet._building.recordings import Say, read_recordings
 from gossamer.fleet._messages import Line
 from gossamer.fleet._traces.cells import UnknownClassError
-from gossamer.fleet.boards import Air, Event, build_board
+from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.folder import JOURNAL
-from gossamer.fleet.image import build_fleet_image, given_rows_of, scaling_of
+from gossamer.fleet.image import build_fleet_image, data_key, given_rows_of, scaling_of
 from gossamer.fleet.journal import SAMPLE, read_journal
+from gossamer.fleet.owner import Owner
 from gossamer.fleet.trace import NOBODY
 from gossamer.native import FIRMWARE
 from gossamer.spec import Row
-from gossamer.spec.constants import EXAMPLES_MAX, KEY_BYTES, Note
+from gossamer.spec.constants import EXAMPLES_MAX, KEY_BYTES, Note, Trouble
 
 _IDLE_APP: Final = FIRMWARE / "port/pc/idle"
+_KEY: Final = bytes(KEY_BYTES)  # The frames of these boards never leave this process.
 _SETTLE_MS: Final = 3000  # A label may wait for further windows.
 _SLOW_STEP_MS: Final = 60_000  # A slow sensor's traces last for days.
-_EXPLAINED: Final = (0, 6)  # These are GOSSAMER_OK, and GOSSAMER_REFUSED, whose reason a board logs.
-_ABOUT_LESSONS: Final = re.compile("the (lessons? of|store is full).*")
+_EXPLAINED: Final = (0, 6)  # These are GOSSAMER_OK, and GOSSAMER_REFUSED, whose reason a board reports.
 
 
 def _folders(fleet: Fleet) -> list[Path]:
@@ -75,11 +76,10 @@ def _learn(fleet: Fleet, image: bytes, folder: Path, say: Say) -> Counter[Row]:
     end_ms = max(int(trace.ms[trace.said != NOBODY][-1]) for trace in traces) + _SETTLE_MS
     program = build_board(_IDLE_APP, front_sources(fleet.own.front))
     with tempfile.TemporaryDirectory(prefix="gossamer-") as scratch:
-        with Air(program, image, bytes(KEY_BYTES), traces, Path(scratch)) as air:
+        with Air(program, image, _KEY, traces, Path(scratch)) as air:
             air.idle_step_ms = _SLOW_STEP_MS if fleet.own.front.definition.is_slow else 0
-            for event in air.run(end_ms):
-                if complaint := _complaint(event, fleet):
-                    say(f"warning: {folder / traces[event.board].name}, at {event.ms / 1000:.1f} s: {complaint}")
+            for number, ms, complaint in _play(air, end_ms, fleet, Owner(data_key(image, _KEY))):
+                say(f"warning: {folder / traces[number].name}, at {ms / 1000:.1f} s: {complaint}")
         rows: Counter[Row] = Counter()
         for board in air.boards:
             rows |= _stored(board.folder / JOURNAL)  # Each board also holds the samples of those that it has heard.
@@ -88,15 +88,32 @@ def _learn(fleet: Fleet, image: bytes, folder: Path, say: Say) -> Counter[Row]:
     return rows
 
 
-def _complaint(event: Event, fleet: Fleet) -> str | None:
-    """Return what a board says about a lesson that went wrong, if the event is that. Raises RunError."""
-    if event.kind == Line.FAILED:
-        raise RunError(f"boards do not start: {event.text}", str(fleet.path))
-    if event.kind == Line.LABEL and event.error not in _EXPLAINED:
-        return f"the label {fleet.own.classes[event.label]!r} is ignored, because the board has no window for it"
-    if event.kind == Line.TEXT and (found := _ABOUT_LESSONS.search(event.text)):
-        return found[0]
-    return None
+def _play(air: Air, end_ms: int, fleet: Fleet, owner: Owner) -> list[tuple[int, int, str]]:
+    """Run the boards, and return the board, the time and the words for each lesson that went wrong. Raises RunError."""
+    classes = fleet.own.classes
+    complaints = []
+    full_boards: set[int] = set()
+
+    def hear(ms: int, frame: bytes) -> None:
+        if (heard := owner.hear(ms, frame)) is None:
+            return
+        for entry in heard.told:
+            if entry.kind is Note.LESSON:
+                complaints.append((heard.board, ms, describe_lesson(entry.data, classes)))
+        if heard.here and heard.here.trouble & Trouble.FULL and heard.board not in full_boards:
+            full_boards.add(heard.board)
+            complaints.append(
+                (heard.board, ms, "the store is full, so the oldest samples are dropped; raise fleet.keep")
+            )
+
+    air.owner = hear
+    for event in air.run(end_ms):
+        if event.kind == Line.FAILED:
+            raise RunError(f"boards do not start: {event.text}", str(fleet.path))
+        if event.kind == Line.LABEL and event.error not in _EXPLAINED:
+            ignored = f"the label {classes[event.label]!r} is ignored, because the board has no window for it"
+            complaints.append((event.board, event.ms, ignored))
+    return sorted(complaints)
 
 
 def _stored(journal: Path) -> Counter[Row]:
