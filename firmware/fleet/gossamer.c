@@ -53,6 +53,9 @@ static void on_window(const gossamer_guess_t *guess)
     if (app->on_window) {
         app->on_window(app->ctx, guess);
     }
+    if (board.after_window) {
+        board.after_window();
+    }
 }
 
 static void take(gs_os_block_t block)
@@ -68,6 +71,14 @@ static void take(gs_os_block_t block)
         }
         block.readings += taken * fleet.fleet.channels;
         block.count -= taken;
+    }
+}
+
+/* Take a block that comes from the application. */
+static void deliver(gs_os_block_t block)
+{
+    if ((!board.on_block || board.on_block(&block)) && !board.has_trace) {
+        take(block);
     }
 }
 
@@ -88,11 +99,11 @@ static void drain(void)
     for (uint32_t idle = 0;; ++idle) {
         int count;
         while ((count = app->read_block(app->ctx, readings, most)) > 0) {
-            take((gs_os_block_t){.readings = readings, .count = (size_t)count});
+            deliver((gs_os_block_t){.readings = readings, .count = (size_t)count});
             idle = 0;
         }
         if (count < 0 || idle > idle_max) {
-            take((gs_os_block_t){0});
+            deliver((gs_os_block_t){0});
         }
         gs_os_sleep_until_us(gs_os_now_us() + DRAIN_US);
     }
@@ -214,7 +225,7 @@ static void learn(void *arg)
         gs_os_sleep_until_us(gs_os_now_us() + FOR_GOOD_US);
     }
     fed_s = now_s();
-    if (app->read_block || gs_os_has_sensor(app)) {
+    if (gs_os_has_sensor(app) || app->read_block) {
         gs_os_start(board.play ? play : sense, false);
     }
     if (fleet.asking) {
@@ -292,10 +303,8 @@ static gossamer_err_t feed(gs_os_block_t block)
     if (app->read || app->read_block) {
         return GOSSAMER_NO_USE; /* the board's own task senses */
     }
-    if (!board.has_trace) {
-        fed_s = now_s();
-        take(block);
-    }
+    fed_s = now_s();
+    deliver(block);
     return GOSSAMER_OK;
 }
 

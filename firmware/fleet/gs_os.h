@@ -28,6 +28,10 @@ typedef struct {
     void (*on_answer)(const gossamer_guess_t *guess, uint32_t waited_ms);
     void (*on_undo)(void);           /* like on_forget */
     void (*on_cue)(uint32_t for_ms); /* likewise */
+    /* For ports that simulate the sensor; may be NULL. It sees each block of the application, and may change it. The block
+       is ignored if this returns false. */
+    bool (*on_block)(gs_os_block_t *block);
+    void (*after_window)(void); /* The application's on_window has returned; may be NULL. */
 } gs_os_board_t;
 
 /* Find out who the board is, and open its flash and its way to the others. False: it cannot run; why was said. */

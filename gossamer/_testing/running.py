@@ -165,6 +165,21 @@ class RunningBoard:
         self._air.set_radio(self._board, True)
         self._acted("restores the radio")
 
+    def unplug(self) -> None:
+        """Disconnect the simulated device of `fleet.device`. An I2C sensor loses its settings."""
+        __tracebackhide__ = True
+        self._disturb_device("unplugs", is_unplugged=True)
+
+    def stall(self) -> None:
+        """Make every transfer of the simulated device wait until its timeout. The device keeps its settings."""
+        __tracebackhide__ = True
+        self._disturb_device("stalls", is_stalled=True)
+
+    def plug_in(self) -> None:
+        """Let the simulated device work again, after `unplug` or `stall`."""
+        __tracebackhide__ = True
+        self._disturb_device("restores")
+
     def expect_log(self, text: str | re.Pattern[str], *, within_s: float) -> float:
         """Wait for a log line that contains a text, or a match of a compiled regular expression."""
         __tracebackhide__ = True
@@ -327,6 +342,14 @@ class RunningBoard:
         elif wanted not in self.pins:
             states.insert(0, f"pin {wanted} is not driven")
         return ", and ".join(states)
+
+    def _disturb_device(self, verb: str, **state: bool) -> None:
+        __tracebackhide__ = True
+        if not self._fleet.own.device.is_simulated:
+            fix = "set fleet.device (docs/fleets/devices.md)"
+            raise GossamerError("has no simulated device", str(self._fleet.path), fix)
+        self._air.disturb_device(self._board, **state)
+        self._acted(f"{verb} the device")
 
     def _acted(self, text: str) -> None:
         self._clock.skip()

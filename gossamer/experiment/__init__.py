@@ -57,6 +57,7 @@ from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSe
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.experiment._fleets.board import CODECS, BoardKind, RegisterValue, Sense
+    from gossamer.experiment._fleets.device import AdcInputs, DeviceSection
     from gossamer.experiment._fleets.front import SPEECH_MODELS
     from gossamer.experiment._fleets.named_boards import (
         DEFAULT_BOARD,

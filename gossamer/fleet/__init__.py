@@ -35,6 +35,8 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._chip.air import ChipAir
     from gossamer.fleet._chip.board import Margins
     from gossamer.fleet._chip.project import ChipProgram, build_for_chip, find_chip_tools
+    from gossamer.fleet._devices.audit import DriverAudit, describe_driver, must_show_source
+    from gossamer.fleet._devices.setup import pack_device
     from gossamer.fleet._flashing.broker_name import flashed_name
     from gossamer.fleet._flashing.cable import send_by_cable
     from gossamer.fleet._flashing.command import FlashRequest, FlashResult, flash_fleet

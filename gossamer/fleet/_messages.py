@@ -66,6 +66,16 @@ class Line(StrEnum):
     BUSY = "B", Way.TIMED, "A real board would spend this long on a write to its flash.", "u32 flash_us"
     FAILED = "X", Way.TIMED, "The reason why the fleet did not start."
     RESET = "Z", Way.TIMED, "The board waits to be started again."
+    SOURCE = "0", Way.TIMED, "The application has some way to deliver readings."
+    DELIVERY = (
+        "1",
+        Way.TIMED,
+        "The driver has delivered the READINGS that follow.",
+        "u32 first_ms, u32 last_ms, u32 failures",
+    )
+    READINGS = "2", Way.TIMED, "An i16 for each channel of consecutive readings, or a picture."
+    SETTING = "3", Way.TIMED, "How the driver has set its device up: two i32, and a text with fields for them."
+    DEVICE_TROUBLE = "4", Way.TIMED, "Why the device gives no proper readings, in the same form."
 
     PAUSE = "P", Way.UNTIMED, "All is done until the time that was given."
     SLOW = "Q", Way.UNTIMED, "A task has computed for long."
@@ -78,6 +88,7 @@ class Line(StrEnum):
     START = "I", Way.TO_BOARD, "The first message to an emulated chip.", "u32 number, u32 ms"
     GO = "G", Way.TO_BOARD, "Go on until a time.", "u32 until_ms"
     TRACE = "Y", Way.TO_BOARD, "The name of a file in the board's folder, which is its trace from now on."
+    DEVICE = "D", Way.TO_BOARD, "The state of the simulated device.", "bool is_unplugged, bool is_stalled"
     HOLD = "H", Way.TO_BOARD, "Hold an input whatever the trace says.", "u8 pin, bool is_held, bool is_high"
     KEY = ">", Way.TO_BOARD, "A key is typed on the USB console.", "u8 key"
 

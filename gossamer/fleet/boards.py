@@ -17,6 +17,7 @@ from gossamer.errors import RunError, describe_ending
 from gossamer.experiment import BoardKind
 from gossamer.fleet._broker.sealing import serve
 from gossamer.fleet._building.board_files import pins_folder
+from gossamer.fleet._devices.setup import DEVICE_FILE
 from gossamer.fleet._messages import KINDS, TIME_BYTES, Line, Way, time_of
 from gossamer.fleet._trying.crashes import crash_error
 from gossamer.fleet._trying.energy import Meter
@@ -36,6 +37,9 @@ STEP_MS: Final = 250  # frames are under way for up to so long; boards go on sid
 _OUTSIDE_ROUNDS: Final = (MessageType.RESUME, MessageType.TEACHERS)  # Reports do not count these frames as sent.
 _LIVELY_MS: Final = 3000  # after a frame between boards, for which the steps stay short
 _LAST_TEXTS: Final = 10  # So many lines are passed on from the step in which a board fails.
+_OF_DEVICE: Final = {
+    kind.code for kind in (Line.SOURCE, Line.DELIVERY, Line.READINGS, Line.SETTING, Line.DEVICE_TROUBLE)
+}
 _FIRST_FIELDS: Final = 3
 _T = TypeVar("_T")
 _HEAD: Final = struct.Struct("<cI")
@@ -133,10 +137,12 @@ class Board:
     coming: list[bytes] = field(default_factory=list)  # frames, for the next step
     calls: list[Message] = field(default_factory=list)  # that it told, and nobody took yet
     is_double: bool = False  # it gets the results of the cipher with the calls of the board that it repeats
-    inputs: dict[int | None, Message] = field(default_factory=dict)  # The held pins by number, and a played trace.
+    inputs: dict[int | Line | None, Message] = field(default_factory=dict)  # Held pins, the device, and a played trace.
     unsent_inputs: list[Message] = field(default_factory=list)
     on_slow: Callable[[], None] = lambda: None  # It is called when a task has computed for long.
     waiting_since_ms: set[int] = field(default_factory=set)  # When the callbacks that are waiting were called.
+    device_messages: list[Message] = field(default_factory=list)  # They wait here for the audit of its driver.
+    has_device: bool = True  # Its simulated device is neither unplugged nor stalled.
 
     def say(self, messages: Sequence[Message]) -> None:
         """Write to its line; if its program has ended, `hear` says so."""
@@ -218,6 +224,7 @@ class Air:
         self.radio: RadioModel | None = None
         self.meters: Sequence[Meter] = ()  # by board, if its energy is modelled
         self.replies: Callable[[int], Iterable[tuple[int, bytes]]] = lambda ms: ()
+        self.after_step: Callable[[int], None] = lambda ms: None
         self.step_ms = STEP_MS
         self.idle_step_ms = 0  # a longer step, while the boards have nothing to say to each other
         self._lively_until_ms = _LIVELY_MS
@@ -232,6 +239,7 @@ class Air:
             (board.folder / "experiment.bin").write_bytes(image)
             (board.folder / "identity.bin").write_bytes(pack_identity(board.number, len(image), key))
             board.trace.write(board.folder / "trace.bin")
+        self.attach_device(b"")
 
     def __enter__(self) -> Self:
         try:
@@ -274,6 +282,16 @@ class Air:
         """Type on a board's USB console. The keys are lost if it has no power."""
         board.unsent_inputs += [Line.KEY.pack(key=key) for key in keys]
 
+    def attach_device(self, setup: bytes) -> None:
+        """Give all boards a simulated device from their next start on, or none with an empty setup."""
+        for board in self.boards:
+            (board.folder / DEVICE_FILE).write_bytes(setup)
+
+    def disturb_device(self, board: Board, *, is_unplugged: bool = False, is_stalled: bool = False) -> None:
+        """Unplug or stall a board's simulated device, or let it work again."""
+        board.has_device = not (is_unplugged or is_stalled)
+        self._set_input(board, Line.DEVICE, Line.DEVICE.pack(is_unplugged=is_unplugged, is_stalled=is_stalled))
+
     def set_radio(self, board: Board, is_on: bool) -> None:
         """Let a board's frames arrive, in both directions, or drop them."""
         if is_on:
@@ -295,6 +313,7 @@ class Air:
                 yield from self._logged(self._last_texts)
                 raise
             yield from self._logged(events)
+            self.after_step(self.ms)
             for number, frame in self.replies(self.ms):
                 self._hand(number, frame)
             if speed is not None:
@@ -306,8 +325,8 @@ class Air:
                 self._logs[event.board].note(f"{event.ms / 1000:.2f} s: {event.text}".encode())
             yield event
 
-    def _set_input(self, board: Board, pin: int | None, message: Message) -> None:
-        board.inputs[pin] = message
+    def _set_input(self, board: Board, key: int | Line | None, message: Message) -> None:
+        board.inputs[key] = message
         board.unsent_inputs.append(message)
 
     def _hand(self, number: int, frame: bytes) -> None:
@@ -354,6 +373,8 @@ class Air:
                         owner(self.ms, data)
                 elif kind == Line.NOTE.code:
                     pieces.append((time_of(data), data[TIME_BYTES:]))
+                elif kind in _OF_DEVICE:
+                    board.device_messages.append((kind, data))
                 elif KINDS[kind].way is Way.CALL:
                     board.calls.append((kind, data))
                 elif kind not in (Line.SENDS.code, Line.BUSY.code, Line.RESET.code):

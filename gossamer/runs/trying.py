@@ -18,6 +18,7 @@ from gossamer.fleet import (
     ChipAir,
     ChipProgram,
     Draw,
+    DriverAudit,
     Follower,
     Line,
     Margins,
@@ -44,6 +45,8 @@ from gossamer.fleet import (
     judge_boards,
     lesson_warnings,
     mark,
+    must_show_source,
+    pack_device,
     read_radio_options,
     read_recordings,
     rules_sources,
@@ -156,14 +159,28 @@ class Trying:
         air.idle_step_ms = _SLOW_STEP_MS if self.fleet.own.front.definition.is_slow and not request.speed else 0
         air.fate = LinkModel(watcher.recorder.experiment.plan()).fate
         self._questions = Questions(self.fleet, air, Answerer(setup.image, data_key(setup.image, key), setup.teacher))
+        needs_source = must_show_source(self.fleet, setup.app)
+        self._audits = [DriverAudit(self.fleet, board, needs_source) for board in air.boards]
+        air.after_step = self._follow_drivers
 
     def run(self, until_ms: int) -> Iterator[Event]:
         """Go on until a time, and yield what the boards do. Raises RunError."""
         for event in self._follower.run(until_ms, self._request.speed):
             if event.kind == Line.FAILED:
                 raise RunError(f"board {event.board} does not start: {event.text}", str(self.fleet.path))
+            if event.kind == Line.TEXT:
+                self._audits[event.board].see_line(event.text)
             self._questions.see(event)
             yield event
+
+    def check_drivers(self) -> None:
+        """Judge what the drivers have delivered up to the end of a run. Raises RunError."""
+        for audit in self._audits:
+            audit.finish()
+
+    def _follow_drivers(self, ms: int) -> None:
+        for audit in self._audits:
+            audit.follow(ms)
 
     def score(self) -> Tried:
         """Score the boards' answers so far, and write them into the folder for its report. Raises RunError."""
@@ -172,6 +189,7 @@ class Trying:
         if not watcher.there:
             what = f"no board started within {air.ms / 1000:g} s"
             raise RunError(what, str(self._setup.app), "call gossamer_start in app_main")
+        self.check_drivers()
         costs = [air.costs(number) for number in range(len(traces))] if isinstance(air, EmulatedAir) else []
         events = self._follower.answers
         scores = judge_boards(fleet, traces, events, air.ms, sure, scaling_of(self._setup.image))
@@ -223,7 +241,9 @@ def open_try(request: TryRequest, say: Callable[[str], None]) -> Iterator[Trying
     ):
         mark(kept)
         say(f"{counted(len(traces), 'board')}; in a browser: gossamer live {kept}")
-        with _air_of(request, setup, key) as air:
+        air = _air_of(request, setup, key)
+        air.attach_device(pack_device(fleet))
+        with air:
             yield Trying(request, setup, air, watcher, key)
         watcher.finish()
 

@@ -9,7 +9,7 @@ from gossamer._lazy import share_lazily
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.spec._fronts import F32, I8, Backbone, FrontEnd, SpeechEntry, front_class
-    from gossamer.spec._fronts._region import region_box
+    from gossamer.spec._fronts._region import region_box, region_units
     from gossamer.spec._fronts._sound import Sound, log_mel
     from gossamer.spec._fronts._tables import BANDS, FRAME, HOP, POINTS, POOLED_MAX, RATE_HZ, bank, step_weights, taper
     from gossamer.spec._fronts.model import Model

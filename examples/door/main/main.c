@@ -41,6 +41,10 @@ static bool read_sensor(void *ctx, int16_t *xyz)
     if (i2c_master_transmit_receive(mpu6050, &first, 1, raw, sizeof raw, 10) != ESP_OK) {
         return false; /* windows with a gap are not used */
     }
+    if (memcmp(raw, (uint8_t[sizeof raw]){0}, sizeof raw) == 0) { /* After losing its power, it sleeps and reads 0. */
+        (void)open_sensor(ctx);
+        return false;
+    }
     for (int i = 0; i < 3; ++i) {
         xyz[i] = (int16_t)(raw[2 * i] << 8 | raw[2 * i + 1]);
     }

@@ -30,7 +30,7 @@ typedef struct {
     uint8_t answers;   /* in `on_answer`: how many answers were added up; 0 means that the board's own guess stands */
 } gossamer_guess_t;
 
-/* The application's callbacks. `gossamer fleet try` replays a trace instead of calling `open` and `read`. */
+/* The application's callbacks. `gossamer fleet try` calls `open` and `read` only if `fleet.device` names the sensor. */
 typedef struct {
     void *ctx; /* passed to every callback */
     /* Switch the sensor on. It is called repeatedly until it returns true. */

@@ -119,6 +119,30 @@ static inline void gs_line_send_busy(uint32_t flash_us)
 /* The board waits to be started again. */
 #define GS_LINE_RESET 'Z'
 
+/* The application has some way to deliver readings. */
+#define GS_LINE_SOURCE '0'
+
+/* The driver has delivered the READINGS that follow. */
+#define GS_LINE_DELIVERY '1'
+
+static inline void gs_line_send_delivery(uint32_t first_ms, uint32_t last_ms, uint32_t failures)
+{
+    uint8_t data[12];
+    gs_store_u32(data + 0, first_ms);
+    gs_store_u32(data + 4, last_ms);
+    gs_store_u32(data + 8, failures);
+    gs_line_tell(GS_LINE_DELIVERY, data, sizeof data);
+}
+
+/* An i16 for each channel of consecutive readings, or a picture. */
+#define GS_LINE_READINGS '2'
+
+/* How the driver has set its device up: two i32, and a text with fields for them. */
+#define GS_LINE_SETTING '3'
+
+/* Why the device gives no proper readings, in the same form. */
+#define GS_LINE_DEVICE_TROUBLE '4'
+
 /* --- From the board, without a time --- */
 
 /* All is done until the time that was given. */
@@ -178,6 +202,19 @@ static inline gs_line_go_t gs_line_read_go(const uint8_t *data)
 
 /* The name of a file in the board's folder, which is its trace from now on. */
 #define GS_LINE_TRACE 'Y'
+
+/* The state of the simulated device. */
+#define GS_LINE_DEVICE 'D'
+
+typedef struct {
+    bool is_unplugged;
+    bool is_stalled;
+} gs_line_device_t;
+
+static inline gs_line_device_t gs_line_read_device(const uint8_t *data)
+{
+    return (gs_line_device_t){data[0], data[1]};
+}
 
 /* Hold an input whatever the trace says. */
 #define GS_LINE_HOLD 'H'

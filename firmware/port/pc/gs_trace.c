@@ -153,3 +153,9 @@ uint32_t gs_trace_channels(void)
 {
     return channels;
 }
+
+#define GS_PARTS
+#include "gs_devices_pc.c"
+
+/* This comes last, because it renames functions. */
+#include "gs_board_pc.c"

@@ -3,13 +3,15 @@
 
        board FOLDER START MS [calls]
 
-   FOLDER has identity.bin and experiment.bin, as the partitions of these names, and trace.bin; the board keeps flash.bin
-   there. No other start of any board has the number START; MS is when it is. With `calls` it tells those of gs_line.h. */
+   FOLDER has identity.bin and experiment.bin, as the partitions of these names, trace.bin and device.bin; the board
+   keeps flash.bin there.
+   No other start of any board has the number START; MS is when it is. With `calls` it tells those of gs_line.h. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "../devices/gs_devices.h"
 #include "../native/gs_aligned.h"
 #include "esp_log.h"
 #include "gs_bytes.h"
@@ -94,7 +96,21 @@ static void open_trace(const char *name, size_t len)
     char path[PATH_BYTES];
     snprintf(path, sizeof path, "%s/%.*s", folder, (int)len, name);
     gs_trace_open(path);
+    gs_devices_on_new_trace();
     ++traces_opened;
+}
+
+static void open_device(void)
+{
+    char path[PATH_BYTES];
+    snprintf(path, sizeof path, "%s/%s", folder, GS_DEVICE_FILE);
+    FILE *file = fopen(path, "rb");
+    if (file) {
+        if (fread(&gs_device, sizeof gs_device, 1, file) != 1) {
+            gs_device.kind = GS_DEVICE_NONE;
+        }
+        fclose(file);
+    }
 }
 
 /* NOR flash in a file: programming clears bits, and erasing sets all of a sector. `ctx` is the region's begin. */
@@ -235,6 +251,8 @@ static uint64_t wait_for_go_us(void)
             gs_tasks_interrupt();
         } else if (kind == GS_LINE_KEY) {
             gs_console_type(gs_line_read_key(data).key);
+        } else if (kind == GS_LINE_DEVICE) {
+            gs_devices_set_state(gs_line_read_device(data).is_unplugged, gs_line_read_device(data).is_stalled);
         } else if (kind == GS_LINE_HOLD) {
             const gs_line_hold_t hold = gs_line_read_hold(data);
             gs_trace_hold(hold.pin % GS_TRACE_PINS, hold.is_held, hold.is_high);
@@ -286,7 +304,12 @@ static void speak_trace(void)
             if ((gives_cues && !cue_lesson(row.ms, row.said_ms)) || !gs_tasks_doze_until_us(1000 * (uint64_t)row.ms)) {
                 return;
             }
+            const uint32_t trace = traces_opened;
+            gs_devices_await_picture();
             (void)gossamer_label(row.said, row.said_ms);
+            if (trace != traces_opened) {
+                return;
+            }
         }
     }
     (void)gs_tasks_doze_until_us(UINT64_MAX);
@@ -345,6 +368,21 @@ static gs_os_block_t play(void)
     }
     tell_call(GS_CALL_SENSE, "", 0);
     return (gs_os_block_t){0};
+}
+
+static bool on_block(gs_os_block_t *block)
+{
+    if (!gs_devices_deliver(block)) {
+        return false;
+    }
+    if (block->readings) {
+        tell_call(GS_CALL_SENSE, block->readings, block->count * form.channels * sizeof *block->readings);
+    } else if (block->pixels) {
+        tell_call(GS_CALL_SENSE, block->pixels, form.channels);
+    } else {
+        tell_call(GS_CALL_SENSE, "", 0);
+    }
+    return true;
 }
 
 static void on_undo(void)
@@ -409,8 +447,10 @@ bool gs_os_open(gs_os_board_t *board)
         kept_bytes = checkpoints_bytes(&config, board->id);
         gives_cues = (plan.is_sound || plan.look) && gs_config_block(&config, GS_BLOCK_ACTIONS, &len);
     }
-    board->has_trace = true;
-    board->play = plan.is_sound || plan.look ? play : NULL;
+    board->has_trace = gs_device.kind == GS_DEVICE_NONE;
+    board->play = board->has_trace && (plan.is_sound || plan.look) ? play : NULL;
+    board->on_block = on_block;
+    board->after_window = gs_watchdog_leave;
     board->on_forget = tells_calls ? gs_line_send_call_forget : NULL;
     board->on_undo = on_undo;
     board->on_normal = tells_calls ? gs_line_send_call_normal : NULL;
@@ -486,22 +526,21 @@ void gs_os_trust(void)
 
 bool gs_os_has_sensor(const gossamer_app_t *app)
 {
-    (void)app;
-    return true; /* the trace */
+    return gs_devices_has_sensor(app);
 }
 
 bool gs_os_open_sensor(const gossamer_app_t *app)
 {
-    (void)app;
-    return true;
+    return gs_devices_open_sensor(app);
 }
 
 bool gs_os_read(const gossamer_app_t *app, int16_t *channels)
 {
     static gs_os_pace_t pace;
-    (void)app;
-    const bool is_read = !gs_os_is_late(&pace, gs_tasks_now_us(), form.rate_hz) &&
-                         gs_trace_read(on_now_ms(NULL), 2 * period_ms, channels);
+    const bool is_late = gs_os_is_late(&pace, gs_tasks_now_us(), form.rate_hz);
+    const bool has_reading = gs_device.kind == GS_DEVICE_NONE ? gs_trace_read(on_now_ms(NULL), 2 * period_ms, channels)
+                                                              : gs_devices_read(app, channels);
+    const bool is_read = has_reading && !is_late;
     tell_call(GS_CALL_SENSE, channels, is_read ? gs_trace_channels() * sizeof *channels : 0);
     return is_read;
 }
@@ -572,6 +611,7 @@ int main(int count, char **words)
     start_number = (uint32_t)strtoul(words[2], NULL, 10);
     gs_tasks_begin_at_us(1000 * (uint64_t)strtoul(words[3], NULL, 10));
     gs_line_open();
+    open_device();
     open_trace("trace.bin", strlen("trace.bin"));
     gs_tasks_start(run_app, NULL, "main");
     gs_tasks_end();

@@ -20,6 +20,7 @@ from gossamer.experiment._explain import Finding
 from gossamer.experiment._fleets.actions import ActionSection, check_actions
 from gossamer.experiment._fleets.ask import AskSection
 from gossamer.experiment._fleets.board import BoardKind, Sense
+from gossamer.experiment._fleets.device import DeviceSection, check_device
 from gossamer.experiment._fleets.front import FrontSection, check_front
 from gossamer.experiment._fleets.learner import OPTIONS, LearnerName, LearnerOptions, options_of
 from gossamer.experiment._fleets.named_boards import missing_part, named_boards
@@ -138,6 +139,7 @@ class FleetSection(LearnerOptions):
     """Output pins that classes switch."""
     board: tuple[BoardKind, ...] = ()
     """The kind of board, whose pins the starters use: a name, a table that describes it, or a list of these."""
+    device: DeviceSection = DeviceSection()
 
     def learner(self, kind: Learner) -> FleetLearner:
         """Return a learner with these options."""
@@ -386,6 +388,8 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
     found += check_actions(fleet.actions, fleet.classes, fleet.has_states, fleet.background)
     front_problems = check_front(front)
     found += front_problems or _check_boards(fleet)
+    if not front_problems:
+        found += check_device(fleet.device, fleet.sense, front.channels, bool(fleet.board))
     fits = SAMPLES_BYTES // (front.features + RECORD_BYTES) if front.features <= _ROW_BYTES_MAX else 0
     if fleet.keep > fits:
         what = f"is {fleet.keep} samples of {front.features} bytes; a board's flash has room for {fits}"

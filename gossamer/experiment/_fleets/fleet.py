@@ -38,6 +38,7 @@ from gossamer.experiment._fleets.config import (
     check_fleet,
 )
 from gossamer.experiment._fleets.config import FleetSection as FleetSection
+from gossamer.experiment._fleets.device import DeviceSection
 from gossamer.experiment._fleets.front import FrontSection, complete_front
 from gossamer.experiment._fleets.named_boards import complete_boards
 from gossamer.experiment._fleets.traces import TracesSection
@@ -149,6 +150,7 @@ class FleetLoader(OtherLoader):
         ("fleet", "front"): list(FrontSection.model_fields),
         ("fleet", "actions"): list(ActionSection.model_fields),
         ("fleet", "ask"): list(AskSection.model_fields),
+        ("fleet", "device"): list(DeviceSection.model_fields),
         ("fleet", "traces"): list(TracesSection.model_fields),
     }
 

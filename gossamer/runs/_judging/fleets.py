@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from gossamer.experiment import Fleet
-from gossamer.fleet import NOBODY, has_events, rate_bound, unit_of
+from gossamer.fleet import NOBODY, describe_driver, has_events, rate_bound, unit_of
 from gossamer.fleet.score import Score
 from gossamer.runs._judging.thresholds import Thresholds, flag
 from gossamer.runs._judging.verdict import Check, Verdict
@@ -67,6 +67,7 @@ def judge_fleet(fleet: Fleet, scores: Sequence[Score], thresholds: Thresholds) -
     checks = [Check("finished", True, f"{counted(len(scores), 'board')} ran to the end")]
     for name in thresholds.given():
         checks.append(_check(ratios[name](fleet, scores), flag(name), getattr(thresholds, name), fleet, scores))
+    checks.append(Check("driver", True, describe_driver(fleet), is_evidence=fleet.own.device.is_simulated))
     return Verdict(fleet.name, tuple(checks))
 
 

@@ -1,5 +1,4 @@
-/* The names of the component esp32-camera that applications use, for this PC: its frames are black, as the pictures come
-   from a trace. */
+/* The names of the component esp32-camera that applications use, for this PC; see port/devices. */
 #pragma once
 #include <stddef.h>
 
@@ -7,7 +6,13 @@
 
 typedef enum { LEDC_TIMER_0, LEDC_TIMER_1 } ledc_timer_t;
 typedef enum { LEDC_CHANNEL_0, LEDC_CHANNEL_1 } ledc_channel_t;
-typedef enum { PIXFORMAT_RGB565 = 0, PIXFORMAT_YUV422 = 1, PIXFORMAT_GRAYSCALE = 3 } pixformat_t;
+typedef enum {
+    PIXFORMAT_RGB565 = 0,
+    PIXFORMAT_YUV422 = 1,
+    PIXFORMAT_GRAYSCALE = 3,
+    PIXFORMAT_JPEG,
+    PIXFORMAT_RGB888
+} pixformat_t;
 typedef enum {
     FRAMESIZE_96X96,
     FRAMESIZE_QQVGA,
@@ -16,6 +21,10 @@ typedef enum {
     FRAMESIZE_HQVGA,
     FRAMESIZE_240X240,
     FRAMESIZE_QVGA,
+    FRAMESIZE_320X320,
+    FRAMESIZE_CIF,
+    FRAMESIZE_HVGA,
+    FRAMESIZE_VGA,
 } framesize_t;
 typedef enum { CAMERA_GRAB_WHEN_EMPTY, CAMERA_GRAB_LATEST } camera_grab_mode_t;
 typedef enum { CAMERA_FB_IN_PSRAM, CAMERA_FB_IN_DRAM } camera_fb_location_t;
@@ -50,11 +59,13 @@ struct _sensor {
     struct {
         uint16_t PID;
     } id;
+    int (*init_status)(sensor_t *sensor);
     int (*set_hmirror)(sensor_t *sensor, int enable);
     int (*set_vflip)(sensor_t *sensor, int enable);
 };
 
 esp_err_t esp_camera_init(const camera_config_t *config);
+esp_err_t esp_camera_deinit(void);
 camera_fb_t *esp_camera_fb_get(void);
 void esp_camera_fb_return(camera_fb_t *frame);
 sensor_t *esp_camera_sensor_get(void);

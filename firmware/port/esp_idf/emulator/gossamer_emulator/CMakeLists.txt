@@ -3,15 +3,24 @@
 get_filename_component(firmware "${CMAKE_CURRENT_LIST_DIR}/../../../.." ABSOLUTE)
 
 idf_component_register(
-    SRCS gs_clock.c gs_devices.c gs_host.c gs_margins.c gs_os_emulator.c gs_pins.c gs_player.c gs_waits.c
+    SRCS gs_clock.c gs_host.c gs_margins.c gs_os_emulator.c gs_pins.c gs_player.c gs_waits.c
         gs_watchdogs.c "${firmware}/port/pc/gs_console.c"
     PRIV_INCLUDE_DIRS
         "${firmware}/core" "${firmware}/fleet" "${firmware}/fleet/include" "${firmware}/port/bare" "${firmware}/port/pc"
         "${firmware}/port/esp_idf/components/gossamer_node/src"
         "${firmware}/port/esp_idf/components/gossamer_node/portable"
-    PRIV_REQUIRES esp_driver_gpio esp_driver_i2s esp_driver_usb_serial_jtag esp_timer
+    PRIV_REQUIRES esp_driver_gpio esp_driver_i2c esp_driver_i2s esp_driver_usb_serial_jtag esp_timer
     WHOLE_ARCHIVE)
 target_compile_options(${COMPONENT_LIB} PRIVATE -Wall -Wextra -Wno-unused-parameter)
+
+set(devices "${firmware}/port/devices")
+file(GLOB device_sources CONFIGURE_DEPENDS "${devices}/*.c")
+list(REMOVE_ITEM device_sources "${devices}/gs_camera.c") # It needs the component esp32-camera; see below.
+target_sources(${COMPONENT_LIB} PRIVATEhip.c ${device_sources})
+target_include_directories(${COMPONENT_LIB} PRIVATE "${devices}" "${CMAKE_BINARY_DIR}/gossamer_pins")
+target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_WRAPS_DRIVERS)
+set(in_board gpio_config gpio_set_level gpio_get_level)
+list(TRANSFORM in_board REPLACE ".+" "\\0=gs_board_\\0")
 
 # The linker sends every call of these functions to __wrap_NAME.
 set(wrapped
@@ -20,11 +29,12 @@ set(wrapped
     gs_os_open gs_os_start gs_os_sleep_until_us gs_os_rest gs_os_receive gs_os_has_sensor gs_os_open_sensor gs_os_read
     gs_os_on_label gs_os_on_window gs_os_on_round
     gs_settings_load gs_network_listen gs_topics_open
-    board_open board_light board_is_pressed board_start_codec
+    board_light led_strip_set_pixel led_strip_refresh
+    i2c_new_master_bus i2c_master_bus_add_device i2c_master_bus_rm_device i2c_master_bus_reset
     i2c_master_transmit i2c_master_receive i2c_master_transmit_receive i2c_master_probe i2c_master_cmd_begin
     i2s_new_channel i2s_del_channel i2s_channel_init_pdm_rx_mode i2s_channel_init_std_mode
     i2s_channel_register_event_callback i2s_channel_enable i2s_channel_disable i2s_channel_read
-    esp_camera_init esp_camera_fb_get esp_camera_fb_return esp_camera_sensor_get
+    esp_camera_init esp_camera_deinit esp_camera_fb_get esp_camera_fb_return esp_camera_sensor_get
     usb_serial_jtag_driver_install usb_serial_jtag_vfs_use_driver usb_serial_jtag_read_bytes)
 list(TRANSFORM wrapped PREPEND "-Wl,--wrap=")
 target_link_libraries(${COMPONENT_LIB} INTERFACE ${wrapped})
@@ -45,8 +55,10 @@ foreach(component IN LISTS components)
     idf_component_get_property(library ${component} COMPONENT_LIB)
     string(FIND "${folder}" "${idf_path}/components/" in_idf)
     if(component MATCHES "esp32-camera$")
-        target_sources(${COMPONENT_LIB} PRIVATE gs_camera.c)
+        target_sources(${COMPONENT_LIB} PRIVATE "${devices}/gs_camera.c")
         idf_component_optional_requires(PRIVATE ${component})
+    elseif(component STREQUAL "gossamer_board")
+        set_property(GLOBAL PROPERTY GOSSAMER_RENAMED_${library} ${in_board} vTaskDelay=gs_virtual_vTaskDelay)
     elseif(component MATCHES "^gossamer_(fleet|node)$")
         set_property(GLOBAL PROPERTY GOSSAMER_RENAMED_${library} ${of_time})
     elseif(NOT in_idf EQUAL 0 AND NOT folder MATCHES "/managed_components/" AND NOT component MATCHES "^gossamer_")

@@ -3,6 +3,7 @@
 #include "esp_attr.h"
 #include "freertos/semphr.h"
 #include "gs_console.h"
+#include "gs_devices.h"
 #include "gs_host.h"
 #include "gs_margins.h"
 #include "gs_player.h"
@@ -231,6 +232,8 @@ static void wait_for_go(void)
             wake_dozers();
         } else if (kind == GS_LINE_KEY) {
             gs_console_type(gs_line_read_key(data).key);
+        } else if (kind == GS_LINE_DEVICE) {
+            gs_devices_set_state(gs_line_read_device(data).is_unplugged, gs_line_read_device(data).is_stalled);
         } else if (kind == GS_LINE_HOLD) {
             const gs_line_hold_t hold = gs_line_read_hold(data);
             gs_player_hold(hold.pin, hold.is_held, hold.is_high);

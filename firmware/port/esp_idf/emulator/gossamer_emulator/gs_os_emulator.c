@@ -1,11 +1,12 @@
 /* An emulated board runs the port for ESP-IDF (gs_os_idf.c), with its flash, NVS, heap and cipher. These wrappers put the
-   trace in the place of the sensor's driver and the line in the place of the radio, and tell the PC what the board does. */
+   trace in the place of the sensor and the line in the place of the radio, and tell the PC what the board does. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "esp_heap_caps.h"
 #include "esp_rom_sys.h"
 #include "gs_clock.h"
+#include "gs_devices.h"
 #include "gs_host.h"
 #include "gs_margins.h"
 #include "gs_os.h"
@@ -58,6 +59,9 @@ void __wrap_app_main(void)
     const gs_line_start_t start = gs_line_read_start(data);
     start_number = start.number;
     frames = gs_host_open("frames.bin");
+    const int setup = gs_host_open(GS_DEVICE_FILE);
+    (void)gs_host_read(setup, 0, &gs_device, sizeof gs_device); /* Without a device, the file is empty. */
+    gs_host_close(setup);
     gs_player_open("trace.bin");
     esp_rom_printf("The application starts.\n");
     gs_clock_begin(start.ms);
@@ -209,10 +213,12 @@ __attribute__((noinline)) static void start_trace(gs_os_board_t *board)
     (void)gs_config_load(&config, board->image, board->image_len, &bad_word); /* gs_os_open has checked both. */
     (void)gs_fleet_config_load(&form, &config, &bad_word);
     const gs_front_plan_t plan = gs_front_get(form.front)->plan(&form);
-    awaits_player = plan.is_sound || plan.look;
-    board->has_trace = true;
+    const bool is_fed = plan.is_sound || plan.look;
+    board->has_trace = gs_device.kind == GS_DEVICE_NONE;
+    board->on_block = gs_devices_deliver;
+    awaits_player = is_fed && board->has_trace;
     board->play = awaits_player ? gs_player_next_block : NULL;
-    gs_player_start(&form, awaits_player && gs_config_block(&config, GS_BLOCK_ACTIONS, &len));
+    gs_player_start(&form, is_fed && gs_config_block(&config, GS_BLOCK_ACTIONS, &len));
 }
 
 bool __wrap_gs_os_open(gs_os_board_t *board)
@@ -275,22 +281,22 @@ void __wrap_gs_os_rest(bool is_busy)
 
 bool __wrap_gs_os_has_sensor(const gossamer_app_t *app)
 {
-    return true;
+    return gs_devices_has_sensor(app);
 }
 
 bool __wrap_gs_os_open_sensor(const gossamer_app_t *app)
 {
-    return true;
+    return gs_devices_open_sensor(app);
 }
 
-static bool read_trace(void *ctx, int16_t *channels)
+static bool read_trace(void *app, int16_t *channels)
 {
-    return gs_player_read(2 * period_ms, channels);
+    return gs_device.kind == GS_DEVICE_NONE ? gs_player_read(2 * period_ms, channels) : gs_devices_read(app, channels);
 }
 
 bool __wrap_gs_os_read(const gossamer_app_t *app, int16_t *channels)
 {
-    static const gossamer_app_t driver = {.read = read_trace};
+    const gossamer_app_t driver = {.ctx = (void *)app, .read = read_trace};
     return __real_gs_os_read(&driver, channels);
 }
 

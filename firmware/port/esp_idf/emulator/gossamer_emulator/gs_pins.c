@@ -74,26 +74,3 @@ int gs_virtual_gpio_get_level(gpio_num_t pin)
     gs_clock_poll();
     return gs_player_level(pin);
 }
-
-/* --- gossamer_board.h, as on the PC ------------------------------------------------------------------------------- */
-
-esp_err_t __wrap_board_open(void)
-{
-    return ESP_OK;
-}
-
-bool __wrap_board_is_pressed(void)
-{
-    return gs_virtual_gpio_get_level(GPIO_NUM_0) == 0;
-}
-
-void __wrap_board_light(uint8_t red, uint8_t green, uint8_t blue)
-{
-    ESP_LOGI("board_light", "#%02x%02x%02x", red, green, blue);
-}
-
-esp_err_t __wrap_board_start_codec(uint32_t rate_hz)
-{
-    (void)rate_hz;
-    return ESP_OK;
-}

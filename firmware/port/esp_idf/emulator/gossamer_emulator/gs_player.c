@@ -2,6 +2,7 @@
 
 #include "esp_heap_caps.h"
 #include "gs_clock.h"
+#include "gs_devices.h"
 #include "gs_host.h"
 #include "gs_margins.h"
 #include "gs_trace.h"
@@ -40,6 +41,7 @@ void gs_player_open(const char *name)
     numbers = gs_load_u32(head) & ~HAS_SAID_MS;
     readings_at = ROW_BYTES + (gs_load_u32(head) & HAS_SAID_MS ? sizeof(uint32_t) : 0);
     newest = 0;
+    gs_devices_on_new_trace();
     ++traces_opened;
 }
 
@@ -66,6 +68,21 @@ static bool read_row(uint32_t at, gs_trace_row_t *row)
 static void read_numbers(uint32_t at, uint32_t first, uint32_t count, int16_t *into)
 {
     (void)gs_host_read(file, offset_of(at) + readings_at + first * sizeof *into, into, count * sizeof *into);
+}
+
+bool gs_port_row(uint32_t at, gs_trace_row_t *row)
+{
+    return read_row(at, row);
+}
+
+uint32_t gs_port_row_numbers(void)
+{
+    return numbers;
+}
+
+void gs_port_copy_numbers(uint32_t at, uint32_t first, uint32_t count, int16_t *into)
+{
+    read_numbers(at, first, count, into);
 }
 
 /* Find the newest row of the present, whose number is then `newest`; returns false before the first. */
@@ -177,8 +194,10 @@ static bool teach(const gs_trace_row_t *row)
     if (!gs_clock_doze_until_us(1000 * (uint64_t)row->ms)) {
         return false;
     }
+    const uint32_t trace = traces_opened;
+    gs_devices_await_picture();
     (void)gossamer_label(row->said, row->said_ms);
-    return true;
+    return trace == traces_opened;
 }
 
 static void teach_traces(void *arg)

@@ -1,5 +1,4 @@
-/* The names of ESP-IDF 5.x's header of this name that applications use, for this PC: one channel receives silence at
-   its own pace, as the sound comes from a trace. */
+/* The names of ESP-IDF 5.x's header of this name that applications use, for this PC; see port/devices. */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
@@ -16,6 +15,19 @@ typedef enum {
     I2S_DATA_BIT_WIDTH_24BIT = 24,
     I2S_DATA_BIT_WIDTH_32BIT = 32,
 } i2s_data_bit_width_t;
+typedef enum {
+    I2S_SLOT_BIT_WIDTH_AUTO = 0,
+    I2S_SLOT_BIT_WIDTH_8BIT = 8,
+    I2S_SLOT_BIT_WIDTH_16BIT = 16,
+    I2S_SLOT_BIT_WIDTH_24BIT = 24,
+    I2S_SLOT_BIT_WIDTH_32BIT = 32,
+} i2s_slot_bit_width_t;
+typedef enum {
+    I2S_MCLK_MULTIPLE_128 = 128,
+    I2S_MCLK_MULTIPLE_256 = 256,
+    I2S_MCLK_MULTIPLE_384 = 384,
+    I2S_MCLK_MULTIPLE_512 = 512,
+} i2s_mclk_multiple_t;
 typedef struct i2s_channel_obj_t *i2s_chan_handle_t;
 
 typedef struct {
@@ -50,7 +62,7 @@ typedef struct {
 esp_err_t i2s_new_channel(const i2s_chan_config_t *config, i2s_chan_handle_t *sending, i2s_chan_handle_t *receiving);
 esp_err_t i2s_del_channel(i2s_chan_handle_t channel);
 esp_err_t i2s_channel_register_event_callback(i2s_chan_handle_t channel, const i2s_event_callbacks_t *callbacks,
-                                              void *ctx); /* they are never called */
+                                              void *ctx);
 esp_err_t i2s_channel_enable(i2s_chan_handle_t channel);
 esp_err_t i2s_channel_disable(i2s_chan_handle_t channel);
 esp_err_t i2s_channel_read(i2s_chan_handle_t channel, void *into, size_t bytes, size_t *read, uint32_t timeout_ms);
