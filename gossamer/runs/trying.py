@@ -219,13 +219,20 @@ class Trying:
 def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[Event, Fleet], None]) -> Tried:
     """Run one board per trace, and score them; `tell` is given what they do, as they do it. Raises GossamerError."""
     with open_try(request, say) as trying:
-        end_ms = 1000 * request.seconds if request.seconds else max(int(trace.ms[-1]) for trace in trying.traces)
+        end_ms = 1000 * request.seconds if request.seconds else _end_of_traces_ms(trying)
         for event in trying.run(end_ms):
             tell(event, trying.fleet)
         tried = trying.score()
         for board in trying.air.boards:
             board.await_callbacks(trying.air.ms)
         return tried
+
+
+def _end_of_traces_ms(trying: Trying) -> int:
+    """Return when the last row has arrived. A camera's driver may take the last picture until the next would be due."""
+    own = trying.fleet.own
+    lag_ms = 1000 // own.front.rate_hz - 1 if own.device.kind == "camera" else 0
+    return max(int(trace.ms[-1]) for trace in trying.traces) + lag_ms
 
 
 @contextmanager

@@ -6,47 +6,43 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "../../firmware/port/devices/gs_devices.h"
 #include "../hil/idf/stubs/stub.h"
-#include "driver/gpio.h"
-#include "driver/i2c_master.h"
 #include "driver/usb_serial_jtag.h"
+#include "esp_timer.h"
 
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 
-esp_err_t i2c_new_master_bus(const i2c_master_bus_config_t *config, i2c_master_bus_handle_t *bus)
+/* The folder that the variable DOOR_SCENE names has the simulated sensor's setup and trace. */
+__attribute__((constructor)) static void attach_sensor(void)
 {
-    *bus = NULL;
-    return ESP_OK;
-}
-
-esp_err_t i2c_master_bus_add_device(i2c_master_bus_handle_t bus, const i2c_device_config_t *config,
-                                    i2c_master_dev_handle_t *device)
-{
-    return ESP_OK;
-}
-
-esp_err_t i2c_master_transmit(i2c_master_dev_handle_t device, const uint8_t *data, size_t len, int timeout_ms)
-{
-    return ESP_OK;
-}
-
-esp_err_t i2c_master_transmit_receive(i2c_master_dev_handle_t device, const uint8_t *out, size_t out_len, uint8_t *in,
-                                      size_t in_len, int timeout_ms)
-{
-    for (size_t i = 0; i < in_len; ++i) {
-        in[i] = i % 2 ? (uint8_t)rand() : 0;
+    char path[4096];
+    snprintf(path, sizeof path, "%s/%s", stub_environment("DOOR_SCENE"), GS_DEVICE_FILE);
+    FILE *setup = fopen(path, "rb");
+    if (!setup || fread(&gs_device, sizeof gs_device, 1, setup) != 1) {
+        abort();
     }
-    return ESP_OK;
+    fclose(setup);
+    snprintf(path, sizeof path, "%s/trace.bin", stub_environment("DOOR_SCENE"));
+    gs_trace_open(path);
+    gs_trace_hold(0, true, true); /* So only the sensor's thread reads the trace. */
 }
 
-esp_err_t gpio_set_direction(gpio_num_t pin, gpio_mode_t mode)
+uint64_t gs_tasks_now_us(void)
 {
-    return ESP_OK;
+    return (uint64_t)esp_timer_get_time();
 }
 
-int gpio_get_level(gpio_num_t pin)
+void gs_tasks_sleep_until_us(uint64_t us)
 {
-    return 1;
+}
+
+void gs_tasks_poll(void)
+{
+}
+
+void gs_line_tell(char kind, const void *data, size_t len)
+{
 }
 
 esp_err_t usb_serial_jtag_driver_install(usb_serial_jtag_driver_config_t *config)

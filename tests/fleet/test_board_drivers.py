@@ -1,10 +1,10 @@
-"""The drivers of named boards against mocks. The expected pins come from the makers' sources."""
+"""The drivers of named boards against the simulated devices. The expected pins come from the makers' sources."""
 
 from __future__ import annotations
 
 import pytest
 
-from tests.fleet.board_mock import ES7210, drive, registers
+from tests.fleet.device_bench import ES7210, drive, registers
 
 pytestmark = pytest.mark.long
 AXP2101, AW9523 = 0x34, 0x58
@@ -86,7 +86,7 @@ def test_the_cores3_powers_its_parts_and_leaves_other_bits_alone(fill: int) -> N
 )
 def test_port_a_gets_power_unless_the_makers_guard_holds(status: int, ts_volts: float, is_switched_on: bool) -> None:
     upper_byte = 0xC0 | int(ts_volts * 2000) >> 8  # The two highest bits are not part of the reading.
-    opened = drive("m5stack-cores3", f"axp2101[0]={status:x}", f"axp2101[36]={upper_byte:x}", "open")[-1]
+    opened = drive("m5stack-cores3", f"chip 34[0]={status:x}", f"chip 34[36]={upper_byte:x}", "open")[-1]
     assert (0x02 in registers(opened, AW9523)) == is_switched_on
     assert ("log W board" not in opened) == is_switched_on and opened[-1] == "ok"
 

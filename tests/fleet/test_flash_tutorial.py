@@ -14,6 +14,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
+import numpy as np
 import pytest
 
 from gossamer.cli import _hil, _live, main
@@ -23,6 +24,8 @@ from gossamer.fleet._building.board_files import pins_folder
 from gossamer.fleet._flashing import console
 from gossamer.fleet.partitions import table_of
 from gossamer.hil import usb
+from gossamer.native import FIRMWARE
+from tests.fleet.device_bench import Scene
 from tests.fleet.flashing import IMAGE, PSRAM_CAP, SAMPLES, Chip, install_idf, plugged
 from tests.fleet.releasing import needs_mbedtls
 from tests.hil.idf.nodes import Board
@@ -114,9 +117,13 @@ def test_one_command_flashes_four_boards_and_the_keyboard_teaches_them(
     Path("air").mkdir()
     drivers = str(Path(__file__).with_name("door_drivers.c")), "-Wl,--wrap=stub_log", "-Wno-unused-parameter"
     pins = f"-I{pins_folder(load_fleet(Path('doors/door.toml')).own.board[0])}"
+    noise = Scene({"kind": "mpu6050"}, 100, np.random.default_rng(0).integers(1, 256, (100_000, 3)))
+    (tmp_path / "device.bin").write_bytes(noise.write(tmp_path))
+    monkeypatch.setenv("DOOR_SCENE", str(tmp_path))
+    devices = str(FIRMWARE / "port/pc/gs_trace.c")
     quickly = "-O0", "-g0", "-fno-sanitize=all"  # test_idf.py runs the same firmware under sanitizers
     cipher = "-DGS_HAS_PSA", "-lmbedcrypto"
-    program = build(tmp_path, SERIAL | RADIO, Path("doors/main/main.c"), *drivers, pins, *quickly, *cipher)
+    program = build(tmp_path, SERIAL | RADIO, Path("doors/main/main.c"), *drivers, devices, pins, *quickly, *cipher)
     doors = [Door(tmp_path, program, name) for name in range(4)]
     list_on_usb(monkeypatch, *doors)
     with plugged(*doors), ExitStack() as stack:

@@ -10,7 +10,7 @@ from gossamer.cli import main
 from gossamer.fleet._flashing.idf import OLDEST, installed
 from gossamer.fleet._flashing.program import Variant
 from gossamer.starts import STARTS
-from tests.fleet.board_mock import check_codec
+from tests.fleet.device_bench import check_codec
 
 pytestmark = pytest.mark.long
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import math
-import subprocess
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -16,7 +15,6 @@ import pytest
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet._building.board_files import pins_folder
 from gossamer.fleet._building.cautions import cautions
 from gossamer.fleet._building.recordings import read_recordings
 from gossamer.fleet._traces.reading import Wanted, read_recording
@@ -24,7 +22,6 @@ from gossamer.fleet._trying.notices import judge_notices, teach_run
 from gossamer.fleet.boards import Event
 from gossamer.fleet.image import build_fleet_image
 from gossamer.fleet.trace import NOBODY, Trace
-from gossamer.native import FIRMWARE, executable
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec import UNKNOWN
 from gossamer.spec._holding import hold_states
@@ -275,21 +272,6 @@ def test_present_values_get_a_hint() -> None:
     for fleet, count in (old, 1), (meter(), 0):
         image = build_fleet_image(fleet, scaling=np.ones((2, fleet.own.front.features), np.float32))
         assert sum('"levels"' in line for line in cautions(fleet, image, 1)) == count
-
-
-@pytest.mark.long
-def test_the_clamp_measures_a_sine_and_comes_back_after_losing_power() -> None:
-    flags = [
-        "-O1",
-        f"-I{FIRMWARE / 'port/pc/include'}",
-        f"-I{STARTER / 'main'}",
-        f"-I{pins_folder()}",
-        "-Wno-unused-parameter",
-        "-lm",
-    ]
-    program = executable("clamp", [Path(__file__).with_name("clamp_mock.c"), STARTER / "main/clamp.c"], flags)
-    found = subprocess.run([program], capture_output=True, check=True, timeout=60).stdout.split()
-    assert list(map(int, found)) == pytest.approx([0, 46, 2300], rel=0.01)  # 0, 0.2 and 10 A at 230 V
 
 
 @pytest.fixture(scope="module")

@@ -1,4 +1,4 @@
-"""The starters words, camera and machine: their drivers against mocks, and each from `new` to `fetch`."""
+"""The starters words, camera and machine: their controls, and each from `new` to `fetch`."""
 
 from __future__ import annotations
 
@@ -10,11 +10,9 @@ import subprocess
 from contextlib import chdir, redirect_stdout
 from pathlib import Path
 
-import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.experiment import named_boards
 from gossamer.fleet._building.board_files import pins_folder
 from gossamer.native import FIRMWARE, executable
 from gossamer.record import read_run
@@ -23,61 +21,14 @@ from tests.fleet.test_commands import needs_emulator
 pytestmark = pytest.mark.long
 
 STARTS = Path(__file__).parents[2] / "examples/start"
-DRIVERS = ("words/main/microphone.c", "camera/main/camera.c", "machine/main/mpu6050.c", "xiao/main/controls.c")
 ROOM_BYTES = {"words": 184_096, "camera": 139_104, "machine": 204_800}  # measured under ESP-IDF 5.5.4
 
 
-def drive(what: str, given: bytes = b"", is_pdm: bool = True) -> bytes:
-    kind = named_boards()["xiao-esp32s3-sense"]
-    if not is_pdm:
-        kind = kind.model_copy(update={"microphone": named_boards()["xiao-esp32s3"].microphone})
-    sources = [STARTS / name for name in DRIVERS]
-    folders = [FIRMWARE / "port/pc/include", FIRMWARE / "fleet/include", *(path.parent for path in sources)]
-    folders.append(pins_folder(kind))
-    flags = ["-O1", *(f"-I{folder}" for folder in folders), "-Wno-unused-parameter"]
-    program = executable("starter_drivers", [Path(__file__).with_name("starter_drivers.c"), *sources], flags)
-    return subprocess.run([program, what], input=given, stdout=subprocess.PIPE, check=True, timeout=60).stdout
-
-
-@pytest.mark.parametrize(("is_pdm", "form", "unit"), [(True, "<i2", 1), (False, "<i4", 65536)])
-def test_the_microphone_halves_its_rate_without_aliases_or_offset(is_pdm: bool, form: str, unit: int) -> None:
-    time_s = np.arange(16640) / 16000
-    raw = 1400 + sum(600 * np.sin(2 * np.pi * hz * time_s) for hz in (500, 3400, 4700, 7000))
-    samples = np.frombuffer(drive("microphone", np.rint(raw * unit).astype(form).tobytes(), is_pdm), "<i2")
-    assert len(samples) == 8000  # the last block follows an overflow, and is refused
-    levels = np.abs(np.fft.rfft(samples[4000:])) / 2000  # lines 2 Hz apart
-    assert levels[[250, 1700]] == pytest.approx([16 * 600] * 2, rel=0.01)
-    assert np.delete(levels, [250, 1700]).max() < 5  # 4,700 and 7,000 Hz would appear at 3,300 and 1,000 Hz
-
-
-def test_a_loud_microphone_saturates_and_does_not_wrap_around() -> None:
-    samples = np.frombuffer(
-        drive("microphone", np.tile(np.repeat([20000, -20000], 20), 64).astype("<i2").tobytes()), "<i2"
-    )
-    assert set(samples[640:][(np.arange(len(samples) - 640) - 16) % 20 == 4].tolist()) == {32767}
-
-
-def test_the_camera_gives_the_newest_frame_as_small_rgb() -> None:
-    frame = np.zeros((240, 240), ">u2")
-    frame[:120, :120], frame[:120, 120:], frame[120:, :120] = 0xF800, 0x07E0, 0x001F
-    frame[120::2, 120:] = 0xFFFF  # stripes, which must not alias
-    stale, cut = bytes(frame.nbytes), frame.tobytes()[:1000]
-    pixels = np.frombuffer(drive("camera", stale + frame.tobytes() + stale + cut), np.uint8).reshape(96, 96, 3)
-    assert (pixels[:48, :48] == (255, 0, 0)).all() and (pixels[:48, 48:] == (0, 255, 0)).all()
-    assert (pixels[48:, :48] == (0, 0, 255)).all() and np.abs(pixels[48:, 48:] - 127.5).max() < 45
-
-
-def test_the_camera_gives_only_the_region(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("REGION", "100 30 48 120")
-    frame = np.zeros((240, 240), ">u2")
-    frame[30:90, 100:148] = 0xF800
-    frame[90:150, 100:148] = 0x001F
-    pixels = np.frombuffer(drive("camera", 3 * frame.tobytes() + bytes(1000)), np.uint8).reshape(96, 96, 3)
-    assert (pixels[:48] == (255, 0, 0)).all() and (pixels[48:] == (0, 0, 255)).all()
-
-
-def test_the_accelerometer_fills_its_fifo_and_recovers_from_an_overflow_or_a_power_cut() -> None:
-    drive("accelerometer")
+def use_controls(doing: str) -> str:
+    sources = [Path(__file__).with_name("controls_owner.c"), STARTS / "xiao/main/controls.c"]
+    folders = [FIRMWARE / "port/pc/include", FIRMWARE / "fleet/include", pins_folder()]
+    program = executable("controls", sources, ["-O1", *(f"-I{folder}" for folder in folders), "-Wno-unused-parameter"])
+    return subprocess.run([program], input=doing.encode(), capture_output=True, check=True, timeout=60).stdout.decode()
 
 
 @pytest.mark.parametrize(
@@ -95,7 +46,7 @@ def test_the_accelerometer_fills_its_fifo_and_recovers_from_an_overflow_or_a_pow
     ],
 )
 def test_presses_and_typed_lines_become_numbers(doing: str, done: str) -> None:
-    assert ",".join(re.findall(r"\[(.*?)\]", drive("owner", doing.encode()).decode())) == done
+    assert ",".join(re.findall(r"\[(.*?)\]", use_controls(doing))) == done
 
 
 @pytest.fixture(scope="module", params=["words", "camera", "machine"])

@@ -4,7 +4,7 @@
 
 #if defined(GS_PARTS) && defined(BOARD_NAME) /* a part of gs_trace.c */
 
-#include "gossamer_board.h"
+#include "include/gossamer_board.h"
 
 #define GS_HAS_CODEC
 #undef board_light

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import struct
+from collections.abc import Sequence
 from typing import Final, get_args
 
 from gossamer.experiment import AdcInputs, DeviceSection, Fleet
@@ -19,20 +20,32 @@ _ONE: Final = 1 << 16
 
 def pack_device(fleet: Fleet) -> bytes:
     """Return the content of a board's DEVICE_FILE, which is empty without a simulated device."""
-    device = fleet.own.device
     front = fleet.own.front
-    if not device.is_simulated:
+    if not fleet.own.device.is_simulated:
         return b""
-    pins = fleet.own.board[0].sensor if fleet.own.board else None
+    sensor = fleet.own.board[0].sensor if fleet.own.board else None
+    pins = (sensor.sda, sensor.scl) if sensor else None
+    return pack_setup(fleet.own.device, front.rate_hz, front.channels, front.picture, front.region, pins)
+
+
+def pack_setup(
+    device: DeviceSection,
+    rate_hz: int,
+    channels: int,
+    picture: Sequence[int] | None,
+    region: Sequence[float] | None,
+    pins: tuple[int, int] | None = None,
+) -> bytes:
+    """Return the setup of a device for traces of a form. Without `pins`, a sensor answers on every bus."""
     return _LAYOUT.pack(
         round(_ONE * _scale(device)),
         round(_ONE * 131 / device.counts_per_dps),
         _KINDS.index(device.kind),
-        front.rate_hz,
-        front.channels,
-        *(front.picture or (0, 0, 0)),
-        *region_units(front.region or (0, 0, 0, 0)),
-        *((pins.sda, pins.scl) if pins else (-1, -1)),
+        rate_hz,
+        channels,
+        *(picture or (0, 0, 0)),
+        *region_units(region or (0, 0, 0, 0)),
+        *(pins or (-1, -1)),
         device.address or _ADDRESSES.get(device.kind, -1),
         device.mains_hz,
         bytes(map(get_args(AdcInputs).index, device.inputs)),

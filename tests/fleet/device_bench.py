@@ -1,4 +1,4 @@
-"""Run a named board's drivers against board_mock.c, and judge the registers of its codec.
+"""Run drivers against the simulated devices with device_bench.c, and judge the registers of a codec.
 
 The registers' meanings are those of Everest Semiconductor's ES7210 and ES8311. M5Unified, which does not use
 esp_codec_dev, sets the same format, clocks and power.
@@ -6,23 +6,33 @@ esp_codec_dev, sets the same format, clocks and power.
 
 from __future__ import annotations
 
+import re
 import subprocess
+import tempfile
 from collections.abc import Iterable
+from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
+from typing import Any
 
-from gossamer.experiment import named_boards
+import numpy as np
+
+from gossamer.experiment import DEFAULT_BOARD, DeviceSection, named_boards
 from gossamer.fleet._building.board_files import pins_folder
+from gossamer.fleet._devices.setup import pack_setup
+from gossamer.fleet._traces.board import trace_of
+from gossamer.fleet._traces.rows import blank_rows
 from gossamer.native import FIRMWARE, executable, generated_file
 
 COMPONENTS = FIRMWARE / "port/esp_idf/board"
-MICROPHONE = Path(__file__).parents[2] / "examples/start/words/main/microphone.c"
+STARTS = Path(__file__).parents[2] / "examples/start"
+BENCH = Path(__file__).with_suffix(".c")
 ES7210, ES8311 = 0x40, 0x18
 MCLK_PER_SAMPLE = 256  # This is the default of ESP-IDF's I2S driver.
 _SDKCONFIG = "#define CONFIG_CODEC_ES7210_SUPPORT 1\n#define CONFIG_CODEC_ES8311_SUPPORT 1\n"
 _IDF_VERSION = """#include "driver/i2c_master.h"
 #define ESP_IDF_VERSION_VAL(major, minor, patch) ((major) << 16 | (minor) << 8 | (patch))
 #define ESP_IDF_VERSION ESP_IDF_VERSION_VAL(5, 5, 0)
-esp_err_t i2c_master_bus_rm_device(i2c_master_dev_handle_t device);
 """
 _CODEC_SOURCES = (
     "device/es7210/es7210.c",
@@ -32,21 +42,77 @@ _CODEC_SOURCES = (
 )
 
 
-def drive(board: str, *steps: str, fill: int = 0, absent: int = -1, codec_dev: Path | None = None) -> list[list[str]]:
-    """Return the lines of each step. `codec_dev` is the folder of esp_codec_dev; without it, a mock takes its place."""
-    sources = [Path(__file__).with_suffix(".c"), MICROPHONE, COMPONENTS / "gossamer_board/gossamer_board.c"]
-    folders = [*sorted(COMPONENTS.glob("*/include")), pins_folder(named_boards()[board]), FIRMWARE / "port/pc/include"]
+@dataclass(frozen=True)
+class Scene:
+    """The options of a device, and the rows of its trace: readings, blocks of sound, or pictures."""
+
+    options: dict[str, Any]
+    rate_hz: int
+    rows: np.ndarray
+    region: tuple[float, ...] = ()
+
+    def write(self, folder: Path) -> bytes:
+        """Write the trace, and return the device's setup."""
+        readings = self.rows.reshape(len(self.rows), -1)
+        channels = 1 if self.options["kind"] == "microphone" else readings.shape[1]
+        rows = blank_rows(*readings.shape)
+        rows["ms"] = np.arange(len(rows)) * 1000 * (readings.shape[1] // channels) // self.rate_hz
+        rows["readings"] = readings
+        rows["is_read"] = True
+        trace_of("scene", rows).write(folder / "trace.bin")
+        picture = self.rows.shape[1:] if self.rows.ndim == 4 else None
+        return pack_setup(DeviceSection.model_validate(self.options), self.rate_hz, channels, picture, self.region)
+
+
+SILENCE = Scene({"kind": "microphone"}, 8000, np.zeros((1, 320)))
+
+
+@cache
+def _program(board: str, codec_dev: Path | None) -> Path:
+    sources = [BENCH, FIRMWARE / "port/pc/gs_trace.c", COMPONENTS / "gossamer_board/gossamer_board.c"]
+    sources.append(STARTS / "words/main/microphone.c")
+    folders = [*sorted(COMPONENTS.glob("*/include")), pins_folder(named_boards()[board])]
     folders.append(generated_file("sdkconfig.h", _SDKCONFIG).parent)
-    flags = ["-O0", "-DGS_HAS_CODEC", "-Wno-unused-parameter"]
+    flags = ["-O0", "-DGS_HAS_CODEC=", "-Wno-unused-parameter", "-lm"]
+    spied = re.findall(r"^SPY\((\w+)", BENCH.read_text(), re.MULTILINE)
+    if board == DEFAULT_BOARD:
+        sources += [STARTS / name for name in ("camera/main/camera.c", "machine/main/mpu6050.c", "meter/main/clamp.c")]
+        flags.append("-DHAS_ALL_DRIVERS")
     if codec_dev is not None:
         sources += [COMPONENTS / "gossamer_codec/gs_codec.c", *(codec_dev / name for name in _CODEC_SOURCES)]
         folders += [codec_dev / name for name in ("include", "interface", "device/include", "device/priv_include")]
         folders.append(generated_file("esp_idf_version.h", _IDF_VERSION).parent)
-        flags += ["-DHAS_ESP_CODEC_DEV", "-include", "sdkconfig.h", "-w", "-lm"]
-    program = executable("board_mock", sources, [*flags, *(f"-I{folder}" for folder in folders)])
-    command = [str(program), str(fill), str(absent), *steps]
-    printed = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout
-    return [step.splitlines()[1:] for step in printed.split("> ")[1:]]
+        flags += ["-DGS_HAS_ESP_CODEC_DEV", "-include", "sdkconfig.h", "-w"]
+        spied = [name for name in spied if not name.startswith("gs_codec")]
+    folders += [
+        FIRMWARE / name for name in ("core", "fleet", "fleet/include", "port/bare", "port/devices", "port/pc/include")
+    ]
+    flags += [*(f"-Wl,--wrap={name}" for name in spied), *(f"-I{folder}" for folder in folders)]
+    return executable("device_bench", sources, flags)
+
+
+def drive(
+    board: str, *steps: str, fill: int = 0, absent: int = -1, codec_dev: Path | None = None, scene: Scene = SILENCE
+) -> list[list[str]]:
+    """Return the lines of each step. `codec_dev` is the folder of esp_codec_dev, to be used instead of its stand-in."""
+    command = [str(_program(board, codec_dev)), str(fill), str(absent), *steps]
+    with tempfile.TemporaryDirectory() as folder:
+        setup = scene.write(Path(folder))
+        printed = subprocess.run(command, input=setup, cwd=folder, capture_output=True, check=True, timeout=60).stdout
+    return [step.splitlines()[1:] for step in printed.decode().split("> ")[1:]]
+
+
+def hear(board: str, sound: np.ndarray, rate_hz: int, *steps: str, **options: Any) -> np.ndarray:
+    """Return what the starter's driver makes of a sound, after some steps."""
+    scene = Scene({"kind": "microphone"}, rate_hz, np.rint(sound).reshape(-1, rate_hz // 25))
+    blocks = drive(board, *steps, *["hear"] * len(scene.rows), scene=scene, **options)[len(steps) :]
+    return np.array([line.split() for (line,) in blocks], int).ravel()
+
+
+def tone_level(board: str, *steps: str, **options: Any) -> float:
+    """Return the factor by which a tone of 1,100 Hz arrives."""
+    tone = 3000 * np.sin(2 * np.pi * 1100 * np.arange(1600) / 8000)
+    return float(hear(board, tone, 8000, *steps, **options)[640:1280].std() / tone.std())
 
 
 def registers(lines: Iterable[str], address: int) -> dict[int, int]:
@@ -66,6 +132,7 @@ def check_codec(board: str, codec_dev: Path) -> None:
         assert [*first, *second].count(f"attach {address}") == 1
         assert any(line.startswith("i2s 16000 Hz 16 bits left") for line in second)
         check(registers(second[second.index("clocks on") :], address))
+        assert abs(tone_level(board, "listen", fill=fill, codec_dev=codec_dev) - 1) < 0.01
 
 
 def _field(value: int, high: int, low: int) -> int:
