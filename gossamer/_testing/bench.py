@@ -17,6 +17,7 @@ from gossamer._testing.clock import Clock
 from gossamer._testing.running import RunningFleet
 from gossamer.door import try_request
 from gossamer.errors import GossamerError, RunError
+from gossamer.fleet import describe_driver
 from gossamer.record import Run
 from gossamer.runs import SYNTHETIC_VOICES
 from gossamer.runs.trying import open_try
@@ -74,6 +75,8 @@ class Bench:
             raise error.with_traceback(None) from None
         if clock.trying.is_synthetic:
             clock.doubts.append(SYNTHETIC_VOICES)
+        if not clock.trying.fleet.own.device.is_simulated:
+            clock.doubts.append(describe_driver(clock.trying.fleet))
         self._clocks.append(clock)
         return RunningFleet(clock, self._locate)
 

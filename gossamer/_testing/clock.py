@@ -70,6 +70,7 @@ class Clock:
         for history in self.histories:
             history.note(self.ms, "(the test ends)")
         self.run(self.ms + _RUN_OUT_MS)
+        self.trying.check_drivers()
         for board in self.trying.air.boards:
             board.await_callbacks(self.ms)
 

@@ -119,7 +119,7 @@ SPY(gs_strip_fill, uint8_t red, uint8_t green, uint8_t blue)
 static uint8_t *registers_of(uint16_t address)
 {
     static bool is_filled[128];
-    if (!is_filled[address]) {
+    if (fill != 0 && !is_filled[address]) {
         is_filled[address] = true;
         memset(gs_board_registers(address), fill, GS_DEVICE_REGISTERS);
     }

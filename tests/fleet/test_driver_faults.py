@@ -92,7 +92,7 @@ def write_trace(kind: str, folder: Path) -> None:
         header, period_ms, readings = {
             "machine": ("ms,x,y,z", 1, draw.normal((0, 0, 2048), 50, (12_000, 3))),
             "sensor": ("ms,x,y,z", 10, draw.normal((3000, -5000, 15000), 50, (4000, 3))),
-            "meter": ("ms,power", 10_000, draw.uniform(100, 2000, (20, 1))),
+            "meter": ("ms,power", 10_000, np.pad(draw.uniform(100, 2000, (100, 1)), ((0, 70), (0, 0)))),
         }[kind]
         table = np.column_stack([period_ms * np.arange(len(readings)), readings])
         np.savetxt(folder / "0.csv", table, "%d", ",", header=header, comments="")
@@ -101,7 +101,8 @@ def write_trace(kind: str, folder: Path) -> None:
 def write_project(kind: str, folder: Path) -> Path:
     for source in [ROOT / "examples/door"] if kind == "sensor" else [STARTS / "xiao", STARTS / kind]:
         shutil.copytree(source / "main", folder / "main", dirs_exist_ok=True)
-    shutil.copy(FIRMWARE / "fleet/include/gs_mpu6050.h", folder / "main")
+    if kind == "machine":
+        shutil.copy(FIRMWARE / "fleet/include/gs_mpu6050.h", folder / "main")
     texts = {path: path.read_text() for path in sorted((folder / "main").glob("*.[ch]"))}
     texts = {path: re.sub(r"enum { SETTINGS = (\w+) };", r"#define SETTINGS \1", text) for path, text in texts.items()}
     for name, (code, wrong, _) in FAULTS[kind].items():
@@ -196,9 +197,12 @@ def test_a_stalled_accelerometer_recovers(project: Projects, gossamer_fleet: Any
     (board,) = fleet.boards
     board.stall()
     board.expect_log("the sensor cannot be opened", within_s=1)
-    fleet.run(8)
     board.plug_in()
-    fleet.run_until(12)
+    fleet.run_until(10.5)
+    board.stall()
+    fleet.run(0.25)
+    board.plug_in()
+    fleet.run(1)
     assert sum("cannot be opened" in line for line in board.log) == 1
 
 

@@ -18,6 +18,7 @@ _SPAN_READINGS: Final = 64
 _SPAN_PICTURES: Final = 3
 _START_MS: Final = 5000  # A driver may take so long for its first reading. Some audio processors boot for 3 s.
 _STARVED_SPANS: Final = 1.5  # This leaves time for a second attempt to open the sensor, which comes after 10 s.
+_STARVED_SHARE: Final = 0.25  # A span with a smaller share of its readings counts as one without.
 _NOTE: Final = struct.Struct("<Iii")
 _COMPLAINT: Final = re.compile(r"[EW] |I gossamer: the (sensor|program) ")
 _GUIDE: Final = "docs/fleets/devices.md"
@@ -66,6 +67,8 @@ class DriverAudit:
         self._span_ms = max(_SPAN_MS, 1000 * (_SPAN_PICTURES if front.picture else _SPAN_READINGS) // front.rate_hz)
         self._trace = board.trace
         self._is_connected = True
+        self._was_disconnected = False  # If so, the run may end before the driver tries again.
+        self._is_checked = self._device.is_simulated and self._device.check
         self._starts = board.starts
         self._ms = 0
         self._from_ms = 0  # The present span began at this time.
@@ -97,6 +100,7 @@ class DriverAudit:
             self._disturbed_ms = self._ms
             self._starved_ms = 0 if has_restarted else self._starved_ms
         self._ms = ms
+        self._was_disconnected |= not board.has_device
         self._has_waited |= bool(board.waiting_since_ms)
         if board.device_messages:
             self._read_messages()
@@ -106,7 +110,9 @@ class DriverAudit:
     def finish(self) -> None:
         """Judge the rest of the run."""
         self._end_span()
-        if self._needs_source and not self._has_delivered and self._starved_ms >= _START_MS:
+        if not self._needs_source or self._was_disconnected or self._starved_ms < _START_MS:
+            return
+        if not self._has_delivered or (self._is_checked and self._starved_ms >= self._span_ms):
             raise self._starvation()
 
     def _read_messages(self) -> None:
@@ -132,9 +138,14 @@ class DriverAudit:
     def _end_span(self) -> None:
         undisturbed = [delivery for delivery in self._deliveries if delivery.first_ms > self._disturbed_ms]
         span = Span(self._fleet, self._trace, self._from_ms, self._ms, undisturbed)
-        is_excused = self._deliveries or self._has_waited or not self._is_connected
-        self._starved_ms = 0 if is_excused else self._starved_ms + span.offered_ms
-        if self._device.is_simulated and self._device.check and self._is_connected:
+        offered_ms = span.offered_ms
+        is_excused = (
+            sum(map(span.lasts_ms, self._deliveries)) > _STARVED_SHARE * offered_ms
+            or self._has_waited
+            or not self._is_connected
+        )
+        self._starved_ms = 0 if is_excused else self._starved_ms + offered_ms
+        if self._is_checked and self._is_connected:
             if self._starved_ms >= _STARVED_SPANS * self._span_ms:
                 raise self._starvation()
             if fault := (None if self._has_waited else span.pace_fault()) or span.content_fault():
@@ -148,7 +159,8 @@ class DriverAudit:
         if self._complaint and not clues:
             clues = [f"it logged {self._complaint!r}", *self._settings.values()]
         if self._has_source or clues:
-            return self._error(f"has delivered no readings for {self._starved_ms / 1000:.0f} s", clues)
+            amount = "few or no" if self._has_delivered else "no"
+            return self._error(f"has delivered {amount} readings for {self._starved_ms / 1000:.0f} s", clues)
         return RunError(
             "the application has no way to deliver readings", self._where(), _SOURCES[self._fleet.own.sense]
         )

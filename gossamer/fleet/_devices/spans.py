@@ -53,6 +53,10 @@ class Span:
         """For how long the trace had readings."""
         return min(len(self._rows(self._from_ms, self._to_ms)) * self._row_ms, self._to_ms - self._from_ms)
 
+    def lasts_ms(self, delivery: Delivery) -> float:
+        """Return how much of the trace a delivery stands for."""
+        return 1000 * (1 if self._front.picture else len(delivery.data) / (2 * self._channels)) / self._front.rate_hz
+
     def pace_fault(self) -> str | None:
         """Return what is wrong with the number of readings, if the trace had no gap."""
         if len(self._deliveries) < 2:
@@ -106,7 +110,7 @@ class Span:
         following = [
             delivery
             for delivery in self._deliveries
-            if 0 < delivery.last_ms - loudest_ms <= _DELAY_MS + self._lasts_ms(delivery)
+            if 0 < delivery.last_ms - loudest_ms <= _DELAY_MS + self.lasts_ms(delivery)
             and len(self._values(delivery)) >= _SAMPLES_MIN
         ]
         if not following or comparing.in_band(loudest).std() < _AUDIBLE_STEPS * max(microphone.factor, 4):
@@ -127,12 +131,9 @@ class Span:
     def _values(self, delivery: Delivery) -> NDArray[np.int16]:
         return np.frombuffer(delivery.data, "<i2").reshape(-1, self._channels)
 
-    def _lasts_ms(self, delivery: Delivery) -> float:
-        return 1000 * len(self._values(delivery)) / self._front.rate_hz
-
     def _source(self, delivery: Delivery) -> NDArray[np.int16]:
         """Return the rows of the trace from which a delivery can stem."""
-        from_ms = min(delivery.first_ms, delivery.last_ms - self._lasts_ms(delivery)) - _DELAY_MS - 2 * self._row_ms
+        from_ms = min(delivery.first_ms, delivery.last_ms - self.lasts_ms(delivery)) - _DELAY_MS - 2 * self._row_ms
         return self._trace.readings[self._rows(from_ms, delivery.last_ms)]
 
     def _rows(self, from_ms: float, to_ms: float) -> NDArray[np.intp]:
