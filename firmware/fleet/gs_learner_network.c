@@ -1,8 +1,8 @@
 /* The learner `network`. It speaks the coordinator's part to its own node (SPEC.md 10.5, 15.6): there is one way through a
-   round, whoever asks for it. A pacer decides when rounds happen (gs_network.h). */
+   round, whoever asks for it. A pacer decides when rounds happen (gs_learner_network.h). */
+#include "gs_learner_network.h"
 #include "gs_bursts.h"
 #include "gs_cosine.h"
-#include "gs_network.h"
 #include "gs_nn.h"
 #include "gs_node_internal.h"
 #include "gs_own_rules.h"

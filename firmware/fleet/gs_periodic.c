@@ -4,7 +4,7 @@
    Neighbours tell each other how many hops away the nearest teacher of each class is. So an untaught board relays weights
    only away from their teachers, who would otherwise be held back by their own echo, and training spares the classes whose
    teachers have gone. */
-#include "gs_network.h"
+#include "gs_learner_network.h"
 #include "gs_seal.h"
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */

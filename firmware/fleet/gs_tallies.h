@@ -5,7 +5,7 @@
 #ifndef GS_TALLIES_H
 #define GS_TALLIES_H
 
-#include "gs_network.h"
+#include "gs_learner_network.h"
 
 /* As it lies in memory, in flash and in messages. */
 typedef struct {

@@ -1,5 +1,5 @@
 /* Undoing the lessons of a network (SPEC.md 15.4). A sample outside all remembered spans is a lesson by itself. */
-#include "gs_network.h"
+#include "gs_learner_network.h"
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 

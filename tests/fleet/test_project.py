@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 import subprocess
+from collections import Counter
 from pathlib import Path
 
 import pytest
 
+from gossamer import toolchain
 from gossamer.cli import main
 from gossamer.fleet.partitions import table_of
+from gossamer.native import FIRMWARE, shared_object
+from tests.esphome.test_chip import IDF_FLAGS, XTENSA_FLAGS, xtensa_compiler
 from tests.hil.idf.project import FLEET, PROJECT, fleet_sources
 from tests.hil.idf.test_project import needs_cmake, registered
 
@@ -27,6 +32,31 @@ def test_the_component_requires_those_whose_headers_it_includes() -> None:
     headers = {name for path in fleet_sources() for name in re.findall(r'#include "(.+)"', path.read_text("utf-8"))}
     needed = {HOMES[name] for name in headers if not name.startswith(("gs_", "gossamer", *FOR_ALL))}
     assert needed <= set(said["PRIV_REQUIRES"])
+
+
+def include_folders() -> list[Path]:
+    said = registered(FLEET, {})
+    return [Path(folder) for folder in (*said["INCLUDE_DIRS"], *said["PRIV_INCLUDE_DIRS"])]
+
+
+def test_no_header_of_the_component_hides_another() -> None:
+    """The builds with stubs search the folders in another order, so they would not notice."""
+    names = Counter(path.name for folder in include_folders() for path in folder.glob("*.h"))
+    # Those of the int8 kernels are also in the core, where they only lead to the others.
+    assert [name for name, count in names.items() if count > 1 and not name.startswith("gs_q8")] == []
+
+
+@pytest.mark.long
+def test_the_fleet_compiles_for_xtensa_with_the_options_of_its_component(tmp_path: Path) -> None:
+    """GCC has crashed with these options on code that it compiles with those of Gossamer's own toolchain."""
+    cmake = re.sub(r"#.*", "", (FLEET / "CMakeLists.txt").read_text("utf-8"))
+    options = re.findall(r'(?<=[\s"])-(?:O|f|std)[\w=-]+', cmake)
+    assert "-O3" in options
+    folders = [f"-I{folder}" for folder in (*include_folders(), FIRMWARE / "toolchain/include")]
+    command = [xtensa_compiler(), *IDF_FLAGS, *XTENSA_FLAGS, *options, *folders, "-S"]
+    processor = shared_object("xtensa-config", [FIRMWARE / "toolchain/core_config.c"])
+    environment = {} if toolchain.find().knows_chip else {"XTENSA_GNU_CONFIG": str(processor)}
+    subprocess.run([*command, *FIRMWARE.glob("fleet/*.c")], cwd=tmp_path, env=os.environ | environment, check=True)
 
 
 @pytest.mark.parametrize("flash_mb", [4, 8])

@@ -35,6 +35,10 @@ idf_component_register(
 target_compile_options(${COMPONENT_LIB} PRIVATE
     -O3 -ffp-contract=off -fno-fast-math -fno-math-errno -fno-trapping-math -Wall -Wextra)
 set_source_files_properties(${fleet} PROPERTIES COMPILE_OPTIONS "-std=c11")
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
+    # Without this, GCC for Xtensa can crash on a comparison of floats ("insn does not satisfy its constraints").
+    set_property(SOURCE ${fleet} APPEND PROPERTY COMPILE_OPTIONS -fno-if-conversion)
+endif()
 target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_HAS_PSA) # AES-GCM, for the learner `examples` and for questions
 if(GOSSAMER_RULES)
     target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_HAS_RULES) # gossamer_node compiles the rules

@@ -1,7 +1,7 @@
 /* What the files of the learner `network` share. gs_learner_network.c stores samples and runs rounds. A pacer decides when a
    round happens, with whom, and by which plan: periodically (gs_periodic.c), or in bursts (gs_bursts.h). */
-#ifndef GS_NETWORK_H
-#define GS_NETWORK_H
+#ifndef GS_LEARNER_NETWORK_H
+#define GS_LEARNER_NETWORK_H
 
 #include "gs_coach.h"
 #include "gs_fleet_internal.h"
