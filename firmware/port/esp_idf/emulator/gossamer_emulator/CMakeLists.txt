@@ -16,7 +16,7 @@ target_compile_options(${COMPONENT_LIB} PRIVATE -Wall -Wextra -Wno-unused-parame
 set(devices "${firmware}/port/devices")
 file(GLOB device_sources CONFIGURE_DEPENDS "${devices}/*.c")
 list(REMOVE_ITEM device_sources "${devices}/gs_camera.c") # It needs the component esp32-camera; see below.
-target_sources(${COMPONENT_LIB} PRIVATEhip.c ${device_sources})
+target_sources(${COMPONENT_LIB} PRIVATE gs_devices_chip.c ${device_sources})
 target_include_directories(${COMPONENT_LIB} PRIVATE "${devices}" "${CMAKE_BINARY_DIR}/gossamer_pins")
 target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_WRAPS_DRIVERS)
 set(in_board gpio_config gpio_set_level gpio_get_level)
