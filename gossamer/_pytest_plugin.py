@@ -47,15 +47,15 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_terminal_summary(terminalreporter: Any) -> None:
     """List the tests that passed without showing that a real board would."""
-    lines = [
-        f"{report.nodeid}: {reason}"
-        for report in terminalreporter.stats.get("passed", ())
-        for key, reason in report.user_properties
-        if key == _NOT_EVIDENCE
-    ]
-    if lines:
+    tests_by_reason: dict[str, list[str]] = {}
+    for report in terminalreporter.stats.get("passed", ()):
+        for key, reason in report.user_properties:
+            if key == _NOT_EVIDENCE:
+                tests_by_reason.setdefault(reason, []).append(report.nodeid)
+    if tests_by_reason:
         terminalreporter.section(_NOT_EVIDENCE, yellow=True)
-        terminalreporter.line("\n".join(lines))
+    for reason, tests in tests_by_reason.items():
+        terminalreporter.line("\n  ".join([reason, *tests]))
 
 
 @pytest.fixture

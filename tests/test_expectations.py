@@ -47,9 +47,9 @@ def test_a_crash_or_a_hang_after_the_last_step_fails_the_test(project, tmp_path)
     for line, cause in {"crash": "aborted", "hang": "does not return", "poll": "never waits"}.items():
         assert mentions(suite.find(f".//*[@name='test_line[{line}]']/failure").get("message"), "last step", cause)
     assert len(list(tmp_path.glob("runs/failed/*"))) == 3
-    (doubt,) = suite.findall(".//property[@name='not evidence']")
-    assert "expect_pin_stays" in doubt.get("value")
-    assert re.search("= not evidence =+\ntest_a.py::test_boot: board 0", done.stdout)
+    doubts = [doubt.get("value") for doubt in suite.findall(".//property[@name='not evidence']")]
+    assert sum("expect_pin_stays" in doubt for doubt in doubts) == 1
+    assert mentions(done.stdout, "= not evidence =", "expect_pin_stays", "test_a.py::test_boot")
 
 
 def test_the_level_at_boot_does_not_pass_for_a_response(start):
@@ -121,4 +121,5 @@ def test_idle_boards_need_no_voices_and_a_starter_obeys_typed_lines(gossamer_fle
     board.expect_log("say word 2 now", within_s=0)
     board.type("undo")
     board.expect_log("no lesson to undo", within_s=5)
+    assert "I board_light: #ffffff" in board.log
     assert "undo" in board.log, "the echo is one line"

@@ -330,6 +330,9 @@ gossamer_err_t gossamer_feed_picture(const uint8_t *pixels, size_t bytes)
     if (pixels && fleet.sense.plan.region[2] > 0 && !knows_region) {
         gs_fleet_log(&fleet,
                      "the program ignores fleet.front.region; call gossamer_region, as camera.c of a new starter does");
+        if (board.on_uncropped) {
+            board.on_uncropped();
+        }
         return GOSSAMER_BAD_INPUT;
     }
     return feed((gs_os_block_t){.pixels = pixels});

@@ -32,6 +32,7 @@ typedef struct {
        is ignored if this returns false. */
     bool (*on_block)(gs_os_block_t *block);
     void (*after_window)(void); /* The application's on_window has returned; may be NULL. */
+    void (*on_uncropped)(void); /* A picture is refused, because gossamer_region was never called; may be NULL. */
 } gs_os_board_t;
 
 /* Find out who the board is, and open its flash and its way to the others. False: it cannot run; why was said. */

@@ -10,13 +10,12 @@ from typing import Final, Generic, TypeVar
 from gossamer._testing.levels import KEPT, Level, Levels, level_name
 from gossamer.door import SURE
 from gossamer.experiment import Fleet
-from gossamer.fleet import LIGHT_LINE, PIN_CAUSES, Line, follows_reports
+from gossamer.fleet import PIN_CAUSES, Line, follows_reports
 from gossamer.fleet.boards import Event
 from gossamer.spec import UNKNOWN
 
 LIGHT: Final = -1  # The LED is kept like a pin with this number, which is high while it is lit.
 
-_DARK: Final = f"{LIGHT_LINE}#000000"
 _BOOT_MS: Final = 5000  # An application has set up its pins by then.
 _SHOWN: Final = 10
 _T = TypeVar("_T")
@@ -70,14 +69,14 @@ class History:
 
     def see(self, event: Event) -> None:
         """Take the board's next event."""
+        if (line := event.log_line) is not None:
+            self.log.append((event.ms, line))
+            self.lines.entries.append((event.ms, line))
         match event.kind:
             case Line.TEXT:
-                self.log.append((event.ms, event.text))
-                self.lines.entries.append((event.ms, event.text))
-                if event.text.startswith(LIGHT_LINE):
-                    self._drive(event.ms, LIGHT, event.text != _DARK)
-                else:
-                    self.note(event.ms, event.text)
+                self.note(event.ms, event.text)
+            case Line.LIGHT:
+                self._drive(event.ms, LIGHT, event.colour != 0)
             case Line.WINDOW:
                 self._see_window(event)
             case Line.PIN:

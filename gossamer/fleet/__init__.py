@@ -63,7 +63,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._trying.following import Follower
     from gossamer.fleet._trying.guess_file import write_guesses
     from gossamer.fleet._trying.limits import weigh_limits
-    from gossamer.fleet._trying.narration import LIGHT_LINE, Narrator
+    from gossamer.fleet._trying.narration import Narrator
     from gossamer.fleet._trying.notices import notice_rows, teach_run
     from gossamer.fleet._trying.playing import idle_trace, read_played, true_spans
     from gossamer.fleet._trying.review_file import write_review

@@ -60,11 +60,13 @@ class Line(StrEnum):
     LABEL = "L", Way.TIMED, "The board was given a label.", "u8 label, u8 error, u32 reach_ms"
     PIN = "O", Way.TIMED, "An action has set an output.", "u8 pin, bool is_on, bool is_high, u8 cause, u8 label"
     GPIO = "V", Way.TIMED, "The application has set a pin.", "u8 pin, bool is_output, bool is_high"
+    LIGHT = "*", Way.TIMED, "The LED has a colour, as 0xRRGGBB; 0 is dark.", "u32 colour"
     TEXT = "T", Way.TIMED, "A line of the log."
     NOTE = "N", Way.TIMED, "A piece for the journal."
     SENDS = "S", Way.TIMED, "The next frame is sent at this time."
     BUSY = "B", Way.TIMED, "A real board would spend this long on a write to its flash.", "u32 flash_us"
     FAILED = "X", Way.TIMED, "The reason why the fleet did not start."
+    UNCROPPED = "/", Way.TIMED, "A picture was refused, because the application ignores fleet.front.region."
     RESET = "Z", Way.TIMED, "The board waits to be started again."
     SOURCE = "0", Way.TIMED, "The application has some way to deliver readings."
     DELIVERY = (

@@ -91,11 +91,19 @@ class Event:
     is_high = _Field[bool]()
     is_output = _Field[bool]()
     cause = _Field[int]()
+    colour = _Field[int]()
 
     @property
     def text(self) -> str:
         """The text of an event without fields, such as a line of the log."""
         return str(self.values[0])
+
+    @property
+    def log_line(self) -> str | None:
+        """The line that the event adds to its board's log, if any."""
+        if self.kind == Line.LIGHT:
+            return f"I board_light: #{self.colour:06x}"
+        return self.text if self.kind == Line.TEXT else None
 
 
 def build_board(
@@ -321,8 +329,8 @@ class Air:
 
     def _logged(self, events: Iterable[Event]) -> Iterator[Event]:
         for event in events:
-            if event.kind == Line.TEXT:
-                self._logs[event.board].note(f"{event.ms / 1000:.2f} s: {event.text}".encode())
+            if (line := event.log_line) is not None:
+                self._logs[event.board].note(f"{event.ms / 1000:.2f} s: {line}".encode())
             yield event
 
     def _set_input(self, board: Board, key: int | Line | None, message: Message) -> None:

@@ -16,7 +16,7 @@ from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_fleet
 from gossamer.experiment._fleets.actions import ActionSection, check_actions
-from gossamer.fleet import front_sources, image_of, read_recordings
+from gossamer.fleet import Line, front_sources, image_of, read_recordings
 from gossamer.fleet._building.actions import action_warnings, actions_block
 from gossamer.fleet.boards import Air, build_board
 from gossamer.fleet.image import fleet_words
@@ -141,8 +141,8 @@ def test_the_lamp_of_the_starter_follows_a_command_but_not_a_lesson_of_its_butto
         later = list(air.run(third + 2000))
     assert {event.board for event in lesson if event.kind == "W" and event.more[2] == 0} == {0, 1}
     assert not [event for event in lesson if event.kind == "O"]
-    shown = {(event.board, event.values[0]) for event in lesson if event.kind == "T"}
-    assert shown >= {(0, "I board_light: #ffffff"), (0, "I board_light: #00ff00"), (1, "I board_light: #0000ff")}
+    shown = {(event.board, event.colour) for event in lesson if event.kind == Line.LIGHT}
+    assert shown >= {(0, 0xFFFFFF), (0, 0x00FF00), (1, 0x0000FF)}
     assert {event.board for event in later if event.kind == "O" and event.values == (4, True, True)} == {0, 1}
 
 

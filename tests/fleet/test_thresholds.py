@@ -31,7 +31,7 @@ def tried(file: str, *scores: Score) -> SimpleNamespace:
 
 
 def measured(result: SimpleNamespace) -> list[float | None]:
-    return [check.measured for check in gs.judge(result, min_accuracy=0, min_found=0, max_false_alarms=0).checks[1:]]
+    return [check.measured for check in gs.judge(result, min_accuracy=0, min_found=0, max_false_alarms=0).checks[1:4]]
 
 
 def test_the_events_of_all_boards_count_together() -> None:
@@ -89,7 +89,7 @@ def test_events_that_are_not_reported_do_not_pass_for_accuracy() -> None:
 def test_a_rate_from_too_short_a_time_is_not_evidence(alarms, hours, limit, is_evidence) -> None:
     board = events(5, 5, hours, alarms=alarms)
     verdict = gs.judge(tried(WORDS, board, board), max_false_alarms=limit)
-    assert verdict and verdict.checks[-1].is_evidence == is_evidence
+    assert verdict and verdict.checks[1].is_evidence == is_evidence
     assert ("not evidence" in str(verdict)) != is_evidence
 
 

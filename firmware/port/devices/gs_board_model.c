@@ -1,8 +1,8 @@
 /* What gossamer_board.c drives: the button, the light, the power switches, and the chips on the board's own bus.
 
    Those chips are plain registers that start as zeros, at whichever addresses are used. */
-#include "esp_log.h"
 #include "gs_board_pins.h"
+#include "gs_line_messages.h"
 #include "gs_models.h"
 
 #define BOARD_CHIPS_MAX 6u
@@ -163,7 +163,6 @@ void gs_board_set_strip(bool is_lit)
     wiring.is_strip_lit = is_lit;
 }
 
-/* `gossamer fleet try` does not print this line, but keeps it in the board's log file. */
 void gs_board_log_light(uint8_t red, uint8_t green, uint8_t blue)
 {
     const unsigned colour = (unsigned)red << 16 | (unsigned)green << 8 | blue;
@@ -178,5 +177,5 @@ void gs_board_log_light(uint8_t red, uint8_t green, uint8_t blue)
 #else
     const bool is_lit = colour != 0; /* The same tests then serve a board without a light. */
 #endif
-    ESP_LOGI("board_light", "#%06x", !is_lit ? 0 : colour ? colour : 0xffffffu);
+    gs_line_send_light(!is_lit ? 0 : colour ? colour : 0xffffffu);
 }

@@ -33,6 +33,11 @@ static inline void gs_line_tell_answer(const gossamer_guess_t *guess, uint32_t w
     gs_line_send_answer(guess->label, guess->probability, waited_ms, guess->answers, guess->likeliest);
 }
 
+static inline void gs_line_tell_uncropped(void)
+{
+    gs_line_tell(GS_LINE_UNCROPPED, "", 0);
+}
+
 /* A board has no cipher of its own here. It asks with two messages GS_LINE_AEAD: u8 opens, key, nonce and aad; then the input.
    One of that kind answers with the output, or with nothing. A double finds the answer among the calls instead.
    Returns the bytes of the output. */

@@ -94,6 +94,16 @@ static inline void gs_line_send_gpio(uint8_t pin, bool is_output, bool is_high)
     gs_line_tell(GS_LINE_GPIO, data, sizeof data);
 }
 
+/* The LED has a colour, as 0xRRGGBB; 0 is dark. */
+#define GS_LINE_LIGHT '*'
+
+static inline void gs_line_send_light(uint32_t colour)
+{
+    uint8_t data[4];
+    gs_store_u32(data + 0, colour);
+    gs_line_tell(GS_LINE_LIGHT, data, sizeof data);
+}
+
 /* A line of the log. */
 #define GS_LINE_TEXT 'T'
 
@@ -115,6 +125,9 @@ static inline void gs_line_send_busy(uint32_t flash_us)
 
 /* The reason why the fleet did not start. */
 #define GS_LINE_FAILED 'X'
+
+/* A picture was refused, because the application ignores fleet.front.region. */
+#define GS_LINE_UNCROPPED '/'
 
 /* The board waits to be started again. */
 #define GS_LINE_RESET 'Z'

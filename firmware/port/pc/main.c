@@ -455,6 +455,7 @@ bool gs_os_open(gs_os_board_t *board)
     board->on_undo = on_undo;
     board->on_normal = tells_calls ? gs_line_send_call_normal : NULL;
     board->on_cue = tells_calls ? gs_line_send_call_cue : NULL;
+    board->on_uncropped = gs_line_tell_uncropped;
     board->on_answer = on_answer;
     open_flash(SAMPLES_BYTES + kept_bytes);
     board->port = (gs_fleet_port_t){.now_ms = on_now_ms,

@@ -17,7 +17,6 @@ from gossamer.report import TRACE_ENDED
 
 _MARGIN_MS: Final = 2000  # for a trace's last window; a board reports a silent sensor only after a minute
 _SILENT: Final = "gossamer: the sensor has been silent"  # in the log of firmware/fleet/gs_owner.c
-_IGNORES_REGION: Final = "the program ignores fleet.front.region"  # in the log of firmware/fleet/gossamer.c
 _BLAMES_SIZE: Final = "change SIDE in main.c"  # The starter `camera` logs this for any picture that is refused.
 
 
@@ -56,7 +55,7 @@ class Follower:
             if event.kind == Line.LABEL:
                 self._show_lessons()
             self._watcher.see(event)
-            if event.kind == Line.TEXT and _IGNORES_REGION in event.text:
+            if event.kind == Line.UNCROPPED:
                 self.ignoring_region.add(event.board)
             if event.kind == Line.TEXT and event.board in self.ignoring_region and _BLAMES_SIZE in event.text:
                 continue

@@ -11,7 +11,6 @@ from gossamer.fleet._trying.log_lines import in_plain_words, name_ordinals
 from gossamer.fleet.boards import Event
 from gossamer.spec import UNKNOWN
 
-LIGHT_LINE: Final = "I board_light: "  # The stand-in for a board logs each blink, which only its log file keeps.
 BURST_EVENT: Final = "burst"  # The kind of an event whose value is a line about a burst.
 _TEXTS_PER_S: Final = 200  # A board's console could not carry many more.
 _OUTCOMES: Final = (  # These are in the order of gossamer_err_t.
@@ -52,7 +51,7 @@ class Narrator:
         match event.kind:
             case Line.PIN:
                 return self._pin_change(event, fleet)
-            case Line.TEXT if not event.text.startswith(LIGHT_LINE):
+            case Line.TEXT:
                 return in_plain_words(name_ordinals(event.text, classes), classes)
             case Line.LABEL:
                 name = classes[event.label] if event.label < len(classes) else event.label

@@ -241,6 +241,7 @@ bool __wrap_gs_os_open(gs_os_board_t *board)
     memset(port->nonce, 0, sizeof port->nonce); /* With the PC's nonce, the frames can be compared too. */
     gs_store_u32(port->nonce, start_number);
     gs_store_u16(port->nonce + 4, 1);
+    board->on_uncropped = gs_line_tell_uncropped;
     board->on_answer = gs_line_tell_answer;
     start_trace(board);
     return true;
