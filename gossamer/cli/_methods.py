@@ -24,7 +24,7 @@ def show_method(name: str) -> None:
     print(f"file: {program.path}\nassumes: {', '.join(assumed_by(program)) or 'nothing'}\n")
     print(f'[policy]\nname = "{name}"')
     for option in program.options:
-        print(f"{option.name} = {option.value}")
+        print(f"{option.name} = {str(option.value).lower()}")
 
 
 def copy_method(name: str, out: Path) -> None:

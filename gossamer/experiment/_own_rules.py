@@ -183,7 +183,8 @@ def complete(name: str, section: OwnRules, folder: Path, rounds: int) -> tuple[O
     ]
     for key, value in section.own.items():
         if key not in own:
-            wrong.append(explain_unknown((name, key), [*own, *common], [], "key"))
+            where, what, mend = explain_unknown((name, key), [*own, *common], [], "key")
+            wrong.append((where, what, _advice_on_baselines(short(source), key) or mend))
             continue
         try:
             program.values({key: value}, rounds=rounds)
@@ -200,6 +201,13 @@ def complete(name: str, section: OwnRules, folder: Path, rounds: int) -> tuple[O
         wrong.append(((name, "hash"), what, "remove the key to accept the changed file"))
     known = {"everybody": program.everybody, "asks": program.asks} if name == "policy" else {}
     return section.model_copy(update={tag: source, "hash": digest, **known, **own, **section.own}), wrong
+
+
+def _advice_on_baselines(source: str, key: str) -> str | None:
+    """Point from `dfa` and `sdfa` to their variants. More options would change the identity of their recorded runs."""
+    if source not in ("dfa.py:Dfa", "dfa.py:Sdfa") or key not in ("threshold", "success", "by_success", "reshuffle"):
+        return None
+    return 'choose "tinygist_dfa" or "tinygist_sdfa", which have threshold and by_success, and the latter reshuffle'
 
 
 def misfits(policy: Section, schedule: Section, rounds: int) -> Iterator[Finding]:

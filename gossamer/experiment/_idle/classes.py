@@ -124,6 +124,11 @@ def _in_pens(e: Setup) -> Iterator[Idle]:
         yield from if_given(e, "policy", "search_rounds", why, "lower it")
 
 
+def _in_tinygist_sdfa(e: Setup) -> Iterator[Idle]:
+    if e.own_values("policy")["segments"] == 1:
+        yield from if_given(e, "policy", "reshuffle", "with a single segment", "raise policy.segments")
+
+
 _IN_METHODS: Final[dict[str, Callable[[Setup], Iterator[Idle]]]] = {
     "alie": _in_attacks,
     "ipm": _in_attacks,
@@ -135,4 +140,5 @@ _IN_METHODS: Final[dict[str, Callable[[Setup], Iterator[Idle]]]] = {
     "dispfl": _in_dispfl,
     "dp_gaussian": _in_dp_gaussian,
     "pens": _in_pens,
+    "tinygist_sdfa": _in_tinygist_sdfa,
 }

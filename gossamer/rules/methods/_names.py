@@ -26,6 +26,8 @@ METHODS: Final[Mapping[str, str]] = {
     "divshare": "divshare.py:DivShare",
     "dfa": "dfa.py:Dfa",
     "sdfa": "dfa.py:Sdfa",
+    "tinygist_dfa": "tinygist.py:TinyGistDfa",
+    "tinygist_sdfa": "tinygist.py:TinyGistSdfa",
     "clipped_gossip": "byzantine.py:ClippedGossip",
     "krum": "byzantine.py:Krum",
     "alie": "byzantine.py:Alie",
