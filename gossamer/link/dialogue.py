@@ -41,7 +41,7 @@ _QUIET_S = 30.0  # until it is said what is waited for; then after twice that, a
 _OTHER_RULES = CORE_ERRORS["RULES"][0]
 _ARENA = CORE_ERRORS["ARENA"][0]
 _MENDS = {
-    _ARENA: "choose a smaller model, batch, shard or FIFO, or nodes with more memory",
+    _ARENA: "choose a smaller model, batch, shard or FIFO, or nodes with more memory (boards.module)",
     CORE_ERRORS["RULES_FAULT"][0]: "correct it",
 }
 _OF_A_ROUND = (MessageType.DONE, MessageType.METRICS)  # a node may say the others in any round

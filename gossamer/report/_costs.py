@@ -22,6 +22,7 @@ from gossamer.spec import Metric
 from gossamer.timing import Cost, capacities_j
 
 MODELLED: Final = "Modelled for the ESP32-S3, not measured."
+_NO_MODULE: Final = "these figures are hypothetical, because no ESP32-S3 module holds such a node"
 _SEVERAL_RADIOS: Final = (
     'one radio cannot send on so many links at once; radio.kind = "esp_now" or "wifi" models one shared channel'
 )
@@ -78,6 +79,8 @@ def cost_section(tallies: Sequence[Tally], points: int) -> str:
     note = f"{MODELLED} Means over the nodes; the battery is the first to run out, and each life is the shortest."
     if any(cost.needs_several_radios for _, _, cost in priced):
         note += f" Note that {escape(_SEVERAL_RADIOS)}."
+    if too_large := [tally.name for _, tally, cost in priced if not cost.fits_a_module]:
+        note += f" In {escape(', '.join(too_large))}, {_NO_MODULE}."
     tables = _table(note, "run", runs)
     if len(tallies) == 1:
         cost = priced[0][2]
@@ -111,6 +114,7 @@ def cost_lines(cost: Cost) -> list[str]:
         f"modelled, not measured: {duration(cost.seconds)} and {energy} per node over {cost.network}"
         + (f" ({causes})" if causes else ""),
         f"  at {figures['mean current']}, {battery}{flash}",
+        *([] if cost.fits_a_module else [f"  {_NO_MODULE}"]),
         *([f"  {_FLASH_REMEDY}"] if flash and cost.flash_life_h[first] < _FLASH_ENOUGH_H else []),
         *([f"  {_SEVERAL_RADIOS}"] if cost.needs_several_radios else []),
     ]

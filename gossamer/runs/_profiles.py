@@ -6,8 +6,18 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from gossamer.errors import ExperimentError, Problem
-from gossamer.experiment import BLOCK_BYTES, BLOCK_BYTES_WITH_WIFI, Partitions, Placement, why_not_frugal
+from gossamer.experiment import (
+    BLOCK_BYTES,
+    BLOCK_BYTES_WITH_WIFI,
+    MODULES,
+    Partitions,
+    Placement,
+    Profile,
+    why_not_frugal,
+)
 from gossamer.job import Job
+from gossamer.native import rules_sources
+from gossamer.timing import parts_if_large
 
 
 def misfits(job: Job) -> list[Problem]:
@@ -25,6 +35,30 @@ def check_profiles(job: Job) -> None:
     """Raise ExperimentError if the nodes of any group do not fit its boards."""
     if problems := misfits(job):
         raise ExperimentError(problems)
+
+
+def place_misfits(job: Job, where: str) -> list[Problem]:
+    """Return a problem if nodes without a group are too large for the processor emulator. This builds its firmware."""
+    emu = job.experiment.emu
+    if where != "emu" or emu.machine in ("esp32s3", "renode") or emu.backend == "remote":
+        return []
+    from gossamer.twin_emu import line_bytes, node_image
+
+    symbols = node_image(rules_sources(job)).symbols
+    free_bytes = symbols["gs_memory_end"][0] - symbols["gs_memory_begin"][0] - line_bytes(int(job.config["mtu"]))
+    parts = parts_if_large(job, free_bytes)
+    if parts is None or (arena_bytes := sum(parts.values()) - parts["node"]) <= free_bytes:
+        return []
+    what = f"a node needs {arena_bytes:,} bytes of RAM, but an emulated one without a module has {free_bytes:,}"
+    mend = "choose a smaller model, shard or FIFO (see `gossamer experiment size`)"
+    module = next((name for name in MODULES if Placement(Profile.of(name), parts, len(job.image)).fits), None)
+    if module is None:
+        mend = f"no module holds such a node, so {mend}"
+    elif job.experiment.boards.groups:
+        mend = f'add [[boards]] with module = "{module}" for the remaining nodes, or {mend}'
+    else:
+        mend = f'set boards.module = "{module}", the smallest that fits, or {mend}'
+    return [Problem("", "boards.module", what, mend)]
 
 
 def write_module_files(job: Job, out: Path) -> Iterator[Path | str]:

@@ -12,14 +12,14 @@ from gossamer._measuring.built_in import Callback
 from gossamer._measuring.place import callbacks_of, measured
 from gossamer._results.extra_columns import node_means
 from gossamer._system import quoted
-from gossamer.errors import GossamerError, RunError
+from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import READING, Experiment
 from gossamer.place import Tell
 from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_run, recorded_engine, recorded_reading
 from gossamer.report import accuracy_text, cost_lines, write_report
 from gossamer.runs._judging.runs import check_nodes, lost_nodes
 from gossamer.runs._last_good import keeping_last_good
-from gossamer.runs._profiles import check_profiles
+from gossamer.runs._profiles import check_profiles, place_misfits
 from gossamer.runs._stopping import has_reached
 from gossamer.runs.driving import Progress, Stop, drive
 from gossamer.runs.jobs import load, prepare
@@ -88,6 +88,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     tracker = reach(request.track)
     is_done = resumed is not None and request.on != "sim" and _needs_no_round(folder, request.stop_at)
     engine = "native" if is_done else choose_engine(request, folder, experiment, watcher)
+    if not is_done and (problems := place_misfits(job, request.on)):
+        raise ExperimentError(problems)
     if engine == "native" and not is_done and request.on in ("sim", "host"):
         build_core(request.on, watcher)  # before the run's time begins
     start = Recorder.resume if request.resume else Recorder.create

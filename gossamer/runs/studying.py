@@ -18,7 +18,7 @@ from gossamer.processors import processors
 from gossamer.report import write_page
 from gossamer.runs._findings import Found as Found
 from gossamer.runs._findings import StudyEnding as StudyEnding
-from gossamer.runs._profiles import misfits
+from gossamer.runs._profiles import misfits, place_misfits
 from gossamer.runs.cores import Workers, on_cores
 from gossamer.runs.places import check_place, open_place
 from gossamer.runs.running import build_core
@@ -238,18 +238,19 @@ def run_trial(experiment: Experiment, where: str) -> TimedOutcome | str:
         return str(error)
 
 
-def find_problems(experiment: Experiment) -> tuple[list[Problem], tuple[str, ...]]:
+def find_problems(experiment: Experiment, where: str = "sim") -> tuple[list[Problem], tuple[str, ...]]:
     """Prepare a trial as its run would; return what is wrong, and what is allowed but rarely meant."""
     from gossamer import models
 
     try:
         job = models.prepare(experiment)
+        problems = [*misfits(job), *place_misfits(job, where)]
     except ExperimentError as error:
         return list(error.problems), ()
     except GossamerError as error:
         return [Problem(error.where or "", "", error.what, error.mend)], ()
     later = {*rules_warnings(experiment), *idle_options(experiment).values()}  # These are told beside the results.
-    return misfits(job), (*(text for text in experiment.warnings() if text not in later), *job.warnings)
+    return problems, (*(text for text in experiment.warnings() if text not in later), *job.warnings)
 
 
 # --- what must hold before the first run --------------------------------------------------------------------------
@@ -262,7 +263,7 @@ def _check(study: Study, missing: Sequence[int], workers: Workers, watcher: Watc
         callbacks_of(trial.experiment, trial.place)
         if trial.place != "sim":
             check_place(trial.place, trial.experiment)
-    answers = dict(workers.map(find_problems, [(trial.experiment,) for trial in trials]))
+    answers = dict(workers.map(find_problems, [(trial.experiment, trial.place) for trial in trials]))
     problems: dict[tuple[str, str], Problem] = {}
     warnings: dict[str, str] = {}
     for number, trial in enumerate(trials):

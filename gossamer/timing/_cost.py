@@ -18,6 +18,7 @@ from gossamer.timing._billing import bill
 from gossamer.timing._clock import Clock
 from gossamer.timing._earlier import earlier_bill, earlier_warnings
 from gossamer.timing._network import Counts
+from gossamer.timing._oversize import oversize_warnings
 from gossamer.timing._workload import Workload
 from gossamer.words import counted
 
@@ -60,6 +61,8 @@ class Cost:
     """Reasons why the figures may mislead."""
     paid_rounds: int | None = None
     """If free-running nodes went on with empty batteries: the rounds that all batteries lasted."""
+    fits_a_module: bool = True
+    """False if some nodes are too large for every ESP32-S3 module, so that the figures describe no real board."""
 
     @property
     def seconds(self) -> float:
@@ -132,12 +135,14 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts, reading:
         battery_mah=np.broadcast_to(experiment.energy.battery_mah or NOMINAL_MAH, len(saved)).astype(np.float64),
         empty_after=empty,
         warnings=(
+            *oversize_warnings(workload.oversize_bytes),
             *clock.network.warnings(),
             *_period_warnings(experiment, duration_s),
             *_battery_warnings(experiment, empty),
             *(earlier_warnings(experiment, rounds, billed) if is_earlier else ()),
         ),
         paid_rounds=lasted if went_on else None,
+        fits_a_module=not workload.oversize_bytes.any(),
     )
 
 

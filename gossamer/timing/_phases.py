@@ -23,6 +23,7 @@ from gossamer.spec.constants import (
     Success,
     Unit,
 )
+from gossamer.spec.local import validation_count
 from gossamer.spec.nn import Model
 from gossamer.spec.settings import Settings
 from gossamer.spec.units import Units
@@ -418,7 +419,7 @@ def _evaluated(model: Model, samples: int, features: FeatureType) -> Work:
 
 def held_out(settings: Settings, samples: int) -> int:
     """Return how many samples of a shard are for validation (SPEC.md 4.1)."""
-    return min(max(samples * settings.val_permille // 1000, settings.val_permille > 0), samples - 1)
+    return validation_count(samples, settings.val_permille)
 
 
 def traffic_of(job: Job, round_: int) -> list[Traffic]:

@@ -15,6 +15,7 @@ from gossamer.rules import RulesFaultError
 from gossamer.spec.constants import PHASES, PolicyKind
 from gossamer.spec.settings import Settings
 from gossamer.timing._memory import memory_wait_s
+from gossamer.timing._oversize import oversize_bytes
 from gossamer.timing._phases import Costs, Traffic, distinct_segments, held_out
 from gossamer.timing._predicting import predict
 from gossamer.timing._rules import BriefRehearsal
@@ -50,6 +51,7 @@ class Workload:
     virtual_round: F64  # besides the steps and the test
     virtual_test: F64
     virtual_test_wait_s: F64
+    oversize_bytes: F64  # The memory of a node that no module holds, or else 0.
 
     @classmethod
     def of(cls, job: Job) -> Self | None:
@@ -58,7 +60,7 @@ class Workload:
         This rehearses the rules, so a run does it once and passes the result on.
         """
         try:
-            return cls(**_board_columns(job), **_virtual_columns(job))
+            return cls(**_board_columns(job), **_virtual_columns(job), oversize_bytes=oversize_bytes(job))
         except RulesFaultError:
             return None
 
@@ -70,6 +72,7 @@ class Workload:
     def from_stored(cls, values: Any, nodes: int) -> Self | None:
         """Read what `stored` returned; None if it is damaged."""
         try:
+            values = {"oversize_bytes": 0, **values}  # Releases before 0.9.0 did not store it.
             arrays = [np.broadcast_to(np.asarray(values[item.name], np.float64), nodes) for item in fields(cls)]
         except (KeyError, TypeError, ValueError):
             return None
