@@ -29,14 +29,18 @@ class Scaling:
 
     shift: NDArray[np.float64]
     divisor: NDArray[np.float64]
+    by_sample: bool = False  # If set, each sample is given mean 0 and variance 1 instead.
 
     @classmethod
     def standard(cls, values: NDArray[np.float64]) -> Scaling:
         """Give each column of [n, d] mean 0 and variance 1."""
-        return cls(*np.array([_moments(column.tolist()) for column in values.T]).T)
+        shift, divisor = np.array([_moments(column.tolist()) for column in values.T]).reshape(-1, 2).T
+        return cls(shift, divisor)
 
     def apply(self, values: NDArray[np.float64]) -> NDArray[np.float32]:
         """Scale samples [n, d]."""
+        if self.by_sample:
+            return np.ascontiguousarray(Scaling.standard(values.T).apply(values.T).T)
         return ((values - self.shift) / self.divisor).astype(np.float32)
 
 
@@ -87,6 +91,15 @@ def _moments(values: Sequence[float]) -> tuple[float, float]:
     # fsum is exact: no machine's way of summing shows in the features' bits.
     mean = math.fsum(values) / len(values)
     return mean, math.sqrt(math.fsum((value - mean) ** 2 for value in values) / len(values)) or 1.0
+
+
+def global_moments(x: NDArray[Any]) -> tuple[float, float]:
+    """Return the mean and the standard deviation of all values of [n, d]; 1 in the place of 0."""
+    if x.dtype != np.uint8:
+        return _moments(x.ravel().tolist())
+    total = int(x.sum(dtype=np.uint64))
+    squares = int(np.square(x, dtype=np.uint16).sum(dtype=np.uint64))
+    return total / x.size, math.sqrt(squares * x.size - total**2) / x.size or 1.0
 
 
 def is_transposed(axes: Sequence[int], shape: Sequence[int]) -> bool:

@@ -33,6 +33,8 @@ class _Purpose(IntEnum):
     RUNS = 4
     GROUPS = 5
     VALIDATION = 6
+    COMMON = 7
+    OVERLAPPING = 8
 
 
 def test_count(samples: int, fraction: float) -> int:
@@ -59,6 +61,16 @@ def split_validation(seed: int, samples: Indices, tests: int) -> tuple[Indices, 
     return order[:held_back], order[held_back:]
 
 
+def split_common(seed: int, y: NDArray[Any], samples: Indices, count: int) -> tuple[Indices, Indices]:
+    """Return `count` of the samples, with the classes `y[samples]` in their proportions, and the rest in its order."""
+    if not count:
+        return samples[:0], samples
+    order = _shuffled(seed, _Purpose.COMMON, 0, samples)
+    by_class = order[np.argsort(y[order], kind="stable")]
+    common = by_class[(2 * np.arange(count) + 1) * len(samples) // (2 * count)]
+    return common, samples[~np.isin(samples, common)]
+
+
 def iid(seed: int, y: NDArray[Any], nodes: int) -> list[Indices]:
     """Deal evenly: shards differ in size by one at most."""
     return _cut(_shuffled(seed, _Purpose.SHUFFLE, 0, np.arange(len(y))), _evenly(nodes))
@@ -78,21 +90,50 @@ def dirichlet(seed: int, y: NDArray[Any], nodes: int, alpha: float) -> list[Indi
     return by_shares(seed, y, {c: _dirichlet(seed, c, nodes, alpha) for c in _classes(y)}, nodes)
 
 
-def labels(seed: int, y: NDArray[Any], nodes: int, labels_per_node: int) -> list[Indices]:
-    """Give every node samples of exactly `labels_per_node` classes; a class is dealt evenly among its nodes.
+def class_mixtures(seed: int, nodes: int, classes: int, alpha: float) -> NDArray[np.float64]:
+    """Draw the Dirichlet(alpha) shares of the classes within each node's shard, [nodes, classes]."""
+    return np.stack([_dirichlet(seed, node, classes, alpha) for node in range(nodes)])
 
-    Nodes choose in id order from the classes chosen least often so far, ties by draw. A class that no node chose
-    (possible with nodes * labels_per_node < classes) stays unused.
+
+def draw(seed: int, node: int, pools: Sequence[Indices], counts: Sequence[int]) -> Indices:
+    """Draw so many different samples from each pool for one node, whatever other nodes have drawn."""
+    parts = []
+    for pool, count in zip(pools, counts, strict=True):
+        if count:
+            keys = rng.draws(seed, Stream.PARTITION, _Purpose.OVERLAPPING, node, pool)
+            parts.append(pool[np.argsort(keys, kind="stable")[:count]])
+    return np.concatenate(parts)
+
+
+def label_owners(
+    seed: int, y: NDArray[Any], nodes: int, labels_per_node: int, step: int | None
+) -> dict[int, list[int]]:
+    """Return the nodes that hold each class.
+
+    Nodes choose in id order from the classes chosen least often so far, ties by draw. With a `step`, node i takes the
+    classes from number i * step on, and continues with the first after the last.
     """
     classes = _classes(y)
     owners: dict[int, list[int]] = {c: [] for c in classes}
     ties = rng.draws(seed, Stream.PARTITION, _Purpose.LABELS, np.arange(nodes)[:, None], np.array(classes)[None, :])
     for node in range(nodes):
         tie = dict(zip(classes, ties[node].tolist(), strict=True))
-        for c in sorted(classes, key=lambda c: (len(owners[c]), tie[c]))[:labels_per_node]:
+        if step is None:
+            preferred = sorted(classes, key=lambda c: (len(owners[c]), tie[c]))
+        else:
+            preferred = np.roll(classes, -node * step).tolist()
+        for c in preferred[:labels_per_node]:
             owners[c].append(node)
+    return owners
+
+
+def labels(seed: int, y: NDArray[Any], nodes: int, labels_per_node: int, step: int | None = None) -> list[Indices]:
+    """Give every node samples of exactly `labels_per_node` classes; a class is dealt evenly among its nodes.
+
+    A class that no node chose (see `label_owners`) stays unused.
+    """
     shares = {}
-    for c, holders in owners.items():
+    for c, holders in label_owners(seed, y, nodes, labels_per_node, step).items():
         if holders:
             shares[c] = np.zeros(nodes)
             shares[c][holders] = _evenly(len(holders))

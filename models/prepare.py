@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -34,6 +34,7 @@ from gossamer.models._dataset import Dataset, is_transposed
 from gossamer.models._for_task import fitted_words, for_task, needs_detection, object_misfits, task_misfits
 from gossamer.models._local_tests import local_tests
 from gossamer.models._node_weights import node_weights
+from gossamer.models._overlapping import overlapping_shards
 from gossamer.models.data import load
 from gossamer.models.files import Room, read
 from gossamer.models.files._boxes import read_boxes
@@ -54,7 +55,7 @@ class Dealt:
     """Hold who has what: a data set and the samples of its that are held back, and of each node, in id order.
 
     `filled` are the nodes that were given samples of others, since they had too few; `untested` counts the samples that
-    are held back and not tested with, unless `data.test_max` asks for that.
+    are held back and not tested with, unless `data.test_max` asks for that. Every node also validates on `common`.
     """
 
     dataset: Dataset
@@ -62,6 +63,7 @@ class Dealt:
     shards: list[partition.Indices]
     filled: tuple[int, ...]
     untested: int = 0
+    common: partition.Indices = field(default_factory=lambda: np.zeros(0, np.int64))
 
     def counts(self) -> NDArray[np.int64]:
         """Count each node's samples of each class: [nodes, classes]."""
@@ -122,7 +124,7 @@ def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
     plan = experiment.plan()
     config = experiment.resolved().config_words(
         test_count=len(test),
-        shard_max=max(map(len, dealt.shards)),
+        shard_max=len(dealt.common) + max(map(len, dealt.shards)),
         peers_max=plan.peers_max,
         feature_type=FeatureType.U8 if dataset.x.dtype == np.uint8 else FeatureType.F32,
         feature_scale=dataset.feature_scale,
@@ -155,7 +157,7 @@ def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
         config=config,
         plan=plan,
         image=image,
-        shards=[dataset.samples(own) for own in dealt.shards],
+        shards=[dataset.samples(np.concatenate([dealt.common, own])) for own in dealt.shards],
         test_x=test_x,
         test_y=test_y,
         given=given,
@@ -216,17 +218,21 @@ def deal(experiment: Experiment, dataset: Dataset | None = None, reading: int = 
         raise ExperimentError(problems)
     data = experiment.data
     test, rest = _split(experiment, dataset)
+    common, rest = partition.split_common(experiment.experiment.seed, dataset.y, rest, data.common_validation or 0)
     shards = [rest[own] for own in _shares(experiment, dataset, rest)]
     short = partition.short(shards)
     if short and (not data.fill or data.owners is not None):
         raise ExperimentError([_too_few(experiment, shards, short)])
     shards = partition.filled(shards)
-    largest = max(map(len, shards))
+    largest = len(common) + max(map(len, shards))
     if largest > _SHARD_MAX:
         what = f"the largest shard has {largest} samples, but a node holds at most {_SHARD_MAX}"
-        raise ExperimentError([Problem("", "data.partition", what, "raise experiment.nodes or data.alpha")])
+        mend = "lower data.samples_per_node" if data.samples_per_node else "raise experiment.nodes or data.alpha"
+        if len(common):
+            mend += ", or lower data.common_validation"
+        raise ExperimentError([Problem("", "data.partition", what, mend)])
     most = len(test) if reading == 1 else data.test_max or max(1, _TESTS_MAX // experiment.experiment.nodes)
-    return Dealt(dataset, test[:most], shards, tuple(short), 0 if data.test_max else max(0, len(test) - most))
+    return Dealt(dataset, test[:most], shards, tuple(short), 0 if data.test_max else max(0, len(test) - most), common)
 
 
 def _noting_own_split(data: DataSection, dataset: Dataset) -> Dataset:
@@ -251,7 +257,7 @@ def _load(experiment: Experiment, reading: int) -> tuple[Dataset | None, list[Pr
             return None, [needs_detection(experiment)]
         return read_boxes(data, experiment.network.input, reading)
     held_back = data.test_fraction if data.split is None else 0.5
-    room = Room(int(nodes * _SHARD_MAX / (1 - held_back)), nodes)
+    room = None if data.samples_per_node else Room(int(nodes * _SHARD_MAX / (1 - held_back)), nodes)
     return read(data, reading, room, experiment.network.objective) if data.set is None else (load(data.set), [])
 
 
@@ -323,13 +329,15 @@ def _shares(experiment: Experiment, dataset: Dataset, rest: partition.Indices) -
     if nodes == 1:  # the central baseline has all samples, whatever the partition
         return [np.arange(len(rest))]
     y = dataset.y[rest]
+    if data.samples_per_node is not None:
+        return overlapping_shards(seed, y, nodes, data)
     match data.partition:
         case "iid":
             return partition.iid(seed, y, nodes)
         case "dirichlet":
             return partition.dirichlet(seed, y, nodes, data.alpha)
         case "labels":
-            return partition.labels(seed, y, nodes, data.labels_per_node)
+            return partition.labels(seed, y, nodes, data.labels_per_node, data.label_step)
         case "shards":
             return partition.shards(seed, y, nodes, data.shards_per_node)
         case "quantity":
@@ -389,7 +397,13 @@ def _misfits(experiment: Experiment, dataset: Dataset, known_damaged: bool) -> I
     left = samples - _test_count(dataset, data.test_fraction) if samples else 0
     if data.score_on == "validation":
         left -= partition.validation_count(left, samples - left)
-    if left < partition.SHARD_MIN * nodes:
+    needed = data.samples_per_node or partition.SHARD_MIN * nodes
+    if data.common_validation is not None and data.common_validation > left - needed:
+        what = (
+            f"is {data.common_validation:,}, and the nodes need {needed:,} more, but only {left:,} are left"
+        )
+        yield problem("data.common_validation", what, "lower it, or give the nodes fewer samples")
+    elif left < needed and data.samples_per_node is None:
         what = f"{nodes} nodes need {partition.SHARD_MIN} samples each, {called} {left} after the test set is held back"
         most = left // partition.SHARD_MIN
         other = "lower data.test_fraction" if dataset.test is None else "mark fewer samples as test samples"

@@ -35,7 +35,7 @@ FLEET: Final = "fleet"  # as a run's place
 EXPERIMENT, RUN, METRICS, EVENTS = "experiment.toml", "run.json", "metrics.jsonl", "events.jsonl"
 LOCK, STATE, WEIGHTS = "lock", "state", "weights.npy"
 WORKLOAD: Final = "workload.json"
-_PLACES: Final = (("data", "file"), ("data", "test_file"), ("data", "labels_file"))
+_PLACES: Final = (("data", "file"), ("data", "test_file"), ("data", "labels_file"), ("data", "test_labels_file"))
 _GIVE: Final = "give the folder that `gossamer run` wrote"
 _NEEDED: Final[dict[str, type | tuple[type, ...]]] = {  # of run.json
     "place": str,

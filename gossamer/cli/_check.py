@@ -77,7 +77,11 @@ def print_size(path: Path, overrides: Sequence[str]) -> None:
         _print_parts([parts])
         print(f"{total:>9,}  {_verdict(total)}")
         return
-    whole = node_parts(prepare(path, [*overrides, "train.trainable=all"], quiet=True).image, "GS_LANES=1")
+    thawed = [*overrides, "train.trainable=all"]
+    if job.experiment.model.node_weights is not None:  # That file lacks the frozen layers, and no size depends on it.
+        thawed = [text for text in thawed if text.partition("=")[0].strip() != "model.node_weights"]
+        thawed.append("model.node_init=glorot")
+    whole = node_parts(prepare(path, thawed, quiet=True).image, "GS_LANES=1")
     _print_parts([parts, whole])
     saved = sum(whole.values()) - total
     print(f"{total:>9,} {sum(whole.values()):>9,}  {_verdict(total)}")

@@ -46,6 +46,10 @@ def show(path: Path, overrides: Sequence[str], out: Path | None) -> None:
     of_all, of_one = (f" of {kinds} {noun}", f", of {held.min()} to {held.max()} {noun}") if kinds else ("", "")
     print(f"{sizes.sum():,} samples{of_all} on {len(counts)} nodes, {len(dealt.test):,} to test with")
     print(f"a node has {sizes.min():,} to {sizes.max():,} samples{of_one}")
+    if experiment.data.samples_per_node is not None:
+        print(f"the shards may overlap, and hold {len(np.unique(np.concatenate(dealt.shards))):,} different samples")
+    if len(dealt.common):
+        print(f"all nodes validate on {len(dealt.common):,} further samples")
     print(f"picture: {out}")
 
 

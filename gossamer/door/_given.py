@@ -47,6 +47,7 @@ _PATHS: Final = (
     ("data", "file"),
     ("data", "test_file"),
     ("data", "labels_file"),
+    ("data", "test_labels_file"),
     ("model", "weights"),
     ("model", "node_weights"),
     ("churn", "trace"),
@@ -226,7 +227,7 @@ def _as_files(experiment: Given, reading: int) -> Files:
     if isinstance(given := sections.get("data"), Mapping):
         model = sections.get("model")
         is_torch = hasattr(model.get("layers") if isinstance(model, Mapping) else model, "named_modules")
-        sections["data"] = without_datasets(given, is_torch, reading)
+        sections["data"] = without_datasets(given, is_torch, reading, files.warnings)
     if isinstance(given := sections.get("data"), Mapping) and not _has_targets(sections.get("train")):
         sections["data"] = _with_blank_labels(given)
     if isinstance(given := sections.get("data"), Mapping) and "shards" in given:
@@ -380,7 +381,7 @@ def _data(data: dict[str, Any], taken: Taken | None, frames: Frames) -> dict[str
 
 def _shards(value: Any, frames: Frames) -> list[tuple[NDArray[Any], NDArray[Any]]]:
     """Return each node's samples and labels. Raises ExperimentError."""
-    mend = "give a pair (x, y) or a Hugging Face Dataset for each node, or a partitioner of flwr-datasets"
+    mend = "give a pair (x, y) or a PyTorch or Hugging Face Dataset for each node, or a partitioner of flwr-datasets"
     shards = list(value) if isinstance(value, Iterable) and not isinstance(value, str | Mapping) else []
     if not shards:
         raise ExperimentError([Problem("", "data.shards", "is not a list of shards", mend)])

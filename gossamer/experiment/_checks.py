@@ -89,13 +89,15 @@ def _model(model: ModelSection) -> Iterator[Finding]:
             yield ("model", key), "applies only to model.architecture", "remove it"
         else:
             yield ("model", key), f"architecture '{model.architecture}' has no such option", "remove it"
+    if model.node_init is not None and model.node_weights is not None:
+        yield ("model", "node_init"), "has no effect when model.node_weights is set", "remove one of the two"
     yield from incomplete(model)
 
 
 def _starts(model: ModelSection, policy: PolicySection) -> Iterator[Finding]:
-    if model.node_weights is not None and isinstance(policy, ChocoPolicy):
+    if (model.node_weights or model.node_init) and isinstance(policy, ChocoPolicy):
         yield (
-            ("model", "node_weights"),
+            ("model", "node_weights" if model.node_weights else "node_init"),
             "'choco' needs all nodes to start from the same weights",
             "use model.weights, or another policy",
         )

@@ -23,9 +23,9 @@ Word = Annotated[str, Field(min_length=1)]
 Files = Annotated[tuple[Word, ...], Field(min_length=1)]
 
 PARTITION_OPTIONS: Final[dict[str, frozenset[str]]] = {
-    "iid": frozenset(),
-    "dirichlet": frozenset({"alpha"}),
-    "labels": frozenset({"labels_per_node"}),
+    "iid": frozenset({"samples_per_node"}),
+    "dirichlet": frozenset({"alpha", "samples_per_node"}),
+    "labels": frozenset({"labels_per_node", "label_step", "samples_per_node"}),
     "shards": frozenset({"shards_per_node"}),
     "quantity": frozenset({"alpha"}),
     "groups": frozenset({"group"}),
@@ -44,16 +44,16 @@ WHITE_BACKGROUND: Final = 3  # from this reading on, the transparent parts of pi
 
 _TABLE: Final = frozenset({"label", "features", "classes", "split", "scaling"})
 FORMAT_OPTIONS: Final[dict[str, frozenset[str]]] = {
-    "csv": _TABLE | {"decimal"},
+    "csv": _TABLE | {"decimal", "test_file"},
     "parquet": _TABLE | {"test_file"},
     "leaf": frozenset({"classes", "scaling", "test_file"}),
-    "npz": _TABLE,
-    "idx": frozenset({"labels_file", "scaling"}),
+    "npz": _TABLE | {"test_file"},
+    "idx": frozenset({"labels_file", "scaling", "test_file", "test_labels_file"}),
     "cifar10": frozenset({"scaling", "test_file"}),
     "cifar100": frozenset({"scaling", "test_file"}),
     **dict.fromkeys(BOX_FORMATS, frozenset({"classes", "test_file"})),
 }
-_SEVERAL: Final = ("cifar10", "cifar100", "parquet", "leaf", *BOX_FORMATS)  # formats that may have several files
+_SEVERAL: Final = FORMAT_OPTIONS.keys() - {"idx"}  # formats that may have several files
 _SUFFIXES: Final = {".csv": "csv", ".parquet": "parquet", ".npz": "npz", ".idx": "idx", ".json": "leaf"}
 _BOX_FILES: Final = {  # how their names end
     "coco": ("coco.json",),
@@ -96,15 +96,17 @@ class DataSection(Section):
     set: Word | None = None
     """Name of a built-in data set. `gossamer experiment data list` shows them."""
     file: _OneOrMore = None
-    """Your data file, relative to the experiment file. Parquet, LEAF, CIFAR and boxes can be a list of files."""
+    """Your data file, relative to the experiment file. Except for IDX, it can be a list or a pattern with `*`."""
     format: Literal[
         "auto", "csv", "parquet", "leaf", "npz", "idx", "cifar10", "cifar100", "coco", "yolo", "edge_impulse"
     ] = "auto"
     """Format of the files. `auto` detects it from their names."""
     test_file: _OneOrMore = None
-    """Files with the test samples. Only for Parquet, LEAF, CIFAR and boxes."""
+    """Files with the test samples. They replace `test_fraction`."""
     labels_file: Word | None = None
     """File with the labels. Only for IDX."""
+    test_labels_file: Word | None = None
+    """File with the labels of `test_file`. Only for IDX."""
     label: Annotated[Word | Files | None, BeforeValidator(_label)] = None
     """Column or array with the labels, or a list for several targets. The default is `label`, or `y` for `.npz`."""
     features: Annotated[tuple[Word, ...], Field(min_length=1)] | None = None
@@ -115,8 +117,9 @@ class DataSection(Section):
     """Column or array that marks each sample as `train` or `test`. It replaces `test_fraction`."""
     decimal: Literal["auto", ".", ","] = "auto"
     """Decimal separator of a CSV file."""
-    scaling: Literal["auto", "bytes", "standard", "range", "none"] = "auto"
+    scaling: Literal["auto", "bytes", "standard", "global", "sample", "range", "none"] = "auto"
     """Feature scaling: integers from 0 to 255 (`bytes`), mean 0 and variance 1 (`standard`), 0 to 1 (`range`), or none.
+    `standard` treats each column by itself, `global` all values together, and `sample` each sample by itself.
     `auto` uses `bytes` for images and byte arrays, and `standard` for floats, except in detection."""
     sha256: Annotated[str, AfterValidator(_digest), checked_as("[0-9a-f]{64}")] | None = None
     """Expected SHA-256 of the concatenated files, and of the images that they list. Other files are refused."""
@@ -128,6 +131,11 @@ class DataSection(Section):
     """Dirichlet concentration for the partitions `dirichlet` and `quantity`. Lower values give more skew."""
     labels_per_node: Annotated[int, Field(ge=1, le=256)] = 2
     """Number of classes per node. Only for the partition `labels`."""
+    label_step: Annotated[int, Field(ge=1, le=256)] | None = None
+    """Give node i consecutive classes from class i * `label_step` on, in place of random ones. Only for `labels`."""
+    samples_per_node: Annotated[int, Field(ge=2, le=65535)] | None = None
+    """Let every node draw this many samples independently, so that shards may overlap. Only for the partitions `iid`,
+    `labels` and `dirichlet`."""
     shards_per_node: Annotated[int, Field(ge=1, le=65535)] = 2
     """Number of slices of the class-sorted samples per node. Only for the partition `shards`."""
     group: Word | None = None
@@ -140,6 +148,8 @@ class DataSection(Section):
     """Maximum number of test samples. By default, all nodes together evaluate at most 20 million per round."""
     validation: Annotated[float, Field(ge=0, lt=1)] = 0.2
     """Fraction of each node's samples that is held out for validation, in steps of 0.001."""
+    common_validation: Annotated[int, Field(ge=1, le=65533)] | None = None
+    """Number of samples of all classes on which every node validates, and none trains. It replaces `validation`."""
     test_seed: Annotated[int, Field(ge=0, lt=2**63)] | None = None
     """Seed that draws the test samples, so that runs with different seeds share them. The default is
     `experiment.seed`."""
@@ -156,9 +166,13 @@ class DataSection(Section):
 
     @property
     def files(self) -> tuple[str, ...]:
-        """Return the files of features, those to test with, and the one of labels if there is one."""
-        files = (*(self.file or ()), *(self.test_file or ()))
-        return files if self.labels_file is None else (*files, self.labels_file)
+        """Return the files of features, those to test with, and those of their labels."""
+        return (*(self.file or ()), *(self.test_file or ()), *self.label_files.values())
+
+    @property
+    def label_files(self) -> dict[str, str]:
+        """Return the files of labels that are given, by option."""
+        return {key: path for key in ("labels_file", "test_labels_file") if (path := getattr(self, key)) is not None}
 
     @property
     def kind(self) -> str | None:
@@ -184,6 +198,8 @@ class DataSection(Section):
         unused = {key for keys in PARTITION_OPTIONS.values() for key in keys} - PARTITION_OPTIONS[self.partition]
         if "group" in PARTITION_OPTIONS[self.partition]:
             unused |= {"fill"}  # groups are never torn
+        if self.common_validation is not None:
+            unused |= {"validation"}
         if self.file is None:
             return tuple(sorted(unused | FILE_OPTIONS))
         if self.kind is not None:
@@ -226,6 +242,8 @@ def _check_unused(data: DataSection) -> Iterator[Finding]:
                 f"partition {data.partition!r} has no such option",
                 f"remove it, or choose {partitions}",
             )
+        elif key == "validation":
+            yield ("data", key), "has no effect together with data.common_validation", "remove one of the two"
         elif key == "fill":
             yield ("data", key), "has no effect when the data is partitioned by group", "remove it"
         elif key in ("test_fraction", "test_seed"):
@@ -258,22 +276,28 @@ def _check_files(data: DataSection) -> Iterator[Finding]:
     if data.kind is None:
         mend = "name it here: csv, parquet, leaf, npz, idx, cifar10, cifar100, coco, yolo or edge_impulse"
         yield ("data", "format"), f"the format of {data.called} cannot be inferred from its name", mend
-    if data.kind == "idx" and data.labels_file is None:
-        yield ("data", "labels_file"), "is missing", "IDX files come in pairs; give the one with the labels"
+    if data.kind == "idx":
+        yield from _check_idx(data)
     if data.kind == "npz" and data.features is not None and len(data.features) > 1:
         yield ("data", "features"), f"has {len(data.features)} entries", "name one array of an .npz file"
-    if len(data.file) > 1 and data.kind not in (*_SEVERAL, None):
-        yield (
-            ("data", "file"),
-            f"has {len(data.file)} files",
-            "only CIFAR, LEAF and Parquet data can span several files",
-        )
     if data.split is not None and data.test_file is not None:
         yield ("data", "split"), "has no effect together with data.test_file", "remove one of the two"
     if data.classes is not None and len(data.classes) < 2 and data.kind not in BOX_FORMATS:
         yield ("data", "classes"), "has 1 entries", "allowed at least 2"
     if data.classes is not None and len(set(data.classes)) < len(data.classes):
         yield ("data", "classes"), "names a class twice", "name each once"
+
+
+def _check_idx(data: DataSection) -> Iterator[Finding]:
+    for images_key, labels_key in (("file", "labels_file"), ("test_file", "test_labels_file")):
+        images = getattr(data, images_key) or ()
+        if len(images) > 1:
+            mend = f"give one IDX file of images, and its labels as data.{labels_key}"
+            yield ("data", images_key), f"has {len(images)} files", mend
+        elif images and labels_key not in data.label_files:
+            yield ("data", labels_key), "is missing", "IDX files come in pairs; give the one with the labels"
+        elif not images and labels_key in data.label_files:
+            yield ("data", images_key), "is missing", "IDX files come in pairs; give the one with the images"
 
 
 def _with(key: str, options: dict[str, frozenset[str]]) -> str:
@@ -296,8 +320,7 @@ def complete(data: DataSection, folder: Path) -> tuple[DataSection, list[Problem
                     "use separate files for training and testing",
                 )
             ]
-    if data.labels_file is not None:
-        update["labels_file"] = str((folder / data.labels_file).resolve())
+    update |= {key: str((folder / path).resolve()) for key, path in data.label_files.items()}
     if data.label is None and "label" in FORMAT_OPTIONS.get(data.kind or "", ()):
         update["label"] = "y" if data.kind == "npz" else "label"
     data = data.model_copy(update=update)

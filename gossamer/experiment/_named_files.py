@@ -11,7 +11,7 @@ from gossamer.experiment._model import Experiment
 from gossamer.experiment._own_rules import names_rules, split
 
 # By section. Graphs and traces of absences are not among them, since loading an experiment puts their contents into it.
-_PATHS: Final = {"data": ("file", "test_file", "labels_file"), "model": ("weights", "node_weights")}
+_PATHS: Final = {"data": ("file", "test_file", "labels_file", "test_labels_file"), "model": ("weights", "node_weights")}
 _SOURCES: Final = {"policy": "name", "schedule": "policy", "metrics": "callback"}  # FILE.py:NAME
 
 

@@ -11,10 +11,12 @@ from gossamer.spec.nn import Model
 
 I64 = NDArray[np.int64]
 
+LEADING = 1 << 16  # Above this, val_permille counts the validation samples with which every shard begins.
+
 
 def validation_count(samples: int, val_permille: int) -> int:
     """Return how many of a shard's samples are held out."""
-    wanted = samples * val_permille // 1000
+    wanted = val_permille - LEADING if val_permille > LEADING else samples * val_permille // 1000
     return min(max(wanted, 1), samples - 1) if val_permille else 0
 
 
@@ -32,6 +34,8 @@ def split(seed: int, node: int, samples: int, val_permille: int) -> tuple[I64, I
     """Return the indices of (validation, training) samples within a shard."""
     held_out = validation_count(samples, val_permille)
     order = np.arange(samples)
+    if val_permille > LEADING:
+        return order[:held_out], order[held_out:]
     draws = rng.draws(seed, Stream.SPLIT, 0, node, np.arange(held_out))
     for t, j in enumerate(np.arange(held_out) + rng.below(draws, samples - np.arange(held_out))):
         order[t], order[j] = order[j], order[t]

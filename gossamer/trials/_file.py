@@ -36,7 +36,8 @@ from gossamer.trials._text import in_line
 Options = Mapping[str, Any]  # dotted key -> value, as `--set` takes them
 Name = Annotated[str, Field(min_length=1, max_length=64)]
 
-_BITLESS = (("experiment", "name"), ("data", "file"), ("data", "labels_file"))  # data.sha256 says what is in files
+# data.sha256 says what is in the files.
+_BITLESS = (("experiment", "name"), ("data", "file"), ("data", "labels_file"), ("data", "test_labels_file"))
 TRIALS_MAX = 1_000_000
 SEEDS_MAX = 10_000
 _Seeds = Annotated[int, Field(ge=1, le=SEEDS_MAX)] | Annotated[tuple[int, ...], Field(min_length=1)]

@@ -87,9 +87,9 @@ def _labels(data: DataSection, task: TaskDefinition | None) -> Labels:
 def _parse(data: DataSection, contents: Sequence[bytes], findings: Findings, reading: int, labels: Labels) -> Raw:
     match data.kind:
         case "csv":
-            return read_csv(contents[0], data, findings, reading, labels)
+            return read_several(contents, data, findings, lambda one: read_csv(one, data, findings, reading, labels))
         case "npz":
-            return read_npz(contents[0], data, findings, labels)
+            return read_several(contents, data, findings, lambda one: read_npz(one, data, findings, labels))
         case "parquet":
             return read_several(
                 contents, data, findings, lambda one: read_parquet(one, data, findings, reading, labels)
@@ -97,7 +97,9 @@ def _parse(data: DataSection, contents: Sequence[bytes], findings: Findings, rea
         case "leaf":
             return read_several(contents, data, findings, lambda one: read_leaf(one, data, findings, labels))
         case "idx":
-            return read_idx(contents[0], contents[1], data.files, findings)
+            count = len(data.label_files)  # The files of images come first, and then those of their labels.
+            pairs = [(contents[at], contents[at + count], data.files[at::count]) for at in range(count)]
+            return read_several(pairs, data, findings, lambda pair: read_idx(*pair, findings))
         case "cifar10" | "cifar100":
             return read_cifar(contents, data, findings)
     raise AssertionError(data.kind)  # the experiment's checks know all formats

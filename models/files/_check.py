@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import READING, DataSection
-from gossamer.models._dataset import Column, Dataset, Scaling, frozen
+from gossamer.models._dataset import Column, Dataset, Scaling, frozen, global_moments
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._labels import as_word, read_labels
 from gossamer.models.files._raw import Raw
@@ -45,7 +45,7 @@ def check(
     is_table = (raw.guessed or data.kind in ("csv", "parquet")) and not raw.nested
     if is_table and reading > 1:
         raw = without_counts(raw, findings)
-    x = _finite(raw, findings)
+    x = finite_features(raw, findings)
     y, names = (np.zeros(count, np.uint8), ()) if task else read_labels(raw, data, findings)
     targets, target_names = read_targets(raw, task, findings) if task and raw.targets else (None, ())
     if is_table and not findings and not task:
@@ -55,6 +55,11 @@ def check(
     features, scale, scaling = _scaled(x, raw, _scaling_of(x, data, task), test, findings)
     if features.dtype == np.uint8 and scale == _BYTE and reading > 1:
         scale = _of_few_values(features, data, findings)
+    offset = 0.0
+    if data.scaling == "global" and features.dtype == np.uint8:
+        mean, deviation = global_moments(features[_seen(test, count)])
+        scale = 1 / deviation
+        offset = -mean / deviation
     return frozen(
         Dataset(
             name=data.called,
@@ -62,7 +67,7 @@ def check(
             y=y,
             classes=len(names),
             feature_scale=scale,
-            feature_offset=0.0,
+            feature_offset=offset,
             source=", ".join(data.files),
             licence="as its owner says",
             test=test,
@@ -78,7 +83,7 @@ def check(
     )
 
 
-def _finite(raw: Raw, findings: Findings) -> NDArray[Any]:
+def finite_features(raw: Raw, findings: Findings) -> NDArray[Any]:
     """Return the features with 0 where there is no finite float32, and note where that is."""
     if raw.x.dtype == np.uint8:
         return raw.x
@@ -146,11 +151,32 @@ def _scaled(
             return _bytes(x, raw, findings), _BYTE, None
         case "none":
             return (x if x.dtype == np.uint8 else x.astype(np.float32)), 1.0, None
-    seen = ~test if test is not None and not test.all() else np.ones(len(x), np.bool_)
+        case "global" if x.dtype == np.uint8:
+            return x, 1.0, None  # They stay bytes, which the model scales and shifts.
+        case "sample" if x.shape[1] == 1:
+            findings.say("has one feature, which data.scaling = 'sample' would turn into 0", "choose 'standard'")
     values = x.astype(np.float64)
-    low, high = values[seen].min(axis=0), values[seen].max(axis=0)
-    how = Scaling.standard(values[seen]) if scaling == "standard" else Scaling(low, np.where(high > low, high - low, 1))
+    how = _fitted(scaling, values[_seen(test, len(x))])
     return how.apply(values), 1.0, how
+
+
+def _seen(test: NDArray[np.bool_] | None, count: int) -> NDArray[np.bool_]:
+    """Return which samples a scaling may be computed from."""
+    return ~test if test is not None and not test.all() else np.ones(count, np.bool_)
+
+
+def _fitted(scaling: str, values: NDArray[np.float64]) -> Scaling:
+    width = values.shape[1]
+    match scaling:
+        case "standard":
+            return Scaling.standard(values)
+        case "global":
+            mean, deviation = global_moments(values)
+            return Scaling(np.full(width, mean), np.full(width, deviation))
+        case "sample":
+            return Scaling(np.zeros(width), np.ones(width), by_sample=True)
+    low, high = values.min(axis=0), values.max(axis=0)
+    return Scaling(low, np.where(high > low, high - low, 1))
 
 
 def _of_few_values(x: NDArray[np.uint8], data: DataSection, findings: Findings) -> float:

@@ -5,27 +5,35 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import numpy as np
 
 from gossamer.experiment import DataSection
+from gossamer.models.files._check import finite_features
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._raw import Raw
 
+_Content = TypeVar("_Content")
 
-def read_several(contents: Sequence[bytes], data: DataSection, findings: Findings, read: Callable[[bytes], Raw]) -> Raw:
-    """Read each of `data.files`, and put their samples one after the other. Raises: UnreadableError."""
+
+def read_several(
+    contents: Sequence[_Content], data: DataSection, findings: Findings, read: Callable[[_Content], Raw]
+) -> Raw:
+    """Read each of `data.file` and `data.test_file`, and join their samples. Raises: UnreadableError."""
     if len(contents) == 1:
         return read(contents[0])
     raws: list[Raw] = []
-    for path, content in zip(data.files, contents, strict=True):
+    for path, content in zip(data.files[: len(contents)], contents, strict=True):
         first, findings.where = findings.where, path  # whatever stops the reading is this file's
         raws.append(read(content))
         if _layout(raws[-1]) != _layout(raws[0]):
             findings.say(
                 f"has different features or targets from {Path(first).name}", "give files with the same columns"
             )
+        _check_counts(raws[-1], findings)
+        if data.kind == "csv":  # Only now can a missing value be named by its file and line.
+            finite_features(raws[-1], findings)
         if findings:
             raise UnreadableError
         findings.where = first
@@ -46,5 +54,13 @@ def read_several(contents: Sequence[bytes], data: DataSection, findings: Finding
     )
 
 
+def _check_counts(raw: Raw, findings: Findings) -> None:
+    """Compare the lengths within one file, since the errors of two files could cancel each other out."""
+    for values in (raw.y, raw.parts, raw.groups, *raw.targets.values()):
+        if values is not None and len(values) not in (0, len(raw.x)):
+            what = f"has {len(raw.x):,} rows of features for {len(values):,} labels, parts or groups"
+            findings.say(what, "give the same number of each")
+
+
 def _layout(raw: Raw) -> object:
-    return list(raw.columns), {name: values.shape[1:] for name, values in raw.targets.items()}
+    return list(raw.columns), raw.axes, {name: values.shape[1:] for name, values in raw.targets.items()}

@@ -106,6 +106,8 @@ def test_words_of_other_policies_may_hold_anything() -> None:
         ({"momentum": INF}, "momentum"),
         ({"weight_decay": -1.0}, "weight_decay"),
         ({"val_permille": 1000}, "val_permille"),
+        ({"val_permille": 65536}, "val_permille"),
+        ({"val_permille": 65536 + 65535}, "val_permille"),
         ({"eval_every": 0}, "eval_every"),
         ({"lr_policy": 5}, "lr_policy"),
         ({"stair_count": 9}, "stair_count"),

@@ -412,8 +412,8 @@ def test_bad_cifar(own: Callable[..., Experiment], tmp_path: Path) -> None:
         (("file = 3",), "data.file: is 3: not a file name; give one name or a list of names"),
         (("file = []",), "data.file: has 0 entries; allowed at least 1"),
         (
-            ('file = ["x.csv", "y.csv"]',),
-            "data.file: has 2 files; only CIFAR, LEAF and Parquet data can span several files",
+            ('file = ["x.idx", "y.idx"]',),
+            "data.file: has 2 files; give one IDX file of images",
         ),
         (('file = "x.csv"', 'sha256 = "12"'), "data.sha256: is '12': not a SHA-256 digest; allowed 64 digits"),
         (('file = "x.csv"',), "x.csv: cannot be read: No such file or directory; data.file is relative to"),

@@ -130,9 +130,9 @@ def _travelling(experiment: Experiment) -> tuple[Experiment, dict[str, str], lis
         mend = "give the images and their grids as an .npz file (docs/experiments/tasks.md), or run it on this machine"
         raise RunError("a cluster cannot be given the images that a file of boxes lists", "data.file", mend)
     if data.file is not None:
-        labels = None if data.labels_file is None else take(data.labels_file)
+        labels = {key: take(path) for key, path in data.label_files.items()}
         tests = data.test_file and tuple(map(take, data.test_file))
-        data = data.model_copy(update={"file": tuple(map(take, data.file)), "test_file": tests, "labels_file": labels})
+        data = data.model_copy(update={"file": tuple(map(take, data.file)), "test_file": tests, **labels})
     model = model.model_copy(update={key: take(path) for key, path in model.files.items()})
     metrics = experiment.metrics
     if metrics.callback is not None:

@@ -47,6 +47,8 @@ class Given:
         """Describe the weights of all layers, trained on a data set. Raises RunError if boards cannot use them."""
         if experiment.network.task is not Task.CLASSIFICATION:
             raise RunError(f"was trained for the task {experiment.train.task}, but fleets classify")
+        if dataset.scaling is not None and dataset.scaling.by_sample:
+            raise RunError("was trained with data.scaling = 'sample', but fleets scale each feature by itself")
         width = dataset.x.shape[1]
         if dataset.scaling is not None:
             shift, divisor = dataset.scaling.shift, dataset.scaling.divisor
