@@ -189,7 +189,12 @@ def main() -> None:
         write_starter_site(folder / "starters")
         measure_start(folder / "starters")
         begin(folder / "words", "words")
-        overrides = [f"fleet.classes={[word.name for word in words]}", "fleet.typed=false", "fleet.actions=[]"]
+        overrides = [
+            f"fleet.classes={[word.name for word in words]}",
+            "fleet.typed=false",
+            "fleet.actions=[]",
+            "fleet.device.kind=none",
+        ]
         fleet = load_fleet(folder / "words/words.toml", overrides)
         turns = record(said, fleet, folder)
         request = TryRequest(fleet.path, overrides, None, folder / "traces", None, None, folder / "run", 0.0)

@@ -50,7 +50,9 @@ def measure(fleet: Fleet, digits: Path, turn: int, fan: Audio | None, below_db: 
         traces.mkdir()
         Scene(home.lessons, room).write(traces / "0", fleet.own.classes, draw, 0, is_taught=True)
         Scene(home.scenes["the teacher"].said, room).write(traces / "1", fleet.own.classes, draw, TAUGHT_S)
-        request = TryRequest(fleet.path, fleet.overrides, None, traces, None, None, run, 0.0)
+        request = TryRequest(
+            fleet.path, [*fleet.overrides, "fleet.device.kind=none"], None, traces, None, None, run, 0.0
+        )
         score = try_boards(request, lambda text: None, lambda event, _: None).scores[1]
         stored = len(replay(FleetFolder.read(run))[1].samples) if score.rounds else 0
     outcome = score.by_limit[LIMITS.index(round(fleet.own.unknown_below, 2))]

@@ -97,7 +97,9 @@ def make_starter(folder: Path) -> Path:
 def measure(file: Path, traces: Path, asked: int, options: Sequence[str]) -> dict[str, float]:
     """Return the percentages of one try."""
     words = ["--trace", str(traces), "-o", str(file.parent / "run"), *(f"--set={option}" for option in options)]
-    day, dusk, *dark = json.loads(command("fleet", "try", file, "--json", *words))["boards"]
+    day, dusk, *dark = json.loads(command("fleet", "try", file, "--json", "--set=fleet.device.kind=none", *words))[
+        "boards"
+    ]
     assert day["windows"] == dusk["windows"] == asked
     figures = {"right by day": 100 * day["right"] / asked, "right at dusk": 100 * dusk["right"] / asked}
     if dark:

@@ -114,7 +114,9 @@ def main() -> None:
             (trace,) = read_recordings(load_fleet(file), path, print).values()
             print(f"{path.stem}, {trace.ms[-1] / 3_600_000:.0f} hours")
             if not given.modelled:
-                request = TryRequest(file, [], None, path, None, None, Path(scratch, "run"), 0.8)
+                request = TryRequest(
+                    file, ["fleet.device.kind=none"], None, path, None, None, Path(scratch, "run"), 0.8
+                )
                 notices = try_boards(request, quiet, quiet).scores[0].notices
                 print(f"  firmware              {summary([notices]) if notices else 'learned nothing'}")
             for name, rule in ("numpy", with_levels), ("numpy, present values", with_present_values):

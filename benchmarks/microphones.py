@@ -86,7 +86,12 @@ def measure(project: Path, digits: Path, speaker: str, asked: int, seed: int) ->
     wait_s = (len(tests) + 2) * SLOT // RATE_HZ  # Only the second half of the time is scored.
     for board, place in enumerate(PLACES.values()):
         write_trace(project / "tests" / str(board), tests, place, ".txt", draw, wait_s)
-    overrides = [f"fleet.classes={list(CLASSES)}", "fleet.typed=false", 'fleet.lessons=["lessons"]']
+    overrides = [
+        f"fleet.classes={list(CLASSES)}",
+        "fleet.typed=false",
+        'fleet.lessons=["lessons"]',
+        "fleet.device.kind=none",
+    ]
     request = TryRequest(project / "words.toml", overrides, None, project / "tests", None, None, project / "run", 0.0)
     found = {}
     for name, microphone in MICROPHONES.items():

@@ -80,7 +80,9 @@ def ask(file: Path, lessons: Sequence[Row], questions: dict[str, list[Row]], opt
     with tempfile.TemporaryDirectory() as scratch:
         for board, rows in enumerate(questions.values()):
             write_trace(Path(scratch, "traces", str(board)), len(lessons) + WAIT_S, rows, () if board else lessons)
-        words = [f"--set={option}" for option in (f"fleet.classes={json.dumps(CLASSES)}", *options)]
+        words = [
+            f"--set={option}" for option in (f"fleet.classes={json.dumps(CLASSES)}", "fleet.device.kind=none", *options)
+        ]
         told = command(
             "fleet", "try", file, "--json", "--trace", Path(scratch, "traces"), "-o", Path(scratch, "run"), *words
         )

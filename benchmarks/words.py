@@ -340,7 +340,9 @@ def measure(fleet: Fleet, home: Home, backgrounds: Sequence[Background], draw: D
         for board, scene in enumerate(home.scenes.values(), teachers):
             scene.write(traces / str(board), home.classes, draw, wait_s)
         write_sound(traces / str(checked), backgrounds[0].start[: CHECKED_S * RATE_HZ], wait_s)
-        request = TryRequest(fleet.path, fleet.overrides, None, traces, None, None, run, 0.0)
+        request = TryRequest(
+            fleet.path, [*fleet.overrides, "fleet.device.kind=none"], None, traces, None, None, run, 0.0
+        )
         scores = try_boards(request, lambda text: None, note).scores
         answer = answering(run, checked, fleet)
     distances = [answer(background.windows) for background in backgrounds]

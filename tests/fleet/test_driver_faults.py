@@ -38,6 +38,7 @@ FAULTS: dict[str, dict[str, tuple[str, str, str]]] = {
     "words": {
         "rate": ("I2S_PDM_RX_CLK_DEFAULT_CONFIG(@RAW_HZ@)", "32000", "16000 readings per second.*needs 8000.*32000 Hz"),
         "pin": (".din = @BOARD_MICROPHONE_DATA@}", "40", "silence.*GPIO 40.*41"),
+        "slot": ("@I2S_PDM_SLOT_LEFT@", "I2S_PDM_SLOT_RIGHT", "silence.*right slot"),
         "shift": ("(float)@raw[i]@", "raw[i] >> 2", "12 dB too quiet"),
         "unsigned": ("@(BOARD_MICROPHONE_GAIN / RAW_PER_COUNT)@", "raw[i] < 0 ? -16.0f : 16.0f", "distorted"),
         "disabled": ("(err = @i2s_channel_enable(channel)@)", "ESP_OK", "no readings.*i2s_channel_enable"),

@@ -51,11 +51,11 @@ static void ads_configure(uint16_t config)
     gs_note_setting("the range is {} mV, at {} conversions per second", ads.range_mv, (int32_t)rate_hz);
 }
 
-static int16_t ads_convert(uint64_t us)
+static int16_t ads_convert(uint64_t us, uint64_t scene_us)
 {
     const uint8_t *const input = memchr(gs_device.inputs, (int)ads_field(ADS_MUX_AT), gs_device.channels);
     int16_t values[GS_DEVICE_INPUTS] = {0};
-    (void)gs_scene_read(us, values);
+    (void)gs_scene_read(scene_us, values);
     if (!input) {
         gs_note_trouble("MUX is {:03b}, which selects inputs without a signal; the signal needs {:03b}",
                         (int32_t)ads_field(ADS_MUX_AT), gs_device.inputs[0]);
@@ -80,7 +80,8 @@ static void ads_catch_up(void)
     }
     const bool is_single = ads.registers[ADS_CONFIG] & ADS_SINGLE_SHOT;
     const uint64_t ended_us = is_single ? ads.ready_us : us - (us - ads.ready_us) % ads.period_us;
-    ads.registers[ADS_CONVERSION] = (uint16_t)ads_convert(ended_us);
+    /* A trace steps just when the driver begins to measure, so a sine takes its present amplitude. */
+    ads.registers[ADS_CONVERSION] = (uint16_t)ads_convert(ended_us, gs_device.mains_hz && !is_single ? us : ended_us);
     ads.registers[ADS_CONFIG] |= is_single ? ADS_OS : 0;
     ads.ready_us = is_single ? ADS_IDLE : ended_us + ads.period_us;
     ads.has_converted = true;

@@ -30,11 +30,12 @@ typedef int16_t raw_t;
 
 static esp_err_t set_mode(void)
 {
-    const i2s_pdm_rx_config_t config = {
+    i2s_pdm_rx_config_t config = {
         .clk_cfg = I2S_PDM_RX_CLK_DEFAULT_CONFIG(RAW_HZ),
         .slot_cfg = I2S_PDM_RX_SLOT_DEFAULT_CONFIG(I2S_DATA_BIT_WIDTH_16BIT, I2S_SLOT_MODE_MONO),
         .gpio_cfg = {.clk = BOARD_MICROPHONE_CLOCK, .din = BOARD_MICROPHONE_DATA},
     };
+    config.slot_cfg.slot_mask = BOARD_MICROPHONE_IS_RIGHT ? I2S_PDM_SLOT_RIGHT : I2S_PDM_SLOT_LEFT;
     return i2s_channel_init_pdm_rx_mode(channel, &config);
 }
 
