@@ -34,7 +34,7 @@ def compare_readings(delivered: Counts, trace: Counts, step: float) -> str | Non
     tolerance = 1 + step + _READING_TOLERANCE * np.abs(wanted)
 
     def matches(readings: _Reals) -> NDArray[np.bool_]:
-        return np.asarray((np.abs(readings[:, None] - wanted) <= tolerance).all(axis=2).any(axis=1))
+        return np.asarray(np.any(np.all(np.abs(readings[:, None] - wanted) <= tolerance, axis=2), axis=1))
 
     if (is_right := matches(found)).mean() >= _MATCHING_SHARE:
         return None
