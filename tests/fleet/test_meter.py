@@ -339,6 +339,7 @@ def test_a_board_answers_with_the_bits_of_numpy(file: Path, tmp_path: Path, emul
     lines = [f"{1000 * at},{level},{lessons.get(at, ('', ''))[1]}\n" for at, level in enumerate(watts)]
     (tmp_path / "0.csv").write_text("ms,power,label\n" + "".join(lines))
     options = ["fleet.front.window=5", "fleet.front.step=3", "fleet.hold_s=3", 'fleet.classes=["a","b","c"]']
+    options.append("fleet.device.kind=none")  # A clamp would round the readings, and lose their sign.
     request, events = (
         TryRequest(file, options, None, tmp_path / "0.csv", None, None, tmp_path / "run", 0.8, emulate),
         [],

@@ -108,8 +108,8 @@ def _best_match(part: _Reals, whole: _Reals) -> tuple[float, float]:
     return float(likeness[best]), float(products[best] / energies[best])
 
 
-def compare_picture(delivered: Counts, trace: Counts) -> str | None:
-    """Check that two pictures [height, width, colours] show the same."""
+def compare_picture(delivered: Counts, trace: Counts, slack_pixels: int) -> str | None:
+    """Check that two pictures [height, width, colours] show the same, with edges that resizing may have moved."""
     wanted = _tiles(trace)
 
     def error(picture: Counts) -> float:
@@ -128,7 +128,7 @@ def compare_picture(delivered: Counts, trace: Counts) -> str | None:
     mistake = min(mended, key=lambda name: error(mended[name]))
     if error(mended[mistake]) < difference / 2:
         return f"delivers pictures {mistake}"
-    if difference <= _PIXEL_ROUNDING + error(np.roll(trace, (1, 1), (0, 1))):  # Resizing may move an edge by a pixel.
+    if difference <= _PIXEL_ROUNDING + error(np.roll(trace, slack_pixels, (0, 1))):
         return None
     return (
         f"delivers pictures that differ by {difference:.0f} of 255, as after a wrong pixel format, byte order or crop"

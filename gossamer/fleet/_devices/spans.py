@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -17,6 +18,7 @@ from gossamer.fleet.trace import Trace
 
 _DELAY_MS: Final = 400  # A driver may deliver a reading so long after it was measured.
 _STALE_MS: Final = 750
+_FRAME_SIDE: Final = 240  # A small region of such a frame has fewer pixels than the picture.
 _RATE_TOLERANCE: Final = 0.05
 _PACE_MS_MIN: Final = 5000
 _READINGS_MIN: Final = 8
@@ -93,6 +95,8 @@ class Span:
         values = self._values(delivery)
         if not len(source := self._source(delivery)):
             return None
+        if self._fleet.own.device.mains_hz:  # An RMS value has no sign.
+            source = np.abs(source)
         step = coarsest_step(self._fleet.own.device)
         meanwhile = self._trace.readings[self._rows(delivery.first_ms, delivery.last_ms)]
         fault = comparing.compare_readings(values[:: -(-len(values) // _READINGS_COMPARED)], source, step)
@@ -126,7 +130,10 @@ class Span:
         if not len(rows := self._rows(delivery.first_ms - self._row_ms, delivery.first_ms)):
             return None
         picture = np.frombuffer(delivery.data, np.uint8).astype(np.int16)
-        return comparing.compare_picture(picture.reshape(shape), self._trace.readings[rows[-1]].reshape(shape))
+        percent = min(self._front.region[2:]) if self._front.region else 100
+        slack_pixels = math.ceil(max(shape) * 100 / percent / _FRAME_SIDE)
+        wanted = self._trace.readings[rows[-1]].reshape(shape)
+        return comparing.compare_picture(picture.reshape(shape), wanted, slack_pixels)
 
     def _values(self, delivery: Delivery) -> NDArray[np.int16]:
         return np.frombuffer(delivery.data, "<i2").reshape(-1, self._channels)
