@@ -16,12 +16,14 @@ from gossamer._system import system
 from gossamer.errors import RunError, describe_ending
 from gossamer.experiment import BoardKind
 from gossamer.fleet._broker.sealing import serve
+from gossamer.fleet._building.app_options import option_flags
 from gossamer.fleet._building.board_files import pins_folder
 from gossamer.fleet._devices.setup import DEVICE_FILE
 from gossamer.fleet._messages import KINDS, TIME_BYTES, Line, Way, time_of
 from gossamer.fleet._trying.crashes import crash_error
 from gossamer.fleet._trying.energy import Meter
 from gossamer.fleet._trying.espnow import RadioModel, Work
+from gossamer.fleet._trying.missing_names import build_remedy
 from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.journal import append_pieces
 from gossamer.fleet.trace import Trace
@@ -45,9 +47,6 @@ _T = TypeVar("_T")
 _HEAD: Final = struct.Struct("<cI")
 _IDF: Final = FIRMWARE / "port/esp_idf/components/gossamer_node/portable"
 _FOLDERS: Final = ("core", "fleet", "fleet/include", "port/bare", "port/pc", "port/pc/include")
-_OFFERED: Final = (
-    "on the PC, an application can use app_main(), gossamer.h, and ESP-IDF's GPIO, I2C, logs, timers and tasks"
-)
 _FLAGS: Final = ("-D_DEFAULT_SOURCE", *(f"-I{FIRMWARE / folder}" for folder in _FOLDERS), f"-I{_IDF}", "-pthread")
 
 
@@ -121,6 +120,7 @@ def build_board(
     parts = [*(FIRMWARE / "fleet").glob("*.c"), *(FIRMWARE / "port/pc").glob("*.c")]
     sources = [*core_sources(), *sorted(parts), FIRMWARE / "port/bare/gs_flash.c", _IDF / "gs_identity.c", *own]
     flags = [*FAST, *_FLAGS, *LINE_TABLES, f"-I{pins_folder(kind)}"]
+    flags += option_flags(app)
     if takes_releases:
         sources.append(FIRMWARE / "port/pc/releases/gs_releases.c")
         flags.append("-lmbedcrypto")
@@ -129,7 +129,7 @@ def build_board(
     except BuildError as error:
         if not any(word in error.what for word in ("error:", "undefined reference")):
             raise  # there is no compiler, or no room
-        raise BuildError(error.what, str(app), _OFFERED) from error
+        raise BuildError(error.what, str(app), build_remedy(error.what)) from error
 
 
 @dataclass

@@ -21,11 +21,12 @@ from gossamer.codegen.program import Settings, Target, compile_graph
 from gossamer.native import BuildError, executable
 from gossamer.twin_emu._cycles import job
 from gossamer.twin_emu._cycles.models import time_job
+from tests.hil.idf.project import HEADERS, STUBS
 from tests.tflite.chains import Chain
 from tests.tflite.single import random_inputs
 
 pytestmark = pytest.mark.long
-THREADS = Path(__file__).parent / "threads"
+CALLERS = Path(__file__).with_name("two_cores.c")
 
 
 def awkward() -> Graph:
@@ -48,11 +49,13 @@ def test_real_threads_compute_the_same_bits(tmp_path: Path) -> None:
     assert sum(isinstance(call, Split) for call in program.calls) == 7
     for name, text in emit(program).items():
         (tmp_path / name).write_text(text)
-    sources = [THREADS / "main.c", tmp_path / "model.c", *sources_of(call.kernel for call in program.calls)]
+    sources = [CALLERS, tmp_path / "model.c", *sources_of(call.kernel for call in program.calls)]
     with pytest.raises(BuildError, match="operating system.*--cores 1"):
         executable("bare", sources[1:2], ("-O0",))
     flags = ("-O1", "-fsanitize=thread", "-pthread", "-DESP_PLATFORM", "-Wall", "-Wextra", "-Werror")
-    built = executable("two-cores", sources, flags)
+    stubs = ("-D_GNU_SOURCE", *(f"-I{folder}" for folder in HEADERS))
+    counting = "-Wl,--wrap=xTaskCreatePinnedToCore,--wrap=xQueueGenericSend"
+    built = executable("two-cores", [*sources, STUBS / "freertos.c"], (*flags, *stubs, counting))
     (given,) = inputs = random_inputs(graph, 1)
     right = oracle.run(write(graph), inputs).outputs[0][0].tobytes()
     for arguments, tasks in (([], 2), (["no-memory"], 0)):

@@ -15,8 +15,8 @@ from gossamer.cli import main
 from gossamer.models import zoo
 from gossamer.native import FIRMWARE, shared_object
 from tests.esphome.conftest import COMPONENTS, KEY, ROOT, esphome
+from tests.hil.idf.project import HEADERS
 
-STUBS = ROOT / "tests" / "hil" / "idf" / "stubs" / "include"
 # What ESP-IDF's build puts before a component's own options, with ESPHome's CONFIG_COMPILER_OPTIMIZATION_SIZE.
 IDF_FLAGS = ("-std=gnu17", "-ffunction-sections", "-fdata-sections", "-DESP_PLATFORM", "-Os", "-fno-jump-tables")
 XTENSA_FLAGS = (
@@ -84,7 +84,7 @@ def assembly(core, compiler, environment=None) -> str:
     assert "gs_nn.c" in sources and "-ffp-contract=off" in options
     if compiler[0] == "clang":
         options.remove("-fno-if-conversion")  # Only GCC knows it.
-    headers = FIRMWARE / "toolchain" / "include", FIRMWARE / "port" / "cycles" / "idf", STUBS
+    headers = FIRMWARE / "toolchain" / "include", FIRMWARE / "port" / "cycles" / "idf", *HEADERS
     includes = ["-ffreestanding", *(f"-I{folder}" for folder in headers)]
     command = [*compiler, *IDF_FLAGS, *options, *includes, "-Wall", "-Werror", "-S", "-o", "-"]
     environment = os.environ | (environment or {})
@@ -152,11 +152,11 @@ def test_the_esp_now_transport_fits_esphome(python, tmp_path):
     (tmp_path / "transport.cpp").write_text(ESPNOW)
     (tmp_path / "esp_mac.h").touch()
     packages = run([python, "-c", "import sysconfig; print(sysconfig.get_path('purelib'))"]).strip()
-    includes = [f"-I{folder}" for folder in (project / "src", packages, STUBS, tmp_path)]
+    includes = [f"-I{folder}" for folder in (project / "src", packages, *HEADERS, tmp_path)]
     run(["g++", "-std=gnu++20", "-DUSE_HOST", "-fsyntax-only", *includes, tmp_path / "transport.cpp"])
 
 
 def test_a_chip_draws_its_nonce_while_a_source_of_noise_is_on(tmp_path):
-    includes = [f"-I{COMPONENTS / 'gossamer' / 'board'}", f"-I{STUBS}"]
+    includes = [f"-I{COMPONENTS / 'gossamer' / 'board'}", *(f"-I{folder}" for folder in HEADERS)]
     run(["cc", "-DESP_PLATFORM", *includes, "-xc", "-", "-o", tmp_path / "draw"], input=ENTROPY)
     assert run([tmp_path / "draw"]).split() == ["enable", "6", "disable"]

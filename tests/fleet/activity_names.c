@@ -8,7 +8,7 @@
 
 static char said[64];
 
-void stub_log(char level, const char *tag, const char *format, ...)
+void gs_pc_log(char level, const char *tag, const char *format, ...)
 {
     va_list more;
     va_start(more, format);

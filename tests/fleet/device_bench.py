@@ -29,7 +29,10 @@ STARTS = Path(__file__).parents[2] / "examples/start"
 BENCH = Path(__file__).with_suffix(".c")
 ES7210, ES8311 = 0x40, 0x18
 MCLK_PER_SAMPLE = 256  # This is the default of ESP-IDF's I2S driver.
-_SDKCONFIG = "#define CONFIG_CODEC_ES7210_SUPPORT 1\n#define CONFIG_CODEC_ES8311_SUPPORT 1\n"
+_SDKCONFIG = """#define CONFIG_CODEC_ES7210_SUPPORT 1
+#define CONFIG_CODEC_ES8311_SUPPORT 1
+#define CONFIG_FREERTOS_HZ 1000
+"""
 _IDF_VERSION = """#include "driver/i2c_master.h"
 #define ESP_IDF_VERSION_VAL(major, minor, patch) ((major) << 16 | (minor) << 8 | (patch))
 #define ESP_IDF_VERSION ESP_IDF_VERSION_VAL(5, 5, 0)

@@ -1,5 +1,5 @@
 /* The drivers of the door example, on a board of the stubs for ESP-IDF: an accelerometer that feels noise, a button that
-   nobody presses, and a USB console on the file descriptor STUB_LINE. Link it with --wrap=stub_log. */
+   nobody presses, and a USB console on the file descriptor STUB_LINE. Link it with --wrap=gs_pc_log. */
 #include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -51,7 +51,7 @@ esp_err_t usb_serial_jtag_driver_install(usb_serial_jtag_driver_config_t *config
 }
 
 /* Log to the console, as ESP-IDF does. */
-void __wrap_stub_log(char level, const char *tag, const char *format, ...)
+void __wrap_gs_pc_log(char level, const char *tag, const char *format, ...)
 {
     char text[512];
     va_list more;

@@ -57,13 +57,13 @@ def go_wrong(plan):
         time.sleep(60)
 
 
-def run_step(board, plan):
+def run_step(board, plan, booted_ms):
     while (message := read(board.stdout))[0] != b"P":
         kind, data = message
         if kind == b"T":
             level, text = data[4:].decode().split(" ", 1)
             level = "W" if text.startswith("gossamer: ") else level
-            log(f"\x1b[0;32m{level} ({int.from_bytes(data[:4], 'little')}) {text}\x1b[0m\n")
+            log(f"\x1b[0;32m{level} ({int.from_bytes(data[:4], 'little') - booted_ms}) {text}\x1b[0m\n")
         elif kind.decode() == plan.get("changes"):
             write(sys.stdout.buffer, kind, data[:5] + bytes([data[5] ^ 1]) + data[6:])
         else:
@@ -96,7 +96,7 @@ def main():
                 is_due = start & 0xFFFF == 1 and int.from_bytes(data, "little") >= given.get("at_ms", 0)
                 plan = given if is_due else {}
                 go_wrong(plan)
-                run_step(board, plan)
+                run_step(board, plan, ms)
                 write(sys.stdout.buffer, b"P", b"")
 
 

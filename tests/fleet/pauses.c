@@ -3,21 +3,14 @@
 #undef CONFIG_FREERTOS_HZ
 #define CONFIG_FREERTOS_HZ 100
 
-#include "../check.h"
 #include "gs_os_idf.c"
+#include "virtual_rtos.h"
 
-static int64_t clock_us;
 static TickType_t slept;
 
-int64_t esp_timer_get_time(void)
+static void on_tick(void)
 {
-    return clock_us;
-}
-
-void vTaskDelay(const TickType_t ticks)
-{
-    slept = ticks;
-    clock_us += 10000 * (int64_t)ticks;
+    ++slept;
 }
 
 bool gs_inbox_take(gs_item_t *item, uint32_t timeout_ms)
@@ -29,13 +22,6 @@ bool gs_inbox_take(gs_item_t *item, uint32_t timeout_ms)
 
 void gs_inbox_log_losses(void)
 {
-}
-
-void stub_log(char level, const char *tag, const char *format, ...)
-{
-    (void)level;
-    (void)tag;
-    (void)format;
 }
 
 static TickType_t ticks_of_sleep(int64_t us)

@@ -52,8 +52,10 @@ TaskHandle_t xTaskGetCurrentTaskHandle(void)
     return NULL;
 }
 
-BaseType_t xTaskNotifyGive(TaskHandle_t task)
+BaseType_t xTaskGenericNotify(TaskHandle_t task, UBaseType_t index, uint32_t value, eNotifyAction action,
+                              uint32_t *previous)
 {
+    CHECK(index == 0 && value == 0 && action == eIncrement && !previous);
     return task != NULL;
 }
 

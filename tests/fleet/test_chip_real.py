@@ -12,6 +12,7 @@ from gossamer.door import try_request
 from gossamer.errors import RunError
 from gossamer.fleet import find_chip_tools
 from gossamer.runs.trying import open_try
+from tests.fleet import rtos_app
 from tests.messages import mentions
 
 pytestmark = pytest.mark.long
@@ -96,3 +97,17 @@ def test_a_fault_is_named_with_its_backtrace(fleet, pin, cause):
             list(air.run(20_000))
     print(raised.value)
     assert mentions(str(raised.value), "board 0", *cause)
+
+
+def test_an_ordinary_application_logs_what_the_documentation_says(fleet):
+    """It takes the place of the starter's application for a while, so that ESP-IDF is not compiled a second time."""
+    source, cmake = fleet.parent / "main/main.c", fleet.parent / "main/CMakeLists.txt"
+    before = {path: path.read_text() for path in (source, cmake)}
+    try:
+        source.write_text(rtos_app.APP.read_text())
+        cmake.write_text(before[cmake].replace("PRIV_REQUIRES", "PRIV_REQUIRES esp_timer nvs_flash"))
+        with one_board(fleet) as trying:
+            assert rtos_app.play_scenes(trying.air) == rtos_app.EXPECTED
+    finally:
+        for path, text in before.items():
+            path.write_text(text)

@@ -119,7 +119,7 @@ def test_what_tried_boards_learned_is_fetched_and_quantized(tmp_path: Path, capf
         ("#include <stdlib.h>\nvoid app_main(void) { abort(); }", "board 0 (0): its program was ended by SIGABRT"),
         (
             '#include "driver/spi_master.h"\n',
-            "on the PC, an application can use app_main(), gossamer.h, and ESP-IDF's GPIO",
+            "the PC has no driver/spi_master.h",
         ),
         ("int nothing;", "undefined reference to `app_main'"),
     ],

@@ -115,7 +115,7 @@ def test_one_command_flashes_four_boards_and_the_keyboard_teaches_them(
 ) -> None:
     assert main(printed("new")) == 0
     Path("air").mkdir()
-    drivers = str(Path(__file__).with_name("door_drivers.c")), "-Wl,--wrap=stub_log", "-Wno-unused-parameter"
+    drivers = str(Path(__file__).with_name("door_drivers.c")), "-Wl,--wrap=gs_pc_log", "-Wno-unused-parameter"
     pins = f"-I{pins_folder(load_fleet(Path('doors/door.toml')).own.board[0])}"
     noise = Scene({"kind": "mpu6050"}, 100, np.random.default_rng(0).integers(1, 256, (100_000, 3)))
     (tmp_path / "device.bin").write_bytes(noise.write(tmp_path))

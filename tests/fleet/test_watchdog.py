@@ -118,7 +118,7 @@ def test_the_report_of_a_failed_build_names_the_mistake(tmp_path, capfd):
     file = write_fleet(tmp_path / "fleet", 8, (), 1)
     assert main(["fleet", "try", str(file), f"--app={app}", f"--out={tmp_path / 'run'}", f"--junit={junit}"]) == 2
     assert mentions(ElementTree.parse(junit).find("*/error").get("message"), "main.c:1", "misspelt")
-    assert "error: on the PC" in capfd.readouterr().err
+    assert "error: the PC has no" in capfd.readouterr().err
 
 
 @pytest.mark.long

@@ -1,5 +1,5 @@
 /* FreeRTOS for one task in virtual time, and a log that a test can search. The test defines on_tick, which stands for the other
-   tasks: it runs after every millisecond that this task waits. */
+   tasks: it runs after every tick that this task waits. */
 #include <stdarg.h>
 #include <string.h>
 
@@ -28,27 +28,28 @@ int64_t esp_timer_get_time(void)
 
 TickType_t xTaskGetTickCount(void)
 {
-    return (TickType_t)(clock_us / 1000);
+    return pdMS_TO_TICKS(clock_us / 1000);
 }
 
 void vTaskDelay(const TickType_t ticks)
 {
     for (TickType_t i = 0; i < ticks; ++i) {
-        clock_us += 1000;
+        clock_us += 1000 * portTICK_PERIOD_MS;
         on_tick();
     }
 }
 
-QueueHandle_t xQueueCreate(UBaseType_t places, UBaseType_t item_bytes)
+QueueHandle_t xQueueGenericCreate(UBaseType_t places, UBaseType_t item_bytes, uint8_t type)
 {
+    CHECK(type == queueQUEUE_TYPE_BASE);
     QueueHandle_t queue = malloc(sizeof *queue + places * item_bytes);
     *queue = (struct QueueDefinition){.item_bytes = item_bytes, .places = places};
     return queue;
 }
 
-BaseType_t xQueueSend(QueueHandle_t queue, const void *const item, TickType_t ticks)
+BaseType_t xQueueGenericSend(QueueHandle_t queue, const void *const item, TickType_t ticks, BaseType_t position)
 {
-    CHECK(ticks == 0);
+    CHECK(ticks == 0 && position == queueSEND_TO_BACK);
     if (queue->count == queue->places) {
         return pdFALSE;
     }
@@ -75,7 +76,7 @@ void *heap_caps_malloc(size_t bytes, uint32_t caps)
     return malloc(bytes);
 }
 
-void stub_log(char level, const char *tag, const char *format, ...)
+void gs_pc_log(char level, const char *tag, const char *format, ...)
 {
     const size_t at = strlen(logged);
     va_list values;

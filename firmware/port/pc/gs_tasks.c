@@ -1,31 +1,37 @@
 #include "gs_tasks.h"
 
 #include <pthread.h>
+#include <setjmp.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "gs_line.h"
+#include "idf/gs_kernel.h"
 
 #define GS_PARTS
 #include "gs_crash.c"
 #include "gs_watchdog.c"
+#include "rtos/gs_turns.c"
 
 #define FREE_POLLS 10000u /* So many take no time, between two waits of a task. */
 
+/* A thread outlives its task, and runs a later one in the same place. Place 0 is the process's first thread. */
 typedef struct {
+    struct tskTaskControlBlock control; /* It is the first field, so a handle or a turn points to the whole. */
     void (*run)(void *arg);
     void *arg;
-    uint64_t due_us; /* UINT64_MAX: it has ended */
     uint32_t polls;
     bool dozes;
-    pthread_cond_t turn;
+    bool is_new;
+    pthread_cond_t go;
+    jmp_buf beginning;
 } task_t;
 
 static task_t tasks[GS_TASKS_MAX];
-static uint32_t count;
-static uint32_t current;
+static uint32_t count; /* This many places have a thread. */
+static task_t *current = tasks;
 static uint64_t now_us;
-static uint64_t until_us; /* nobody goes on beyond it */
+static uint64_t until_us; /* No task that is due later gets a turn. */
 static pthread_mutex_t processor = PTHREAD_MUTEX_INITIALIZER;
 
 uint64_t gs_tasks_now_us(void)
@@ -39,58 +45,71 @@ void gs_tasks_begin_at_us(uint64_t us)
     until_us = us;
 }
 
-/* The task that is due first; of several the one that was started first. */
-static uint32_t first_due(void)
+/* --- waiting ------------------------------------------------------------------------------------------------------ */
+
+static void wait_for_processor(task_t *task)
 {
-    uint32_t first = 0;
-    for (uint32_t i = 1; i < count; ++i) {
-        first = tasks[i].due_us < tasks[first].due_us ? i : first;
+    while (current != task) {
+        pthread_cond_wait(&task->go, &processor);
     }
-    return first;
 }
 
-/* Give the processor to who is due, and wait for it. */
-static void hand_over(uint32_t own)
+/* Give the processor to the next task, and return when the caller has it again. */
+static void hand_over(gs_wait_t wait)
 {
-    uint32_t next = first_due();
+    task_t *const caller = current;
+    gs_turn_t *next;
+    caller->control.turn.wait = wait;
     gs_line_pass_on();
-    while (tasks[next].due_us > until_us) {
+    while (!(next = gs_turns_next(&now_us, until_us))) {
         gs_watchdog_switch(GS_WATCHDOG_NO_TASK);
-        gs_watchdog_check_callbacks(count, until_us);
+        gs_watchdog_check_callbacks(count, now_us > until_us ? now_us : until_us);
+        gs_turns_resume_at(until_us);
         until_us = gs_tasks_on_pause(until_us);
-        next = first_due();
     }
-    now_us = tasks[next].due_us > now_us ? tasks[next].due_us : now_us;
-    current = next;
-    gs_watchdog_switch(next);
-    if (next != own) {
-        pthread_cond_signal(&tasks[next].turn);
+    current = (task_t *)next;
+    gs_watchdog_switch((uint32_t)(current - tasks));
+    if (current != caller) {
+        pthread_cond_signal(&current->go);
     }
-    while (current != own) {
-        pthread_cond_wait(&tasks[own].turn, &processor);
+    wait_for_processor(caller);
+    if (caller->is_new) {
+        longjmp(caller->beginning, 1);
+    }
+}
+
+static void note_wait(void)
+{
+    current->polls = 0;
+    gs_watchdog_feed();
+}
+
+/* Two tasks that only wake each other stop the time, so a wait of no length does not feed the watchdog. */
+void gs_turn_wait(gs_wait_t wait)
+{
+    const uint64_t began_us = now_us;
+    hand_over(wait);
+    if (now_us > began_us) {
+        note_wait();
     }
 }
 
 void gs_tasks_sleep_until_us(uint64_t us)
 {
-    const uint32_t own = current;
     if (us > now_us) {
-        tasks[own].due_us = us;
-        tasks[own].polls = 0;
-        gs_watchdog_feed();
+        note_wait();
     } else {
-        tasks[own].due_us = now_us + gs_watchdog_yield_us();
+        us = now_us + gs_watchdog_yield_us();
     }
-    hand_over(own);
+    hand_over((gs_wait_t){.due_us = us});
 }
 
 bool gs_tasks_doze_until_us(uint64_t us)
 {
-    task_t *const task = &tasks[current];
-    task->dozes = true;
+    current->dozes = true;
     gs_tasks_sleep_until_us(us);
-    const bool has_slept = task->dozes;
-    task->dozes = false;
+    const bool has_slept = current->dozes;
+    current->dozes = false;
     return has_slept;
 }
 
@@ -99,56 +118,148 @@ void gs_tasks_interrupt(void)
     for (uint32_t i = 0; i < count; ++i) {
         if (tasks[i].dozes) {
             tasks[i].dozes = false;
-            tasks[i].due_us = until_us;
+            tasks[i].control.turn.wait.due_us = until_us;
         }
     }
 }
 
 void gs_tasks_poll(void)
 {
-    if (++tasks[current].polls > FREE_POLLS) {
+    if (++current->polls <= FREE_POLLS) {
+        return;
+    }
+    if (gs_turn_is_held() || gs_turn_own()->priority == GS_INTERRUPT_PRIORITY) {
+        now_us += gs_watchdog_yield_us();
+    } else {
         gs_tasks_sleep_until_us(now_us);
     }
 }
 
+/* --- starting and ending ------------------------------------------------------------------------------------------ */
+
 _Noreturn void gs_tasks_end(void)
 {
-    const uint32_t own = current;
-    tasks[own].due_us = UINT64_MAX;
-    hand_over(own); /* never comes back */
+    gs_turn_delete(&current->control);
     abort();
+}
+
+void gs_turn_delete(TaskHandle_t handle)
+{
+    task_t *const task = (task_t *)handle;
+    if (task != tasks) {
+        gs_turns_remove(&gs_kernel_task(handle)->turn);
+    }
+    if (task == current) {
+        hand_over((gs_wait_t){.due_us = GS_NEVER});
+    }
 }
 
 static void *begin(void *arg)
 {
-    task_t *task = arg;
-    gs_crash_add_stack((uint32_t)(task - tasks));
+    gs_crash_add_stack((uint32_t)((task_t *)arg - tasks));
     pthread_mutex_lock(&processor);
-    while (&tasks[current] != task) {
-        pthread_cond_wait(&task->turn, &processor);
+    wait_for_processor(arg);
+    (void)setjmp(current->beginning);
+    current->is_new = false;
+    note_wait();
+    current->run(current->arg);
+    if (current->control.turn.is_ranked) {
+        gs_turn_fail("returns from its function, which crashes a board; end it with vTaskDelete(NULL)");
     }
-    task->run(task->arg);
     gs_tasks_end();
+}
+
+/* A place is used again as late as possible, so that the handle of a deleted task is recognized. */
+static task_t *free_place(void)
+{
+    if (count < GS_TASKS_MAX) {
+        pthread_t thread;
+        pthread_cond_init(&tasks[count].go, NULL);
+        if (pthread_create(&thread, NULL, begin, &tasks[count])) {
+            gs_line_fail("cannot create another thread");
+        }
+        pthread_detach(thread);
+        return &tasks[count++];
+    }
+    for (task_t *task = tasks + 1; task < tasks + count; ++task) {
+        if (!task->control.turn.handle) {
+            return task;
+        }
+    }
+    gs_line_fail("has more than 31 tasks at once; look for a loop around xTaskCreate");
+}
+
+TaskHandle_t gs_turn_start(TaskFunction_t run, const char *name, uint32_t stack_bytes, void *arg, UBaseType_t priority,
+                           BaseType_t core, StackType_t *stack, StaticTask_t *control)
+{
+    (void)stack;
+    (void)control;
+    if (count == 0) { /* The process's first thread has the processor. */
+        pthread_mutex_lock(&processor);
+        pthread_cond_init(&tasks[count++].go, NULL);
+        gs_watchdog_start();
+        gs_crash_catch();
+    }
+    task_t *const task = free_place();
+    const gs_turn_t turn = {.handle = &task->control, .wait.due_us = now_us, .priority = priority, .core = core};
+    task->control = (struct tskTaskControlBlock){.turn = turn, .stack_bytes = stack_bytes};
+    snprintf(task->control.name, sizeof task->control.name, "%s", name ? name : "");
+    task->run = run;
+    task->arg = arg;
+    task->dozes = false;
+    task->is_new = true;
+    gs_watchdog_add((uint32_t)(task - tasks), name);
+    gs_turns_add(&task->control.turn);
+    return &task->control;
 }
 
 void gs_tasks_start(void (*run)(void *arg), void *arg, const char *name)
 {
-    pthread_t thread;
-    if (count == 0) { /* whoever calls first is a task, too, and has the processor */
-        pthread_mutex_lock(&processor);
-        pthread_cond_init(&tasks[count++].turn, NULL);
-        gs_watchdog_start();
-        gs_crash_catch();
-    }
-    if (count == GS_TASKS_MAX) {
-        gs_line_fail("has created more than 31 tasks; look for a loop around xTaskCreate");
-    }
-    gs_watchdog_add(count, name);
-    tasks[count] = (task_t){.run = run, .arg = arg, .due_us = now_us};
-    pthread_cond_init(&tasks[count].turn, NULL);
-    if (pthread_create(&thread, NULL, begin, &tasks[count++])) {
-        fputs("cannot create another thread\n", stderr);
-        exit(2);
-    }
-    pthread_detach(thread);
+    (void)gs_turn_start(run, name, CONFIG_ESP_MAIN_TASK_STACK_SIZE, arg, 1, 0, NULL, NULL);
+}
+
+/* --- the rest of rtos/gs_turns.h ---------------------------------------------------------------------------------- */
+
+TaskHandle_t xTaskGetCurrentTaskHandle(void)
+{
+    return &current->control;
+}
+
+gs_turn_t *gs_turn_own(void)
+{
+    return &current->control.turn;
+}
+
+bool gs_turn_is_held(void)
+{
+    return current->control.critical_depth > 0 || current->control.suspended_depth > 0;
+}
+
+uint64_t gs_turn_now_us(void)
+{
+    return now_us;
+}
+
+void gs_turn_sleep_until_us(uint64_t us)
+{
+    gs_tasks_sleep_until_us(us);
+}
+
+void gs_turn_spend_us(uint32_t us)
+{
+    now_us += us;
+}
+
+void gs_turn_poll(void)
+{
+    gs_tasks_poll();
+}
+
+_Noreturn void gs_turn_fail(const char *what)
+{
+    char name[GS_WATCHDOG_NAME_BYTES];
+    char text[320];
+    gs_watchdog_name_running(name);
+    snprintf(text, sizeof text, "%s %s", name, what);
+    gs_line_fail(text);
 }

@@ -1,5 +1,5 @@
-/* Tasks in virtual time: one runs until it sleeps, then the one that is due first. So a board does the same whenever it runs,
-   however fast this PC is. */
+/* Tasks in virtual time: they are threads that take turns as rtos/gs_turns.h describes. So a board does the same
+   whenever it runs, however fast this PC is. */
 #ifndef GS_TASKS_H
 #define GS_TASKS_H
 
@@ -11,7 +11,7 @@
 /* Begin at a time later than 0. */
 void gs_tasks_begin_at_us(uint64_t us);
 
-/* Start a task; it runs when the caller sleeps. */
+/* Start a task of the firmware; it runs when the caller sleeps. */
 void gs_tasks_start(void (*run)(void *arg), void *arg, const char *name);
 
 uint64_t gs_tasks_now_us(void);

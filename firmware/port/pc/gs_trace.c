@@ -143,6 +143,18 @@ bool gs_trace_level(uint32_t ms, unsigned pin)
     return levels >> pin & 1u;
 }
 
+uint32_t gs_trace_next_change_ms(uint32_t ms, uint64_t pins, uint32_t last_ms)
+{
+    const uint64_t levels = gs_trace_at(ms).pins;
+    gs_trace_row_t row;
+    for (uint32_t at = last; gs_trace_row(at, &row) && row.ms < last_ms; ++at) {
+        if ((row.pins ^ levels) & pins) {
+            return row.ms;
+        }
+    }
+    return last_ms;
+}
+
 bool gs_trace_read(uint32_t ms, uint32_t age_ms, int16_t *out)
 {
     const gs_trace_row_t row = find(ms, true, age_ms);

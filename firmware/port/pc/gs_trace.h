@@ -29,6 +29,9 @@ void gs_trace_hold(unsigned pin, bool is_held, bool is_high);
 /* The level of an input at a time. */
 bool gs_trace_level(uint32_t ms, unsigned pin);
 
+/* The first time after `ms` at which the trace changes one of `pins`, or `last_ms` if that is earlier. */
+uint32_t gs_trace_next_change_ms(uint32_t ms, uint64_t pins, uint32_t last_ms);
+
 /* Read the readings of a time, not older than `age_ms`; returns whether there are any. */
 bool gs_trace_read(uint32_t ms, uint32_t age_ms, int16_t *channels);
 

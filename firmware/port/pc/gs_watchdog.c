@@ -164,6 +164,7 @@ void gs_watchdog_start(void)
 void gs_watchdog_add(uint32_t task, const char *name)
 {
     snprintf(watched[task].name, sizeof watched[task].name, "%s", name ? name : "");
+    watched[task].callback = NULL; /* A deleted task may have had this place. */
 }
 
 void gs_watchdog_switch(uint32_t task)

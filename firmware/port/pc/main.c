@@ -24,7 +24,10 @@
 #include "gs_tasks.h"
 #include "gs_trace.h"
 #include "gs_watchdog.h"
+#include "idf/gs_nvs.h"
 #include "model/gs_receiver.h"
+#include "nvs_flash.h"
+#include "rtos/gs_rtos.h"
 
 #define SAMPLES_BYTES 0x40000u /* as partitions.csv of a fleet has them */
 #define CHECKPOINTS_BYTES 0x80000u
@@ -217,6 +220,7 @@ static void on_note(void *ctx, const uint8_t *piece, size_t len)
 static void on_set_pin(void *ctx, const gs_pin_change_t *change)
 {
     (void)ctx;
+    gs_gpio_note_action(change->pin, change->is_high);
     gs_line_send_pin(change->pin, change->is_on, change->is_high, (uint8_t)change->cause, change->label);
 }
 
@@ -480,6 +484,7 @@ void *gs_os_memory(size_t bytes)
 
 void gs_os_start(void (*run)(void *arg), bool learns)
 {
+    (void)nvs_flash_init(); /* On a board, gossamer_start has done this when it returns. */
     gs_tasks_start(run, NULL, learns ? "learn" : "sense"); /* These are their names on a chip. */
 }
 
@@ -611,9 +616,11 @@ int main(int count, char **words)
     tells_calls = count > 4;
     start_number = (uint32_t)strtoul(words[2], NULL, 10);
     gs_tasks_begin_at_us(1000 * (uint64_t)strtoul(words[3], NULL, 10));
+    gs_rtos_boot(gs_tasks_now_us(), start_number);
     gs_line_open();
     open_device();
+    gs_nvs_attach(folder);
     open_trace("trace.bin", strlen("trace.bin"));
-    gs_tasks_start(run_app, NULL, "main");
+    gs_rtos_start_service(run_app, "main", CONFIG_ESP_MAIN_TASK_STACK_SIZE, NULL, 1, 0);
     gs_tasks_end();
 }

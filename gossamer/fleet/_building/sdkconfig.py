@@ -58,10 +58,19 @@ def enables_psram(project: Path) -> bool:
     return _read_settings(project).get("SPIRAM", ("n",))[0] == "y"
 
 
+def _project_of(app: Path) -> Path:
+    folder = app if app.is_dir() else app.parent
+    return folder.parent if folder.name == "main" else folder
+
+
+def project_settings(app: Path) -> dict[str, tuple[str, str]]:
+    """Return the settings of the project around an application, as `read_settings` does."""
+    return _read_settings(_project_of(app))
+
+
 def read_radio_options(app: Path) -> RadioOptions:
     """Read the project around an application. Raises RunError."""
-    folder = app if app.is_dir() else app.parent
-    project = folder.parent if folder.name == "main" else folder
+    project = _project_of(app)
     defaults, configured = project / "sdkconfig.defaults", project / "sdkconfig"
     settings = _read_settings(project)
 

@@ -71,6 +71,7 @@ class ChipBoard(Board):
         self.margins = Margins()
         self._step: Iterator[Message] = iter(())
         self._step_ms = (0, 0)  # The present step's beginning and end.
+        self._booted_ms = 0  # The times in the log count from here.
         self._waiting_since_s: float | None = None
         self._read_bytes = 0  # So much of the console has been passed on.
         self._has_started = False
@@ -85,6 +86,7 @@ class ChipBoard(Board):
         self._read_bytes = (self.folder / CONSOLE).stat().st_size
         self._has_started = False
         self._step_ms = (ms, ms)
+        self._booted_ms = ms
         with (self.folder / _ERRORS).open("ab") as errors:
             self.process = subprocess.Popen(
                 self.program.command, cwd=self.folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors
@@ -186,7 +188,7 @@ class ChipBoard(Board):
             self._has_started = bool(found)
         ms, end_ms = self._step_ms
         for logged_ms, line in console.log_lines(text):
-            ms = min(max(ms, logged_ms or 0), end_ms)
+            ms = min(max(ms, self._booted_ms + (logged_ms or 0)), end_ms)
             self._last_line = line
             yield Line.TEXT.code, _WORD.pack(ms) + line.encode()
 

@@ -28,7 +28,7 @@ _DECODE_S: Final = 60
 _FRAMES_SHOWN: Final = 16
 _LINES_SHOWN: Final = 6
 _WAIT: Final = "wait_for_turn"
-_HIDDEN_FUNCTIONS: Final = re.compile(r"__wrap_|gs_virtual_|gs_clock_|run_in_turn$|vPortTaskWrapper$")
+_HIDDEN_FUNCTIONS: Final = re.compile(r"__wrap_|gs_virtual_|gs_clock_|gs_turn_|gs_rtos_|run_in_turn$|vPortTaskWrapper$")
 
 
 @dataclass(frozen=True)

@@ -12,6 +12,8 @@ from gossamer.native import CHECKED, FIRMWARE, core_sources, executable, shared_
 
 HERE: Final = Path(__file__).parent
 STUBS: Final = HERE / "stubs"
+# The PC port has the headers that applications use, and the stubs add those that only the port needs.
+HEADERS: Final = (STUBS / "include", FIRMWARE / "port/pc/include")
 PROJECT: Final = FIRMWARE / "port" / "esp_idf"
 CORE: Final = (*core_sources(), FIRMWARE / "core" / "gs_gist.c")  # packages take the whole folder
 NODE: Final = PROJECT / "components" / "gossamer_node"
@@ -33,7 +35,7 @@ FOLDERS: Final = tuple(
         PORTABLE,
         NODE / "src",
         NODE / "include",
-        STUBS / "include",
+        *HEADERS,
     )
 )
 
@@ -93,10 +95,8 @@ def fleet_sources() -> list[Path]:
     return [*sorted((FIRMWARE / "fleet").glob("*.c")), *sorted(FLEET.glob("src/*.c"))]
 
 
-# Drivers of sensors are not stubbed: applications get the names that boards on this PC have.
 FLEET_FOLDERS: Final = tuple(
-    f"-I{folder}"
-    for folder in (FLEET / "src", FIRMWARE / "fleet", FIRMWARE / "fleet/include", FIRMWARE / "port/pc/include")
+    f"-I{folder}" for folder in (FLEET / "src", FIRMWARE / "fleet", FIRMWARE / "fleet/include")
 )
 
 

@@ -15,7 +15,7 @@ from gossamer import cli
 from gossamer.codegen.arduino import main
 from gossamer.native import FIRMWARE
 from tests.conformance.random_experiments import RULES
-from tests.hil.idf.project import CORE, NODE, STUBS, WARNINGS, kconfig, sources
+from tests.hil.idf.project import CORE, HEADERS, NODE, WARNINGS, kconfig, sources
 from tests.hil.idf.test_project import needs_cmake, registered
 from tests.link_fakes import small_job
 
@@ -29,7 +29,7 @@ OWN = [path for path in sources() if path.name != "main.c"]
 def compile_all(paths: list[Path], folder: Path, *flags: str) -> None:
     """Compile, with a configuration as of somebody who has no Kconfig of ours."""
     (folder / "sdkconfig.h").write_text("#pragma once\n#define CONFIG_FREERTOS_HZ 1000\n")
-    words = ["gcc", *WARNINGS, "-fsyntax-only", f"-I{folder}", f"-I{STUBS / 'include'}", *flags, *paths]
+    words = ["gcc", *WARNINGS, "-fsyntax-only", f"-I{folder}", *(f"-I{path}" for path in HEADERS), *flags, *paths]
     subprocess.run(words, check=True, timeout=120)
 
 

@@ -4,3 +4,4 @@
 #define IRAM_ATTR
 #define DRAM_ATTR
 #define EXT_RAM_BSS_ATTR
+#define DRAM_STR(text) (text)

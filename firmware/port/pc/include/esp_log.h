@@ -1,6 +1,19 @@
 /* The names of ESP-IDF 5.x's header of this name that applications use, for this PC. */
 #pragma once
 #include "esp_err.h"
+#include "esp_rom_sys.h"
+
+typedef enum {
+    ESP_LOG_NONE,
+    ESP_LOG_ERROR,
+    ESP_LOG_WARN,
+    ESP_LOG_INFO,
+    ESP_LOG_DEBUG,
+    ESP_LOG_VERBOSE
+} esp_log_level_t;
+
+void esp_log_level_set(const char *tag, esp_log_level_t level);
+uint32_t esp_log_timestamp(void);
 
 void gs_pc_log(char level, const char *tag, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
@@ -9,3 +22,11 @@ void gs_pc_log(char level, const char *tag, const char *format, ...) __attribute
 #define ESP_LOGI(tag, ...) gs_pc_log('I', tag, __VA_ARGS__)
 #define ESP_LOGD(tag, ...) ((void)0)
 #define ESP_LOGV(tag, ...) ((void)0)
+
+/* These are allowed in interrupt handlers. */
+#define ESP_EARLY_LOGE(tag, ...) (printf("E %s: ", tag), printf(__VA_ARGS__), (void)puts(""))
+#define ESP_EARLY_LOGW(tag, ...) (printf("W %s: ", tag), printf(__VA_ARGS__), (void)puts(""))
+#define ESP_EARLY_LOGI(tag, ...) (printf("I %s: ", tag), printf(__VA_ARGS__), (void)puts(""))
+#define ESP_DRAM_LOGE ESP_EARLY_LOGE
+#define ESP_DRAM_LOGW ESP_EARLY_LOGW
+#define ESP_DRAM_LOGI ESP_EARLY_LOGI

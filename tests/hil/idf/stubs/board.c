@@ -60,7 +60,7 @@ const char *stub_environment(const char *name)
 
 static _Thread_local int64_t logged_us;
 
-void stub_log(char level, const char *tag, const char *format, ...)
+void gs_pc_log(char level, const char *tag, const char *format, ...)
 {
     char text[512];
     va_list more;

@@ -53,12 +53,6 @@ static void *begin(void *task)
     abort(); /* FreeRTOS's tasks do not return */
 }
 
-BaseType_t xTaskCreate(TaskFunction_t pxTaskCode, const char *const pcName, const uint32_t usStackDepth,
-                       void *const pvParameters, UBaseType_t uxPriority, TaskHandle_t *const pxCreatedTask)
-{
-    return xTaskCreatePinnedToCore(pxTaskCode, pcName, usStackDepth, pvParameters, uxPriority, pxCreatedTask, 0);
-}
-
 BaseType_t xTaskCreatePinnedToCore(TaskFunction_t pxTaskCode, const char *const pcName, const uint32_t usStackDepth,
                                    void *const pvParameters, UBaseType_t uxPriority, TaskHandle_t *const pxCreatedTask,
                                    const BaseType_t xCoreID)
@@ -107,8 +101,10 @@ TaskHandle_t xTaskGetCurrentTaskHandle(void)
     return current;
 }
 
-BaseType_t xTaskNotifyGive(TaskHandle_t xTaskToNotify)
+BaseType_t xTaskGenericNotify(TaskHandle_t xTaskToNotify, UBaseType_t index, uint32_t value, eNotifyAction action,
+                              uint32_t *previous)
 {
+    assert(index == 0 && value == 0 && action == eIncrement && !previous);
     pthread_mutex_lock(&xTaskToNotify->lock);
     ++xTaskToNotify->notified;
     pthread_cond_signal(&xTaskToNotify->change);
@@ -116,8 +112,9 @@ BaseType_t xTaskNotifyGive(TaskHandle_t xTaskToNotify)
     return pdPASS;
 }
 
-uint32_t ulTaskNotifyTake(BaseType_t xClearCountOnExit, TickType_t xTicksToWait)
+uint32_t ulTaskGenericNotifyTake(UBaseType_t index, BaseType_t xClearCountOnExit, TickType_t xTicksToWait)
 {
+    assert(index == 0);
     const struct timespec end = stub_after(xTicksToWait == portMAX_DELAY ? 0 : xTicksToWait);
     pthread_mutex_lock(&current->lock);
     while (!current->notified && await(&current->change, &current->lock, xTicksToWait, &end)) {
@@ -140,7 +137,7 @@ struct QueueDefinition {
     uint8_t *items;
 };
 
-QueueHandle_t xQueueCreate(UBaseType_t uxQueueLength, UBaseType_t uxItemSize)
+QueueHandle_t xQueueGenericCreate(UBaseType_t uxQueueLength, UBaseType_t uxItemSize, uint8_t type)
 {
     QueueHandle_t queue = calloc(1, sizeof *queue);
     if (!queue) {
@@ -150,12 +147,15 @@ QueueHandle_t xQueueCreate(UBaseType_t uxQueueLength, UBaseType_t uxItemSize)
     pthread_cond_init(&queue->change, NULL);
     queue->item_bytes = uxItemSize;
     queue->places = uxQueueLength;
+    queue->count = type == queueQUEUE_TYPE_MUTEX ? 1 : 0;
     queue->items = calloc(uxQueueLength, uxItemSize);
     return queue;
 }
 
-BaseType_t xQueueSend(QueueHandle_t xQueue, const void *const pvItemToQueue, TickType_t xTicksToWait)
+BaseType_t xQueueGenericSend(QueueHandle_t xQueue, const void *const pvItemToQueue, TickType_t xTicksToWait,
+                             BaseType_t position)
 {
+    assert(position == queueSEND_TO_BACK);
     const struct timespec end = stub_after(xTicksToWait == portMAX_DELAY ? 0 : xTicksToWait);
     pthread_mutex_lock(&xQueue->lock);
     while (xQueue->count == xQueue->places && await(&xQueue->change, &xQueue->lock, xTicksToWait, &end)) {
@@ -163,7 +163,9 @@ BaseType_t xQueueSend(QueueHandle_t xQueue, const void *const pvItemToQueue, Tic
     const bool has_room = xQueue->count < xQueue->places;
     if (has_room) {
         const size_t place = (xQueue->first + xQueue->count++) % xQueue->places;
-        memcpy(xQueue->items + place * xQueue->item_bytes, pvItemToQueue, xQueue->item_bytes);
+        if (xQueue->item_bytes > 0) {
+            memcpy(xQueue->items + place * xQueue->item_bytes, pvItemToQueue, xQueue->item_bytes);
+        }
         pthread_cond_broadcast(&xQueue->change);
     }
     pthread_mutex_unlock(&xQueue->lock);
@@ -178,13 +180,21 @@ BaseType_t xQueueReceive(QueueHandle_t xQueue, void *const pvBuffer, TickType_t 
     }
     const bool has_one = xQueue->count > 0;
     if (has_one) {
-        memcpy(pvBuffer, xQueue->items + xQueue->first * xQueue->item_bytes, xQueue->item_bytes);
+        if (xQueue->item_bytes > 0) {
+            memcpy(pvBuffer, xQueue->items + xQueue->first * xQueue->item_bytes, xQueue->item_bytes);
+        }
         xQueue->first = (xQueue->first + 1) % xQueue->places;
         --xQueue->count;
         pthread_cond_broadcast(&xQueue->change);
     }
     pthread_mutex_unlock(&xQueue->lock);
     return has_one ? pdTRUE : pdFALSE;
+}
+
+BaseType_t xQueueSemaphoreTake(SemaphoreHandle_t semaphore, TickType_t ticks)
+{
+    uint8_t nothing;
+    return xQueueReceive(semaphore, &nothing, ticks);
 }
 
 /* --- event groups ----------------------------------------------------------------------------------------------- */
@@ -228,32 +238,6 @@ EventBits_t xEventGroupWaitBits(EventGroupHandle_t xEventGroup, const EventBits_
     }
     pthread_mutex_unlock(&xEventGroup->lock);
     return bits;
-}
-
-/* --- mutexes: queues with one item ------------------------------------------------------------------------------ */
-
-SemaphoreHandle_t xSemaphoreCreateBinary(void)
-{
-    return xQueueCreate(1, 1);
-}
-
-SemaphoreHandle_t xSemaphoreCreateMutex(void)
-{
-    SemaphoreHandle_t mutex = xQueueCreate(1, 1);
-    (void)xSemaphoreGive(mutex);
-    return mutex;
-}
-
-BaseType_t xSemaphoreTake(SemaphoreHandle_t xSemaphore, TickType_t xBlockTime)
-{
-    uint8_t item;
-    return xQueueReceive(xSemaphore, &item, xBlockTime);
-}
-
-BaseType_t xSemaphoreGive(SemaphoreHandle_t xSemaphore)
-{
-    const uint8_t item = 0;
-    return xQueueSend(xSemaphore, &item, 0);
 }
 
 int64_t esp_timer_get_time(void)

@@ -3,13 +3,13 @@
 get_filename_component(firmware "${CMAKE_CURRENT_LIST_DIR}/../../../.." ABSOLUTE)
 
 idf_component_register(
-    SRCS gs_clock.c gs_host.c gs_margins.c gs_os_emulator.c gs_pins.c gs_player.c gs_waits.c
+    SRCS gs_clock.c gs_host.c gs_margins.c gs_os_emulator.c gs_player.c gs_waits.c
         gs_watchdogs.c "${firmware}/port/pc/gs_console.c"
     PRIV_INCLUDE_DIRS
         "${firmware}/core" "${firmware}/fleet" "${firmware}/fleet/include" "${firmware}/port/bare" "${firmware}/port/pc"
         "${firmware}/port/esp_idf/components/gossamer_node/src"
         "${firmware}/port/esp_idf/components/gossamer_node/portable"
-    PRIV_REQUIRES esp_driver_gpio esp_driver_i2c esp_driver_i2s esp_driver_usb_serial_jtag esp_timer
+    PRIV_REQUIRES esp_driver_gpio esp_driver_i2c esp_driver_i2s esp_driver_usb_serial_jtag esp_timer nvs_flash
     WHOLE_ARCHIVE)
 target_compile_options(${COMPONENT_LIB} PRIVATE -Wall -Wextra -Wno-unused-parameter)
 
@@ -39,14 +39,24 @@ set(wrapped
 list(TRANSFORM wrapped PREPEND "-Wl,--wrap=")
 target_link_libraries(${COMPONENT_LIB} INTERFACE ${wrapped})
 
-# ESP-IDF's own code must keep the real form of these, so the compiler renames them to gs_virtual_NAME elsewhere.
-set(of_time
-    esp_timer_get_time xTaskGetTickCount vTaskDelay xTaskDelayUntil xTaskCreatePinnedToCore
-    xTaskCreateStaticPinnedToCore vTaskDelete xQueueReceive xQueueSemaphoreTake ulTaskGenericNotifyTake
-    xEventGroupWaitBits)
-set(of_pins gpio_config gpio_reset_pin gpio_set_direction gpio_set_level gpio_get_level)
-list(TRANSFORM of_time REPLACE ".+" "\\0=gs_virtual_\\0")
-list(TRANSFORM of_pins REPLACE ".+" "\\0=gs_virtual_\\0")
+# ESP-IDF's own code must keep the real form of the functions in port/pc/rtos. So the compiler renames them to
+# gs_virtual_NAME in the application, and renames a few in the firmware.
+file(GLOB shared_sources CONFIGURE_DEPENDS "${firmware}/port/pc/rtos/*.c")
+target_sources(${COMPONENT_LIB} PRIVATE ${shared_sources})
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${shared_sources})
+foreach(source IN LISTS shared_sources)
+    file(READ "${source}" text)
+    string(REGEX MATCHALL "GS_VIRTUAL\\([A-Za-z0-9_]+" names "${text}")
+    list(APPEND in_application ${names})
+endforeach()
+list(REMOVE_DUPLICATES in_application)
+list(TRANSFORM in_application REPLACE "GS_VIRTUAL\\((.+)" "\\1=gs_virtual_\\1")
+set(in_firmware
+    xTaskGetTickCount vTaskDelay xTaskDelayUntil vTaskDelete xQueueReceive ulTaskGenericNotifyTake xEventGroupWaitBits)
+list(TRANSFORM in_firmware REPLACE ".+" "\\0=gs_virtual_\\0")
+foreach(name esp_timer_get_time xTaskCreatePinnedToCore xQueueSemaphoreTake)
+    list(APPEND in_firmware "${name}=gs_firmware_${name}")
+endforeach()
 
 idf_build_get_property(components BUILD_COMPONENTS)
 idf_build_get_property(idf_path IDF_PATH)
@@ -60,9 +70,9 @@ foreach(component IN LISTS components)
     elseif(component STREQUAL "gossamer_board")
         set_property(GLOBAL PROPERTY GOSSAMER_RENAMED_${library} ${in_board} vTaskDelay=gs_virtual_vTaskDelay)
     elseif(component MATCHES "^gossamer_(fleet|node)$")
-        set_property(GLOBAL PROPERTY GOSSAMER_RENAMED_${library} ${of_time})
+        set_property(GLOBAL PROPERTY GOSSAMER_RENAMED_${library} ${in_firmware})
     elseif(NOT in_idf EQUAL 0 AND NOT folder MATCHES "/managed_components/" AND NOT component MATCHES "^gossamer_")
-        set_property(GLOBAL PROPERTY GOSSAMER_RENAMED_${library} ${of_time} ${of_pins})
+        set_property(GLOBAL PROPERTY GOSSAMER_RENAMED_${library} ${in_application})
     endif()
     set_property(GLOBAL APPEND PROPERTY GOSSAMER_LIBRARIES ${library})
 endforeach()

@@ -8,6 +8,7 @@
 #include "gs_margins.h"
 #include "gs_player.h"
 #include "gs_watchdogs.h"
+#include "rtos/gs_turns.h"
 
 #define KEEPER_STACK_BYTES 3072u
 #define KEEPER_PRIORITY (configMAX_PRIORITIES - 2)
@@ -22,24 +23,19 @@
 #define NEVER_WAITS "never waits; call vTaskDelay with at least one tick in its loop"
 
 typedef struct {
-    TaskHandle_t handle; /* NULL: the place is free. */
+    gs_turn_t turn; /* It is the first field. Without a handle, the place is free. */
     TaskFunction_t run;
     void *arg;
-    uint32_t order; /* Of two tasks that are due at once, the older one runs first. */
-    uint64_t due_us;
     uint32_t yields;
     bool dozes;
-    bool awaits;
-    bool may_be_done; /* It awaits something, and another task has run since it last asked. */
-    SemaphoreHandle_t turn;
-    StaticSemaphore_t turn_memory;
+    SemaphoreHandle_t go;
+    StaticSemaphore_t go_memory;
 } task_t;
 
 static portMUX_TYPE lock = portMUX_INITIALIZER_UNLOCKED;
 static task_t tasks[GS_CLOCK_TASKS];
 static task_t *current; /* NULL: it is the keeper's turn. */
 static TaskHandle_t keeper;
-static uint32_t started;
 static uint32_t turns;
 static uint32_t polls;
 static uint64_t now_us;
@@ -60,7 +56,7 @@ IRAM_ATTR void gs_clock_poll(void)
 static task_t *find(TaskHandle_t handle)
 {
     for (task_t *task = tasks; task < tasks + GS_CLOCK_TASKS; ++task) {
-        if (task->handle == handle) {
+        if (task->turn.handle == handle) {
             return task;
         }
     }
@@ -73,64 +69,50 @@ bool gs_clock_has_caller(void)
            find(xTaskGetCurrentTaskHandle());
 }
 
-static uint64_t next_turn_us(const task_t *task)
+/* Give the turn to the next task, or else to the keeper. */
+static void pass_turn(void)
 {
-    return task->may_be_done ? 0 : task->due_us;
-}
-
-/* Give the turn to the task that is due first, or else to the keeper. `is_news`: something may have been sent or given. */
-static void pass_turn(bool is_news)
-{
-    task_t *first = NULL;
     portENTER_CRITICAL(&lock);
-    for (task_t *task = tasks; task < tasks + GS_CLOCK_TASKS; ++task) {
-        if (task->handle) {
-            task->may_be_done |= is_news && task->awaits;
-            const uint64_t us = next_turn_us(task);
-            if (us <= until_us &&
-                (!first || us < next_turn_us(first) || (us == next_turn_us(first) && task->order < first->order))) {
-                first = task;
-            }
-        }
-    }
-    if (first) {
-        now_us = next_turn_us(first) > now_us ? first->due_us : now_us;
-        first->due_us = GS_CLOCK_NEVER;
-        first->awaits = false;
-        first->may_be_done = false;
-    }
-    current = first;
+    task_t *const next = (task_t *)gs_turns_next(&now_us, until_us);
+    current = next;
     polls = 0;
     ++turns;
     portEXIT_CRITICAL(&lock);
-    if (first) {
-        (void)xSemaphoreGive(first->turn);
+    if (next) {
+        (void)xSemaphoreGive(next->go);
     } else {
         (void)xTaskNotifyGive(keeper);
     }
 }
 
 /* A task that blocked in a driver has lost its turn meanwhile, and only joins the others again. */
-static void wait_for_turn(task_t *own, uint64_t due_us, bool awaits, bool is_news)
+static void wait_for_turn(task_t *own, const gs_wait_t *wait)
 {
-    gs_margins_end_turn(own->handle);
+    gs_margins_end_turn(own->turn.handle);
     portENTER_CRITICAL(&lock);
     const bool has_turn = current == own;
-    own->due_us = due_us;
-    own->awaits = awaits;
+    own->turn.wait = *wait;
     ++turns;
     portEXIT_CRITICAL(&lock);
     if (has_turn) {
-        pass_turn(is_news);
+        pass_turn();
     }
-    (void)xSemaphoreTake(own->turn, portMAX_DELAY);
+    (void)xSemaphoreTake(own->go, portMAX_DELAY);
+}
+
+void gs_turn_wait(gs_wait_t wait)
+{
+    task_t *const own = find(xTaskGetCurrentTaskHandle());
+    const uint64_t began_us = now_us;
+    wait_for_turn(own, &wait);
+    own->yields = now_us > began_us ? 0 : own->yields + 1;
 }
 
 void gs_clock_sleep_until_us(uint64_t us)
 {
     task_t *const own = find(xTaskGetCurrentTaskHandle());
     own->yields = us > now_us ? 0 : own->yields + 1;
-    wait_for_turn(own, us > now_us ? us : now_us + 1, false, true);
+    wait_for_turn(own, &(gs_wait_t){.due_us = us > now_us ? us : now_us + 1});
 }
 
 bool gs_clock_doze_until_us(uint64_t us)
@@ -143,15 +125,24 @@ bool gs_clock_doze_until_us(uint64_t us)
     return has_slept;
 }
 
-bool gs_clock_await(bool (*is_done)(void *ctx), void *ctx, uint64_t deadline_us)
+gs_turn_t *gs_turn_own(void)
 {
-    for (bool is_first = true; !is_done(ctx); is_first = false) {
-        if (now_us >= deadline_us) {
-            return false;
-        }
-        wait_for_turn(find(xTaskGetCurrentTaskHandle()), deadline_us, true, is_first);
-    }
-    return true;
+    return xPortInIsrContext() ? NULL : (gs_turn_t *)find(xTaskGetCurrentTaskHandle());
+}
+
+bool gs_turn_is_held(void)
+{
+    return !xPortCanYield() || xTaskGetSchedulerState() != taskSCHEDULER_RUNNING;
+}
+
+void gs_turn_spend_us(uint32_t us)
+{
+    now_us += us;
+}
+
+_Noreturn void gs_turn_fail(const char *what)
+{
+    gs_host_fail(pcTaskGetName(NULL), what);
 }
 
 /* --- starting and ending ------------------------------------------------------------------------------------------ */
@@ -160,8 +151,8 @@ static void enter(task_t *task, TaskHandle_t handle, uint32_t stack_bytes)
 {
     gs_margins_add(handle, stack_bytes);
     portENTER_CRITICAL(&lock);
-    task->handle = handle;
-    task->order = started++;
+    task->turn.handle = handle;
+    gs_turns_add(&task->turn);
     portEXIT_CRITICAL(&lock);
 }
 
@@ -171,15 +162,15 @@ static task_t *prepare(TaskFunction_t run, void *arg)
     if (!task) {
         gs_host_fail(pcTaskGetName(NULL), "starts more than the 32 tasks that an emulated board can have");
     }
-    *task = (task_t){.run = run, .arg = arg, .due_us = now_us};
-    task->turn = xSemaphoreCreateBinaryStatic(&task->turn_memory);
+    *task = (task_t){.turn = {.wait.due_us = now_us, .priority = 1}, .run = run, .arg = arg};
+    task->go = xSemaphoreCreateBinaryStatic(&task->go_memory);
     return task;
 }
 
 static void run_in_turn(void *arg)
 {
     task_t *const task = arg;
-    (void)xSemaphoreTake(task->turn, portMAX_DELAY);
+    (void)xSemaphoreTake(task->go, portMAX_DELAY);
     task->run(task->arg);
 }
 
@@ -204,21 +195,35 @@ void gs_clock_end(TaskHandle_t handle)
     task_t *const task = find(handle);
     if (task) {
         gs_margins_remove(handle);
-        task->handle = NULL;
+        portENTER_CRITICAL(&lock);
+        gs_turns_remove(&task->turn);
+        portEXIT_CRITICAL(&lock);
         if (current == task) {
-            pass_turn(true);
+            pass_turn();
         }
     }
 }
+
+void gs_turn_delete(TaskHandle_t handle)
+{
+    gs_clock_end(handle);
+    vTaskDelete(handle);
+}
+
+/* rtos/gs_turns.h has other names for these. */
+__typeof__(gs_clock_now_us) gs_turn_now_us __attribute__((alias("gs_clock_now_us")));
+__typeof__(gs_clock_poll) gs_turn_poll __attribute__((alias("gs_clock_poll")));
+__typeof__(gs_clock_sleep_until_us) gs_turn_sleep_until_us __attribute__((alias("gs_clock_sleep_until_us")));
+__typeof__(gs_clock_start) gs_turn_start __attribute__((alias("gs_clock_start")));
 
 /* --- the keeper, which talks to the PC and watches the turns ------------------------------------------------------ */
 
 static void wake_dozers(void)
 {
     for (task_t *task = tasks; task < tasks + GS_CLOCK_TASKS; ++task) {
-        if (task->handle && task->dozes) {
+        if (task->turn.handle && task->dozes) {
             task->dozes = false;
-            task->due_us = until_us;
+            task->turn.wait.due_us = until_us;
         }
     }
 }
@@ -245,8 +250,8 @@ static void wait_for_go(void)
 static void check_yields(void)
 {
     for (const task_t *task = tasks; task < tasks + GS_CLOCK_TASKS; ++task) {
-        if (task->handle && task->yields > YIELDS_MAX) {
-            gs_host_fail(pcTaskGetName(task->handle), NEVER_WAITS);
+        if (task->turn.handle && task->yields > YIELDS_MAX) {
+            gs_host_fail(pcTaskGetName(task->turn.handle), NEVER_WAITS);
         }
     }
 }
@@ -260,17 +265,17 @@ static void watch_turns(void)
     while (!ulTaskNotifyTake(pdTRUE, pdMS_TO_TICKS(LOOK_MS))) {
         const task_t *const task = current;
         check_yields();
-        if (seen != turns || !task || !task->handle) {
+        if (seen != turns || !task || !task->turn.handle) {
             seen = turns;
             blocked_looks = 0;
             busy_looks = 0;
-        } else if (eTaskGetState(task->handle) <= eReady) {
+        } else if (eTaskGetState(task->turn.handle) <= eReady) {
             blocked_looks = 0;
             if (++busy_looks == BUSY_LOOKS) {
-                gs_host_fail(pcTaskGetName(task->handle), NEVER_WAITS);
+                gs_host_fail(pcTaskGetName(task->turn.handle), NEVER_WAITS);
             }
         } else if (++blocked_looks == BLOCKED_LOOKS) {
-            pass_turn(true); /* It waits in a driver, for something that may never come. */
+            pass_turn(); /* It waits in a driver, for something that may never come. */
         }
     }
 }
@@ -280,9 +285,10 @@ static void keep_time(void *arg)
     (void)arg;
     keeper = xTaskGetCurrentTaskHandle();
     for (;;) {
+        gs_turns_resume_at(until_us);
         wait_for_go();
         gs_watchdogs_update();
-        pass_turn(true);
+        pass_turn();
         watch_turns();
         check_yields();
         vTaskDelay(1); /* The idle tasks feed the watchdog, and free the stacks of deleted tasks. */
@@ -298,8 +304,9 @@ void gs_clock_begin(uint32_t ms)
     until_us = now_us;
     task_t *const task = prepare(NULL, NULL);
     enter(task, xTaskGetCurrentTaskHandle(), CONFIG_ESP_MAIN_TASK_STACK_SIZE);
+    gs_turns_rank(&task->turn, uxTaskPriorityGet(NULL), xPortGetCoreID());
     if (xTaskCreatePinnedToCore(keep_time, "keeper", KEEPER_STACK_BYTES, NULL, KEEPER_PRIORITY, NULL, 0) != pdPASS) {
         gs_host_fail("main", "starts with no free heap");
     }
-    (void)xSemaphoreTake(task->turn, portMAX_DELAY);
+    (void)xSemaphoreTake(task->go, portMAX_DELAY);
 }

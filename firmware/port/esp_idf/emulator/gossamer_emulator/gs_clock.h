@@ -1,8 +1,8 @@
 /* Virtual time for the tasks of the application and the firmware.
 
-   They are FreeRTOS tasks with their own stacks and cores, but they take turns in the order that port/pc/gs_tasks.c has:
-   one runs until it waits, and then the one that is due first. Computing takes no virtual time, so a board gives the same
-   answers as on the PC. ESP-IDF's own tasks, its interrupts and its watchdogs run by the emulator's clock. */
+   They are FreeRTOS tasks with their own stacks and cores, but they take turns as port/pc/rtos/gs_turns.h describes.
+   Computing takes no virtual time, so a board gives the same answers as on the PC.
+   ESP-IDF's own tasks, its interrupts and its watchdogs run by the emulator's clock. */
 #ifndef GS_CLOCK_H
 #define GS_CLOCK_H
 
@@ -25,7 +25,7 @@ TaskHandle_t gs_clock_start(TaskFunction_t run, const char *name, uint32_t stack
 /* Take a task out of the turns, before it is deleted. */
 void gs_clock_end(TaskHandle_t task);
 
-/* Whether the caller is one of these tasks. Only they may call the three functions that wait. */
+/* Whether the caller is one of these tasks. Only they may call the functions that wait. */
 bool gs_clock_has_caller(void);
 
 uint64_t gs_clock_now_us(void);
@@ -42,9 +42,6 @@ void gs_clock_sleep_until_us(uint64_t us);
 
 /* Sleep, but return false as soon as another trace begins. */
 bool gs_clock_doze_until_us(uint64_t us);
-
-/* Wait until `is_done` returns true, which is asked after other tasks' turns, or until a time; returns its last answer. */
-bool gs_clock_await(bool (*is_done)(void *ctx), void *ctx, uint64_t until_us);
 
 /* Called before the board tells that it has reached the time that it was given. */
 extern void gs_clock_on_pause(void);

@@ -14,6 +14,8 @@
 #include "gs_settings.h"
 #include "gs_waits.h"
 #include "model/gs_receiver.h"
+#include "nvs_flash.h"
+#include "rtos/gs_rtos.h"
 
 /* The pauses of the learning task, as on the PC. */
 #define BUSY_REST_US 2000u
@@ -64,6 +66,7 @@ void __wrap_app_main(void)
     gs_host_close(setup);
     gs_player_open("trace.bin");
     esp_rom_printf("The application starts.\n");
+    gs_rtos_boot(1000 * (uint64_t)start.ms, start.number);
     gs_clock_begin(start.ms);
     __real_app_main();
     gs_clock_end(xTaskGetCurrentTaskHandle());
@@ -180,6 +183,7 @@ static void add_note(void *ctx, const uint8_t *piece, size_t len)
 
 static void set_pin(void *ctx, const gs_pin_change_t *change)
 {
+    gs_gpio_note_action(change->pin, change->is_high);
     gs_line_send_pin(change->pin, change->is_on, change->is_high, (uint8_t)change->cause, change->label);
     real_port.set_pin(ctx, change);
 }
@@ -257,6 +261,7 @@ void __wrap_gs_os_start(void (*run)(void *arg), bool learns)
         }
         return;
     }
+    (void)nvs_flash_init();         /* On a board, gossamer_start waits until this is done. */
     gs_waits_skip_semaphores(true); /* The caller keeps its turn, as on the PC. */
     __real_gs_os_start(run, learns);
     gs_waits_skip_semaphores(false);

@@ -6,6 +6,7 @@
 #include "gs_host.h"
 #include "gs_margins.h"
 #include "gs_trace.h"
+#include "rtos/gs_rtos.h"
 
 /* port/pc/gs_trace.c describes the file. */
 #define HEAD_BYTES 4u
@@ -127,6 +128,23 @@ bool gs_player_level(unsigned pin)
         return (held_levels & bit) != 0;
     }
     return !find_newest(&row) || (row.pins & bit) != 0;
+}
+
+uint32_t gs_input_next_ms(uint64_t pins, uint32_t last_ms)
+{
+    gs_trace_row_t row;
+    const uint64_t levels = find_newest(&row) ? row.pins : UINT64_MAX;
+    for (uint32_t at = newest; read_row(at, &row) && row.ms < last_ms; ++at) {
+        if ((row.pins ^ levels) & pins) {
+            return row.ms;
+        }
+    }
+    return last_ms;
+}
+
+bool gs_input_level(unsigned pin)
+{
+    return gs_player_level(pin);
 }
 
 /* --- sound and pictures ------------------------------------------------------------------------------------------- */

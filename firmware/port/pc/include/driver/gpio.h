@@ -1,6 +1,11 @@
 /* The names of ESP-IDF 5.x's header of this name that applications use, for this PC: pins have the levels of a trace. */
 #pragma once
+#include <stdbool.h>
+
+#include "esp_attr.h"
+#include "esp_bit_defs.h"
 #include "esp_err.h"
+#include "esp_intr_alloc.h"
 
 typedef enum {
     GPIO_NUM_NC = -1,
@@ -58,12 +63,23 @@ typedef enum {
     GPIO_MODE_OUTPUT = 2,
     GPIO_MODE_INPUT_OUTPUT = 3,
     GPIO_MODE_OUTPUT_OD = 6,
+    GPIO_MODE_INPUT_OUTPUT_OD = 7,
 } gpio_mode_t;
 
 typedef enum { GPIO_PULLUP_DISABLE, GPIO_PULLUP_ENABLE } gpio_pullup_t;
 typedef enum { GPIO_PULLDOWN_DISABLE, GPIO_PULLDOWN_ENABLE } gpio_pulldown_t;
 typedef enum { GPIO_PULLUP_ONLY, GPIO_PULLDOWN_ONLY, GPIO_PULLUP_PULLDOWN, GPIO_FLOATING } gpio_pull_mode_t;
-typedef enum { GPIO_INTR_DISABLE } gpio_int_type_t; /* interrupts there are none */
+
+typedef enum {
+    GPIO_INTR_DISABLE,
+    GPIO_INTR_POSEDGE,
+    GPIO_INTR_NEGEDGE,
+    GPIO_INTR_ANYEDGE,
+    GPIO_INTR_LOW_LEVEL,
+    GPIO_INTR_HIGH_LEVEL,
+} gpio_int_type_t;
+
+typedef void (*gpio_isr_t)(void *arg);
 
 typedef struct {
     uint64_t pin_bit_mask;
@@ -79,3 +95,21 @@ esp_err_t gpio_set_direction(gpio_num_t pin, gpio_mode_t mode);
 esp_err_t gpio_set_pull_mode(gpio_num_t pin, gpio_pull_mode_t pull);
 esp_err_t gpio_set_level(gpio_num_t pin, uint32_t level);
 int gpio_get_level(gpio_num_t pin);
+
+esp_err_t gpio_install_isr_service(int flags);
+esp_err_t gpio_uninstall_isr_service(void);
+esp_err_t gpio_isr_handler_add(gpio_num_t pin, gpio_isr_t handler, void *arg);
+esp_err_t gpio_isr_handler_remove(gpio_num_t pin);
+esp_err_t gpio_intr_enable(gpio_num_t pin);
+esp_err_t gpio_intr_disable(gpio_num_t pin);
+esp_err_t gpio_set_intr_type(gpio_num_t pin, gpio_int_type_t trigger);
+
+/* A trace gives every input a level, so the resistors change nothing. */
+#define gpio_pullup_en(pin) gpio_set_pull_mode(pin, GPIO_PULLUP_ONLY)
+#define gpio_pulldown_en(pin) gpio_set_pull_mode(pin, GPIO_PULLDOWN_ONLY)
+#define gpio_pullup_dis(pin) gpio_set_pull_mode(pin, GPIO_FLOATING)
+#define gpio_pulldown_dis(pin) gpio_set_pull_mode(pin, GPIO_FLOATING)
+
+#define SOC_GPIO_VALID_GPIO_MASK (BIT64(GPIO_NUM_MAX) - 1 - (0xFull << 22))
+#define GPIO_IS_VALID_GPIO(pin) ((unsigned)(pin) < GPIO_NUM_MAX && (SOC_GPIO_VALID_GPIO_MASK >> (pin)&1u))
+#define GPIO_IS_VALID_OUTPUT_GPIO GPIO_IS_VALID_GPIO

@@ -1,4 +1,4 @@
-/* What the port uses of ESP-IDF 5.x's header of this name, written anew: its names, types and numbers. */
+/* The names of ESP-IDF 5.x's header of this name that applications use, for this PC. */
 #pragma once
 #define ESP_IDF_VERSION_VAL(major, minor, patch) ((major << 16) | (minor << 8) | (patch))
 #ifndef ESP_IDF_VERSION

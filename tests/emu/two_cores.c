@@ -1,5 +1,6 @@
 /* Invokes a model from three threads at once, two of them "on core 0", on the input from stdin. Writes their outputs to
    stdout, and to stderr how many tasks were created and how many signals were sent. With an argument, no task can be. */
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,11 +10,6 @@
 
 #define CALLERS 3
 #define ROUNDS 3
-
-struct task {
-    void (*run)(void *);
-    void *argument;
-};
 
 static _Thread_local BaseType_t own_core;
 static atomic_int tasks, signals;
@@ -42,54 +38,35 @@ void vTaskPrioritySet(TaskHandle_t task, UBaseType_t priority)
     }
 }
 
-static void *run_task(void *task)
+void vPortEnterCritical(portMUX_TYPE *lock)
 {
-    ((TaskHandle_t)task)->run(((TaskHandle_t)task)->argument);
-    return NULL;
-}
-
-BaseType_t xTaskCreatePinnedToCore(void (*run)(void *), const char *name, uint32_t stack_bytes, void *argument,
-                                   UBaseType_t priority, TaskHandle_t *task, BaseType_t core)
-{
-    static struct task made[2];
-    pthread_t thread;
-    (void)name, (void)stack_bytes, (void)priority;
-    if (is_out_of_memory || core == own_core) {
-        return -1;
+    while (__atomic_exchange_n(&lock->owner, 1, __ATOMIC_ACQUIRE)) {
+        sched_yield();
     }
-    made[core] = (struct task){run, argument};
-    *task = &made[core];
-    atomic_fetch_add_explicit(&tasks, 1, memory_order_relaxed);
-    return pthread_create(&thread, NULL, run_task, *task) == 0 && pthread_detach(thread) == 0;
 }
 
-SemaphoreHandle_t xSemaphoreCreateBinaryStatic(StaticSemaphore_t *memory)
+void vPortExitCritical(portMUX_TYPE *lock)
 {
-    pthread_mutex_init(&memory->lock, NULL);
-    pthread_cond_init(&memory->changed, NULL);
-    return memory;
+    __atomic_store_n(&lock->owner, 0, __ATOMIC_RELEASE);
 }
 
-BaseType_t xSemaphoreGive(SemaphoreHandle_t semaphore)
+__typeof__(xTaskCreatePinnedToCore) __real_xTaskCreatePinnedToCore;
+__typeof__(xQueueGenericSend) __real_xQueueGenericSend;
+
+BaseType_t __wrap_xTaskCreatePinnedToCore(void (*run)(void *), const char *name, uint32_t stack_bytes, void *argument,
+                                          UBaseType_t priority, TaskHandle_t *task, BaseType_t core)
+{
+    if (is_out_of_memory || core == own_core) {
+        return errCOULD_NOT_ALLOCATE_REQUIRED_MEMORY;
+    }
+    atomic_fetch_add_explicit(&tasks, 1, memory_order_relaxed);
+    return __real_xTaskCreatePinnedToCore(run, name, stack_bytes, argument, priority, task, core);
+}
+
+BaseType_t __wrap_xQueueGenericSend(QueueHandle_t queue, const void *item, TickType_t ticks, BaseType_t position)
 {
     atomic_fetch_add_explicit(&signals, 1, memory_order_relaxed);
-    pthread_mutex_lock(&semaphore->lock);
-    semaphore->is_given = 1;
-    pthread_cond_signal(&semaphore->changed);
-    pthread_mutex_unlock(&semaphore->lock);
-    return pdTRUE;
-}
-
-BaseType_t xSemaphoreTake(SemaphoreHandle_t semaphore, uint32_t ticks)
-{
-    (void)ticks;
-    pthread_mutex_lock(&semaphore->lock);
-    while (!semaphore->is_given) {
-        pthread_cond_wait(&semaphore->changed, &semaphore->lock);
-    }
-    semaphore->is_given = 0;
-    pthread_mutex_unlock(&semaphore->lock);
-    return pdTRUE;
+    return __real_xQueueGenericSend(queue, item, ticks, position);
 }
 
 static void *call(void *argument)
