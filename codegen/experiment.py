@@ -36,7 +36,7 @@ from gossamer.spec.constants import (
     Success,
     Unit,
 )
-from gossamer.spec.image import parse_image
+from gossamer.spec.image import further_words, parse_image
 
 _NAME: Final = "experiment"
 _RULES: Final = "rules.c"
@@ -166,7 +166,7 @@ def _source(job: Job) -> Iterator[str]:
 
 def _image(job: Job) -> Iterator[str]:
     """Write the image part by part (SPEC.md 11)."""
-    words_end = IMAGE_HEADER_BYTES + 4 * len(job.config.keys() & {*CONFIG_WORDS, *RULES_WORDS})
+    words_end = IMAGE_HEADER_BYTES + 4 * len(_word_names(job.config))
     given_end = words_end + 4 * job.given.size
     labels_end = given_end + len(job.test_y) + -len(job.test_y) % 4
     yield from _rows("magic, versions, length, CRC", job.image[:IMAGE_HEADER_BYTES])
@@ -176,12 +176,15 @@ def _image(job: Job) -> Iterator[str]:
     yield from _rows("features of the test samples", job.image[labels_end:])
 
 
+def _word_names(config: Mapping[str, int | float]) -> list[str]:
+    return [*CONFIG_WORDS, *(RULES_WORDS if "rules_hash" in config else ()), *further_words(config["layers"])]
+
+
 def _words(config: Mapping[str, int | float], part: bytes) -> Iterator[str]:
     """Write a word a line, with its name and value; but those of layers that are not there together."""
     layers = int(config["layers"])
     absent = b""
-    names = [*CONFIG_WORDS, *(RULES_WORDS if "rules_hash" in config else ())]
-    for number, name in enumerate(names):
+    for number, name in enumerate(_word_names(config)):
         word = part[4 * number : 4 * number + 4]
         layer = re.fullmatch(r"layer(\d+)_(\w+)", name)
         if layer and int(layer[1]) >= layers:
@@ -201,6 +204,8 @@ def _rows(title: str, data: bytes) -> Iterator[str]:
 def _value(kind: type[IntEnum] | type[IntFlag] | None, value: int | float) -> str:
     if kind is None:
         return f"{value:.9g}" if isinstance(value, float) else str(value)
+    if issubclass(kind, IntEnum) and value not in set(kind):  # a word that packs further options
+        return f"{int(value):#x}"
     member = kind(int(value))
     return f"{int(value)} ({member.name})"
 
@@ -214,15 +219,10 @@ def _flags(job: Job) -> Iterator[str]:
     yield "-ffp-contract=off"
     yield f"-DGS_LANES={_LANES}"
     yield f"-DGS_ONLY_POLICY=GS_POLICY_{PolicyKind(int(job.config['policy'])).name}"
-    is_perceptron = _is_perceptron(job.config)
+    if (room := job.experiment.network.layers_room) > LAYERS_MAX:
+        yield f"-DGS_LAYERS_ROOM={room}u"
+    is_perceptron = job.experiment.network.is_perceptron
     if not is_perceptron or not any(method.lowest for _, method in job.roles.entries):  # else nodes take both paths
         yield f"-DGS_ONLY_PERCEPTRON={int(is_perceptron)}"
     if "rules_hash" not in job.config:
         yield "-DGS_WITHOUT_RULES"
-
-
-def _is_perceptron(words: Mapping[str, int | float]) -> bool:
-    """Tell whether the core trains the model by batches, so that a build needs no other layers (gs_model.h)."""
-    layers = [f"layer{number}" for number in range(int(words["layers"]))]
-    dense = all(words[f"{layer}_kind"] == LayerKind.DENSE and not words[f"{layer}_frozen"] for layer in layers)
-    return dense and not words[f"{layers[-1]}_relu"]

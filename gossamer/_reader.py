@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from itertools import islice
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar
 
 import numpy as np
 import orjson
@@ -32,6 +32,7 @@ from gossamer.report import framed, render, write_report
 if TYPE_CHECKING:
     from gossamer.models import Predictor
 
+_Model = TypeVar("_Model")
 _TAIL_BYTES: Final = 4096  # of what was read, by which a reader knows that it is still there
 
 
@@ -51,6 +52,20 @@ class Run(Recorded):
         Returns the data's own labels or targets: [n, ...] for one `node` or for the "mean" of all nodes' weights, and
         otherwise [N, n, ...]. With `outputs`, returns the last layer's outputs (logits). Raises GossamerError.
         """
+        weights = self._chosen_weights(node)
+        return self._predictor.predict(x, weights, outputs)
+
+    def load_into(self, model: _Model, node: int | Literal["mean"] = 0) -> _Model:
+        """Put the last weights of a `node`, or the "mean" of all, into a PyTorch or Keras model, and return that.
+
+        The model must have the architecture that the run trained. In evaluation mode, it then gives the node's
+        outputs. Raises GossamerError, and leaves the model unchanged then.
+        """
+        weights = self._chosen_weights(node or 0)
+        self._predictor.load_into(model, weights)
+        return model
+
+    def _chosen_weights(self, node: int | Literal["mean"] | None) -> NDArray[np.float32]:
         weights = None if self.of_fleet else self.weights()
         if weights is None:
             mend = "finish the run with --on sim, which gives the same results, or enable any option of [metrics]"
@@ -61,7 +76,7 @@ class Run(Recorded):
             weights = self.weights(int(node))
         elif node is not None:
             raise RunError(f"there is no node {node!r}", str(self.folder), 'give a number, "mean" or None')
-        return self._predictor.predict(x, weights, outputs)
+        return weights
 
     @cached_property
     def _predictor(self) -> Predictor:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import re
+import warnings
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,7 @@ from gossamer.experiment import Experiment
 from gossamer.models._dataset import Dataset, is_transposed
 from gossamer.models._inference import Inference
 from gossamer.models.prepare import deal, job_of
+from gossamer.spec.constants import Task
 from gossamer.spec.nn import F32
 
 
@@ -54,6 +56,19 @@ class Predictor:
         whole = all(re.fullmatch(r"0|-?[1-9]\d*", name) for name in names)
         labels: NDArray[Any] = np.array(list(map(int, names)) if whole else names)[predicted]
         return labels
+
+    def load_into(self, model: Any, weights: F32) -> None:
+        """Give a Keras or PyTorch model the weights [P]. Raises GossamerError."""
+        from gossamer.models._frameworks._returning import load_into
+
+        load_into(model, self._experiment, self._form, self._inference.with_frozen(weights))
+        job, probe = self._inference.job, np.tile([[0.0], [1.0]], self._dataset.x.shape[1])
+        scaled = probe if self._dataset.scaling is None else self._dataset.scaling.apply(probe)
+        if not np.allclose(self._inference.as_seen(scaled), probe):
+            what = "nodes scaled the samples, so the model needs them scaled alike"
+            warnings.warn(f"{what}; `predict` takes unscaled ones", stacklevel=3)
+        if self._experiment.network.task is Task.REGRESSION and job.task.meaning:
+            warnings.warn(f"nodes standardized the targets: {job.task.meaning}", stacklevel=3)
 
     def _features(self, x: Any) -> F32:
         """Return samples [n, d] as the model sees them."""

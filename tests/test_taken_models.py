@@ -117,6 +117,9 @@ def in_place() -> Any:
         (one_channel, (9,), {}),
         (residual, (2, 7, 9), {}),
         (in_place, (6,), {}),
+        (lambda: Net(lambda m, x: m.a(x) + m.b(x), a=nn.Linear(4, 3), b=nn.Linear(4, 3, bias=False)), (4,), {}),
+        (lambda: Net(lambda m, x: m.b(F.relu(y := m.a(x))) + y, a=nn.Linear(4, 3), b=nn.Linear(3, 3)), (4,), {}),
+        (lambda: Net(lambda m, x: (m.a(x) + x).mean(2), a=nn.Conv1d(3, 3, 3, padding=1)), (3, 5), {}),
     ],
 )
 def test_nodes_compute_what_the_module_does(make: Any, shape: tuple[int, ...], declared: dict[str, Any]) -> None:
@@ -144,10 +147,7 @@ def linear(forward: Callable[[Any, Any], Any]) -> Any:
     ("net", "shape", "said"),
     [
         (linear(lambda m, x: m.a(x) if x.sum() > 0 else x), (4,), "torch.fx cannot trace Net: symbolically traced"),
-        (linear(lambda m, x: m.a(x) + m.b(x)), (4,), r"'b' \(Linear\) begins a branch"),
         (linear(lambda m, x: m.a(m.a(x))), (4,), "shares its weights"),
-        (linear(lambda m, x: m.a(x) + x), (4,), "does not add the output of one earlier layer"),
-        (linear(lambda m, x: m.b(F.relu(y := m.a(x))) + y), (4,), "taken after its activation"),
         (linear(lambda m, x: m.a(x) + 1), (4,), "does not add two tensors"),
         (linear(lambda m, x: (m.a(x), x)), (4,), "must return only the output of its last layer"),
         (linear(lambda m, x: F.linear(x, m.a.weight * 2, m.a.bias)), (4,), "computes with weights"),
@@ -158,16 +158,14 @@ def linear(forward: Callable[[Any, Any], Any]) -> Any:
         (linear(lambda m, x: m.b(m.a(x).softmax(1))), (4,), "comes after softmax"),
         (linear(lambda m, x: m.a(x).mean(1)), (4,), "does not average each channel"),
         (nn.Linear(4, 2), (3, 4), "takes 4 numbers, but gets"),
-        (nn.Linear(4, 2, bias=False), (4,), r"'model' \(Linear\) has no bias"),
-        (nn.Conv2d(1, 2, 3, 2, 1), (1, 8, 8), r"has padding = \(1, 1\)"),
         (nn.Conv1d(3, 2, 3), (20, 3), "takes 3 channels, but gets 20"),
         (nn.Conv1d(1, 2, 9), (1, 4), "larger than its input"),
         (nn.AvgPool1d(3, 1, 1), (1, 4), "count_include_pad"),
         (nn.BatchNorm1d(4, track_running_stats=False), (4,), "no running statistics"),
         (
-            nn.Sequential(nn.GELU(), nn.Flatten(), nn.Conv1d(1, 1, 2, dilation=2), nn.ReLU(), nn.Dropout2d()),
+            nn.Sequential(nn.GELU(), nn.Flatten(), nn.Conv1d(1, 1, 2, dilation=2), nn.ReLU(), nn.AlphaDropout()),
             (4,),
-            r"^[^\n]*'0' \(GELU\) is not supported.*\n.*'2' \(Conv1d\) has dilation.*\n.*'4' \(Dropout2d\) is "
+            r"^[^\n]*'0' \(GELU\) is not supported.*\n.*'2' \(Conv1d\) has dilation.*\n.*'4' \(AlphaDropout\) is "
             r"not supported[^\n]*$",
         ),
     ],
@@ -190,10 +188,10 @@ def test_the_last_activation_is_left_to_the_loss_that_has_it() -> None:
 
 
 def test_untrained_statistics_are_warned_of(capsys: pytest.CaptureFixture[str]) -> None:
-    take(pretrained(signal()), (3, 21), None, "classification")
+    take(pretrained(signal()), (3, 21), None, "classification", "fold")
     assert not capsys.readouterr().err
     take(signal(), (3, 21), None, "classification")
-    assert mentions(capsys.readouterr().err, "'0', '2', '7', '11'", "no data")
+    assert mentions(capsys.readouterr().err, "normalization '7' has", "no data")  # the one without a scale and offset
 
 
 def test_nodes_train_only_the_head_of_a_pretrained_module(tmp_path: Path) -> None:

@@ -6,12 +6,11 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from gossamer.codegen.ir import Activation, DType, FusedOptions, Operator, Options, ReduceOptions, Tensor
-from gossamer.spec.constants import NORM_EPSILON
 from gossamer.spec.nn import F32
 
 
 def normalization(
-    views: tuple[Tensor, Tensor], gamma: F32, beta: F32, activation: Activation, name: str
+    views: tuple[Tensor, Tensor], gamma: F32, beta: F32, epsilon: float, activation: Activation, name: str
 ) -> list[Operator]:
     """Return float32 operators, of which the last gives the normalized values.
 
@@ -35,7 +34,7 @@ def normalization(
     mean = step("MEAN", "mean", of_group, ReduceOptions(keep_dims=True), views[0], axes)
     squares = step("SQUARED_DIFFERENCE", "squares", whole, Options(), views[0], mean)
     variance = step("MEAN", "variance", of_group, ReduceOptions(keep_dims=True), squares, axes)
-    padded = step("ADD", "padded", of_group, plain, variance, constant("epsilon", [float.fromhex(NORM_EPSILON)]))
+    padded = step("ADD", "padded", of_group, plain, variance, constant("epsilon", [epsilon]))
     inverse = step("RSQRT", "inverse", of_group, Options(), padded)
     factor = step("MUL", "factor", of_channel, plain, constant("gamma", gamma.reshape(of_channel)), inverse)
     shift = step("MUL", "shift", of_channel, plain, factor, mean)

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Final
 
 import numpy as np
+from numpy.typing import ArrayLike
 
 from gossamer.codegen._quantization._norm import normalization
 from gossamer.codegen._quantization._quantizer import Array as Array  # noqa: PLC0414  # It was released in this module.
@@ -17,6 +20,7 @@ from gossamer.codegen.ir import (
     DType,
     FusedOptions,
     Graph,
+    LeakyOptions,
     ModelError,
     Operator,
     Options,
@@ -83,8 +87,13 @@ def _quantized(network: Network, flat: F32, values: Sequence[F32], name: str, gi
     graph = builder.graph()
     calibrated = {graph.inputs[0]: given or affine(values[0])}
     for tensor, reached in zip(builder.outputs, values[1:], strict=True):
-        calibrated.setdefault(tensor, affine(reached))  # dropout hands its input on
+        calibrated.setdefault(tensor, affine(reached))  # dropout, a branch and a folded layer hand a tensor on
+    readers = Counter(tensor for operator in graph.operators for tensor in operator.inputs)
+    for operator in graph.operators:  # Saturating at the ends of a ReLU6 loses nothing, and makes the steps finer.
+        if operator.kind == "RELU6" and readers[operator.input(0)] == 1 and operator.input(0) not in graph.inputs:
+            calibrated[operator.input(0)] = calibrated[operator.output]
     calibrated |= {real: calibrated[output] for real, output in builder.normalized.items()}
+    calibrated |= {gate: affine(np.array([0.0, 6.0])) for gate in builder.gates}
     return to_int8(graph, calibrated, builder.reals)
 
 
@@ -101,6 +110,7 @@ class _Builder:
         self.outputs: list[Tensor] = []  # of each layer
         self.reals: set[Tensor] = set()  # within normalizations
         self.normalized: dict[Tensor, Tensor] = {}  # the last of these -> its layer's output
+        self.gates: list[Tensor] = []  # relu6(x + 3) within each hard sigmoid
 
     def graph(self) -> Graph:
         first = x = Tensor("input", (1, *self.model.input), DType.FLOAT32)
@@ -116,33 +126,99 @@ class _Builder:
         return Graph(self.name, self.operators, [first], [x])
 
     def _layer(self, number: int, layer: Layer, x: Tensor) -> Tensor:
+        if self._is_folded(number):
+            return x  # the normalization after it appends both
         match layer.kind:
             case LayerKind.DENSE:
                 return self._dense(number, layer, x)
             case LayerKind.CONV:
                 return self._conv(number, layer, x)
             case LayerKind.POOL_MAX | LayerKind.POOL_AVERAGE:
-                kind = "MAX_POOL_2D" if layer.kind is LayerKind.POOL_MAX else "AVERAGE_POOL_2D"
-                options = PoolOptions(_padding(layer), layer.stride, layer.kernel)
-                return self._append(kind, [x], self._output(number), options)
-            case LayerKind.ADD:
-                other = self.outputs[layer.source]
-                return self._append("ADD", [x, other], self._output(number), FusedOptions(_activation(layer)))
+                return self._pool(number, layer, x)
+            case LayerKind.ADD | LayerKind.MULTIPLY:
+                kind, other = "ADD" if layer.kind is LayerKind.ADD else "MUL", self.outputs[layer.source]
+                y = self._output(number, np.broadcast_shapes(x.shape, other.shape))
+                return self._append(kind, [x, other], y, FusedOptions(_activation(layer)))
+            case LayerKind.BRANCH:
+                return self.outputs[layer.source]
             case LayerKind.FLATTEN:
                 return self._reshape(x, (1, x.size), f"layer{number + 1}")
-            case LayerKind.SIGMOID | LayerKind.TANH:
-                kind = "LOGISTIC" if layer.kind is LayerKind.SIGMOID else "TANH"
+            case LayerKind.RELU if layer.rate24:
+                return self._append("LEAKY_RELU", [x], self._output(number, x.shape), LeakyOptions(float(layer.rate)))
+            case LayerKind.SIGMOID | LayerKind.TANH | LayerKind.RELU | LayerKind.RELU6 | LayerKind.HARD_SWISH:
+                kind = "LOGISTIC" if layer.kind is LayerKind.SIGMOID else layer.kind.name
                 return self._append(kind, [x], self._output(number, x.shape), Options())
-            case LayerKind.DROPOUT:
+            case LayerKind.HARD_SIGMOID:
+                gate = Tensor(f"layer{number + 1}_gate", x.shape, DType.FLOAT32)
+                self.gates.append(gate)
+                self._append("ADD", [x, _constant(f"{gate.name}_three", [3])], gate, FusedOptions(Activation.RELU6))
+                return self._scaled(number, gate, [1 / 6])
+            case LayerKind.DROPOUT | LayerKind.CHANNEL_DROPOUT:
                 return x  # outside of training
             case LayerKind.NORM:
                 return self._norm(number, layer, x)
+            case LayerKind.BATCH_NORM:
+                return self._batch_norm(number, layer, x)
+
+    def _is_folded(self, number: int) -> bool:
+        """Tell whether a layer is linear, and only a batch normalization reads it."""
+        layers = self.model.layers
+        if not 0 <= number < len(layers) - 1 or layers[number + 1].kind is not LayerKind.BATCH_NORM:
+            return False
+        is_source = any(layer.has_source and layer.source == number for layer in layers)
+        return layers[number].kind in (LayerKind.DENSE, LayerKind.CONV) and not layers[number].relu and not is_source
+
+    def _batch_norm(self, number: int, layer: Layer, x: Tensor) -> Tensor:
+        """Fold the running statistics into the layer before or, failing that, into a depthwise one of 1 x 1."""
+        own, beta = self.parameters[number]
+        gamma, mean, variance = own.reshape(len(beta), -1).T
+        factor = gamma / np.sqrt(variance.clip(0) + np.float32(layer.epsilon))
+        if self._is_folded(number - 1):
+            number -= 1
+            linear, (weights, bias) = self.model.layers[number], self.parameters[number]
+        else:
+            linear = Layer(LayerKind.CONV, outputs=len(beta), kernel=(1, 1), stride=(1, 1), groups=len(beta))
+            weights, bias = np.ones((len(beta), 1, 1, 1), np.float32), np.zeros_like(beta)
+        self.parameters[number] = weights * factor[:, None, None, None], (bias - mean) * factor + beta
+        append = self._dense if linear.kind is LayerKind.DENSE else self._conv
+        return append(number, replace(linear, relu=layer.relu), x)
+
+    def _pool(self, number: int, layer: Layer, x: Tensor) -> Tensor:
+        options = PoolOptions(_padding(layer), layer.stride, layer.kernel)
+        x, y = self._padded(number, layer, x), self._output(number)
+        if layer.kind is LayerKind.POOL_MAX:
+            return self._append("MAX_POOL_2D", [x], y, options)
+        if not any(layer.pads):
+            return self._append("AVERAGE_POOL_2D", [x], y, options)
+        # The padding counts in this mean, but not on nodes.
+        diluted = self._append("AVERAGE_POOL_2D", [x], replace(y, name=f"{y.name}_diluted"), options)
+        inside = np.pad(np.ones(self.model.shapes[number][:2]), np.reshape(layer.pads, (2, 2)))
+        windows = np.lib.stride_tricks.sliding_window_view(inside, layer.kernel)[:: layer.stride[0], :: layer.stride[1]]
+        return self._scaled(number, diluted, 1 / windows.mean(axis=(2, 3))[None, :, :, None])
+
+    def _scaled(self, number: int, x: Tensor, factors: ArrayLike) -> Tensor:
+        y = self._output(number, x.shape)
+        return self._append("MUL", [x, _constant(f"{y.name}_factors", factors)], y, FusedOptions(Activation.NONE))
+
+    def _padded(self, number: int, layer: Layer, x: Tensor) -> Tensor:
+        """Return the input of a layer with windows as an image, with its explicit padding."""
+        name, size = f"layer{number + 1}", self.model.shapes[number]
+        if len(x.shape) < 4:
+            x = self._reshape(x, (1, *size), f"{name}_input")
+        if not any(layer.pads):
+            return x
+        around = np.array([0, 0, *layer.pads, 0, 0], np.int32).reshape(4, 2)
+        pads = Tensor(f"{name}_pads", around.shape, DType.INT32, None, around)
+        y = Tensor(f"{name}_padded", (1, *layer.padded(size), size.channels), DType.FLOAT32)
+        if layer.kind is LayerKind.POOL_MAX:
+            return self._append("PADV2", [x, pads, _constant(f"{name}_fill", [np.finfo(np.float32).min])], y, Options())
+        return self._append("PAD", [x, pads], y, Options())
 
     def _norm(self, number: int, layer: Layer, x: Tensor) -> Tensor:
         name, (height, width, channels) = f"layer{number + 1}", self.model.shapes[number]
         grouped = (1, height * width, layer.groups, channels // layer.groups)
         views = self._reshape(x, grouped, f"{name}_measured"), self._reshape(x, grouped, f"{name}_grouped")
-        for operator in normalization(views, *self.parameters[number], _activation(layer), name):
+        for operator in normalization(views, *self.parameters[number], layer.epsilon, _activation(layer), name):
             real = self._append(operator.kind, operator.inputs, operator.output, operator.options)
             self.reals.add(real)
         self.normalized[real] = self._reshape(real, x.shape, name)
@@ -158,8 +234,7 @@ class _Builder:
 
     def _conv(self, number: int, layer: Layer, x: Tensor) -> Tensor:
         weights, bias = self.parameters[number]
-        if len(x.shape) < 4:
-            x = self._reshape(x, (1, *self.model.shapes[number]), f"layer{number + 1}_input")
+        x = self._padded(number, layer, x)
         channels = self.model.shapes[number].channels
         options = ConvOptions(_padding(layer), layer.stride, (1, 1), activation=_activation(layer))
         if layer.groups == channels and channels > 1:  # [O, h, w, 1] -> [1, h, w, O]
@@ -187,6 +262,11 @@ class _Builder:
     def _append(self, kind: str, inputs: list[Tensor | None], output: Tensor, options: Options) -> Tensor:
         self.operators.append(Operator(kind, inputs, [output], options, len(self.operators)))
         return output
+
+
+def _constant(name: str, values: ArrayLike) -> Tensor:
+    data = np.asarray(values, np.float32)
+    return Tensor(name, data.shape, DType.FLOAT32, None, data)
 
 
 def _padding(layer: Layer) -> Padding:

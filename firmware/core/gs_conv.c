@@ -137,7 +137,7 @@ void gs_conv_forward(const gs_layer_t *layer, const float *w, const float *x, fl
     gs_panel_row_t panel[GS_PANEL_TERMS];
     (void)scratch;
     for (uint32_t o = 0; o < outputs; ++o) {
-        const float bias = w[layer->weights + o];
+        const float bias = layer->lacks_bias ? 0.0f : w[layer->weights + o];
         for (size_t i = o; i < floats; i += outputs) {
             z[i] = bias;
         }
@@ -193,7 +193,7 @@ static void add_gradient(const gs_layer_t *layer, const float *dz, const float *
             add_piece(layer, &product, &piece, panel, in, g + o * product.c_i);
         }
     }
-    for (uint32_t o = 0; o < outputs; ++o) {
+    for (uint32_t o = 0; o < gs_layer_biases(layer); ++o) {
         float sum = g[layer->weights + o];
         for (size_t i = o; i < floats; i += outputs) {
             sum = sum + dz[i];

@@ -137,7 +137,9 @@ void gs_conv_forward(const gs_layer_t *layer, const float *w, const float *x, fl
     for (uint32_t o = 0; o < layer->outputs; o += outputs.columns) {
         float bias[GS_PANEL_COLUMNS] = {0};
         outputs = outputs_from(layer, o);
-        gs_lanes_copy(bias, w + layer->weights + o, outputs.columns);
+        if (!layer->lacks_bias) {
+            gs_lanes_copy(bias, w + layer->weights + o, outputs.columns);
+        }
         gs_turn(w + (size_t)o * size, size, outputs.columns, size, scratch, outputs.width);
         convolve(layer, &outputs, scratch, bias, x, z);
     }
@@ -212,6 +214,9 @@ static void add_gradient(const gs_layer_t *layer, const float *dz, const float *
             gs_turn(g + (size_t)o * size, size, outputs.columns, size, scratch, outputs.width);
             add_filters(layer, &outputs, dz, x, scratch);
             gs_turn(scratch, outputs.width, size, outputs.columns, g + (size_t)o * size, size);
+        }
+        if (layer->lacks_bias) {
+            continue;
         }
         gs_lanes_copy(bias, g + layer->weights + o, outputs.columns);
         gs_conv_multiply(&(gs_conv_product_t){

@@ -20,7 +20,9 @@ void gs_dense_forward(const gs_layer_t *layer, const float *w, const float *x, f
         float panel[STRIP * GS_PANEL_COLUMNS] = {0};
         columns = gs_panel_columns(layer->outputs, o);
         const uint32_t width = gs_panel_width(columns);
-        memcpy(sums, w + layer->weights + o, columns * sizeof *sums);
+        if (!layer->lacks_bias) {
+            memcpy(sums, w + layer->weights + o, columns * sizeof *sums);
+        }
         for (uint32_t from = 0; from < inputs; from += STRIP) {
             const uint32_t terms = inputs - from < STRIP ? inputs - from : STRIP;
             gs_turn(w + (size_t)o * inputs + from, inputs, columns, terms, panel, width);
@@ -44,7 +46,7 @@ void gs_dense_forward(const gs_layer_t *layer, const float *w, const float *x, f
     const uint32_t inputs = gs_layer_inputs(layer);
     gs_panel_row_t panel[GS_PANEL_TERMS];
     gs_panel_product_t product = {.c = z, .c_r = 1, .a_r = inputs, .a_k = 1, .rows = layer->outputs, .columns = 1};
-    memcpy(z, w + layer->weights, layer->outputs * sizeof *z);
+    gs_layer_start_sums(layer, w, z);
     gs_panel_add_strips(&product, w, x, 1, 0, inputs, panel);
 }
 
@@ -60,7 +62,9 @@ void gs_dense_backward(const gs_layer_t *layer, const float *w, const float *dz,
         for (uint32_t i = 0; i < inputs; ++i) {
             row[i] = row[i] + slope * x[i];
         }
-        g[layer->weights + o] = g[layer->weights + o] + slope;
+        if (!layer->lacks_bias) {
+            g[layer->weights + o] = g[layer->weights + o] + slope;
+        }
     }
     for (uint32_t from = 0; below && from < inputs; from += COLUMNS) {
         const uint32_t columns = inputs - from < COLUMNS ? inputs - from : COLUMNS;

@@ -49,7 +49,7 @@ void gs_depthwise_forward(const gs_layer_t *layer, const float *w, const float *
 {
     const uint32_t channels = layer->channels;
     for (uint32_t p = 0; p < layer->y.out * layer->x.out; ++p) {
-        memcpy(z + (size_t)p * channels, w + layer->weights, channels * sizeof *z);
+        gs_layer_start_sums(layer, w, z + (size_t)p * channels);
     }
     for (uint32_t tap = 0; tap < layer->y.kernel * layer->x.kernel; ++tap) {
         const uint32_t k_y = tap / layer->x.kernel;
@@ -80,6 +80,9 @@ static void add_gradient(const gs_layer_t *layer, const float *dz, const float *
             }
         }
         store_tap(layer, sums, tap, g);
+    }
+    if (layer->lacks_bias) {
+        return;
     }
     float *g_bias = g + layer->weights;
     for (uint32_t p = 0; p < layer->y.out * layer->x.out; ++p) {

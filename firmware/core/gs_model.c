@@ -4,7 +4,8 @@
 
 #include "gs_words.h"
 
-#define WORD_MAX 65535u /* of sizes of the input, of outputs, kernels and strides */
+#define ONE_BITS 0x3F800000u /* the greatest epsilon */
+#define WORD_MAX 65535u      /* of sizes of the input, of outputs, kernels and strides */
 
 /* --- the words of one layer ------------------------------------------------------------------------------------- */
 
@@ -15,7 +16,7 @@
 static const uint32_t options[] = {
     [GS_KIND_DENSE] = HAS(RELU) | HAS(OUTPUTS) | HAS(FROZEN),
     [GS_KIND_CONV] = HAS(RELU) | HAS(OUTPUTS) | HAS_WINDOW | HAS(GROUPS) | HAS(FROZEN),
-    [GS_KIND_NORM] = HAS(RELU) | HAS(GROUPS) | HAS(FROZEN),
+    [GS_KIND_NORM] = HAS(RELU) | HAS(PADDING) | HAS(GROUPS) | HAS(FROZEN),
     [GS_KIND_POOL_MAX] = HAS_WINDOW,
     [GS_KIND_POOL_AVERAGE] = HAS_WINDOW,
     [GS_KIND_ADD] = HAS(RELU) | HAS(SOURCE),
@@ -23,10 +24,18 @@ static const uint32_t options[] = {
     [GS_KIND_DROPOUT] = HAS(RATE24),
     [GS_KIND_SIGMOID] = 0,
     [GS_KIND_TANH] = 0,
+    [GS_KIND_RELU] = HAS(RATE24),
+    [GS_KIND_RELU6] = 0,
+    [GS_KIND_HARD_SIGMOID] = 0,
+    [GS_KIND_HARD_SWISH] = 0,
+    [GS_KIND_BRANCH] = HAS(SOURCE),
+    [GS_KIND_MULTIPLY] = HAS(SOURCE),
+    [GS_KIND_CHANNEL_DROPOUT] = HAS(RATE24),
+    [GS_KIND_BATCH_NORM] = HAS(RELU) | HAS(PADDING) | HAS(RATE24) | HAS(FROZEN),
 };
 #define KINDS (sizeof options / sizeof *options)
 
-/* What an option may be. `source` is checked with the shapes. */
+/* What an option may be. `source` and `padding` are checked with the shapes. */
 static const gs_range_t ranges[GS_LAYER_WORDS] = {
     [GS_LAYER_KIND] = {0, KINDS},
     [GS_LAYER_RELU] = {0, 2},
@@ -35,9 +44,9 @@ static const gs_range_t ranges[GS_LAYER_WORDS] = {
     [GS_LAYER_KERNEL_WIDTH] = {1, WORD_MAX + 1},
     [GS_LAYER_STRIDE_HEIGHT] = {1, WORD_MAX + 1},
     [GS_LAYER_STRIDE_WIDTH] = {1, WORD_MAX + 1},
-    [GS_LAYER_PADDING] = {0, GS_PADDING_SAME + 1},
+    [GS_LAYER_PADDING] = {0, UINT32_MAX},
     [GS_LAYER_GROUPS] = {1, GS_ELEMENTS_MAX + 1},
-    [GS_LAYER_SOURCE] = {0, GS_LAYERS_MAX},
+    [GS_LAYER_SOURCE] = {0, GS_LAYERS_ROOM},
     [GS_LAYER_RATE24] = {0, 1u << 24},
     [GS_LAYER_FROZEN] = {0, 2},
 };
@@ -45,8 +54,9 @@ static const gs_range_t ranges[GS_LAYER_WORDS] = {
 /* Check each word of a layer by itself. */
 static void check_words(gs_words_t *reader, uint32_t base)
 {
-    const uint32_t kind = gs_words_at(reader, base + GS_LAYER_KIND);
-    if (kind >= KINDS) {
+    const uint32_t word = gs_words_at(reader, base + GS_LAYER_KIND);
+    const uint32_t kind = word & ~GS_WITHOUT_BIAS;
+    if (kind >= KINDS || (word != kind && kind != GS_KIND_DENSE && kind != GS_KIND_CONV)) {
         gs_words_refuse(reader, base + GS_LAYER_KIND);
         return;
     }
@@ -59,25 +69,44 @@ static void check_words(gs_words_t *reader, uint32_t base)
     }
 }
 
-/* Work out where windows stand along an axis (SPEC.md 3.1); `at` is the word of the kernel's size. */
-static void set_windows(gs_words_t *reader, gs_axis_t *axis, uint32_t at, uint32_t stride, uint32_t padding)
+/* Pad `side` (top, bottom, left, right) of the word `padding`. */
+static uint32_t pad_of(uint32_t padding, uint32_t side)
 {
-    axis->kernel = gs_words_at(reader, at);
-    axis->stride = stride;
-    if (padding == GS_PADDING_SAME) {
-        axis->out = (axis->in + stride - 1) / stride;
-        const uint32_t covered = (axis->out - 1) * stride + axis->kernel;
+    return padding >> (GS_PADDING_MODE_BITS + side * GS_PAD_BITS) & ((1u << GS_PAD_BITS) - 1);
+}
+
+/* Work out where windows stand along axis `number`, 0 for the height and 1 for the width (SPEC.md 3.1). */
+static void set_windows(gs_words_t *reader, gs_axis_t *axis, uint32_t base, uint32_t number)
+{
+    const uint32_t padding = gs_words_at(reader, base + GS_LAYER_PADDING);
+    const uint32_t mode = padding % (1u << GS_PADDING_MODE_BITS);
+    const uint32_t after = pad_of(padding, 2 * number + 1);
+    axis->kernel = gs_words_at(reader, base + GS_LAYER_KERNEL_HEIGHT + number);
+    axis->stride = gs_words_at(reader, base + GS_LAYER_STRIDE_HEIGHT + number);
+    axis->before = pad_of(padding, 2 * number);
+    if (mode > GS_PADDING_EXPLICIT || (mode == GS_PADDING_EXPLICIT) != (padding != mode) ||
+        axis->before >= axis->kernel || after >= axis->kernel) {
+        gs_words_refuse(reader, base + GS_LAYER_PADDING);
+    } else if (mode == GS_PADDING_SAME) {
+        axis->out = (axis->in + axis->stride - 1) / axis->stride;
+        const uint32_t covered = (axis->out - 1) * axis->stride + axis->kernel;
         axis->before = covered > axis->in ? (covered - axis->in) / 2 : 0;
-    } else if (axis->kernel > axis->in) {
-        gs_words_refuse(reader, at);
+    } else if (axis->kernel > axis->before + axis->in + after) {
+        gs_words_refuse(reader, base + GS_LAYER_KERNEL_HEIGHT + number);
     } else {
-        axis->out = (axis->in - axis->kernel) / stride + 1;
+        axis->out = (axis->before + axis->in + after - axis->kernel) / axis->stride + 1;
     }
 }
 
-static bool same_output(const gs_layer_t *a, const gs_layer_t *b)
+/* Give a layer the shape of its source; returns whether its own input suits that. */
+static bool take_shape(gs_layer_t *layer, const gs_layer_t *source)
 {
-    return a->y.out == b->y.out && a->x.out == b->x.out && a->outputs == b->outputs;
+    const bool is_same = layer->y.in == source->y.out && layer->x.in == source->x.out;
+    const bool is_gate = layer->kind == GS_KIND_MULTIPLY && layer->y.in == 1 && layer->x.in == 1;
+    layer->y.out = source->y.out;
+    layer->x.out = source->x.out;
+    layer->outputs = source->outputs;
+    return layer->kind == GS_KIND_BRANCH || (layer->channels == source->outputs && (is_same || is_gate));
 }
 
 /* Numbers of W of a CONV, or any number above GS_PARAMETERS_MAX. */
@@ -92,10 +121,10 @@ static uint32_t filter_numbers(const gs_layer_t *layer)
 }
 
 /* Read layer `l`, whose input has the shape of what `layer` says; its words are in range each by itself. */
-static void read_layer(gs_words_t *reader, gs_model_t *model, uint32_t l)
+static void read_layer(gs_words_t *reader, uint32_t base, gs_model_t *model, uint32_t l)
 {
     gs_layer_t *layer = &model->layer[l];
-    const uint32_t base = GS_CFG_LAYER0 + l * GS_LAYER_WORDS;
+    layer->lacks_bias = (gs_words_at(reader, base + GS_LAYER_KIND) & GS_WITHOUT_BIAS) != 0;
     layer->kind = (uint8_t)gs_words_at(reader, base + GS_LAYER_KIND);
     layer->relu = gs_words_at(reader, base + GS_LAYER_RELU);
     layer->role = gs_words_at(reader, base + GS_LAYER_FROZEN) ? GS_ROLE_FROZEN : GS_ROLE_SHARED;
@@ -103,12 +132,15 @@ static void read_layer(gs_words_t *reader, gs_model_t *model, uint32_t l)
     layer->x.out = layer->x.in;
     layer->outputs = layer->channels;
     if (options[layer->kind] & HAS(KERNEL_HEIGHT)) {
-        const uint32_t padding = gs_words_at(reader, base + GS_LAYER_PADDING);
-        set_windows(reader, &layer->y, base + GS_LAYER_KERNEL_HEIGHT,
-                    gs_words_at(reader, base + GS_LAYER_STRIDE_HEIGHT), padding);
-        set_windows(reader, &layer->x, base + GS_LAYER_KERNEL_WIDTH, gs_words_at(reader, base + GS_LAYER_STRIDE_WIDTH),
-                    padding);
+        set_windows(reader, &layer->y, base, 0);
+        set_windows(reader, &layer->x, base, 1);
+    } else {
+        layer->y.before = gs_words_at(reader, base + GS_LAYER_PADDING);
+        if (layer->y.before > ONE_BITS) {
+            gs_words_refuse(reader, base + GS_LAYER_PADDING);
+        }
     }
+    layer->option = gs_words_at(reader, base + GS_LAYER_RATE24);
     switch (layer->kind) {
     case GS_KIND_DENSE:
     case GS_KIND_FLATTEN:
@@ -139,28 +171,37 @@ static void read_layer(gs_words_t *reader, gs_model_t *model, uint32_t l)
         }
         layer->weights = layer->channels;
         break;
+    case GS_KIND_BATCH_NORM:
+        layer->weights = GS_STATISTIC_WORDS * layer->channels;
+        model->batchwise |= gs_layer_tracks(layer);
+        break;
     case GS_KIND_ADD:
+    case GS_KIND_BRANCH:
+    case GS_KIND_MULTIPLY:
         layer->option = gs_words_at(reader, base + GS_LAYER_SOURCE);
-        if (layer->option + 2 > l || !same_output(layer, &model->layer[layer->option])) {
+        if (layer->option + 2 > l || !take_shape(layer, &model->layer[layer->option])) {
             gs_words_refuse(reader, base + GS_LAYER_SOURCE);
         }
         break;
     case GS_KIND_DROPOUT:
-        layer->option = gs_words_at(reader, base + GS_LAYER_RATE24);
+    case GS_KIND_CHANNEL_DROPOUT:
         layer->at = model->dropped;
-        model->dropped += gs_layer_outputs(layer);
+        model->dropped += layer->kind == GS_KIND_DROPOUT ? gs_layer_outputs(layer) : layer->channels;
         break;
     default:
+        if ((uint64_t)layer->y.out * layer->x.out * layer->outputs > GS_ELEMENTS_MAX) { /* a padded pool can grow */
+            gs_words_refuse(reader, base + GS_LAYER_KIND);
+        }
         break;
     }
 }
 
 /* --- the whole -------------------------------------------------------------------------------------------------- */
 
-static bool is_read_by_add(const gs_model_t *model, uint32_t l)
+static bool is_a_source(const gs_model_t *model, uint32_t l)
 {
     for (uint32_t reader = l + 2; reader < model->layers; ++reader) {
-        if (model->layer[reader].kind == GS_KIND_ADD && model->layer[reader].option == l) {
+        if (gs_layer_has_source(&model->layer[reader]) && model->layer[reader].option == l) {
             return true;
         }
     }
@@ -201,7 +242,7 @@ typedef struct {
 
 /* What the lowest layer that learns reads, and all that follows, is needed on the way back; the rest until the last layer
    that reads it has run. Values that are computed again last only until the end of their segment. */
-static void list_values(gs_model_t *model, value_t values[GS_LAYERS_MAX + 1])
+static void list_values(gs_model_t *model, value_t values[GS_LAYERS_ROOM + 1])
 {
     uint32_t segment_end = UINT32_MAX;
     for (uint32_t v = model->layers + 1; v-- > 0;) {
@@ -213,8 +254,11 @@ static void list_values(gs_model_t *model, value_t values[GS_LAYERS_MAX + 1])
     }
     for (uint32_t l = model->layers; l-- > 0;) {
         gs_layer_t *layer = &model->layer[l];
-        layer->in_place = may_work_in_place(layer) && !is_read_by_add(model, l) && !(l && is_read_by_add(model, l - 1));
-        if (layer->kind == GS_KIND_ADD && values[layer->option + 1].last < l) {
+        layer->in_place = may_work_in_place(layer) && !is_a_source(model, l) && !(l && is_a_source(model, l - 1));
+        if (layer->kind == GS_KIND_MULTIPLY && layer->option < model->lowest && l > model->lowest) {
+            values[layer->option + 1].last = UINT32_MAX; /* its backward pass reads the source */
+        }
+        if (gs_layer_has_source(layer) && values[layer->option + 1].last < l) {
             values[layer->option + 1].last = model->cuts && l >= model->lowest ? UINT32_MAX : l;
         }
         if (layer->in_place) {
@@ -243,7 +287,7 @@ static uint32_t lowest_place(const value_t *values, uint32_t count, const value_
 /* Give the values of a sample their places, the greatest first. */
 static void place_values(gs_model_t *model)
 {
-    value_t values[GS_LAYERS_MAX + 1];
+    value_t values[GS_LAYERS_ROOM + 1];
     list_values(model, values);
     model->values = 0;
     for (;;) {
@@ -274,7 +318,7 @@ static bool may_cut(const gs_model_t *model, uint32_t l)
     bool may = l > model->lowest && l < model->layers && !may_work_in_place(&model->layer[l - 1]) &&
                !may_work_in_place(&model->layer[l]);
     for (const gs_layer_t *add = model->layer + l; may && add < model->layer + model->layers; ++add) {
-        may = add->kind != GS_KIND_ADD || add->option < model->lowest || add->option + 1 >= l;
+        may = !gs_layer_has_source(add) || add->option < model->lowest || add->option + 1 >= l;
     }
     return may;
 }
@@ -283,7 +327,7 @@ bool gs_model_recompute(gs_model_t *model, uint32_t cuts)
 {
     _Static_assert(GS_LAYERS_MAX <= 32, "a word has a bit for each layer");
     for (uint32_t l = 0; l < GS_LAYERS_MAX; ++l) {
-        if ((cuts >> l & 1) && (model->perceptron || !may_cut(model, l))) {
+        if ((cuts >> l & 1) && (model->perceptron || model->batchwise || !may_cut(model, l))) {
             return false;
         }
     }
@@ -295,7 +339,7 @@ bool gs_model_recompute(gs_model_t *model, uint32_t cuts)
 static bool is_perceptron(const gs_model_t *model)
 {
     for (uint32_t l = 0; l < model->layers; ++l) {
-        if (model->layer[l].kind != GS_KIND_DENSE || !gs_layer_trains(&model->layer[l])) {
+        if (model->layer[l].kind != GS_KIND_DENSE || model->layer[l].lacks_bias || !gs_layer_trains(&model->layer[l])) {
             return false;
         }
     }
@@ -322,14 +366,34 @@ static void read_input(gs_words_t *reader, gs_model_t *model)
     model->layer[0].channels = gs_words_at(reader, GS_CFG_INPUT_CHANNELS);
 }
 
+/* Check and read layer l. A wrong word of a further layer has no place among the words, and counts as `layers`. */
+static void take_layer(gs_words_t *reader, const uint8_t *further, gs_model_t *model, uint32_t l)
+{
+    const bool is_further = GS_LAYERS_ROOM > GS_LAYERS_MAX && l >= GS_LAYERS_MAX;
+    const uint32_t base = is_further ? 0 : GS_CFG_LAYER0 + l * GS_LAYER_WORDS;
+    gs_words_t own = {is_further ? further + 4 * GS_LAYER_WORDS * (l - GS_LAYERS_MAX) : reader->words, GS_CFG_WORDS};
+    check_words(&own, base);
+    if (own.bad_word == GS_CFG_WORDS) {
+        read_layer(&own, base, model, l);
+    }
+    if (own.bad_word != GS_CFG_WORDS) {
+        gs_words_refuse(reader, is_further ? GS_CFG_LAYERS : own.bad_word);
+    }
+}
+
 uint32_t gs_model_read(gs_model_t *model, const uint8_t *words, bool all_given)
+{
+    return gs_model_read_deep(model, words, NULL, all_given);
+}
+
+uint32_t gs_model_read_deep(gs_model_t *model, const uint8_t *words, const uint8_t *further, bool all_given)
 {
     gs_words_t reader = {words, GS_CFG_WORDS};
     uint64_t parameters = 0;
     memset(model, 0, sizeof *model);
     model->layers = gs_words_at(&reader, GS_CFG_LAYERS);
     read_input(&reader, model);
-    if (model->layers < 1 || model->layers > GS_LAYERS_MAX) {
+    if (model->layers < 1 || model->layers > GS_LAYERS_ROOM || (model->layers > GS_LAYERS_MAX && !further)) {
         gs_words_refuse(&reader, GS_CFG_LAYERS);
         return reader.bad_word;
     }
@@ -340,11 +404,8 @@ uint32_t gs_model_read(gs_model_t *model, const uint8_t *words, bool all_given)
             model->layer[l].x.in = below->x.out;
             model->layer[l].channels = below->outputs;
         }
-        check_words(&reader, GS_CFG_LAYER0 + l * GS_LAYER_WORDS);
-        if (reader.bad_word == GS_CFG_WORDS) {
-            read_layer(&reader, model, l);
-            parameters += gs_layer_parameters(&model->layer[l]);
-        }
+        take_layer(&reader, further, model, l);
+        parameters += gs_layer_parameters(&model->layer[l]);
     }
     for (uint32_t at = GS_CFG_LAYER0 + model->layers * GS_LAYER_WORDS; at < GS_CFG_INIT; ++at) {
         if (gs_words_at(&reader, at)) {

@@ -6,9 +6,21 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "gs_plan.h"
 #include "gs_spec.h"
+
+/* The layers that a node of this build has room for. Every node pays for that room, so only the firmware of a deeper
+   model raises it, by a flag or by a generated header. All files of a program must agree on it. */
+#if !defined(GS_LAYERS_ROOM) && defined(__has_include)
+#if __has_include("gs_layers_room.h")
+#include "gs_layers_room.h"
+#endif
+#endif
+#ifndef GS_LAYERS_ROOM
+#define GS_LAYERS_ROOM GS_LAYERS_MAX
+#endif
 
 /* One axis of a layer. Those without windows have only `in` and `out`. */
 typedef struct {
@@ -16,7 +28,7 @@ typedef struct {
     uint32_t out; /* positions that are written */
     uint32_t kernel;
     uint32_t stride;
-    uint32_t before; /* padding ahead of position 0 */
+    uint32_t before; /* padding ahead of position 0; see also gs_layer_epsilon */
 } gs_axis_t;
 
 typedef struct {
@@ -26,20 +38,21 @@ typedef struct {
         uint8_t role;   /* GS_ROLE_... */
         uint8_t frozen; /* for programs that know no other role than GS_ROLE_FROZEN */
     };
-    bool in_place; /* writes where it reads (FLATTEN and DROPOUT, if no ADD needs what was there) */
+    bool in_place : 1; /* writes where it reads (FLATTEN and DROPOUT, if no later layer needs what was there) */
+    bool lacks_bias : 1;
     gs_axis_t y;
     gs_axis_t x;
     uint32_t channels; /* of the input */
     uint32_t outputs;  /* channels of the output */
-    uint32_t option;   /* CONV, NORM: groups; ADD: source; DROPOUT: rate24 */
-    uint32_t weights;  /* numbers in W; b follows with `outputs`, if there is W */
+    uint32_t option;   /* groups, source or rate24: no kind has two of them */
+    uint32_t weights;  /* numbers in W; b follows with gs_layer_biases */
     uint32_t at;       /* place of W in w, or in `given` if frozen. DROPOUT: the draws of a sample that come before */
     uint32_t value;    /* place of the output among the values of a sample */
 } gs_layer_t;
 
 typedef struct gs_model {
-    uint32_t layers; /* 1..GS_LAYERS_MAX */
-    gs_layer_t layer[GS_LAYERS_MAX];
+    uint32_t layers; /* 1..GS_LAYERS_ROOM */
+    gs_layer_t layer[GS_LAYERS_ROOM];
     uint32_t inputs;      /* numbers of a sample, d_0 */
     uint32_t classes;     /* numbers of the last layer's output, whatever the task */
     uint32_t parameters;  /* P: of layers that are not frozen */
@@ -49,7 +62,8 @@ typedef struct gs_model {
     uint32_t lowest;      /* the lowest layer that this node trains: no gradient goes below it */
     uint32_t values;      /* floats for the input of a sample and the outputs of all layers */
     uint32_t input;       /* place of the input among them */
-    bool perceptron;      /* dense layers only, all of them trained, logits without ReLU */
+    bool perceptron;      /* dense layers only, all of them trained and with a bias, logits without ReLU */
+    bool batchwise;       /* a BATCH_NORM learns, so training takes all samples of a batch through each layer */
     /* Whoever reads the image sets these for any other task than the first. */
     uint8_t task;          /* GS_TASK_... */
     uint32_t target_bytes; /* of one sample */
@@ -64,6 +78,9 @@ typedef struct gs_model {
    Returns the place (GS_CFG_...) of the first word that is wrong, GS_CFG_WORDS if none is. Does not set `given`. */
 uint32_t gs_model_read(gs_model_t *model, const uint8_t *words, bool all_given);
 
+/* The same for any number of layers; `further` holds the words of those beyond GS_LAYERS_MAX, or is NULL. */
+uint32_t gs_model_read_deep(gs_model_t *model, const uint8_t *words, const uint8_t *further, bool all_given);
+
 /* Train in less memory, with the same results. Bit l of `cuts` begins a segment of layers at layer l. Only the segments'
    inputs are kept for the backward pass, which computes the other values of a segment again when it gets there. Returns
    false, and changes nothing, for a cut that SPEC.md 3.9 does not allow. */
@@ -71,7 +88,7 @@ bool gs_model_recompute(gs_model_t *model, uint32_t cuts);
 
 static inline bool gs_model_is_cut(const gs_model_t *model, uint32_t l)
 {
-    return l < model->layers && (model->cuts >> l & 1);
+    return l < GS_LAYERS_MAX && (model->cuts >> l & 1);
 }
 
 /* Train from layer `lowest` on, which learns, and only follow the layers below it (SPEC.md 3.10). */
@@ -106,10 +123,48 @@ static inline uint32_t gs_layer_outputs(const gs_layer_t *layer)
     return layer->y.out * layer->x.out * layer->outputs;
 }
 
+/* Numbers in b, of a layer that has W. */
+static inline uint32_t gs_layer_biases(const gs_layer_t *layer)
+{
+    return layer->lacks_bias ? 0 : layer->outputs;
+}
+
+/* Set the outputs of one position to b, or to +0 without it. */
+static inline void gs_layer_start_sums(const gs_layer_t *layer, const float *w, float *z)
+{
+    if (layer->lacks_bias) {
+        memset(z, 0, layer->outputs * sizeof *z);
+    } else {
+        memcpy(z, w + layer->weights, layer->outputs * sizeof *z);
+    }
+}
+
+/* Whether the layer reads the output of layer `option`. */
+static inline bool gs_layer_has_source(const gs_layer_t *layer)
+{
+    return layer->kind == GS_KIND_ADD || layer->kind == GS_KIND_BRANCH || layer->kind == GS_KIND_MULTIPLY;
+}
+
+/* The word rate24 as a fraction. */
+static inline float gs_layer_rate(const gs_layer_t *layer)
+{
+    return (float)layer->option * 0x1p-24f;
+}
+
+/* A normalization has no window, and keeps the bits of its epsilon in the place of the padding. */
+static inline float gs_layer_epsilon(const gs_layer_t *layer)
+{
+    const union {
+        uint32_t bits;
+        float value;
+    } epsilon = {layer->y.before};
+    return epsilon.bits ? epsilon.value : GS_NORM_EPSILON;
+}
+
 /* Parameters of a layer: W and b. */
 static inline uint32_t gs_layer_parameters(const gs_layer_t *layer)
 {
-    return layer->weights ? layer->weights + layer->outputs : 0;
+    return layer->weights ? layer->weights + gs_layer_biases(layer) : 0;
 }
 
 /* What a layer's role means (SPEC.md 3.10); other code asks these, and does not compare roles. Whether its parameters are
@@ -129,6 +184,12 @@ static inline bool gs_layer_learns(const gs_layer_t *layer)
 static inline bool gs_layer_trains(const gs_layer_t *layer)
 {
     return layer->weights && layer->role == GS_ROLE_SHARED;
+}
+
+/* Whether it keeps running statistics among the P. */
+static inline bool gs_layer_tracks(const gs_layer_t *layer)
+{
+    return layer->kind == GS_KIND_BATCH_NORM && gs_layer_learns(layer);
 }
 
 /* Whether every channel of a CONV has its own window and nothing else. */

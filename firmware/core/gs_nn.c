@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "gs_batch_norm.h"
 #include "gs_conv.h"
 #include "gs_dense.h"
 #include "gs_depthwise.h"
@@ -9,6 +10,7 @@
 #include "gs_loss.h"
 #include "gs_math.h"
 #include "gs_norm.h"
+#include "gs_pointwise.h"
 #include "gs_pool.h"
 #include "gs_product.h"
 #include "gs_sparse.h"
@@ -32,6 +34,10 @@ static size_t layer_scratch_floats(const gs_layer_t *layer)
     case GS_KIND_POOL_MAX:
     case GS_KIND_POOL_AVERAGE:
         return gs_pool_scratch_floats(layer);
+    case GS_KIND_BATCH_NORM:
+        return GS_BATCH_NORM_ROWS * (size_t)layer->channels;
+    case GS_KIND_MULTIPLY:
+        return gs_layer_inputs(layer);
     default:
         return 0;
     }
@@ -54,6 +60,23 @@ static size_t shared_at(const gs_model_t *model)
     return model->values + statistics_floats(model, model->layers);
 }
 
+/* Channels of the layers before `end` that keep running statistics. */
+static size_t tracked_channels(const gs_model_t *model, uint32_t end)
+{
+    size_t channels = 0;
+    for (uint32_t l = 0; l < end; ++l) {
+        channels += gs_layer_tracks(&model->layer[l]) ? model->layer[l].channels : 0;
+    }
+    return channels;
+}
+
+/* In batchwise training, the scratch begins with the next running statistics, a gs_normal_t for each layer that keeps some,
+   and the values of each sample. This is where the gs_normal_t of layer l lies or, behind the last, the first sample. */
+static size_t normal_at(const gs_model_t *model, uint32_t l)
+{
+    return 2 * tracked_channels(model, model->layers) + GS_NORMAL_ROWS * tracked_channels(model, l);
+}
+
 size_t gs_nn_scratch_floats(const gs_model_t *model, uint32_t batch)
 {
     size_t most = model->classes; /* the exponentials of the logits */
@@ -67,7 +90,11 @@ size_t gs_nn_scratch_floats(const gs_model_t *model, uint32_t batch)
         const size_t floats = layer_scratch_floats(&model->layer[l]);
         most = floats > most ? floats : most;
     }
-    return shared_at(model) + most;
+    if (!model->batchwise) {
+        return shared_at(model) + most;
+    }
+    const uint64_t floats = normal_at(model, model->layers) + (uint64_t)batch * shared_at(model) + most;
+    return floats < SIZE_MAX / 16 ? (size_t)floats : SIZE_MAX / 16; /* more than any arena, without overflow */
 }
 
 /* Set W and b of a layer whose first parameter is number `p` of the model. */
@@ -80,9 +107,13 @@ static void set_initial(const gs_layer_t *layer, uint32_t init, gs_rng_t *rng, u
     const uint32_t fan = init == GS_INIT_GLOROT ? fan_in + fan_out : fan_in;
     const float limit = gs_sqrtf(6.0f / (float)fan);
     for (uint32_t i = 0; i < layer->weights; ++i) {
-        w[i] = layer->kind == GS_KIND_NORM ? 1.0f : (gs_rng_unit(gs_rng_at(rng, p + i)) * 2.0f - 1.0f) * limit;
+        if (layer->kind == GS_KIND_BATCH_NORM) {
+            w[i] = i % GS_STATISTIC_WORDS == GS_STATISTIC_MEAN ? 0.0f : 1.0f;
+        } else {
+            w[i] = layer->kind == GS_KIND_NORM ? 1.0f : (gs_rng_unit(gs_rng_at(rng, p + i)) * 2.0f - 1.0f) * limit;
+        }
     }
-    memset(w + layer->weights, 0, layer->outputs * sizeof *w);
+    memset(w + layer->weights, 0, gs_layer_biases(layer) * sizeof *w);
 }
 
 void gs_nn_init(const gs_model_t *model, uint32_t init, const uint32_t seed[2], float *w)
@@ -164,9 +195,9 @@ static uint32_t draw_mask(gs_rng_t *rng, uint32_t first, uint32_t count, uint32_
 #endif
 
 /* DROPOUT of outputs, and on the way back of the gradients by them; `to` may be `from`. */
-static void drop(const gs_layer_t *layer, drops_t *drops, const float *from, float *to, bool is_back)
+static void drop(const gs_layer_t *layer, drops_t *drops, const float *from, float *to, bool has_masks)
 {
-    const float keep = 1.0f - (float)layer->option * 0x1p-24f;
+    const float keep = 1.0f - gs_layer_rate(layer);
     const float scale = 1.0f / keep;
     const uint32_t first = drops->first + layer->at;
 #if GS_TUNED
@@ -176,18 +207,30 @@ static void drop(const gs_layer_t *layer, drops_t *drops, const float *from, flo
         const uint32_t part = count - e < 32 ? count - e : 32;
         const bool is_kept = layer->at % 32 == 0 && word < MASK_WORDS; /* then no other layer uses the word */
         const uint32_t mask =
-            is_kept && is_back ? drops->masks[word] : draw_mask(drops->rng, first + e, part, layer->option);
+            is_kept && has_masks ? drops->masks[word] : draw_mask(drops->rng, first + e, part, layer->option);
         if (is_kept) {
             drops->masks[word] = mask;
         }
         gs_loop_drop(to + e, from + e, scale, mask, part);
     }
 #else
-    (void)is_back;
+    (void)has_masks;
     for (uint32_t e = 0; e < gs_layer_outputs(layer); ++e) {
         to[e] = gs_rng_chance(gs_rng_at(drops->rng, first + e), layer->option) ? 0.0f : from[e] * scale;
     }
 #endif
+}
+
+/* CHANNEL_DROPOUT in place, of outputs or of the gradients by them. */
+static void drop_channels(const gs_layer_t *layer, const drops_t *drops, float *values)
+{
+    const float scale = 1.0f / (1.0f - gs_layer_rate(layer));
+    for (uint32_t c = 0; c < layer->channels; ++c) {
+        const bool is_dropped = gs_rng_chance(gs_rng_at(drops->rng, drops->first + layer->at + c), layer->option);
+        for (size_t i = c; i < gs_layer_outputs(layer); i += layer->channels) {
+            values[i] = is_dropped ? 0.0f : values[i] * scale;
+        }
+    }
 }
 
 static void forward_layer(const pass_t *pass, uint32_t l)
@@ -232,6 +275,27 @@ static void forward_layer(const pass_t *pass, uint32_t l)
     case GS_KIND_TANH:
         gs_squash_forward(layer, x, z);
         break;
+    case GS_KIND_RELU:
+    case GS_KIND_RELU6:
+    case GS_KIND_HARD_SIGMOID:
+    case GS_KIND_HARD_SWISH:
+        gs_piecewise_forward(layer, x, z);
+        break;
+    case GS_KIND_BRANCH:
+        memcpy(z, input_of(pass, layer->option + 1), count * sizeof *z);
+        break;
+    case GS_KIND_MULTIPLY:
+        gs_multiply_forward(layer, x, input_of(pass, layer->option + 1), z);
+        break;
+    case GS_KIND_CHANNEL_DROPOUT:
+        memcpy(z, x, count * sizeof *z);
+        if (pass->drops) {
+            drop_channels(layer, pass->drops, z);
+        }
+        break;
+    case GS_KIND_BATCH_NORM:
+        gs_batch_norm_apply(layer, w, gs_normal_running(layer, w, pass->scratch), x, z);
+        return;
     default: /* FLATTEN, DROPOUT */
         if (layer->kind == GS_KIND_DROPOUT && pass->drops) {
             drop(layer, pass->drops, x, z, false);
@@ -249,21 +313,44 @@ static void forward_layer(const pass_t *pass, uint32_t l)
 #endif
 }
 
+static void read_sample(const pass_t *pass, const gs_samples_t *samples, uint32_t row)
+{
+    const uint32_t inputs = pass->model->inputs;
+    (GS_TUNED ? gs_loop_read : gs_samples_read)(samples, (size_t)row * inputs, inputs, input_of(pass, 0));
+}
+
 /* Convert a sample and compute the output of every layer; returns the logits. */
 static float *forward(const pass_t *pass, const gs_samples_t *samples, uint32_t row)
 {
     const gs_model_t *model = pass->model;
-    (GS_TUNED ? gs_loop_read : gs_samples_read)(samples, (size_t)row * model->inputs, model->inputs, input_of(pass, 0));
+    read_sample(pass, samples, row);
     for (uint32_t l = 0; l < model->layers; ++l) {
         forward_layer(pass, l);
     }
     return pass->values + model->layer[model->layers - 1].value;
 }
 
-/* Where the gradient by the input of layer l goes. A layer that works in place stands for the one whose output it changes. */
-static gs_below_t below_of(const pass_t *pass, uint32_t l, float *const others[])
+/* On the way back, readers[s] is the lowest layer so far whose source is layer s, or 0. The place of that layer's output
+   holds what is known of the gradient by the output of s. */
+typedef uint8_t readers_t[GS_LAYERS_ROOM];
+_Static_assert(GS_LAYERS_ROOM <= 256, "a byte holds the number of a layer");
+
+static const float *known_gradient(const pass_t *pass, const readers_t readers, uint32_t source)
 {
-    gs_below_t below = {input_of(pass, l), l ? others[l - 1] : NULL, false};
+    return readers[source] ? input_of(pass, readers[source] + 1u) : NULL;
+}
+
+static void note_reader(const gs_model_t *model, readers_t readers, uint32_t l)
+{
+    if (gs_layer_has_source(&model->layer[l])) {
+        readers[model->layer[l].option] = (uint8_t)l;
+    }
+}
+
+/* Where the gradient by the input of layer l goes. A layer that works in place stands for the one whose output it changes. */
+static gs_below_t below_of(const pass_t *pass, uint32_t l, const readers_t readers)
+{
+    gs_below_t below = {input_of(pass, l), l ? known_gradient(pass, readers, l - 1) : NULL, false};
     while (l && pass->model->layer[l - 1].in_place) {
         --l;
     }
@@ -271,16 +358,15 @@ static gs_below_t below_of(const pass_t *pass, uint32_t l, float *const others[]
     return below;
 }
 
-/* Take dz of layer l, in the place of its output: add its share to g, and pass it down. others[s] is the gradient by the
-   output of layer s of the ADDs so far. */
-static void backward_layer(const pass_t *pass, uint32_t l, float *g, float *others[])
+/* Take dz of layer l, in the place of its output: add its share to g, and pass it down. */
+static void backward_layer(const pass_t *pass, uint32_t l, float *g, const readers_t readers)
 {
     const gs_layer_t *layer = &pass->model->layer[l];
     const float *w = parameters_of(pass, layer);
     const float *x = input_of(pass, l);
     float *dz = pass->values + layer->value;
     float *own = gs_layer_trains(layer) ? g + (layer->at - pass->model->followed) : NULL;
-    const gs_below_t place = below_of(pass, l, others);
+    const gs_below_t place = below_of(pass, l, readers);
     const gs_below_t *below = l > pass->model->lowest ? &place : NULL;
 #if GS_TUNED
     if (gs_sparse_backward(layer, w, dz, x, own, below, &pass->choices[l])) {
@@ -306,7 +392,19 @@ static void backward_layer(const pass_t *pass, uint32_t l, float *g, float *othe
         gs_pool_backward(layer, dz, x, below, pass->scratch);
         return;
     case GS_KIND_DROPOUT:
-        drop(layer, pass->drops, dz, dz, true);
+        drop(layer, pass->drops, dz, dz, !pass->model->batchwise); /* there, the kept masks are another sample's */
+        break;
+    case GS_KIND_CHANNEL_DROPOUT:
+        drop_channels(layer, pass->drops, dz);
+        break;
+    case GS_KIND_RELU:
+    case GS_KIND_RELU6:
+    case GS_KIND_HARD_SIGMOID:
+    case GS_KIND_HARD_SWISH:
+        gs_piecewise_backward(layer, x, dz);
+        break;
+    case GS_KIND_BATCH_NORM:
+        gs_batch_norm_scale(layer, gs_normal_running(layer, w, pass->scratch), dz);
         break;
     case GS_KIND_SIGMOID:
     case GS_KIND_TANH:
@@ -316,16 +414,20 @@ static void backward_layer(const pass_t *pass, uint32_t l, float *g, float *othe
         break;
     }
     const uint32_t count = gs_layer_outputs(layer);
-    if (!layer->in_place) {
+    if (layer->kind == GS_KIND_MULTIPLY) {
+        gs_multiply_backward(layer, input_of(pass, layer->option + 1), dz, below, pass->scratch);
+    } else if (layer->kind == GS_KIND_BRANCH) {
+        for (uint32_t i = 0; i < gs_layer_inputs(layer); ++i) {
+            gs_below_take(below, i, &(const float){0.0f}, 1);
+        }
+    } else if (!layer->in_place) {
         gs_below_take(below, 0, dz, count);
     }
-    if (layer->kind == GS_KIND_ADD && layer->option >= pass->model->lowest) {
-        /* From here on, what was the output of ADD holds what is known of the gradient by its source. */
-        const float *higher = others[layer->option];
+    if (gs_layer_has_source(layer) && layer->option >= pass->model->lowest) {
+        const float *higher = known_gradient(pass, readers, layer->option);
         for (uint32_t i = 0; higher && i < count; ++i) {
             dz[i] = higher[i] + dz[i];
         }
-        others[layer->option] = dz;
     }
 }
 
@@ -341,32 +443,138 @@ static void recompute(const pass_t *pass, uint32_t last)
     }
 }
 
+/* Add the loss of sample s of a batch to *loss, and replace its outputs by the gradient by them. */
+static void begin_backward(const pass_t *pass, const gs_batch_t *batch, uint32_t s, float inv, float *loss,
+                           const readers_t readers)
+{
+    const gs_model_t *model = pass->model;
+    const gs_below_t last = below_of(pass, model->layers, readers);
+    memcpy(pass->scratch, last.values, model->classes * sizeof *last.values);
+    gs_task_of(model)->gradient(&(gs_outputs_t){model, batch, s, 1, pass->scratch, 1}, inv, loss);
+    gs_below_take(&last, 0, pass->scratch, model->classes);
+}
+
 /* Add the share of sample s of a batch to the gradient, and its loss to *loss. */
 static void sample_gradient(const pass_t *pass, const gs_batch_t *batch, uint32_t s, float inv, float *g, float *loss)
 {
     const gs_model_t *model = pass->model;
-#if GS_TUNED
-    float *others[GS_LAYERS_MAX];
-    memset(others, 0, model->layers * sizeof *others);
-#else
-    float *others[GS_LAYERS_MAX] = {NULL};
-#endif
-    const float *logits = forward(pass, batch->samples, gs_batch_row(batch, s));
-    memcpy(pass->scratch, logits, model->classes * sizeof *logits);
-    gs_task_of(model)->gradient(&(gs_outputs_t){model, batch, s, 1, pass->scratch, 1}, inv, loss);
-    const gs_below_t last = below_of(pass, model->layers, others);
-    gs_below_take(&last, 0, pass->scratch, model->classes);
+    readers_t readers = {0};
+    forward(pass, batch->samples, gs_batch_row(batch, s));
+    begin_backward(pass, batch, s, inv, loss, readers);
     for (uint32_t l = model->layers; l-- > model->lowest;) {
         if (gs_model_is_cut(model, l + 1)) {
             recompute(pass, l);
         }
-        backward_layer(pass, l, g, others);
+        backward_layer(pass, l, g, readers);
+        note_reader(model, readers, l);
+    }
+}
+
+/* --- all samples through one layer after the other (SPEC.md 3.11) ----------------------------------------------- */
+
+typedef struct {
+    pass_t pass;
+    gs_spacing_t spacing;
+    float *memory; /* see normal_at */
+    float *values; /* of the first sample */
+    uint32_t first_draw;
+} sweep_t;
+
+static const pass_t *turn_to(sweep_t *sweep, uint32_t s)
+{
+    sweep->pass.values = sweep->values + s * sweep->spacing.stride;
+    sweep->pass.drops->first = sweep->first_draw + s * sweep->pass.model->dropped;
+    return &sweep->pass;
+}
+
+static void normalize_batch(sweep_t *sweep, uint32_t l)
+{
+    const pass_t *pass = turn_to(sweep, 0);
+    const gs_layer_t *layer = &pass->model->layer[l];
+    const float *w = parameters_of(pass, layer);
+    const gs_normal_t normal = gs_normal_at(layer, sweep->memory + normal_at(pass->model, l));
+    float *running = sweep->memory + 2 * tracked_channels(pass->model, l);
+    gs_batch_norm_measure(layer, w, sweep->spacing, input_of(pass, l), normal, running);
+    for (uint32_t s = 0; s < sweep->spacing.count; ++s) {
+        pass = turn_to(sweep, s);
+        gs_batch_norm_apply(layer, w, normal, input_of(pass, l), input_of(pass, l + 1));
+    }
+}
+
+static void normalize_batch_backward(sweep_t *sweep, uint32_t l, float *g, const readers_t readers)
+{
+    const pass_t *pass = turn_to(sweep, 0);
+    const gs_layer_t *layer = &pass->model->layer[l];
+    const gs_normal_t normal = gs_normal_at(layer, sweep->memory + normal_at(pass->model, l));
+    gs_batch_norm_gradient(layer, normal, sweep->spacing, input_of(pass, l + 1), input_of(pass, l), g + layer->at,
+                           pass->scratch);
+    for (uint32_t s = 0; l > pass->model->lowest && s < sweep->spacing.count; ++s) {
+        pass = turn_to(sweep, s);
+        const gs_below_t below = below_of(pass, l, readers);
+        gs_batch_norm_pass_down(layer, normal, input_of(pass, l + 1), &below, pass->scratch);
+    }
+}
+
+/* Not inlined, so that other models do not pay for its stack. */
+__attribute__((noinline)) static float batchwise_gradient(pass_t pass, const gs_batch_t *batch, float *g, float *memory)
+{
+    const gs_model_t *model = pass.model;
+    sweep_t sweep = {
+        pass, {batch->count, shared_at(model)}, memory, memory + normal_at(model, model->layers), pass.drops->first};
+    readers_t readers = {0};
+    float loss = 0.0f;
+    sweep.pass.scratch = sweep.values + batch->count * sweep.spacing.stride;
+    for (uint32_t s = 0; s < batch->count; ++s) {
+        read_sample(turn_to(&sweep, s), batch->samples, gs_batch_row(batch, s));
+    }
+    for (uint32_t l = 0; l < model->layers; ++l) {
+        if (gs_layer_tracks(&model->layer[l])) {
+            normalize_batch(&sweep, l);
+            continue;
+        }
+        for (uint32_t s = 0; s < batch->count; ++s) {
+            forward_layer(turn_to(&sweep, s), l);
+        }
+    }
+    for (uint32_t s = 0; s < batch->count; ++s) {
+        begin_backward(turn_to(&sweep, s), batch, s, 1.0f / (float)batch->count, &loss, readers);
+    }
+    for (uint32_t l = model->layers; l-- > model->lowest;) {
+        if (gs_layer_tracks(&model->layer[l])) {
+            normalize_batch_backward(&sweep, l, g, readers);
+            continue;
+        }
+        for (uint32_t s = 0; s < batch->count; ++s) {
+            backward_layer(turn_to(&sweep, s), l, g, readers);
+        }
+        note_reader(model, readers, l);
+    }
+    return loss / (float)batch->count;
+}
+
+void gs_nn_save_statistics(const gs_model_t *model, const float *w, float *scratch)
+{
+    for (const gs_layer_t *layer = model->layer; model->batchwise && layer < model->layer + model->layers; ++layer) {
+        for (uint32_t at = 0; gs_layer_tracks(layer) && at < layer->weights; at += GS_STATISTIC_WORDS) {
+            *scratch++ = w[layer->at + at + GS_STATISTIC_MEAN];
+            *scratch++ = w[layer->at + at + GS_STATISTIC_VARIANCE];
+        }
+    }
+}
+
+void gs_nn_load_statistics(const gs_model_t *model, float *w, const float *scratch)
+{
+    for (const gs_layer_t *layer = model->layer; model->batchwise && layer < model->layer + model->layers; ++layer) {
+        for (uint32_t at = 0; gs_layer_tracks(layer) && at < layer->weights; at += GS_STATISTIC_WORDS) {
+            w[layer->at + at + GS_STATISTIC_MEAN] = *scratch++;
+            w[layer->at + at + GS_STATISTIC_VARIANCE] = *scratch++;
+        }
     }
 }
 
 /* --- batches ---------------------------------------------------------------------------------------------------- */
 
-#define CHOICES (GS_TUNED ? GS_LAYERS_MAX : 1)
+#define CHOICES (GS_TUNED ? GS_LAYERS_ROOM : 1)
 
 /* The next samples of a perceptron's batch, whose losses are computed side by side. */
 static gs_outputs_t some_of(const gs_model_t *model, const gs_batch_t *batch, uint32_t first, float *z)
@@ -401,6 +609,9 @@ float gs_nn_gradient(const gs_model_t *model, const float *w, const gs_batch_t *
 #endif
     gs_sparse_choice_t choices[CHOICES] = {{0}};
     drops_t drops = {dropout, first_draw, {0}};
+    if (model->batchwise) {
+        return batchwise_gradient((pass_t){model, w, &drops, NULL, NULL, choices}, batch, g, scratch);
+    }
     const pass_t pass = {model, w, &drops, scratch, scratch + shared_at(model), choices};
     for (uint32_t s = 0; s < batch->count; ++s, drops.first += model->dropped) {
         sample_gradient(&pass, batch, s, inv, g, &loss);
@@ -456,7 +667,7 @@ uint32_t gs_nn_guess(const gs_model_t *model, const float *w, const gs_samples_t
 const float *gs_nn_logits(const gs_model_t *model, const float *w, const gs_samples_t *samples, float *scratch)
 {
     if (!gs_model_is_perceptron(model)) {
-        return forward(&(pass_t){model, w, NULL, scratch, scratch + model->values, NULL}, samples, 0);
+        return forward(&(pass_t){model, w, NULL, scratch, scratch + shared_at(model), NULL}, samples, 0);
     }
     float *logits = gs_perceptron_forward(model, w, &(gs_batch_t){samples, NULL, 0, 1, NULL}, scratch);
     for (uint32_t i = 1; i < model->classes; ++i) {

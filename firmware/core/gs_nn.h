@@ -1,6 +1,7 @@
 /* Train and evaluate a model in the exact order of SPEC.md 3.
    All memory is the caller's, nothing is kept between calls; targets are valid (gs_task.h), rows below the shard's size.
-   Perceptrons go a batch at a time, other models sample after sample, for the memory of one sample. */
+   Perceptrons go a batch at a time, other models sample after sample, for the memory of one sample. A model that trains
+   a BATCH_NORM needs that memory for each sample of a batch. */
 #ifndef GS_NN_H
 #define GS_NN_H
 
@@ -22,6 +23,11 @@ void gs_nn_init(const gs_model_t *model, uint32_t init, const uint32_t seed[2], 
    NULL and 0. */
 float gs_nn_gradient(const gs_model_t *model, const float *w, const gs_batch_t *batch, gs_rng_t *dropout,
                      uint32_t first_draw, float *g, float *scratch);
+
+/* Copy the running statistics of all BATCH_NORMs that learn from w to the start of the scratch, and back. gs_nn_gradient
+   leaves their next values there. Both do nothing for other models. */
+void gs_nn_save_statistics(const gs_model_t *model, const float *w, float *scratch);
+void gs_nn_load_statistics(const gs_model_t *model, float *w, const float *scratch);
 
 /* Add the losses of a batch, one after the other, to *loss, and the terms of the task's score to the sums. */
 void gs_nn_measure(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss, float sums[GS_SUMS],

@@ -145,6 +145,14 @@ static inline float gs_node_gradient(gs_node_t *node, const gs_batch_t *batch)
                           node->cursor * config->batch * config->model.dropped, node->gradient, node->scratch);
 }
 
+/* The same for the first gradient of a step, which also moves the running statistics (SPEC.md 3.11). */
+static inline float gs_node_first_gradient(gs_node_t *node, const gs_batch_t *batch)
+{
+    const float loss = gs_node_gradient(node, batch);
+    gs_nn_load_statistics(&node->config.model, node->w, node->scratch);
+    return loss;
+}
+
 /* Evaluate the next few validation samples; returns whether all are done. */
 bool gs_node_validate_some(gs_node_t *node, uint32_t *cursor, float *loss, float sums[GS_SUMS]);
 

@@ -49,7 +49,7 @@ static void invert(const gs_layer_t *layer, float *r)
 {
     const uint32_t size = layer->channels / layer->option;
     for (uint32_t first = 0; first < layer->channels; first += size) {
-        const float inverse = 1.0f / gs_sqrtf(r[first] + GS_NORM_EPSILON);
+        const float inverse = 1.0f / gs_sqrtf(r[first] + gs_layer_epsilon(layer));
         for (uint32_t c = first; c < first + size; ++c) {
             r[c] = inverse;
         }
@@ -232,7 +232,7 @@ static void measure(const gs_layer_t *layer, const float *x, float *restrict mea
     }
     share(layer, r);
     for (uint32_t first = 0; first < channels; first += size) {
-        const float inverse = 1.0f / gs_sqrtf(r[first] + GS_NORM_EPSILON);
+        const float inverse = 1.0f / gs_sqrtf(r[first] + gs_layer_epsilon(layer));
         for (uint32_t c = first; c < first + size; ++c) {
             r[c] = inverse;
         }

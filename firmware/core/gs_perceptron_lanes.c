@@ -45,7 +45,7 @@ typedef struct {
 typedef struct {
     uint32_t samples;
     float *panel[2];
-    values_t values[GS_LAYERS_MAX + 1];
+    values_t values[GS_LAYERS_ROOM + 1];
 } place_t;
 
 /* Whether samples stand as products read them. A single layer turns them. */

@@ -45,7 +45,7 @@ static bool is_sound_entry(const gs_config_t *config, const uint8_t *entry)
     }
     return roles_word(entry, ROLES_FRUGAL) == 1 && roles_word(entry, ROLES_AMONG) <= GS_AMONG_TRAINERS &&
            config->policy == GS_POLICY_DPSGD && config->robust == GS_ROBUST_NONE && config->merge_momentum == 0.0f &&
-           (lowest == 0 || can_follow_below(&config->model, lowest));
+           !config->model.batchwise && (lowest == 0 || can_follow_below(&config->model, lowest));
 }
 
 static bool has_sound_roles(const gs_config_t *config)

@@ -92,7 +92,7 @@ bool gs_rules_fit(const gs_node_t *node)
         (node->config.lr_policy == GS_LR_RULES) != (rules->schedule.name != NULL) ||
         rules->policy.option_words + rules->schedule.option_words > GS_RULES_OPTIONS_MAX ||
         rules->policy.metric_count + rules->schedule.metric_count + choose_steps(rules) >
-            2 * (GS_LAYERS_MAX - trained_layers(&node->config.model))) { /* they take the room of CRCs */
+            2 * (GS_LAYERS_ROOM - trained_layers(&node->config.model))) { /* they take the room of CRCs */
         return false;
     }
     FOR_EACH_CLASS(number)

@@ -63,7 +63,7 @@ float gs_rules_gradient(gs_node_t *node, const gs_batch_t *labelled)
 {
     const gs_rules_class_t *rules = class_of(node, 0);
     if (!rules->see_gradient) {
-        return gs_node_gradient(node, labelled);
+        return gs_node_first_gradient(node, labelled);
     }
     gs_rules_node_t view = seen(node, 0);
     gs_batch_t batch = *labelled;
@@ -73,7 +73,7 @@ float gs_rules_gradient(gs_node_t *node, const gs_batch_t *labelled)
         batch.soft = &soft;
     }
     view.samples_of_step = &batch;
-    const float loss = gs_node_gradient(node, &batch);
+    const float loss = gs_node_first_gradient(node, &batch);
     /* Training that diverges is no fault of the rules, and what overflows in them is found with it (SPEC.md 4.3). */
     const bool was_finite = rules->see_gradient_writes_at && step_magnitude(node) < INFINITY_BITS;
     rules->see_gradient(&view);

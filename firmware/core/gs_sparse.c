@@ -316,6 +316,9 @@ static uint8_t choose(const gs_layer_t *layer, bool may_skip, const float *facto
 bool gs_sparse_forward(const gs_layer_t *layer, const float *w, const float *x, float *z, gs_sparse_choice_t *choice)
 {
     const bool is_conv = layer->kind == GS_KIND_CONV && layer->option == 1;
+    if (layer->lacks_bias) { /* the loops of this file start from b */
+        return false;
+    }
     const bool has_panels = is_conv && layer->outputs % GS_LOOP_SUMS == 0;
     if (choice->forward == UNDECIDED) {
         const bool has_short_rows = layer->x.kernel * layer->channels < 8; /* too short to pay for a panel */

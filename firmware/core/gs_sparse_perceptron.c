@@ -17,7 +17,7 @@ typedef struct {
     float *vector;
     gs_term_t *room;
     uint32_t room_terms;
-    gs_terms_t inputs[GS_LAYERS_MAX + 1];
+    gs_terms_t inputs[GS_LAYERS_ROOM + 1];
 } sample_t;
 
 /* List the features of a sample. Returns false if they may not fit. */

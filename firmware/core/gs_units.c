@@ -6,6 +6,11 @@
 
 enum { WALK_RANGE, WALK_MASK, WALK_LIST, WALK_INDEX };
 
+static bool is_norm(const gs_layer_t *layer)
+{
+    return layer->kind == GS_KIND_NORM || layer->kind == GS_KIND_BATCH_NORM;
+}
+
 /* Positions of the kernel of a DENSE or CONV. */
 static uint32_t taps_of(const gs_layer_t *layer)
 {
@@ -32,9 +37,9 @@ static uint32_t units_of(const gs_layer_t *layer, uint32_t kind)
     case GS_UNIT_KERNEL:
         return layer->outputs;
     case GS_UNIT_CHUNK:
-        return layer->kind == GS_KIND_NORM ? 1 : layer->outputs * (chunks_of_output(layer) + 1);
+        return is_norm(layer) ? 1 : layer->outputs * chunks_of_output(layer) + gs_layer_biases(layer);
     default: /* what W multiplies, and b */
-        return (layer->kind == GS_KIND_DENSE ? gs_layer_inputs(layer) : layer->channels) + 1;
+        return (layer->kind == GS_KIND_DENSE ? gs_layer_inputs(layer) : layer->channels) + !layer->lacks_bias;
     }
 }
 
@@ -56,8 +61,8 @@ static gs_unit_t channel_unit(const gs_layer_t *layer, uint32_t c)
 {
     const uint32_t groups = layer->kind == GS_KIND_DENSE ? 1 : layer->option;
     const uint32_t filter = layer->weights / layer->outputs;
-    if (layer->kind == GS_KIND_NORM) {
-        return (gs_unit_t){layer->at + c, 1, 1, UINT32_MAX};
+    if (is_norm(layer)) {
+        return (gs_unit_t){layer->at + c * filter, 1, filter, UINT32_MAX};
     }
     const uint32_t inputs = layer->kind == GS_KIND_DENSE ? filter : layer->channels / groups;
     const uint32_t group = c / inputs;
@@ -92,7 +97,7 @@ gs_unit_t gs_units_get(const gs_model_t *model, uint32_t kind, uint32_t number)
         number -= units_of(layer++, kind);
     }
     const uint32_t bias = layer->at + layer->weights;
-    if (kind == GS_UNIT_LAYER || (kind == GS_UNIT_CHUNK && layer->kind == GS_KIND_NORM)) {
+    if (kind == GS_UNIT_LAYER || (kind == GS_UNIT_CHUNK && is_norm(layer))) {
         return (gs_unit_t){layer->at, 1, gs_layer_parameters(layer), UINT32_MAX};
     }
     if (kind == GS_UNIT_CHUNK) {
@@ -100,9 +105,9 @@ gs_unit_t gs_units_get(const gs_model_t *model, uint32_t kind, uint32_t number)
     }
     if (kind == GS_UNIT_KERNEL) {
         const uint32_t filter = layer->weights / layer->outputs;
-        return (gs_unit_t){layer->at + number * filter, 1, filter, bias + number};
+        return (gs_unit_t){layer->at + number * filter, 1, filter, layer->lacks_bias ? UINT32_MAX : bias + number};
     }
-    if (number + 1 == units_of(layer, kind)) {
+    if (!layer->lacks_bias && number + 1 == units_of(layer, kind)) {
         return (gs_unit_t){bias, 1, layer->outputs, UINT32_MAX};
     }
     return channel_unit(layer, number);

@@ -8,10 +8,12 @@ from pathlib import Path
 from typing import Any
 
 from gossamer.cli._check import prepare, print_groups
+from gossamer.errors import GossamerError
 from gossamer.files import write_together
 from gossamer.native import rules_sources, rules_text
 from gossamer.runs import write_module_files
 from gossamer.runs.bench import check_ram, ram_parts
+from gossamer.spec.constants import LAYERS_MAX
 
 
 def build_firmware(experiment: Path, overrides: Sequence[str], out: Path | None, measure: bool) -> dict[str, Any]:
@@ -87,6 +89,9 @@ def build_partitions(experiment: Path, overrides: Sequence[str], out: Path) -> d
     from gossamer.toolchain import pack_identity
 
     job = prepare(experiment, overrides)
+    if (layers := len(job.experiment.network.layers)) > LAYERS_MAX:
+        what = f"the model has {layers} layers, and the ESP-IDF node has room for {LAYERS_MAX}"
+        raise GossamerError(what, "model.layers", "run it with --on hil over serial, which builds a firmware for it")
     key = given_key() if is_key_given() else new_key(job.image)
     out.mkdir(parents=True, exist_ok=True)
     path = out / "experiment.bin"

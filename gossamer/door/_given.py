@@ -300,7 +300,7 @@ def _model(sections: dict[str, Any], shape: Sequence[int] | None) -> Taken | Non
     if not is_model(own.get("layers")):
         return None
     task = train.get("task") if isinstance(train := sections.get("train"), Mapping) else None
-    taken = take(own["layers"], shape, own.get("input"), task or "classification")
+    taken = take(own["layers"], shape, own.get("input"), task or "classification", own.pop("batch_norm", None))
     sections["model"] = {**own, "input": list(taken.input), "layers": taken.layers(), "weights": "weights.npy"}
     if (learning := taken.trainable()) is not None and isinstance(sections.get("train"), Mapping):
         sections["train"] = {"trainable": learning, **sections["train"]}

@@ -14,7 +14,7 @@ from gossamer.experiment._explain import Key
 from gossamer.experiment._faults import effects
 from gossamer.experiment._free_checks import FREE_RULES, Rule
 from gossamer.experiment._graphs import check_listed
-from gossamer.experiment._learning import check_learning
+from gossamer.experiment._learning import check_frugal_model, check_learning
 from gossamer.experiment._network import Finding, MisfitError, incomplete, network
 from gossamer.experiment._policies import (
     GIST_FIFO,
@@ -119,6 +119,14 @@ def _dropout(network: Model, train: TrainSection) -> Iterator[Finding]:
     if draws > _DROPOUT_DRAWS_MAX:
         what = f"{train.local_steps} steps of {train.batch} samples need {draws:,} dropout draws per round"
         yield ("train", "local_steps"), what, f"allowed up to {_DROPOUT_DRAWS_MAX:,}"
+
+
+def _batch_norm(network: Model, train: TrainSection) -> Iterator[Finding]:
+    for number, (layer, size) in enumerate(zip(network.layers, network.shapes, strict=False)):
+        if layer.tracks and train.batch * size.height * size.width == 1:
+            what = f"is 1, so the batch normalization in model.layers[{number}] has one number per channel"
+            yield ("train", "batch"), what, "raise it, or use group_norm"
+            return
 
 
 def _rate(train: TrainSection, schedule: ScheduleSection) -> Iterator[Finding]:
@@ -367,6 +375,8 @@ _RULES: Final[dict[Rule, tuple[str, ...]]] = {
     _starts: ("model", "policy"),
     _train: ("train",),
     _dropout: ("network", "train"),
+    _batch_norm: ("network", "train"),
+    check_frugal_model: ("boards", "network"),
     _rate: ("train", "schedule"),
     _targets: ("network", "data"),
     _policy: ("policy", "network", "data"),

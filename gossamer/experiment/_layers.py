@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from typing import Annotated, Any, ClassVar, Literal
 
+import numpy as np
 from pydantic import BeforeValidator, ConfigDict, Discriminator, Field, Tag
 
 from gossamer.experiment._section import Count16, Section
 from gossamer.spec import rng
-from gossamer.spec.constants import LAYERS_MAX, LayerKind, Padding
+from gossamer.spec.constants import DEEP_LAYERS_MAX, PAD_BITS, LayerKind, Padding
 from gossamer.spec.nn import Layer, Shape
 
 
@@ -22,21 +23,37 @@ def _both(value: Any) -> Any:
 
 
 def _fused(value: Any) -> Any:
-    if value in ("sigmoid", "tanh"):
+    if value in ("sigmoid", "tanh", "relu6", "hard_sigmoid", "hard_swish"):
         raise ValueError(f'{value} is a layer of its own; put {{ kind = "{value}" }} after this one')
     return value
+
+
+def _sides(value: Any) -> Any:
+    """Read numbers as the pads at the top, bottom, left and right."""
+    if value in ("valid", "same"):
+        return value
+    pads = value if isinstance(value, tuple) else (value,)
+    if len(pads) not in (1, 2, 4) or not all(type(pad) is int and 0 <= pad < 1 << PAD_BITS for pad in pads):
+        forms = "one number, [height, width] or [top, bottom, left, right]"
+        raise ValueError(f"give 'valid', 'same', {forms}, from 0 to {(1 << PAD_BITS) - 1}")
+    return tuple(pad for pad in pads for _ in range(4 // len(pads))) if any(pads) else "valid"
 
 
 _Pair = tuple[Count16, Count16]  # height, width
 Size = Annotated[_Pair, BeforeValidator(_both, json_schema_input_type=Count16 | _Pair)]
 Activation = Annotated[Literal["none", "relu"], BeforeValidator(_fused)]
 PaddingName = Literal["valid", "same"]
+Pads = Annotated[
+    PaddingName | tuple[int, ...], BeforeValidator(_sides, json_schema_input_type=PaddingName | int | tuple[int, ...])
+]
+Epsilon = Annotated[float, Field(ge=1e-12, le=1)]
+Rate = Annotated[float, Field(ge=0, lt=1)]
 LayerName = Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")]
 
 
 class _Layer(Section):
     name: LayerName | None = None
-    """Name of the layer, for use in `train.trainable` and in `add` layers."""
+    """Name of the layer, for use in `train.trainable` and in the `from` of a later layer."""
 
     def layer(self, size: Shape) -> Layer:
         """Return the layer for an input of this shape."""
@@ -49,19 +66,24 @@ class DenseLayer(_Layer):
     kind: Literal["dense"]
     width: Count16
     """Number of outputs."""
+    bias: bool = True
+    """Whether the layer adds a trained number to each output channel."""
     activation: Activation = "none"
     """Activation function on the layer's output."""
 
     def layer(self, size: Shape) -> Layer:
-        return Layer(LayerKind.DENSE, relu=self.activation == "relu", outputs=self.width)
+        return Layer(LayerKind.DENSE, relu=self.activation == "relu", outputs=self.width, bias=self.bias)
 
 
 class _Window(_Layer):
-    padding: PaddingName = "valid"
-    """`valid` adds no padding. `same` pads the input so that its size is kept at stride 1."""
+    padding: Pads = "valid"
+    """`valid` adds no padding. `same` pads the input so that its size is kept at stride 1. One number, `[height,
+    width]` or `[top, bottom, left, right]` pads by so many positions, which must be fewer than the window has."""
 
     def window(self, kernel: tuple[int, int], stride: tuple[int, int]) -> dict[str, Any]:
         """Return what all layers with windows have."""
+        if isinstance(self.padding, tuple):
+            return {"kernel": kernel, "stride": stride, "padding": Padding.EXPLICIT, "pads": self.padding}
         return {"kernel": kernel, "stride": stride, "padding": Padding[self.padding.upper()]}
 
 
@@ -77,13 +99,15 @@ class ConvLayer(_Window):
     """Stride, as `[height, width]` or one number for both."""
     groups: Count16 = 1
     """Number of groups into which the input and output channels are split."""
+    bias: bool = True
+    """Whether the layer adds a trained number to each output channel."""
     activation: Activation = "none"
     """Activation function on the layer's output."""
 
     def layer(self, size: Shape) -> Layer:
         window = self.window(self.kernel, self.stride)
         relu = self.activation == "relu"
-        return Layer(LayerKind.CONV, relu=relu, outputs=self.filters, groups=self.groups, **window)
+        return Layer(LayerKind.CONV, relu=relu, outputs=self.filters, groups=self.groups, bias=self.bias, **window)
 
 
 class DepthwiseLayer(_Window):
@@ -94,6 +118,8 @@ class DepthwiseLayer(_Window):
     """Size of the kernel, as `[height, width]` or one number for both."""
     multiplier: Count16 = 1
     """Number of output channels per input channel."""
+    bias: bool = True
+    """Whether the layer adds a trained number to each output channel."""
     stride: Size = (1, 1)
     """Stride, as `[height, width]` or one number for both."""
     activation: Activation = "none"
@@ -103,7 +129,7 @@ class DepthwiseLayer(_Window):
         window = self.window(self.kernel, self.stride)
         outputs = size.channels * self.multiplier
         relu = self.activation == "relu"
-        return Layer(LayerKind.CONV, relu=relu, outputs=outputs, groups=size.channels, **window)
+        return Layer(LayerKind.CONV, relu=relu, outputs=outputs, groups=size.channels, bias=self.bias, **window)
 
 
 class GroupNormLayer(_Layer):
@@ -112,11 +138,30 @@ class GroupNormLayer(_Layer):
     kind: Literal["group_norm"]
     groups: Count16 = 1
     """Number of groups into which the channels are split."""
+    epsilon: Epsilon = 1e-5
+    """Added to the variance before its root is taken."""
     activation: Activation = "none"
     """Activation function on the layer's output."""
 
     def layer(self, size: Shape) -> Layer:
-        return Layer(LayerKind.NORM, relu=self.activation == "relu", groups=self.groups)
+        epsilon = float(np.float32(self.epsilon))
+        return Layer(LayerKind.NORM, relu=self.activation == "relu", groups=self.groups, epsilon=epsilon)
+
+
+class BatchNormLayer(_Layer):
+    """Batch normalization. Training it takes the activations' memory for every sample of a batch."""
+
+    kind: Literal["batch_norm"]
+    momentum: Rate = 0.1
+    """Share of each batch in the running statistics, as in PyTorch. Keras's momentum is 1 minus this."""
+    epsilon: Epsilon = 1e-5
+    """Added to the variance before its root is taken."""
+    activation: Activation = "none"
+    """Activation function on the layer's output."""
+
+    def layer(self, size: Shape) -> Layer:
+        rate24, epsilon = rng.probability24(self.momentum), float(np.float32(self.epsilon))
+        return Layer(LayerKind.BATCH_NORM, relu=self.activation == "relu", rate24=rate24, epsilon=epsilon)
 
 
 class _Pool(_Window):
@@ -153,14 +198,37 @@ class GlobalAveragePoolLayer(_Layer):
         return Layer(LayerKind.POOL_AVERAGE, kernel=size[:2], stride=(1, 1))
 
 
-class AddLayer(_Layer):
-    """A residual connection, which adds the output of an earlier layer."""
+class SourcedLayer(_Layer):
+    """A layer that reads the output of an earlier one."""
 
     model_config = ConfigDict(validate_by_name=True, validate_by_alias=True)
 
-    kind: Literal["add"]
     from_: Annotated[LayerName, Field(alias="from")]
     """Name of the earlier layer."""
+
+
+class BranchLayer(SourcedLayer):
+    """Continues from the output of an earlier layer. A later `add` or `multiply` joins the two branches."""
+
+    kind: Literal["branch"]
+
+    def layer(self, size: Shape) -> Layer:
+        return Layer(LayerKind.BRANCH)
+
+
+class MultiplyLayer(SourcedLayer):
+    """Multiplies the output of an earlier layer by its input, which has that shape or one number per channel."""
+
+    kind: Literal["multiply"]
+
+    def layer(self, size: Shape) -> Layer:
+        return Layer(LayerKind.MULTIPLY)
+
+
+class AddLayer(SourcedLayer):
+    """A residual connection, which adds the output of an earlier layer."""
+
+    kind: Literal["add"]
     activation: Activation = "none"
     """Activation function on the layer's output."""
 
@@ -181,11 +249,60 @@ class DropoutLayer(_Layer):
     """Dropout, which is active only in training."""
 
     kind: Literal["dropout"]
-    rate: Annotated[float, Field(ge=0, lt=1)]
+    rate: Rate
     """Probability that a value is dropped."""
 
     def layer(self, size: Shape) -> Layer:
         return Layer(LayerKind.DROPOUT, rate24=rng.probability24(self.rate))
+
+
+class ChannelDropoutLayer(_Layer):
+    """Dropout of whole channels, which is active only in training."""
+
+    kind: Literal["channel_dropout"]
+    rate: Rate
+    """Probability that a channel is dropped."""
+
+    def layer(self, size: Shape) -> Layer:
+        return Layer(LayerKind.CHANNEL_DROPOUT, rate24=rng.probability24(self.rate))
+
+
+class ReluLayer(_Layer):
+    """ReLU or leaky ReLU. A layer's own `activation = "relu"` takes less memory."""
+
+    kind: Literal["relu"]
+    slope: Rate = 0.0
+    """Factor of negative inputs."""
+
+    def layer(self, size: Shape) -> Layer:
+        return Layer(LayerKind.RELU, rate24=rng.probability24(self.slope))
+
+
+class Relu6Layer(_Layer):
+    """Limits its input to the range from 0 to 6."""
+
+    kind: Literal["relu6"]
+
+    def layer(self, size: Shape) -> Layer:
+        return Layer(LayerKind.RELU6)
+
+
+class HardSigmoidLayer(_Layer):
+    """The function `relu6(x + 3) / 6`."""
+
+    kind: Literal["hard_sigmoid"]
+
+    def layer(self, size: Shape) -> Layer:
+        return Layer(LayerKind.HARD_SIGMOID)
+
+
+class HardSwishLayer(_Layer):
+    """The function `x * relu6(x + 3) / 6`."""
+
+    kind: Literal["hard_swish"]
+
+    def layer(self, size: Shape) -> Layer:
+        return Layer(LayerKind.HARD_SWISH)
 
 
 class SigmoidLayer(_Layer):
@@ -219,11 +336,19 @@ LayerSection = (
     | DropoutLayer
     | SigmoidLayer
     | TanhLayer
+    | BatchNormLayer
+    | BranchLayer
+    | MultiplyLayer
+    | ChannelDropoutLayer
+    | ReluLayer
+    | Relu6Layer
+    | HardSigmoidLayer
+    | HardSwishLayer
 )
 
-Widths = Annotated[tuple[Count16, ...], Field(min_length=2, max_length=LAYERS_MAX + 1)]
+Widths = Annotated[tuple[Count16, ...], Field(min_length=2, max_length=DEEP_LAYERS_MAX + 1)]
 Tables = Annotated[
-    tuple[Annotated[LayerSection, Field(discriminator="kind")], ...], Field(min_length=1, max_length=LAYERS_MAX)
+    tuple[Annotated[LayerSection, Field(discriminator="kind")], ...], Field(min_length=1, max_length=DEEP_LAYERS_MAX)
 ]
 
 

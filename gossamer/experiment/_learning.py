@@ -13,7 +13,7 @@ from gossamer.experiment._policies import PolicySection
 from gossamer.experiment._setup import Setup
 from gossamer.spec import Method, Roles
 from gossamer.spec.constants import Among
-from gossamer.spec.nn import best_cuts
+from gossamer.spec.nn import Model, best_cuts
 
 
 def given_options(table: Any) -> Iterator[Key]:
@@ -47,12 +47,20 @@ def check_learning(boards: BoardsSection, policy: PolicySection) -> Iterator[Fin
             yield ("boards", at, option), f"frugal nodes merge on arrival, but {what}", f"{mend}, or remove {option}"
 
 
+def check_frugal_model(boards: BoardsSection, network: Model) -> Iterator[Finding]:
+    """Yield the groups that are told to be frugal with a model that needs a whole batch in memory."""
+    for at, group in enumerate(boards.groups):
+        if group.frugal_option and network.statistics.size:
+            what = "frugal nodes hold one sample at a time, and batch normalization needs the whole batch"
+            yield ("boards", at, group.frugal_option), what, f"use group_norm, or remove {group.frugal_option}"
+
+
 def _methods(experiment: Setup, group: GroupLearning) -> list[Method]:
     """List the methods that a group's options allow, the richest first."""
     model = experiment.network
     layers = [block.layer for block in model.trainable]
     methods = [] if group.frugal_option else [(Method(), layers[0])]
-    if group.frugal is not False and not _obstacle(experiment.policy):
+    if group.frugal is not False and not _obstacle(experiment.policy) and not model.statistics.size:
         among = Among[group.merge_among.upper()]
         for layer in layers if group.last_layers is None else layers[-group.last_layers :][:1]:
             methods.append((Method(frugal=True, lowest=layer if layer > layers[0] else 0, among=among), layer))
@@ -103,6 +111,8 @@ def describe_untrained(experiment: Setup, roles: Roles, nodes: int) -> Iterator[
 
 def why_not_frugal(experiment: Setup, group: GroupLearning) -> str | None:
     """Say what keeps a group from saving memory, unless its own options do."""
+    if experiment.network.statistics.size:
+        return "batch normalization keeps the activations of a whole batch: lower train.batch, or use group_norm"
     if group.frugal is False or not (obstacle := _obstacle(experiment.policy)):
         return None
     return f"to let nodes save memory by being frugal, {obstacle[1]}"

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from gossamer.experiment._layers import AddLayer, LayerSection
+from gossamer.experiment._layers import LayerSection, SourcedLayer
 from gossamer.experiment._sections import ModelSection, TrainSection
 from gossamer.spec import task_of
-from gossamer.spec.constants import LAYERS_MAX, LayerKind, Task
+from gossamer.spec.constants import LayerKind, Task
 from gossamer.spec.nn import Fault, Layer, Model, Shape, faults, faults_of_layer
 
 Finding = tuple[tuple[str | int, ...], str, str | None]
@@ -99,7 +99,7 @@ def _layers(sections: Sequence[LayerSection], size: Shape) -> Iterator[Layer]:
     shapes = [size]
     for number, section in enumerate(sections):
         layer = section.layer(shapes[-1])
-        if isinstance(section, AddLayer):
+        if isinstance(section, SourcedLayer):
             if section.from_ not in places:
                 known = f"earlier names: {', '.join(places)}" if places else "give an earlier layer a name"
                 raise MisfitError(
@@ -114,7 +114,7 @@ def _layers(sections: Sequence[LayerSection], size: Shape) -> Iterator[Layer]:
         yield layer
         if any(faults_of_layer(number, layer, shapes)):
             return
-        shapes.append(layer.output(shapes[-1]))
+        shapes.append(layer.output_after(shapes))
 
 
 def _placed(fault: Fault, model: ModelSection) -> Finding:
@@ -137,9 +137,6 @@ def _placed(fault: Fault, model: ModelSection) -> Finding:
 
 def _of_architecture(fault: Fault, model: ModelSection) -> Finding:
     """Say a fault of layers that the user has not written, with the options that they can change."""
-    if (count := len(model.all_layers)) > LAYERS_MAX:
-        what = f"{model.blocks} blocks make {count} layers, and a model has up to {LAYERS_MAX}"
-        return ("model", "blocks"), what, 'give 7 at most, or set norm = "none"'
     if fault.layer is None:
         return ("model", "architecture"), f"the layers of '{model.architecture}' {fault.what}", fault.mend
     mend = "give a larger input" if fault.word.startswith("kernel") else "lower model.width, or give a smaller input"

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._setup import Setup
 from gossamer.place import is_column_name
-from gossamer.spec.constants import LAYERS_MAX, Task
+from gossamer.spec.constants import Task
 
 if TYPE_CHECKING:
     from gossamer.rules import Program
@@ -58,7 +58,7 @@ def _conflicts(experiment: Setup) -> Iterator[Finding]:
 
 def _misnamed_metrics(experiment: Setup) -> Iterator[Finding]:
     """Find the kept fields that cannot be columns of the metrics."""
-    room = 2 * (LAYERS_MAX - len(experiment.network.trainable))  # in METRICS (SPEC.md 14.4)
+    room = 2 * (experiment.network.layers_room - len(experiment.network.trainable))  # in METRICS (SPEC.md 14.4)
     taken = {"local_steps"} if chooses_steps(experiment) else set()
     for name, tag in _KEYS:
         program = getattr(experiment, name).program

@@ -7,16 +7,18 @@ from typing import Any, Final
 
 from gossamer.errors import RunError
 from gossamer.native import FIRMWARE, core_sources, declarations, shared_library
+from gossamer.native._rules import room_defines
 from gossamer.spec.constants import COORDINATOR
 
 _TEXT_BYTES: Final = 1024
 
 
 @cache
-def _library() -> tuple[Any, Any]:
+def _library(*defines: str) -> tuple[Any, Any]:
     port = FIRMWARE / "port" / "native"
     sources = [*core_sources(), *sorted(port.glob("*.c"))]
-    return shared_library("gossamer-arena", sources, declarations(port / "gs_native.h"), ("-O1", "-DGS_LANES=1"))
+    flags = ("-O1", "-DGS_LANES=1", *(f"-D{define}" for define in defines))
+    return shared_library("gossamer-arena", sources, declarations(port / "gs_native.h"), flags)
 
 
 def memory_plan(image: bytes, node: int | None = None, library: tuple[Any, Any] | None = None) -> dict[str, int]:
@@ -24,7 +26,7 @@ def memory_plan(image: bytes, node: int | None = None, library: tuple[Any, Any] 
 
     `library` is another build of the native port to ask. Raises BuildError, RunError.
     """
-    ffi, lib = library or _library()
+    ffi, lib = library or _library(*room_defines(image))
     text = ffi.new("char[]", _TEXT_BYTES)
     if not lib.gs_native_arena_of(COORDINATOR if node is None else node, image, len(image), text, _TEXT_BYTES):
         raise RunError("the core refuses the experiment image", "native engine")

@@ -1,4 +1,4 @@
-"""Put an author's rules into C files, for every build of a node."""
+"""Put what an experiment adds to the firmware into C files, for every build of a node."""
 
 from __future__ import annotations
 
@@ -10,9 +10,12 @@ from gossamer.cache import cache_folder, forget_unused, make_cache_folder, reuse
 from gossamer.errors import RunError
 from gossamer.files import write_whole
 from gossamer.native._compiler import BuildError
+from gossamer.spec.constants import CONFIG_WORDS, DEEP_LAYERS_MAX, IMAGE_HEADER_BYTES, LAYERS_MAX
 
 if TYPE_CHECKING:
     from gossamer.job import Job
+
+_LAYERS_AT = IMAGE_HEADER_BYTES + 4 * list(CONFIG_WORDS).index("layers")
 
 
 def rules_text(job: Job) -> str | None:
@@ -29,9 +32,27 @@ def rules_text(job: Job) -> str | None:
 
 
 def rules_sources(job: Job) -> tuple[Path, ...]:
-    """Write an experiment's rules as C into the cache; return the file, or nothing where it has none of its own."""
-    text = rules_text(job)
-    return () if text is None else (rules_file(text),)
+    """Write the C that an experiment adds to the firmware into the cache, and return the files.
+
+    These are its own rules, and the room for a model of more than LAYERS_MAX layers. Most experiments add nothing.
+    """
+    text, room = rules_text(job), job.experiment.network.layers_room
+    return (*([] if text is None else [rules_file(text)]), *([_room_file(room)] if room > LAYERS_MAX else []))
+
+
+def _room_file(room: int) -> Path:
+    """Return a source whose folder gives gs_model.h the header that it looks for, and which checks the room."""
+    check = f'#include "gs_model.h"\n_Static_assert(GS_LAYERS_ROOM >= {room}, "the model needs more room");\n'
+    source = generated_file("gs_layers_room.c", check)
+    if not source.with_suffix(".h").exists():
+        write_whole(source.with_suffix(".h"), f"#define GS_LAYERS_ROOM {room}u\n")
+    return source
+
+
+def room_defines(image: bytes) -> tuple[str, ...]:
+    """Return the macros with which a library for this PC has room for the layers of an image."""
+    layers = int.from_bytes(image[_LAYERS_AT : _LAYERS_AT + 4], "little")
+    return (f"GS_LAYERS_ROOM={DEEP_LAYERS_MAX}u",) if layers > LAYERS_MAX else ()
 
 
 def rules_file(text: str) -> Path:

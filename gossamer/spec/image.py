@@ -13,9 +13,12 @@ from numpy.typing import NDArray
 
 from gossamer.spec.constants import (
     CONFIG_WORDS,
+    DEEP_LAYERS_MAX,
     FEATURE_BYTES,
     IMAGE_HEADER_BYTES,
     IMAGE_MAGIC,
+    LAYER_WORDS,
+    LAYERS_MAX,
     RULES_WORDS,
     SPEC_VERSION,
     SPEC_VERSION_PLAIN,
@@ -40,6 +43,12 @@ def _words(spec_version: int) -> struct.Struct:
 
 _WORDS = {version: _words(version) for version in _NAMES}
 _VERSIONS = " or ".join(map(str, _NAMES))
+
+
+def further_words(layers: float) -> list[str]:
+    """Name the words of the layers that `CONFIG_WORDS` has no room for. They follow all other words."""
+    further = range(LAYERS_MAX, int(layers)) if layers <= DEEP_LAYERS_MAX else ()
+    return [f"layer{at}_{name}" for at in further for name in LAYER_WORDS]
 
 
 def image_version(config: Mapping[str, int | float]) -> int:
@@ -122,8 +131,8 @@ def build_image(
     block CONVEX, and `epochs` the block EPOCHS.
     """
     version = image_version(config)
-    names = _NAMES[version]
-    if wrong := {name for name in config if not name.startswith(("task", "convex", "epochs"))} ^ set(names):
+    names, further = _NAMES[version], further_words(config.get("layers", 0))
+    if wrong := {name for name in config if not name.startswith(("task", "convex", "epochs"))} ^ {*names, *further}:
         raise ValueError(f"words missing or unknown: {sorted(wrong)}")
     model = Model.from_words(config)
     if test_x.shape != (config["test_count"], model.input.numbers):
@@ -131,6 +140,7 @@ def build_image(
     if given.shape != (model.given(Init(int(config["init"]))),) or given.dtype != np.float32:
         raise ValueError(f"given parameters are {given.dtype} {given.shape}, not those of the config")
     words = _WORDS[version].pack(*(config[name] for name in names))
+    words += np.array([config[name] for name in further], "<u4").tobytes()
     if "convex" in config:
         behind += pack_block(Block.CONVEX, b"")
     if "epochs" in config:
@@ -173,8 +183,12 @@ def parse_image(image: bytes) -> Image:
     count, feature_type = int(config["test_count"]), int(config["feature_type"])
     if feature_type not in FEATURE_BYTES:
         raise MalformedError(f"the image's feature_type is {feature_type}, not one of {sorted(FEATURE_BYTES)}")
+    further = further_words(config["layers"])
+    at = IMAGE_HEADER_BYTES + words.size + 4 * len(further)
+    if len(image) < at:
+        raise MalformedError(f"an image of {len(image)} bytes is too short for {config['layers']} layers")
+    config.update(zip(further, struct.unpack_from(f"<{len(further)}I", image, at - 4 * len(further)), strict=True))
     width, given = _sizes(config)
-    at = IMAGE_HEADER_BYTES + words.size
     labels_at = at + 4 * given
     features_at = labels_at + count + (-count % 4)
     end = features_at + count * width * FEATURE_BYTES[feature_type]

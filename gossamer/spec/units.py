@@ -36,29 +36,30 @@ class Units:
         first = 0
         for number, block in enumerate(self.model.trainable):
             edge, end = block.at + block.weights, block.at + block.size
+            biases = np.arange(end - edge)
             shape = (block.outputs, block.taps, block.inputs)
             outputs, _, inputs = np.unravel_index(np.arange(block.weights), shape)
             match self.kind:
                 case Unit.KERNEL:
-                    result[block.at : edge], result[edge:end] = first + outputs, first + np.arange(block.outputs)
+                    result[block.at : edge], result[edge:end] = first + outputs, first + biases
                     first += block.outputs
                 case Unit.CHANNEL:
                     group = outputs // (block.outputs // block.groups)
                     channels = block.inputs * block.groups
                     result[block.at : edge] = first + group * block.inputs + inputs
                     result[edge:end] = first + channels
-                    first += channels + 1
+                    first += channels + block.bias
                 case Unit.LAYER:
                     result[block.at : end] = number
-                case Unit.CHUNK if self.model.layers[block.layer].kind is LayerKind.NORM:
+                case Unit.CHUNK if self.model.layers[block.layer].kind in (LayerKind.NORM, LayerKind.BATCH_NORM):
                     result[block.at : end] = first
                     first += 1
                 case Unit.CHUNK:
                     within = inputs if block.taps > 1 else inputs // CHUNK_WEIGHTS
                     each = int(within[-1]) + 1
                     result[block.at : edge] = first + outputs * each + within
-                    result[edge:end] = first + block.outputs * each + np.arange(block.outputs)
-                    first += block.outputs * (each + 1)
+                    result[edge:end] = first + block.outputs * each + biases
+                    first += block.outputs * (each + block.bias)
         return result
 
     @cached_property

@@ -31,15 +31,9 @@ class Work(dict[str, float]):
             self[term] += count * times
 
 
-def is_perceptron(model: Model) -> bool:
-    """Tell whether batches go through gs_perceptron.c."""
-    dense = all(layer.kind is LayerKind.DENSE and not layer.frozen for layer in model.layers)
-    return dense and not model.layers[-1].relu
-
-
 def forward(model: Model, samples: int, features: FeatureType) -> Work:
     """Count from the stored features to the logits."""
-    if is_perceptron(model):
+    if model.is_perceptron:
         return _perceptron_forward(model, samples, features)
     one = Work({f"input.{features.name.lower()}": model.input.numbers, "layer": len(model.layers)})
     for number, layer in enumerate(model.layers):
@@ -61,7 +55,7 @@ def gradient(model: Model, samples: int, features: FeatureType, cuts: int = 0) -
     work = forward(model, samples, features)
     work.add(loss(model, samples))
     work["loss.gradient"] += samples * model.classes
-    if is_perceptron(model):
+    if model.is_perceptron:
         work.add(_perceptron_backward(model, samples, features))
         return work
     work["gradient.clear"] += model.parameters
@@ -72,7 +66,7 @@ def gradient(model: Model, samples: int, features: FeatureType, cuts: int = 0) -
     for number in recomputed_layers(cuts, lowest):
         one.add(_Place(model, number).forward())
         one["relu"] += model.layers[number].relu * model.shapes[number + 1].numbers
-    if any(layer.kind is LayerKind.DROPOUT for layer in model.layers):
+    if model.dropout_sizes:
         sizes = model.dropout_sizes.items()
         one["dropout"] += sum(size * (1 + (number >= lowest)) for number, size in sizes)
     work.add(one, samples)
@@ -152,6 +146,13 @@ def _perceptron_backward(model: Model, samples: int, features: FeatureType) -> W
 # --- sample by sample -------------------------------------------------------------------------------------------------
 
 
+# The timing table has no terms of their own for these. Each passes once over its numbers, as ADD does.
+_LIKE_ADD = (
+    *(LayerKind.ADD, LayerKind.BRANCH, LayerKind.MULTIPLY, LayerKind.CHANNEL_DROPOUT),
+    *(LayerKind.RELU, LayerKind.RELU6, LayerKind.HARD_SIGMOID, LayerKind.HARD_SWISH),
+)
+
+
 @dataclass(frozen=True)
 class _Place:
     """Count the work of layer `number` on one sample."""
@@ -179,7 +180,7 @@ class _Place:
     def tiled(self) -> bool:
         """Tell whether each input is in one whole window, and no ADD reads it (gs_pool.c)."""
         stride = self.layer.stride
-        added = any(layer.kind is LayerKind.ADD and layer.source == self.number - 1 for layer in self.model.layers)
+        added = any(layer.has_source and layer.source == self.number - 1 for layer in self.model.layers)
         covered = all(self.out[axis] * stride[axis] == self.size[axis] for axis in (0, 1))
         return self.layer.kernel == stride and covered and not added
 
@@ -192,7 +193,7 @@ class _Place:
                 return self._depthwise(loads=1)
             case LayerKind.CONV:
                 return self._conv_forward()
-            case LayerKind.NORM:
+            case LayerKind.NORM | LayerKind.BATCH_NORM:
                 return Work({"norm.forward": size.numbers, "norm.channel": size.channels, "norm.group": layer.groups})
             case LayerKind.POOL_MAX | LayerKind.POOL_AVERAGE:
                 taps = self._taps()
@@ -200,8 +201,8 @@ class _Place:
                 work["pool.window"] += out.height * out.width
                 work[f"{layer.kind.name.lower()}.out"] += out.numbers
                 return work
-            case LayerKind.ADD:
-                return Work({"add": size.numbers})
+            case kind if kind in _LIKE_ADD:
+                return Work({"add": out.numbers})
             case LayerKind.SIGMOID | LayerKind.TANH:
                 return self._squash()
             case _:
@@ -228,7 +229,7 @@ class _Place:
                     work["conv.bias"] += self.out.numbers
                 if below:
                     work.add(self._conv_below())
-            case LayerKind.NORM:
+            case LayerKind.NORM | LayerKind.BATCH_NORM:
                 work["norm.backward"] += size.numbers
                 work["norm.gradient"] += learns * size.numbers
                 work["norm.below"] += below * size.numbers
@@ -242,8 +243,8 @@ class _Place:
                 work["pool.tap"] += 2 * taps
                 work["pool.window"] += self.out.height * self.out.width
                 work["pool.position"] += size.height * size.width
-            case LayerKind.ADD:
-                work["add"] += size.numbers
+            case kind if kind in _LIKE_ADD:
+                work["add"] += self.out.numbers
                 work["below"] += below * size.numbers
                 return work
             case LayerKind.SIGMOID | LayerKind.TANH:

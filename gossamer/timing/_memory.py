@@ -15,7 +15,6 @@ from gossamer.experiment import ACTIVATIONS, GRADIENT, SHARD, Placement
 from gossamer.job import Job
 from gossamer.spec.constants import PHASES
 from gossamer.spec.settings import Settings
-from gossamer.timing._layers import is_perceptron
 from gossamer.timing._phases import held_out
 
 _CACHE_BYTES, _LINE_BYTES = 32 << 10, 64  # as in firmware/port/esp_idf/sdkconfig.defaults
@@ -47,7 +46,8 @@ def _passes(
 ) -> dict[str, dict[str, float]]:
     """Count by phase how often each part crosses the bus, if the cache cannot hold it."""
     batch = settings.batch
-    together = batch if is_perceptron(settings.model) else 1  # samples that go through the layers at a time
+    is_batchwise = settings.model.is_perceptron or settings.model.statistics.size > 0
+    together = batch if is_batchwise else 1  # samples that go through the layers at a time
     sweeps, validated = steps * batch / together, held_out(settings, samples)
 
     def forward(count: int) -> dict[str, float]:

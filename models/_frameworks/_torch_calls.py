@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 import numpy as np
 
 from gossamer.models._frameworks.steps import (
-    EPSILON,
-    F32,
     BatchNorm,
+    Held,
     Step,
     UnsupportedLayerError,
     pair,
@@ -32,16 +31,31 @@ _ARGUMENTS: Final[dict[str, dict[str, Any]]] = {
     "adaptiveavgpool": {"output_size": None},
     "adaptivemaxpool": {"output_size": None, "return_indices": False},
     "mean": {"dim": None, "keepdim": False},
-    "batchnorm": {"running_mean": None, "running_var": None, **_AFFINE, "training": False, "momentum": 0, "eps": 1e-5},
+    "batchnorm": {
+        "running_mean": None,
+        "running_var": None,
+        **_AFFINE,
+        "training": False,
+        "momentum": 0.1,
+        "eps": 1e-5,
+    },
     "groupnorm": {"num_groups": None, **_AFFINE, "eps": 1e-5},
-    "dropout": {"p": 0.5},
+    "dropout": {"p": 0.5, "training": True},
     "softmax": {"dim": None},
     "logsoftmax": {"dim": None},
     "add": {"other": None, "alpha": 1},
+    "mul": {"other": None},
+    "multiply": {"other": None},
+    "leakyrelu": {"negative_slope": 0.01},
     "relu": {},
+    "relu6": {},
+    "hardsigmoid": {},
+    "hardswish": {},
+    "silu": {},
     "sigmoid": {},
     "tanh": {},
 }
+_KINDS: Final = {"mul": "multiply", "hardsigmoid": "hard_sigmoid", "hardswish": "hard_swish", "logsoftmax": "softmax"}
 _WINDOWS: Final = ("conv", "maxpool", "avgpool", "adaptiveavgpool", "adaptivemaxpool")
 
 
@@ -51,7 +65,7 @@ class Call:
 
     name: str
     kind: str  # a key of _ARGUMENTS
-    axes: int  # that its windows have; 0 for other calls
+    axes: int  # that its windows or dropped channels have; 0 for other calls
     arguments: Mapping[str, Any]
 
     @classmethod
@@ -59,19 +73,23 @@ class Call:
         """Read a call of a function, method or module by its name. Raises UnsupportedLayerError."""
         word = called.replace("_", "").lower()
         kind = re.sub("[12]d$", "", word)
-        if kind not in _ARGUMENTS or (word != kind and kind not in (*_WINDOWS, "batchnorm")):  # such as Dropout2d
+        if kind not in _ARGUMENTS or (word != kind and kind not in (*_WINDOWS, "batchnorm", "dropout")):
             raise UnsupportedLayerError("is not supported on nodes")
         defaults = _ARGUMENTS[kind]
         arguments = {key: getattr(module, key, default) for key, default in defaults.items()}
         arguments |= dict(zip(defaults, args, strict=False)) | dict(kwargs)
         for numpy_name, own in (("axis", "dim"), ("keepdims", "keepdim")):
             arguments[own] = arguments.get(numpy_name, arguments.get(own))
-        return cls(name, kind, int(word[-2]) if kind in _WINDOWS else 0, arguments)
+        if module is not None:
+            arguments["training"] = True  # nodes train it, whatever mode it is in now
+        elif "train" in kwargs:
+            arguments["training"] = kwargs["train"]
+        return cls(name, kind, int(word[-2]) if word != kind and kind != "batchnorm" else 0, arguments)
 
     @property
     def reads_channels(self) -> bool:
         """Tell whether it matters which axis of its input has the channels."""
-        return self.kind in (*_WINDOWS, "batchnorm", "groupnorm")
+        return self.axes > 0 or self.kind in ("batchnorm", "groupnorm")
 
     def step(self, size: Shape | None, columns: Any = None) -> Step | BatchNorm:
         """Return the layer for an input of this size, if it is known. Raises UnsupportedLayerError.
@@ -82,10 +100,10 @@ class Call:
         require({"return_indices": (given.get("return_indices", False), False), "alpha": (given.get("alpha", 1), 1)})
         match self.kind:
             case "linear":
-                w = _array(given["weight"])
-                if columns is not None and len(columns) == w.shape[1]:
-                    w = w[:, np.argsort(columns)]
-                return self._weighted({"kind": "dense", "width": len(w)}, w)
+                w = _held(given["weight"])
+                if columns is not None and len(columns) == w.order.shape[1]:
+                    w = replace(w, order=w.order[:, np.argsort(columns)])
+                return self._weighted({"kind": "dense", "width": len(w.order)}, w)
             case "conv":
                 return self._convolution(size)
             case "maxpool" | "avgpool":
@@ -98,26 +116,30 @@ class Call:
             case "batchnorm":
                 return self._batch_norm()
             case "groupnorm":
-                require({"eps": (given["eps"], EPSILON), "affine": (given["weight"] is not None, True)})
-                return self._weighted({"kind": "group_norm", "groups": given["num_groups"]}, _array(given["weight"]))
+                require({"affine": (given["weight"] is not None, True)})
+                own = {"kind": "group_norm", "groups": given["num_groups"], "epsilon": given["eps"]}
+                return self._weighted(own, _held(given["weight"]))
             case "dropout":
-                return Step(self.name, {"kind": "dropout", "rate": float(given["p"])})
-        return Step(self.name, {"kind": self.kind.removeprefix("log")})
+                rate = float(given["p"]) if given["training"] else 0.0
+                return Step(self.name, {"kind": "channel_dropout" if self.axes else "dropout", "rate": rate})
+            case "leakyrelu":
+                return Step(self.name, {"kind": "relu", "slope": float(given["negative_slope"])})
+        return Step(self.name, {"kind": _KINDS.get(self.kind, self.kind)})
 
-    def _weighted(self, options: dict[str, Any], w: F32) -> Step:
+    def _weighted(self, options: dict[str, Any], w: Held) -> Step:
         weight, bias = self.arguments["weight"], self.arguments["bias"]
-        return weighted(self.name, options, w, None if bias is None else _array(bias), trainable=weight.requires_grad)
+        return weighted(self.name, options, w, None if bias is None else _held(bias), trainable=weight.requires_grad)
 
     def _convolution(self, size: Shape | None) -> Step:
         given = self.arguments
         require({"dilation": (pair(given["dilation"]), [1, 1]), "padding_mode": (given["padding_mode"], "zeros")})
-        w = _array(given["weight"])
-        w = (w if self.axes == 2 else w[:, :, None]).transpose(0, 2, 3, 1)
+        held = _held(given["weight"])
+        w = (held.order if self.axes == 2 else held.order[:, :, None]).transpose(0, 2, 3, 1)
         if size is not None and w.shape[3] * given["groups"] != size.channels:
             raise UnsupportedLayerError(f"takes {w.shape[3] * given['groups']} channels, but gets {size.channels}")
         kernel, stride = list(w.shape[1:3]), pair(given["stride"], self.axes)
         own = {"kind": "conv", "filters": len(w), "kernel": kernel, "stride": stride, "groups": given["groups"]}
-        return self._weighted(own | {"padding": self._padding(size, kernel, stride)}, w)
+        return self._weighted(own | {"padding": self._padding(size, kernel, stride)}, replace(held, order=w))
 
     def _pool(self, size: Shape | None) -> Step:
         given = self.arguments
@@ -126,13 +148,13 @@ class Call:
         kernel = pair(given["kernel_size"], self.axes)
         stride = pair(given["stride"] or given["kernel_size"], self.axes)
         own = {"kind": "max_pool" if self.kind == "maxpool" else "average_pool", "size": kernel, "stride": stride}
-        if self._padding(size, kernel, stride) == "same":
+        if (padding := self._padding(size, kernel, stride)) != "valid":
             require({"count_include_pad": (given.get("count_include_pad", False), False)})
-            own["padding"] = "same"
+            own["padding"] = padding
         return Step(self.name, own)
 
-    def _padding(self, size: Shape | None, kernel: Sequence[int], stride: Sequence[int]) -> str:
-        """Return which of a node's two paddings gives the same windows (SPEC.md 3.1)."""
+    def _padding(self, size: Shape | None, kernel: Sequence[int], stride: Sequence[int]) -> str | list[int]:
+        """Return the padding by its name, if one of the named paddings gives the same windows (SPEC.md 3.1)."""
         given = self.arguments["padding"]
         if isinstance(given, str):
             return given
@@ -143,23 +165,21 @@ class Call:
             outputs = -(-length // step)
             before = max(0, (outputs - 1) * step + taps - length) // 2
             if (pad, (length + 2 * pad - taps) // step + 1) != (before, outputs):
-                hint = "half of an odd kernel size (with stride 2, only on an odd input size)"
-                raise UnsupportedLayerError(
-                    f"has padding = {given!r} on {size}, but nodes support only no padding or {hint}"
-                )
+                return pads
         return "same"
 
     def _batch_norm(self) -> BatchNorm:
         given = self.arguments
-        if given["running_mean"] is None or given["training"]:
-            raise UnsupportedLayerError("has no running statistics to fold")
-        gamma, beta = (None if given[key] is None else _array(given[key]) for key in ("weight", "bias"))
+        if given["running_mean"] is None:
+            raise UnsupportedLayerError("has no running statistics")
+        gamma, beta = (None if given[key] is None else _held(given[key]) for key in ("weight", "bias"))
         trainable = gamma is not None and given["weight"].requires_grad
-        mean, variance = _array(given["running_mean"]), _array(given["running_var"])
-        return BatchNorm(self.name, mean, variance, given["eps"], gamma, beta, trainable)
+        mean, variance = _held(given["running_mean"]), _held(given["running_var"])
+        momentum = _ARGUMENTS["batchnorm"]["momentum"] if given["momentum"] is None else given["momentum"]
+        return BatchNorm(self.name, mean, variance, given["eps"], float(momentum), gamma, beta, trainable)
 
 
-def _array(tensor: Any) -> F32:
+def _held(tensor: Any) -> Held:
     if not hasattr(tensor, "detach"):
         raise UnsupportedLayerError("has weights that are not plain parameters")
-    return np.asarray(tensor.detach().cpu().float().numpy(), np.float32)
+    return Held.of(tensor, tensor.detach().cpu().float().numpy())

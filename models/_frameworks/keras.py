@@ -1,8 +1,4 @@
-"""Read Keras models: as layers that nodes train (`take`), or as a .tflite model for the compiler (`convert`).
-
-Training needs what TensorFlow's converter discards: dropout, the layers' names and which layers are frozen. So `take`
-reads the layers themselves, and works with every backend of Keras.
-"""
+"""Convert Keras models to .tflite models for the compiler."""
 
 from __future__ import annotations
 
@@ -18,25 +14,13 @@ from contextlib import contextmanager, redirect_stdout
 from pathlib import Path
 from typing import Any
 
-import numpy as np
-
 from gossamer.errors import GossamerError
-from gossamer.models._frameworks._chain import Chain, Value
 from gossamer.models._frameworks._keras_versions import code_in, keras2_config
 from gossamer.models._frameworks.steps import (
-    EPSILON,
-    BatchNorm,
-    Step,
-    Taken,
-    UnsupportedLayerError,
     first_sentence,
     packages_of,
-    pair,
-    require,
-    weighted,
 )
 from gossamer.models._tensorflow import tensorflow
-from gossamer.spec.nn import Shape
 
 
 class ConversionError(GossamerError):
@@ -46,125 +30,6 @@ class ConversionError(GossamerError):
 def is_model(value: Any) -> bool:
     """Tell whether a value is a Keras model."""
     return bool(packages_of(value) & {"keras", "tf_keras"}) and hasattr(value, "layers")
-
-
-def take(model: Any, task: str) -> Taken:
-    """Return the layers and weights of a model. Raises ExperimentError, which names every layer that nodes lack."""
-    shapes = getattr(model, "input_shape", None)
-    if shapes is None or not model.built:
-        raise GossamerError("the model has no weights yet", "model", "begin it with keras.Input(shape=...)")
-    if isinstance(shapes, list) or len(getattr(model, "outputs", [0])) != 1:
-        raise GossamerError(
-            "the model has several inputs or outputs", "model", "give a model with one input and one output"
-        )
-    chain = Chain(Shape(*([1] * (4 - len(shapes))), *shapes[1:]))
-    return chain.finish(_call(chain, model, [chain.last]), task)
-
-
-def _call(chain: Chain, layer: Any, inputs: list[Value]) -> Value:
-    """Append a layer, or the layers of a model, and return its result."""
-    if any(kind.__name__ == "Sequential" for kind in type(layer).__mro__):
-        for inner in layer.layers:
-            inputs = [_call(chain, inner, inputs)]
-        return inputs[0]
-    if hasattr(layer, "_nodes_by_depth") and len(layer.inputs) == len(layer.outputs) == 1:
-        return _call_functional(chain, layer, inputs[0])
-    with chain.reporting(layer.name, type(layer).__name__):
-        for step in _layer(layer, chain.size):
-            inputs = [chain.append(step, inputs, owner=layer)]
-    return inputs[0]
-
-
-def _call_functional(chain: Chain, model: Any, given: Value) -> Value:
-    """Follow the calls of a functional model. `layers` would hide repeated calls, and operations such as `x * 2`."""
-    values = {id(model.inputs[0]): given}
-    for _, nodes in sorted(model._nodes_by_depth.items(), reverse=True):
-        for node in nodes:
-            if not node.is_input:
-                layer = node.operation if hasattr(node, "operation") else node.layer
-                result = _call(chain, layer, [values[id(tensor)] for tensor in _listed(node.input_tensors)])
-                values |= {id(tensor): result for tensor in _listed(node.output_tensors)}
-    return values[id(model.outputs[0])]
-
-
-def _listed(tensors: Any) -> list[Any]:
-    return list(tensors) if isinstance(tensors, list | tuple) else [tensors]
-
-
-def _layer(layer: Any, size: Shape) -> Iterator[Step | BatchNorm]:
-    kind, name = type(layer).__name__, layer.name
-    if not hasattr(layer, "get_weights") and kind != "Add":  # an operation of keras.ops
-        raise UnsupportedLayerError("is not supported on nodes")
-    options = layer.get_config()
-    if options.get("data_format", "channels_last") not in ("channels_last", None):
-        raise UnsupportedLayerError("uses the channels-first layout")
-    axes = 1 if kind.endswith("1D") else 2
-    match re.sub("[12]D$", "", kind):
-        case "InputLayer" | "Flatten" | "Activation" | "Identity":
-            pass  # dense layers read any shape
-        case "Dense" | "Conv" | "DepthwiseConv" | "GroupNormalization":
-            yield _weighted(layer, kind, options, axes)
-        case "BatchNormalization":
-            yield _batch_norm(layer, options)
-        case "MaxPooling" | "AveragePooling":
-            window = options["pool_size"]
-            own = {"size": pair(window, axes), "stride": pair(options["strides"] or window, axes)}
-            pool = "max_pool" if kind.startswith("Max") else "average_pool"
-            yield Step(name, {"kind": pool, "padding": options["padding"], **own})
-        case "GlobalAveragePooling":
-            yield Step(name, {"kind": "global_average_pool"})
-        case "GlobalMaxPooling":
-            yield Step(name, {"kind": "max_pool", "size": [size.height, size.width]})
-        case "Dropout":
-            yield Step(name, {"kind": "dropout", "rate": float(options["rate"])})
-        case "ReLU":
-            require({"max_value": (options["max_value"], None), "negative_slope": (options["negative_slope"], 0.0)})
-            require({"threshold": (options["threshold"], 0.0)})
-            yield Step(name, {"kind": "relu"})
-        case "Softmax" | "Add":
-            yield Step(name, {"kind": kind.lower()})
-        case _:
-            raise UnsupportedLayerError("is not supported on nodes")
-    activation = options.get("activation")
-    if activation in ("relu", "softmax", "sigmoid", "tanh"):
-        yield Step(name if kind == "Activation" else f"{name}.{activation}", {"kind": activation})
-    elif activation not in (None, "linear"):
-        shown = activation if isinstance(activation, str) else "of its own"
-        raise UnsupportedLayerError(f"has the activation {shown!r}")
-
-
-def _weighted(layer: Any, kind: str, options: dict[str, Any], axes: int) -> Step:
-    arrays = [np.asarray(array, np.float32) for array in layer.get_weights()]
-    own: dict[str, Any]
-    if kind == "GroupNormalization":
-        require({"axis": (options["axis"], -1), "epsilon": (options["epsilon"], EPSILON)})
-        require({"scale": (options["scale"], True)})
-        own, w = {"kind": "group_norm", "groups": options["groups"]}, arrays[0]
-    elif kind == "Dense":
-        own, w = {"kind": "dense", "width": options["units"]}, arrays[0].T
-    else:
-        require({"dilation_rate": (pair(options["dilation_rate"], axes), [1, 1])})
-        own = {"kernel": pair(options["kernel_size"], axes), "stride": pair(options["strides"], axes)}
-        own["padding"] = options["padding"]
-        w = arrays[0] if axes == 2 else arrays[0][None]
-        if kind.startswith("Conv"):
-            own = {"kind": "conv", "filters": options["filters"], "groups": options["groups"], **own}
-            w = w.transpose(3, 0, 1, 2)
-        else:
-            own = {"kind": "depthwise", "multiplier": options["depth_multiplier"], **own}
-            w = w.transpose(2, 3, 0, 1)  # [channels, multiplier, height, width]
-    if len(arrays) > 2:
-        raise UnsupportedLayerError("has more weights than a kernel and a bias")
-    return weighted(layer.name, own, w, arrays[1] if len(arrays) == 2 else None, trainable=bool(layer.trainable))
-
-
-def _batch_norm(layer: Any, options: dict[str, Any]) -> BatchNorm:
-    rank = layer.input_spec.ndim
-    if [axis % rank for axis in _listed(options["axis"])] != [rank - 1]:
-        raise UnsupportedLayerError("normalizes an axis other than the channels")
-    arrays = [np.asarray(array, np.float32) for array in layer.get_weights()]
-    gamma, beta = (arrays.pop(0) if options[has] else None for has in ("scale", "center"))
-    return BatchNorm(layer.name, arrays[0], arrays[1], options["epsilon"], gamma, beta, bool(layer.trainable))
 
 
 def save(model: Any, path: Path) -> None:
@@ -194,7 +59,7 @@ def convert(path: Path, *, loops: bool = False) -> bytes:
                 raise ConversionError(
                     "an input has a dynamic dimension other than the batch", str(path), "give the input a fixed shape"
                 )
-            is_changed = [_simplify(tf, keras, layer, loops) for layer in _within(model)]
+            is_changed = [_simplify(tf, keras, layer, loops) for layer in layers_within(model)]
             has_order = len(model.inputs) > 1 or len(model.outputs) > 1
             if has_order or any(is_changed):
                 model = _numbered(tf, keras, model)
@@ -298,12 +163,12 @@ def _in_order(content: bytes) -> bytes:
     return bytes(data)
 
 
-def _within(layer: Any) -> Iterator[Any]:
+def layers_within(layer: Any) -> Iterator[Any]:
     """Yield a layer and those that it wraps or consists of."""
     yield layer
     wrapped = (getattr(layer, name, None) for name in ("forward_layer", "backward_layer", "layer"))
     for inner in (*getattr(layer, "layers", ()), *filter(None, wrapped)):
-        yield from _within(inner)
+        yield from layers_within(inner)
 
 
 @contextmanager

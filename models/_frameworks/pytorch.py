@@ -18,9 +18,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import GossamerError
-from gossamer.models._frameworks._chain import Chain, Value
+from gossamer.models._frameworks._chain import Chain
+from gossamer.models._frameworks._ordering import Value
 from gossamer.models._frameworks._torch_calls import Call
-from gossamer.models._frameworks.steps import Taken, UnsupportedLayerError, first_sentence, packages_of
+from gossamer.models._frameworks.steps import F32, NormMode, Taken, UnsupportedLayerError, first_sentence, packages_of
 from gossamer.spec.nn import Shape
 
 _ROOT: Final = "model"
@@ -28,6 +29,7 @@ _BATCH: Final = 2  # with one sample, `squeeze()` would drop the batch
 _MOVING: Final = frozenset(
     "view reshape flatten unflatten squeeze unsqueeze permute transpose movedim contiguous clone identity".split()
 )
+_MEND: Final = "nodes run no hooks, pruning or parametrizations, and freeze a layer only as a whole"
 _MEASURING: Final = ("size", "dim", "numel", "shape", "ndim")
 
 
@@ -48,21 +50,55 @@ def evaluating(model: Any) -> Iterator[None]:
             part.training = mode
 
 
-def take(model: Any, shape: Sequence[int], task: str, *, may_rearrange: bool) -> Taken:
+def take(
+    model: Any, shape: Sequence[int], task: str, *, may_rearrange: bool, batch_norm: NormMode = None, check: bool = True
+) -> Taken:
     """Take over a module whose samples have this shape. Raises GossamerError, which names every call that nodes lack.
 
     With `may_rearrange`, the samples will go through `Taken.arranged`, so the first layer may choose their layout.
+    With `check`, a training step is compared with PyTorch's, and differences become a warning.
     """
     import torch
 
     root = torch.nn.Sequential(OrderedDict({_ROOT: model}))  # calls it with one argument, and takes fx's attributes
     with evaluating(root):
         try:
-            graph = torch.fx.Tracer().trace(root)
-        except Exception as error:  # the user's `forward` runs here
-            what = f"torch.fx cannot trace {type(model).__name__}: {first_sentence(error)}"
-            raise GossamerError(what, "model", "let `forward` take one tensor and not branch on it") from error
-        return _Walk(root, tuple(shape), may_rearrange).through(graph, task)
+            walk = _Walk(root, tuple(shape), may_rearrange, batch_norm)
+            taken, found = walk.through(_traced(root.train()), task), []
+        except GossamerError as error:  # Nodes may lack only what it adds in training, such as noise.
+            walk = _Walk(root, tuple(shape), may_rearrange, batch_norm)
+            taken = walk.through(_traced(root.eval()), task)
+            found = [f"they train it as it is after eval(), because in training: {str(error).partition(';')[0]}"]
+        if check and not found:
+            found = walk.differences(taken)
+    found += [
+        f"layer {name!r} has momentum = None, for which nodes use 0.1"
+        for name, part in model.named_modules()
+        if getattr(part, "momentum", 0) is None and any(step.norm and step.name == name for step in taken.steps)
+    ]
+    warnings = [f"model: nodes differ from PyTorch: {'; '.join(found)}; {_MEND}"] if found else []
+    return replace(taken, warnings=[*taken.warnings, *warnings]).for_task(task)
+
+
+def assign(values: Sequence[tuple[Any, F32]]) -> None:
+    """Give tensors of a module new values. Raises GossamerError before it changes any."""
+    import torch
+
+    if not all(tensor.is_leaf for tensor, _ in values):
+        raise GossamerError("it computes some of its weights from others", "model", "remove its pruning or hooks")
+    with torch.no_grad():
+        for tensor, array in values:
+            tensor.copy_(torch.from_numpy(array))
+
+
+def _traced(root: Any) -> Any:
+    import torch
+
+    try:
+        return torch.fx.Tracer().trace(root)
+    except Exception as error:  # the user's `forward` runs here
+        what = f"torch.fx cannot trace {type(root[0]).__name__}: {first_sentence(error)}"
+        raise GossamerError(what, "model", "let `forward` take one tensor and not branch on it") from error
 
 
 @dataclass(frozen=True, eq=False)
@@ -87,12 +123,13 @@ def _size(shape: Sequence[int]) -> Shape:
 class _Walk:
     """Follow the nodes of a traced graph."""
 
-    def __init__(self, root: Any, shape: tuple[int, ...], may_rearrange: bool) -> None:
+    def __init__(self, root: Any, shape: tuple[int, ...], may_rearrange: bool, batch_norm: NormMode) -> None:
         self.root, self.may_rearrange = root, may_rearrange
         size = _size(shape if len(shape) == 3 else (math.prod(shape),))
-        self.chain = Chain(size)
-        self.given = _Tensor(self.chain.last, _places(size, 3).reshape(shape))
+        self.chain = Chain(size, batch_norm)
+        self.given = self.result = _Tensor(self.chain.input, _places(size, 3).reshape(shape))
         self.order: NDArray[np.int64] | None = None
+        self._read_shape: tuple[int, ...] | None = None  # where the first layer takes fewer axes than were declared
 
     def through(self, graph: Any, task: str) -> Taken:
         """Return the layers of the graph. Raises ExperimentError."""
@@ -113,12 +150,35 @@ class _Walk:
                     results |= {earlier: results[node] for earlier, held in results.items() if held is tensors[0]}
         result = args[0] if isinstance(args[0], _Tensor) else None
         taken = self.chain.finish(result.value if result else None, task)
+        self.result = result or self.given
         if task == "autoencoder" and result is not None:
-            places = self.given.places if self.order is None else np.argsort(self.order)[self.given.places]
+            places = self._stored(self.given).places
             if places.size == result.places.size and (places.ravel() != result.places.ravel()).any():
                 what = "on a node, its output would be ordered differently from its input, which is channels-last"
                 raise GossamerError(what, "model", "give flat samples to an autoencoder of dense layers")
         return replace(taken, channels_first=True, order=self.order)
+
+    def differences(self, taken: Taken) -> list[str]:
+        """Say how a training step of the layers that were taken differs from the module's."""
+        from gossamer.models._frameworks._torch_check import differences
+
+        inputs = self._stored(self.given).places
+        if not any(True for _ in self.root.parameters()):
+            return []
+        try:
+            with np.errstate(all="ignore"):
+                return list(differences(self.root[0], taken, self._as_called(inputs), self.result.places))
+        except Exception as error:  # the user's `forward` and hooks run here
+            return [f"they could not be compared on random samples of {list(inputs.shape)}: {first_sentence(error)}"]
+
+    def _as_called(self, places: NDArray[np.int64]) -> NDArray[np.int64]:
+        return places if self._read_shape is None else places.reshape(self._read_shape)
+
+    def _stored(self, tensor: _Tensor) -> _Tensor:
+        """Return a tensor with the places that it has now that the first layer has chosen the input's layout."""
+        if tensor.value is not self.chain.input or self.order is None:
+            return tensor
+        return replace(tensor, places=np.argsort(self.order)[tensor.places])
 
     def _is_in_place(self, node: Any) -> bool:
         if node.op == "call_module":
@@ -141,6 +201,8 @@ class _Walk:
         if not args and "input" in kwargs:
             args = [kwargs.pop("input")]
         with self.chain.reporting(name, called):
+            if called == "expand_as" and tensors:  # A product repeats its gate anyway.
+                return args[0]
             if called.lower() in _MOVING or called in _MEASURING or not tensors:
                 if self.chain.problems:  # shapes are unknown by now
                     return self.given if called.lower() in _MOVING else _BATCH
@@ -171,18 +233,29 @@ class _Walk:
     def _layer(self, call: Call, given: Any, tensors: list[_Tensor]) -> _Tensor:
         chain, owner = self.chain, call.arguments.get("weight")
         if chain.problems:  # only to name further calls
-            return _Tensor(chain.append(call.step(None), [chain.last], owner), self.given.places)
-        if call.kind == "add":
-            if len(tensors) != 2 or not np.array_equal(tensors[0].places, tensors[1].places):
-                raise UnsupportedLayerError("does not add two tensors of the same shape")
-        elif tensors != [given]:
+            return _Tensor(chain.append(call.step(None), [chain.input], owner), self.given.places)
+        if call.kind in ("add", "mul", "multiply"):
+            return self._join(call, given, call.arguments["other"])
+        if tensors != [given]:
             raise UnsupportedLayerError("has weights that depend on the input")
-        rank = self._output_rank(call, given.places)
-        step = call.step(chain.size, given.places.ravel())
-        value = chain.append(step, [tensor.value for tensor in tensors], owner)
-        return _Tensor(value, given.places if rank is None else _places(chain.size, rank))
+        if given is self.given and (call.kind == "linear" or (call.axes == 1 and given.places.ndim == 3)):
+            self._read_shape = (-1,) if call.kind == "linear" else (len(given.places), -1)
+        given = self._stored(given)
+        rank = self._output_rank(call, given.value, given.places)
+        value = chain.append(call.step(given.value.size, given.places.ravel()), [given.value], owner)
+        return _Tensor(value, given.places if rank is None else _places(value.size, rank))
 
-    def _output_rank(self, call: Call, places: NDArray[np.int64]) -> int | None:
+    def _join(self, call: Call, *operands: Any) -> _Tensor:
+        """Append a sum or a product, if PyTorch pairs the same numbers as a node does."""
+        tensors = [self._stored(operand) for operand in operands if isinstance(operand, _Tensor)]
+        value = self.chain.append(call.step(None), [tensor.value for tensor in tensors], None)
+        large, small = sorted((tensor.places for tensor in tensors), key=lambda places: -places.size)
+        fits = large.ndim == small.ndim and all(m in (1, n) for n, m in zip(large.shape, small.shape, strict=True))
+        if not fits or (large % small.size != small).any():
+            raise UnsupportedLayerError("combines two tensors whose axes are arranged differently")
+        return _Tensor(value, large)
+
+    def _output_rank(self, call: Call, value: Value, places: NDArray[np.int64]) -> int | None:
         """Check the layout of a call's input. Return the rank of its output, or None if the elements stay in place."""
         dim = call.arguments["dim"]
         if call.kind == "linear":
@@ -192,7 +265,7 @@ class _Walk:
             kept = [axis for axis in range(places.ndim + 1) if axis not in axes]
             if len(kept) != 2 or kept[0] != 0 or (kept[1] != 1 and call.arguments["keepdim"]):
                 raise UnsupportedLayerError("does not average each channel over all its positions")
-            self._expect_channels_first(np.moveaxis(places, kept[1] - 1, 0))
+            self._expect_channels_first(value, np.moveaxis(places, kept[1] - 1, 0))
             return places.ndim if call.arguments["keepdim"] else 1
         if (
             call.kind.endswith("softmax")
@@ -200,25 +273,25 @@ class _Walk:
             and (dim % (places.ndim + 1), len(places)) != (1, places.size)
         ):
             raise UnsupportedLayerError("is not taken over all outputs of a sample")
-        if not call.reads_channels:
+        if not call.reads_channels or (call.kind == "dropout" and places.shape == (value.size.channels,)):
             return None
         if call.axes == 1 and places.ndim == 3 and places.shape[1] == 1:  # declared as [1, width, channels]
             places = places[:, 0]
         if call.axes and places.ndim != call.axes + 1:
             raise UnsupportedLayerError(f"takes samples of {call.axes + 1} axes, but gets {list(places.shape)}")
-        self._expect_channels_first(places)
+        self._expect_channels_first(value, places)
         return places.ndim
 
-    def _expect_channels_first(self, places: NDArray[np.int64]) -> None:
+    def _expect_channels_first(self, value: Value, places: NDArray[np.int64]) -> None:
         """Check that PyTorch sees the node's channels, height and width. The first layer may still choose them."""
         chain, size = self.chain, _size(places.shape)
-        if places.ndim <= 3 and size == chain.size and np.array_equal(places, _places(size, places.ndim)):
+        if places.ndim <= 3 and size == value.size and np.array_equal(places, _places(size, places.ndim)):
             return
         order = np.moveaxis(places, 0, -1).ravel()
         is_reshaped = np.array_equal(order, np.arange(order.size))
-        if places.ndim > 3 or chain.steps or not (self.may_rearrange or is_reshaped):
+        if places.ndim > 3 or chain.has_layers or not (self.may_rearrange or is_reshaped):
             raise UnsupportedLayerError(
-                f"reads {chain.size} rearranged as {list(places.shape)}, which nodes do not support"
+                f"reads {value.size} rearranged as {list(places.shape)}, which nodes do not support"
             )
-        chain.input = chain.size = size
+        chain.input.size = size
         self.order = None if is_reshaped else order

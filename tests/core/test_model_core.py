@@ -11,6 +11,7 @@ import pytest
 
 from gossamer.spec.constants import CONFIG_WORDS, LAYERS_MAX, Init, LayerKind, Optimizer, Padding
 from gossamer.spec.image import build_image
+from tests.conformance.random_models import branching_network
 from tests.core.naive_nn import Layer, Net, Shape, dense, model_words, perceptron
 from tests.core.nn_cases import AVERAGE, CASES, FLATTEN, MAX, SAME, conv, dropout, norm, plus, pool
 from tests.core.probe import reseal, words
@@ -65,6 +66,10 @@ def change(number: int, **options: Any) -> list[Layer]:
         ({"layer0_stride_height": 0}, "layer0_stride_height"),
         ({"layer2_stride_width": 0}, "layer2_stride_width"),
         ({"layer2_padding": 2}, "layer2_padding"),
+        ({"layer2_padding": 1 << 4}, "layer2_padding"),  # a pad, but VALID
+        ({"layer2_padding": 2 | 99 << 25}, "layer2_padding"),  # more than the window
+        ({"layer1_padding": 0x7FC00000}, "layer1_padding"),  # an epsilon that is NaN
+        ({"layer1_kind": 0x102}, "layer1_kind"),  # a NORM without a bias
         ({"layer0_groups": 0}, "layer0_groups"),
         ({"layer0_groups": 3}, "layer0_groups"),
         ({"layer0_outputs": 6, "layer0_groups": 4}, "layer0_groups"),  # 4 divides the channels only
@@ -161,6 +166,8 @@ def test_words_of_adam(changes: dict[str, float], word: str | None) -> None:
 
 
 def test_kinds_and_paddings_are_all_tried() -> None:
-    tried = {layer.kind for _, layers, *_ in CASES.values() for layer in layers}
+    layers = [layer for _, layers, *_ in CASES.values() for layer in layers]
+    layers += [layer for seed in range(60) for layer in branching_network(seed)[0].model.layers]
+    tried = {layer.kind for layer in layers}
     assert tried == set(LayerKind) - {LayerKind.SIGMOID, LayerKind.TANH}  # in conformance/test_tasks.py
-    assert {layer.padding for _, layers, *_ in CASES.values() for layer in layers} == set(Padding)
+    assert {layer.padding for layer in layers} == set(Padding)

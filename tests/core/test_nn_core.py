@@ -13,8 +13,9 @@ from numpy.typing import NDArray
 
 from gossamer.spec import rng
 from gossamer.spec.constants import CONFIG_WORDS, LayerKind, Stream
-from gossamer.spec.nn import Model
+from gossamer.spec.nn import Dropout, Model, train_batch
 from gossamer.spec.nn._recompute import best_cuts, recomputed_layers
+from tests.conformance.random_models import branching_network
 from tests.core import naive
 from tests.core.naive_nn import Axis, Layer, Net, Shape, dense, model_words, perceptron
 from tests.core.nn_cases import (
@@ -121,6 +122,35 @@ def test_gradients_are_the_specification_to_the_bit(parts: Parts, name: str) -> 
         same(g, expected_g)
         assert np.any(g) or name == "perceptron 0"  # one class: nothing to learn
         case.step(sgd, parts.ffi.NULL)
+
+
+@cache
+def branching_case(seed: int) -> tuple[Any, ...]:
+    network, w = branching_network(seed)
+    x = np.random.default_rng(seed).normal(0, 2, (3, network.model.input.numbers)).astype(np.float32)
+    dropout = Dropout(SEED[0] | SEED[1] << 32, ROUND, 0, np.array([NODE]))
+    return network, w, x, train_batch(network, w[:, None], x.T[:, :, None], np.arange(3)[:, None], dropout)
+
+
+def test_branching_models_have_the_bits_of_numpy(parts: Parts) -> None:
+    """tests/test_taken_training.py compares these layers with PyTorch."""
+    ffi, lib = parts.ffi, parts.lib
+    for seed, recomputes in itertools.product(range(60), (False, True)):
+        network, w, x, expected = branching_case(seed)
+        model, bad = parts.model(network.model.words())
+        cuts = best_cuts(network.model, network.model.trainable[0].layer) * recomputes
+        assert bad == len(CONFIG_WORDS) and lib.gs_model_recompute(model, cuts)
+        held = parts.give(x), parts.give(bytes(range(3))), parts.give(network.frozen, "float")
+        lib.parts_model_give(model, held[2])
+        samples = ffi.new("gs_samples_t *", {"features": held[0], "labels": held[1], "type": FLOAT})
+        batch, dropout = ffi.new("gs_batch_t *", {"samples": samples, "count": 3}), ffi.new("gs_rng_t *")
+        lib.gs_rng_init(dropout, SEED, Stream.DROPOUT, ROUND, NODE)
+        g, scratch = parts.room(len(w), "float"), parts.room(lib.gs_nn_scratch_floats(model, 3), "float")
+        same(
+            np.float32(lib.gs_nn_gradient(model, parts.give(w, "float"), batch, dropout, 0, g, scratch)), expected.loss
+        )
+        same(parts.take(g, "f4"), expected.gradient[:, 0])
+        same(parts.take(scratch, "f4", len(expected.statistics)), expected.statistics[:, 0])
 
 
 @pytest.mark.parametrize("name", OTHERS)

@@ -11,6 +11,8 @@ import numpy as np
 import pytest
 
 import gossamer as gs
+from gossamer.door._models import take
+from tests.messages import mentions
 from tests.taken import OTHERS, computed
 
 pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation")  # Keras with numpy 2
@@ -58,7 +60,7 @@ def test_all_layers_that_a_node_lacks_are_named(keras: Any) -> None:
             layers.Input((6, 2)),
             layers.LSTM(4, name="memory"),
             layers.Dense(4, activation="gelu", name="bent"),
-            layers.Dense(2, use_bias=False, name="straight"),
+            layers.Dense(2, activation="elu", name="last"),
         ]
     )
     with pytest.raises(gs.ExperimentError) as caught:
@@ -67,7 +69,7 @@ def test_all_layers_that_a_node_lacks_are_named(keras: Any) -> None:
     assert [line.partition(";")[0] for line in lines] == [
         "model: layer 'memory' (LSTM) is not supported on nodes",
         "model: layer 'bent' (Dense) has the activation 'gelu'",
-        "model: layer 'straight' (Dense) has no bias, but nodes require one",
+        "model: layer 'last' (Dense) has the activation 'elu'",
     ]
 
 
@@ -117,5 +119,36 @@ def test_residual_blocks_with_a_layer_that_is_called_twice(keras: Any) -> None:
 def test_operations_between_layers_are_not_overlooked(keras: Any) -> None:
     given = keras.Input((6,))
     model = keras.Model(given, keras.layers.Dense(3)(given * 2))
-    with pytest.raises(gs.ExperimentError, match=r"\(Multiply\) is not supported on nodes"):
+    with pytest.raises(gs.ExperimentError, match=r"\(Multiply\) does not multiply two tensors"):
         computed(model, np.zeros((12, 6), np.float32), 3)
+
+
+def excited(keras: Any) -> Any:
+    layers = keras.layers
+    given = keras.Input((8, 6, 2))
+    x = layers.Conv2D(4, 3, 2, use_bias=False)(layers.ZeroPadding2D(((0, 1), (1, 1)))(given))
+    x = layers.SpatialDropout2D(0.1)(layers.ReLU(6.0)(layers.BatchNormalization()(x)))
+    gate = layers.Reshape((1, 1, 4))(layers.Dense(4, "hard_sigmoid")(layers.GlobalAveragePooling2D()(x)))
+    x = layers.Multiply()([gate, layers.DepthwiseConv2D(3, padding="same", activation="hard_swish")(x)])
+    shortcut = layers.GroupNormalization(2)(layers.Conv2D(4, 1, 2, activation="swish")(given))
+    return keras.Model(given, layers.Dense(3)(layers.Flatten()(layers.LeakyReLU()(layers.Add()([x, shortcut])))))
+
+
+def test_branches_train_and_return_to_another_copy(keras: Any, tmp_path: Any) -> None:
+    assert_same(keras, excited(keras))
+    x = RANDOM.normal(size=(24, 8, 6, 2)).astype(np.float32)
+    experiment = {**OTHERS, "data": {"x": x, "y": np.arange(24) % 3}, "model": excited(keras)}
+    run = gs.run(experiment, out=tmp_path / "run", engine="numpy")
+    assert run.experiment.network.statistics.size == 8 and not [text for text in run.warnings if "Keras" in text]
+    found = keras.ops.convert_to_numpy(run.load_into(excited(keras), 1)(x, training=False))
+    assert found == pytest.approx(run.predict(x, 1, outputs=True), rel=1e-4, abs=1e-5)
+
+
+def test_what_nodes_do_differently_is_named(keras: Any) -> None:
+    class Dense(keras.layers.Dense):
+        def call(self, x: Any) -> Any:
+            return 2 * super().call(x)
+
+    first = keras.layers.Dense(4, kernel_regularizer="l2", bias_constraint="non_neg", name="first")
+    (warning,) = take(keras.Sequential([keras.Input((6,)), first, Dense(3)]), None, None, "classification").warnings
+    assert mentions(warning, "other outputs", "kernel_regularizer of layer 'first'", "bias_constraint")

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import zlib
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Annotated, Any, Final, Literal
 
 from pydantic import Field, WithJsonSchema
@@ -53,6 +53,7 @@ from gossamer.experiment._topologies import FullTopology, Link
 from gossamer.spec import FleetLearner, learner_class
 from gossamer.spec.constants import (
     DRIFT_PERCENT_MAX,
+    LAYERS_MAX,
     MILESTONES_MAX,
     MTU_MAX,
     MTU_MIN,
@@ -432,6 +433,18 @@ def _check_boards(fleet: FleetSection) -> list[Finding]:
     return found
 
 
+def _check_layers(layers: Sequence[object]) -> Iterator[Finding]:
+    """Refuse what only the nodes of experiments train."""
+    if (count := len(layers) - any(isinstance(layer, int) for layer in layers)) > LAYERS_MAX:
+        yield ("model", "layers"), f"has {count} layers", f"allowed up to {LAYERS_MAX} in a fleet"
+    for at, layer in enumerate(layers):
+        if getattr(layer, "kind", None) == "batch_norm":
+            what = "is a batch normalization, but a board's batches often hold a single class"
+            yield ("model", "layers", at), what, "use group_norm"
+        elif not getattr(layer, "bias", True):
+            yield ("model", "layers", at, "bias"), "does not apply to fleets", "remove it"
+
+
 def _check_learner(fleet: FleetSection, model: FleetModel) -> list[Finding]:
     learner = fleet.learner(model.number)
     others = {*OPTIONS, "learn_normal_s"} - options_of(model.number).keys()
@@ -447,6 +460,8 @@ def _check_learner(fleet: FleetSection, model: FleetModel) -> list[Finding]:
         unused += [("fleet", "ask")] * (fleet.ask is not None)
     elif model.layers is None and not model.means:
         found.append((("model", "layers"), "is missing", 'add it, or set kind = "examples" or means = true'))
+    else:
+        found += _check_layers(model.layers or ())
     found += [(key, f"does not apply to the learner '{model.kind}'", "remove it") for key in unused]
     if fleet.watches_vibration and fleet.follow_drift:
         found.append((("fleet", "follow_drift"), "does not apply to the front end 'vibration'", "remove it"))

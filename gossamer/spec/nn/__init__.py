@@ -22,6 +22,7 @@ from gossamer.spec.nn._train import (
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.spec.nn._recompute import best_cuts, recomputed_layers
+    from gossamer.spec.nn._train import train_batch
 
 share_lazily(globals())
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
-from gossamer.spec.constants import ELEMENTS_MAX, LAYERS_MAX, PARAMETERS_MAX, LayerKind, Padding, Task
+from gossamer.spec.constants import DEEP_LAYERS_MAX, ELEMENTS_MAX, PAD_BITS, PARAMETERS_MAX, LayerKind, Padding, Task
 from gossamer.spec.nn._model import WINDOWED, Layer, Model, Shape
 
 _SIZE_MAX: Final = 65535
@@ -16,7 +16,7 @@ _WINDOW: Final = ("kernel_height", "kernel_width", "stride_height", "stride_widt
 _OPTIONS: Final[dict[LayerKind, tuple[str, ...]]] = {
     LayerKind.DENSE: ("relu", "outputs", "frozen"),
     LayerKind.CONV: ("relu", "outputs", *_WINDOW, "groups", "frozen"),
-    LayerKind.NORM: ("relu", "groups", "frozen"),
+    LayerKind.NORM: ("relu", "padding", "groups", "frozen"),
     LayerKind.POOL_MAX: _WINDOW,
     LayerKind.POOL_AVERAGE: _WINDOW,
     LayerKind.ADD: ("relu", "source"),
@@ -24,6 +24,14 @@ _OPTIONS: Final[dict[LayerKind, tuple[str, ...]]] = {
     LayerKind.DROPOUT: ("rate24",),
     LayerKind.SIGMOID: (),
     LayerKind.TANH: (),
+    LayerKind.RELU: ("rate24",),
+    LayerKind.RELU6: (),
+    LayerKind.HARD_SIGMOID: (),
+    LayerKind.HARD_SWISH: (),
+    LayerKind.BRANCH: ("source",),
+    LayerKind.MULTIPLY: ("source",),
+    LayerKind.CHANNEL_DROPOUT: ("rate24",),
+    LayerKind.BATCH_NORM: ("relu", "padding", "rate24", "frozen"),
 }
 
 
@@ -45,8 +53,8 @@ def faults(size: Shape, layers: Sequence[Layer], task: Task | None = Task.CLASSI
     if size.numbers > ELEMENTS_MAX:
         yield Fault(None, "input_height", f"the input has {size.numbers:,} numbers", f"allowed up to {ELEMENTS_MAX:,}")
         return
-    if not 1 <= len(layers) <= LAYERS_MAX:
-        yield Fault(None, "layers", f"there are {len(layers)} layers", f"allowed 1 .. {LAYERS_MAX}")
+    if not 1 <= len(layers) <= DEEP_LAYERS_MAX:
+        yield Fault(None, "layers", f"there are {len(layers)} layers", f"allowed 1 .. {DEEP_LAYERS_MAX}")
         return
     shapes = [size]
     for number, layer in enumerate(layers):
@@ -54,7 +62,7 @@ def faults(size: Shape, layers: Sequence[Layer], task: Task | None = Task.CLASSI
         yield from found
         if found:
             return
-        shapes.append(layer.output(shapes[-1]))
+        shapes.append(layer.output_after(shapes))
     yield from _of_model(Model(size, tuple(layers)))
     for what, mend in () if task is None else Model(size, tuple(layers), task).objective.misfits():
         yield Fault(None, "layers", what, mend)
@@ -87,9 +95,13 @@ def _of_layer(number: int, layer: Layer, shapes: Sequence[Shape]) -> Iterator[_W
         yield "groups", f"is {layer.groups} with {size.channels} channels in and {layer.outputs} out", mend
     if kind is LayerKind.NORM and not _divides(layer.groups, size.channels):
         yield "groups", f"is {layer.groups} with {size.channels} channels", "it must divide the number of channels"
-    if kind is LayerKind.ADD:
+    if not layer.bias and kind not in (LayerKind.DENSE, LayerKind.CONV):
+        yield "kind", f"is {kind.name} without a bias", "only DENSE and CONV can lack it"
+    if not 0 < layer.epsilon <= 1:
+        yield "padding", f"holds the epsilon {layer.epsilon}", "allowed above 0, up to 1"
+    if layer.has_source:
         yield from _of_source(number, layer, shapes)
-    if kind is LayerKind.DROPOUT and not 0 <= layer.rate24 < _RATE_END:
+    if "rate24" in _OPTIONS[kind] and not 0 <= layer.rate24 < _RATE_END:
         yield "rate24", f"is {layer.rate24}", f"allowed 0 .. {_RATE_END - 1}"
     out = layer.output(size)
     if out.numbers > ELEMENTS_MAX:
@@ -103,8 +115,13 @@ def _of_window(layer: Layer, size: Shape) -> Iterator[_Wrong]:
             if not 1 <= value <= _SIZE_MAX:
                 yield f"{what}_{axis}", f"is {value}", f"allowed 1 .. {_SIZE_MAX}"
                 return
-    if layer.padding is Padding.VALID:
-        for axis, k, n in zip(_AXES, layer.kernel, size[:2], strict=True):
+    if (layer.padding is Padding.EXPLICIT) != any(layer.pads):
+        yield "padding", f"is {layer.padding.name} with the pads {layer.pads}", "only EXPLICIT has pads, and needs one"
+    elif any(not 0 <= pad < min(layer.kernel[side // 2], 1 << PAD_BITS) for side, pad in enumerate(layer.pads)):
+        what = f"pads {list(layer.pads)} around a window of {list(layer.kernel)}"
+        yield "padding", what, f"pad less than the window's size, and less than {1 << PAD_BITS}"
+    elif layer.padding is not Padding.SAME:
+        for axis, k, n in zip(_AXES, layer.kernel, layer.padded(size), strict=True):
             if k > n:
                 yield f"kernel_{axis}", f"a window of {k} does not fit an input of {size}", "lower it, or pad 'same'"
 
@@ -112,7 +129,11 @@ def _of_window(layer: Layer, size: Shape) -> Iterator[_Wrong]:
 def _of_source(number: int, layer: Layer, shapes: Sequence[Shape]) -> Iterator[_Wrong]:
     if not 0 <= layer.source <= number - 2:
         yield "source", "is not an earlier layer", "choose a layer at least two positions earlier"
-    elif shapes[layer.source + 1] != shapes[-1]:
+    elif layer.kind is LayerKind.MULTIPLY:
+        if shapes[-1] not in (source := shapes[layer.source + 1], (1, 1, source.channels)):
+            mend = "the layer before it must give the same shape, or one number for each channel"
+            yield "source", f"multiplies {source} by {shapes[-1]}", mend
+    elif layer.kind is LayerKind.ADD and shapes[layer.source + 1] != shapes[-1]:
         what = f"adds {shapes[layer.source + 1]} to {shapes[-1]}"
         yield "source", what, "choose a layer with an output of the same shape"
 

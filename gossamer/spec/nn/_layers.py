@@ -12,11 +12,11 @@ from typing import NamedTuple
 import numpy as np
 
 from gossamer.spec import fmath
-from gossamer.spec.constants import NORM_EPSILON, LayerKind
+from gossamer.spec.constants import LayerKind
 from gossamer.spec.nn._blocks import F32, I64, Bool, add_products, blocks, ordered_sum
 from gossamer.spec.nn._model import Layer, Shape
 
-_EPSILON = np.float32(float.fromhex(NORM_EPSILON))
+_SIXTH = np.float32(1 / 6)
 _ONE = np.float32(1)
 
 
@@ -236,7 +236,7 @@ def normalize(layer: Layer, x: F32) -> Normal:
     """Shift and scale every group of channels of every sample."""
     n = np.float32(_shape_of(x).numbers // layer.groups)
     d = x - _group_sum(x, layer.groups) / n
-    r = _ONE / fmath.sqrt(_group_sum(d * d, layer.groups) / n + _EPSILON)
+    r = _ONE / fmath.sqrt(_group_sum(d * d, layer.groups) / n + np.float32(layer.epsilon))
     return Normal(d * r, n, r)
 
 
@@ -265,7 +265,7 @@ def norm_input(layer: Layer, normal: Normal, weights: F32, dz: F32) -> F32:
 
 def drop(layer: Layer, x: F32, dropped: Bool) -> F32:
     """Zero what is dropped and scale the rest; of values forth, of gradients back."""
-    keep = _ONE - np.float32(layer.rate24) * np.float32(2.0**-24)
+    keep = _ONE - layer.rate
     return np.where(dropped, np.float32(0), x * (_ONE / keep))
 
 
@@ -281,3 +281,36 @@ def squash(layer: Layer, x: F32) -> F32:
 def squash_input(layer: Layer, y: F32, dz: F32) -> F32:
     """Return dx from the layer's output y."""
     return dz * (y * (_ONE - y) if layer.kind is LayerKind.SIGMOID else _ONE - y * y)
+
+
+# --- RELU, RELU6, HARD_SIGMOID, HARD_SWISH ---------------------------------------------------------------------------
+
+
+def _relu6(x: F32) -> F32:
+    return np.minimum(relu(x), np.float32(6))
+
+
+def piecewise(layer: Layer, x: F32) -> F32:
+    """Return the activation of each number."""
+    if layer.kind is LayerKind.RELU:
+        return np.where(x > 0, x, x * layer.rate)
+    if layer.kind is LayerKind.RELU6:
+        return _relu6(x)
+    gate = _relu6(x + np.float32(3)) * _SIXTH
+    return x * gate if layer.kind is LayerKind.HARD_SWISH else gate
+
+
+def piecewise_input(layer: Layer, x: F32, dz: F32) -> F32:
+    """Return dx."""
+    zero = np.float32(0)
+    derivative: F32
+    match layer.kind:
+        case LayerKind.RELU:
+            derivative = np.where(x > 0, _ONE, layer.rate)
+        case LayerKind.RELU6:
+            derivative = np.where((x > 0) & (x < 6), _ONE, zero)
+        case LayerKind.HARD_SIGMOID:
+            derivative = np.where((x > -3) & (x < 3), _SIXTH, zero)
+        case _:
+            derivative = np.where(x > -3, np.where(x < 3, (x + x) * _SIXTH + np.float32(0.5), _ONE), zero)
+    return dz * derivative

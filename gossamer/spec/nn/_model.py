@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple, Self
 
@@ -12,12 +12,31 @@ from numpy.typing import NDArray
 
 from gossamer.spec import fmath, rng
 from gossamer.spec._tasks import TaskDefinition, task_of
-from gossamer.spec.constants import LAYER_WORDS, LAYERS_MAX, Init, LayerKind, LayerRole, Padding, Stream, Task
+from gossamer.spec.constants import (
+    DEEP_LAYERS_MAX,
+    LAYER_WORDS,
+    LAYERS_MAX,
+    NORM_EPSILON,
+    PAD_BITS,
+    PADDING_MODE_BITS,
+    STATISTIC_WORDS,
+    WITHOUT_BIAS,
+    Init,
+    LayerKind,
+    LayerRole,
+    Padding,
+    Stream,
+    Task,
+)
 
 F32 = NDArray[np.float32]
 Pair = tuple[int, int]
 
 WINDOWED = (LayerKind.CONV, LayerKind.POOL_MAX, LayerKind.POOL_AVERAGE)
+NORMS = (LayerKind.NORM, LayerKind.BATCH_NORM)
+_WITH_SOURCE = (LayerKind.ADD, LayerKind.BRANCH, LayerKind.MULTIPLY)
+_EPSILON = float.fromhex(NORM_EPSILON)
+_PAD_SHIFTS = range(PADDING_MODE_BITS, 32, PAD_BITS)
 _CONSTANT = "task_constant"
 
 
@@ -51,22 +70,45 @@ class Layer:
     source: int = 0
     rate24: int = 0
     frozen: bool = False
+    bias: bool = True
+    pads: tuple[int, ...] = (0, 0, 0, 0)  # of Padding.EXPLICIT: top, bottom, left, right
+    epsilon: float = _EPSILON
 
     @classmethod
     def from_words(cls, words: Mapping[str, int]) -> Self:
         """Build from the words of `LAYER_WORDS`; raises ValueError for an unknown kind or padding."""
+        kind = LayerKind(words["kind"] & ~WITHOUT_BIAS)
+        padding, epsilon = (0, words["padding"]) if kind in NORMS else (words["padding"], 0)
         return cls(
-            kind=LayerKind(words["kind"]),
+            kind=kind,
             relu=bool(words["relu"]),
             outputs=words["outputs"],
             kernel=(words["kernel_height"], words["kernel_width"]),
             stride=(words["stride_height"], words["stride_width"]),
-            padding=Padding(words["padding"]),
+            padding=Padding(padding % (1 << PADDING_MODE_BITS)),
             groups=words["groups"],
             source=words["source"],
             rate24=words["rate24"],
             frozen=bool(words["frozen"]),
+            bias=not words["kind"] & WITHOUT_BIAS,
+            pads=tuple((padding >> shift) % (1 << PAD_BITS) for shift in _PAD_SHIFTS),
+            epsilon=float(np.uint32(epsilon).view(np.float32)) if epsilon else _EPSILON,
         )
+
+    @property
+    def has_source(self) -> bool:
+        """Tell whether the layer reads the output of layer `source`."""
+        return self.kind in _WITH_SOURCE
+
+    @property
+    def tracks(self) -> bool:
+        """Tell whether the layer normalizes by its batch in training, and keeps running statistics."""
+        return self.kind is LayerKind.BATCH_NORM and not self.frozen
+
+    @property
+    def rate(self) -> np.float32:
+        """Return `rate24` as a fraction."""
+        return np.float32(self.rate24 * 2.0**-24)
 
     @property
     def role(self) -> LayerRole:
@@ -75,7 +117,11 @@ class Layer:
 
     def words(self) -> dict[str, int]:
         """Return the words of `LAYER_WORDS`, in order."""
-        values = (self.kind, self.relu, self.outputs, *self.kernel, *self.stride, self.padding, self.groups)
+        kind = self.kind | (0 if self.bias else WITHOUT_BIAS)
+        padding = self.padding + sum(pad << shift for pad, shift in zip(self.pads, _PAD_SHIFTS, strict=True))
+        if np.float32(self.epsilon) != _EPSILON:
+            padding = int(np.float32(self.epsilon).view(np.uint32))
+        values = (kind, self.relu, self.outputs, *self.kernel, *self.stride, padding, self.groups)
         rest = (self.source, self.rate24, self.frozen)
         return {name: int(value) for name, value in zip(LAYER_WORDS, (*values, *rest), strict=True)}
 
@@ -86,10 +132,18 @@ class Layer:
 
     def _before(self, axis: int, size: int, outputs: int) -> int:
         needed = (outputs - 1) * self.stride[axis] + self.kernel[axis] - size
-        return max(0, needed) // 2 if self.padding is Padding.SAME else 0
+        return max(0, needed) // 2 if self.padding is Padding.SAME else self.pads[2 * axis]
+
+    def padded(self, size: Shape) -> Pair:
+        """Return the height and width of the input with its explicit padding."""
+        return size.height + sum(self.pads[:2]), size.width + sum(self.pads[2:])
+
+    def output_after(self, shapes: Sequence[Shape]) -> Shape:
+        """Return the shape of the output, given those of the model's input and of all earlier outputs."""
+        return shapes[self.source + 1] if self.has_source else self.output(shapes[-1])
 
     def output(self, size: Shape) -> Shape:
-        """Return the shape of the output for an input of a fitting shape."""
+        """Return the shape of the output for an input of a fitting shape. BRANCH and MULTIPLY need `output_after`."""
         match self.kind:
             case LayerKind.DENSE:
                 return Shape(1, 1, self.outputs)
@@ -98,7 +152,7 @@ class Layer:
             case LayerKind.CONV | LayerKind.POOL_MAX | LayerKind.POOL_AVERAGE:
                 height, width = (
                     -(-n // s) if self.padding is Padding.SAME else (n - k) // s + 1
-                    for n, k, s in zip(size[:2], self.kernel, self.stride, strict=True)
+                    for n, k, s in zip(self.padded(size), self.kernel, self.stride, strict=True)
                 )
                 return Shape(height, width, self.outputs if self.kind is LayerKind.CONV else size.channels)
             case _:
@@ -116,6 +170,7 @@ class Block:
     kernel: Pair
     inputs: int  # channels that one output reads
     groups: int
+    bias: bool = True
 
     @property
     def taps(self) -> int:
@@ -130,7 +185,7 @@ class Block:
     @property
     def size(self) -> int:
         """Count the parameters."""
-        return self.weights + self.outputs
+        return self.weights + self.outputs * self.bias
 
 
 @dataclass(frozen=True)
@@ -153,7 +208,7 @@ class Model:
     def from_words(cls, words: Mapping[str, int | float]) -> Self:
         """Build from the words of an image; raises ValueError for what no layer can be."""
         count = int(words["layers"])
-        if not 1 <= count <= LAYERS_MAX:
+        if not 1 <= count <= DEEP_LAYERS_MAX:
             raise ValueError(f"{count} layers")
         layers = (
             Layer.from_words({name: int(words[f"layer{at}_{name}"]) for name in LAYER_WORDS}) for at in range(count)
@@ -167,7 +222,7 @@ class Model:
         sizes = zip(("height", "width", "channels"), self.input, strict=True)
         found: dict[str, int | float] = {f"input_{name}": size for name, size in sizes}
         found["layers"] = len(self.layers)
-        for at in range(LAYERS_MAX):
+        for at in range(max(LAYERS_MAX, len(self.layers))):
             values = self.layers[at].words() if at < len(self.layers) else dict.fromkeys(LAYER_WORDS, 0)
             found |= {f"layer{at}_{name}": value for name, value in values.items()}
         return found | task_words(self.task, self.constants)
@@ -182,14 +237,35 @@ class Model:
         """List the shape of the input and of each layer's output, L + 1 in all."""
         found = [self.input]
         for layer in self.layers:
-            found.append(layer.output(found[-1]))
+            found.append(layer.output_after(found))
         return tuple(found)
 
     @cached_property
     def dropout_sizes(self) -> dict[int, int]:
-        """Return layer -> numbers of its output, of the DROPOUT layers."""
-        kinds = enumerate(layer.kind for layer in self.layers)
-        return {number: self.shapes[number].numbers for number, kind in kinds if kind is LayerKind.DROPOUT}
+        """Return layer -> draws for each sample, of the DROPOUT and CHANNEL_DROPOUT layers."""
+        return {
+            number: size.numbers if layer.kind is LayerKind.DROPOUT else size.channels
+            for number, (layer, size) in enumerate(zip(self.layers, self.shapes, strict=False))
+            if layer.kind in (LayerKind.DROPOUT, LayerKind.CHANNEL_DROPOUT)
+        }
+
+    @cached_property
+    def is_perceptron(self) -> bool:
+        """Tell whether the firmware trains the model with its code for perceptrons (gs_model.h)."""
+        plain = (layer.kind is LayerKind.DENSE and layer.bias and not layer.frozen for layer in self.layers)
+        return all(plain) and not self.layers[-1].relu
+
+    @cached_property
+    def layers_room(self) -> int:
+        """Return the number of layers that the model's firmware has room for."""
+        return -(-len(self.layers) // LAYERS_MAX) * LAYERS_MAX
+
+    @cached_property
+    def statistics(self) -> NDArray[np.int64]:
+        """List the places of the running means and variances among the P parameters (SPEC.md 3.11)."""
+        blocks = (block for block in self.trainable if self.layers[block.layer].tracks)
+        places = (block.at + np.arange(block.weights).reshape(block.outputs, -1)[:, 1:].ravel() for block in blocks)
+        return np.concatenate([np.zeros(0, np.int64), *places])
 
     @cached_property
     def classes(self) -> int:
@@ -210,10 +286,12 @@ class Model:
                     block = Block(number, layer.frozen, at, layer.outputs, layer.kernel, inputs, layer.groups)
                 case LayerKind.NORM:
                     block = Block(number, layer.frozen, at, size.channels, (1, 1), 1, size.channels)
+                case LayerKind.BATCH_NORM:
+                    block = Block(number, layer.frozen, at, size.channels, (1, len(STATISTIC_WORDS)), 1, size.channels)
                 case _:
                     continue
-            found.append(block)
-            at += block.size
+            found.append(replace(block, bias=layer.bias))
+            at += found[-1].size
         return tuple(found)
 
     @cached_property
@@ -246,8 +324,8 @@ class Model:
         values = np.zeros(sum(block.size for block in self.blocks), np.float32)
         for block in self.blocks:
             place = slice(block.at, block.at + block.weights)
-            if self.layers[block.layer].kind is LayerKind.NORM:
-                values[place] = 1
+            if self.layers[block.layer].kind in NORMS:
+                values[place] = np.tile([name != "mean" for name in STATISTIC_WORDS[: block.taps]], block.outputs)
                 continue
             fan_in = block.taps * block.inputs
             fan_out = block.taps * (block.outputs // block.groups)
@@ -282,5 +360,5 @@ def task_words(task: Task, constants: Iterable[float]) -> dict[str, int | float]
 def _packed(blocks: Iterator[Block]) -> Iterator[Block]:
     at = 0
     for block in blocks:
-        yield Block(block.layer, block.frozen, at, block.outputs, block.kernel, block.inputs, block.groups)
+        yield replace(block, at=at)
         at += block.size

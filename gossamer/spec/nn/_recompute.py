@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gossamer.spec.constants import LayerKind
+from gossamer.spec.constants import LAYERS_MAX, LayerKind
 from gossamer.spec.nn._model import Model
 
 _IN_PLACE = (LayerKind.FLATTEN, LayerKind.DROPOUT)
@@ -10,11 +10,9 @@ _IN_PLACE = (LayerKind.FLATTEN, LayerKind.DROPOUT)
 
 def _may_cut(model: Model, number: int, lowest: int) -> bool:
     """Tell whether a segment may begin at a layer above the lowest one that learns."""
-    if any(layer.kind in _IN_PLACE for layer in model.layers[number - 1 : number + 1]):
+    if number >= LAYERS_MAX or any(layer.kind in _IN_PLACE for layer in model.layers[number - 1 : number + 1]):
         return False
-    return not any(
-        layer.kind is LayerKind.ADD and lowest <= layer.source < number - 1 for layer in model.layers[number:]
-    )
+    return not any(layer.has_source and lowest <= layer.source < number - 1 for layer in model.layers[number:])
 
 
 def best_cuts(model: Model, lowest: int) -> int:
@@ -24,6 +22,8 @@ def best_cuts(model: Model, lowest: int) -> int:
     that one is never computed again.
     """
     if all(layer.kind is LayerKind.DENSE and not layer.frozen for layer in model.layers):
+        return 0
+    if model.statistics.size:
         return 0
     shapes = zip(model.layers, model.shapes[1:], strict=True)
     sizes = [0 if layer.kind in _IN_PLACE else shape.numbers for layer, shape in shapes]

@@ -18,6 +18,7 @@ from gossamer.spec import rng
 from gossamer.spec._tasks import Array
 from gossamer.spec._tasks.classification import softmax_loss
 from gossamer.spec.constants import LayerKind, Stream
+from gossamer.spec.nn import _batch_norm
 from gossamer.spec.nn import _layers as run
 from gossamer.spec.nn._blocks import F32, I64, Bool, blocks, ordered_sum
 from gossamer.spec.nn._layers import Normal
@@ -36,7 +37,10 @@ class Network:
     frozen: F32 = field(default_factory=_none)
 
     def parameters(self, flat: F32) -> dict[int, tuple[F32, F32]]:
-        """View flat [P, N], and the frozen values, as layer -> (W [O, k_y, k_x, I, N], b [O, N]); no copy."""
+        """View flat [P, N], and the frozen values, as layer -> (W [O, k_y, k_x, I, N], b [O, N]); no copy.
+
+        A layer without a bias gets zeros that are no part of `flat`.
+        """
         found = {block.layer: _view(block, self.frozen[:, None]) for block in self.model.frozen}
         return found | {block.layer: _view(block, flat) for block in self.model.trainable}
 
@@ -44,7 +48,8 @@ class Network:
 def _view(block: Block, flat: F32) -> tuple[F32, F32]:
     edge = block.at + block.weights
     weights = flat[block.at : edge].reshape(block.outputs, *block.kernel, block.inputs, -1)
-    return weights, flat[edge : block.at + block.size]
+    bias = flat[edge : block.at + block.size] if block.bias else np.zeros((block.outputs, flat.shape[1]), np.float32)
+    return weights, bias
 
 
 @dataclass(frozen=True)
@@ -61,6 +66,8 @@ class Dropout:
         sizes = model.dropout_sizes
         before = sum(size for number, size in sizes.items() if number < layer)
         shape = model.shapes[layer]
+        if model.layers[layer].kind is LayerKind.CHANNEL_DROPOUT:
+            shape = Shape(1, 1, shape.channels)
         sample = (self.step * samples + np.arange(samples)) * sum(sizes.values())
         index = before + np.arange(shape.numbers).reshape(*shape, 1, 1) + sample[:, None]
         draws = rng.draws(self.seed, Stream.DROPOUT, self.round, self.nodes, index)
@@ -73,14 +80,23 @@ class _Pass:
     """Hold what a pass forth leaves for the pass back, by layer."""
 
     values: list[F32]  # the input, then each layer's output
+    is_training: bool = False
+    normalized: dict[int, _batch_norm.Normalized] = field(default_factory=dict)
     best: dict[int, I64] = field(default_factory=dict)
     normal: dict[int, Normal] = field(default_factory=dict)
     dropped: dict[int, Bool] = field(default_factory=dict)
 
 
-def _forth(network: Network, parameters: dict[int, tuple[F32, F32]], x: F32, dropout: Dropout | None) -> _Pass:
+def _forth(
+    network: Network,
+    parameters: dict[int, tuple[F32, F32]],
+    x: F32,
+    dropout: Dropout | None,
+    *,
+    is_training: bool = False,
+) -> _Pass:
     model = network.model
-    done = _Pass([x.reshape(*model.input, *x.shape[1:])])
+    done = _Pass([x.reshape(*model.input, *x.shape[1:])], is_training)
     for number, layer in enumerate(model.layers):
         z = _output(done, number, layer, parameters.get(number), model, dropout)
         done.values.append(run.relu(z) if layer.relu else z)
@@ -110,7 +126,16 @@ def _output(
             return x + done.values[layer.source + 1]
         case LayerKind.SIGMOID | LayerKind.TANH, _:
             return run.squash(layer, x)
-        case LayerKind.DROPOUT, _ if dropout is not None:
+        case LayerKind.RELU | LayerKind.RELU6 | LayerKind.HARD_SIGMOID | LayerKind.HARD_SWISH, _:
+            return run.piecewise(layer, x)
+        case LayerKind.BRANCH, _:
+            return done.values[layer.source + 1]
+        case LayerKind.MULTIPLY, _:
+            return done.values[layer.source + 1] * x
+        case LayerKind.BATCH_NORM, (weights, bias):
+            z, done.normalized[number] = _batch_norm.forward(layer, weights, bias, x, is_training=done.is_training)
+            return z
+        case LayerKind.DROPOUT | LayerKind.CHANNEL_DROPOUT, _ if dropout is not None:
             done.dropped[number] = dropout.dropped(model, number, x.shape[3])
             return run.drop(layer, x, done.dropped[number])
         case _:  # FLATTEN, and DROPOUT outside of training
@@ -139,6 +164,15 @@ class Soft:
     outputs: F32  # likewise; `gradient` writes it
 
 
+class Trained(NamedTuple):
+    """Hold all that a batch gives in training."""
+
+    loss: F32  # [N]
+    gradient: F32  # [P, N]
+    statistics: F32  # the next values of `Model.statistics`, [S, N]
+    values: list[F32]  # the input and every layer's output
+
+
 def gradient(
     network: Network, flat: F32, x: F32, labels: Array, dropout: Dropout | None = None, soft: Soft | None = None
 ) -> tuple[F32, F32]:
@@ -146,9 +180,16 @@ def gradient(
 
     x is [d, B, N]. `labels` are the targets: classes [B, N] or, of other tasks, [T, B, N].
     """
+    return train_batch(network, flat, x, labels, dropout, soft)[:2]
+
+
+def train_batch(
+    network: Network, flat: F32, x: F32, labels: Array, dropout: Dropout | None = None, soft: Soft | None = None
+) -> Trained:
+    """Take a batch forward and backward, with the arguments of `gradient`."""
     model, samples = network.model, x.shape[1]
     parameters = network.parameters(flat)
-    done = _forth(network, parameters, x, dropout)
+    done = _forth(network, parameters, x, dropout, is_training=True)
     task = model.objective
     share = np.float32(1) / np.float32(samples)
     losses, d = task.gradient(_flat(done.values[-1]), labels if task.has_targets else x, share)
@@ -161,7 +202,8 @@ def gradient(
     result = np.zeros_like(flat)
     targets = {block.layer: _view(block, result) for block in model.trainable}
     _back(model, parameters, targets, done, d.reshape(done.values[-1].shape))
-    return loss, result
+    running = [own.running for own in done.normalized.values() if own.running is not None]
+    return Trained(loss, result, np.concatenate([flat[:0], *running]), done.values)
 
 
 def _back(
@@ -179,12 +221,17 @@ def _back(
         dz = by_output.pop(number)
         if layer.relu:
             dz = np.where(y > 0, dz, np.float32(0))
-        if number in targets:
+        if layer.tracks:
+            _batch_norm.by_parameters(done.normalized[number], dz, *targets[number])
+        elif number in targets:
             _by_parameters(layer, dz, x, targets[number], done.normal.get(number))
-        for below in {number - 1, layer.source} if layer.kind is LayerKind.ADD else {number - 1}:
+        for below in {number - 1, layer.source} if layer.has_source else {number - 1}:
             if below < lowest:
                 continue  # nothing there is trained
-            dx = _by_input(layer, dz, Shape(*x.shape[:3]), parameters.get(number), done, number)
+            if below < number - 1:
+                dx = dz * x if layer.kind is LayerKind.MULTIPLY else dz
+            else:
+                dx = _by_input(layer, dz, Shape(*x.shape[:3]), parameters.get(number), done, number)
             by_output[below] = by_output[below] + dx if below in by_output else dx
 
 
@@ -213,7 +260,15 @@ def _by_input(layer: Layer, dz: F32, size: Shape, own: tuple[F32, F32] | None, d
             return run.pool_average_input(layer, dz, size)
         case LayerKind.SIGMOID | LayerKind.TANH, _:
             return run.squash_input(layer, done.values[number + 1], dz)
-        case LayerKind.DROPOUT, _ if number in done.dropped:
+        case LayerKind.RELU | LayerKind.RELU6 | LayerKind.HARD_SIGMOID | LayerKind.HARD_SWISH, _:
+            return run.piecewise_input(layer, done.values[number], dz)
+        case LayerKind.BRANCH, _:
+            return np.zeros((*size, *dz.shape[3:]), np.float32)
+        case LayerKind.MULTIPLY, _:
+            return ordered_sum((dz * done.values[layer.source + 1]).reshape(-1, *size, *dz.shape[3:]))
+        case LayerKind.BATCH_NORM, _:
+            return _batch_norm.by_input(done.normalized[number], dz)
+        case LayerKind.DROPOUT | LayerKind.CHANNEL_DROPOUT, _ if number in done.dropped:
             return run.drop(layer, dz, done.dropped[number])
         case _:  # ADD, FLATTEN
             return dz.reshape(*size, *dz.shape[3:])

@@ -1,0 +1,108 @@
+"""Work out the values of a framework's tensors from a node's parameters: the inverse of taking a model over."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from functools import partial
+from itertools import zip_longest
+from typing import Any
+
+import numpy as np
+
+from gossamer._given_form import GivenForm
+from gossamer.errors import GossamerError
+from gossamer.experiment import Experiment
+from gossamer.models._frameworks import keras, keras_layers, pytorch
+from gossamer.models._frameworks.steps import F32, Held, NormMode, Step, Taken
+from gossamer.spec.nn import Model
+
+
+def load_into(model: Any, experiment: Experiment, form: GivenForm | None, values: F32) -> None:
+    """Give a Keras or PyTorch model the values of all parameters of an experiment's model. Raises GossamerError."""
+    if not (keras.is_model(model) or pytorch.is_model(model)):
+        raise GossamerError(f"is {type(model).__name__}", "model", "give a PyTorch module or a Keras model")
+    reasons = []
+    for taking in _takings(model, experiment, form):
+        try:
+            taken = taking()
+        except GossamerError as error:
+            reasons.append(str(error).partition(";")[0].removeprefix("model: "))
+            continue
+        if (reason := _first_difference(taken, experiment.network)) is None:
+            (keras_layers if keras.is_model(model) else pytorch).assign(_returned(taken, values))
+            return
+        reasons.append(reason)
+    raise GossamerError(
+        f"is not the run's model: {reasons[0]}", "model", "give one of the architecture that it trained"
+    )
+
+
+def _takings(model: Any, experiment: Experiment, form: GivenForm | None) -> Iterator[Callable[[], Taken]]:
+    """Yield the ways in which the model may have been taken over, the likeliest first; a run does not record which."""
+    task, (height, width, channels) = experiment.train.task or "classification", experiment.network.input
+    tables = (layer for layer in experiment.model.all_layers if not isinstance(layer, int))
+    named = frozenset(layer.name or "" for layer in tables if layer.kind == "batch_norm")
+    modes: list[NormMode] = [named, "train", None] if named else [named]  # Keras names the layers of each copy anew
+    if keras.is_model(model):
+        yield from (partial(keras_layers.take, model, task, mode) for mode in modes)
+        return
+    for mode in modes:
+        take = partial(pytorch.take, model, task=task, batch_norm=mode, check=False)
+        if form is not None and form.order:
+            yield partial(take, form.shape, may_rearrange=True)
+            continue
+        yield partial(take, (channels, height, width), may_rearrange=False)
+        for shape in ((height, width, channels), (height, width), (width, channels), (height * width * channels,)):
+            yield partial(take, shape, may_rearrange=True)
+
+
+def _first_difference(taken: Taken, trained: Model) -> str | None:
+    """Say where a model's architecture differs from the one that nodes have trained."""
+    own = taken.model()
+    if own.input != trained.input:
+        return f"it reads {own.input}, and the run's model {trained.input}"
+    for step, ours, theirs in zip_longest(taken.steps, own.layers, trained.layers):
+        if ours is None or theirs is None:
+            return f"it has {len(own.layers)} layers, and the run's model {len(trained.layers)}"
+        if replace(ours, frozen=theirs.frozen) != theirs:
+            return f"its layer {step.name!r} differs from the run's"
+    return None
+
+
+def _returned(taken: Taken, values: F32) -> list[tuple[Any, F32]]:
+    """Pair the framework's tensors with new values, given those of all parameters. Raises GossamerError."""
+    found = []
+    for block in taken.model().blocks:
+        place = slice(block.at, block.at + block.size)
+        if not np.array_equal(values[place], taken.weights[place]):
+            w, b = np.split(values[place], [block.weights])
+            own = _of_step(taken.steps[block.layer], w.reshape(block.outputs, -1), b)
+            found += [(held.tensor, held.restored(array)) for held, array in own if held is not None]
+    return found
+
+
+def _of_step(step: Step, w: F32, b: F32) -> Iterator[tuple[Held | None, Any]]:
+    if norm := step.norm:
+        yield from zip((norm.gamma, norm.mean, norm.variance), (w[:, 0], w[:, 1], w[:, 2].clip(0)), strict=True)
+        yield norm.beta, b
+    elif step.folded:
+        yield from _unfolded(step, w, b)
+    else:
+        yield from ((step.w, w), (step.b, b))
+
+
+def _unfolded(step: Step, w: F32, b: F32) -> Iterator[tuple[Held | None, Any]]:
+    """Divide folded weights between the layer and its last normalization, whose running mean takes up the bias."""
+    *earlier, norm = step.folded
+    factor, shift = np.ones(len(w)), step.b.array if step.b else np.zeros(len(w))
+    for other in earlier:
+        factor, shift = factor * other.factor, shift * other.factor + other.shift
+    with np.errstate(divide="ignore", invalid="ignore"):
+        own = np.where(norm.factor != 0, norm.factor, 1 / norm.deviation) if step.w else w[:, 0] / factor
+    if not (np.isfinite(own) & (own * factor != 0)).all() or (norm.gamma is None and (own < 0).any()):
+        what = f"the batch normalization {norm.name!r} cannot hold the factors that nodes have learned in its place"
+        raise GossamerError(what, "model", "give it a scale, or freeze it before the run")
+    yield step.w, w / (own * factor)[:, None]
+    yield (norm.gamma, own * norm.deviation) if norm.gamma else (norm.variance, own**-2.0 - norm.epsilon)
+    yield norm.mean, shift - (b - (norm.beta.array if norm.beta else 0)) / own
