@@ -33,6 +33,7 @@
 #pragma weak gs_rules_forget_peers
 #pragma weak gs_rules_gradient
 #pragma weak gs_rules_hear
+#pragma weak gs_rules_is_batch_norm
 #pragma weak gs_rules_kept_bytes
 #pragma weak gs_rules_layer_end
 #pragma weak gs_rules_layer_start

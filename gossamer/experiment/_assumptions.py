@@ -242,6 +242,10 @@ def _selects_nowhere(e: Setup) -> bool:
     return _selection(e, max) is not None
 
 
+def _batch_normalization(e: Setup) -> Breach:
+    return None if e.network.statistics.size else ("the model trains none", 'add a layer { kind = "batch_norm" }')
+
+
 def _shared_layers(e: Setup) -> Breach:
     personal, layers = e.own_values("policy").get("personal", 0), len(e.network.blocks) - len(e.network.frozen)
     if personal < layers:
@@ -280,5 +284,6 @@ ASSUMPTIONS: Final = {
         "that a merge leaves out policy.suspects models", _selection, required_if=_selects_nowhere
     ),
     "shared layers": _Assumption("at least one shared layer", _shared_layers, is_required=True),
+    "batch normalization": _Assumption("a batch normalization", _batch_normalization),
     "secret noise": _Assumption("secret noise", _secret_noise, on_boards=_PUBLIC_NOISE),
 }

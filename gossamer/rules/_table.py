@@ -97,10 +97,11 @@ VERBS: Final[dict[str, Deed]] = {
     "peer": Deed("u32", (("u32",),)),
     "layer_start": Deed("u32", (("u32",),)),
     "bias_start": Deed("u32", (("u32",),)),
+    "is_batch_norm": Deed("u32", (("u32",),)),
     "layer_end": Deed("u32", (("u32",),)),
 }
 PACKS: Final = ("pack", "pack_part", "pack_units")
-_ANYWHERE: Final = frozenset({"peer", "layer_start", "bias_start", "layer_end"})
+_ANYWHERE: Final = frozenset({"peer", "layer_start", "bias_start", "layer_end", "is_batch_norm"})
 
 # Names that the first release did not have. A class may have a field, constant or method of such a name, which wins.
 YIELDING: Final = _ANYWHERE | {

@@ -83,7 +83,7 @@ class State:
     requests: frozenset[tuple[int, int]] = frozenset()
     drawn: U32 = field(default_factory=lambda: np.zeros(0, np.uint32), compare=False, repr=False)
     drawn_for: tuple[int, int] | None = None  # the round and the block of draws that `drawn` holds
-    layers: Sequence[tuple[int, int, int]] = ()  # where each one's weights and biases begin, and where it ends
+    layers: Sequence[tuple[int, ...]] = ()  # of each: layer_start, bias_start, layer_end and is_batch_norm
     moves: bool = False  # whether the class changes the weights
     peer_ids: Sequence[int] = range(2**16)
     waiting: Sequence[Message] = ()
@@ -223,6 +223,10 @@ class Rules:
     def layer_end(self, layer: Any) -> Any:
         """Return the index in `w` just after a layer's last bias."""
         return _edge(self, layer, 2)
+
+    def is_batch_norm(self, layer: Any) -> Any:
+        """Return 1 if a layer is a batch normalization, whose weights include its running statistics, and else 0."""
+        return _edge(self, layer, 3)
 
     def compute(self) -> None:
         """Recompute `gradient` and `outputs` from `w`, this step's batch and `targets`."""

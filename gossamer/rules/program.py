@@ -268,11 +268,14 @@ def load(source: str | type[Rules], folder: Path | str = ".", role: Role = "poli
     return found if found.source == source else Program(found.read, role, source, path, run)
 
 
-def _layers(model: Model | None, parameters: int) -> list[tuple[int, int, int]]:
-    """Return where the weights and the biases of each trained layer begin, and where it ends."""
+def _layers(model: Model | None, parameters: int) -> list[tuple[int, ...]]:
+    """Return the results of the layer verbs for each trained layer."""
     if model is None:
-        return [(0, parameters, parameters)]
-    return [(block.at, block.at + block.weights, block.at + block.size) for block in model.trainable]
+        return [(0, parameters, parameters, 0)]
+    return [
+        (block.at, block.at + block.weights, block.at + block.size, model.layers[block.layer].tracks)
+        for block in model.trainable
+    ]
 
 
 def _again(source: str, path: Path, name: str, role: Role, run: bool = True) -> Program:

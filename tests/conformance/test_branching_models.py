@@ -94,6 +94,16 @@ def test_the_int8_export_follows_the_float_model(seed):
     assert np.linalg.norm((found - output.zero_point) * output.scale - expected) < 0.08 * np.linalg.norm(expected)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("policy", ["dpsgd", "fedbn"])
+def test_only_fedbn_keeps_the_normalization_local(policy, tmp_path):
+    sections = tables(0) | {"model": NORMALIZED, "policy": {"name": policy}}
+    assert_equal_everywhere(sections, tmp_path, ("numpy", "native"))
+    first, second = gs.run(sections, out=tmp_path / "run", show=False).weights().T
+    local = range(64 * 24, 68 * 24) if policy == "fedbn" else ()
+    assert np.flatnonzero(first != second).tolist() == list(local)
+
+
 def test_batch_normalization_folds_away_in_an_export():
     model = gs.check(tables(0) | {"model": NORMALIZED}).network
     flat = np.random.default_rng(1).normal(size=model.parameters).astype(np.float32)  # with negative variances

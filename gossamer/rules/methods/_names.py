@@ -19,6 +19,7 @@ METHODS: Final[Mapping[str, str]] = {
     "fedprox": "fedprox.py:FedProx",
     "dfedavgm": "dfedavgm.py:DFedAvgM",
     "dfedsam": "dfedsam.py:DFedSam",
+    "fedbn": "fedbn.py:FedBN",
     "fedper": "fedper.py:FedPer",
     "dispfl": "dispfl.py:DisPfl",
     "pens": "pens.py:Pens",
