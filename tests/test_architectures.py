@@ -86,7 +86,7 @@ def test_an_architecture_is_recorded_by_name_and_can_be_overridden(tmp_path: Pat
         ({"layers": [4, 2], "width": 0.5}, None, "model.width: applies only to model.architecture"),
         (LENET | {"norm": "layer"}, None, "architecture 'lenet5' has no such option"),
         (LENET | {"input": [8, 8, 1]}, None, "model.input: does not suit layer 3 of 'lenet5': .*give a larger input"),
-        (MOBILENET | {"blocks": 8}, None, "8 blocks make 36 layers, .* 7 at most"),
+        (MOBILENET | {"blocks": 14}, None, "model.blocks: is 14"),
         (FOMO, "classification", "'fomo' is a detector"),
         (FOMO | {"input": [8, 8, 1]}, None, "end in one cell"),
         (FOMO | {"classes": 256}, None, "end in 257 channels"),

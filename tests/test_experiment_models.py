@@ -184,7 +184,7 @@ def test_mends_of_layers_speak_of_their_own_place(write: Write) -> None:
     (found,) = problems(write(TEXT.replace('kind = "flatten"', 'kinds = "flatten"')))
     assert mentions(found, "19: model.layers[8].kind", "missing")
     (_, found) = problems(write(TEXT.replace("width = 10", "units = 10")))
-    assert mentions(found, "units: unknown", "name, kind, width, activation")
+    assert mentions(found, "units: unknown", "name, kind, width, bias, activation")
 
 
 def test_a_key_of_another_section_is_named_with_it(write: Write) -> None:

@@ -109,9 +109,11 @@ def _lines() -> Iterator[str]:
     for name, text in constants.FMATH.items():
         yield f"#define GS_FMATH_{name} {_shortest(text)}f"
     yield f"#define GS_NORM_EPSILON {_shortest(constants.NORM_EPSILON)}f"
+    yield ""
+    yield "/* W of each channel of a BATCH_NORM (SPEC.md 3.11), by place. */"
+    yield f"enum {{ {', '.join(f'GS_STATISTIC_{name.upper()}' for name in (*constants.STATISTIC_WORDS, 'words'))} }};"
     for prefix, what, words in (
         ("LAYER", "Words of a layer (SPEC.md 3.1)", constants.LAYER_WORDS),
-        ("STATISTIC", "W of each channel of a BATCH_NORM (SPEC.md 3.11)", constants.STATISTIC_WORDS),
         ("CFG", "Words of the experiment image (SPEC.md 11)", _places(constants.CONFIG_WORDS)),
         ("FLEET", "Words of a fleet (SPEC.md 15.1)", constants.FLEET_WORDS),
         ("RULES", "Words that follow those with an author's rules (SPEC.md 14)", _rules_places(constants.RULES_WORDS)),
