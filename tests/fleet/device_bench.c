@@ -54,6 +54,15 @@ void gs_tasks_sleep_until_us(uint64_t us)
     now_us = us;
 }
 
+void gs_port_run_ahead_to_us(uint64_t us)
+{
+    now_us = us;
+}
+
+void gs_port_let_others_catch_up(void)
+{
+}
+
 void gs_tasks_poll(void)
 {
 }

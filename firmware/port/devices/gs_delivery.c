@@ -7,6 +7,7 @@
 #define BATCH_MS 1000u
 #define BATCH_READINGS 16u
 #define PICTURE_POLL_US 10000u
+#define AHEAD_US 200000u
 
 static struct {
     int16_t values[BATCH_VALUES];
@@ -17,7 +18,9 @@ static struct {
     bool has_sent;
 } batch;
 
+static uint64_t read_began_us = UINT64_MAX; /* It has this value outside the application's `read`. */
 static bool spans_gap;
+static bool has_run; /* The last block had readings. */
 static uint64_t frame_taken_us;
 static uint64_t picture_taken_us; /* This is the time of the frame behind the last picture that was delivered. */
 
@@ -90,13 +93,18 @@ bool gs_devices_deliver(gs_os_block_t *block)
     }
     if (block->readings && !spans_gap) {
         add_readings(block->readings, block->count * gs_device.channels, ms);
+        has_run = true;
         return true;
     }
+    /* A pause between recordings of sound ends the window, but must not look like a dead microphone. */
+    const bool is_pause =
+        spans_gap && !has_run && gs_device.kind == GS_DEVICE_MICROPHONE && gs_scene_pauses(gs_port_now_us());
+    has_run = false;
     send_batch();
     batch.failures += !spans_gap;
     spans_gap = false;
     block->readings = NULL;
-    return true;
+    return !is_pause;
 }
 
 bool gs_devices_has_sensor(const gossamer_app_t *app)
@@ -112,9 +120,24 @@ bool gs_devices_open_sensor(const gossamer_app_t *app)
     return gs_device.kind == GS_DEVICE_NONE || !app->open || app->open(app->ctx);
 }
 
+/* A `read` that polls its sensor makes hundreds of transfers, and switching tasks among them would double the cost of a
+   run. So after its first transfer, it runs ahead of the other tasks for a while. */
+void gs_delivery_spend_until_us(uint64_t us)
+{
+    if (gs_port_now_us() > read_began_us && us < read_began_us + AHEAD_US) {
+        gs_port_run_ahead_to_us(us);
+    } else {
+        gs_port_let_others_catch_up();
+        gs_port_sleep_until_us(us);
+    }
+}
+
 bool gs_devices_read(const gossamer_app_t *app, int16_t *values)
 {
+    read_began_us = gs_port_now_us();
     gs_os_block_t block = {.readings = app->read(app->ctx, values) ? values : NULL, .count = 1};
+    read_began_us = UINT64_MAX;
+    gs_port_let_others_catch_up();
     return gs_devices_deliver(&block) && block.readings;
 }
 

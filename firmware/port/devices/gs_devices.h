@@ -78,6 +78,11 @@ uint64_t gs_port_now_us(void);
 void gs_port_sleep_until_us(uint64_t us);
 bool gs_port_is_pressed(void);
 
+/* Go on to a later time without giving other tasks a turn, and afterwards let them have the turns that they have missed,
+   each at its proper time. If the caller waits for something else in between, they get these turns late. */
+void gs_port_run_ahead_to_us(uint64_t us);
+void gs_port_let_others_catch_up(void);
+
 /* Read a row of the trace without its readings. Returns false beyond the last one. */
 bool gs_port_row(uint32_t at, gs_trace_row_t *row);
 

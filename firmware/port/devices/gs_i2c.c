@@ -15,6 +15,7 @@ typedef struct endpoint {
     int scl;
     uint16_t address;
     uint32_t clock_hz;
+    uint64_t byte_ns;
 } endpoint_t;
 
 static endpoint_t *endpoints;
@@ -31,6 +32,7 @@ static endpoint_t **link_to(const void *handle)
 static void add_endpoint(endpoint_t endpoint)
 {
     endpoint.next = endpoints;
+    endpoint.byte_ns = 1000ull * BYTE_CLOCKS * GS_SECOND_US / endpoint.clock_hz;
     endpoints = malloc(sizeof endpoint);
     if (!endpoints) {
         abort();
@@ -47,7 +49,7 @@ void gs_i2c_add_device(const void *handle, const void *bus_handle, uint16_t addr
 {
     const endpoint_t *const parent = *link_to(bus_handle);
     if (parent) {
-        add_endpoint((endpoint_t){NULL, handle, parent->sda, parent->scl, address, clock_hz});
+        add_endpoint((endpoint_t){NULL, handle, parent->sda, parent->scl, address, clock_hz, 0});
     }
 }
 
@@ -109,9 +111,9 @@ static esp_err_t transfer(const endpoint_t *to, const uint8_t *out, size_t out_l
     }
     const uint64_t begun_us = gs_port_now_us();
     const uint64_t bytes = 1u + out_len + in_len + (out_len > 0 && in_len > 0); /* Each start sends the address. */
-    const uint64_t takes_us = DRIVER_US + bytes * BYTE_CLOCKS * GS_SECOND_US / to->clock_hz;
+    const uint64_t takes_us = DRIVER_US + bytes * to->byte_ns / 1000;
     const uint64_t deadline_us = timeout_ms < 0 ? UINT64_MAX : begun_us + 1000 * (uint64_t)timeout_ms;
-    gs_port_sleep_until_us(begun_us + takes_us);
+    gs_delivery_spend_until_us(begun_us + takes_us);
     if (!reaches_sensor(to, model)) {
         return NOT_ACKNOWLEDGED;
     }

@@ -144,6 +144,14 @@ static int64_t word_factor(int32_t gain_half_db)
     return gs_clamp(factor, 0, INT32_MAX);
 }
 
+/* Return 16 random bits. Like a real converter's noise, they keep a sound below one step from becoming silence. */
+static uint32_t dither(uint64_t frame)
+{
+    const uint32_t golden = 0x9e3779b1u;
+    const uint32_t mixed = (uint32_t)frame * golden;
+    return (mixed ^ mixed >> 15) * golden >> 16;
+}
+
 uint32_t gs_microphone_rate_hz(const gs_i2s_link_t *link)
 {
     if (link->drives_clocks || gs_device.kind != GS_DEVICE_MICROPHONE) {
@@ -168,8 +176,9 @@ void gs_microphone_send(const gs_i2s_link_t *link, bool is_right, uint64_t first
     const uint32_t step = 1u << (32 - slot.bits);
     resample(gs_microphone_rate_hz(link), first_frame, count, (int32_t *)words);
     for (uint32_t i = 0; i < count; ++i) {
-        const uint32_t word =
-            (uint32_t)gs_clamp((int32_t)words[i] * factor / 65536 + step / 2, INT32_MIN, INT32_MAX) & ~(step - 1);
+        const uint32_t word = (uint32_t)gs_clamp((int32_t)words[i] * factor / 65536 + dither(first_frame + i) % step,
+                                                 INT32_MIN, INT32_MAX) &
+                              ~(step - 1);
         words[i] = link->skips_a_bit == slot.skips_a_bit ? word : slot.skips_a_bit ? word >> 1 : word << 1;
     }
 }

@@ -74,6 +74,9 @@ bool gs_scene_find(uint64_t us, gs_scene_row_t *found);
 /* Whether the time of the last search was after the last row. */
 bool gs_scene_has_ended(void);
 
+/* Whether the trace goes on after a time, and has no row that says that the sensor failed then. */
+bool gs_scene_pauses(uint64_t us);
+
 /* Copy the reading of a time. In a gap, leave `values` alone, mark the gap and return false. */
 bool gs_scene_read(uint64_t us, int16_t *values);
 
@@ -84,6 +87,9 @@ int32_t gs_sine(uint64_t part, uint64_t whole);
 
 /* A device has measured during a gap of the trace, so the next delivery is a gap. */
 void gs_delivery_mark_gap(void);
+
+/* Let the time of a transfer pass. */
+void gs_delivery_spend_until_us(uint64_t us);
 
 /* The application has got a frame that was taken at this time. */
 void gs_delivery_note_frame(uint64_t taken_us);

@@ -8,6 +8,8 @@ static struct {
     gs_trace_row_t newest;
     gs_trace_row_t next;
     bool has_next;
+    uint32_t copied; /* `values` are those of this row, counted from 1. */
+    int16_t values[GS_FLEET_CHANNELS_MAX];
 } cursor;
 
 void gs_devices_on_new_trace(void)
@@ -68,6 +70,13 @@ bool gs_scene_has_ended(void)
     return !cursor.has_next;
 }
 
+bool gs_scene_pauses(uint64_t us)
+{
+    const uint32_t ms = (uint32_t)(us / 1000);
+    move_cursor(ms);
+    return cursor.has_next && (cursor.passed == 0 || cursor.newest.is_read || ms - cursor.newest.ms > row_lasts_ms());
+}
+
 bool gs_scene_read(uint64_t us, int16_t *values)
 {
     gs_scene_row_t row;
@@ -75,7 +84,11 @@ bool gs_scene_read(uint64_t us, int16_t *values)
         gs_delivery_mark_gap();
         return false;
     }
-    gs_port_copy_numbers(row.number, 0, gs_device.channels, values);
+    if (cursor.copied != row.number + 1) {
+        cursor.copied = row.number + 1;
+        gs_port_copy_numbers(row.number, 0, gs_device.channels, cursor.values);
+    }
+    memcpy(values, cursor.values, gs_device.channels * sizeof *values);
     return true;
 }
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "../devices/gs_devices.h"
 #include "gs_line.h"
 #include "idf/gs_kernel.h"
 
@@ -31,6 +32,7 @@ static task_t tasks[GS_TASKS_MAX];
 static uint32_t count; /* This many places have a thread. */
 static task_t *current = tasks;
 static uint64_t now_us;
+static uint64_t ahead_us; /* The running task is so far ahead of the others. */
 static uint64_t until_us; /* No task that is due later gets a turn. */
 static pthread_mutex_t processor = PTHREAD_MUTEX_INITIALIZER;
 
@@ -60,6 +62,7 @@ static void hand_over(gs_wait_t wait)
     task_t *const caller = current;
     gs_turn_t *next;
     caller->control.turn.wait = wait;
+    ahead_us = 0;
     gs_line_pass_on();
     while (!(next = gs_turns_next(&now_us, until_us))) {
         gs_watchdog_switch(GS_WATCHDOG_NO_TASK);
@@ -102,6 +105,20 @@ void gs_tasks_sleep_until_us(uint64_t us)
         us = now_us + gs_watchdog_yield_us();
     }
     hand_over((gs_wait_t){.due_us = us});
+}
+
+void gs_port_run_ahead_to_us(uint64_t us)
+{
+    ahead_us += us - now_us;
+    now_us = us;
+}
+
+void gs_port_let_others_catch_up(void)
+{
+    if (ahead_us > 0) {
+        now_us -= ahead_us;
+        gs_tasks_sleep_until_us(now_us + ahead_us);
+    }
 }
 
 bool gs_tasks_doze_until_us(uint64_t us)

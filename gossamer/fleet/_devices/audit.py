@@ -14,7 +14,7 @@ from gossamer.fleet._messages import TIME_BYTES, Line, time_of
 from gossamer.fleet.boards import Board
 
 _SPAN_MS: Final = 10_000
-_SPAN_READINGS: Final = 64
+_SPAN_READINGS: Final = 128
 _SPAN_PICTURES: Final = 3
 _START_MS: Final = 5000  # A driver may take so long for its first reading. Some audio processors boot for 3 s.
 _STARVED_SPANS: Final = 1.5  # This leaves time for a second attempt to open the sensor, which comes after 10 s.

@@ -39,6 +39,7 @@ static TaskHandle_t keeper;
 static uint32_t turns;
 static uint32_t polls;
 static uint64_t now_us;
+static uint64_t ahead_us; /* The running task is so far ahead of the others. */
 static uint64_t until_us; /* No task that is due later gets a turn. */
 
 IRAM_ATTR uint64_t gs_clock_now_us(void)
@@ -76,6 +77,7 @@ static void pass_turn(void)
     task_t *const next = (task_t *)gs_turns_next(&now_us, until_us);
     current = next;
     polls = 0;
+    ahead_us = 0;
     ++turns;
     portEXIT_CRITICAL(&lock);
     if (next) {
@@ -113,6 +115,23 @@ void gs_clock_sleep_until_us(uint64_t us)
     task_t *const own = find(xTaskGetCurrentTaskHandle());
     own->yields = us > now_us ? 0 : own->yields + 1;
     wait_for_turn(own, &(gs_wait_t){.due_us = us > now_us ? us : now_us + 1});
+}
+
+void gs_port_run_ahead_to_us(uint64_t us)
+{
+    if (!gs_clock_has_caller()) {
+        return;
+    }
+    ahead_us += us - now_us;
+    now_us = us;
+}
+
+void gs_port_let_others_catch_up(void)
+{
+    if (ahead_us > 0 && gs_clock_has_caller()) {
+        now_us -= ahead_us;
+        gs_clock_sleep_until_us(now_us + ahead_us);
+    }
 }
 
 bool gs_clock_doze_until_us(uint64_t us)
