@@ -399,9 +399,7 @@ def _misfits(experiment: Experiment, dataset: Dataset, known_damaged: bool) -> I
         left -= partition.validation_count(left, samples - left)
     needed = data.samples_per_node or partition.SHARD_MIN * nodes
     if data.common_validation is not None and data.common_validation > left - needed:
-        what = (
-            f"is {data.common_validation:,}, and the nodes need {needed:,} more, but only {left:,} are left"
-        )
+        what = f"is {data.common_validation:,}, and the nodes need {needed:,} more, but only {left:,} are left"
         yield problem("data.common_validation", what, "lower it, or give the nodes fewer samples")
     elif left < needed and data.samples_per_node is None:
         what = f"{nodes} nodes need {partition.SHARD_MIN} samples each, {called} {left} after the test set is held back"

@@ -45,7 +45,7 @@ uint32_t esp_log_timestamp(void)
 
 void gs_pc_log(char level, const char *tag, const char *format, ...)
 {
-    if (strcmp(tag, "gossamer") != 0 && strcmp(tag, "board_light") != 0) { /* The twin reads the lines of these two. */
+    if (strcmp(tag, "gossamer") != 0) { /* The twin reads some of the firmware's lines. */
         if (!is_logged(level, tag)) {
             return;
         }
