@@ -1,5 +1,7 @@
 #include "gs_console.h"
 
+#if defined(GS_PARTS) || defined(ESP_PLATFORM) /* On the PC, this is a part of gs_idf.c. */
+
 #include "driver/usb_serial_jtag.h"
 #include "freertos/FreeRTOS.h"
 #include "freertos/task.h"
@@ -51,3 +53,5 @@ int DRIVER(usb_serial_jtag_read_bytes)(void *into, uint32_t length, TickType_t t
     }
     return (int)count;
 }
+
+#endif

@@ -18,6 +18,9 @@
 #include "rtos/gs_rtos_time.c"
 #include "rtos/gs_rtos_timers.c"
 
+#define GS_PARTS
+#include "gs_console.c"
+
 #ifndef _WIN32
 /* ESP-IDF has these two as well. The C library's would wait by the PC's clock, and stop the virtual time. */
 __attribute__((weak)) int usleep(useconds_t us)
