@@ -28,7 +28,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.native._build import LINE_TABLES
     from gossamer.native._compiler import find_zig
     from gossamer.native._plan import memory_plan
-    from gossamer.native._rules import room_defines
+    from gossamer.native._rules import added_sources, room_defines
 
 share_lazily(globals())
 

@@ -36,7 +36,11 @@ def rules_sources(job: Job) -> tuple[Path, ...]:
 
     These are its own rules, and the room for a model of more than LAYERS_MAX layers. Most experiments add nothing.
     """
-    text, room = rules_text(job), job.experiment.network.layers_room
+    return added_sources(rules_text(job), job.experiment.network.layers_room)
+
+
+def added_sources(text: str | None, room: int) -> tuple[Path, ...]:
+    """Return the same for rules as C, and the `layers_room` of a model."""
     return (*([] if text is None else [rules_file(text)]), *([_room_file(room)] if room > LAYERS_MAX else []))
 
 

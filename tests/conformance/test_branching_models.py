@@ -9,11 +9,13 @@ import gossamer as gs
 from gossamer.codegen import host
 from gossamer.codegen._quantization.quantize import quantize_network
 from gossamer.codegen.program import Settings, compile_graph
+from gossamer.experiment import load_fleet
 from gossamer.spec import nn
 from gossamer.spec.image import parse_image
 from gossamer.twin_emu import EmuPlace
 from tests.conformance.random_models import branching_network, random_branching_model
 from tests.conformance.test_equal import assert_equal_everywhere, first_difference, prepare, run
+from tests.fleet.sensors import write_fleet
 from tests.messages import mentions
 
 POLICIES = [
@@ -104,6 +106,12 @@ def test_only_fedbn_keeps_the_normalization_local(policy, tmp_path):
     assert np.flatnonzero(first != second).tolist() == list(local)
 
 
+@pytest.mark.parametrize(("name", "bits", "warns"), [("dpsgd", 4, True), ("dpsgd", 8, False), ("fedbn", 4, False)])
+def test_coarse_statistics_are_warned_of(name, bits, warns):
+    experiment = gs.check(tables(0) | {"model": NORMALIZED, "policy": {"name": name, "bits": bits}})
+    assert any("variances" in warning for warning in experiment.warnings()) == warns
+
+
 def test_batch_normalization_folds_away_in_an_export():
     model = gs.check(tables(0) | {"model": NORMALIZED}).network
     flat = np.random.default_rng(1).normal(size=model.parameters).astype(np.float32)  # with negative variances
@@ -129,8 +137,5 @@ def test_batch_normalization_needs_a_batch(changes, said):
     ("layer", "said"), [('{kind="batch_norm"}', "group_norm"), ('{kind="dense",width=4,bias=false}', "bias")]
 )
 def test_a_fleet_refuses_the_layers_of_experiments(layer, said, tmp_path):
-    from gossamer.experiment import load_fleet
-    from tests.fleet.sensors import write_fleet
-
     with pytest.raises(gs.ExperimentError, match=said):
         load_fleet(write_fleet(tmp_path / "fleet", 10, ()), [f'model.layers=[{layer},{{kind="dense",width=3}}]'])

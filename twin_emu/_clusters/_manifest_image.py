@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.errors import RunError
-from gossamer.native import FIRMWARE, rules_file
+from gossamer.native import FIRMWARE, added_sources
 from gossamer.rules import c_source, load
 from gossamer.twin_emu.firmware import node_image
 
@@ -78,10 +78,10 @@ def dockerfile(has_data: bool, rules: Sequence[str] = ()) -> str:
     return f"{head}{_COPY_DATA if has_data else ''}{build}ENTRYPOINT{entry}"
 
 
-def build_nodes(policy: str, schedule: str) -> None:
+def build_nodes(policy: str, schedule: str, layers_room: str = "0") -> None:
     """Build the nodes' program into the cache with an author's classes: `FILE.py:Class` each, or "" for none."""
-    text = c_source(load(policy) if policy else None, load(schedule, role="schedule") if schedule else None)
-    node_image((rules_file(text),))
+    programs = load(policy) if policy else None, load(schedule, role="schedule") if schedule else None
+    node_image(added_sources(c_source(*programs) if policy or schedule else None, int(layers_room)))
 
 
 def ignored_files(secret: Sequence[str]) -> dict[str, str]:

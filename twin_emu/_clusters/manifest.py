@@ -16,7 +16,7 @@ from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import BOX_FORMATS, Experiment
-from gossamer.spec.constants import KEY_BYTES
+from gossamer.spec.constants import KEY_BYTES, LAYERS_MAX
 from gossamer.twin_emu._clusters._manifest_docker import compose, swarm
 from gossamer.twin_emu._clusters._manifest_image import (
     CODE,
@@ -83,6 +83,8 @@ def write(experiment: Experiment, kind: str, folder: Path, image: str, flags: Se
     emu = {"backend": "remote", "run": run, "broker": f"mqtt://{broker}:{BROKER_PORT}"}
     here = Experiment.model_validate({**dict(experiment), "emu": experiment.emu.model_copy(update=emu)}).resolved()
     remote, files, rules = _travelling(here)
+    if (room := experiment.network.layers_room) > LAYERS_MAX:
+        rules.append(str(room))
     key = secrets.token_hex(KEY_BYTES)
     texts = _WRITERS[kind](Cluster(remote, image, key, tuple(flags)))
     secret = [_KEY_FILE, *(name for name, text in texts.items() if key in text)]
