@@ -172,14 +172,15 @@ class _Builder:
         """Fold the running statistics into the layer before or, failing that, into a depthwise one of 1 x 1."""
         own, beta = self.parameters[number]
         gamma, mean, variance = own.reshape(len(beta), -1).T
-        factor = gamma / np.sqrt(variance.clip(0) + np.float32(layer.epsilon))
+        factor: F32 = gamma / np.sqrt(variance.clip(0) + np.float32(layer.epsilon))
         if self._is_folded(number - 1):
             number -= 1
             linear, (weights, bias) = self.model.layers[number], self.parameters[number]
         else:
             linear = Layer(LayerKind.CONV, outputs=len(beta), kernel=(1, 1), stride=(1, 1), groups=len(beta))
             weights, bias = np.ones((len(beta), 1, 1, 1), np.float32), np.zeros_like(beta)
-        self.parameters[number] = weights * factor[:, None, None, None], (bias - mean) * factor + beta
+        shifted: F32 = (bias - mean) * factor + beta
+        self.parameters[number] = weights * factor[:, None, None, None], shifted
         append = self._dense if linear.kind is LayerKind.DENSE else self._conv
         return append(number, replace(linear, relu=layer.relu), x)
 

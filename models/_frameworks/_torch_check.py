@@ -21,7 +21,7 @@ _GRADIENT_TOLERANCE: Final = 0.1
 _LEFT_OUT: Final = ("softmax", "log_softmax", "dropout", "dropout1d", "dropout2d")
 
 
-class _WithoutDropout(torch.overrides.TorchFunctionMode):
+class _WithoutDropout(torch.overrides.TorchFunctionMode):  # type: ignore[misc]
     """Skip dropout, whose draws differ on nodes, and the final softmax, which nodes leave to the loss."""
 
     def __torch_function__(self, func: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:

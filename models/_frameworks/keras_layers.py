@@ -173,7 +173,7 @@ def _layer(layer: Any, size: Shape) -> Iterator[Step | BatchNorm]:
 
 
 def _relu(options: dict[str, Any]) -> dict[str, Any]:
-    slope = float(options.get("negative_slope", options.get("alpha")))
+    slope = float(options.get("negative_slope", options.get("alpha", 0.0)))
     require({"threshold": (options.get("threshold", 0.0), 0.0)})
     if options.get("max_value") is not None:
         require({"max_value": (options["max_value"], 6.0), "negative_slope": (slope, 0.0)})

@@ -74,7 +74,8 @@ def test_a_deep_model_agrees(place, tmp_path):
         layers += [{"kind": "dense", "width": 6, "bias": False}, {"kind": "batch_norm", "activation": "relu"}]
         layers.append({"kind": "add", "from": f"sum{block}", "name": f"sum{block + 1}"})
     layers += [{"kind": "batch_norm"}, {"kind": "dropout", "rate": 0.1}, {"kind": "dense", "width": 10}]
-    job = prepare(tables(4) | {"model": {"input": [8, 8, 1], "layers": layers}}, tmp_path)
+    train = {"batch": 3, "local_steps": 2, "lr": 1e-4}  # Adam's state would not fit an emulated node.
+    job = prepare(tables(4) | {"model": {"input": [8, 8, 1], "layers": layers}, "train": train}, tmp_path)
     assert parse_image(job.image).config == job.config and job.config["layers"] == 256
     found = emulated(job, tmp_path) if place == "emu" else run(job, place, tmp_path)
     assert first_difference(run(job, "numpy", tmp_path), found) is None

@@ -43,7 +43,7 @@ def forward(layer: Layer, weights: F32, bias: F32, x: F32, *, is_training: bool)
         mean = _batch_sum(x) / n
         variance = _batch_sum((x - mean) * (x - mean)) / n
         now = np.stack([mean, variance * (n / (n - _ONE) if n > 1 else _ONE)], axis=1)
-        running = ((_ONE - layer.rate) * before + layer.rate * now).reshape(2 * len(gamma), -1)
+        running = np.asarray((_ONE - layer.rate) * before + layer.rate * now, np.float32).reshape(2 * len(gamma), -1)
     r = _ONE / fmath.sqrt(variance + np.float32(layer.epsilon))
     h = (x - mean) * r
     return gamma * h + bias[:, None], Normalized(h, gamma * r, running)
