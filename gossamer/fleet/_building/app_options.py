@@ -108,7 +108,7 @@ class _Options:
         return self.value(next(self._defaults(entry), "n"))
 
     def _chosen(self, choice: _Entry) -> str:
-        wanted = [name for name in choice.members if self._settings.get(name) == "y"] or self._defaults(choice)
+        wanted = [name for name in choice.members if self._settings.get(name) == "y"] or [*self._defaults(choice)]
         return next(name for name in (*wanted, *choice.members) if self._is_enabled(self.entries[name]))
 
     def _defaults(self, entry: _Entry) -> Iterator[str]:
