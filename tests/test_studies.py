@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import csv
+import gzip
 import shutil
+import struct
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 
+from gossamer import models
 from gossamer.errors import ExperimentError
 from gossamer.runs import studying as _study
 from gossamer.trials import Outcome, load_study, table
@@ -28,7 +32,7 @@ def work(experiment: Any) -> int:
 
 @pytest.mark.long
 @pytest.mark.slow(after=3)
-@pytest.mark.parametrize("name", [name for name in COMMITTED if name not in OF_CIFAR])
+@pytest.mark.parametrize("name", [name for name in COMMITTED if name not in (*OF_CIFAR, "tinygist_mnist")])
 def test_the_least_run_of_a_study_comes_out_as_it_was_committed(name: str) -> None:
     study = load_study(STUDIES / f"{name}.toml")
     rows = read((STUDIES / "results" / name / "table.csv").read_text("utf-8"))
@@ -57,3 +61,27 @@ def test_a_study_of_cifar_says_how_to_get_its_data_and_then_has_the_committed_ru
     assert [(trial.case, str(trial.seed)) for trial in load_study(path).trials] == [
         (r["case"], r["seed"]) for r in rows
     ]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("task", "parameters", "classes"), [("mnist", 9550, {3, 4, 5}), ("gestures", 3460, {1, 2})])
+def test_the_studies_of_tinygist_set_up_its_nodes(
+    task: str, parameters: int, classes: set[int], tmp_path: Path
+) -> None:
+    """Their data is not in the repository, so random files of the same form stand in for it."""
+    shutil.copytree(STUDIES / "tinygist", tmp_path / "tinygist", ignore=shutil.ignore_patterns("data"))
+    data = tmp_path / "tinygist/data"
+    data.mkdir()
+    random = np.random.default_rng(1)
+    for label in range(4):
+        np.savetxt(data / f"{label}.csv", np.c_[random.integers(-99, 99, (500, 64)), [label] * 500], "%d", ",")
+    for part, count in (("train", 2200), ("t10k", 10)):
+        images = struct.pack(">4I", 0x803, count, 28, 28) + random.bytes(784) * count
+        labels = struct.pack(">2I", 0x801, count) + bytes(range(10)) * (count // 10)
+        (data / f"{part}-images-idx3-ubyte.gz").write_bytes(gzip.compress(images))
+        (data / f"{part}-labels-idx1-ubyte.gz").write_bytes(gzip.compress(labels))
+    trials = load_study(Path(shutil.copy(STUDIES / f"tinygist_{task}.toml", tmp_path))).trials
+    assert len(trials) == 6 * 5 * 3
+    job = models.prepare(trials[0].experiment)
+    _, y = job.shards[1]
+    assert (job.starts.shape, len(y), set(y[100:])) == ((parameters, 10), 700, classes)
