@@ -117,7 +117,10 @@ def find_sheet(text: Text, wanted: frozenset[str]) -> Sheet:
     units: tuple[str, ...] = ()
     names = [cell.strip() for cell in header]
     names[0] = names[0].removeprefix("#").strip()  # as numpy saves them
-    if _is_header(names, [cells for _, cells in body[1:]], wanted):
+    below = [cells for _, cells in body[1:]]
+    if _is_header(names, below, wanted):
+        if all(map(is_number, names)) and not _is_header(names, below, frozenset()):
+            notes.append(f"the numbers in line {body[0][0]} name the columns; if they are a sample, add names")
         skipped.add(body[0][0])
         if len(body) > 2 and _is_units(body[1][1], [cells for _, cells in body[2:]]):
             skipped.add(body[1][0])
@@ -197,7 +200,8 @@ def _captions(rows: Sequence[Sequence[str]], wanted: frozenset[str]) -> int:
 
 def _is_header(names: Sequence[str], body: Sequence[Sequence[str]], wanted: frozenset[str]) -> bool:
     """Tell a line of names from a sample."""
-    if not body or wanted & {name.casefold() for name in names}:
+    is_sample = len(set(names)) < len(names) and all(map(is_number, names))  # It may hold a wanted column's number.
+    if not body or (wanted & {name.casefold() for name in names} and not is_sample):
         return True
     numbers = [_is_numeric([row[place] for row in body if len(row) > place]) for place in range(len(names))]
     if any(column and not is_number(name) for name, column in zip(names, numbers, strict=True)):
