@@ -71,6 +71,11 @@ FAULTS: dict[str, dict[str, tuple[str, str, str]]] = {
         "pin": ("@BOARD_SENSOR_SDA@", "10", "SDA on GPIO 10.*8"),
     },
 }
+CASES = [
+    pytest.param(kind, fault, marks=[pytest.mark.slow] if number >= 2 else [])
+    for kind in FAULTS
+    for number, fault in enumerate(FAULTS[kind])
+]
 Projects = Callable[[str], Path]
 
 
@@ -136,7 +141,7 @@ def test_a_sound_driver_passes(kind: str, project: Projects, tmp_path: Path) -> 
     assert code == 0 and junit.find(".//testcase[@name='driver']") is not None and junit.find(".//skipped") is None
 
 
-@pytest.mark.parametrize(("kind", "fault"), [(kind, fault) for kind in FAULTS for fault in FAULTS[kind]])
+@pytest.mark.parametrize(("kind", "fault"), CASES)
 def test_a_faulty_driver_fails_with_its_cause(
     kind: str, fault: str, project: Projects, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
