@@ -103,6 +103,15 @@ def in_place() -> Any:
     return Net(forward, a=nn.Linear(6, 3), b=nn.Linear(3, 3))
 
 
+def aliased() -> Any:
+    def forward(self: Any, x: Any) -> Any:
+        x = alias = self.a(x)
+        x += self.b(x)
+        return x + alias
+
+    return Net(forward, a=nn.Linear(6, 3), b=nn.Linear(3, 3))
+
+
 @pytest.mark.parametrize(
     ("make", "shape", "declared"),
     [
@@ -117,6 +126,7 @@ def in_place() -> Any:
         (one_channel, (9,), {}),
         (residual, (2, 7, 9), {}),
         (in_place, (6,), {}),
+        (aliased, (6,), {}),
         (lambda: Net(lambda m, x: m.a(x) + m.b(x), a=nn.Linear(4, 3), b=nn.Linear(4, 3, bias=False)), (4,), {}),
         (lambda: Net(lambda m, x: m.b(F.relu(y := m.a(x))) + y, a=nn.Linear(4, 3), b=nn.Linear(3, 3)), (4,), {}),
         (lambda: Net(lambda m, x: (m.a(x) + x).mean(2), a=nn.Conv1d(3, 3, 3, padding=1)), (3, 5), {}),

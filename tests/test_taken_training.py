@@ -118,6 +118,15 @@ def test_another_architecture_is_refused_and_stays_unchanged(tmp_path):
         assert torch.equal(before, other[0].weight)
 
 
+def test_a_computed_weight_cannot_be_returned(tmp_path):
+    net = perceptron()
+    nn.utils.spectral_norm(net[0])
+    run, _, _ = trained(net, (4,), tmp_path)
+    assert any("layer '0' is computed" in warning for warning in run.warnings)
+    with pytest.raises(gs.GossamerError, match="layer '0'.*remove_spectral_norm"):
+        run.load_into(net)
+
+
 def prune(net):
     from torch.nn.utils import prune
 

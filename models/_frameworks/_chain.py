@@ -100,7 +100,8 @@ def _joined(step: Step, inputs: Sequence[Value]) -> Value:
         large, small = sorted(inputs, key=lambda value: -value.size.numbers)
         if small.size == large.size or (step.kind == "multiply" and small.size == (1, 1, large.size.channels)):
             return Value(large.size, step, [large, small])
-    raise UnsupportedLayerError(f"does not {step.kind} two tensors of the same shape")
+    hint = "" if len(inputs) > 1 else " (nodes have no constants: scale the data, or use a layer such as hard-swish)"
+    raise UnsupportedLayerError(f"does not {step.kind} two tensors of the same shape{hint}")
 
 
 def _output(step: Step, size: Shape) -> Shape:

@@ -30,7 +30,10 @@ def load_into(model: Any, experiment: Experiment, form: GivenForm | None, values
             reasons.append(str(error).partition(";")[0].removeprefix("model: "))
             continue
         if (reason := _first_difference(taken, experiment.network)) is None:
-            (keras_layers if keras.is_model(model) else pytorch).assign(_returned(taken, values))
+            if keras.is_model(model):
+                keras_layers.assign(_returned(taken, values))
+            else:
+                pytorch.assign(model, _returned(taken, values))
             return
         reasons.append(reason)
     raise GossamerError(

@@ -71,6 +71,8 @@ class Call:
     @classmethod
     def of(cls, name: str, called: str, args: Sequence[Any], kwargs: Mapping[str, Any], module: Any = None) -> Call:
         """Read a call of a function, method or module by its name. Raises UnsupportedLayerError."""
+        if called.startswith("Parametrized"):
+            raise UnsupportedLayerError("computes its weight, which parametrize.remove_parametrizations would end")
         word = called.replace("_", "").lower()
         kind = re.sub("[12]d$", "", word)
         if kind not in _ARGUMENTS or (word != kind and kind not in (*_WINDOWS, "batchnorm", "dropout")):

@@ -29,7 +29,9 @@ _BATCH: Final = 2  # with one sample, `squeeze()` would drop the batch
 _MOVING: Final = frozenset(
     "view reshape flatten unflatten squeeze unsqueeze permute transpose movedim contiguous clone identity".split()
 )
-_MEND: Final = "nodes run no hooks, pruning or parametrizations, and freeze a layer only as a whole"
+_MEND: Final = (
+    "the usual causes, in or before that layer, are hooks, pruning, partly frozen layers and `if self.training`"
+)
 _MEASURING: Final = ("size", "dim", "numel", "shape", "ndim")
 
 
@@ -69,6 +71,8 @@ def take(
             walk = _Walk(root, tuple(shape), may_rearrange, batch_norm)
             taken = walk.through(_traced(root.eval()), task)
             found = [f"they train it as it is after eval(), because in training: {str(error).partition(';')[0]}"]
+        if computed := _computed_layers(model):
+            found.append(f"the weight of layer {computed} is computed from others, and nodes train it directly")
         if check and not found:
             found = walk.differences(taken)
     found += [
@@ -80,22 +84,28 @@ def take(
     return replace(taken, warnings=[*taken.warnings, *warnings]).for_task(task)
 
 
-def assign(values: Sequence[tuple[Any, F32]]) -> None:
+def _computed_layers(model: Any) -> str:
+    """Name the layers whose weight is no parameter, because a hook computes it before each call."""
+    return ", ".join(repr(name) for name, part in model.named_modules() if hasattr(vars(part).get("weight"), "detach"))
+
+
+def assign(model: Any, values: Sequence[tuple[Any, F32]]) -> None:
     """Give tensors of a module new values. Raises GossamerError before it changes any."""
     import torch
 
-    if not all(tensor.is_leaf for tensor, _ in values):
-        raise GossamerError("it computes some of its weights from others", "model", "remove its pruning or hooks")
+    if computed := _computed_layers(model):
+        mend = "first call remove_weight_norm, remove_spectral_norm or prune.remove of torch.nn.utils on it"
+        raise GossamerError(f"the weight of layer {computed} is computed from others", "model", mend)
     with torch.no_grad():
         for tensor, array in values:
             tensor.copy_(torch.from_numpy(array))
 
 
 def _traced(root: Any) -> Any:
-    import torch
+    from gossamer.models._frameworks._torch_tracer import Tracer
 
     try:
-        return torch.fx.Tracer().trace(root)
+        return Tracer().trace(root)
     except Exception as error:  # the user's `forward` runs here
         what = f"torch.fx cannot trace {type(root[0]).__name__}: {first_sentence(error)}"
         raise GossamerError(what, "model", "let `forward` take one tensor and not branch on it") from error
@@ -183,7 +193,8 @@ class _Walk:
     def _is_in_place(self, node: Any) -> bool:
         if node.op == "call_module":
             return bool(getattr(self.root.get_submodule(node.target), "inplace", False))
-        return bool(node.kwargs.get("inplace")) or getattr(node.target, "__name__", node.target).endswith("_")
+        is_marked = node.kwargs.get("inplace") or node.meta.get("inplace")
+        return bool(is_marked) or getattr(node.target, "__name__", node.target).endswith("_")
 
     def _call(self, node: Any, args: list[Any], kwargs: dict[str, Any], tensors: list[_Tensor]) -> Any:
         """Return the result of a call; after a refusal, a tensor of unknown shape."""
