@@ -8,6 +8,7 @@ import pytest
 
 import gossamer as gs
 from gossamer._pytest_plugin import _gossamer_bench, gossamer_fleet  # noqa: F401
+from gossamer._testing.levels import Level, Levels
 from gossamer.fleet._building import recordings
 from gossamer.starts import begin
 from tests.messages import mentions
@@ -103,8 +104,10 @@ def test_a_line_can_be_ruled_out(start):
 def test_a_class_can_be_ruled_out_while_the_board_senses(start):
     fleet = start()
     board = fleet.boards[1]
+    board.expect_no_class(for_s=2)
     fleet.run_until(42)
     board.expect_no_class(for_s=3)
+    assert sum("has learned none" in doubt for doubt in fleet._clock.doubts) == 1
     assert "reported 'shaken'" in failure(board.expect_no_class, for_s=3)
     assert "reported 'shaken'" in failure(board.expect_no_class, "shaken", for_s=0.1)
     fleet.run_until(75)  # The trace has ended.
@@ -123,3 +126,10 @@ def test_idle_boards_need_no_voices_and_a_starter_obeys_typed_lines(gossamer_fle
     board.expect_log("no lesson to undo", within_s=5)
     assert "I board_light: #ffffff" in board.log
     assert "undo" in board.log, "the echo is one line"
+
+
+def test_a_pulse_within_the_first_millisecond_is_seen():
+    levels = Levels()
+    for level in Level(0, False, is_from_boot=True), Level(7, True), Level(7, False):
+        levels.drive(level)
+    assert levels.other_than(False, 7) == Level(7, True) and levels.other_than(False, 8) is None

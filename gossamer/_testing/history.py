@@ -50,6 +50,7 @@ class History:
         self.action_levels: dict[int, bool] = {}  # These are the levels that `fleet.actions` have last set.
         self.reported_ms: dict[int, int] = {}  # This is the time at which each class was last reported.
         self.answered_ms = -1  # This is the time of the last window.
+        self.has_learned = False  # This is true once a window was answered by a trained model.
         self.since_ms = 0  # A level that began before this time is not the result of what the test last did or saw.
         self.lines = Unread[str]()
         self.labels = Unread[int]()
@@ -109,6 +110,7 @@ class History:
     def _see_window(self, event: Event) -> None:
         label = self._label_of(event)
         self.answered_ms = event.ms
+        self.has_learned |= event.rounds > 0 or label != UNKNOWN
         if label != UNKNOWN:
             self._booted_ms = 0  # A pin that is set up only now may be the application's response.
             self.labels.entries.append((event.ms, label))

@@ -50,7 +50,11 @@ class Levels:
 
     def other_than(self, is_high: bool, since_ms: int) -> Level | None:
         """Return the first other level that the pin has had from a time on, unless it is yet to be set up."""
-        ended = [level for level, after in pairwise(self._unread) if after.ms > since_ms]
+        ended = [  # A pulse can begin and end within the first millisecond.
+            level
+            for level, after in pairwise(self._unread)
+            if after.ms > since_ms or (level.ms == since_ms and not level.is_from_boot)
+        ]
         for level in *ended, self.now:
             if level.is_high != is_high and not (level.is_from_boot and level.is_high is None):
                 return level

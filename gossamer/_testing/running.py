@@ -239,6 +239,8 @@ class RunningBoard:
         if history.answered_ms < history.since_ms:
             what = f"board {self.number} has sensed no whole window since {history.since_ms / 1000:g} s"
             raise AssertionError(f"{what}, so it could not have reported a class; play a recording, or wait for longer")
+        if not history.has_learned:
+            self._clock.doubts.append(f"board {self.number} reported no class, but has learned none; teach it first")
 
     def expect_pin_stays(self, pin: int, *, high: bool, for_s: float) -> None:
         """Check that an output has a level all the time, without even a pulse. The level may be that of the boot."""
