@@ -189,6 +189,13 @@ def test_an_application_that_only_esp_idf_builds_runs_uncompared(plan, capsys):
 
 
 @pytest.mark.long
+def test_each_board_has_a_seed_of_its_own(plan):
+    qemu_options()
+    commands = [json.loads(Path(f"tried/{board}/arguments.json").read_text()) for board in (0, 1)]
+    assert len({command[command.index("-seed") + 1] for command in commands}) == 2
+
+
+@pytest.mark.long
 def test_changed_defaults_take_effect(plan):
     assert "-m 8M" not in qemu_options()
     Path("sdkconfig.defaults").write_text("CONFIG_SPIRAM=y\nCONFIG_SPIRAM_MODE_OCT=y\n")

@@ -87,11 +87,14 @@ class ChipBoard(Board):
         self._has_started = False
         self._step_ms = (ms, ms)
         self._booted_ms = ms
+        start = self.starts << 16 | self.number
+        # Without a seed, QEMU asks libgcrypt at each of esp_random's many reads, which makes a start take far longer.
+        command = [*self.program.command, "-seed", str(start)]
         with (self.folder / _ERRORS).open("ab") as errors:
             self.process = subprocess.Popen(
-                self.program.command, cwd=self.folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors
+                command, cwd=self.folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors
             )
-        super().say([Line.START.pack(number=self.starts << 16 | self.number, ms=ms)])
+        super().say([Line.START.pack(number=start, ms=ms)])
         threading.Thread(target=self._watch, args=(self.process,), daemon=True).start()
 
     def cut(self) -> None:
