@@ -11,7 +11,7 @@ idf_component_register(
         "${firmware}/port/esp_idf/components/gossamer_node/portable"
     PRIV_REQUIRES esp_driver_gpio esp_driver_i2c esp_driver_i2s esp_driver_usb_serial_jtag esp_timer nvs_flash
     WHOLE_ARCHIVE)
-target_compile_options(${COMPONENT_LIB} PRIVATE -Wall -Wextra -Wno-unused-parameter)
+target_compile_options(${COMPONENT_LIB} PRIVATE -ffp-contract=off -Wall -Wextra -Wno-unused-parameter)
 
 set(devices "${firmware}/port/devices")
 file(GLOB device_sources CONFIGURE_DEPENDS "${devices}/*.c")
@@ -86,6 +86,8 @@ function(gossamer_rename_calls)
             get_target_property(type ${library} TYPE)
             if(NOT type STREQUAL "INTERFACE_LIBRARY")
                 target_compile_definitions(${library} PRIVATE ${renamed})
+                # A driver's filter must round as on the PC, or the answers could not be compared.
+                target_compile_options(${library} PRIVATE -ffp-contract=off)
             endif()
         endif()
     endforeach()
