@@ -172,7 +172,7 @@ class _Builder:
         """Fold the running statistics into the layer before or, failing that, into a depthwise one of 1 x 1."""
         own, beta = self.parameters[number]
         gamma, mean, variance = own.reshape(len(beta), -1).T
-        factor: F32 = gamma / np.sqrt(variance.clip(0) + np.float32(layer.epsilon))
+        factor = np.asarray(gamma / np.sqrt(variance.clip(0) + np.float32(layer.epsilon)), np.float32)
         if self._is_folded(number - 1):
             number -= 1
             linear, (weights, bias) = self.model.layers[number], self.parameters[number]
