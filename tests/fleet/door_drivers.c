@@ -13,6 +13,8 @@
 
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 
+static int64_t begun_us; /* The stubs' clock is that of the PC, but the trace begins at 0. */
+
 /* The folder that the variable DOOR_SCENE names has the simulated sensor's setup and trace. */
 __attribute__((constructor)) static void attach_sensor(void)
 {
@@ -25,12 +27,13 @@ __attribute__((constructor)) static void attach_sensor(void)
     fclose(setup);
     snprintf(path, sizeof path, "%s/trace.bin", stub_environment("DOOR_SCENE"));
     gs_trace_open(path);
+    begun_us = esp_timer_get_time();
     gs_trace_hold(0, true, true); /* So only the sensor's thread reads the trace. */
 }
 
 uint64_t gs_tasks_now_us(void)
 {
-    return (uint64_t)esp_timer_get_time();
+    return (uint64_t)(esp_timer_get_time() - begun_us);
 }
 
 void gs_tasks_sleep_until_us(uint64_t us)

@@ -77,7 +77,9 @@ def watts_of(trace: Trace) -> list[int | None]:
 
 def test_levels_are_signed_logarithms_of_two_means() -> None:
     window = np.array([[[2000, -3], [0, -3], [100, -5], [40, -1]]], np.int16)
-    found, _ = meter("fleet.front.channels=2", "fleet.front.window=4").own.front.definition.read(window)
+    found, _ = meter(
+        "fleet.front.channels=2", "fleet.front.window=4", "fleet.device.kind=none"
+    ).own.front.definition.read(window)
     assert found[0] == pytest.approx([math.log(71), math.log(536), -math.log(4), -math.log(4)], rel=1e-6)
 
 
@@ -88,7 +90,7 @@ def test_levels_have_the_same_bytes_in_c(window: int) -> None:
         draw.normal(1, 1, (40, window, 3)) * draw.choice([-1, 1], (40, 1, 3)) * np.geomspace(1, 9000, 40)[:, None, None]
     )
     readings[0], readings[1], readings[2] = 0, 32767, -32768
-    fleet = meter("fleet.front.channels=3", f"fleet.front.window={window}")
+    fleet = meter("fleet.front.channels=3", f"fleet.front.window={window}", "fleet.device.kind=none")
     assert_forms_agree(fleet, readings.clip(-32768, 32767).astype(np.int16))
 
 
