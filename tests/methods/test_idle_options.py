@@ -41,6 +41,7 @@ NEEDS: dict[str, Options] = {
     "fedper": {"model.layers": [tiny.FEATURES, 3, 3, tiny.CLASSES]},
     "gist": {"policy.threshold": 1},
     "topk": {"policy.ratio": 0.9},
+    "tinygist_sdfa": {"policy.segments": 2},  # Its default is the value in CHANGED.
 }
 # A value for each option that differs from its default. A new option must be added here.
 CHANGED: Options = {
