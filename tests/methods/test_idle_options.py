@@ -41,7 +41,6 @@ NEEDS: dict[str, Options] = {
     "fedper": {"model.layers": [tiny.FEATURES, 3, 3, tiny.CLASSES]},
     "gist": {"policy.threshold": 1},
     "topk": {"policy.ratio": 0.9},
-    "tinygist_sdfa": {"policy.segments": 2},  # Its default is the value in CHANGED.
 }
 # A value for each option that differs from its default. A new option must be added here.
 CHANGED: Options = {
@@ -129,6 +128,8 @@ def test_the_options_of_each_policy(name: str, tmp_path: Path) -> None:
     extremes = extremes_of(name)
     changes = {f"policy.{option}": CHANGED[option] for option in extremes}
     situations = SITUATIONS + [{f"policy.{option}": value} for option in extremes for value in extremes[option]]
+    if name == "tinygist_sdfa":
+        changes["policy.segments"] = 2  # The value in CHANGED is its default.
     if name == "gist":
         situations += [{"policy.head": 0.5, "policy.sends": 0}, {"policy.head": 0.5, "policy.segments": 2}]
         situations += [{"policy.head": 0.5}, {"policy.score": "fisher", "train.local_steps": 1}]
