@@ -46,11 +46,7 @@ class Inference:
 
     def with_frozen(self, weights: F32) -> F32:
         """Return the values of all layers' parameters, given the P that are not frozen."""
-        blocks = self._model.blocks
-        is_frozen = np.repeat([block.frozen for block in blocks], [block.size for block in blocks])
-        values = np.empty(len(is_frozen), np.float32)
-        values[is_frozen], values[~is_frozen] = self._network.frozen, weights
-        return values
+        return self._model.joined(weights, self._network.frozen)
 
     def outputs(self, x: ArrayLike, weights: ArrayLike) -> F32:
         """Return the last layer's outputs, [n, C] or [M, n, C]."""

@@ -170,11 +170,8 @@ def _of_run(folder: Path) -> Given:
     except ValueError as error:
         raise RunError("holds NaN or infinity", None, "train again with a lower train.lr") from error
     dealt = deal(experiment, reading=recorded_reading(folder))
-    is_frozen = np.repeat([block.frozen for block in model.blocks], [block.size for block in model.blocks])
-    weights = np.zeros(len(is_frozen), np.float32)
-    weights[~is_frozen] = trained
-    if is_frozen.any():
-        weights[is_frozen] = model.start(experiment.experiment.seed, experiment.init, job_of(experiment, dealt).given)[
-            1
-        ]
+    frozen = np.zeros(0, np.float32)
+    if model.frozen:
+        _, frozen = model.start(experiment.experiment.seed, experiment.init, job_of(experiment, dealt).given)
+    weights = model.joined(trained, frozen)
     return Given.of_experiment(experiment, dealt.dataset, weights)

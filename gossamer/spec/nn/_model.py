@@ -340,6 +340,13 @@ class Model:
         pieces = [values[block.at : block.at + block.size] for block in self.blocks if block.frozen is frozen]
         return np.concatenate([np.zeros(0, np.float32), *pieces])
 
+    def joined(self, trained: F32, frozen: F32) -> F32:
+        """Return the values of all parameters from the two results of `part`."""
+        is_frozen = np.repeat([block.frozen for block in self.blocks], [block.size for block in self.blocks])
+        values = np.empty(len(is_frozen), np.float32)
+        values[is_frozen], values[~is_frozen] = frozen, trained
+        return values
+
     def start(self, seed: int, init: Init, given: F32) -> tuple[F32, F32]:
         """Return the common initial parameters [P] and the frozen ones [Q]; `given` is what the image holds."""
         if init is Init.GIVEN:
