@@ -41,6 +41,7 @@ RELEASED = (
     "91e00c30",
     "c33cc2d8",
     "9aa2413c",
+    "596696f8",
 )
 PACKAGES = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil")
 ROOT = Path(__file__).parent.parent
