@@ -79,3 +79,11 @@ def bundled(name: str) -> Path:
     """Return a folder that comes with Gossamer: `examples`, `studies` or `models`."""
     package = Path(__file__).parent
     return package / name if (package / name).is_dir() else package.parent / name  # a clone without links
+
+
+def write_changed(folder: Path, files: Mapping[str, bytes]) -> None:
+    """Write the files that differ, because a newer one makes ESP-IDF configure and compile again."""
+    for name, contents in files.items():
+        if not (folder / name).is_file() or (folder / name).read_bytes() != contents:
+            (folder / name).parent.mkdir(parents=True, exist_ok=True)
+            write_together((folder / name).parent, {Path(name).name: contents})

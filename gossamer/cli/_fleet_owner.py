@@ -249,8 +249,8 @@ def update_boards(
 def _write_for_cable(
     built: FleetFolder, plan: Plan, rollout: Rollout, restore: Callable[[], None], ports: Sequence[str]
 ) -> None:
-    from gossamer.cli._fleet_flash import Terminal
     from gossamer.fleet import send_by_cable
+    from gossamer.runs import TerminalDialog
 
     _, size = places_of(built.path / "partitions.csv")["experiment"]
     half_partition = rollout.for_cable(size // 2 - HEAD_BYTES)
@@ -260,7 +260,7 @@ def _write_for_cable(
     for line in rollout.cable_warnings():
         print(line)
     board, release = plan.nodes[0], max(Store(built.path).releases)
-    with Terminal() as terminal:
+    with TerminalDialog() as terminal:
         if not send_by_cable(built.path, board, release, half_partition, ports, terminal):
             print(f"wrote {built.path / _FOR_CABLE}, but no board is connected; plug in board {board} and repeat this")
 

@@ -8,6 +8,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.runs import _calibrating as calibrating
     from gossamer.runs._asking import Asked
     from gossamer.runs._calibrating import Means
+    from gossamer.runs._dialog import TerminalDialog
     from gossamer.runs._engines import check_engine
     from gossamer.runs._judging.fleets import SYNTHETIC_VOICES, fleet_figures, judge_fleet
     from gossamer.runs._judging.junit import Case, write_junit

@@ -19,7 +19,6 @@ from unittest.mock import Mock
 
 import pytest
 
-from gossamer.cli._fleet_flash import Terminal
 from gossamer.errors import RunError
 from gossamer.experiment import Profile, load_fleet
 from gossamer.fleet._building.fingerprints import fingerprint_of
@@ -36,6 +35,7 @@ from gossamer.fleet._flashing.writing import check_layout
 from gossamer.hil import Port
 from gossamer.hil.usb import UsbBench
 from gossamer.link.lines import Stream
+from gossamer.runs import TerminalDialog
 from tests.fleet.flashing import PROGRAM, install_idf
 from tests.fleet.sensors import DOOR, write_files
 from tests.messages import mentions
@@ -196,7 +196,7 @@ def terminal(monkeypatch: pytest.MonkeyPatch, stream: str) -> Iterator[int]:
 def test_only_a_yes_is_consent(typed: bytes, agrees: bool, monkeypatch: pytest.MonkeyPatch, capsys: Capture) -> None:
     with terminal(monkeypatch, "stdin") as far, nullcontext() if agrees else pytest.raises(RunError, match="--port"):
         os.write(far, typed)
-        Terminal().confirm(["it holds other firmware"])
+        TerminalDialog().confirm(["it holds other firmware"])
     assert mentions(capsys.readouterr().out, "other firmware", "[y/N]")
 
 
@@ -213,14 +213,14 @@ def test_a_password_is_typed_without_an_echo(typed: bytes, monkeypatch: pytest.M
         patch.setattr(os, "open", lambda path, flags: real_open(name, flags))  # in place of /dev/tty
         threading.Thread(target=answer, args=[far], daemon=True).start()
         with nullcontext() if b"\n" in typed else pytest.raises(RunError, match="set SECRET"):
-            assert Terminal().ask_secret("Password", "SECRET") == "hunter2"
+            assert TerminalDialog().ask_secret("Password", "SECRET") == "hunter2"
         os.write(sys.stdin.fileno(), b"end")
         assert shown == [b"Password: "] and b"hunter2" not in os.read(far, 100)
 
 
 def test_bars_appear_only_on_a_terminal(monkeypatch: pytest.MonkeyPatch, capsys: Capture) -> None:
     def work() -> None:
-        with Terminal() as shown:
+        with TerminalDialog() as shown:
             shown.progress("writing board 0", 1, 4)
             shown.progress("writing board 1", 3, 4)
             shown.say("done")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -13,7 +13,7 @@ from typing import Final
 from gossamer._system import IS_WINDOWS
 from gossamer.errors import RunError, need_linux
 from gossamer.experiment import Fleet
-from gossamer.files import write_together
+from gossamer.files import write_changed
 from gossamer.fleet._building.project import LINK, link_project, linked_folder
 from gossamer.fleet._chip.emulator import Qemu, find_qemu, qemu_command
 from gossamer.fleet._flashing.idf import Idf, find_idf
@@ -71,7 +71,7 @@ def build_for_chip(
         say(warning)
     project = _project_of(fleet, app)
     generated = project / _GENERATED
-    _write_changed(generated, program_files(fleet, image, flash_mb_of(linked_folder(fleet.path.parent))))
+    write_changed(generated, program_files(fleet, image, flash_mb_of(linked_folder(fleet.path.parent))))
     kind = next(iter(fleet.own.board), None)
     variants = [
         Variant(project, generated, fleet.rules.boards.declared(number), kind, is_emulated=True)
@@ -114,16 +114,8 @@ def _project_of(fleet: Fleet, app: Path) -> Path:
             files[name] = given.read_bytes()
         else:
             (home / _AROUND_APP / name).unlink(missing_ok=True)
-    _write_changed(home / _AROUND_APP, files)
+    write_changed(home / _AROUND_APP, files)
     return home / _AROUND_APP
-
-
-def _write_changed(folder: Path, files: Mapping[str, bytes]) -> None:
-    """Write the files that differ, because a newer one makes ESP-IDF configure and compile again."""
-    for name, contents in files.items():
-        if not (folder / name).is_file() or (folder / name).read_bytes() != contents:
-            (folder / name).parent.mkdir(parents=True, exist_ok=True)
-            write_together((folder / name).parent, {Path(name).name: contents})
 
 
 def _renew_settings(variant: Variant) -> None:
@@ -135,7 +127,7 @@ def _renew_settings(variant: Variant) -> None:
     record = variant.configured.with_suffix(".sources")
     if not record.is_file() or record.read_bytes() != digest:
         variant.configured.unlink(missing_ok=True)
-        _write_changed(record.parent, {record.name: digest})
+        write_changed(record.parent, {record.name: digest})
 
 
 def _psram_mb(variant: Variant) -> int:

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import io
+import ipaddress
 import json
 import os
 import re
+import socket
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Final, Self
@@ -67,16 +70,11 @@ class Network:
         """Add the passwords that boards with a login of their own still lack. Raises RunError, OSError."""
         if self.mqtt_user != EACH_BOARD:
             return self
-        logins, files = dict(self.logins), os.environ.get(PASSWORD_FILE_VARIABLE, "")
+        logins = dict(self.logins)
         for user in map(str, boards):
-            if user in logins:
-                continue
-            if EACH_BOARD in files:  # any other file holds the owner's password, which no board may get
-                logins[user] = Path(files.replace(EACH_BOARD, user)).read_text("utf-8", "surrogateescape").rstrip("\n")
-            else:
-                variable = f"{PASSWORD_FILE_VARIABLE} to a path with {EACH_BOARD} in it"
-                logins[user] = ask(f"Password of board {user} at {self.broker_uri}", variable)
-            _check_value("mqtt_pass", logins[user])
+            if user not in logins:
+                logins[user] = password_of(user, f"board {user} at {self.broker_uri}", ask)
+                _check_value("mqtt_pass", logins[user])
         return replace(self, logins=logins)
 
     def packed(self, board: int, partition_bytes: int) -> bytes:
@@ -97,6 +95,14 @@ class Network:
                 if value or key != "mqtt_ca":  # an empty certificate would hide one that is built into the program
                     nvs.write_entry(pages, key, "data", "string", value)
         return packed.getvalue()
+
+
+def password_of(user: str, whose: str, ask: AskSecret) -> str:
+    """Return a user's password at a broker where each board has a login. Raises RunError, OSError."""
+    files = os.environ.get(PASSWORD_FILE_VARIABLE, "")
+    if EACH_BOARD in files:  # Any other file holds the owner's password, which no board may get.
+        return Path(files.replace(EACH_BOARD, user)).read_text("utf-8", "surrogateescape").rstrip("\n")
+    return ask(f"Password of {whose}", f"{PASSWORD_FILE_VARIABLE} to a path with {EACH_BOARD} in it")
 
 
 def has_entries(head: bytes, packed: bytes) -> bool:
@@ -147,14 +153,40 @@ def _check_value(key: str, value: str) -> None:
         raise RunError(f"{what} is too long", None, f"a board takes up to {most_bytes:,} bytes")
 
 
-def _with_broker(network: Network, broker: str, ask: AskSecret) -> Network:
+def parse_broker(broker: str) -> Address:
+    """Read the option --broker. Raises RunError."""
     try:
-        address = Address.parse(broker)
+        return Address.parse(broker)
     except ValueError:  # the text may contain a password, so it is not repeated
         mend = f"write mqtt[s]://[USER@]HOST[:PORT]; the password is asked for, or read from {PASSWORD_VARIABLE}"
         raise RunError("is not a broker's address", "--broker", mend) from None
-    if address.host in ("localhost", "127.0.0.1", "::1"):
-        raise RunError(f"on a board, {address.host} is the board itself", "--broker", "give this machine's address")
+
+
+def broker_for_boards(broker: str) -> Address:
+    """Read the option --broker. Raises RunError if no board could reach that address."""
+    address = parse_broker(broker)
+    name = address.host.removesuffix(".")
+    fix = "give this machine's address in the Wi-Fi network, and let the broker listen there"
+    if is_own_address(name) or re.fullmatch(r"(.*\.|ip6-)?localhost(\.localdomain)?", name):
+        raise RunError(f"on a board, {address.host} is the board itself", "--broker", fix)
+    if name.endswith((".docker.internal", ".containers.internal")):
+        raise RunError(f"only containers know the name {address.host}", "--broker", fix)
+    return address
+
+
+def is_own_address(host: str) -> bool:
+    """Tell whether a host is a numeric address by which every machine means itself."""
+    with suppress(OSError, ValueError):
+        host = socket.inet_ntoa(socket.inet_aton(host))  # This expands short forms such as 127.1.
+    try:
+        address = ipaddress.ip_address(host)
+    except ValueError:
+        return False
+    return address.is_loopback or address.is_unspecified
+
+
+def _with_broker(network: Network, broker: str, ask: AskSecret) -> Network:
+    address = broker_for_boards(broker)
     authority = ""
     if address.tls:
         file = os.environ.get(CA_FILE_VARIABLE)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 import shutil
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -158,22 +158,12 @@ class Variant:
         if self._suffix:
             self.configured.parent.mkdir(exist_ok=True)
             options.append(f"-DSDKCONFIG={self.configured.resolve()}")
-        try:
-            idf.run(self.project, self.out, [*options, "build"], on_step)
-        except StaleBuildError:
-            if any((self.project / folder / name).exists() for name in _SIGNS_OF_SOURCES):
-                raise
-            self._clean(self.project / folder)
-            idf.run(self.project, self.out, [*options, "build"], on_step)
-        return self._read(self.project / folder)
-
-    def _clean(self, folder: Path) -> None:
-        """Empty a build folder as `idf.py fullclean` does, but keep a module's configuration, which lies in it."""
-        for path in folder.iterdir():
-            if path.is_dir() and not path.is_symlink():
-                shutil.rmtree(path)
-            elif path != self.configured:
-                path.unlink()
+        run_build(idf, self.project, self.out, folder, options, on_step)
+        program = read_program(self.project / folder, uses_psram=self.settings().get("SPIRAM") == "y")
+        if missing := [name for name in _PARTITIONS if name not in program.table]:
+            mend = f"delete the project's own partitions.csv and sdkconfig, so that the table in {self.out} is used"
+            raise RunError(f"its partition table has no {missing[0]}", str(self.project), mend)
+        return program
 
     def _forget_old_layout(self) -> None:
         """Remove the options of flash and PSRAM that no longer fit from `configured`, so that the defaults apply."""
@@ -185,19 +175,38 @@ class Variant:
         if _TABLE_FILE in now and not (self.project / now[_TABLE_FILE].strip('"')).exists():
             _replace_lines(self.configured, _TABLE_FILE, "")
 
-    def _read(self, folder: Path) -> Program:
-        listed = json.loads((folder / "flasher_args.json").read_bytes())
-        parts = {int(offset, 0): (folder / name).read_bytes() for offset, name in listed["flash_files"].items()}
-        table = parse_table(parts[int(listed["partition-table"]["offset"], 0)])
-        if missing := [name for name in _PARTITIONS if name not in table]:
-            mend = f"delete the project's own partitions.csv and sdkconfig, so that the table in {self.out} is used"
-            raise RunError(f"its partition table has no {missing[0]}", str(self.project), mend)
-        at = int(listed["app"]["offset"], 0)
-        linked = (folder / listed["app"]["file"]).with_suffix(".map").read_text("utf-8", "replace")
-        static_bytes = sum(int(size, 16) for size in _STATIC.findall(linked))
-        return Program(
-            parts, table, len(parts[at]), dict(table.values())[at], static_bytes, self.settings().get("SPIRAM") == "y"
-        )
+
+def run_build(
+    idf: Idf, project: Path, out: Path, folder: str, options: Sequence[str], on_step: Callable[[int, int], None]
+) -> None:
+    """Run `idf.py build` with options that select `folder`, which is emptied if it is stale. Raises RunError."""
+    try:
+        idf.run(project, out, [*options, "build"], on_step)
+    except StaleBuildError:
+        if any((project / folder / name).exists() for name in _SIGNS_OF_SOURCES):
+            raise
+        _clean(project / folder)
+        idf.run(project, out, [*options, "build"], on_step)
+
+
+def _clean(folder: Path) -> None:
+    """Empty a build folder as `idf.py fullclean` does, but keep a module's configuration, which lies in it."""
+    for path in folder.iterdir():
+        if path.is_dir() and not path.is_symlink():
+            shutil.rmtree(path)
+        elif path.name != "sdkconfig":
+            path.unlink()
+
+
+def read_program(folder: Path, *, uses_psram: bool) -> Program:
+    """Read what ESP-IDF has built in a folder. Raises OSError."""
+    listed = json.loads((folder / "flasher_args.json").read_bytes())
+    parts = {int(offset, 0): (folder / name).read_bytes() for offset, name in listed["flash_files"].items()}
+    table = parse_table(parts[int(listed["partition-table"]["offset"], 0)])
+    at = int(listed["app"]["offset"], 0)
+    linked = (folder / listed["app"]["file"]).with_suffix(".map").read_text("utf-8", "replace")
+    static_bytes = sum(int(size, 16) for size in _STATIC.findall(linked))
+    return Program(parts, table, len(parts[at]), dict(table.values())[at], static_bytes, uses_psram)
 
 
 def leave_radio(project: Path, *, dry_run: bool) -> bool:

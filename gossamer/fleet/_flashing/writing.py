@@ -39,7 +39,7 @@ def clearing(board: Board, table: Table) -> Parts:
     """
     whole = [table[name] for name in ("identity", "nvs", *_LEARNED, "journal") if name in table]
     heads = (table["experiment"][0], SECTOR_BYTES), _second_head(table)
-    parts = [_erased(*place) for place in (*whole, *heads)]
+    parts = [erased(*place) for place in (*whole, *heads)]
     if (identity := board.identity) is not None:
         parts = _tagging(table, Tag(identity.number, fingerprint_of(identity.key)).packed()) + parts
     return parts + _tagging(table, b"\xff" * SECTOR_BYTES)
@@ -54,13 +54,13 @@ def installing(
     is_current = board.heads["identity"].startswith(identity) and board.heads["experiment"] == image[:HEAD_BYTES]
     parts = _tagging(table, tag.packed())
     if placement.keeps and board.was_lent:  # this precedes the partition table, so a repeated command does it too
-        parts += [_erased(*place) for place in _leftovers(placement, table)]
+        parts += [erased(*place) for place in _leftovers(placement, table)]
     if not is_current or board.was_lent:
-        parts.append(_erased(*table["identity"]))
+        parts.append(erased(*table["identity"]))
     if placement.is_ahead:  # the board would go on running that release instead of the image
-        parts.append(_erased(*_second_head(table)))
+        parts.append(erased(*_second_head(table)))
     if placement.keeps and board.table.get("nvs", table["nvs"]) != table["nvs"]:
-        parts.append(_erased(*table["nvs"]))  # the program would refuse to open one of another size
+        parts.append(erased(*table["nvs"]))  # the program would refuse to open one of another size
         is_nvs_current = False
     else:
         is_nvs_current = placement.keeps and not board.was_lent
@@ -98,5 +98,6 @@ def _second_head(table: Table) -> tuple[int, int]:
     return at + size_bytes // 2, SECTOR_BYTES
 
 
-def _erased(at: int, size_bytes: int) -> tuple[int, bytes]:
+def erased(at: int, size_bytes: int) -> tuple[int, bytes]:
+    """Return the part that erases a region."""
     return at, b"\xff" * size_bytes
