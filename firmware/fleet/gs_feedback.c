@@ -7,7 +7,7 @@
 #define RHYTHM(beats) beats, sizeof beats - 1
 
 /* The rhythms alone tell the signals apart, for a plain LED and for an owner who is colour-blind. Each character is a beat,
-   in which '#' is lit. The cue and the alarm are steady; no fleet has both. */
+   in which '#' is lit. A steady light asks the owner to speak, or is the alarm; no fleet has both. */
 static const struct {
     uint8_t rgb[3];
     const char *beats;
@@ -22,6 +22,8 @@ static const struct {
     [GOSSAMER_SIGNAL_ALARM] = {{255, 0, 0}, RHYTHM("")},
     [GOSSAMER_SIGNAL_NOTICE] = {{255, 128, 0}, RHYTHM("####............................")}, /* It repeats. */
     [GOSSAMER_SIGNAL_AGAIN] = {{255, 128, 0}, RHYTHM("#######..##..##")},
+    [GOSSAMER_SIGNAL_UNSURE] = {{255, 128, 0}, RHYTHM("#.#.#")},
+    [GOSSAMER_SIGNAL_AWAKE] = {{0, 255, 255}, RHYTHM("")},
 };
 
 void gs_feedback_begin(gs_feedback_t *feedback, gossamer_signal_t signal, uint8_t label, uint32_t now_ms)

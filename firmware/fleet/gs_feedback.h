@@ -18,7 +18,7 @@ void gs_feedback_begin(gs_feedback_t *feedback, gossamer_signal_t signal, uint8_
 /* Forget a signal that is over, so that it cannot return when the clock wraps, and return the one that is left. */
 gossamer_signal_t gs_feedback_signal(gs_feedback_t *feedback, uint32_t now_ms);
 
-/* Return the light at a time. `lasting` is ALARM, NOTICE or NONE, and shows whenever no other signal does. */
+/* Return the light at a time. `lasting` is ALARM, NOTICE, AWAKE or NONE, and shows whenever no other signal does. */
 gossamer_light_t gs_feedback_light(gs_feedback_t *feedback, gossamer_signal_t lasting, uint32_t now_ms);
 
 #endif

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "gs_bytes.h"
+#include "gs_commands.h"
 #include "gs_ledger.h"
 
 #define GS_GIVEN_HEAD_BYTES 8u
@@ -18,6 +19,7 @@ typedef struct {
     uint32_t features;
     uint32_t examples; /* The first rows count as lessons. They are sorted as the ledger's entries are. */
     uint32_t wordings; /* The other rows are the prototypes of typed commands, sorted by label. */
+    gs_commands_t commands;
 } gs_given_t;
 
 static inline const uint8_t *gs_given_example(const gs_given_t *given, uint32_t number)
@@ -30,12 +32,15 @@ static inline const uint8_t *gs_given_wording(const gs_given_t *given, uint32_t 
     return gs_given_example(given, given->examples + number);
 }
 
-/* Returns false if the image has the block and it is not valid. */
+/* Returns false if the image has the block GIVEN or COMMANDS, and it is not valid. */
 static inline bool gs_given_load(gs_given_t *given, const gs_config_t *config)
 {
     size_t bytes;
     const uint8_t *block = gs_config_block(config, GS_BLOCK_GIVEN, &bytes);
     *given = (gs_given_t){.features = config->row_bytes};
+    if (!gs_commands_load(&given->commands, config)) {
+        return false;
+    }
     if (bytes < GS_GIVEN_HEAD_BYTES) {
         return !block;
     }

@@ -69,7 +69,8 @@ static size_t examples_bytes(const gs_config_t *config, const gs_learning_t *lea
     const bool fits = config->shard_max <= GS_EXAMPLES_MAX && config->row_bytes <= GS_FLASH_SECTOR_BYTES / 2;
     const bool is_taken =
         is_dense && fits && names_bytes == 4 * (size_t)model->classes && gs_given_load(&given, config);
-    if (!is_taken || (learning->options_bytes && (!examples_is_nearest(learning) || given.wordings > 0))) {
+    const bool has_texts = is_taken && (given.wordings > 0 || given.commands.texts);
+    if (!is_taken || (learning->options_bytes && (!examples_is_nearest(learning) || has_texts))) {
         return 0;
     }
     return list_examples_parts(config, &given, parts) + examples_signature_bytes(config, learning, &given) +
@@ -201,6 +202,7 @@ static gs_err_t examples_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES]
     const gs_head_t *head = gs_discriminant_open(&own->solver, &own->pool, at[EXAMPLES_SOLVER]);
     fleet->learned = (gs_learned_t){.config = fleet->config, .weights = head->weights, .scratch = fleet->room};
     fleet->ranges = own->range;
+    fleet->show.wake.is_needed = own->pool.given.commands.wake_words > 0;
     fleet->samples = own->ledger.count;
     own->quiet_ms = gs_fleet_now(fleet);
     gs_update_tell_damage(fleet, &own->ledger.log, own->ledger.was_damaged, true);
@@ -504,7 +506,7 @@ static float examples_guess(const gs_fleet_t *fleet, const uint8_t *features, go
     }
     guess->label = (uint8_t)gs_node_guess(&fleet->learned, features, &guess->probability);
     guess->distance = gs_discriminant_distance(&own->solver, features, guess->label);
-    if (own->pool.given.wordings > 0 && guess->round > 0) {
+    if (guess->round > 0) {
         const gs_typed_heard_t heard = examples_heard(fleet, features);
         gs_typed_guess(&own->typed, &heard, guess);
     }

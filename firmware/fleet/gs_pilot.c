@@ -216,7 +216,8 @@ uint32_t gs_fleet_answer(const gs_fleet_t *fleet, const uint8_t *features, gossa
         guess->probability = 0.0f; /* nobody taught this board as yet */
     }
     const uint32_t trouble = fleet->learner->check_view ? fleet->learner->check_view(fleet, features) : 0;
-    if (trouble || (limit > 0.0f && (guess->round == 0 || confidence < limit))) {
+    if (trouble || guess->verdict != GOSSAMER_VERDICT_CLEAR ||
+        (limit > 0.0f && (guess->round == 0 || confidence < limit))) {
         guess->label = GOSSAMER_UNKNOWN;
     }
     return trouble;

@@ -43,6 +43,46 @@ static bool take_held(gs_show_t *show, gossamer_guess_t *guess)
     return guess->label != before && before != 1;
 }
 
+/* Return the event of a window that names a class, or GOSSAMER_UNKNOWN. Rejected windows compete to be the best one of an
+   utterance too. Otherwise a worse window, which holds only a part of the words, would be reported in their place. */
+static uint8_t spot_event(gs_fleet_t *fleet, const gossamer_guess_t *guess, uint8_t named, float likeness)
+{
+    gs_show_t *show = &fleet->show;
+    gs_spot_t *spot = &show->spot;
+    const uint32_t now_ms = gs_fleet_now(fleet);
+    const float limit = fleet->learning.unknown_below;
+    const bool is_rejected = guess->verdict != GOSSAMER_VERDICT_CLEAR && (limit == 0.0f || likeness >= limit);
+    const gs_spot_t before = *spot;
+    const uint8_t event = gs_spot_window(spot, now_ms, is_rejected ? guess->likeliest : named, likeness);
+    const bool has_waited = before.phase == GS_SPOT_WAITING; /* If not, an event is that of this very window. */
+    const uint8_t verdict = has_waited ? show->verdict : guess->verdict;
+    if (!has_waited || spot->ms != before.ms || spot->likeness != before.likeness) {
+        show->verdict = guess->verdict;
+    }
+    if (event == GOSSAMER_UNKNOWN ||
+        !gs_wake_hear(&show->wake, verdict, has_waited ? before.ms : now_ms, spot->span_ms)) {
+        return GOSSAMER_UNKNOWN;
+    }
+    if (verdict != GOSSAMER_VERDICT_CLEAR) {
+        gs_signals_verdict(fleet, verdict);
+        return GOSSAMER_UNKNOWN;
+    }
+    return event;
+}
+
+/* A board that waits for its wake word names no class. */
+static void apply_wake_word(gs_fleet_t *fleet, gossamer_guess_t *guess)
+{
+    gs_show_t *show = &fleet->show;
+    if (gs_wake_allows(&show->wake, gs_fleet_now(fleet), show->spot.span_ms)) {
+        return;
+    }
+    guess->label = guess->event;
+    if (show->spot.phase != GS_SPOT_WAITING) {
+        show->wake.is_awake = false; /* The wait must not return when the clock wraps. */
+    }
+}
+
 void gs_show_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
 {
     const gs_fleet_config_t *form = &fleet->fleet;
@@ -57,7 +97,8 @@ void gs_show_window(gs_fleet_t *fleet, gossamer_guess_t *guess)
     const bool is_news = show->held ? take_held(show, guess) : !is_held || apply_hold(fleet, guess);
     const bool names = is_news && guess->round > 0 && guess->label != (has_normal ? 0 : form->background);
     const uint8_t named = names ? guess->label : GOSSAMER_UNKNOWN;
-    guess->event = is_held ? named : gs_spot_window(&show->spot, gs_fleet_now(fleet), named, likeness);
+    guess->event = is_held ? named : spot_event(fleet, guess, named, likeness);
+    apply_wake_word(fleet, guess);
     if (guess->event != GOSSAMER_UNKNOWN) {
         show->event = guess->event;
         ++show->events;

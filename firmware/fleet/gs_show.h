@@ -2,6 +2,7 @@
 #ifndef GS_SHOW_H
 #define GS_SHOW_H
 
+#include "gs_commands.h"
 #include "gs_hold.h"
 #include "gs_learner.h"
 #include "gs_lesson.h"
@@ -43,6 +44,8 @@ typedef struct {
     gs_hold_t hold;
     bool is_holding;    /* the hold has started */
     uint32_t window_ms; /* when it took its last window */
+    uint8_t verdict;    /* of the candidate in `spot` */
+    gs_wake_t wake;
 
     /* Of the task that learns. */
     gs_status_t sent;

@@ -217,6 +217,14 @@ void gs_signals_window(gs_fleet_t *fleet, const gossamer_guess_t *guess)
     }
 }
 
+void gs_signals_verdict(gs_fleet_t *fleet, uint8_t verdict)
+{
+    if (muted_left_ms(&fleet->signals, gs_fleet_now(fleet)) == 0) {
+        /* AWAKE is a lasting signal, which shows as soon as no other does. */
+        begin_signal(fleet, verdict == GOSSAMER_VERDICT_WAKE ? GOSSAMER_SIGNAL_NONE : GOSSAMER_SIGNAL_UNSURE, 0);
+    }
+}
+
 void gs_signals_publish(gs_fleet_t *fleet)
 {
     gs_signals_t *signals = &fleet->signals;
@@ -249,6 +257,9 @@ void gs_signals_open(gs_fleet_t *fleet)
 static gossamer_signal_t lasting_signal(const gs_fleet_t *fleet)
 {
     const uint8_t state = fleet->signals.state;
+    if (gs_wake_is_waiting(&fleet->show.wake, gs_fleet_now(fleet))) {
+        return GOSSAMER_SIGNAL_AWAKE;
+    }
     if (is_alarm(fleet, state)) {
         return GOSSAMER_SIGNAL_ALARM;
     }

@@ -34,6 +34,9 @@ void gs_signals_open(gs_fleet_t *fleet);
 /* Behind the guard: act on the guess of a window that ends now. */
 void gs_signals_window(gs_fleet_t *fleet, const gossamer_guess_t *guess);
 
+/* Behind the guard: show that the wake word was heard, or that a command was rejected. */
+void gs_signals_verdict(gs_fleet_t *fleet, uint8_t verdict);
+
 /* Behind the guard: show what became of a lesson, which is GS_LESSON_... */
 void gs_signals_lesson(gs_fleet_t *fleet, uint32_t outcome);
 

@@ -15,16 +15,22 @@
 #define AGREE_ABOVE 0.6f
 #define STRAYS_MAX 32u /* So many lessons of a class are compared with each other, which bounds the time. */
 
+static size_t rival_bytes(const gs_given_t *given)
+{
+    return (size_t)(given->commands.rivals + given->commands.wake_words) * given->features;
+}
+
 size_t gs_typed_bytes(const gs_given_t *given)
 {
-    return given->wordings * (2 * given->features + sizeof(bool) + sizeof(uint8_t));
+    return given->wordings * (2 * given->features + sizeof(bool) + sizeof(uint8_t)) + rival_bytes(given);
 }
 
 void gs_typed_open(gs_typed_t *typed, const gs_pool_t *pool, void *memory)
 {
     int8_t *prototypes = memory;
     *typed = (gs_typed_t){.pool = pool, .prototypes = prototypes};
-    typed->is_taught = (bool *)(prototypes + 2 * pool->given.wordings * pool->given.features);
+    typed->rivals = prototypes + 2 * pool->given.wordings * pool->given.features;
+    typed->is_taught = (bool *)(typed->rivals + rival_bytes(&pool->given));
     typed->further_labels = (uint8_t *)(typed->is_taught + pool->given.wordings);
 }
 
@@ -106,9 +112,8 @@ static void make_unit(float *vector, uint32_t count)
     }
 }
 
-static float text_length(const gs_typed_t *typed, uint32_t wording)
+static float text_length(const gs_typed_t *typed, const uint8_t *text)
 {
-    const uint8_t *text = wording_text(typed, wording);
     int32_t squares = 0;
     for (uint32_t i = 0; i < typed->pool->given.features; ++i) {
         squares += (text[i] - 128) * (text[i] - 128);
@@ -117,11 +122,10 @@ static float text_length(const gs_typed_t *typed, uint32_t wording)
 }
 
 /* Add a text to a vector, with the length `weight`. */
-static void add_text(const gs_typed_t *typed, uint32_t wording, float weight, float *vector)
+static void add_text(const gs_typed_t *typed, const uint8_t *text, float weight, float *vector)
 {
-    const uint8_t *text = wording_text(typed, wording);
     const uint32_t count = typed->pool->given.features;
-    const float length = text_length(typed, wording);
+    const float length = text_length(typed, text);
     const float factor = length > 0.0f ? weight / length : 0.0f;
     for (uint32_t i = 0; i < count; ++i) {
         vector[i] = vector[i] + factor * (float)(text[i] - 128);
@@ -135,9 +139,8 @@ static void add_lesson(const gs_typed_t *typed, const uint8_t *features, float *
     }
 }
 
-static void set_prototype(gs_typed_t *typed, uint32_t wording, float *vector)
+static void set_prototype(const gs_typed_t *typed, int8_t *prototype, float *vector)
 {
-    int8_t *prototype = wording_prototype(typed, wording);
     make_unit(vector, typed->pool->given.features);
     for (uint32_t i = 0; i < typed->pool->given.features; ++i) {
         prototype[i] = (int8_t)gs_rintf(PROTOTYPE_LENGTH * vector[i]);
@@ -167,37 +170,37 @@ static void mix_with_lessons(gs_typed_t *typed, uint32_t wording, float *sum)
     typed->is_taught[wording] = lessons > 0;
     make_unit(sum, pool->given.features);
     const bool has_few = lessons > 0 && lessons < EQUAL_LESSONS;
-    add_text(typed, wording, has_few ? (float)(EQUAL_LESSONS + 1) / (float)(lessons + 1) : 1.0f, sum);
-    set_prototype(typed, wording, sum);
+    add_text(typed, wording_text(typed, wording), has_few ? (float)(EQUAL_LESSONS + 1) / (float)(lessons + 1) : 1.0f,
+             sum);
+    set_prototype(typed, wording_prototype(typed, wording), sum);
 }
 
-/* Move an untaught wording as the lessons have moved the closest taught one. If only "lights on" were moved towards the
+/* Move an untaught text as the lessons have moved the closest taught one. If only "lights on" were moved towards the
    teacher's voice, it would attract the teacher's "lights off" too. This way, the two still differ as their texts do. */
-static void follow_closest(gs_typed_t *typed, uint32_t wording, float *vector)
+static void follow_closest(const gs_typed_t *typed, const uint8_t *text, int8_t *prototype, float *vector)
 {
     const gs_given_t *given = &typed->pool->given;
     float greatest = CLOSE_ABOVE;
-    uint32_t closest = wording;
+    uint32_t closest = given->wordings;
     for (uint32_t other = 0; other < given->wordings; ++other) {
         if (!typed->is_taught[other]) {
             continue;
         }
-        const float cosine =
-            gs_cosine_of_bytes(wording_text(typed, wording), wording_text(typed, other), given->features);
+        const float cosine = gs_cosine_of_bytes(text, wording_text(typed, other), given->features);
         if (cosine > greatest) {
             greatest = cosine;
             closest = other;
         }
     }
-    if (closest == wording) {
-        return;
+    memset(vector, 0, sizeof(float) * given->features);
+    if (closest < given->wordings) {
+        for (uint32_t i = 0; i < given->features; ++i) {
+            vector[i] = greatest / PROTOTYPE_LENGTH * (float)wording_prototype(typed, closest)[i];
+        }
+        add_text(typed, wording_text(typed, closest), -greatest, vector);
     }
-    for (uint32_t i = 0; i < given->features; ++i) {
-        vector[i] = greatest / PROTOTYPE_LENGTH * (float)wording_prototype(typed, closest)[i];
-    }
-    add_text(typed, closest, -greatest, vector);
-    add_text(typed, wording, 1.0f, vector);
-    set_prototype(typed, wording, vector);
+    add_text(typed, text, 1.0f, vector);
+    set_prototype(typed, prototype, vector);
 }
 
 bool gs_typed_has_further(const gs_typed_t *typed, const uint8_t *features, uint8_t label)
@@ -268,7 +271,7 @@ static void add_further(gs_typed_t *typed, uint8_t label, float *sum)
             add_lesson(typed, strays[stray], sum);
         }
     }
-    set_prototype(typed, all_wordings(typed), sum);
+    set_prototype(typed, wording_prototype(typed, all_wordings(typed)), sum);
     typed->further_labels[typed->further_count++] = label;
 }
 
@@ -290,8 +293,12 @@ void gs_typed_refine(gs_typed_t *typed, float *scratch)
     }
     for (uint32_t wording = 0; wording < wordings; ++wording) {
         if (!typed->is_taught[wording]) {
-            follow_closest(typed, wording, scratch);
+            follow_closest(typed, wording_text(typed, wording), wording_prototype(typed, wording), scratch);
         }
+    }
+    const gs_given_t *given = &typed->pool->given;
+    for (size_t at = 0; at < rival_bytes(given); at += given->features) {
+        follow_closest(typed, given->commands.texts + at, typed->rivals + at, scratch);
     }
     find_further(typed, scratch);
 }
@@ -302,14 +309,15 @@ typedef struct {
     float greatest;
 } wording_fit_t;
 
-static wording_fit_t fit_wording(const gs_typed_t *typed, const gs_typed_heard_t *heard, uint32_t wording)
+static wording_fit_t fit_wording(const gs_typed_t *typed, const gs_typed_heard_t *heard, const int8_t *prototype)
 {
+    const uint32_t count = typed->pool->given.features;
     const gs_recent_t *recent = heard->recent;
-    float sum = wording_distance(typed, heard->features, wording);
+    float sum = gs_cosine_distance(heard->features, prototype, count);
     float greatest = sum;
     for (uint32_t age = 1; age <= heard->earlier; ++age) {
         const gs_recent_window_t *window = &recent->windows[(recent->count - 1 - age) % recent->places];
-        const float distance = wording_distance(typed, gs_recent_features(recent, window), wording);
+        const float distance = gs_cosine_distance(gs_recent_features(recent, window), prototype, count);
         sum = sum + distance;
         greatest = distance > greatest ? distance : greatest;
     }
@@ -333,6 +341,23 @@ bool gs_typed_prefers(const gs_typed_t *typed, const uint8_t *features, uint8_t 
     return gs_typed_text_cosine(given, features, label) >= gs_typed_text_cosine(given, features, other);
 }
 
+static float text_scale(const gs_typed_t *typed, const gs_typed_heard_t *heard, const uint8_t *text)
+{
+    return heard->earlier > 0 ? text_length(typed, text) / PLAIN_LENGTH : 1.0f;
+}
+
+/* Judge the nearest wording, given its mean distance and the least one of any other class. */
+static uint8_t judge_wording(const gs_typed_t *typed, const gs_typed_heard_t *heard, float mean, float other_mean)
+{
+    const gs_given_t *given = &typed->pool->given;
+    for (uint32_t rival = 0; rival < given->commands.rivals; ++rival) {
+        if (fit_wording(typed, heard, typed->rivals + rival * given->features).mean < mean) {
+            return GOSSAMER_VERDICT_RIVAL;
+        }
+    }
+    return other_mean - mean < given->commands.margin ? GOSSAMER_VERDICT_UNSURE : GOSSAMER_VERDICT_CLEAR;
+}
+
 /* The mean distance chooses among the wordings, since close commands differ only a little in each window. It is not scaled,
    or else the longer of two close commands would be favoured.
 
@@ -345,18 +370,19 @@ static void guess_by_texts(const gs_typed_t *typed, const gs_typed_heard_t *hear
     wording_fit_t best_fit = {FARTHEST, FARTHEST};
     float second = FARTHEST;
     for (uint32_t wording = 0; wording < wordings; ++wording) {
-        const wording_fit_t fit = fit_wording(typed, heard, wording);
+        const wording_fit_t fit = fit_wording(typed, heard, wording_prototype(typed, wording));
         const bool is_first = best == wordings;
-        const bool is_rival = !is_first && wording_label(typed, wording) != wording_label(typed, best);
+        const bool is_other_class = !is_first && wording_label(typed, wording) != wording_label(typed, best);
         if (is_first || fit.mean < best_fit.mean) {
-            second = is_rival ? best_fit.mean : second;
+            second = is_other_class ? best_fit.mean : second;
             best_fit = fit;
             best = wording;
-        } else if (is_rival && fit.mean < second) {
+        } else if (is_other_class && fit.mean < second) {
             second = fit.mean;
         }
     }
-    const float scale = heard->earlier > 0 ? text_length(typed, best) / PLAIN_LENGTH : 1.0f;
+    const uint8_t verdict = judge_wording(typed, heard, best_fit.mean, second);
+    const float scale = text_scale(typed, heard, wording_text(typed, best));
     const float distance = scale * best_fit.greatest;
     const float least = scale * best_fit.mean;
     second = scale * second;
@@ -367,6 +393,7 @@ static void guess_by_texts(const gs_typed_t *typed, const gs_typed_heard_t *hear
         second = guess->distance < second ? guess->distance : second;
     }
     guess->label = wording_label(typed, best);
+    guess->verdict = verdict;
     guess->distance = distance;
     guess->probability = second > 0.0f && least > 0.0f ? second / (least + second) : 1.0f;
 }
@@ -377,10 +404,25 @@ static float further_probability(const gossamer_guess_t *beaten, uint8_t label, 
     return label == beaten->label && beaten->probability > probability ? beaten->probability : probability;
 }
 
+static void guess_wake_word(const gs_typed_t *typed, const gs_typed_heard_t *heard, gossamer_guess_t *guess)
+{
+    const gs_given_t *given = &typed->pool->given;
+    for (size_t at = (size_t)given->commands.rivals * given->features; at < rival_bytes(given); at += given->features) {
+        const float scale = text_scale(typed, heard, given->commands.texts + at);
+        const float distance = scale * fit_wording(typed, heard, typed->rivals + at).greatest;
+        if (distance < guess->distance) {
+            guess->distance = distance;
+            guess->verdict = GOSSAMER_VERDICT_WAKE;
+        }
+    }
+}
+
 /* A further wording is judged by one window, like a class that is only taught. */
 void gs_typed_guess(const gs_typed_t *typed, const gs_typed_heard_t *heard, gossamer_guess_t *guess)
 {
-    guess_by_texts(typed, heard, guess);
+    if (typed->pool->given.wordings > 0) {
+        guess_by_texts(typed, heard, guess);
+    }
     for (uint32_t wording = typed->pool->given.wordings; wording < all_wordings(typed); ++wording) {
         const float distance = wording_distance(typed, heard->features, wording);
         if (distance < guess->distance) {
@@ -388,8 +430,10 @@ void gs_typed_guess(const gs_typed_t *typed, const gs_typed_heard_t *heard, goss
                 distance > 0.0f ? further_probability(guess, wording_label(typed, wording), distance) : 1.0f;
             guess->label = wording_label(typed, wording);
             guess->distance = distance;
+            guess->verdict = GOSSAMER_VERDICT_CLEAR;
         }
     }
+    guess_wake_word(typed, heard, guess);
 }
 
 #endif

@@ -13,6 +13,7 @@
 typedef struct {
     const gs_pool_t *pool;
     int8_t *prototypes;      /* [2 * wordings][features]: those of the texts, and then those of the further wordings */
+    int8_t *rivals;          /* [rivals + wake_words][features]: the prototypes of the texts in the block COMMANDS */
     bool *is_taught;         /* [wordings] */
     uint8_t *further_labels; /* [wordings] */
     uint32_t further_count;
@@ -51,7 +52,7 @@ typedef struct {
     uint32_t earlier; /* A command must also fit so many windows before the newest one in `recent`. */
 } gs_typed_heard_t;
 
-/* Correct the discriminant's guess, in which `label`, `probability` and `distance` are set. */
+/* Correct the discriminant's guess, in which `label`, `probability` and `distance` are set, and give it a verdict. */
 void gs_typed_guess(const gs_typed_t *typed, const gs_typed_heard_t *heard, gossamer_guess_t *guess);
 
 #endif

@@ -50,6 +50,7 @@ class Line(StrEnum):
         "The answer to a window.",
         "u8 label, f32 probability, u32 rounds, f32 distance, u8 likeliest, u8 reported",
     )
+    VERDICT = "=", Way.TIMED, "The last window has another verdict than CLEAR.", "u8 verdict"
     ANSWER = (
         "A",
         Way.TIMED,

@@ -80,6 +80,7 @@ class Event:
     distance = _Field[float]()
     likeliest = _Field[int]()
     reported = _Field[int]()
+    verdict = _Field[int]()
     waited_ms = _Field[int]()
     answers = _Field[int]()
     accuracy = _Field[float]()

@@ -15,7 +15,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.spec._fronts.model import Model
     from gossamer.spec._fronts.words import LEVELS, Words
     from gossamer.spec._frugal import FrugalNodes
-    from gossamer.spec._given import GivenRows, Row
+    from gossamer.spec._given import CommandRules, GivenRows, Row
     from gossamer.spec._learners import FleetLearner, learner_class, learner_named
     from gossamer.spec._learners.anomaly import ANOMALY, CHANGED, NEAREST, NORMAL
     from gossamer.spec._learners.examples import SPREAD
@@ -23,5 +23,6 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.spec._roles import Method, Roles, roles_of
     from gossamer.spec._spotting import UNKNOWN, spot_events
     from gossamer.spec._tasks import Array, TaskDefinition, task_of
+    from gossamer.spec._verdicts import Verdict, heard_awake
 
 share_lazily(globals())

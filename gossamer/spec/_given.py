@@ -1,4 +1,4 @@
-"""The block GIVEN: what a board knows at its first start (SPEC.md 15.21).
+"""The blocks GIVEN and COMMANDS: what a board knows at its first start (SPEC.md 15.21, 15.22).
 
 ESPHome loads this module by its path, so it imports only the standard library.
 """
@@ -32,3 +32,18 @@ class GivenRows(NamedTuple):
         starts = (_COUNTS.size + number * (1 + features) for number in range(examples + wordings))
         rows = [(block[start], block[start + 1 : start + 1 + features]) for start in starts]
         return cls(rows[:examples], rows[examples:])
+
+
+class CommandRules(NamedTuple):
+    """When a board obeys a command: its lead over other classes, and the texts of rivals and of the wake word."""
+
+    margin: float = 0.0
+    rivals: Sequence[bytes] = ()
+    wake_words: Sequence[bytes] = ()
+
+    def pack(self) -> bytes:
+        """Return the content of the block COMMANDS, which is empty if there are no rules."""
+        if not any(self):
+            return b""
+        texts = b"".join([*self.rivals, *self.wake_words])
+        return struct.pack("<f2I", self.margin, len(self.rivals), len(self.wake_words)) + texts + bytes(-len(texts) % 4)

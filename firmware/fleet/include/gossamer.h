@@ -18,6 +18,14 @@ extern "C" {
 /* The label of a window that belongs to none of the classes. See `unknown_below` in the fleet file. */
 #define GOSSAMER_UNKNOWN 255
 
+/* Whether a window may stand for its most likely class. See `margin`, `variants` and `wake_word` in the fleet file. */
+typedef enum {
+    GOSSAMER_VERDICT_CLEAR,  /* it may, as always in a fleet without those options */
+    GOSSAMER_VERDICT_UNSURE, /* another typed command fits almost as well */
+    GOSSAMER_VERDICT_RIVAL,  /* a phrase that is no class fits better, such as the command's opposite */
+    GOSSAMER_VERDICT_WAKE,   /* the wake word fits better, and `distance` is that of the wake word */
+} gossamer_verdict_t;
+
 /* The prediction for one window of readings. */
 typedef struct {
     uint8_t label;     /* the most likely class, or GOSSAMER_UNKNOWN; with `hold_s`, the state that has lasted */
@@ -28,6 +36,7 @@ typedef struct {
     uint8_t event;     /* a class once per word or knock, shortly after its best window; otherwise GOSSAMER_UNKNOWN */
     bool is_asked;     /* the board is unsure and asks about this window; see `on_answer` */
     uint8_t answers;   /* in `on_answer`: how many answers were added up; 0 means that the board's own guess stands */
+    uint8_t verdict;   /* a gossamer_verdict_t; unless it is GOSSAMER_VERDICT_CLEAR, `label` is GOSSAMER_UNKNOWN */
 } gossamer_guess_t;
 
 /* The application's callbacks. `gossamer fleet try` calls `open` and `read` only if `fleet.device` names the sensor. */
@@ -72,7 +81,9 @@ typedef enum {
     GOSSAMER_SIGNAL_CLASS,     /* a class was recognized */
     GOSSAMER_SIGNAL_ALARM,     /* an anomaly lasts */
     GOSSAMER_SIGNAL_NOTICE,    /* a machine's vibration has changed */
-    GOSSAMER_SIGNAL_AGAIN, /* a lesson is unlike its typed command, and has no effect until another agrees with it */
+    GOSSAMER_SIGNAL_AGAIN,  /* a lesson is unlike its typed command, and has no effect until another agrees with it */
+    GOSSAMER_SIGNAL_UNSURE, /* something like a command was heard, but not clearly enough to obey it */
+    GOSSAMER_SIGNAL_AWAKE,  /* the wake word was heard: say a command now */
 } gossamer_signal_t;
 
 /* The state of the LED at one moment. A plain LED is lit if any colour is not 0. */

@@ -26,6 +26,9 @@ static inline void gs_line_tell_window(const gossamer_guess_t *guess)
 {
     gs_line_send_window(guess->label, guess->probability, guess->round, guess->distance, guess->likeliest,
                         guess->event);
+    if (guess->verdict != GOSSAMER_VERDICT_CLEAR) {
+        gs_line_send_verdict(guess->verdict);
+    }
 }
 
 static inline void gs_line_tell_answer(const gossamer_guess_t *guess, uint32_t waited_ms)

@@ -31,6 +31,16 @@ static inline void gs_line_send_window(uint8_t label, float probability, uint32_
     gs_line_tell(GS_LINE_WINDOW, data, sizeof data);
 }
 
+/* The last window has another verdict than CLEAR. */
+#define GS_LINE_VERDICT '='
+
+static inline void gs_line_send_verdict(uint8_t verdict)
+{
+    uint8_t data[1];
+    data[0] = verdict;
+    gs_line_tell(GS_LINE_VERDICT, data, sizeof data);
+}
+
 /* A question to the other boards has ended. */
 #define GS_LINE_ANSWER 'A'
 

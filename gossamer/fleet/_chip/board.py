@@ -30,6 +30,7 @@ _WORD: Final = struct.Struct("<I")
 _PAUSE: Final = Line.PAUSE.pack()
 _COMPARED: Final = {
     Line.WINDOW.code: "answer",
+    Line.VERDICT.code: "verdict",
     Line.ANSWER.code: "answer to a question",
     Line.ROUND.code: "round",
     Line.LABEL.code: "lesson",
