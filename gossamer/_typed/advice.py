@@ -11,6 +11,7 @@ from typing import Final
 from .commands import Wording
 from .encoding import TextEncoder
 from .pronouncing import pronounce
+from .vocabulary import Vocabulary, same_meanings
 
 SHORTEST_PHONEMES: Final = 5
 LONGEST_S: Final = 1.15
@@ -49,11 +50,22 @@ def advise(wordings: Sequence[Wording], encoder: TextEncoder) -> Iterator[str]:
             yield f"{pair} sound so alike that boards will confuse them; {_apart(first, second, encoder)}"
 
 
-def on_off_notes(wordings: Sequence[Wording]) -> Iterator[str]:
-    """Yield a sentence for each two commands that differ only in "on" and "off".
+def variant_warnings(typed: Sequence[Wording], vocabulary: Vocabulary) -> Iterator[str]:
+    """Yield a sentence for each reason why commands lack some of their variants or rivals."""
+    for first, second in same_meanings(typed) if vocabulary.has_variants else ():
+        yield (
+            f"{first.text!r} and {second.text!r} are wordings of the same command, but belong to two classes, so "
+            "neither gets other wordings; list both under one class in `say`, or choose other words for one"
+        )
+    if vocabulary.left_out:
+        yield (
+            f"there are so many commands that {len(vocabulary.left_out)} rarer wordings and opposites are left out, "
+            f"such as {vocabulary.left_out[0]!r}; list the wordings that matter in `say`, or use fewer commands"
+        )
 
-    Most owners want such a pair, and it mostly works. But sound at 8 kHz hardly carries the "f".
-    """
+
+def on_off_notes(wordings: Sequence[Wording]) -> Iterator[str]:
+    """Yield a sentence for each two commands that differ only in "on" and "off", for a fleet without a margin."""
     by_words = {tuple(word.text for word in wording.words): wording for wording in wordings}
     for words, off in by_words.items():
         on = by_words.get(tuple("on" if word == "off" else word for word in words), off)
@@ -61,8 +73,8 @@ def on_off_notes(wordings: Sequence[Wording]) -> Iterator[str]:
             things = [word for word in words if word not in ("off", "turn", "switch")]
             apart = " ".join(["stop", *things])
             yield (
-                f"boards sometimes confuse {on.text!r} and {off.text!r}; if that matters, use one command that "
-                f"toggles, or a wording such as {apart!r}"
+                f"boards sometimes confuse {on.text!r} and {off.text!r}; if that matters, set `margin` to 0.04, so "
+                f"that unsure boards do nothing, or use a wording such as {apart!r}"
             )
 
 

@@ -100,6 +100,10 @@ class TextEncoder:
             self._layers.append(_Layer(numbers[:rows], numbers[rows : 2 * rows], weights))
             offset += layout.size
 
+    def knows(self, phonemes: Sequence[str]) -> bool:
+        """Tell whether the model was trained with all these phonemes."""
+        return all(self._durations_ms[phoneme] for phoneme in phonemes)
+
     def seconds(self, phonemes: Sequence[str]) -> float:
         """Return how long it typically takes to say these phonemes as a command. Raises WordingError."""
         return (self._added_ms + sum(self._durations_of(phonemes))) / 1000

@@ -18,7 +18,7 @@ from gossamer.fleet._building.actions import actions_block
 from gossamer.fleet._building.bursts import bursts_block, check_roles
 from gossamer.fleet._building.fit import board_sizes, check_backbone
 from gossamer.fleet._building.front import front_block, front_tables
-from gossamer.fleet._building.given_examples import given_rows
+from gossamer.fleet._building.given_examples import command_rules, given_rows
 from gossamer.fleet._building.recordings import measure_scaling as measure_scaling
 from gossamer.fleet._building.voters import asking_blocks, read_voters
 from gossamer.fleet.trace import Trace
@@ -102,6 +102,8 @@ def build_fleet_image(
     behind += asking_blocks(fleet, voters) + actions_block(fleet) + bursts_block(fleet)
     if known := (rows or given_rows(fleet)).pack():  # They do not count towards `model`, so boards may differ in them.
         behind += pack_block(Block.GIVEN, known)
+    if rules := command_rules(fleet).pack():
+        behind += pack_block(Block.COMMANDS, rules)
 
     def image_with(roles: Roles) -> bytes:
         return build_node_image(fleet, behind=behind + roles.block(), given=given)

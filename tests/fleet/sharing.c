@@ -35,6 +35,7 @@ typedef struct {
     uint32_t writes;        /* and erases of its flash */
     bool was_full;          /* its store, since that was last asked */
     bool has_heard[BOARDS]; /* a data frame of each, likewise */
+    gossamer_guess_t guess; /* of the last window */
 } board_t;
 
 typedef struct {
@@ -381,6 +382,7 @@ static void show(board_t *board, const char *hex)
         }
         (void)gs_fleet_sense(&board->fleet, channels, &guess);
     }
+    board->guess = guess;
     printf("%u %u %a %a %u", guess.label, guess.likeliest, (double)guess.probability, (double)guess.distance,
            guess.round);
 }
@@ -454,6 +456,8 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         printf("%u %u %u", data_frames, heres, now_ms);
     } else if (!strcmp(verb, "show")) {
         show(board, rest);
+    } else if (!strcmp(verb, "verdict")) {
+        printf("%u %u %d", board->guess.verdict, board->guess.event, (int)gs_fleet_light(fleet).signal);
     } else if (!strcmp(verb, "label")) {
         printf("%d", gs_fleet_label(fleet, (uint8_t)b, (uint32_t)strtoul(strchr(rest, ' '), NULL, 10)));
     } else if (!strcmp(verb, "forget")) {

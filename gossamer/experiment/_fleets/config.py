@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final, Literal
 
 from pydantic import Field, WithJsonSchema
 
-from gossamer._typed.commands import Commands
+from gossamer._typed.commands import MARGIN_MAX, Commands
 from gossamer.experiment._boards import BoardsSection
 from gossamer.experiment._data import DataSection
 from gossamer.experiment._energy import EnergySection, FleetEnergy
@@ -90,6 +90,15 @@ class FleetSection(LearnerOptions):
     is only taught."""
     pronounce: dict[str, str] = {}
     """Phonemes in ARPAbet for words whose pronunciation is guessed wrongly, such as `{ luna = "L UW N AH" }`."""
+    variants: bool | None = None
+    """Also understand the usual wordings of typed commands, such as "turn on the lights" for "lights on", and reject
+    opposites that are no class. It is on by default with the speech model `english_3`."""
+    margin: Annotated[float, Field(ge=0, le=MARGIN_MAX)] | None = None
+    """A board does nothing unless a typed command is this much nearer than any other. `english_3` brings its own
+    default; with other models it is 0, and 0.04 is a good start."""
+    wake_word: Texts = ()
+    """English words that must be said before each command, such as `"hey jarvis"`, or a list of alternatives. The LED
+    then shows when to speak."""
     front: FrontSection
     scaling: Annotated[str, Field(min_length=1)] = "traces"
     """Folder of traces, relative to the fleet file. The first build computes the feature scaling from them, unless the
@@ -150,7 +159,16 @@ class FleetSection(LearnerOptions):
     @property
     def commands(self) -> Commands:
         """Return the options about typed commands."""
-        return Commands(self.classes, bool(self.typed), self.say, self.pronounce, self.background)
+        return Commands(
+            self.classes,
+            bool(self.typed),
+            self.say,
+            self.pronounce,
+            self.background,
+            self.margin,
+            self.variants,
+            self.wake_word,
+        )
 
     @property
     def sense(self) -> Sense:

@@ -36,13 +36,15 @@ def check_typed(fleet: FleetSection, model: Section | None) -> list[Finding]:
     """Return the first reason why the typed commands of an otherwise valid fleet cannot work."""
     commands = fleet.commands
     key = ("fleet", "typed" if fleet.typed else "say")
-    if commands.names and isinstance(model, FleetModel) and not learner_class(model.number).takes_given:
+    if fleet.wake_word and not commands.names:
+        key = ("fleet", "wake_word")
+    if commands.has_texts and isinstance(model, FleetModel) and not learner_class(model.number).takes_given:
         fix = f"remove it and teach the commands, or {USE_EXAMPLES}"
         return [(key, f"does not apply to the learner '{model.kind}'", fix)]
-    if commands.names and (refusal := _refusal(fleet)):
+    if commands.has_texts and (refusal := _refusal(fleet)):
         return [(key, *refusal)]
     try:
-        encoder = text_encoder(fleet.front) if commands.names else None
+        encoder = text_encoder(fleet.front) if commands.has_texts else None
         commands.wordings(encoder)
     except CommandError as error:
         return [(("fleet", *error.key), error.what, error.fix)]

@@ -182,6 +182,8 @@ def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Iterator[str]
         yield f"firmware from before fleet.nearest {refuses}"
     if Block.GIVEN in added:
         yield f"firmware from before version 0.7.0, which brought typed commands, {refuses}"
+    if Block.COMMANDS in added:
+        yield f"firmware from before version 0.10.0, which brought margin, variants and wake_word, {refuses}"
     yield from _reworded(before, fleet)
     if Block.HOLD in added:
         yield f"firmware from before fleet.hold_s {refuses}"

@@ -17,7 +17,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._typed.commands import Wording
+from gossamer._typed.commands import NO_CLASS, Wording
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.formants import say
 from gossamer.fleet._importing.command import ImportRequest, import_recordings
@@ -25,6 +25,7 @@ from gossamer.fleet._traces.tracks import Span, format_track
 from gossamer.spec import RATE_HZ
 
 _VOICES, _TIMES = 4, 6
+_LESSONS: Final = 2  # Per voice and class, in a fleet with a wake word.
 _WORDS_SEED, _DISTINCT_SEED = 5, 13  # the second is for models with their own scaling, and its words are less alike
 # The three resonances of each sound in Hz; the last two sounds are hisses.
 _SOUNDS: Final = np.array(
@@ -52,9 +53,16 @@ def synthetic_traces(fleet: Fleet) -> Iterator[Path]:
         voices.mkdir()
         model = fleet.own.front.file
         seed = _DISTINCT_SEED if model and model.speech else _WORDS_SEED
-        wordings = fleet.own.commands.wordings()
+        wordings = [*fleet.own.commands.wordings(), *fleet.own.commands.wake_words()]
         for voice in range(_VOICES):
-            _write_voice(voices / f"synthetic{voice}.wav", fleet.own.classes, voice, seed, wordings)
+            path = voices / f"synthetic{voice}.wav"
+            labels = _write_voice(path, fleet.own.classes, voice, seed, wordings)
+            if fleet.own.wake_word and voice < _VOICES - 1:
+                lessons = labels[: _LESSONS * len(fleet.own.classes)]
+                path.with_suffix(".told.txt").write_text(format_track(lessons), "utf-8", newline="\n")
+        if fleet.own.wake_word:  # An import would cut the commands off from their wake words.
+            yield voices
+            return
         overrides = (*fleet.overrides, 'fleet.traces.files="*"')  # the fleet's own pattern chooses among the traces
         import_recordings(ImportRequest([voices], traces, fleet.path, overrides), lambda warning: None)
         yield traces
@@ -83,11 +91,14 @@ def _noise(draw: np.random.Generator) -> _Audio:
     return np.asarray(sound / sound.std() * np.exp(-time_s * draw.uniform(2, 20)))
 
 
-def _write_voice(path: Path, classes: Sequence[str], voice: int, seed: int, wordings: Sequence[Wording] = ()) -> None:
-    """Write one recording, and its labels as Audacity exports them."""
+def _write_voice(
+    path: Path, classes: Sequence[str], voice: int, seed: int, wordings: Sequence[Wording] = ()
+) -> list[Span]:
+    """Write one recording, and its labels as Audacity exports them. Return those labels."""
     draw = np.random.default_rng([3, voice])
     words = [np.random.default_rng([seed, place]).permutation(len(_SOUNDS))[:5] for place in range(len(classes))]
     parts, labels = [np.zeros(RATE_HZ)], []
+    wake_word = next((wording for wording in wordings if wording.label == NO_CLASS), None)
     for turn in range(_TIMES * len(classes) + 12):
         is_command = turn < _TIMES * len(classes)
         sounds = [wording.phonemes for wording in wordings if wording.label == turn % len(classes)]
@@ -99,6 +110,8 @@ def _write_voice(path: Path, classes: Sequence[str], voice: int, seed: int, word
         else:
             sound = _spoken(words[turn % len(classes)], voice, draw) if is_command else _noise(draw)
         word = sound * draw.uniform(800, 2500)
+        if is_command and wake_word:
+            parts += [1500 * say(wake_word.phonemes, 105 + 15 * voice, 1 + 0.03 * voice, 1, draw), np.zeros(RATE_HZ)]
         begin_s = sum(map(len, parts)) / RATE_HZ
         if is_command:
             labels.append(Span(begin_s, begin_s + len(word) / RATE_HZ, classes[turn % len(classes)]))
@@ -109,3 +122,4 @@ def _write_voice(path: Path, classes: Sequence[str], voice: int, seed: int, word
         file.setparams((1, 2, RATE_HZ, 0, "NONE", ""))
         file.writeframes(samples.clip(-32768, 32767).astype("<i2").tobytes())
     path.with_suffix(".txt").write_text(format_track(labels), "utf-8", newline="\n")
+    return labels

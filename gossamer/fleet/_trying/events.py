@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -13,7 +13,8 @@ from numpy.typing import NDArray
 
 from gossamer.fleet._traces.rows import NOBODY
 from gossamer.fleet._trying.guesses import Guesses, Mistake, Truths
-from gossamer.spec import spot_events
+from gossamer.spec import Verdict, heard_awake, spot_events
+from gossamer.words import counted
 
 LIMITS: Final = tuple(number / 100 for number in range(100))
 _HOUR_MS: Final = 3_600_000
@@ -71,13 +72,38 @@ def event_pairs(truths: Sequence[int], guessed: Sequence[int], alarms: Sequence[
     return Counter([*zip(truths, guessed, strict=True), *((NOBODY, label) for label in alarms)])
 
 
+def _utterances(guesses: Guesses, limit: float) -> tuple[NDArray[np.int64], NDArray[np.uint8], NDArray[np.bool_]]:
+    """Return the best window of each scored utterance, its verdict, and whether the board was awake for it."""
+    names = guesses.names & ~(guesses.likeness < np.float32(limit)) if limit else guesses.names
+    at = spot_events(guesses.ms, names, guesses.likeness, guesses.span_ms, guesses.step_ms)
+    verdicts = np.zeros(len(at), np.uint8) if guesses.verdicts is None else guesses.verdicts[at]
+    is_meant = np.ones(len(at), np.bool_)
+    if guesses.has_wake_word:
+        is_meant = heard_awake(guesses.ms[at], verdicts, guesses.span_ms)
+    is_scored = guesses.is_scored[at]
+    return at[is_scored], verdicts[is_scored], is_meant[is_scored]
+
+
+def explain_ignored(guesses: Guesses, events: Truths, limit: float) -> Iterator[str]:
+    """Yield the reasons why a board heard true commands and did not obey them."""
+    at, verdicts, is_meant = _utterances(guesses, limit)
+    first, end = events.overlapped(guesses.ms[at], guesses.span_ms)
+    reasons = {
+        "that did not follow the wake word; say it first, and pause for a second": ~is_meant,
+        "as unsure; teach the commands, or lower fleet.margin": is_meant & (verdicts == Verdict.UNSURE),
+        "that sounded like an opposite; teach the commands": is_meant & (verdicts == Verdict.RIVAL),
+    }
+    for reason, applies in reasons.items():
+        if count := int((applies & (end > first)).sum()):
+            yield f"ignored {counted(count, 'command')} {reason}"
+
+
 def _match_reports(
     guesses: Guesses, events: Truths, limit: float
 ) -> tuple[set[int], list[tuple[int, int]], NDArray[np.intp]]:
     """Return the events found, the event and class of each wrong report, and the windows of the false alarms."""
-    names = guesses.names & ~(guesses.likeness < np.float32(limit)) if limit else guesses.names
-    at = spot_events(guesses.ms, names, guesses.likeness, guesses.span_ms, guesses.step_ms)
-    at = at[guesses.is_scored[at]]
+    at, verdicts, is_meant = _utterances(guesses, limit)
+    at = at[is_meant & (verdicts == Verdict.CLEAR)]
     first, end = events.overlapped(guesses.ms[at], guesses.span_ms)
     found: set[int] = set()
     mistaken = []

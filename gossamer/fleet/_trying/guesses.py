@@ -25,6 +25,8 @@ class Guesses:
     is_scored: NDArray[np.bool_]
     span_ms: int
     step_ms: int
+    verdicts: NDArray[np.uint8] | None = None  # None stands for `Verdict.CLEAR` in all windows.
+    has_wake_word: bool = False
 
 
 @dataclass(frozen=True)

@@ -18,6 +18,7 @@ from gossamer.fleet._trying.events import (
     confuse_reports,
     count_named,
     count_reports,
+    explain_ignored,
     list_mistakes,
     quiet_hours,
 )
@@ -28,7 +29,7 @@ from gossamer.fleet._trying.notices import has_notices, judge_notices, notice_ad
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score, _Runs, has_truth, judge
 from gossamer.fleet.trace import NOBODY, Trace
-from gossamer.spec import ANOMALY, CHANGED, F32, UNKNOWN
+from gossamer.spec import ANOMALY, CHANGED, F32, UNKNOWN, Verdict
 from gossamer.spec.constants import Trouble
 from gossamer.words import counted
 
@@ -37,11 +38,12 @@ _SETTLE_MS: Final = 5000  # from the last label until all boards are expected to
 
 
 class Answers:
-    """Keep what the score needs of one board's events: 14 bytes per window, the labels, and the last round."""
+    """Keep what the score needs of one board's events: 15 bytes per window, the labels, and the last round."""
 
     def __init__(self) -> None:
         self.ms, self.labels, self.probabilities = array("I"), array("B"), array("f")
         self.distances, self.likeliest = array("f"), array("B")
+        self.verdicts = array("B")
         self.told: list[Event] = []
         self.lessons = LessonBook()
         self.learned_ms = math.inf  # of the first window that was answered after learning
@@ -60,8 +62,11 @@ class Answers:
             self.probabilities.append(event.probability)
             self.distances.append(event.distance)
             self.likeliest.append(event.likeliest)
+            self.verdicts.append(Verdict.CLEAR)
             if event.reported != UNKNOWN:
                 self.reported_ms.append(event.ms)
+        elif event.kind == Line.VERDICT:
+            self.verdicts[-1] = event.verdict
         elif event.kind == Line.LABEL:
             self.told.append(event)
             self.lessons.add(event)
@@ -108,7 +113,7 @@ def judge_boards(
         from_ms, scored, notes = _scored_time(fleet, trace, answers, taught_ms, end_ms)
         score = _judge_board(fleet, trace, answers, (from_ms, end_ms), sure)
         score.scored = scored
-        score.notes = (*notes, *_reasons(fleet, trace, answers, score, (from_ms, end_ms)))
+        score.notes = (*notes, *score.notes, *_reasons(fleet, trace, answers, score, (from_ms, end_ms)))
         if scaling is not None:
             score.notes += tuple(clipping_notes(fleet, trace, scaling))
         if has_notices(fleet) and score.rounds:
@@ -212,8 +217,9 @@ def _judge_board(fleet: Fleet, trace: Trace, answers: Answers, span_ms: tuple[in
         events = Truths(first_ms, last_ms, runs.truth[is_event], (span_ms[0] <= first_ms) & (first_ms < span_ms[1]))
         likeliest = np.asarray(answers.likeliest)
         likeness = np.float32(1) - distance if fleet.has_distance else probability
-        names = (probability > 0) & (likeliest != background)
-        guesses = Guesses(ms, likeliest, likeness, names, is_scored, window_ms, step_ms)
+        verdicts = np.asarray(answers.verdicts)
+        names = (probability > 0) & ((likeliest != background) | (verdicts == Verdict.WAKE))
+        guesses = Guesses(ms, likeliest, likeness, names, is_scored, window_ms, step_ms, verdicts, bool(own.wake_word))
         _count_events(score, guesses, events, own.unknown_below)
     return score
 
@@ -242,6 +248,7 @@ def _count_events(score: Score, guesses: Guesses, events: Truths, limit: float) 
     score.events, score.named = int(events.is_asked.sum()), count_named(guesses, events)
     score.confusion.events = confuse_reports(guesses, events, limit)
     score.confusion.wrong_events = list_mistakes(guesses, events, limit)
+    score.notes += tuple(explain_ignored(guesses, events, limit))
     score.quiet_h = quiet_hours(guesses, events)
     score.by_limit = tuple(count_reports(guesses, events, other) for other in LIMITS)
 
