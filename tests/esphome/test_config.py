@@ -97,6 +97,8 @@ REFUSED = {
     "there is no speech model; write `backbone: english_2`": TYPED.replace("  backbone: english_2\n", ""),
     "english_1 has no text encoder; write": TYPED.replace("english_2", "english_1"),
     "mute.zip has no text encoder; run `gossamer models esphome` again": TYPED.replace("english_2", "mute.zip"),
+    "is also the command of the class 'lights on'": f"{TYPED}  wake_word: lights on\n",
+    "never runs without a `wake_word`": f"{TYPED}  on_wake: [delay: 1s]\n",
     "did you mean 'lights on'?": f"{TYPED}  say: {{light on: lamp on}}\n",
     "or [] if it is only taught": f"{TYPED}  say: {{lights on: }}\n",
     "sounds the same as 'lights on'": TYPED.replace("lights off", "Lights_On"),
@@ -224,12 +226,15 @@ def test_an_owners_speech_model_takes_typed_commands(tmp_path):
     (tmp_path / "mine.tflite").write_bytes(model)
     (tmp_path / "mine.text").write_bytes(encoder + zlib.crc32(encoder).to_bytes(4, "little"))
     assert main(["models", "esphome", str(tmp_path / "mine.tflite"), "-o", str(tmp_path / "mine.zip")]) == 0
-    (tmp_path / "board.yaml").write_text(f"{TYPED.replace('english_2', 'mine.zip')}{HEAD}{CHIP}}}\n")
+    rules = "  variants: true\n  margin: 0.03\n  wake_word: hey jarvis\n"
+    (tmp_path / "board.yaml").write_text(f"{TYPED.replace('english_2', 'mine.zip')}{rules}{HEAD}{CHIP}}}\n")
     done = esphome("compile", "--only-generate", "board.yaml", cwd=tmp_path)
     assert done.returncode == 0, done.stdout
     folder = tmp_path / ".esphome" / "build" / "board" / "gossamer-fleet"
     fleet = FleetFolder.read(folder)
-    assert fleet.fleet.own.commands.names == ["lights on", "lights off"]
+    assert fleet.fleet.own.commands.names == ["lights on", "lights off"] and fleet.fleet.own.wake_word == (
+        "hey jarvis",
+    )
     assert build_fleet_image(fleet.fleet, scaling=scaling_of(fleet.image)) == fleet.image
 
 

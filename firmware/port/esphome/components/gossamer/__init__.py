@@ -368,7 +368,8 @@ def _final_validate(config: ConfigType) -> None:
     if CONF_HOLD in config:
         fleet = replace(fleet, hold_ms=config[CONF_HOLD].total_milliseconds)
     _check_partitions(config)
-    heap_bytes = _plan.heap_bytes(front, len(classes), keep, len(fleet.wordings))
+    _, rivals, wake_words = fleet.command_rules
+    heap_bytes = _plan.heap_bytes(front, len(classes), keep, len(fleet.wordings) + len(rivals) + len(wake_words))
     check_fit(bundle, heap_bytes, sum(_partitions(config).values()))
     _inputs.plans()[str(config[CONF_ID])] = _Plan(fleet, bundle, _transport(config), ranges, intervals, halves)
 
@@ -485,3 +486,6 @@ async def to_code(config: ConfigType) -> None:
     for entry in config.get(CONF_ON_GUESS, []):
         arguments = [(cg.std_string, "x"), (cg.float_, "confidence")]
         await automation.build_callback_automation(fleet, "add_on_guess_callback", arguments, entry)
+    for trigger in _commands.TRIGGERS:
+        for entry in config.get(trigger, []):
+            await automation.build_callback_automation(fleet, f"add_{trigger}_callback", [], entry)

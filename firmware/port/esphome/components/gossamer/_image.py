@@ -85,9 +85,10 @@ class Fleet:
     hold_ms: int = 0
     nearest: bool = False
     drift_percent: int = 0
-    command_options: dict[str, Any] = field(default_factory=dict)  # These are `typed`, `say` and `pronounce`.
+    command_options: dict[str, Any] = field(default_factory=dict)  # These are `typed`, `say` and the like.
     wordings: Sequence[tuple[int, bytes]] = ()  # The label and the prototype of each typed wording.
     sensitivity_percent: int = 100
+    command_rules: tuple[float, Sequence[bytes], Sequence[bytes]] = (0.0, (), ())  # The fields of `CommandRules`.
 
     def image(self) -> bytes:
         """Return the image."""
@@ -130,6 +131,7 @@ class Fleet:
             "DRIFT": struct.pack("<I", self.drift_percent) if self.drift_percent else b"",
             "SENSITIVITY": struct.pack("<I", self.sensitivity_percent) if self.sensitivity_percent != 100 else b"",
             "GIVEN": _given.GivenRows(wordings=self.wordings).pack(),
+            "COMMANDS": _given.CommandRules(*self.command_rules).pack(),
         }
 
     def fleet_file(self) -> str:

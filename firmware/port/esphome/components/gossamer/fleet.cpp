@@ -193,12 +193,18 @@ void Fleet::run()
         delay(UINT16_MAX);
     }
     std::optional<gs_esphome_status_t> shown;
+    gossamer_signal_t shown_signal = GOSSAMER_SIGNAL_NONE;
     for (;;) {
         to_worker_.run(gs_esphome_work() ? BUSY_MS : IDLE_MS);
         const gs_esphome_status_t status = gs_esphome_status();
         const bool is_new = !shown || memcmp(&*shown, &status, sizeof status) != 0;
         if (is_new && to_loop_.add([this, status] { show_status(status); })) {
             shown = status;
+        }
+        const gossamer_signal_t signal = gs_esphome_signal();
+        if (signal != shown_signal &&
+            to_loop_.add([this, shown_signal, signal] { show_signal(shown_signal, signal); })) {
+            shown_signal = signal;
         }
     }
 }
@@ -436,6 +442,21 @@ void Fleet::show_trigger(uint8_t label)
     if (has_events_) {
         show_class(label, spotted_);
         set_timeout("event", EVENT_MS, [this] { guess_text_sensor_->publish_state(UNKNOWN); });
+    }
+}
+
+void Fleet::show_signal(gossamer_signal_t before, gossamer_signal_t now)
+{
+    if (before == GOSSAMER_SIGNAL_AWAKE) {
+        on_sleep_.call();
+    }
+    if (now == GOSSAMER_SIGNAL_AWAKE) {
+        ESP_LOGI(TAG, "Waiting for a command");
+        on_wake_.call();
+    } else if (now == GOSSAMER_SIGNAL_UNSURE) {
+        ESP_LOGI(TAG, "Not sure which command that was, so nothing is done");
+        best_.label = GOSSAMER_UNKNOWN;
+        on_unsure_.call();
     }
 }
 

@@ -51,6 +51,24 @@ class Fleet : public Component, gossamer_base::Sink
         on_guess_.add(std::forward<F>(callback));
     }
 
+    // `callback()` runs when the board begins to wait for a command after its wake word.
+    template <typename F> void add_on_wake_callback(F &&callback)
+    {
+        on_wake_.add(std::forward<F>(callback));
+    }
+
+    // `callback()` runs when that wait ends.
+    template <typename F> void add_on_sleep_callback(F &&callback)
+    {
+        on_sleep_.add(std::forward<F>(callback));
+    }
+
+    // `callback()` runs when the board rejects something that sounds like a command.
+    template <typename F> void add_on_unsure_callback(F &&callback)
+    {
+        on_unsure_.add(std::forward<F>(callback));
+    }
+
     // Teach that the last `last_ms` were of a class; 0 stands for a time that suits the input.
     void label(const std::string &name, uint32_t last_ms = 0);
 
@@ -98,6 +116,7 @@ class Fleet : public Component, gossamer_base::Sink
     void publish_lesson(const std::string &text);
     void show_guess(const gossamer_guess_t &guess);
     void show_trigger(uint8_t label);
+    void show_signal(gossamer_signal_t before, gossamer_signal_t now);
     void show_class(uint8_t label, const gossamer_guess_t &guess);
     void show_level(bool has_guess);
     void show_lesson(const gs_esphome_status_t &status);
@@ -124,6 +143,9 @@ class Fleet : public Component, gossamer_base::Sink
     uint32_t period_{0};
 
     CallbackManager<void(std::string, float)> on_guess_;
+    CallbackManager<void()> on_wake_;
+    CallbackManager<void()> on_sleep_;
+    CallbackManager<void()> on_unsure_;
     std::deque<std::vector<uint8_t>> unsent_;
     bool was_up_{false};
     uint8_t shown_{GOSSAMER_UNKNOWN};

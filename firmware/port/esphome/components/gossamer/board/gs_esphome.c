@@ -104,6 +104,7 @@ void gs_esphome_pause(void)
     gs_esphome_feed(NULL, 0);
     fleet.is_silent = false;
     fleet.signals.trigger_count = 0;
+    fleet.show.wake.is_awake = false;
     if (!fleet.show.spot.is_state) {
         fleet.show.spot.phase = GS_SPOT_IDLE;
     }
@@ -125,6 +126,11 @@ gossamer_err_t gs_esphome_label(uint8_t label, uint32_t last_ms)
 gossamer_err_t gs_esphome_cue(uint32_t for_ms)
 {
     return gs_fleet_cue(&fleet, for_ms);
+}
+
+gossamer_signal_t gs_esphome_signal(void)
+{
+    return gs_fleet_light(&fleet).signal;
 }
 
 gossamer_err_t gs_esphome_undo(void)

@@ -75,6 +75,9 @@ gs_esphome_status_t gs_esphome_status(void);
 /* Return the level of the newest window. */
 gs_esphome_level_t gs_esphome_level(void);
 
+/* What an LED would show now. */
+gossamer_signal_t gs_esphome_signal(void);
+
 #ifdef __cplusplus
 }
 #endif
