@@ -254,6 +254,22 @@ def test_typed_commands_give_the_image_and_the_warnings_of_the_downloaded_fleet_
     assert [bool(one["warnings"]) for one in found] == warned and sum(warned) >= 5
 
 
+def test_commands_typed_in_the_page_get_the_variants_and_the_wake_word_of_a_fleet_file(tmp_path: Path) -> None:
+    names = ["switch the TV off", "open the blinds", "volume up", "wake up", "fan on", "turn on the fans"]
+    script = """
+        const fleet = await load();
+        const classes = given.names.map((name) => ({ name, say: [name] }));
+        await fleet.setClasses(classes);
+        const refused = await refusal(() => fleet.setClasses([...classes, { name: "new", say: ["Hey, Luna"] }]));
+        await writeFile("download.zip", (await fleet.download()).bytes);
+        return [refused, fleet.classes.at(-1).warnings, Buffer.from(fleet.image).toString("hex")];"""
+    options = ["fleet.variants=true", "fleet.margin=0.03", "fleet.wake_word=hey luna", "fleet.pronounce.luna=L UW N AA"]
+    refused, warnings, image = run_script(site_of(tmp_path, options), tmp_path, script, names=names)
+    assert mentions(refused[1], "hey luna", "wake word") and mentions(warnings, "wording of “fan on”")
+    shutil.unpack_archive(tmp_path / "download.zip", tmp_path)
+    assert bytes.fromhex(image) == image_of(load_fleet(tmp_path / "mine.toml"), {})
+
+
 def test_leds_and_pins_show_what_the_firmware_does(tmp_path: Path) -> None:
     script = """
         const events = collect(fleet, "light", "pin");

@@ -8,8 +8,9 @@ from collections.abc import Iterator
 from enum import Enum
 from typing import Any, Final
 
-from gossamer._typed import TextEncoder, advice
+from gossamer._typed import TextEncoder, advice, phrases
 from gossamer._typed.commands import WORDINGS_MAX
+from gossamer._typed.vocabulary import RIVALS_MAX, VARIANTS_MAX, vocabulary_of
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, can_be_typed, text_encoder
 from gossamer.fleet._browser.fleet_text import text_around_classes
@@ -81,7 +82,7 @@ def describe(fleet: Fleet, image: bytes) -> dict[str, Any]:
         "background": options.background,
         "actions": _actions(fleet),
         "pronounce": options.pronounce,
-        "typing": _typing_limits() if encoder_for(fleet) else None,
+        "typing": _typing_limits() | _vocabulary(fleet, encoder) if (encoder := encoder_for(fleet)) else None,
         "minClasses": 1 if allows_one_class else 2,
         "maxClasses": max(_CLASSES_MAX, len(options.classes)),
         "storageKey": _storage_key(fleet, image),
@@ -108,6 +109,23 @@ def _typing_limits() -> dict[str, Any]:
         "shortestPhonemes": advice.SHORTEST_PHONEMES,
         "closestCosine": advice.CLOSEST_COSINE,
         "commonWords": sorted(advice.COMMON_WORDS),
+    }
+
+
+def _vocabulary(fleet: Fleet, encoder: TextEncoder) -> dict[str, Any]:
+    vocabulary = vocabulary_of(fleet.own.commands, encoder)
+    return {
+        "margin": vocabulary.margin,
+        "hasVariants": vocabulary.has_variants,
+        "wakeWords": fleet.own.wake_word,
+        "grammar": {
+            "forms": phrases.FORMS,
+            "opposites": phrases.OPPOSITES,
+            "noThings": phrases.NO_THINGS,
+            "thingWordsMax": phrases.THING_WORDS_MAX,
+            "variantsMax": VARIANTS_MAX,
+            "rivalsMax": RIVALS_MAX,
+        },
     }
 
 

@@ -4,7 +4,7 @@ import { FleetError } from "./errors.js";
 
 export const UNKNOWN = 255;
 // These are gossamer_signal_t.
-const SIGNALS = ["none", "cue", "stored", "refused", "neighbour", "class", "alarm", "notice", "again"];
+const SIGNALS = ["none", "cue", "stored", "refused", "neighbour", "class", "alarm", "notice", "again", "unsure", "awake"];
 
 export class Board {
   #calls;

@@ -1,6 +1,11 @@
 // Turn the wordings of classes into prototypes and warnings, by the rules of commands.py and advice.py in gossamer/_typed.
 import { FleetError } from "./errors.js";
 import { CommandEncoder, Letters, TypedError, pronounce } from "./typed.js";
+import { NO_CLASS, sameMeaning, withVariants } from "./vocabulary.js";
+
+function featuresOf({ prototype }) {
+  return Uint8Array.from(prototype, (value) => 128 + value);
+}
 
 function cosine(a, b) {
   return a.reduce((sum, value, at) => sum + value * b[at], 0) / (Math.hypot(...a) * Math.hypot(...b));
@@ -35,19 +40,27 @@ export class Commands {
     return commands;
   }
 
-  /** Return `rows` for the block GIVEN, `notes` with `pronounced` and `warnings` per class, and the `corrections` that
-   *  some wording uses. Throws FleetError. */
+  /** Return `rows` for the block GIVEN, `rules` for the block COMMANDS, `notes` with `pronounced` and `warnings` per
+   *  class, and the `corrections` that some wording uses. Throws FleetError. */
   interpret(classes, given) {
     const corrections = this.#normalized(given);
     const said = classes.flatMap(({ say }, label) => say.map((text) => this.#wording(label, text, corrections)));
     const wordings = this.#distinct(said);
-    const spoken = new Set(said.flatMap(({ words }) => words.map((word) => word.text)));
+    const wakeWords = this.#limits.wakeWords.map((text) => this.#wording(NO_CLASS, text, corrections));
+    for (const wakeWord of wakeWords) this.#checkWakeWord(wakeWord, wordings, classes);
+    const vocabulary = this.#vocabulary(wordings, wakeWords);
+    const spoken = new Set([...said, ...wakeWords].flatMap(({ phrase }) => phrase));
     const notes = classes.map((_, label) => ({
       pronounced: this.#pronounced(wordings.filter((wording) => wording.label === label), corrections),
-      warnings: wordings.filter((wording) => wording.label === label).flatMap((one) => this.#warnings(one, wordings)),
+      warnings: wordings.filter((wording) => wording.label === label).flatMap((one) => this.#warnings(one, [...wordings, ...wakeWords])),
     }));
     return {
-      rows: wordings.map(({ label, prototype }) => ({ label, features: Uint8Array.from(prototype, (value) => 128 + value) })),
+      rows: vocabulary.wordings.map((one) => ({ label: one.label, features: featuresOf(one) })).sort((a, b) => a.label - b.label),
+      rules: {
+        margin: wordings.length > 0 ? this.#limits.margin : 0,
+        rivals: vocabulary.rivals.map(featuresOf),
+        wakeWords: wakeWords.map(featuresOf),
+      },
       notes,
       corrections: Object.fromEntries(Object.entries(corrections).filter(([word]) => spoken.has(word) || spoken.has(`${word}'s`))),
     };
@@ -63,10 +76,41 @@ export class Commands {
   }
 
   #wording(label, text, corrections) {
-    return explained(() => {
-      const words = pronounce(text, corrections, this.#letters);
-      const phonemes = words.flatMap((word) => word.phonemes);
-      return { label, text, words, phonemes, prototype: this.#encoder.prototype(phonemes) };
+    return explained(() => this.#encoded(label, text, pronounce(text, corrections, this.#letters)));
+  }
+
+  #encoded(label, text, words) {
+    const phonemes = words.flatMap((word) => word.phonemes);
+    const phrase = words.map((word) => word.text);
+    return { label, text, words, phrase, phonemes, prototype: this.#encoder.prototype(phonemes) };
+  }
+
+  #checkWakeWord(wakeWord, wordings, classes) {
+    const isCommand =
+      wordings.some(({ phonemes }) => String(phonemes) === String(wakeWord.phonemes)) ||
+      sameMeaning(this.#limits.grammar, wakeWord, wordings) ||
+      classes.some(({ name, say }) => say.length === 0 && name.toLowerCase() === wakeWord.text.toLowerCase());
+    if (isCommand) {
+      throw new FleetError("wording", `“${wakeWord.text}” is the wake word, so it cannot be a command. Choose other words.`);
+    }
+  }
+
+  /** Return all `wordings` that the boards listen for, and their `rivals`. */
+  #vocabulary(typed, wakeWords) {
+    if (!this.#limits.hasVariants) return { wordings: typed, rivals: [] };
+    const sounds = new Set([...typed, ...wakeWords].map(({ phonemes }) => String(phonemes)));
+    const known = new Map(typed.flatMap(({ words }) => words).map((word) => [word.text, word]));
+    return withVariants(this.#limits.grammar, typed, (label, phrase) => {
+      const words = phrase.map((text) => known.get(text) ?? pronounce(text, {}, this.#letters)[0]);
+      const sound = String(words.flatMap((word) => word.phonemes));
+      if (sounds.has(sound)) return [];
+      sounds.add(sound);
+      try {
+        return [this.#encoded(label, phrase.join(" "), words)];
+      } catch (cause) {
+        if (!(cause instanceof TypedError)) throw cause;
+        return []; // The speech model was trained without one of the phonemes.
+      }
     });
   }
 
@@ -102,6 +146,8 @@ export class Commands {
     const warnings = all
       .filter((other) => other.label !== wording.label && cosine(wording.prototype, other.prototype) > this.#limits.closestCosine)
       .map((other) => `“${wording.text}” sounds so much like “${other.text}” that boards will confuse them. Reword one.`);
+    const same = this.#limits.hasVariants && sameMeaning(this.#limits.grammar, wording, all);
+    if (same) warnings.push(`“${wording.text}” is a wording of “${same.text}”, so neither gets other wordings. Remove or reword one.`);
     return problem ? [`“${wording.text}” ${problem}`, ...warnings] : warnings;
   }
 

@@ -86,11 +86,11 @@ function table(entries) {
 }
 
 function typingLines({ classes, pronounce }) {
-  if (!classes.some(({ say }) => say.length > 0)) return ["typed = false"];
+  const isTyped = classes.some(({ say }) => say.length > 0);
   const reworded = classes.filter(({ name, say }) => say.length !== 1 || say[0] !== name);
   const corrections = Object.entries(pronounce);
-  const lines = ["typed = true"];
-  if (reworded.length > 0) lines.push(`say = ${table(reworded.map(({ name, say }) => [name, list(say)]))}`);
+  const lines = [`typed = ${isTyped}`];
+  if (isTyped && reworded.length > 0) lines.push(`say = ${table(reworded.map(({ name, say }) => [name, list(say)]))}`);
   if (corrections.length > 0) lines.push(`pronounce = ${table(corrections.map(([word, sounds]) => [word, quoted(sounds)]))}`);
   return lines;
 }

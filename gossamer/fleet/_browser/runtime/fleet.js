@@ -14,7 +14,8 @@
 //   receive    {from, bytes, kind}                        `kind` is "lesson" if the frame carries a sample, or else "other".
 //   samples    {counts}                                   The board's samples per class have changed.
 //   light      {signal, red, green, blue}                 The LED has changed; colours are from 0 to 255. The signal is
-//                                                         "none", "cue", "stored", "again", "refused", "neighbour" or "class".
+//                                                         "none", "cue", "stored", "again", "refused", "neighbour", "class",
+//                                                         "unsure" or "awake".
 //   pin        {pin, level}                               An output was switched. `level` is true for on, even if it is
 //                                                         active low. A restart puts all outputs into their safe states.
 //   status     {troubles}                                 The names of the board's troubles, such as "clipped".
@@ -312,6 +313,11 @@ class Fleet {
     return this.#restart(() => ({ classes, pronounce: Object.fromEntries(merged()) }), () => this.#state());
   }
 
+  /** What must be said before each command, if anything. */
+  get wakeWord() {
+    return this.#description.typing?.wakeWords[0];
+  }
+
   /** Give a class another name. It keeps its lessons and actions, and a wording that was its name follows. */
   rename(oldName, name) {
     const renamed = (text) => (text === oldName ? name : text);
@@ -381,7 +387,7 @@ class Fleet {
     const classes = checkedClasses(this.#description, wanted.classes);
     const fileNames = wanted.fileNames ?? this.#fileNames;
     let typed = { rows: [], notes: [], corrections: {} };
-    if (classes.some(({ say }) => say.length > 0)) {
+    if (this.wakeWord || classes.some(({ say }) => say.length > 0)) {
       this.#commands ??= await Commands.load(this.#description.typing, this.#readFile);
       typed = this.#commands.interpret(classes, wanted.pronounce);
     }
@@ -389,7 +395,7 @@ class Fleet {
       classes: classes.map((one, label) => ({ ...one, pronounced: [], warnings: [], ...typed.notes[label] })),
       pronounce: typed.corrections,
       fileNames,
-      image: withClasses(this.#fileImage, withFileNames(this.#description, fileNames), classes, typed.rows),
+      image: withClasses(this.#fileImage, withFileNames(this.#description, fileNames), classes, typed.rows, typed.rules),
     };
   }
 

@@ -59,6 +59,14 @@ function givenBlock(examples, wordings) {
   return rows.length > 0 ? padded(concat([u32(examples.length, wordings.length), ...rows])) : new Uint8Array();
 }
 
+/** Return the contents of the block COMMANDS (SPEC.md 15.22). */
+function commandsBlock({ margin = 0, rivals = [], wakeWords = [] } = {}) {
+  if (margin === 0 && rivals.length + wakeWords.length === 0) return new Uint8Array();
+  const block = padded(concat([u32(0, rivals.length, wakeWords.length), ...rivals, ...wakeWords]));
+  viewOf(block).setFloat32(0, margin, true);
+  return block;
+}
+
 function pack(head, blocks, layout) {
   const packed = [...blocks].flatMap(([tag, contents]) => [u32(tag, BLOCK_HEAD_BYTES + contents.length), contents]);
   const image = concat([head, ...packed]);
@@ -68,8 +76,8 @@ function pack(head, blocks, layout) {
 }
 
 /** Return the image of the fleet file with these classes, given the image and description of the unchanged file.
- *  `wordings` are the rows of the typed commands, each `{label, features}`. */
-export function withClasses(image, description, classes, wordings) {
+ *  `wordings` are the rows of the typed commands, each `{label, features}`, and `rules` say when they are obeyed. */
+export function withClasses(image, description, classes, wordings, rules) {
   const { layout, background } = description;
   const names = classes.map(({ name }) => name);
   const head = image.slice(0, layout.blocksAt);
@@ -83,9 +91,11 @@ export function withClasses(image, description, classes, wordings) {
   const optional = [
     [layout.tags.ACTIONS, actionsBlock(description, classes)],
     [layout.tags.GIVEN, givenBlock(examples, wordings)],
+    [layout.tags.COMMANDS, commandsBlock(rules)],
   ];
+  blocks.delete(layout.tags.COMMANDS); // It must follow a new block GIVEN.
   for (const [tag, contents] of optional) {
-    if (contents.length > 0) blocks.set(tag, contents); // GIVEN is the only block that may be new, and it comes last.
+    if (contents.length > 0) blocks.set(tag, contents); // Only GIVEN and COMMANDS may be new, and they come last.
     else blocks.delete(tag);
   }
   return pack(head, blocks, layout);
