@@ -25,7 +25,19 @@ from gossamer._speech.progress import tracked
 from gossamer._speech.rooms import uniform
 from gossamer._speech.spectra import I64
 from gossamer._typed import PHONEMES
-from gossamer._typed.encoding import HEADER, KINDS, MAGIC, ONE, SHIFT, SLOT_STEPS, SLOTS, TAPS, positions
+from gossamer._typed.encoding import (
+    HEADER,
+    KINDS,
+    MAGIC,
+    ONE,
+    SHIFT,
+    SLOT_STEPS,
+    SLOTS,
+    TAPS,
+    TextEncoder,
+    positions,
+    prototype_length,
+)
 
 _FRAME_MS: Final = 10
 _PAUSE_FRAMES: Final = 3  # A cut with this much silence on a side begins or ends at a real pause.
@@ -51,6 +63,15 @@ class Timing:
     durations_ms: I64  # [KINDS]
     added_ms: int
 
+    def scales(self, texts: Tensor) -> Tensor:
+        """Return the factor by which a board multiplies its distance from each text (SPEC.md 15.22)."""
+        spoken_ms = self.added_ms + self.durations_ms[texts.numpy()].sum(axis=1)
+        return torch.tensor([prototype_length(ms) for ms in spoken_ms.tolist()]) / 256
+
+    def places(self, texts: Tensor) -> Tensor:
+        """Return the positions of the phonemes of texts [n, UNITS_MAX]."""
+        return torch.from_numpy(np.array([positions(row) for row in self.durations_ms[texts.numpy()].tolist()]))
+
 
 @dataclass(frozen=True)
 class Heard:
@@ -61,9 +82,14 @@ class Heard:
     timing: Timing
 
 
+def kinds_of(phonemes: Sequence[str]) -> list[int]:
+    """Return the encoder's number for each phoneme, or 0 for one that it does not know."""
+    return [PHONEMES.index(name) + 1 if name in PHONEMES else 0 for name in phonemes]
+
+
 def listen(model: bytes, examples: Examples, cuts: Cuts, batches: int, seed: int) -> Heard | None:
     """Play batches of about 250 commands to a .tflite file. Return None if no cut is spelled in ARPAbet."""
-    kinds = np.array([PHONEMES.index(name) + 1 if name in PHONEMES else 0 for name in cuts.phonemes])
+    kinds = np.array(kinds_of(cuts.phonemes))
     weights = cuts.weights * ((kinds[cuts.texts] > 0) == (cuts.texts > 0)).all(axis=1)
     if not weights.any():
         return None
@@ -77,10 +103,10 @@ def fit_encoder(model: bytes, sources: Sequence[Heard], steps: int, seed: int) -
     """Return the encoder's file for a .tflite file. The last source gives the timing."""
     torch.manual_seed(seed)
     timing = sources[-1].timing
-    return _file(_trained(sources, timing, steps), timing, zlib.crc32(model))
+    return encoder_file(_trained(sources, timing, steps), timing, zlib.crc32(model))
 
 
-class _Network(nn.Module):
+class FloatEncoder(nn.Module):
     """The encoder in floats, for training only."""
 
     def __init__(self) -> None:
@@ -102,8 +128,18 @@ class _Network(nn.Module):
         shares = (1 - (places[:, None] / SLOT_STEPS - torch.arange(SLOTS)[:, None]).abs()).relu()
         slots = shares @ sounds
         rows = torch.cat([slots[:, tap : SLOTS - TAPS + 1 + tap] for tap in range(TAPS)], dim=2)
-        stretches = dropout(self.stretch(rows).relu().flatten(1), _DROPOUT)
+        stretches = dropout(self.stretch(rows).relu().flatten(1), _DROPOUT, self.training)
         return normalize(self.output(self.whole(stretches).relu()))
+
+
+def read_encoder(content: bytes) -> tuple[FloatEncoder, Timing]:
+    """Undo `encoder_file`, so that an encoder can train on. Raises EncoderError."""
+    network = FloatEncoder()
+    for layer, stored in zip(network.children(), TextEncoder(content).layers, strict=True):
+        weights = torch.tensor(stored.rows) * torch.tensor(stored.multipliers)[:, None] / 2**SHIFT
+        layer.load_state_dict({"weight": weights, "bias": torch.tensor(stored.biases) / ONE})
+    _, _, added_ms, *durations_ms = HEADER.unpack_from(content)
+    return network, Timing(np.array([0, *durations_ms]), added_ms)
 
 
 def _timing(cuts: Cuts, kinds: I64) -> Timing:
@@ -149,9 +185,9 @@ def _commands(
     return torch.from_numpy(kinds)[torch.cat(texts)], normalize(torch.cat(heard))
 
 
-def _trained(sources: Sequence[Heard], timing: Timing, steps: int) -> _Network:
+def _trained(sources: Sequence[Heard], timing: Timing, steps: int) -> FloatEncoder:
     """Learn from the first source, and then from all."""
-    network = _Network()
+    network = FloatEncoder()
     optimizer = torch.optim.AdamW(network.parameters(), _RATE, (0.9, 0.98), weight_decay=_DECAY, fused=True)
     for step in tracked(range(steps), "fitting the text encoder"):
         if step in (0, int(_FIRST_SHARE * steps)):
@@ -160,7 +196,7 @@ def _trained(sources: Sequence[Heard], timing: Timing, steps: int) -> _Network:
             directions = torch.cat([source.directions for source in used])
         optimizer.param_groups[0]["lr"] = _RATE * min((step + 1) / _WARM_STEPS, 1 - step / steps)
         batch = torch.randint(len(texts), (_BATCH,))
-        places = torch.tensor([positions(row) for row in timing.durations_ms[texts[batch].numpy()].tolist()])
+        places = timing.places(texts[batch])
         optimizer.zero_grad()
         _loss(network(texts[batch], places) @ directions[batch].T).backward()
         optimizer.step()
@@ -174,7 +210,8 @@ def _loss(cosines: Tensor) -> Tensor:
     return (_OTHERS_WEIGHT * nearest - cosines.diagonal()).mean()
 
 
-def _file(network: _Network, timing: Timing, model_crc: int) -> bytes:
+def encoder_file(network: FloatEncoder, timing: Timing, model_crc: int) -> bytes:
+    """Return the file of an encoder for the .tflite file with this CRC-32."""
     content = HEADER.pack(MAGIC, model_crc, timing.added_ms, *timing.durations_ms[1:].tolist())
     for layer in network.children():
         weights = layer.weight.detach().numpy()

@@ -39,8 +39,8 @@ class Batch:
 class Examples:
     """Draw from torch's global generator."""
 
-    def __init__(self, spectra: Spectra, cuts: Cuts, noise: Spectra) -> None:
-        self._spectra, self._noise, self._rooms = spectra, noise, Rooms()
+    def __init__(self, spectra: Spectra, cuts: Cuts, noise: Spectra, far: float = 0) -> None:
+        self.spectra, self._noise, self._rooms = spectra, noise, Rooms(far)
         self._frames, self._texts = torch.from_numpy(cuts.frames), torch.from_numpy(cuts.texts)
         self._units = torch.from_numpy(cuts.units)
         self._twins = Twins(cuts)
@@ -82,6 +82,11 @@ class Examples:
         """Return the levels and the texts of commands that consist of two short cuts, as rooms change them."""
         sound, _, texts = self._joined(first, second)
         return self._heard(sound), texts
+
+    def played(self, powers: Tensor) -> Tensor:
+        """Return the levels of windows [n, WINDOW, LINES] from elsewhere, as other voices and rooms change them."""
+        commands = powers @ self._voice(len(powers))
+        return self._rooms.heard(commands, self._talk(NOISES)[0], self._noises(NOISES), 2)[: len(commands)]
 
     def _heard(self, commands: Tensor) -> Tensor:
         return self._rooms.heard(commands, self._talk(TALK)[0], self._noises(2 * NOISES), NOISES)[: len(commands)]
@@ -147,7 +152,7 @@ class Examples:
         """Return the power in each band, and the units, of frames [n, WINDOW]."""
         at = at.clamp(0, len(self._units) - 1)
         units = self._units[at].long()
-        return (_powers(self._spectra, at) @ voice) * (units >= 0)[..., None], units
+        return (_powers(self.spectra, at) @ voice) * (units >= 0)[..., None], units
 
     def _length(self, cuts: Tensor) -> Tensor:
         return self._frames[cuts, 2:3] - self._frames[cuts, 1:2]

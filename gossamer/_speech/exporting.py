@@ -63,8 +63,7 @@ def embedder(content: bytes) -> Iterator[Embed]:
 
 def frozen(content: bytes) -> Callable[[Values], Values]:
     """Return a function from levels [n, WINDOW, BANDS] to an exported model's features, much faster than its C."""
-    convolutions = [operator for operator in parse_model(content, _NAME).operators if operator.kind == "CONV_2D"]
-    constants = [(_real(operator.input(1)).flatten(1), _real(operator.input(2))) for operator in convolutions]
+    constants = constants_of(content)
 
     def features(levels: Values) -> Values:
         x = levels.clamp(*LEVELS)
@@ -73,6 +72,12 @@ def frozen(content: bytes) -> Callable[[Values], Values]:
         return linear(x[:, 0], *constants[-1])
 
     return features
+
+
+def constants_of(content: bytes) -> list[tuple[Values, Values]]:
+    """Return the weights [out, taps * in] and the biases of each of an exported model's convolutions."""
+    convolutions = [operator for operator in parse_model(content, _NAME).operators if operator.kind == "CONV_2D"]
+    return [(_real(operator.input(1)).flatten(1), _real(operator.input(2))) for operator in convolutions]
 
 
 def _real(tensor: Tensor) -> Values:

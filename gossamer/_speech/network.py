@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -80,6 +80,27 @@ class Ear(nn.Module):
             x = (y + x[:, 1:-1] if layer.skips else y).relu()
             outputs.append(x)
         return self.output(x), self.units(outputs[_UNIT_LAYER])
+
+    @classmethod
+    @torch.no_grad()
+    def unfolded(cls, constants: Sequence[tuple[Tensor, Tensor]], levels: Tensor) -> Ear:
+        """Undo `folded`, so that an exported model can train on. The normalizations are fitted to these levels."""
+        ear, x = cls(1), (levels - _MIDDLE) / _SPREAD
+        for at, (layer, linear, norm) in enumerate(zip(LAYERS, ear.linears, ear.norms, strict=True)):
+            weights, biases = constants[at][0].clone(), constants[at][1]
+            if at == 0:
+                weights, biases = weights * _SPREAD, biases + _MIDDLE * weights.sum(dim=1)
+            if layer.skips:
+                weights.view(layer.channels, layer.taps, -1)[:, 1] -= torch.eye(layer.channels)
+            lengths = weights.norm(dim=1).clamp(min=1e-6)
+            linear.weight.copy_(weights / lengths[:, None])
+            y = linear(layer.gathered(x))
+            norm.running_var, norm.running_mean = torch.var_mean(y, dim=(0, 1))
+            norm.weight.copy_(lengths * (norm.running_var + norm.eps).sqrt())
+            norm.bias.copy_(biases + lengths * norm.running_mean)
+            x = (lengths * y + biases + (x[:, 1:-1] if layer.skips else 0)).relu()
+        ear.output.load_state_dict({"weight": constants[-1][0], "bias": constants[-1][1]})
+        return ear
 
     def folded(self) -> Iterator[tuple[Layer, Tensor, Tensor]]:
         """Yield each layer with weights [out, taps, in] and biases that include its normalization and its skip."""

@@ -32,7 +32,9 @@ def chance(share: float, *shape: int) -> Tensor:
 class Rooms:
     """Draw from torch's global generator. Powers are [n, WINDOW, BANDS]."""
 
-    def __init__(self) -> None:
+    def __init__(self, far: float = 0) -> None:
+        """`far` is the share of the windows that surely get both a strong reverberation and noise."""
+        self._far = far
         # How white noise flickers around its mean in each band. Reverberation flickers in the same way.
         hiss = power_spectra((1000 * torch.randn(_HISS_FRAMES * HOP)).numpy().astype(np.int16)) @ band_weights()
         self._hiss = torch.from_numpy(hiss / hiss.mean(axis=0)).unfold(0, WINDOW, 1).transpose(1, 2)
@@ -45,8 +47,11 @@ class Rooms:
     def heard(self, commands: Tensor, talk: Tensor, noises: Tensor | None, alone: int) -> Tensor:
         """Return the levels of the commands, the talk, and so many windows of noise alone."""
         speech = torch.cat([commands, talk])
-        speech = _normalized(self._reverberant(speech * torch.exp(0.4 * _curve(len(speech), 8))))
         count = len(speech)
+        speech = speech * torch.exp(0.4 * _curve(count, 8))
+        far = torch.randperm(count)[: round(self._far * count)] if self._far else torch.arange(0)
+        speech = _normalized(self._reverberant(speech, far))
+        speech[far] += self._steady(len(far), speech) * _decibels(-32, -17, len(far))
         sounds = self._bursts(2 * alone, speech)
         if noises is not None:
             sounds = torch.cat([_normalized(noises * self._colour(len(noises), 4)), sounds[:alone]])
@@ -56,12 +61,14 @@ class Rooms:
         x = (x + self._steady(len(x), speech) * _decibels(-60, -14, len(x))) * self._microphone(len(x))
         return torch.log10(x * _decibels(33, 80, len(x)) + 0.01) + 2
 
-    def _reverberant(self, dry: Tensor) -> Tensor:
+    def _reverberant(self, dry: Tensor, far: Tensor) -> Tensor:
         count = len(dry)
         tail = self._tails[torch.randint(len(self._tails), (count,))] @ dry
         modes = torch.exp(torch.randn(count, 1, BANDS) * torch.linspace(0.5, 0.2, BANDS))
         wet = tail * modes * self._colour(count, 2)
-        wet *= torch.where(chance(0.48, count, 1, 1), _decibels(-13, 4, count), 3e-3)
+        gains = torch.where(chance(0.48, count, 1, 1), _decibels(-13, 4, count), 3e-3)
+        gains[far] = _decibels(-4, 6, len(far))
+        wet *= gains
         # The two arrive with any phase, so their sum flickers by more than the reverberation alone.
         flicker = self._flicker(count)
         return (dry + wet * flicker + (dry * wet).sqrt() * (self._flicker(count) - flicker)).maximum(0.05 * (dry + wet))

@@ -70,8 +70,11 @@ def train_speech(request: SpeechRequest, listener: Listener) -> Path:
     return request.out / MODEL
 
 
-def prepare(request: SpeechRequest, listener: Listener) -> tuple[Examples, Cuts, str]:
-    """Return the examples, their cuts, and a key that changes with anything that they depend on."""
+def prepare(request: SpeechRequest, listener: Listener, far: float = 0) -> tuple[Examples, Cuts, str]:
+    """Return the examples, their cuts, and a key that changes with anything that they depend on.
+
+    `far` is as for `Rooms`, and is no part of the key.
+    """
     corpora, noises = [read_corpus(folder) for folder in request.corpora], recordings(request.noise)
     dictionary = read_dictionary(request.dictionary) if request.dictionary else {}
     for folder, corpus in zip(request.corpora, corpora, strict=True):
@@ -88,7 +91,7 @@ def prepare(request: SpeechRequest, listener: Listener) -> tuple[Examples, Cuts,
     cuts = list_cuts(utterances, spelled, alignment, set(without))
     _describe(cuts, len(np.unique(alignment.words[:, 0])), len(utterances), listener)
     torch.manual_seed(request.seed)
-    return Examples(spectra, cuts, noise), cuts, _key(_METHOD, aligned, noise_key, without)
+    return Examples(spectra, cuts, noise, far), cuts, _key(_METHOD, aligned, noise_key, without)
 
 
 def _key(*parts: object) -> str:

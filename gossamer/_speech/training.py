@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import pickle
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -90,10 +91,7 @@ class Trainer:
         loss.backward()
         self._adam.param_groups[0]["lr"] = _ADAM_RATE * rate
         self._adam.step()
-        with torch.no_grad():  # Muon (Jordan and others, 2024); torch's own computes in bfloat16, which few CPUs have
-            for matrix, momentum in zip(self._matrices, self._momenta, strict=True):
-                update = _orthogonal(matrix.grad + 0.9 * momentum.mul_(0.9).add_(matrix.grad))
-                matrix.mul_(1 - _DECAY * _MUON_RATE * rate).sub_(update, alpha=_MUON_RATE * rate)
+        muon_step(self._matrices, self._momenta, _MUON_RATE, rate)
         self.step += 1
         return float(loss.item())
 
@@ -119,6 +117,14 @@ def matching_loss(heard: Tensor, written: Tensor, texts: Tensor) -> Tensor:
         + softplus(wrong.logsumexp(dim=0) - math.log(len(heard)) - right).mean()
         + softplus(alike + math.log(_ALIKE_WEIGHT / len(heard)) - twins).mean()
     )
+
+
+@torch.no_grad()
+def muon_step(matrices: Sequence[Tensor], momenta: Sequence[Tensor], full_rate: float, share: float) -> None:
+    """Take a step of Muon (Jordan and others, 2024). Torch's own computes in bfloat16, which few CPUs have."""
+    for matrix, momentum in zip(matrices, momenta, strict=True):
+        update = _orthogonal(matrix.grad + 0.9 * momentum.mul_(0.9).add_(matrix.grad))
+        matrix.mul_(1 - _DECAY * full_rate * share).sub_(update, alpha=full_rate * share)
 
 
 def _orthogonal(matrix: Tensor) -> Tensor:

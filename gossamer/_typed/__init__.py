@@ -7,7 +7,7 @@ ESPHome loads this package by its path, so it uses only the standard library and
 integers, and fleet/_browser/runtime/typed.js gives the same results.
 """
 
-from .encoding import SUFFIX, TextEncoder, beside, built_in
+from .encoding import SUFFIX, TextEncoder, beside, built_in, built_in_for
 from .errors import EncoderError, TypedError, WordingError
 from .pronouncing import PHONEMES, Word, pronounce
 
@@ -21,5 +21,6 @@ __all__ = [
     "WordingError",
     "beside",
     "built_in",
+    "built_in_for",
     "pronounce",
 ]

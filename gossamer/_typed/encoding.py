@@ -56,6 +56,11 @@ def positions(durations_ms: Sequence[int]) -> list[int]:
     return found
 
 
+def prototype_length(spoken_ms: int) -> int:
+    """Return the length of the prototype of a command that takes so long to say."""
+    return min(max(_LENGTH_AT_0_MS - _LENGTH_LOST_PER_S * spoken_ms // 1000, _LENGTH_MIN), _LENGTH_MAX)
+
+
 def _rescaled(values: Sequence[int], numerator: int, denominator: int) -> list[int]:
     return [(2 * numerator * value + denominator) // (2 * denominator) for value in values]
 
@@ -90,14 +95,14 @@ class TextEncoder:
         self.model_crc: int = header[1]
         self._added_ms: int = header[2]
         self._durations_ms: dict[str, int] = dict(zip(PHONEMES, header[3:], strict=True))
-        self._layers = []
+        self.layers = []
         offset = HEADER.size
         for _ in range(_LAYERS):
             rows, columns = struct.unpack_from("<2H", data, offset)
             layout = struct.Struct(f"<4x{2 * rows}i{rows * columns}b")
             numbers = layout.unpack_from(data, offset)
             weights = [numbers[first : first + columns] for first in range(2 * rows, len(numbers), columns)]
-            self._layers.append(_Layer(numbers[:rows], numbers[rows : 2 * rows], weights))
+            self.layers.append(_Layer(numbers[:rows], numbers[rows : 2 * rows], weights))
             offset += layout.size
 
     def knows(self, phonemes: Sequence[str]) -> bool:
@@ -113,7 +118,7 @@ class TextEncoder:
 
         The greater its length is, the more exactly a board wants the command to be matched.
         """
-        context, sound, stretch, whole, output = self._layers
+        context, sound, stretch, whole, output = self.layers
         places = positions(self._durations_of(phonemes))
         kinds = [0, *(PHONEMES.index(phoneme) + 1 for phoneme in phonemes), 0]
         width = len(sound.rows)
@@ -130,8 +135,7 @@ class TextEncoder:
         direction = output.linear(whole.rectified(stretches))
         peak = max(1, *map(abs, direction))
         direction = _rescaled(direction, 127, peak)
-        spoken_ms = self._added_ms + sum(self._durations_of(phonemes))
-        wanted = min(max(_LENGTH_AT_0_MS - _LENGTH_LOST_PER_S * spoken_ms // 1000, _LENGTH_MIN), _LENGTH_MAX)
+        wanted = prototype_length(self._added_ms + sum(self._durations_of(phonemes)))
         return _rescaled(direction, wanted, max(wanted, math.isqrt(sum(map(mul, direction, direction)))))
 
     def _durations_of(self, phonemes: Sequence[str]) -> list[int]:
@@ -155,8 +159,19 @@ def beside(model: Path) -> TextEncoder | None:
 
 @cache
 def built_in(name: str) -> TextEncoder | None:
-    """Return the encoder of a model that comes with Gossamer, such as `english_2`, if it has one."""
+    """Return the encoder of a model that comes with Gossamer, such as `english_3`, if it has one."""
+    models = _built_in_models()
+    return beside(models[name]) if name in models else None
+
+
+@cache
+def built_in_for(model_crc: int) -> TextEncoder | None:
+    """Return the encoder of the built-in model whose file has this CRC-32, if there is one."""
+    names = [name for name, path in _built_in_models().items() if zlib.crc32(path.read_bytes()) == model_crc]
+    return built_in(names[0]) if names else None
+
+
+def _built_in_models() -> dict[str, Path]:
     package = Path(__file__).parents[1]
     root = package if (package / "models").is_dir() else package.parent  # A clone on Windows has no links.
-    models = {path.stem: path for path in (root / "models" / "speech").glob("*.tflite")}
-    return beside(models[name]) if name in models else None
+    return {path.stem: path for path in (root / "models" / "speech").glob("*.tflite")}
