@@ -1,6 +1,6 @@
 """Measure the starter `words` with its defaults in simulated homes: commands found, and false alarms per hour.
 
-Run: python benchmarks/words.py --wake-words DIR --digits DIR --on-off DIR --background DIR [DIR ...]
+Run: python benchmarks/words.py --wake-words DIR --digits DIR --on-off DIR --phrases DIR --background DIR [DIR ...]
 
 docs/results/senses.md has the results, which were measured with --minutes 30. Each set of commands is typed, taught, or
 both, and is scored by the code of `gossamer fleet try`. The hours of background go through the front end only once, and
@@ -9,10 +9,11 @@ firmware's.
 
 The commands are the folder `audio` of Picovoice's wake-word benchmark, and `recordings` of the Free Spoken Digit
 Dataset, whose six speakers take turns to teach. For "on" and "off", two words of one speaker of Speech Commands are
-joined; the sample in vinsis/speech-commands-recognition was used. The background was read English from LibriSpeech
-speakers who were left out of training, English and Czech game dialogue, English and Italian telephone prompts, English
-coffee orders and music. Only the first is of a kind that the model was trained on. Each recording is played as loud as
-a command nearby.
+joined. Its test set of version 0.02 was used, but only the speakers whose name has a CRC-32 of 1 or 4 modulo 5; the
+others trained and validated english_3. The whole phrases are one person's, from ericgineer/abcd123. The background was
+read English from LibriSpeech speakers who were left out of training, English and Czech game dialogue, English and
+Italian telephone prompts, English coffee orders and music. Only the first is of a kind that the model was trained on.
+Each recording is played as loud as a command nearby.
 
 "Across the room" is a reverberation of 0.5 s that is as loud as the direct sound, a fan 20 dB below the speech, and
 20 dB less gain. The television is reverberant read English.
@@ -31,6 +32,7 @@ from pathlib import Path
 
 import numpy as np
 import soundfile
+from gossamer.spec._verdicts import Listener
 from numpy.typing import NDArray
 from scipy.signal import fftconvolve, lfilter
 
@@ -38,7 +40,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet, load_fleet
 from gossamer.fleet import AUDIO, Entry, measure_scaling, read_audio
 from gossamer.fleet._building.front import stream_features
-from gossamer.fleet._building.given_examples import given_rows
+from gossamer.fleet._building.given_examples import command_rules, given_rows
 from gossamer.fleet._traces.tracks import Span, format_track
 from gossamer.fleet._trying.events import LIMITS, rate_bound
 from gossamer.fleet.boards import Event
@@ -47,7 +49,7 @@ from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
 from gossamer.fleet.journal import SAMPLE
 from gossamer.fleet.replay import replay
 from gossamer.runs.trying import TryRequest, try_boards
-from gossamer.spec import RATE_HZ, spot_events
+from gossamer.spec import RATE_HZ, Verdict, heard_awake, spot_events
 from gossamer.spec._wordings import cosine, fit, further_wordings, refine
 from gossamer.spec.front import to_bytes
 from gossamer.starts import begin
@@ -70,8 +72,14 @@ CLOSE = (  # Each line has two commands that differ in one word.
     ((7, 6), (9, 6)),
 )
 TEN = (*PAIRS, (3, 8), (0, 2), (7, 6), (9, 5), (1, 4), (3, 2))  # Each has a word in common with one or two others.
-SWITCHED = ("right", "left", "house", "marvin", "sheila", "happy")  # These words come before "on" and "off".
-AROUND = (-10, -5, 0, 5, 10)  # the limits that are shown, in hundredths from the fleet's
+SWITCHED = ("right", "yes")  # These come before "on" and "off". english_3 was tuned on recordings of the first only.
+STARTER = ("lights on", "lights off", "open the blinds")
+PHRASES = (  # Each line has a board's classes, and what is said for the first ones.
+    (STARTER, ("turn on the lights", "turn off the lights")),
+    (("play music", "stop music"), ("play music", "stop music")),
+)
+WAKE_WORD = "alexa"
+AROUND = (-5, -2, 0, 2, 5)  # the limits that are shown, in hundredths from the fleet's
 WAYS = {  # Whether the commands are typed, and how many of them are taught.
     "typed": (True, 0),
     "typed, one taught": (True, 1),
@@ -85,50 +93,64 @@ TASKS = {
     "two digits": ("typed", "typed and taught", "taught other words", "only taught"),
     "one word apart": ("typed", "typed, one taught", "typed and taught"),
     "on and off": ("typed",),
+    "whole phrases": ("typed",),
+    "rhymes": ("typed",),
+    "after a wake word": ("typed",),
+    "alexa": ("typed",),
     "ten commands": ("typed", "typed and taught"),
+}
+DRAWS_MAX = {
+    "on and off": len(SWITCHED),
+    "whole phrases": len(PHRASES),
+    "rhymes": 1,
+    "after a wake word": 1,
+    "alexa": 1,
 }
 
 Audio = NDArray[np.float64]
 Draw = np.random.Generator
-Said = list[tuple[Audio, int]]  # clips, with the places of their classes
+Answers = tuple[NDArray[np.float32], NDArray[np.uint8]]  # the distance and the verdict of each window
+Said = list[tuple[Audio, int]]  # clips, with the places of their classes, or -1 for a wake word
 
 
-def read(path: Path) -> Audio:
-    """Return a file's sound at 8 kHz, as `gossamer fleet traces` reads it."""
-    return read_audio(Entry(path), RATE_HZ, 1).samples[:, 0].astype(np.float64)
+def read(path: Path, rate_hz: int = RATE_HZ) -> Audio:
+    """Return a file's sound, as `gossamer fleet traces` reads it."""
+    return read_audio(Entry(path), rate_hz, 1).samples[:, 0].astype(np.float64)
 
 
-def shuffled(folder: Path, draw: Draw) -> Iterator[Audio]:
+def shuffled(folder: Path, draw: Draw, rate_hz: int = RATE_HZ) -> Iterator[Audio]:
     """Yield the recordings below a folder in a random order, without damaged and silent ones."""
     paths = sorted(path for path in folder.rglob("*") if path.suffix.lower() in AUDIO)
     for at in draw.permutation(len(paths)):
         try:
-            sound = read(paths[at])
+            sound = read(paths[at], rate_hz)
         except RunError:
             continue
         if sound.std() > 1:
             yield sound
 
 
-def loudest(sound: Audio) -> Audio:
+def loudest(sound: Audio, rate_hz: int = RATE_HZ) -> Audio:
     """Return the 1.25 s of a clip that have the most sound in their middle."""
-    if len(sound) <= CLIP:
+    length = CLIP * rate_hz // RATE_HZ
+    if len(sound) <= length:
         return sound
-    first = int(fftconvolve(sound**2, np.hanning(CLIP), "valid").argmax())
-    return sound[first : first + CLIP]
+    first = int(fftconvolve(sound**2, np.hanning(length), "valid").argmax())
+    return sound[first : first + length]
 
 
-def trimmed(sound: Audio) -> Audio:
-    """Return a word without the silence around it, at the level of speech."""
+def trimmed(sound: Audio, after_s: float = 0.02) -> Audio:
+    """Return the loudest run of sound in a recording, and so much of what follows it, at the level of speech."""
     power = sound[: len(sound) // 80 * 80].reshape(-1, 80).var(axis=1)
-    loud = np.flatnonzero(power > power.max() / 300)
-    word = sound[80 * max(loud[0] - 2, 0) : 80 * (loud[-1] + 3)]
-    return word * (LEVEL / word.std())
+    loud = np.flatnonzero(power > np.clip(6 * np.percentile(power, 15), power.max() / 300, power.max() / 30))
+    run = 80 * max(np.split(loud, np.flatnonzero(np.diff(loud) > 30) + 1), key=lambda run: float(power[run].sum()))
+    word = sound[max(run[0] - 160, 0) : run[-1] + 80 + round(after_s * RATE_HZ)] - sound.mean()
+    return np.asarray(word * (LEVEL / sound[run[0] : run[-1] + 80].std()))
 
 
-def echo(sound: Audio, draw: Draw) -> Audio:
+def echo(sound: Audio, draw: Draw, rate_hz: int = RATE_HZ) -> Audio:
     """Add a reverberation of 0.5 s that is as loud as the direct sound, as at 1 to 2 m in a living room."""
-    time_s = np.arange(RATE_HZ // 2) / RATE_HZ
+    time_s = np.arange(rate_hz // 2) / rate_hz
     response = draw.normal(size=len(time_s)) * 10 ** (-6 * time_s) * (time_s > 0.004)
     response /= np.linalg.norm(response)
     response[0] = 1
@@ -140,11 +162,11 @@ def mixed(sound: Audio, noise: Audio, below_db: float) -> Audio:
     return sound + noise * (LEVEL * 10 ** (-below_db / 20) / noise.std())
 
 
-def across_the_room(sound: Audio, draw: Draw) -> Audio:
+def across_the_room(sound: Audio, draw: Draw, rate_hz: int = RATE_HZ) -> Audio:
     """Add reverberation and a fan at 20 dB below the speech, and then lower everything by 20 dB."""
-    rush = lfilter([1], [1, -0.8], draw.normal(size=len(sound)))
-    fan = rush / rush.std() + 0.4 * np.sin(2 * np.pi * 100 / RATE_HZ * np.arange(len(sound)))
-    return mixed(echo(sound, draw), fan, 20) / 10
+    rush = lfilter([1], [1, -(0.8 ** (RATE_HZ / rate_hz))], draw.normal(size=len(sound)))
+    fan = rush / rush.std() + 0.4 * np.sin(2 * np.pi * 100 / rate_hz * np.arange(len(sound)))
+    return mixed(echo(sound, draw, rate_hz), fan, 20) / 10
 
 
 def with_television(sound: Audio, talk: Audio, below_db: float, draw: Draw) -> Audio:
@@ -171,7 +193,8 @@ class Scene:
         for slot, (clip, label) in enumerate(self.said):
             first = slot * SLOT + 24 * STEP - len(clip) // 2 + draw.integers(STEP)
             sound[first : first + len(clip)] = clip * (LEVEL / clip.std())
-            spans.append(Span(wait_s + first / RATE_HZ, wait_s + (first + len(clip)) / RATE_HZ, classes[label]))
+            if label >= 0:
+                spans.append(Span(wait_s + first / RATE_HZ, wait_s + (first + len(clip)) / RATE_HZ, classes[label]))
         write_sound(path, sensed(self.room(sound), draw), wait_s)
         for ending in (".txt", ".told.txt") if is_taught else (".txt",):
             path.with_suffix(ending).write_text(format_track(spans), "utf-8")
@@ -189,6 +212,7 @@ class Home:
     classes: Sequence[str]
     lessons: Said
     scenes: Mapping[str, Scene]
+    options: Sequence[str] = ()
 
 
 def near_and_far(who: str, said: Said, draw: Draw) -> dict[str, Scene]:
@@ -240,20 +264,47 @@ def digit_home(folder: Path, pairs: Sequence[tuple[int, int]], turn: int, asked:
     return Home([f"{DIGITS[first]} {DIGITS[second]}" for first, second in pairs], lessons, scenes)
 
 
-def on_off_home(folder: Path, word: str, draw: Draw) -> Home:
-    """Join a word to "on" and to "off" for each speaker who says both parts. There are no lessons."""
-
-    def by_speaker(name: str) -> dict[str, Path]:
-        return {path.name.split("_")[0]: path for path in sorted((folder / name).glob("*.wav"))}
-
-    starts = by_speaker(word)
-    said = [
-        (np.concatenate([trimmed(read(starts[speaker])), trimmed(read(path))])[:CLIP], label)
-        for label, ending in enumerate(("on", "off"))
-        for speaker, path in by_speaker(ending).items()
-        if speaker in starts
+def joined(folder: Path, word: str, endings: Sequence[str]) -> Said:
+    """Put a word before each recording of the endings, for each speaker who says both parts."""
+    starts = {path.name.split("_")[0]: path for path in sorted((folder / word).glob("*.wav"))}
+    return [
+        (np.concatenate([trimmed(read(start)), trimmed(read(path), 0.15)]), label)
+        for label, ending in enumerate(endings)
+        for path in sorted((folder / ending).glob("*.wav"))
+        if (start := starts.get(path.name.split("_")[0]))
     ]
-    return Home([f"{word} on", f"{word} off"], [], near_and_far("anybody", said, draw))
+
+
+def on_off_home(folder: Path, word: str, draw: Draw) -> Home:
+    """Ask for a word with "on" and "off". Its opposites should be neither found nor confused."""
+    scenes = near_and_far("anybody", joined(folder, word, ("on", "off")), draw)
+    scenes['"up" and "down" instead'] = Scene(joined(folder, word, ("down", "up"))[::2])
+    return Home([f"{word} on", f"{word} off"], [], scenes)
+
+
+def whole_phrases(folder: Path, texts: Sequence[str], draw: Draw) -> Said:
+    """Return all recordings of these texts, each of which has a folder."""
+    return [(trimmed(clip, 0.15), label) for label, text in enumerate(texts) for clip in shuffled(folder / text, draw)]
+
+
+def woken_home(wake_words: Path, phrases: Path, draw: Draw) -> Home:
+    """Let somebody say the wake word about 1.5 s before each of the starter's commands."""
+    classes, texts = PHRASES[0]
+    calls = shuffled(wake_words / WAKE_WORD, draw)
+    said = [one for command in whole_phrases(phrases, texts, draw) for one in ((loudest(next(calls)), -1), command)]
+    return Home(classes, [], near_and_far("anybody", said, draw), [f"fleet.wake_word={WAKE_WORD}"])
+
+
+def background_sound(folder: Path, minutes: float, rate_hz: int = RATE_HZ) -> NDArray[np.int16]:
+    """Join up to so many minutes of recordings, each as loud as a command near the board."""
+    draw, parts, left = np.random.default_rng(0), [], round(60 * minutes * rate_hz)
+    for sound in shuffled(folder, draw, rate_hz):
+        parts.append(sensed(sound[:left] * (LEVEL / sound.std()), draw))
+        if (left := left - len(parts[-1])) == 0:
+            break
+    if not parts:
+        raise SystemExit(f"{folder} has no recordings")
+    return np.concatenate(parts)
 
 
 @dataclass(frozen=True)
@@ -266,15 +317,8 @@ class Background:
 
     @classmethod
     def of(cls, folder: Path, minutes: float, fleet: Fleet) -> Background:
-        """Join up to so many minutes of recordings, each as loud as a command near the board."""
-        draw, parts, left = np.random.default_rng(0), [], round(60 * minutes * RATE_HZ)
-        for sound in shuffled(folder, draw):
-            parts.append(sensed(sound[:left] * (LEVEL / sound.std()), draw))
-            if (left := left - len(parts[-1])) == 0:
-                break
-        if not parts:
-            raise SystemExit(f"{folder} has no recordings")
-        samples = np.concatenate(parts)
+        """Pass up to so many minutes through a fleet's front end."""
+        samples = background_sound(folder, minutes)
         features = stream_features(fleet.own.front, np.pad(samples, (WINDOW, 0)))  # as a trace's pause ends
         return cls(folder.name, samples[: 600 * RATE_HZ], to_bytes(features, *measure_scaling(fleet, {})))
 
@@ -284,13 +328,15 @@ class Background:
         return len(self.windows) * STEP_MS / 3_600_000
 
 
-def answering(run: Path, board: int, fleet: Fleet) -> Callable[[NDArray[np.uint8]], NDArray[np.float32]]:
-    """Return a function from a stream's windows to a board's distances, by its journal (SPEC.md 15.13, 15.22)."""
+def answering(run: Path, board: int, fleet: Fleet) -> Callable[[NDArray[np.uint8]], Answers]:
+    """Return a function from a stream's windows to a board's answers, by its journal (SPEC.md 15.13, 15.22)."""
     replayed = replay(FleetFolder.read(run))[board]
     assert replayed.difference is None
     samples = [(note[2], note[SAMPLE.size :]) for note in replayed.samples]
-    prototypes = refine(given_rows(fleet).wordings, samples)
-    further = further_wordings(given_rows(fleet).wordings, samples)
+    wordings = given_rows(fleet).wordings
+    prototypes = refine(wordings, samples)
+    further = further_wordings(wordings, samples)
+    listener = Listener(wordings, samples, command_rules(fleet))
     classes = len(fleet.own.classes)
 
     def taught_distances(windows: NDArray[np.uint8]) -> NDArray[np.float32]:
@@ -306,17 +352,35 @@ def answering(run: Path, board: int, fleet: Fleet) -> Callable[[NDArray[np.uint8
         is_typed = np.isin(guessed, [prototype.label for prototype in prototypes])
         return np.where(is_typed, np.float32(2), 1 - both / np.maximum(np.sqrt(xx * mm), np.float32(1)))
 
-    def distances(windows: NDArray[np.uint8]) -> NDArray[np.float32]:
+    def answers(windows: NDArray[np.uint8]) -> Answers:
+        padded = np.pad(windows, ((EARLIER, 0), (0, 0)), "edge")
+        verdicts = np.zeros(len(windows), np.uint8)
         candidates = [taught_distances(windows)] if samples else []
         candidates += (1 - cosine(windows.astype(np.int64) - 128, wording.direction) for wording in further)
         if prototypes:
-            means, greatest = fit(prototypes, np.pad(windows, ((EARLIER, 0), (0, 0)), "edge"), EARLIER)
+            means, greatest = fit(prototypes, padded, EARLIER)
             chosen = means.argmin(axis=1)
             scales = np.array([prototype.scale for prototype in prototypes])
             candidates.append(scales[chosen] * greatest[np.arange(len(chosen)), chosen])
-        return np.asarray(np.min(candidates, axis=0))
+            is_typed = candidates[-1] == np.min(candidates, axis=0)
+            verdicts[is_typed] = listener.judge_texts(padded, EARLIER)[is_typed]
+        nearest = np.min(candidates, axis=0)
+        wake = listener.wake_distances(padded, EARLIER)
+        verdicts[wake < nearest] = Verdict.WAKE
+        return np.minimum(nearest, wake), verdicts
 
-    return distances
+    return answers
+
+
+def count_alarms(answers: Answers, limit: float, fleet: Fleet) -> int:
+    """Count the commands that a board would obey."""
+    likeness = 1 - answers[0]
+    ms = STEP_MS * np.arange(len(likeness))
+    at = spot_events(ms, likeness >= np.float32(limit), likeness, WINDOW_MS, STEP_MS)
+    verdicts = answers[1][at]
+    if fleet.own.wake_word:
+        verdicts = verdicts[heard_awake(ms[at], verdicts, WINDOW_MS)]
+    return int((verdicts == Verdict.CLEAR).sum())
 
 
 def measure(fleet: Fleet, home: Home, backgrounds: Sequence[Background], draw: Draw) -> dict[str, list[float]]:
@@ -345,20 +409,18 @@ def measure(fleet: Fleet, home: Home, backgrounds: Sequence[Background], draw: D
         )
         scores = try_boards(request, lambda text: None, note).scores
         answer = answering(run, checked, fleet)
-    distances = [answer(background.windows) for background in backgrounds]
+    answers = [answer(background.windows) for background in backgrounds]
     heard = slice(1 + EARLIER, len(firmware))  # The first answers depend on the pause before the trace.
-    assert len(firmware) > 100 and np.array_equal(distances[0][heard], np.float32(firmware)[heard])
+    assert len(firmware) > 100 and np.array_equal(answers[0][0][heard], np.float32(firmware)[heard])
     figures = {}
     for (name, scene), score in zip(home.scenes.items(), scores[teachers:], strict=False):
-        assert score.events == len(scene.said) and not score.told
+        assert score.events == sum(label >= 0 for _, label in scene.said) and not score.told
         outcomes = [score.by_limit[LIMITS.index(limit)] for limit in limits]
         figures[f"% found, {name}"] = [100 * outcome.found / score.events for outcome in outcomes]
         figures[f"% confused, {name}"] = [100 * outcome.mistaken / score.events for outcome in outcomes]
-    for background, distance in zip(backgrounds, distances, strict=True):
-        ms = STEP_MS * np.arange(len(distance))
-        likeness = 1 - distance
-        alarms = [spot_events(ms, likeness >= np.float32(limit), likeness, WINDOW_MS, STEP_MS) for limit in limits]
-        figures[f"/{background.name}"] = [len(one) for one in alarms]
+        figures[f"recordings, {name}"] = [score.events] * len(limits)
+    for background, answered in zip(backgrounds, answers, strict=True):
+        figures[f"/{background.name}"] = [count_alarms(answered, limit, fleet) for limit in limits]
     return figures
 
 
@@ -393,7 +455,17 @@ def draw_home(task: str, given: argparse.Namespace, talk: Audio, turn: int, draw
     if task == "one wake word":
         return one_word_home(given.wake_words, turn, WORDS * given.asked, draw)
     if task == "on and off":
-        return on_off_home(given.on_off, SWITCHED[turn % len(SWITCHED)], draw)
+        return on_off_home(given.on_off, SWITCHED[turn], draw)
+    if task == "whole phrases":
+        classes, texts = PHRASES[turn]
+        return Home(classes, [], near_and_far("anybody", whole_phrases(given.phrases, texts, draw), draw))
+    if task == "rhymes":
+        return Home(STARTER, [], {'"right" for "lights"': Scene(joined(given.on_off, "right", ("on", "off"))[::2])})
+    if task == "after a wake word":
+        return woken_home(given.wake_words, given.phrases, draw)
+    if task == "alexa":
+        said = [(loudest(clip), 0) for clip in shuffled(given.wake_words / WAKE_WORD, draw)]
+        return Home([WAKE_WORD], [], near_and_far("anybody", said, draw))
     if task == "one word apart":
         return digit_home(given.digits, CLOSE[turn % len(CLOSE)], turn, given.asked, draw)
     if task == "ten commands":
@@ -408,6 +480,7 @@ def main() -> None:
     parser.add_argument("--wake-words", type=Path, required=True, help="audio/ of Picovoice's wake-word benchmark")
     parser.add_argument("--digits", type=Path, required=True, help="recordings/ of the Free Spoken Digit Dataset")
     parser.add_argument("--on-off", type=Path, required=True, help="the words' folders of Speech Commands")
+    parser.add_argument("--phrases", type=Path, required=True, help="a folder of recordings for each text of PHRASES")
     parser.add_argument("--tasks", nargs="+", choices=TASKS, default=list(TASKS))
     parser.add_argument("--ways", nargs="+", choices=WAYS, default=list(WAYS))
     parser.add_argument(
@@ -433,14 +506,16 @@ def main() -> None:
         for task, way in chosen:
             is_typed, taught_classes = WAYS[way]
             draws = defaultdict(list)
-            for turn in range(given.draws):
+            for turn in range(min(given.draws, DRAWS_MAX.get(task, given.draws))):
                 draw = np.random.default_rng(turn)
                 home = draw_home(task, given, talk, turn, draw)
                 home = replace(home, lessons=[lesson for lesson in home.lessons if lesson[1] < taught_classes])
                 if way == "taught other words":
                     home = replace(home, classes=fleet.own.classes)  # The starter's texts are unlike all recordings.
                 options = [f"fleet.classes={json.dumps(home.classes)}", f"fleet.typed={json.dumps(is_typed)}"]
-                figures = measure(load_fleet(fleet.path, [*given.set, *options]), home, backgrounds, draw)
+                figures = measure(
+                    load_fleet(fleet.path, [*given.set, *options, *home.options]), home, backgrounds, draw
+                )
                 for figure, values in figures.items():
                     draws[figure].append(values)
             report(f"{task}, {way}", fleet, draws, backgrounds)
