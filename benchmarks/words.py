@@ -32,7 +32,6 @@ from pathlib import Path
 
 import numpy as np
 import soundfile
-from gossamer.spec._verdicts import Listener
 from numpy.typing import NDArray
 from scipy.signal import fftconvolve, lfilter
 
@@ -50,6 +49,7 @@ from gossamer.fleet.journal import SAMPLE
 from gossamer.fleet.replay import replay
 from gossamer.runs.trying import TryRequest, try_boards
 from gossamer.spec import RATE_HZ, Verdict, heard_awake, spot_events
+from gossamer.spec._verdicts import Listener
 from gossamer.spec._wordings import cosine, fit, further_wordings, refine
 from gossamer.spec.front import to_bytes
 from gossamer.starts import begin

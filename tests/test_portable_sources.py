@@ -63,5 +63,5 @@ def test_a_clone_without_symbolic_links_runs(tmp_path) -> None:
     ):
         subprocess.run([sys.executable, "-m", "gossamer.cli", *line.split()], cwd=tmp_path, check=True)
     loaded = subprocess.check_output([sys.executable, "-c", SPEECH_MODEL], cwd=tmp_path, text=True).splitlines()
-    assert loaded == [str(tmp_path / "gossamer/__init__.py"), "english_2.tflite"]
+    assert loaded == [str(tmp_path / "gossamer/__init__.py"), "english_3.tflite"]
     assert (tmp_path / "copied/studies/beer.toml").is_file()

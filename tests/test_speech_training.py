@@ -2,6 +2,9 @@
 
 import os
 import shutil
+import zlib
+from dataclasses import replace
+from random import Random
 
 import numpy as np
 import pytest
@@ -192,6 +195,46 @@ def test_a_model_with_a_dictionary_gets_a_text_encoder(trained, torch):
             say(root / "one.wav", [word], draw)
             features = embed(_levels(_slot(soundfile.read(root / "one.wav", dtype="int16")[0])))
             assert (prototypes @ features[len(features) // 2]).argmax() == at
+
+
+def test_a_spliced_word_has_its_tones_although_nobody_said_it(trained):
+    from gossamer._speech.splicing import Splicer
+
+    examples, cuts, _ = prepared(trained[0])
+    letters = dict.fromkeys("".join(word for word, _ in trained[2]))  # Units are numbered as they first occur.
+    splicer = Splicer(replace(cuts, phonemes=("", *letters)))
+    draw = Random(0)
+    for word in ("face", "decaf", "dbe", "bccd"):  # The last two have transitions that no recording has.
+        lines = [np.median(examples.spectra.powers(frames).argmax(axis=1)) for frames in splicer.say(word, draw)]
+        assert 31.25 * np.array(lines) == pytest.approx([TONES_HZ[letter] for letter in word], abs=32)
+    assert splicer.say("fog", draw) is None
+
+
+def test_tuning_starts_at_its_parent_and_learns_commands(trained, torch):
+    from gossamer._speech.exporting import frozen
+    from gossamer._speech.household import draw_order
+    from gossamer._speech.orders import Orders, phonemes_of
+    from gossamer._speech.splicing import Splicer
+    from gossamer._speech.tuning import Tuner
+    from gossamer._typed import TextEncoder
+
+    examples, cuts, _ = prepared(trained[0])
+    order = draw_order(Random(0), ["fan"])
+    takes = [(order, [examples.spectra.powers(slice(*cuts.frames[0, 1:3]))])]
+    orders = Orders(examples.spectra, Splicer(cuts), ["fan"], {}, takes)
+    said = examples.played(torch.from_numpy(np.stack([orders.draw(Random(seed))[1] for seed in range(16)])))
+    parent = [(bundled("models") / f"speech/english_2{suffix}").read_bytes() for suffix in (".tflite", ".text")]
+    tuner = Tuner(*parent, examples, cuts, orders, seed=1)
+    assert torch.allclose(tuner.ear(said)[0][:, 0], frozen(parent[0])(said), atol=1e-3)
+
+    def fit(model, encoder):
+        assert TextEncoder(encoder).model_crc == zlib.crc32(model)
+        prototype = torch.tensor([TextEncoder(encoder).prototype(phonemes_of(order.text))]).float()
+        return torch.cosine_similarity(frozen(model)(said), prototype).mean()
+
+    for step in range(30, 35):  # These come after the warming up.
+        tuner.advance(step, 1000)
+    assert fit(*tuner.files(0.7)) > fit(*parent) + 0.1
 
 
 def test_letters_reproduce_their_dictionary_and_guess_by_analogy():

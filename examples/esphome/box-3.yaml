@@ -18,7 +18,7 @@ gossamer:
   classes: [hey luna]
   typed: true
   microphone: mic
-  backbone: english_2
+  backbone: english_3
   on_guess:
     - voice_assistant.start:
         wake_word: !lambda return x;

@@ -29,4 +29,4 @@ gossamer:
   say:
     blinds: [open the blinds, blinds up]
   microphone: mic
-  backbone: english_2 # the built-in speech model
+  backbone: english_3 # the built-in speech model

@@ -37,7 +37,7 @@ gossamer:
   classes: [lights on, lights off]
   typed: true
   microphone: mic
-  backbone: english_2
+  backbone: english_3
   on_guess:
     - if:
         condition:

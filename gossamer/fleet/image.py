@@ -17,7 +17,7 @@ from gossamer.experiment import Fleet, boards_block, choose_roles, class_crc
 from gossamer.fleet._building.actions import actions_block
 from gossamer.fleet._building.bursts import bursts_block, check_roles
 from gossamer.fleet._building.fit import board_sizes, check_backbone
-from gossamer.fleet._building.front import front_block, front_tables
+from gossamer.fleet._building.front import front_block, front_tables, meaning_of_block
 from gossamer.fleet._building.given_examples import command_rules, given_rows
 from gossamer.fleet._building.recordings import measure_scaling as measure_scaling
 from gossamer.fleet._building.voters import asking_blocks, read_voters
@@ -155,10 +155,11 @@ def given_rows_of(image: bytes) -> GivenRows:
 
 
 def has_same_front(fleet: Fleet, image: bytes) -> bool:
-    """Tell whether a fleet computes the features that an image does, before scaling; `step` may differ."""
+    """Tell whether a fleet's features mean what an image's do, before scaling; `step` may differ."""
     words, front = fleet_words(image), fleet.own.front
     stored = [words[name] for name in ("front", "channels", "rate_hz", "window")]
-    has_same_options = parse_image(image).blocks.get(Block.FRONT, b"") == front_block(front)
+    block = parse_image(image).blocks.get(Block.FRONT, b"")
+    has_same_options = meaning_of_block(block) == meaning_of_block(front_block(front))
     return has_same_options and stored == [front.number, front.channels, front.rate_hz, front.window]
 
 

@@ -11,7 +11,18 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.spec._fronts import F32, I8, Backbone, FrontEnd, SpeechEntry, front_class
     from gossamer.spec._fronts._region import region_box, region_units
     from gossamer.spec._fronts._sound import Sound, log_mel
-    from gossamer.spec._fronts._tables import BANDS, FRAME, HOP, POINTS, POOLED_MAX, RATE_HZ, bank, step_weights, taper
+    from gossamer.spec._fronts._tables import (
+        BANDS,
+        FRAME,
+        HOP,
+        POINTS,
+        POOLED_MAX,
+        RATE_HZ,
+        bank,
+        features_crc,
+        step_weights,
+        taper,
+    )
     from gossamer.spec._fronts.model import Model
     from gossamer.spec._fronts.words import LEVELS, Words
     from gossamer.spec._frugal import FrugalNodes

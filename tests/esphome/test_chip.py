@@ -28,7 +28,7 @@ CLANG_FLAGS = ("-U__INT32_TYPE__", "-D__INT32_TYPE__=long")
 LISTENER = f"""esp32: {{variant: esp32c3, flash_size: 8MB}}
 i2s_audio: {{i2s_lrclk_pin: 4}}
 microphone: [{{platform: i2s_audio, id: mic, adc_type: external, i2s_din_pin: 5}}]
-gossamer: {{key: {KEY}, classes: [a, b], microphone: mic, backbone: english_2, transport: none}}
+gossamer: {{key: {KEY}, classes: [a, b], microphone: mic, backbone: english_3, transport: none}}
 """
 BOARD = f"""esphome: {{name: board}}
 external_components: [{{source: {{type: local, path: "{COMPONENTS}"}}}}]

@@ -48,7 +48,7 @@ esp32_camera: {id: eye, i2c_id: bus, external_clock: {pin: 4}, data_pins: [13, 1
   vsync_pin: 25, href_pin: 23, pixel_clock_pin: 22}
 """
 EYE = f"udp:\n{CAMERA}{GOOD}  camera: eye\n"
-WORDS = f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n  backbone: english_2\n"
+WORDS = f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n  backbone: english_3\n"
 TYPED = WORDS.replace("[a, b]", "[lights on, lights off]") + "  typed: true\n"
 SPEAKER = "speaker: [{platform: i2s_audio, id: loud, dac_type: external, i2s_dout_pin: 15}]\n"
 STOP = "  on_guess:\n    - gossamer.stop_listening:\n"
@@ -61,7 +61,7 @@ link.mtu_bytes = 250
 classes = ["lights on", "lights off", "blinds"]
 typed = true
 say = { blinds = ["open the blinds", "blinds up"] }
-front = { kind = "words", file = "english_2" }
+front = { kind = "words", file = "english_3" }
 """
 
 REFUSED = {
@@ -94,9 +94,9 @@ REFUSED = {
     "gossamer.stop_listening needs a `microphone`": FAST + STOP,
     "only for a microphone with `classes`": f"{FAST}  press_first: true\n",
     "Typed commands need a `microphone`": f"{FAST}  typed: true\n",
-    "there is no speech model; write `backbone: english_2`": TYPED.replace("  backbone: english_2\n", ""),
-    "english_1 has no text encoder; write": TYPED.replace("english_2", "english_1"),
-    "mute.zip has no text encoder; run `gossamer models esphome` again": TYPED.replace("english_2", "mute.zip"),
+    "there is no speech model; write `backbone: english_3`": TYPED.replace("  backbone: english_2\n", ""),
+    "english_1 has no text encoder; write": TYPED.replace("english_3", "english_1"),
+    "mute.zip has no text encoder; run `gossamer models esphome` again": TYPED.replace("english_3", "mute.zip"),
     "is also the command of the class 'lights on'": f"{TYPED}  wake_word: lights on\n",
     "never runs without a `wake_word`": f"{TYPED}  on_wake: [delay: 1s]\n",
     "did you mean 'lights on'?": f"{TYPED}  say: {{light on: lamp on}}\n",
@@ -145,7 +145,7 @@ ACCEPTED = {
     "variant: ESP32C3\n": f"{FAST}esp32: {{variant: esp32c3}}\n",
     "add `levels: 2min` and `hold: 5min`": FAST.replace("[fast]", "[slow]"),
     "add a time such as `hold: 5min`": FAST,
-    "write `backbone: english_2` and remove": f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n",
+    "write `backbone: english_3` and remove": f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n",
     "tested with ESPHome 2026.10, not 2027.1.0": f"# as 2027.1.0\n{FAST}",
     "Sensor 'calm' is so slow that only its present value counts": FAST.replace("[fast]", "[calm]"),
     "only about 180,000 are free in one piece": f"{CAMERA}gossamer_model: {{model: tight.zip, camera: eye}}\n",
@@ -220,14 +220,14 @@ def test_esphome_config(expected, answers):
 def test_an_owners_speech_model_takes_typed_commands(tmp_path):
     speech = ROOT / "models" / "speech"
     # With one more byte the model is the same, but the built-in encoder no longer belongs to it.
-    model = (speech / "english_2.tflite").read_bytes() + b"\0"
-    encoder = (speech / "english_2.text").read_bytes()
+    model = (speech / "english_3.tflite").read_bytes() + b"\0"
+    encoder = (speech / "english_3.text").read_bytes()
     encoder = encoder[:4] + zlib.crc32(model).to_bytes(4, "little") + encoder[8:-4]
     (tmp_path / "mine.tflite").write_bytes(model)
     (tmp_path / "mine.text").write_bytes(encoder + zlib.crc32(encoder).to_bytes(4, "little"))
     assert main(["models", "esphome", str(tmp_path / "mine.tflite"), "-o", str(tmp_path / "mine.zip")]) == 0
     rules = "  variants: true\n  margin: 0.03\n  wake_word: hey jarvis\n"
-    (tmp_path / "board.yaml").write_text(f"{TYPED.replace('english_2', 'mine.zip')}{rules}{HEAD}{CHIP}}}\n")
+    (tmp_path / "board.yaml").write_text(f"{TYPED.replace('english_3', 'mine.zip')}{rules}{HEAD}{CHIP}}}\n")
     done = esphome("compile", "--only-generate", "board.yaml", cwd=tmp_path)
     assert done.returncode == 0, done.stdout
     folder = tmp_path / ".esphome" / "build" / "board" / "gossamer-fleet"
@@ -271,7 +271,7 @@ def test_an_example_generates_a_project(name, folder, python, tmp_path):
 
 def test_a_stored_speech_model_in_format_2_keeps_its_settings(tmp_path):
     shutil.copy(ROOT / "tests/stored/esphome-2.zip", tmp_path / "mine.zip")
-    (tmp_path / "board.yaml").write_text(f"{WORDS.replace('english_2', 'mine.zip')}{HEAD}{CHIP}}}\n")
+    (tmp_path / "board.yaml").write_text(f"{WORDS.replace('english_3', 'mine.zip')}{HEAD}{CHIP}}}\n")
     done = esphome("compile", "--only-generate", "board.yaml", cwd=tmp_path)
     assert done.returncode == 0, done.stdout
     fleet = FleetFolder.read(tmp_path / ".esphome/build/board/gossamer-fleet")

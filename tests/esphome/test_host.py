@@ -178,7 +178,7 @@ def test_spoken_words_at_16_khz_through_a_backbone(folder, start, tmp_path, caps
     def say(board, group, word, turn):
         board.call("play_sound", path=recording(tmp_path, group, word, turn))
 
-    project = build(folder, {"classes": words, "microphone": "mic", "backbone": "english_2"})
+    project = build(folder, {"classes": words, "microphone": "mic", "backbone": "english_3"})
     boards = teacher, pupil = start(project, "a", 1), start(project, "b", 2)
     for board in boards:
         board.wait_for("Peers", 1)
@@ -213,7 +213,7 @@ def test_spoken_words_at_16_khz_through_a_backbone(folder, start, tmp_path, caps
 def relay(folder, tmp_path_factory):
     """Build a board with the automation of the example relay.yaml. Its classes are said as the recordings' words."""
     example = (ROOT / "examples" / "esphome" / "relay.yaml").read_text()
-    block = {"classes": ["lights on", "lights off"], "microphone": "mic", "backbone": "english_2"}
+    block = {"classes": ["lights on", "lights off"], "microphone": "mic", "backbone": "english_3"}
     block["say"] = {"lights on": "jarvis", "lights off": ["lights off", "computer"]}
     project = build(folder, block, on_guess=example.split("  on_guess:\n")[1])
     copy = tmp_path_factory.mktemp("relay")

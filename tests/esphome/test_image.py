@@ -162,7 +162,10 @@ def test_the_component_knows_the_speech_models_of_a_fleet_file():
     assert plan.SPEECH_MODELS == SPEECH_MODELS  # it is installed without Gossamer, so it has a list of its own
 
 
-@pytest.mark.parametrize(("name", "choice"), [("english_1", ""), ("english_2", 'front.file = "english_2"')])
+@pytest.mark.parametrize(
+    ("name", "choice"),
+    [("english_1", ""), ("english_2", 'front.file = "english_2"'), ("english_3", 'front.file = "english_3"')],
+)
 def test_a_built_in_speech_model_gives_the_image_of_a_fleet_file_that_sets_nothing_else(name, choice, tmp_path):
     model, export = f"models/speech/{name}.tflite", (COMPONENTS / f"gossamer/{name}.zip").relative_to(ROOT)
     with zipfile.ZipFile(ROOT / export) as archive:

@@ -29,7 +29,7 @@ from tests.fleet.words_starter import only_teach, share_weights
 from tests.messages import mentions
 from tests.outside import outside
 
-MODEL = Path(__file__).parents[2] / "models/speech/english_2.tflite"
+MODEL = Path(__file__).parents[2] / "models/speech/english_3.tflite"
 COMMANDS = {"lights": ("zero", "four"), "blinds": ("seven", "two"), "stop": ("nine", "six")}
 Said = list[tuple[NDArray[np.float64], str]]
 
@@ -51,14 +51,14 @@ def test_the_starter_has_the_model_and_its_limit_and_no_traces(file: Path) -> No
 def test_a_file_that_names_no_model_keeps_the_first_and_an_own_file_hides_a_built_in_name(file: Path) -> None:
     first = MODEL.with_name("english_1.tflite").read_bytes()
     assert zlib.crc32(first) == 0xFB9BDBC0, "stored examples depend on it"
-    (file.parent / "english_2").write_bytes(first)
+    (file.parent / "english_3").write_bytes(first)
     assert load_fleet(file).own.front.file.path.read_bytes() == first
-    file.write_text(file.read_text().replace(', file = "english_2"', ""))
+    file.write_text(file.read_text().replace(', file = "english_3"', ""))
     assert load_fleet(file).own.front.file.name == "english_1"
     fleet = load_fleet(file)
-    assert [mentions(line, "hint:", 'file = "english_2"') for line in cautions(fleet, image_of(fleet), 2)] == [True]
-    with pytest.raises(ExperimentError, match=r"english_3 does not exist.*english_2"):
-        load_fleet(file, ["fleet.front.file=english_3"])
+    assert [mentions(line, "hint:", 'file = "english_3"') for line in cautions(fleet, image_of(fleet), 2)] == [True]
+    with pytest.raises(ExperimentError, match=r"english_4 does not exist.*english_3"):
+        load_fleet(file, ["fleet.front.file=english_4"])
 
 
 @pytest.mark.long

@@ -51,8 +51,9 @@ def image_of(options, *overrides):
 
 
 def messages(options):
+    """Return what a build says, apart from the hint about a newer model, which test_speech_switch.py covers."""
     fleet = load_fleet(write(options))
-    return list(cautions(fleet, build_fleet_image(fleet), 2))
+    return [line for line in cautions(fleet, build_fleet_image(fleet), 2) if "newest speech model" not in line]
 
 
 def try_fleet(capfd):
@@ -134,7 +135,7 @@ def test_a_command_that_could_never_fire_is_refused(options, expected):
 
 
 def test_a_model_needs_its_own_encoder():
-    with pytest.raises(ExperimentError, match=r"english_1 has no text encoder.*english_2"):
+    with pytest.raises(ExperimentError, match=r"english_1 has no text encoder.*english_3"):
         image_of(WAKE_WORDS, "fleet.front.file=english_1")
     Path("own.tflite").write_bytes(with_speech_entry(MODEL.read_bytes(), pooled=1, unknown_below=0.5))
     with pytest.raises(ExperimentError, match=r"own\.text.*models speech"):

@@ -38,7 +38,7 @@ def test_wrong_phonemes_are_refused(wrong):
         built_in("english_2").prototype(wrong)
 
 
-def test_only_english_2_has_a_built_in_encoder():
+def test_english_1_and_paths_have_no_built_in_encoder():
     assert built_in("english_1") is None and built_in("../speech/english_2") is None
 
 

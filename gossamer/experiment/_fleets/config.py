@@ -84,7 +84,7 @@ class FleetSection(LearnerOptions):
     set. A single class needs the learner `examples` and `unknown_below`."""
     typed: bool | None = None
     """Boards know each class as a spoken command at their first start, by its English name. This needs the learner
-    `examples` and a speech model with a text encoder, such as `english_2`."""
+    `examples` and a speech model with a text encoder, such as `english_3`."""
     say: dict[str, Texts] = {}
     """What is said for a class instead of its name, such as `{ lamp = ["lights on", "lamp on"] }`. A class with `[]`
     is only taught."""

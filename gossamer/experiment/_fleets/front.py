@@ -19,7 +19,7 @@ from gossamer.spec.constants import Front
 
 STORED_BACKBONE: Final = "backbone.tflite"  # in the folder of a fleet
 # The speech models that `file` can name. Stored examples depend on the model, so the first stays the default.
-SPEECH_MODELS: Final = ("english_1", "english_2")
+SPEECH_MODELS: Final = ("english_1", "english_2", "english_3")
 _BUILT_IN: Final = bundled("models") / "speech"
 _MEAN_OF_MAX: Final = 64
 _MAKE: Final = "`gossamer fleet backbone` makes one"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gossamer._typed import SUFFIX, EncoderError, TextEncoder, TypedError, beside, built_in
+from gossamer._typed import SUFFIX, EncoderError, TextEncoder, TypedError, beside, built_in_for
 from gossamer._typed.commands import CommandError
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._fleets.config import USE_EXAMPLES, FleetModel, FleetSection
@@ -20,9 +20,7 @@ def text_encoder(front: FrontSection) -> TextEncoder:
         raise EncoderError("the front end has no speech model with a text encoder", f"write {_BUILT_IN_FRONT}")
     if front.features != model.outputs or front.mean_of > 1:
         raise EncoderError("a text says nothing about the features of `mel` or `mean_of`", "remove that option")
-    encoder = built_in(SPEECH_MODELS[-1])
-    if encoder is None or encoder.model_crc != model.crc:  # A copy of the built-in model needs no file beside it.
-        encoder = beside(model.path)
+    encoder = built_in_for(model.crc) or beside(model.path)  # A copy of a built-in model needs no file beside it.
     if encoder is None:
         fix = f"write {_BUILT_IN_FRONT}; boards must then be taught again"
         if model.name not in SPEECH_MODELS:

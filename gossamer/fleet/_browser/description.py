@@ -14,6 +14,7 @@ from gossamer._typed.vocabulary import RIVALS_MAX, VARIANTS_MAX, vocabulary_of
 from gossamer.errors import RunError
 from gossamer.experiment import Fleet, can_be_typed, text_encoder
 from gossamer.fleet._browser.fleet_text import text_around_classes
+from gossamer.fleet._building.front import meaning_of_block
 from gossamer.fleet.image import scaling_of
 from gossamer.spec.constants import (
     CONFIG_WORDS,
@@ -147,7 +148,8 @@ def _storage_key(fleet: Fleet, image: bytes) -> str:
     """Return a name that changes whenever boards would drop samples at an update (SPEC.md 15.10)."""
     front = fleet.own.front
     shape = repr((int(front.number), front.channels, front.rate_hz, front.window, fleet.own.keep)).encode()
-    crc = zlib.crc32(shape + scaling_of(image).tobytes() + parse_image(image).blocks.get(Block.FRONT, b""))
+    options = meaning_of_block(parse_image(image).blocks.get(Block.FRONT, b""))
+    crc = zlib.crc32(shape + scaling_of(image).tobytes() + options)
     return f"{fleet.name}-{crc:08x}"
 
 

@@ -75,9 +75,10 @@ def _speech_hint(fleet: Fleet) -> Iterator[str]:
     is_current = front.file is not None and has_limit and front.file.name not in SPEECH_MODELS[:-1]
     if not front.is_sound or own.labels != "event" or own.learn_normal_s or is_current:
         return
+    lessons = "keep their lessons" if front.file and front.file.name == "english_2" else "must then be taught again"
     hint = (
         f'hint: for spoken commands, write front = {{ kind = "words", file = "{SPEECH_MODELS[-1]}" }} without '
-        "unknown_below, to use the newest speech model and its limit; boards must then be taught again"
+        f"unknown_below, to use the newest speech model and its limit; boards {lessons}"
     )
     if fleet.has_distance and not (has_limit or own.background is not None or "unknown_below" in own.model_fields_set):
         hint += "; with the present front end, set unknown_below (0.7 is a start), or every sound gets a class"

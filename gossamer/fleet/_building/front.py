@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import FrontSection
-from gossamer.spec import F32, FrontEnd, Model, Sound
+from gossamer.spec import F32, FrontEnd, Model, Sound, features_crc
 
 _CLAMPED_SHARE, _LEVELS_MIN = 0.25, 4
 
@@ -28,7 +28,14 @@ def front_block(front: FrontSection) -> bytes:
         return b""
     words = struct.pack("<2I", front.mean_of, front.file.crc if front.file else 0)
     tables = b"".join(table.astype("<f4").tobytes() for table in front_tables(front))
-    return words + struct.pack("<I", zlib.crc32(words + tables))
+    return words + struct.pack("<I", zlib.crc32(meaning_of_block(words) + tables))
+
+
+def meaning_of_block(block: bytes) -> bytes:
+    """Return a block FRONT in a form that is equal for backbones whose features mean the same."""
+    if not block:
+        return block
+    return block[:4] + struct.pack("<I", features_crc(int.from_bytes(block[4:8], "little"))) + block[8:]
 
 
 def front_sources(front: FrontSection, *, for_chip: bool = False) -> tuple[Path, ...]:

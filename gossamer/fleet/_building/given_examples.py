@@ -56,6 +56,6 @@ def describe_commands(fleet: Fleet) -> Iterator[str]:
 
 def _could_be_typed(fleet: Fleet) -> bool:
     model = fleet.own.front.file
-    if model is None or model.name != SPEECH_MODELS[-1]:
+    if model is None or model.name not in SPEECH_MODELS:
         return False
     return fleet.learner.takes_given and can_be_typed(fleet.own)

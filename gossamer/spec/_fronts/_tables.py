@@ -100,6 +100,15 @@ def words_options(has_mel: bool, pooled: int) -> list[float]:
     return [1] if has_mel else []
 
 
+def features_crc(backbone_crc: int) -> int:
+    """Return the CRC of the model that defines what a backbone's features mean (SPEC.md 15.1).
+
+    english_3 was trained to keep the features of english_2, so that stored examples serve both.
+    """
+    english_2, english_3 = 0xEDF689E3, 0xB31C34CC
+    return english_2 if backbone_crc == english_3 else backbone_crc
+
+
 def mel_scaling() -> list[tuple[float, float]]:
     """Return a mean and a gain for each feature of `mel` that suit any sound. Stored examples depend on them."""
     low, high = _MEL_LEVELS

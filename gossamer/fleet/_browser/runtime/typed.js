@@ -4,7 +4,7 @@
 // messages and numbers (tests/typed/test_javascript.py). All arithmetic is in integers that a double holds exactly.
 //
 //   const letters = new Letters(lettersBytes); // of english.letters
-//   const encoder = new CommandEncoder(encoderBytes); // of english_2.text
+//   const encoder = new CommandEncoder(encoderBytes); // of english_3.text
 //   const words = pronounce("lamp 2 on", {}, letters); // [{ text, phonemes, isGuessed }, ...]
 //   const prototype = encoder.prototype(words.flatMap((word) => word.phonemes)); // an Int8Array
 import { crc32 } from "./bytes.js";

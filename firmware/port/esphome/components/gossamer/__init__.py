@@ -296,7 +296,8 @@ def _read_backbone(name: str) -> Bundle:
 def _words_limit(bundle: Bundle | None) -> float:
     """Return the default of `unknown_below` for a microphone, with a hint if there is a better model."""
     if not (bundle and bundle.speech) or bundle.name in _plan.SPEECH_MODELS[:-1]:
-        fix = f"write `backbone: {_plan.ENGLISH}` and remove unknown_below; the boards must then be taught again"
+        lessons = "keep their lessons" if bundle and bundle.name == "english_2" else "must then be taught again"
+        fix = f"write `backbone: {_plan.ENGLISH}` and remove unknown_below; the boards {lessons}"
         _LOGGER.info("Gossamer has a better speech model built in. To use it for spoken commands, %s", fix)
     return bundle.speech[1] if bundle and bundle.speech else _WORDS_UNKNOWN_BELOW
 

@@ -111,7 +111,7 @@ def _encoder(bundle: Bundle | None) -> Any:
     use_built_in = f"write `backbone: {_plan.ENGLISH}`, and teach again what the boards were taught"
     if bundle is None:
         raise _typed.EncoderError("there is no speech model", use_built_in)
-    encoder = _typed.TextEncoder(bundle.text_encoder) if bundle.text_encoder else _typed.built_in(_plan.ENGLISH)
+    encoder = _typed.TextEncoder(bundle.text_encoder) if bundle.text_encoder else _typed.built_in_for(bundle.crc)
     if encoder is not None and encoder.model_crc == bundle.crc:
         return encoder
     fix = use_built_in

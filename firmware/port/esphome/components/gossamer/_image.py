@@ -106,8 +106,8 @@ class Fleet:
         constant = b"".join(map(_floats, front.tables))
         numbers, options = _floats(front.mean) + _floats(front.gain) + constant, b""
         if front.mean_of > 1 or front.backbone_crc is not None or front.options:
-            options = struct.pack("<2I", front.mean_of, front.backbone_crc or 0)
-            options += struct.pack("<I", zlib.crc32(options + constant))
+            meaning = struct.pack("<2I", front.mean_of, tables.features_crc(front.backbone_crc or 0))
+            options = struct.pack("<3I", front.mean_of, front.backbone_crc or 0, zlib.crc32(meaning + constant))
         shape = {"front": constants.Front[front.kind.upper()], "channels": front.channels, "rate_hz": front.rate_hz}
         shape |= {"window": front.window, "step": front.step}
         names = "\0".join([learner.name, *self.classes]).encode()

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 # As in board/gs_region.h. The last one ends the flash, so the examples stay in place when a journal comes or goes.
 PARTITIONS: Final = {"gs_journal": 0x20000, "gs_samples": 0x40000}
-SPEECH_MODELS: Final = ("english_1", "english_2")  # the built-in ones; their exports are beside this file
+SPEECH_MODELS: Final = ("english_1", "english_2", "english_3")  # built in; their exports are beside this file
 ENGLISH: Final = SPEECH_MODELS[-1]
 HELD_ABOVE_MS: Final = 1000  # slower sensors are classified by their present values
 _RANGE_COUNTS: Final = 32768  # as in fleet.cpp: a sensor's range becomes the readings -16384 to 16384
