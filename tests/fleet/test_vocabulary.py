@@ -5,6 +5,7 @@ import re
 import zlib
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from gossamer._typed import built_in
@@ -13,8 +14,10 @@ from gossamer._typed.vocabulary import MARGINS, vocabulary_of
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.fleet.image import fleet_words
+from tests.fleet.sensing import RATE_HZ
 from tests.fleet.test_built_in_speech import write_trace
-from tests.fleet.test_first_lessons import clips
+from tests.fleet.test_first_lessons import clips, with_noise
+from tests.fleet.test_media_traces import write_wav
 from tests.fleet.test_typed import image_of, messages, try_fleet, write
 from tests.messages import mentions
 
@@ -128,3 +131,13 @@ def test_synthetic_voices_say_the_wake_word(capfd):
     write('classes = ["lights on"]\ntyped = true\nvariants = true\nwake_word = "hey jarvis"')
     untaught = json.loads(try_fleet(capfd).out)["boards"][-1]
     assert untaught["told"] == 0 and untaught["found"] == untaught["events"] > 0
+
+
+@pytest.mark.long
+def test_recordings_are_found_by_the_variants_of_their_class(capsys):
+    write(LAMP + "variants = true")
+    for name in "turn_on_the_lights", "switch-the-lights-off", "lights_up":
+        Path("clips", name).mkdir(parents=True)
+        write_wav(Path("clips", name, "1.wav"), with_noise(np.pad(clips("computer")[0], len(name) * 500)), RATE_HZ)
+    assert main(["fleet", "traces", "clips", "--labels=0", "--boards=1"]) == 0
+    assert set(re.findall(r"lights \w+", Path("traces/0.txt").read_text())) == {"lights on", "lights off"}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum
 from typing import Final
@@ -10,7 +9,8 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import Fleet
+from gossamer._typed.vocabulary import vocabulary_of
+from gossamer.experiment import Fleet, text_encoder
 from gossamer.fleet._traces.audio import AUDIO
 from gossamer.fleet._traces.decoders import PHONE_AUDIO, PHONE_PICTURES
 from gossamer.fleet._traces.formats import CAPTURES, TABLES
@@ -46,12 +46,17 @@ class Target:
     learn_s: int = 0  # above 0: the boards get no labels, and learn for so long what is normal
 
     @property
-    def typed(self) -> dict[str, Sequence[str]]:
+    def typed(self) -> dict[str, list[str]]:
         """Return the classes that boards know without a lesson, with their wordings."""
         if self.fleet is None:
             return {}
         commands = self.fleet.own.commands
-        return {name: commands.texts_of(name) for name in commands.names}
+        texts = {name: list(commands.texts_of(name)) for name in commands.names}
+        for wording in vocabulary_of(commands, text_encoder(self.fleet.own.front)).wordings if texts else ():
+            known = texts[commands.classes[wording.label]]
+            if wording.text not in known:
+                known.append(wording.text)
+        return texts
 
     @classmethod
     def of(cls, fleet: Fleet, sense: Sense) -> Target:

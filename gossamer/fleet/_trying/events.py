@@ -89,7 +89,7 @@ def explain_ignored(guesses: Guesses, events: Truths, limit: float) -> Iterator[
     at, verdicts, is_meant = _utterances(guesses, limit)
     first, end = events.overlapped(guesses.ms[at], guesses.span_ms)
     reasons = {
-        "that did not follow the wake word; say it first, and pause for a second": ~is_meant,
+        "that did not follow the wake word; record it a second before each, or use --set fleet.wake_word=[]": ~is_meant,
         "as unsure; teach the commands, or lower fleet.margin": is_meant & (verdicts == Verdict.UNSURE),
         "that sounded like an opposite; teach the commands": is_meant & (verdicts == Verdict.RIVAL),
     }
