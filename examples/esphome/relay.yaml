@@ -38,6 +38,10 @@ gossamer:
   typed: true
   microphone: mic
   backbone: english_3
+  # With these lines and a light whose id is `led`, say the wake word first, and the command while that light is on.
+  # wake_word: hey jarvis
+  # on_wake: [light.turn_on: led]
+  # on_sleep: [light.turn_off: led]
   on_guess:
     - if:
         condition:

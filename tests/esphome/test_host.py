@@ -233,6 +233,21 @@ def test_typed_commands_switch_the_relay_at_the_first_start(relay, start, tmp_pa
     assert 50 < board.states["Confidence"] <= 100
 
 
+def test_a_light_shows_when_to_speak_after_the_wake_word(folder, start, tmp_path):
+    block = {"classes": ["computer"], "typed": True, "microphone": "mic", "backbone": "english_2"}
+    block |= {"wake_word": "jarvis", "on_wake": {"switch.turn_on": "lights"}, "on_sleep": {"switch.turn_off": "lights"}}
+    board = start(build(folder, block), "a")
+    board.wait_for("Examples", 0)
+    time.sleep(1.5)  # The first window fills.
+    board.call("play_sound", path=recording(tmp_path, 0, "computer", 0))
+    time.sleep(3)
+    board.call("play_sound", path=recording(tmp_path, 0, "jarvis", 0))
+    board.wait_for("Lights", True)
+    assert not board.values("Recognized")
+    board.call("play_sound", path=recording(tmp_path, 0, "computer", 0))
+    board.wait(lambda: board.values("Recognized") == ["computer"] and not board.states["Lights"])
+
+
 def test_no_board_obeys_a_word_that_is_being_taught(relay, start, tmp_path):
     boards = teacher, _ = start(relay, "a", 1), start(relay, "b", 2)
     for board in boards:

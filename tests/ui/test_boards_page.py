@@ -21,6 +21,7 @@ from gossamer.fleet.trace import read_fleet_trace
 from gossamer.live import FileServer
 from gossamer.starts import begin
 from tests.fleet.browser import needs_zig, starter_site
+from tests.fleet.test_browser_runtime import site_of
 from tests.ui.browser import needs_browser
 from tests.ui.visitor import Visitor, chromium, hand_sign, takes, write_camera, write_microphone
 
@@ -205,6 +206,15 @@ def test_a_typed_command_needs_no_lesson_and_a_guessed_pronunciation_can_be_corr
     sounds.press("Enter")
     visitor.sees("#outcome", "this pronunciation")
     assert sounds.input_value() == "Z AO R B L EY K S"
+
+
+def test_the_prompt_asks_for_the_wake_word_and_then_for_a_command(profile: Any, tmp_path: Path) -> None:
+    site = site_of(tmp_path, ["fleet.say.a=lights on", f"fleet.wake_word={WORD}"])
+    with FileServer(site) as server, visits(profile, server.address) as visit:
+        visitor = visit()
+        visitor.tab.locator("#prompt", has_text=f"“{WORD}”, and wait").wait_for(state="attached")
+        visitor.press("Start listening")
+        visitor.sees("#prompt", "“lights on”")
 
 
 def test_the_leds_and_lamps_follow_the_firmware(visit: Visit) -> None:

@@ -47,7 +47,9 @@ export function sameMeaning(grammar, wording, all) {
 function oppositesOf(grammar, phrase) {
   return phrase.flatMap((word, at) => {
     const others = grammar.opposites.filter((group) => group.includes(word)).flat();
-    return others.filter((other) => other !== word).map((other) => [...phrase.slice(0, at), other, ...phrase.slice(at + 1)]);
+    return others
+      .filter((other) => other !== word)
+      .map((other) => [...phrase.slice(0, at), other, ...phrase.slice(at + 1)]);
   });
 }
 
@@ -67,6 +69,8 @@ export function withVariants(grammar, typed, speak) {
     const variants = commands.flatMap(({ label, phrases }) => (phrases[form] ? speak(label, phrases[form]) : []));
     if (wordings.length + variants.length <= grammar.variantsMax) wordings.push(...variants);
   }
-  const rivals = wordings.flatMap(({ phrase }) => oppositesOf(grammar, phrase)).flatMap((phrase) => speak(NO_CLASS, phrase));
+  const rivals = wordings
+    .flatMap(({ phrase }) => oppositesOf(grammar, phrase))
+    .flatMap((phrase) => speak(NO_CLASS, phrase));
   return { wordings, rivals: rivals.slice(0, grammar.rivalsMax) };
 }
