@@ -48,7 +48,7 @@ class Job:
         """Return each node's steps in a round, [N], unless an author's rules choose others."""
         most, batch, permille = (int(self.config[name]) for name in ("local_steps", "batch", "val_permille"))
         if "epochs" not in self.config:
-            return np.full(len(self.shards), most, np.int64)
+            return np.array([most if len(y) else 0 for _, y in self.shards], np.int64)
         epochs = int(self.config["epochs"])
         return np.array([min(most, epoch_steps(epochs, len(y), permille, batch)) for _, y in self.shards], np.int64)
 

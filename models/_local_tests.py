@@ -19,7 +19,9 @@ def local_tests(seed: int, dataset: Dataset, held_back: Indices, shards: Sequenc
     """
     if dataset.groups is not None:
         whose = dataset.groups[held_back]
-        owned = [held_back[np.isin(whose, dataset.groups[own])] for own in shards]
+        # Only the partition `nodes` leaves a shard empty, and its groups are the nodes' numbers.
+        groups = [dataset.groups[shard] if len(shard) else np.array([node]) for node, shard in enumerate(shards)]
+        owned = [held_back[np.isin(whose, group)] for group in groups]
         if sum(len(own) > 0 for own in owned) > 1:  # a common test set has one owner, or none that trains
             return owned
     kinds = dataset.y

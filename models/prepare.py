@@ -31,6 +31,7 @@ from gossamer.experiment import (
 from gossamer.job import Job
 from gossamer.models import partition
 from gossamer.models._dataset import Dataset, is_transposed
+from gossamer.models._empty_nodes import check_empty_nodes, empty_node_warnings
 from gossamer.models._for_task import fitted_words, for_task, needs_detection, object_misfits, task_misfits
 from gossamer.models._local_tests import local_tests
 from gossamer.models._node_weights import node_weights
@@ -124,12 +125,14 @@ def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
     plan = experiment.plan()
     config = experiment.resolved().config_words(
         test_count=len(test),
-        shard_max=len(dealt.common) + max(map(len, dealt.shards)),
+        shard_max=max(partition.SHARD_MIN, len(dealt.common) + max(map(len, dealt.shards))),
         peers_max=plan.peers_max,
         feature_type=FeatureType.U8 if dataset.x.dtype == np.uint8 else FeatureType.F32,
         feature_scale=dataset.feature_scale,
         feature_offset=dataset.feature_offset,
     )
+    empty = [node for node, shard in enumerate(dealt.shards) if not len(shard)]
+    check_empty_nodes(experiment, config, empty)
     config |= fitted_words(experiment, dataset, dealt.shards)
     if (experiment.experiment.pace, experiment.policy.name) == ("free", "dpsgd") and reading >= FREE_CORRECTED:
         config["convex"] = 1
@@ -151,13 +154,13 @@ def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
         for at, node in boards.first_nodes(experiment.experiment.nodes).items()
     }
     doubts = (*_axes_warnings(experiment, dataset), *_board_warnings(experiment, image, roles, placements))
-    warnings = (*dealt.warnings(), *doubts)
+    warnings = (*dealt.warnings(), *empty_node_warnings(experiment, plan, empty), *doubts)
     return Job(
         experiment=experiment,
         config=config,
         plan=plan,
         image=image,
-        shards=[dataset.samples(np.concatenate([dealt.common, own])) for own in dealt.shards],
+        shards=[dataset.samples(np.concatenate([dealt.common, own]) if len(own) else own) for own in dealt.shards],
         test_x=test_x,
         test_y=test_y,
         given=given,
@@ -220,10 +223,11 @@ def deal(experiment: Experiment, dataset: Dataset | None = None, reading: int = 
     test, rest = _split(experiment, dataset)
     common, rest = partition.split_common(experiment.experiment.seed, dataset.y, rest, data.common_validation or 0)
     shards = [rest[own] for own in _shares(experiment, dataset, rest)]
-    short = partition.short(shards)
+    short = [] if data.partition == "nodes" else partition.short(shards)
     if short and (not data.fill or data.owners is not None):
         raise ExperimentError([_too_few(experiment, shards, short)])
-    shards = partition.filled(shards)
+    if short:
+        shards = partition.filled(shards)
     largest = len(common) + max(map(len, shards))
     if largest > _SHARD_MAX:
         what = f"the largest shard has {largest} samples, but a node holds at most {_SHARD_MAX}"
@@ -285,8 +289,7 @@ def _too_few(experiment: Experiment, shards: Sequence[partition.Indices], short:
             "too few to train and to validate with"
         )
     what = f"{data.partition!r} {' and '.join(said)}"
-    mends = {"groups": "use fewer nodes than groups", "nodes": "give each node more samples, or use fewer nodes"}
-    mend = mends.get(data.partition, "lower experiment.nodes, or set fill = true")
+    mend = "use fewer nodes than groups" if data.partition == "groups" else "lower experiment.nodes, or set fill = true"
     return Problem("", "data.partition", what, mend)
 
 
@@ -397,7 +400,7 @@ def _misfits(experiment: Experiment, dataset: Dataset, known_damaged: bool) -> I
     left = samples - _test_count(dataset, data.test_fraction) if samples else 0
     if data.score_on == "validation":
         left -= partition.validation_count(left, samples - left)
-    needed = data.samples_per_node or partition.SHARD_MIN * nodes
+    needed = data.samples_per_node or partition.SHARD_MIN * (1 if data.partition == "nodes" else nodes)
     if data.common_validation is not None and data.common_validation > left - needed:
         what = f"is {data.common_validation:,}, and the nodes need {needed:,} more, but only {left:,} are left"
         yield problem("data.common_validation", what, "lower it, or give the nodes fewer samples")

@@ -137,7 +137,7 @@ class OwnRules(Policy):
             for number in who:
                 nodes[number].begin(local_steps=self.local_steps[number])
                 self._move_rate([nodes], "begin_round", [number], rate)
-                if (chosen := nodes[number].chosen_steps) is not None:
+                if (chosen := nodes[number].chosen_steps) is not None and n_train[number]:
                     self.local_steps[number] = chosen
         for nodes in self._nodes:
             for number in who:
@@ -299,9 +299,9 @@ class OwnRules(Policy):
         return self._weights("message_weight", nodes, weight)
 
     def own_weight(self, state: Round, others: F32) -> F32:
-        """Return the weight of a node's own value; nodes that have heard nobody are not asked."""
+        """Return the weight of a node's own value; nodes that only listen or have heard nobody are not asked."""
         result = np.ones(len(others), np.float32)
-        here = np.nonzero(self._merging)[0]
+        here = np.nonzero(self._merging & ~state.listening)[0]
         result[here] = self._weights("own_weight", here, others[here])
         return result
 

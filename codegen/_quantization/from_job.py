@@ -23,7 +23,10 @@ _CERTAIN: Final = 64.0  # a logit
 
 def graph_of(job: Job, flat: F32, node: int, name: str) -> Graph:
     """Quantize the model with the weights `flat` [P] of a node; its shard calibrates. Raises ModelError."""
-    samples = _real(job, job.shards[node][0])
+    shard = job.shards[node][0]
+    if len(shard) < 2:  # Such a node has learned from the samples of the others.
+        shard = np.concatenate([x for x, _ in job.shards])
+    samples = _real(job, shard)
     given = None
     if job.config["feature_type"] == FeatureType.U8:
         given = of_bytes(float(job.config["feature_scale"]), float(job.config["feature_offset"]))

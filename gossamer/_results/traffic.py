@@ -32,6 +32,8 @@ def traffic_warnings(experiment: Experiment, sums: Mapping[str, NDArray[Any]], o
         fix += ", and that `share` calls send(place), or gives `send` the number that a pack method returned"
     if len(silent) == present.sum():
         return [f"no message was sent, so each node learned alone; {fix}"]
+    if experiment.data.partition == "nodes":  # Nodes without samples only merge, and have a warning of their own.
+        silent = [node for node in silent if not sums["messages_merged"][node]]
     found = []
     if 2 * len(silent) > present.sum():
         found.append(f"{len(silent)} of {present.sum()} nodes never sent a message ({ranges(silent)}); {fix}")

@@ -428,7 +428,7 @@ def _array(value: Any, key: str) -> NDArray[Any]:
 
 def _joined(parts: Sequence[NDArray[Any]], where: str) -> NDArray[Any]:
     try:
-        return np.concatenate(parts)
+        return np.concatenate([part for part in parts if len(part)] or parts)  # An empty list has no shape or type.
     except ValueError as error:
         shapes = ", ".join(str(list(part.shape)) for part in parts[:4])
         raise GossamerError(f"has arrays of the shapes {shapes}", where, "give all samples one shape") from error

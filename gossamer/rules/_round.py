@@ -44,9 +44,14 @@ class Round:
     memory: Memory
 
     @property
+    def listening(self) -> Bool:
+        """Mark the nodes that have no samples, and so only merge (SPEC.md 4.4), [N]."""
+        return np.asarray(self.n_train == 0)
+
+    @property
     def sending(self) -> Bool:
-        """Mark the nodes that are present and have somebody to send to, [N]."""
-        return self.present & (self.degree > 0)
+        """Mark the nodes that are present, and have samples and somebody to send to, [N]."""
+        return self.present & ~self.listening & (self.degree > 0)
 
     def draw(self, index: int) -> NDArray[np.uint32]:
         """Draw from stream SHARE for every node, [N]."""

@@ -110,7 +110,8 @@ class Policy:
         """
         if state.settings.robust:
             return robust_merge(state.settings, state.w, waves)
-        return merge(state.w, self.own_weight(state, others) * state.settings.own_weight, waves)
+        own = self.own_weight(state, others) * state.settings.own_weight
+        return merge(state.w, np.where(state.listening, np.float32(0), own), waves)
 
     def remember(self, state: Round, plain: F32, parts: Parts, sent: Bool) -> None:
         """Update the state that persists across rounds, after sending. `sent` [K, N] marks the parts that were sent."""

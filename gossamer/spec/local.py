@@ -17,7 +17,7 @@ LEADING = 1 << 16  # Above this, val_permille counts the validation samples with
 def validation_count(samples: int, val_permille: int) -> int:
     """Return how many of a shard's samples are held out."""
     wanted = val_permille - LEADING if val_permille > LEADING else samples * val_permille // 1000
-    return min(max(wanted, 1), samples - 1) if val_permille else 0
+    return min(max(wanted, 1), samples - 1) if val_permille and samples else 0
 
 
 def epoch_steps(epochs: int, samples: int, val_permille: int, batch: int) -> int:

@@ -59,12 +59,12 @@ def _passes(
         ACTIVATIONS: 6 * sweeps,  # written and read on the way forward, and again on the way back
         "optimizer": 2 * steps,
         "score average": 2 * steps,
-        SHARD: steps * batch / samples,
+        SHARD: steps * batch / max(samples, 1),
     }
     return {
         "receive": {"weights": 1, "round start": 2, "fifo": 2},
         "train": train,
-        "validate": forward(validated) | {SHARD: validated / samples},
+        "validate": forward(validated) | {SHARD: validated / max(samples, 1)},
         "share": {"weights": 2, "round start": 2, GRADIENT: 2},
         "merge": {"weights": 2, "round start": 2, GRADIENT: 2, "fifo": 1},
         # A checkpoint is read for its CRC, and again to be written.

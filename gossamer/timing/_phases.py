@@ -430,6 +430,7 @@ def traffic_of(job: Job, round_: int) -> list[Traffic]:
         return _by_rules(job, settings, rules, round_)
     heard = 1 - job.plan.loss24 / (1 << 24)
     rates = np.array([_to_each_peer(settings, len(own)) for own in peers]) * job.plan.present(round_)
+    rates[job.local_steps == 0] = 0  # A node without samples sends nothing.
     found = []
     for node, own in enumerate(peers):
         degree = len(own)
@@ -442,7 +443,7 @@ def traffic_of(job: Job, round_: int) -> list[Traffic]:
             continue
         sent = degree * float(rates[node])
         encoded = min(sent, 1.0)
-        if settings.policy is PolicyKind.GIST and degree:
+        if settings.policy is PolicyKind.GIST and degree and job.local_steps[node]:
             head = int(settings.head > 0)
             encoded = head + distinct_segments(settings.segments - head, settings.sends)
         received = heard * float(arriving.sum())

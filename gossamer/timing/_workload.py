@@ -94,7 +94,7 @@ def _board_columns(job: Job) -> dict[str, F64]:
     return columns | {
         "steps": steps,
         "chooses_steps": np.full(nodes, float(chooses_steps(job.experiment))),
-        "step_wait_s": waits_s[:, _TRAIN] / steps,
+        "step_wait_s": waits_s[:, _TRAIN] / np.maximum(steps, 1),
         "round_wait_s": waits_s.sum(axis=1) - waits_s[:, _TRAIN],
         "to_each": np.full(nodes, float(to_each)),
         "to_some": np.full(nodes, float(to_some)),
@@ -155,7 +155,7 @@ def _virtual_columns(job: Job) -> dict[str, F64]:
     # If every round has a test, both predictions include it, and their difference is 0.
     waits_s = memory_wait_s(job, tested=True) - memory_wait_s(job, tested=False)
     return {
-        "virtual_step": plain[:, 0] / job.local_steps,
+        "virtual_step": plain[:, 0] / np.maximum(job.local_steps, 1),
         "virtual_round": plain[:, 1:].sum(axis=1),
         "virtual_test": (tested - plain).sum(axis=1),
         "virtual_test_wait_s": waits_s.sum(axis=1),

@@ -133,7 +133,7 @@ def test_a_total_that_changes_between_chunks_writes_nothing_beyond_the_shard() -
     "shard",
     [
         shard_bytes(1, *samples(20, 1), 0),  # another node's
-        shard_bytes(0, *samples(1, 1), 0),
+        shard_bytes(0, *samples(1, 1), 0)[:8],  # It counts one sample, and has none.
         shard_bytes(0, samples(5, 1)[0], np.array([0, 1, 2, 3, 0], np.uint8), 0),  # label 3 of 3 classes
         shard_bytes(0, *samples(20, 1), 0)[:-1],
         shard_bytes(0, *samples(20, 1), 0) + b"\0",
