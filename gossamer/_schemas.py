@@ -60,7 +60,8 @@ def schema_files() -> dict[str, str]:
 def schemas() -> dict[str, Schema]:
     """Return the schemas of `experiment`, `fleet` and `study` files."""
     experiment = _experiment()
-    found = {"experiment": experiment, "fleet": _fleet(), "study": _study(experiment)}
+    fleet = _fleet()
+    found = {"experiment": experiment, "fleet": fleet, "study": _study(experiment, fleet)}
     return {
         kind: {"$schema": _DRAFT, "title": f"Gossamer {kind}", **schema, "description": f"A Gossamer {kind} file."}
         for kind, schema in found.items()
@@ -80,7 +81,14 @@ def _experiment() -> Schema:
         for name, default in task_of(task).options.items()
     }
     root["properties"]["train"]["properties"]["task_options"] |= {"properties": options, "additionalProperties": False}
-    return root
+    # A fleet file as the data supplies the other tables, and the number of rounds.
+    names_fleet = {"required": ["file"], "properties": {"file": {"type": "string", "pattern": r"\.toml$"}}}
+    root["properties"]["experiment"]["required"].remove("rounds")
+    return root | {
+        "required": ["experiment", "data"],
+        "if": {"properties": {"data": names_fleet}},
+        "else": {"required": root["required"], "properties": {"experiment": {"required": ["rounds"]}}},
+    }
 
 
 def _fleet() -> Schema:
@@ -143,7 +151,7 @@ def _kinds_of_board() -> Schema:
     return {"anyOf": [*entry, {"type": "array", "items": {"anyOf": entry}}]}
 
 
-def _study(experiment: Schema) -> Schema:
+def _study(experiment: Schema, fleet: Schema) -> Schema:
     root = _table(StudyFile)
     options = {
         f"{section}.{name}": option
@@ -151,6 +159,10 @@ def _study(experiment: Schema) -> Schema:
         for name, option in table.get("items", table)["properties"].items()
         if (section, name) != ("experiment", "seed")  # `study.seeds` gives it
     }
+    for section in ("model", "fleet"):
+        for name, option in fleet["properties"][section]["properties"].items():
+            if name != "seed":
+                options.setdefault(f"{section}.{name}", option)
     options["boards.groups"] = experiment["properties"]["boards"]
     lists = {
         key: {"description": option["description"], "type": "array", "minItems": 1}

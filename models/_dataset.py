@@ -72,6 +72,7 @@ class Dataset:
     scaling: Scaling | None = None  # how `x` was made of the original features
     objects: Objects | None = None  # in the images; a detector's grid makes targets of them
     axes: tuple[int, ...] = ()  # of one sample, where it came as an array
+    board_scaling: NDArray[np.float32] | None = None  # The mean and gain, [2, d], with which a fleet's boards made `x`.
 
     def samples(self, which: NDArray[np.int64]) -> tuple[NDArray[Any], NDArray[Any]]:
         """Return the features of some samples, and what a model is to learn of them."""

@@ -32,6 +32,7 @@ from gossamer.job import Job
 from gossamer.models import partition
 from gossamer.models._dataset import Dataset, is_transposed
 from gossamer.models._empty_nodes import check_empty_nodes, empty_node_warnings
+from gossamer.models._fleet_data import read_fleet_data
 from gossamer.models._for_task import fitted_words, for_task, needs_detection, object_misfits, task_misfits
 from gossamer.models._local_tests import local_tests
 from gossamer.models._node_weights import node_weights
@@ -248,7 +249,7 @@ def _noting_own_split(data: DataSection, dataset: Dataset) -> Dataset:
 
 def file_problems(data: DataSection) -> list[Problem]:
     """Return what is wrong with the files of [data] alone, for when the experiment has problems of its own."""
-    return [] if data.kind in BOX_FORMATS else read(data)[1]  # boxes need the model's input
+    return [] if data.kind in (*BOX_FORMATS, "fleet") else read(data)[1]  # These need the whole experiment.
 
 
 def _load(experiment: Experiment, reading: int) -> tuple[Dataset | None, list[Problem]]:
@@ -256,6 +257,8 @@ def _load(experiment: Experiment, reading: int) -> tuple[Dataset | None, list[Pr
     if experiment.network.objective.has_grid and (data.format, data.kind) == ("auto", "leaf"):
         what = f"is not given, and the name {data.called} suggests LEAF's format"
         return None, [Problem("", "data.format", what, 'set it to "coco" for boxes')]
+    if data.kind == "fleet":
+        return read_fleet_data(experiment)
     if data.kind in BOX_FORMATS:
         if not experiment.network.objective.has_grid:
             return None, [needs_detection(experiment)]

@@ -13,12 +13,19 @@ from numpy.typing import NDArray
 from gossamer._fitting.problem import Problem, Unlabelled, input_shape
 from gossamer._fitting.samples import Samples, derived_seed, hold_out, shuffled
 from gossamer._fitting.space import Architecture
-from gossamer._fitting.windows import Labels, Windows
 from gossamer.errors import GossamerError
 from gossamer.experiment import Fleet, FleetLoader, FleetSection, Tables
-from gossamer.fleet import Given, Recordings, TraceReader, is_held_out, measure_scaling
+from gossamer.fleet import (
+    BACKGROUND_TIMES,
+    Given,
+    Labels,
+    Recordings,
+    TraceReader,
+    Windows,
+    is_held_out,
+    measure_scaling,
+)
 from gossamer.fleet.image import FEATURE_OFFSET, FEATURE_SCALE
-from gossamer.fleet.score import has_truth
 from gossamer.fleet.trace import NOBODY, Trace
 from gossamer.runs.watching import Watcher
 from gossamer.spec import learner_named
@@ -26,7 +33,6 @@ from gossamer.spec.nn import F32, I64, Shape
 
 _VALIDATION: Final = 0.25
 _STRETCHES: Final = 12  # into which each trace is cut if whole traces cannot be held out
-_BACKGROUND_TIMES: Final = 4  # as many windows of the background as of all other classes, at most
 _LABELLED_MAX, _UNLABELLED_MAX = 20_000, 2_000
 _MEDIA_SHARE: Final = 4  # of those numbers, as sound and pictures cost far more per window
 
@@ -76,8 +82,8 @@ def fleet_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wa
     traces, classes = _read(fleet, folder, watcher)
     windows = [Windows(fleet, trace) for trace in traces.values()]
     labels = [
-        own.labels_of_clip(classes.get(path, NOBODY)) if classes else _with_background(fleet, trace, own)
-        for (path, trace), own in zip(traces.items(), windows, strict=True)
+        own.labels_of_clip(classes.get(path, NOBODY)) if classes else own.labels_with_background()
+        for path, own in zip(traces, windows, strict=True)
     ]
     share = _MEDIA_SHARE if front.is_sound or front.picture else 1
     chosen = _balanced(fleet, _gather([own.classes != NOBODY for own in labels], labels), seed)
@@ -116,20 +122,6 @@ def _read(fleet: Fleet, folder: Path, watcher: Watcher) -> tuple[dict[Path, Trac
     return traces, {} if listing.is_by_name and reader.with_labels else listing.classes
 
 
-def _with_background(fleet: Fleet, trace: Trace, windows: Windows) -> Labels:
-    """Label a board's trace. Without a ground truth, only windows quieter than all its events count as background."""
-    labels = windows.labels()
-    if fleet.own.background is None:
-        return labels
-    background, free = fleet.own.classes.index(fleet.own.background), np.flatnonzero(labels.is_free)
-    if not has_truth(trace):
-        events = np.flatnonzero(~np.isin(labels.classes, (NOBODY, background)))
-        free = free[:: max(1, len(free) // max(1, 2 * _BACKGROUND_TIMES * len(events)))] if len(events) else free[:0]
-        free = free[windows.liveliness(free) < windows.liveliness(events).min(initial=np.inf)]
-    labels.classes[free] = background
-    return labels
-
-
 def _gather(masks: Sequence[NDArray[np.bool_]], labels: Sequence[Labels]) -> _Chosen:
     rows = [np.flatnonzero(mask) for mask in masks]
     classes = [own.classes[some] for own, some in zip(labels, rows, strict=True)]
@@ -141,7 +133,7 @@ def _balanced(fleet: Fleet, chosen: _Chosen, seed: int) -> _Chosen:
     if fleet.own.background is None:
         return chosen
     quiet = np.flatnonzero(chosen.y == fleet.own.classes.index(fleet.own.background))
-    most = _BACKGROUND_TIMES * (len(chosen.y) - len(quiet))
+    most = BACKGROUND_TIMES * (len(chosen.y) - len(quiet))
     if not 0 < most < len(quiet):
         return chosen
     return chosen[np.delete(np.arange(len(chosen.y)), quiet[shuffled(seed, len(quiet))[most:]])]

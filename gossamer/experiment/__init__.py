@@ -20,6 +20,7 @@ from gossamer.experiment._data import (
 )
 from gossamer.experiment._dump import as_toml, as_toml_line, dump
 from gossamer.experiment._energy import milliamperes
+from gossamer.experiment._experiment_file import load_data, load_experiment, place_problems
 from gossamer.experiment._explain import explain, explain_unknown
 from gossamer.experiment._faults import Fault
 from gossamer.experiment._fleets.backbone_file import read_backbone
@@ -33,7 +34,7 @@ from gossamer.experiment._free_checks import FREE_POLICIES
 from gossamer.experiment._idle import idle_in_fleet, idle_options, shared_idle_options
 from gossamer.experiment._layers import LayerSection
 from gossamer.experiment._learning import choose_roles, describe_choices, describe_untrained, why_not_frugal
-from gossamer.experiment._load import OtherLoader, Tables, frozen_tables, load_data, load_experiment, place_problems
+from gossamer.experiment._load import OtherLoader, Tables, frozen_tables
 from gossamer.experiment._locate import line_of, locate
 from gossamer.experiment._metrics import MetricsSection
 from gossamer.experiment._model import Experiment, ranges
@@ -56,9 +57,11 @@ from gossamer.experiment._section import NonNegative, Section
 from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSection, RouteSection, TrainSection
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.experiment._fleets.as_data import fleet_tables, load_sampled_fleet, read_fleet, sampled_digest
     from gossamer.experiment._fleets.board import CODECS, BoardKind, RegisterValue, Sense
     from gossamer.experiment._fleets.device import AdcInputs, DeviceSection
     from gossamer.experiment._fleets.front import SPEECH_MODELS
+    from gossamer.experiment._fleets.inputs import inputs_digest
     from gossamer.experiment._fleets.named_boards import (
         DEFAULT_BOARD,
         missing_controls,

@@ -172,7 +172,8 @@ def _policy(policy: PolicySection, network: Model, data: DataSection) -> Iterato
                 "is 1, so no segment is left to draw besides the head",
                 "allowed 2 or more when policy.head is set",
             )
-        if data.set != "sensors":  # For a fleet, this depends on its bursts, which its record does not describe.
+        # For a fleet, this depends on its bursts, which its record does not describe. They allow `sender`.
+        if data.set != "sensors" and (data.kind, policy.success) != ("fleet", "sender"):
             yield from check_success(policy, data)
 
 

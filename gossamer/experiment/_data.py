@@ -51,15 +51,24 @@ FORMAT_OPTIONS: Final[dict[str, frozenset[str]]] = {
     "idx": frozenset({"labels_file", "scaling", "test_file", "test_labels_file"}),
     "cifar10": frozenset({"scaling", "test_file"}),
     "cifar100": frozenset({"scaling", "test_file"}),
+    "fleet": frozenset(),
     **dict.fromkeys(BOX_FORMATS, frozenset({"classes", "test_file"})),
 }
-_SEVERAL: Final = FORMAT_OPTIONS.keys() - {"idx"}  # formats that may have several files
-_SUFFIXES: Final = {".csv": "csv", ".parquet": "parquet", ".npz": "npz", ".idx": "idx", ".json": "leaf"}
+_SEVERAL: Final = FORMAT_OPTIONS.keys() - {"idx", "fleet"}  # formats that may have several files
+_SUFFIXES: Final = {
+    ".csv": "csv",
+    ".parquet": "parquet",
+    ".npz": "npz",
+    ".idx": "idx",
+    ".json": "leaf",
+    ".toml": "fleet",
+}
 _BOX_FILES: Final = {  # how their names end
     "coco": ("coco.json",),
     "yolo": (".yaml", ".yml", ".names", "classes.txt"),
     "edge_impulse": (".labels",),
 }
+_FROM_TRACES: Final = frozenset({"group", "test_fraction", "test_seed"})  # A fleet's traces decide these.
 FILE_OPTIONS: Final = frozenset({"format", "sha256"}).union(*FORMAT_OPTIONS.values())
 
 
@@ -96,9 +105,10 @@ class DataSection(Section):
     set: Word | None = None
     """Name of a built-in data set. `gossamer experiment data list` shows them."""
     file: _OneOrMore = None
-    """Your data file, relative to the experiment file. Except for IDX, it can be a list or a pattern with `*`."""
+    """Your data file, relative to the experiment file. Except for IDX, it can be a list or a pattern with `*`.
+    A fleet file gives each node the samples of one board, and the tables that the experiment leaves out."""
     format: Literal[
-        "auto", "csv", "parquet", "leaf", "npz", "idx", "cifar10", "cifar100", "coco", "yolo", "edge_impulse"
+        "auto", "csv", "parquet", "leaf", "npz", "idx", "cifar10", "cifar100", "coco", "yolo", "edge_impulse", "fleet"
     ] = "auto"
     """Format of the files. `auto` detects it from their names."""
     test_file: _OneOrMore = None
@@ -185,7 +195,7 @@ class DataSection(Section):
     @property
     def owners(self) -> str | None:
         """Name the column or array that says whose a sample is, if samples are dealt by it."""
-        group = "user" if self.kind == "leaf" else self.group
+        group = {"leaf": "user", "fleet": "board"}.get(self.kind or "", self.group)
         return group if "group" in PARTITION_OPTIONS[self.partition] else None
 
     @property
@@ -204,6 +214,8 @@ class DataSection(Section):
             return tuple(sorted(unused | FILE_OPTIONS))
         if self.kind is not None:
             unused |= FILE_OPTIONS - FORMAT_OPTIONS[self.kind] - {"format", "sha256"}
+        if self.kind == "fleet":
+            unused |= _FROM_TRACES
         if self.split is not None or self.test_file is not None:
             unused |= {"test_fraction", "test_seed"}
         return tuple(sorted(unused))
@@ -236,7 +248,9 @@ def check_data(data: DataSection) -> Iterator[Finding]:
 def _check_unused(data: DataSection) -> Iterator[Finding]:
     """Tell of each option that means nothing here which choice gives it a meaning."""
     for key in sorted(set(data.unused()) & data.model_fields_set):
-        if partitions := _with(key, PARTITION_OPTIONS):
+        if data.kind == "fleet" and key in _FROM_TRACES:
+            yield ("data", key), "has no effect, because a fleet's traces are split by board and time", "remove it"
+        elif partitions := _with(key, PARTITION_OPTIONS):
             yield (
                 ("data", key),
                 f"partition {data.partition!r} has no such option",
@@ -265,6 +279,8 @@ def _check_files(data: DataSection) -> Iterator[Finding]:
             yield ("data", "partition"), "is 'nodes', but LEAF's samples belong to users", "choose 'groups'"
         if data.group not in (None, "user"):
             yield ("data", "group"), "has no effect with LEAF's files, whose groups are the users", "remove it"
+    elif data.kind == "fleet":
+        yield from _check_fleet(data)
     elif "group" in PARTITION_OPTIONS[data.partition]:
         if data.file is None or "label" not in FORMAT_OPTIONS.get(data.kind or "csv", ()):
             mend = "give a .csv, .parquet or .npz file with a column or array that assigns each sample to a group"
@@ -286,6 +302,18 @@ def _check_files(data: DataSection) -> Iterator[Finding]:
         yield ("data", "classes"), "has 1 entries", "allowed at least 2"
     if data.classes is not None and len(set(data.classes)) < len(data.classes):
         yield ("data", "classes"), "names a class twice", "name each once"
+
+
+def _check_fleet(data: DataSection) -> Iterator[Finding]:
+    if len(files := data.file or ()) > 1:
+        yield ("data", "file"), f"has {len(files)} files", "give one fleet file"
+    if data.score_on == "validation":
+        what = "would score the nodes on windows that overlap those they train on"
+        yield (
+            ("data", "score_on"),
+            what,
+            "remove it, and confirm your choice with `fleet try --trace` on new recordings",
+        )
 
 
 def _check_idx(data: DataSection) -> Iterator[Finding]:
@@ -324,7 +352,7 @@ def complete(data: DataSection, folder: Path) -> tuple[DataSection, list[Problem
     if data.label is None and "label" in FORMAT_OPTIONS.get(data.kind or "", ()):
         update["label"] = "y" if data.kind == "npz" else "label"
     data = data.model_copy(update=update)
-    if data.sha256 is not None:
+    if data.sha256 is not None or data.kind == "fleet":  # A fleet's digest also covers its traces.
         return data, []
     files = data.files
     if data.kind in BOX_FORMATS:

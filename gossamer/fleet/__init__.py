@@ -5,6 +5,8 @@ from typing import TYPE_CHECKING
 from gossamer._lazy import share_lazily
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.fleet._as_data.dataset import fleet_dataset
+    from gossamer.fleet._as_data.samples import app_of
     from gossamer.fleet._broker.answering import AnsweringBroker
     from gossamer.fleet._broker.forget import Forgetter
     from gossamer.fleet._broker.person import Interview
@@ -32,6 +34,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._building.sdkconfig import INBOX, OPEN_FRAMES, RADIO, RadioOptions, read_radio_options
     from gossamer.fleet._building.voters import check_meaning, describe_asking, leave_radio
     from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, WEIGHTS_FILE, Given
+    from gossamer.fleet._building.windows import BACKGROUND_TIMES, Labels, Windows
     from gossamer.fleet._chip.air import ChipAir
     from gossamer.fleet._chip.board import Margins
     from gossamer.fleet._chip.project import ChipProgram, build_for_chip, find_chip_tools

@@ -131,6 +131,8 @@ def _travelling(experiment: Experiment) -> tuple[Experiment, dict[str, str], lis
     if data.kind in BOX_FORMATS:
         mend = "give the images and their grids as an .npz file (docs/experiments/tasks.md), or run it on this machine"
         raise RunError("a cluster cannot be given the images that a file of boxes lists", "data.file", mend)
+    if data.kind == "fleet":
+        raise RunError("a cluster cannot be given a fleet's project and traces", "data.file", "run it on this machine")
     if data.file is not None:
         labels = {key: take(path) for key, path in data.label_files.items()}
         tests = data.test_file and tuple(map(take, data.test_file))

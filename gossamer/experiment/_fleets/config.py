@@ -124,6 +124,8 @@ class FleetSection(LearnerOptions):
     """Maximum number of neighbours per board. In a larger fleet, the boards form a ring with half on each side."""
     links: Annotated[tuple[Link, ...], Field(max_length=65535)] = ()
     """Pairs of neighbours, such as `[[0, 1], [1, 4]]`. They replace `peers`."""
+    seed: Annotated[int, Field(ge=0, lt=2**32)] = 1
+    """Seed of a network's first weights, its batches and its policy, and of the errors that `[link]` simulates."""
     journal: Literal["flash", "broker"] = "flash"
     """With `broker`, boards also publish their journals, which contain their samples."""
     updatable_backbone: bool = False
@@ -359,7 +361,9 @@ class FleetConfig(Section):
         model = {"layers": (self.fleet.front.features, len(self.fleet.classes))} | _given(self.model)
         model = {name: value for name, value in model.items() if name in ModelSection.model_fields}
         return {
-            "experiment": ExperimentSection(name=self.name, seed=1, nodes=NODES, rounds=self.model.rounds, pace="free"),
+            "experiment": ExperimentSection(
+                name=self.name, seed=self.fleet.seed, nodes=NODES, rounds=self.model.rounds, pace="free"
+            ),
             "data": DataSection(set="sensors", validation=self.fleet.held_out),
             "model": ModelSection(**model),
             "train": TrainSection(**train),

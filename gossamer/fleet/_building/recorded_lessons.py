@@ -29,10 +29,10 @@ from gossamer.native import FIRMWARE
 from gossamer.spec import Row
 from gossamer.spec.constants import EXAMPLES_MAX, KEY_BYTES, Note, Trouble
 
-_IDLE_APP: Final = FIRMWARE / "port/pc/idle"
+IDLE_APP: Final = FIRMWARE / "port/pc/idle"
 _KEY: Final = bytes(KEY_BYTES)  # The frames of these boards never leave this process.
 _SETTLE_MS: Final = 3000  # A label may wait for further windows.
-_SLOW_STEP_MS: Final = 60_000  # A slow sensor's traces last for days.
+SLOW_STEP_MS: Final = 60_000  # A slow sensor's traces last for days.
 _EXPLAINED: Final = (0, 6)  # These are GOSSAMER_OK, and GOSSAMER_REFUSED, whose reason a board reports.
 
 
@@ -74,15 +74,15 @@ def _learn(fleet: Fleet, image: bytes, folder: Path, say: Say) -> Counter[Row]:
         fix = "add a label column or NAME.told.txt to its traces, or remove the folder from fleet.lessons"
         raise RunError("has no labels, so it teaches nothing", str(folder), fix)
     end_ms = max(int(trace.ms[trace.said != NOBODY][-1]) for trace in traces) + _SETTLE_MS
-    program = build_board(_IDLE_APP, front_sources(fleet.own.front))
+    program = build_board(IDLE_APP, front_sources(fleet.own.front))
     with tempfile.TemporaryDirectory(prefix="gossamer-") as scratch:
         with Air(program, image, _KEY, traces, Path(scratch)) as air:
-            air.idle_step_ms = _SLOW_STEP_MS if fleet.own.front.definition.is_slow else 0
+            air.idle_step_ms = SLOW_STEP_MS if fleet.own.front.definition.is_slow else 0
             for number, ms, complaint in _play(air, end_ms, fleet, Owner(data_key(image, _KEY))):
                 say(f"warning: {folder / traces[number].name}, at {ms / 1000:.1f} s: {complaint}")
         rows: Counter[Row] = Counter()
         for board in air.boards:
-            rows |= _stored(board.folder / JOURNAL)  # Each board also holds the samples of those that it has heard.
+            rows |= Counter(stored_samples(board.folder / JOURNAL))  # Boards also hold the samples of their peers.
     if not rows:
         raise RunError("teaches nothing, because boards refuse all its lessons", str(folder), "see the warnings")
     return rows
@@ -116,10 +116,11 @@ def _play(air: Air, end_ms: int, fleet: Fleet, owner: Owner) -> list[tuple[int, 
     return sorted(complaints)
 
 
-def _stored(journal: Path) -> Counter[Row]:
+def stored_samples(journal: Path) -> list[Row]:
+    """Return the label and features of each sample that a board holds at the end of its journal."""
     places = {}
     for entry in read_journal(journal).entries:
         if entry.kind is Note.SAMPLE:
             place, label, _ = SAMPLE.unpack_from(entry.data)
             places[place] = label, entry.data[SAMPLE.size :]
-    return Counter(row for row in places.values() if row[1])  # A place without features was freed.
+    return [row for row in places.values() if row[1]]  # A place without features was freed.

@@ -14,7 +14,16 @@ from numpy.typing import NDArray
 
 from gossamer.errors import RunError
 from gossamer.experiment import WEIGHTS_FILE as WEIGHTS_FILE
-from gossamer.experiment import Experiment, Fleet, MisfitError, ModelSection, TrainSection, frozen_tables, network
+from gossamer.experiment import (
+    Experiment,
+    Fleet,
+    MisfitError,
+    ModelSection,
+    TrainSection,
+    frozen_tables,
+    load_sampled_fleet,
+    network,
+)
 from gossamer.formats import check_format
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import Model, ordered_sum
@@ -49,6 +58,9 @@ class Given:
             raise RunError(f"was trained for the task {experiment.train.task}, but fleets classify")
         if dataset.scaling is not None and dataset.scaling.by_sample:
             raise RunError("was trained with data.scaling = 'sample', but fleets scale each feature by itself")
+        if dataset.board_scaling is not None:
+            front = front_of(load_sampled_fleet(Path(experiment.data.files[0])))
+            return cls(weights, dataset.board_scaling, _model_of(experiment), dataset.class_names, front)
         width = dataset.x.shape[1]
         if dataset.scaling is not None:
             shift, divisor = dataset.scaling.shift, dataset.scaling.divisor

@@ -40,8 +40,10 @@ class Meter:
         self.radio = RadioSection(kind="esp_now" if over_esp_now else "wifi")
         self._channel = Channel.of(self.radio)
         self.airtime_s = self.flash_s = 0.0
+        self.sent_bytes = 0
 
     def count(self, frame_bytes: int, flash_us: int) -> None:
         """Count a frame, unless it has no bytes, and a time in the flash."""
         self.airtime_s += float(self._channel.transmit_s(frame_bytes)) if frame_bytes else 0.0
+        self.sent_bytes += frame_bytes
         self.flash_s += flash_us / 1e6

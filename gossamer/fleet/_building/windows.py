@@ -10,11 +10,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import Fleet
-from gossamer.fleet import NOBODY, SAID_MS, is_gap, runnable_front
+from gossamer.fleet._building.front import runnable_front
+from gossamer.fleet._traces.lessons import SAID_MS
+from gossamer.fleet._traces.rows import NOBODY, is_gap
+from gossamer.fleet.score import has_truth
 from gossamer.fleet.trace import Trace
 from gossamer.spec.front import to_bytes
 from gossamer.spec.nn import F32, I64, Bool, ordered_sum
 
+BACKGROUND_TIMES: Final = 4  # The background gets at most this many windows for each of the other classes'.
 _BATCH_READINGS: Final = 1 << 20
 _WINDOWS_AN_EVENT: Final = 3
 
@@ -41,6 +45,7 @@ class Windows:
         self._first, self._middle, self._last = (
             rows[(self.starts + offset) // trace.block] for offset in (0, front.span // 2, front.span - 1)
         )
+        self.first_ms = trace.ms[self._first]
         self.middle_ms = trace.ms[self._middle]
 
     def __len__(self) -> int:
@@ -84,6 +89,20 @@ class Windows:
         for first, end in pairwise(edges.tolist()):
             if trace.truth[first] != NOBODY:
                 self._know(labels, first, end)
+        return labels
+
+    def labels_with_background(self) -> Labels:
+        """Also label the background. Without a ground truth, that is only the windows quieter than all events."""
+        labels = self.labels()
+        if self._own.background is None:
+            return labels
+        background = self._own.classes.index(self._own.background)
+        free = np.flatnonzero(labels.is_free)
+        if not has_truth(self._trace):
+            events = np.flatnonzero(~np.isin(labels.classes, (NOBODY, background)))
+            free = free[:: max(1, len(free) // (2 * BACKGROUND_TIMES * len(events)))] if len(events) else free[:0]
+            free = free[self.liveliness(free) < self.liveliness(events).min(initial=np.inf)]
+        labels.classes[free] = background
         return labels
 
     def _tell(self, labels: Labels, which: I64, label: int) -> None:

@@ -1,0 +1,102 @@
+"""Load an experiment file and report everything that is wrong with it at once."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from copy import deepcopy
+from pathlib import Path
+
+from gossamer.errors import ExperimentError, Problem
+from gossamer.experiment._checks import check
+from gossamer.experiment._data import DataSection
+from gossamer.experiment._fleets.as_data import add_fleet_defaults, named_fleet, sampled_digest
+from gossamer.experiment._graphs import misfits as graph_misfits
+from gossamer.experiment._load import OtherLoader, Tables
+from gossamer.experiment._lost_nodes import forget_written_default
+from gossamer.experiment._model import Experiment
+from gossamer.experiment._own_rules import TAGS as _RULES_TAGS
+from gossamer.experiment._rules_plan import misplanned
+from gossamer.experiment._section import Section
+
+_OTHER_FILES = {"fleet": "fleet try", "study": "study"}  # a section that only they have -> their command
+
+
+def load_experiment(path: Path | str, overrides: Sequence[str] = (), *, run_files: bool = True) -> Experiment:
+    """Read an experiment file, and the classes of rules that it names, whose files are run as Python.
+
+    The experiment of a run's folder is an exception: its classes are read from their text, and no file is run.
+    Without `run_files` the classes are not even read, and the experiment is only good for looking at.
+
+    An override is `section.key=value` with a TOML value; a word needs no quotes. One that picks another policy,
+    topology or partition leaves the file's options behind that only the old one knew.
+
+    Raises: ExperimentError, which names every problem with its line, or the override it came from.
+    """
+    return _Loader(Path(path), run_files).load(overrides)
+
+
+def load_data(path: Path | str, overrides: Sequence[str] = ()) -> DataSection | None:
+    """Read only [data] of an experiment file, to check its files beside whatever else is wrong; None if it is wrong."""
+    try:
+        return _Loader(Path(path)).load_data(overrides)
+    except ExperimentError:
+        return None
+
+
+def place_problems(error: ExperimentError, path: Path | str, overrides: Sequence[str] = ()) -> ExperimentError:
+    """Add to problems found later, such as by the data, where in the file or the overrides their keys were given."""
+    loader = _Loader(Path(path))
+    loader.load(overrides)
+    return ExperimentError(problem if problem.where else loader.place(problem) for problem in error.problems)
+
+
+class _Loader(OtherLoader):
+    def load(self, overrides: Sequence[str]) -> Experiment:
+        tables = self._read()
+        for other, command in _OTHER_FILES.items():
+            if other in tables and "experiment" not in tables:
+                mend = f"give it to `gossamer {command}`"
+                raise ExperimentError([Problem(str(self._path), "", f"is a {other}, not an experiment", mend)])
+        forget_written_default(tables)
+        self._add_fleet_defaults(tables, overrides)
+        self._override(tables, overrides)
+        sections = self._validate(tables)
+        if self._run_files:
+            sections = self._read_rules(sections)
+        experiment = Experiment.model_validate(self._check_all(sections))
+        if self._run_files:
+            for finding in (*graph_misfits(experiment), *misplanned(experiment)):
+                self._note(*finding)
+        if self._problems:
+            raise ExperimentError(dict.fromkeys(self._problems))
+        return experiment
+
+    def _add_fleet_defaults(self, tables: Tables, overrides: Sequence[str]) -> None:
+        """Fill in what the fleet of `data.file` says. This precedes the overrides, which may change those options."""
+        chosen = {"data": deepcopy(tables.get("data", {}))}
+        OtherLoader(self._path)._override(chosen, [text for text in overrides if text.lstrip().startswith("data.")])
+        if (name := named_fleet(chosen["data"])) is not None:
+            add_fleet_defaults(tables, self._path.parent / name, may_run=self._may_run("policy"))
+
+    def _complete(self, sections: dict[str, Section]) -> dict[str, Section]:
+        sections = super()._complete(sections)
+        data = sections.get("data")
+        if isinstance(data, DataSection) and data.kind == "fleet" and data.sha256 is None and not self._problems:
+            return sections | {"data": data.model_copy(update={"sha256": sampled_digest(Path(data.files[0]))})}
+        return sections
+
+    def _may_run(self, section: str) -> bool:
+        """Allow also a file that the user names in an override; a fleet's overrides are stored in its folder."""
+        key = (section, _RULES_TAGS.get(section, "callback"))
+        return super()._may_run(section) or (self._run_files and key in self._set)
+
+    def load_data(self, overrides: Sequence[str]) -> DataSection | None:
+        tables = self._read()
+        self._override(tables, overrides)
+        if isinstance(train := tables.get("train"), dict) and train.get("task", "classification") != "classification":
+            return None  # its targets can only be checked against a model
+        sections = self._complete({name: part for name, part in self._validate(tables).items() if name == "data"})
+        data = sections.get("data")
+        if not isinstance(data, DataSection) or any(check({"data": data})) or isinstance(data.label, tuple):
+            return None
+        return data if data.sha256 is not None else None  # files that cannot be read are told already
