@@ -19,7 +19,7 @@ from gossamer.fleet.folder import is_fleet_folder
 from gossamer.live import LiveRun, LiveServer, LiveStudy, Subject
 from gossamer.record import RunReader, is_run
 from gossamer.runs.studying import kept_in
-from gossamer.trials import load_study
+from gossamer.trials import is_fleet_study, load_study
 
 
 def show_live(path: Path, port: int, out: Path | None, cache: Path | None) -> None:
@@ -64,6 +64,8 @@ def _wait_for_end(address: str) -> None:
 
 def _subject(path: Path, out: Path | None, cache: Path | None) -> Subject:
     if path.is_file():
+        if is_fleet_study(path):
+            raise RunError("is a study of a fleet, which has no live page", str(path), "open its report.html")
         study = load_study(path)
         return LiveStudy(study, kept_in(study, out, cache)[1])
     if (path / "trials").is_dir():

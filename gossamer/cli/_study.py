@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from gossamer import runs
 from gossamer._quantities import significant
 from gossamer.cli._printing import print_table
 from gossamer.cli._run import Printer
@@ -15,9 +16,12 @@ from gossamer.errors import ExperimentError, Problem
 from gossamer.runs import Thresholds, Verdict, check_study, judge_study, studying
 from gossamer.runs.studying import Found, StudyEnding, StudyRequest
 from gossamer.trials import (
+    FleetEnding,
     Study,
     grouped,
     in_line,
+    is_fleet_study,
+    load_fleet_study,
     load_study,
     modelled_costs,
     ranking,
@@ -43,9 +47,7 @@ def run_studies(
     problems: list[Problem] = []
     for one in requests:
         try:
-            if cases or any(thresholds.given()):
-                check_study(load_study(one.study), thresholds, cases)
-            ending = studying.run_study(one, _StudyPrinter())
+            ending = _run(one, thresholds, cases)
         except ExperimentError as error:
             if not more:
                 raise
@@ -57,13 +59,26 @@ def run_studies(
         raise ExperimentError(problems)
 
 
-def _describe_study(ending: StudyEnding) -> dict[str, Any]:
+def _run(request: StudyRequest, thresholds: Thresholds, cases: Sequence[str]) -> StudyEnding | FleetEnding:
+    is_fleet = is_fleet_study(request.study)
+    if cases or any(thresholds.given()):
+        check_study(load_fleet_study(request.study) if is_fleet else load_study(request.study), thresholds, cases)
+    return runs.run_fleet_study(request, Printer()) if is_fleet else studying.run_study(request, _StudyPrinter())
+
+
+def _describe_study(ending: StudyEnding | FleetEnding) -> dict[str, Any]:
+    if isinstance(ending, FleetEnding):
+        warnings = ending.warnings
+        situations = ending.situations()
+    else:
+        warnings = warnings_of(ending.found)
+        situations = [_describe(where, cases, ending.study) for where, cases in grouped(ending.found).items()]
     return {
         "study": ending.study.name,
         "trials": len(ending.study.trials),
         "failed": list(ending.failed),
-        "warnings": warnings_of(ending.found),
-        "situations": [_describe(where, cases, ending.study) for where, cases in grouped(ending.found).items()],
+        "warnings": warnings,
+        "situations": situations,
         "folder": str(ending.folder),
     }
 

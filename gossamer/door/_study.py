@@ -6,17 +6,18 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
+from gossamer import runs
 from gossamer.door._watch import choose
 from gossamer.runs.studying import StudyEnding, StudyRequest, run_study
 from gossamer.table import Table
-from gossamer.trials import Rank, grouped, page, ranking, summary, table_rows, warnings_of
+from gossamer.trials import FleetEnding, Rank, grouped, is_fleet_study, page, ranking, summary, table_rows, warnings_of
 
 
 @dataclass(frozen=True)
 class StudyResult:
     """The results of a study. Printing it shows the summary."""
 
-    ending: StudyEnding
+    ending: StudyEnding | FleetEnding
     """The underlying results, from which the other attributes are derived."""
 
     @property
@@ -32,24 +33,34 @@ class StudyResult:
     @property
     def warnings(self) -> list[str]:
         """Warnings about cases that may not have done what was intended, as in `Run.warnings`."""
+        if isinstance(self.ending, FleetEnding):
+            return self.ending.warnings
         return warnings_of(self.ending.found)
 
     @property
     def table(self) -> Table:
         """The final figures with one row per trial, as in `table.csv`."""
+        if isinstance(self.ending, FleetEnding):
+            return Table.of(self.ending.rows())
         return Table.of(table_rows(self.ending.found, self.ending.study.target))
 
     @property
     def ranking(self) -> dict[str, list[Rank]]:
         """The cases from best to worst, for each combination of the grid. Without a grid, the only key is ""."""
+        if isinstance(self.ending, FleetEnding):
+            return self.ending.ranking
         return {where: ranking(cases) for where, cases in grouped(self.ending.found).items()}
 
     def __str__(self) -> str:
+        if isinstance(self.ending, FleetEnding):
+            return self.ending.summary()
         return summary(self.ending.study, self.ending.found)
 
     def _repr_html_(self) -> str:
         from gossamer.report import framed
 
+        if isinstance(self.ending, FleetEnding):
+            return framed(self.ending.page())
         return framed(page(self.ending.study, self.ending.found))
 
 
@@ -71,4 +82,6 @@ def study(
     """
     folders = [None if path is None else Path(path) for path in (out, cache)]
     request = StudyRequest(Path(file), folders[0], folders[1], jobs, engine, ray_address, track)
+    if is_fleet_study(request.study):
+        return StudyResult(runs.run_fleet_study(request, choose(show)))
     return StudyResult(run_study(request, choose(show)))

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final, Literal, get_args
+from typing import Any, Literal, get_args
 
 from gossamer.door._given import overrides
 from gossamer.errors import GossamerError
@@ -15,11 +15,10 @@ from gossamer.fleet import Narrator, score_notes, score_rows
 from gossamer.fleet.boards import Event
 from gossamer.fleet.score import Score
 from gossamer.runs import fleet_figures
-from gossamer.runs.trying import TryRequest, try_boards
+from gossamer.runs.trying import SURE, TryRequest, try_boards
 from gossamer.words import aligned
 
 FleetPlace = Literal["here", "emu", "chip"]
-SURE: Final = 0.8  # This is the default of `--sure`.
 
 
 @dataclass(frozen=True)

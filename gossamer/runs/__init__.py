@@ -10,6 +10,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.runs._calibrating import Means
     from gossamer.runs._dialog import TerminalDialog
     from gossamer.runs._engines import check_engine
+    from gossamer.runs._fleet_study import run_fleet_study
     from gossamer.runs._judging.fleets import SYNTHETIC_VOICES, fleet_figures, judge_fleet
     from gossamer.runs._judging.junit import Case, write_junit
     from gossamer.runs._judging.runs import judge_run, lost_nodes

@@ -32,6 +32,7 @@ from gossamer.trials import (
     TimedOutcome,
     Trial,
     Usage,
+    best_of_experiments,
     curves,
     figure,
     load_study,
@@ -39,6 +40,7 @@ from gossamer.trials import (
     summary,
     table,
     warnings_of,
+    write_winners,
 )
 from gossamer.words import counted
 
@@ -83,6 +85,8 @@ def run_study(request: StudyRequest, watcher: Watcher) -> StudyEnding:
         watcher.sum_up(ending)
         for text in warnings_of(found):
             watcher.warn(text)
+        for line in write_winners(best_of_experiments(found, watcher.warn), out):
+            watcher.conclude(line)
         if tracker is not None:
             _track(tracker, ending, watcher)
     return ending

@@ -76,6 +76,7 @@ _SYNTHETIC: Final = (
     "the voices are synthetic, so this shows that the boards learn and teach each other, but not how well they hear "
     "your words; import recordings with `gossamer fleet traces RECORDINGS`"
 )
+SURE: Final = 0.8  # This is the default of `--sure`.
 _SLOW_STEP_MS: Final = 10_000  # a slow sensor's traces last for days
 _NOT_COMPARED: Final = (
     "warning: the application does not build for this PC (`gossamer fleet try` says why), so the chip's answers are "
@@ -118,6 +119,7 @@ class Tried:
     draws: Sequence[Draw] = ()
     folder: Path | None = None
     margins: Sequence[Margins] = ()
+    sent_bytes: Sequence[int] = ()
 
 
 @dataclass(frozen=True)
@@ -213,7 +215,9 @@ class Trying:
         ]
         radio = air.radio.report() if air.radio else None
         margins = air.margins if isinstance(air, ChipAir) else []
-        return Tried(fleet, [trace.name for trace in traces], scores, costs, radio, asked, draws, self.folder, margins)
+        names = [trace.name for trace in traces]
+        sent_bytes = [meter.sent_bytes for meter in air.meters]
+        return Tried(fleet, names, scores, costs, radio, asked, draws, self.folder, margins, sent_bytes)
 
 
 def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[Event, Fleet], None]) -> Tried:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import hashlib
 import itertools
 import tomllib
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, TypeVar
 
 from pydantic import BeforeValidator, Field, ValidationError
 
@@ -38,6 +38,8 @@ Name = Annotated[str, Field(min_length=1, max_length=64)]
 
 # data.sha256 says what is in the files.
 _BITLESS = (("experiment", "name"), ("data", "file"), ("data", "labels_file"), ("data", "test_labels_file"))
+_T = TypeVar("_T")
+FLEET_FIGURES = ("accuracy", "found", "false_alarms_per_hour")
 TRIALS_MAX = 1_000_000
 SEEDS_MAX = 10_000
 _Seeds = Annotated[int, Field(ge=1, le=SEEDS_MAX)] | Annotated[tuple[int, ...], Field(min_length=1)]
@@ -60,15 +62,16 @@ class Head(Section):
     name: Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")]
     """Name of the study, used for the default output folder."""
     experiment: str
-    """The experiment file that all runs start from, relative to the study file."""
+    """The experiment file or fleet file that all runs start from, relative to the study file."""
     seeds: Annotated[tuple[int, ...], BeforeValidator(_seeds, json_schema_input_type=_Seeds)] = (1, 2, 3, 4, 5)
     """A number n for the seeds 1 to n, or a list of seeds."""
     target: NonNegative | None = None
     """Count the rounds and bytes until the nodes' mean score reaches this value."""
     set: dict[str, Any] = {}
     """Experiment options to override in all runs, such as `{ "train.lr" = 0.1 }`."""
-    rank_by: Literal["common_test", "local_test"] | None = None
-    """The test samples that score the nodes. The default is `local_test` if every run has that metric."""
+    rank_by: Literal["common_test", "local_test", "accuracy", "found", "false_alarms_per_hour"] | None = None
+    """The test samples that score the nodes. The default is `local_test` if every run has that metric. For a fleet,
+    it is the figure that ranks the cases. The default is `accuracy`, or `found` with `fleet.learn_normal_s`."""
 
 
 class Case(Section):
@@ -160,26 +163,13 @@ def load_study(path: Path) -> Study:
 
     Raises: ExperimentError, which names every problem of the file and of every experiment in it, once.
     """
-    tables, lines = _read(path)
-    if "study" not in tables and tables.keys() & {"experiment", "fleet"}:
-        mend = "`gossamer run` or `fleet try` runs this file; `gossamer live` takes the folder that they write"
-        raise ExperimentError([Problem(str(path), "", "has no [study]", mend)])
-    file = _validate(path, tables, lines)
-    problems = _check(path, file, lines)
-    if problems:
-        raise ExperimentError(problems)
-    trials = []
-    for drawn in _drawn(path.parent, file):
-        try:
-            experiment = load_experiment(drawn.source, drawn.overrides)
-        except ExperimentError as error:
-            where = f"{path}: {drawn.label}"
-            problems += [replace(p, where=f"{where}: {p.where}" if p.where.startswith("--set") else p.where)
-                         for p in error.problems]  # fmt: skip
-        else:
-            trials.append(replace(drawn, experiment=experiment))
-    if problems:
-        raise ExperimentError(_once(problems))
+    file, lines = read_study_file(path)
+    if file.study.rank_by in FLEET_FIGURES:
+        where = f"{path}:{line_of(lines, ('study', 'rank_by'))}"
+        fix = 'choose "common_test" or "local_test"'
+        raise ExperimentError([Problem(where, "study.rank_by", "applies only to fleets", fix)])
+    loaded = load_trials(path, file, "experiment.seed", load_experiment)
+    trials = [replace(drawn, experiment=experiment) for drawn, experiment in loaded]
     lacking = [trial for trial in trials if "local_test" not in (trial.experiment.metrics.built_in or ())]
     if lacking and file.study.rank_by == "local_test":
         where, what = f"{path}:{line_of(lines, ('study', 'rank_by'))}", f"{lacking[0].label} has no such metric"
@@ -190,6 +180,46 @@ def load_study(path: Path) -> Study:
     study = Study(file.study.name, file.study.target, tuple(trials), trials[0].metric)
     _check_metric(study, path, lines)
     return study
+
+
+def read_study_file(path: Path) -> tuple[StudyFile, dict[tuple[str | int, ...], int]]:
+    """Return a study file's checked tables, and the line of each key. Raises ExperimentError."""
+    tables, lines = _read(path)
+    if "study" not in tables and tables.keys() & {"experiment", "fleet"}:
+        mend = "`gossamer run` or `fleet try` runs this file; `gossamer live` takes the folder that they write"
+        raise ExperimentError([Problem(str(path), "", "has no [study]", mend)])
+    file = _validate(path, tables, lines)
+    problems = _check(path, file, lines)
+    if problems:
+        raise ExperimentError(problems)
+    return file, lines
+
+
+def is_fleet_study(path: Path) -> bool:
+    """Tell whether a study's `experiment` is a fleet file. If either cannot be read, loading the study says why."""
+    try:
+        tables = _read(path.parent / _read(path)[0]["study"]["experiment"])[0]
+    except (ExperimentError, KeyError, TypeError):
+        return False
+    return "fleet" in tables and "experiment" not in tables
+
+
+def load_trials(
+    path: Path, file: StudyFile, seed_key: str, load: Callable[[Path, Sequence[str]], _T]
+) -> list[tuple[Trial, _T]]:
+    """Load the file of each trial with its overrides. Raises ExperimentError, which names every problem once."""
+    trials = []
+    problems: list[Problem] = []
+    for drawn in _drawn(path.parent, file, seed_key):
+        try:
+            trials.append((drawn, load(drawn.source, drawn.overrides)))
+        except ExperimentError as error:
+            where = f"{path}: {drawn.label}"
+            problems += [replace(p, where=f"{where}: {p.where}" if p.where.startswith("--set") else p.where)
+                         for p in error.problems]  # fmt: skip
+    if problems:
+        raise ExperimentError(_once(problems))
+    return trials
 
 
 def _check_metric(study: Study, path: Path, lines: dict[tuple[str | int, ...], int]) -> None:
@@ -262,7 +292,7 @@ def _check(path: Path, file: StudyFile, lines: dict[tuple[str | int, ...], int])
         for key in options:
             if "." not in key:
                 found.append(problem((*place, key), "is not an option", 'write "section.key", in quotes'))
-            elif key == "experiment.seed":
+            elif key in ("experiment.seed", "fleet.seed"):
                 found.append(problem((*place, key), "is given by study.seeds", "leave it out here"))
     for number, case in enumerate(file.case):
         for key in case.set.keys() & file.grid.keys():
@@ -276,7 +306,7 @@ def _check(path: Path, file: StudyFile, lines: dict[tuple[str | int, ...], int])
     return found
 
 
-def _drawn(folder: Path, file: StudyFile) -> Iterator[Trial]:
+def _drawn(folder: Path, file: StudyFile, seed_key: str) -> Iterator[Trial]:
     """List the trials; their experiments are still to be loaded."""
     head = file.study
     cases = file.case or (Case(name=head.name),)
@@ -288,7 +318,7 @@ def _drawn(folder: Path, file: StudyFile) -> Iterator[Trial]:
                 name, situation = ", ".join(f"{key}={as_toml_line(value)}" for key, value in point.items()), {}
             for seed in head.seeds:
                 whole = {"emu.on_loss": "stop"} if case.place == "emu" else {}  # all nodes, or no result
-                options = {**whole, **head.set, **case.set, **point, "experiment.seed": seed}
+                options = {**whole, **head.set, **case.set, **point, seed_key: seed}
                 overrides = tuple(f"{key}={as_toml_line(value)}" for key, value in options.items())
                 source = folder / (case.experiment or head.experiment)
                 yield Trial(name, situation, seed, _NOT_LOADED, source, overrides, case.place)

@@ -243,16 +243,16 @@ def _ranking(cases: dict[str, list[tuple[Trial, Outcome]]], target: float | None
             costs += [write_interval(over("rounds_to_target"), 1, 1), write_interval(over("bytes_to_target"), 1e-6, 3)]
             costs.append(f"{met} of {len(own)}")
         mark = f'<span class="c{order.index(place.name) % COLORS}">■</span> {escape(place.name)}'
-        good_rows.append(_row(mark, cells, place.level))
-        cost_rows.append(_row(mark, costs, place.level))
+        good_rows.append(html_row(mark, cells, place.level))
+        cost_rows.append(html_row(mark, costs, place.level))
         spent = modelled_costs(cases[place.name], target)
-        modelled_rows.append(_row(mark, [write_cost(value) for value in spent.values()], place.level))
+        modelled_rows.append(html_row(mark, [write_cost(value) for value in spent.values()], place.level))
     note = "Ranking. Cases in bold are the best one and those not significantly worse at the 5 % level."
     modelled = ["case", "seconds", "J per node"]
     if target is not None:
         modelled += [f"seconds to {score_writer(metric)(target)}", "J per node until then"]
-    tables = _table(note, good, good_rows) + _table("Cost, in the same order.", cost, cost_rows)
-    return tables + _table(f"Time and energy. {MODELLED}", modelled, modelled_rows)
+    tables = html_table(note, good, good_rows) + html_table("Cost, in the same order.", cost, cost_rows)
+    return tables + html_table(f"Time and energy. {MODELLED}", modelled, modelled_rows)
 
 
 def _extra(cases: dict[str, list[tuple[Trial, Outcome]]]) -> str:
@@ -261,18 +261,18 @@ def _extra(cases: dict[str, list[tuple[Trial, Outcome]]]) -> str:
     if not names:
         return ""
     lines = [(case, {name: spread(v) for name, v in side_by_side(own).items()}) for case, own in cases.items()]
-    rows = [_row(escape(case), [extra_cell(name, own) for name in names], False) for case, own in cases.items()]
+    rows = [html_row(escape(case), [extra_cell(name, own) for name in names], False) for case, own in cases.items()]
     note = "Extra metrics in the last round. The bands below span the middle 80 % of all seeds' nodes, and all of them."
-    table = _table(note, ["case", *map(extra_heading, names)], rows)
+    table = html_table(note, ["case", *map(extra_heading, names)], rows)
     return table + grid(extra_charts(lines, _POINTS))
 
 
-def _row(mark: str, cells: Sequence[str], level: bool) -> str:
+def html_row(mark: str, cells: Sequence[str], level: bool) -> str:
     kind = ' class="level"' if level else ""
     return f"<tr{kind}><td>{mark}</td>{''.join(f'<td class=n>{cell}</td>' for cell in cells)}</tr>"
 
 
-def _table(note: str, names: Sequence[str], rows: Sequence[str]) -> str:
+def html_table(note: str, names: Sequence[str], rows: Sequence[str]) -> str:
     head = "".join(f"<th{' class=n' if i else ''}>{escape(name)}</th>" for i, name in enumerate(names))
     return (
         f'<div class="card scroll"><p class="note">{note}</p>'

@@ -284,7 +284,7 @@ class Cache:
 
 def table(found: Sequence[tuple[Trial, Outcome]], target: float | None) -> str:
     """Return the tidy table as CSV, one row a trial: the same bytes whenever the study is run again."""
-    return _csv(table_rows(found, target))
+    return as_csv(table_rows(found, target))
 
 
 def table_rows(found: Sequence[tuple[Trial, Outcome]], target: float | None) -> list[dict[str, Any]]:
@@ -315,7 +315,7 @@ def curves(found: Sequence[tuple[Trial, Outcome]]) -> str:
         }
         for number in range(len(loss)):
             rows.append({**keys, "round": number, **{name: float(values[number]) for name, values in columns.items()}})
-    return _csv(rows)
+    return as_csv(rows)
 
 
 def _extra(rounds: Sequence[Sequence[Row]], liars: NDArray[np.bool_] | None) -> dict[str, Values]:
@@ -330,7 +330,7 @@ def extra_names(found: Iterable[tuple[Trial, Outcome]]) -> list[str]:
     return list(dict.fromkeys(name for _, outcome in found for name in outcome.extra))
 
 
-def _csv(rows: Sequence[Mapping[str, Any]]) -> str:
+def as_csv(rows: Sequence[Mapping[str, Any]]) -> str:
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
     writer.writerow(rows[0])

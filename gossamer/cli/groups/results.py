@@ -19,7 +19,16 @@ from gossamer.cli._options import (
     Workers,
     WorkersEngine,
 )
-from gossamer.cli.groups._thresholds import Junit, MaxBytes, MaxJoules, MaxSeconds, MinAccuracy, TargetScore
+from gossamer.cli.groups._thresholds import (
+    Junit,
+    MaxBytes,
+    MaxFalseAlarms,
+    MaxJoules,
+    MaxSeconds,
+    MinAccuracy,
+    MinFound,
+    TargetScore,
+)
 
 StudyOut = Annotated[
     Path | None,
@@ -181,6 +190,8 @@ def study(
         ),
     ] = None,
     junit: Junit = None,
+    min_found: MinFound = None,
+    max_false_alarms: MaxFalseAlarms = None,
 ) -> None:
     """Run many experiments and rank the results.
 
@@ -193,7 +204,13 @@ def study(
     check_engine(engine.value, jobs, ray_address)
     request = StudyRequest(study, out, cache, jobs, engine.value, ray_address, track, live)
     thresholds = Thresholds(
-        min_accuracy=min_accuracy, target=target, max_bytes=max_bytes, max_seconds=max_seconds, max_joules=max_joules
+        min_accuracy=min_accuracy,
+        target=target,
+        max_bytes=max_bytes,
+        max_seconds=max_seconds,
+        max_joules=max_joules,
+        min_found=min_found,
+        max_false_alarms=max_false_alarms,
     )
     with judging("study", study, json_, junit) as results:
         for result in run_studies(request, more or (), thresholds, case or ()):

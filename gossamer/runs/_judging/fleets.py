@@ -77,7 +77,7 @@ def _check(ratio: _Ratio, option: str, limit: float, fleet: Fleet, scores: Seque
         reason = ratio.instead or "; ".join(notes) or f"the scored part of the traces has no {ratio.unit}"
         return Check(option, False, f"{option} {limit:g} had nothing to measure: {reason}", None, limit)
     # Such a board adds nothing to the sums, so the others would pass for it.
-    if silent := [str(number) for number, score in enumerate(scores) if _is_silent(score)]:
+    if silent := [str(number) for number, score in enumerate(scores) if is_silent(score)]:
         message = f"{ratio}, but {option} {limit:g} is not met: board {', '.join(silent)} neither learned nor answered"
         return Check(option, False, message, value, limit)
     if value <= limit if ratio.is_rate else value >= limit:
@@ -130,7 +130,8 @@ def _time_needed(limit: float) -> str:
     return f"record for longer, which takes {rate_bound(0, 1) / limit:.2g} h on one board if there is no false alarm"
 
 
-def _is_silent(score: Score) -> bool:
+def is_silent(score: Score) -> bool:
+    """Tell whether a board neither learned nor answered."""
     return not (score.rounds or score.windows or score.by_limit)
 
 
