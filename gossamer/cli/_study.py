@@ -8,7 +8,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from gossamer import runs
 from gossamer._quantities import significant
 from gossamer.cli._printing import print_table
 from gossamer.cli._run import Printer
@@ -63,7 +62,11 @@ def _run(request: StudyRequest, thresholds: Thresholds, cases: Sequence[str]) ->
     is_fleet = is_fleet_study(request.study)
     if cases or any(thresholds.given()):
         check_study(load_fleet_study(request.study) if is_fleet else load_study(request.study), thresholds, cases)
-    return runs.run_fleet_study(request, Printer()) if is_fleet else studying.run_study(request, _StudyPrinter())
+    if is_fleet:
+        from gossamer.runs import run_fleet_study
+
+        return run_fleet_study(request, Printer())
+    return studying.run_study(request, _StudyPrinter())
 
 
 def _describe_study(ending: StudyEnding | FleetEnding) -> dict[str, Any]:

@@ -57,9 +57,8 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._traces.audio import AUDIO, is_silent, read_audio
     from gossamer.fleet._traces.entries import Entry
     from gossamer.fleet._traces.folders import in_order, is_held_out
-    from gossamer.fleet._traces.lessons import SAID_MS
     from gossamer.fleet._traces.pictures import INDEX, PICTURES, Shape, read_picture
-    from gossamer.fleet._traces.rows import NOBODY, PINS, is_gap
+    from gossamer.fleet._traces.rows import NOBODY, PINS
     from gossamer.fleet._trying.energy import Draw, Meter
     from gossamer.fleet._trying.espnow import REASSEMBLY, RadioModel, RadioReport, fits_radio
     from gossamer.fleet._trying.events import LIMITS, rate_bound

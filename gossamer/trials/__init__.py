@@ -1,7 +1,7 @@
 """Ask which of several experiments does best: read a study, keep what its runs find, and sum it up."""
 
 from gossamer.statistics import Interval, Rank, holm, interval, one_interval, paired_p, rank
-from gossamer.trials._best import Winner, best_of_experiments, write_winners
+from gossamer.trials._best import best_of_experiments, write_winners
 from gossamer.trials._costs import Usage
 from gossamer.trials._file import Study, StudyFile, Trial, is_fleet_study, load_study
 from gossamer.trials._fleet_report import FleetEnding

@@ -24,7 +24,8 @@ def input_files(fleet: Fleet) -> list[Path]:
         options.ask.models if options.ask else None,
         options.front.file.name if options.front.file else None,
     )
-    return [file for name in (*names, *filter(None, optional)) for file in _files_at(folder / name, folder)]
+    names += [str(name) for name in optional if name]
+    return [file for name in names for file in _files_at(folder / name, folder)]
 
 
 def _files_at(path: Path, project: Path) -> list[Path]:
