@@ -207,7 +207,7 @@ def test_the_best_experiment_goes_into_the_fleet_file_with_its_meaning() -> None
 
 @pytest.mark.long
 def test_a_study_ranks_what_fleet_try_measures(capsys: pytest.CaptureFixture[str]) -> None:
-    cases = '[[case]]\nname = "stuck"\nset = { "train.lr" = 2e-5 }\n'
+    cases = '[[case]]\nname = "stuck"\nset = { "train.lr" = 2e-5, "fleet.unknown_below" = 0.9 }\n'
     cases += '[[case]]\nname = "whole"\nset = { "policy.name" = "dpsgd" }\n'
     write_study("levels.toml", f'[grid]\n"link.loss" = [0.1]\n{cases}')
     result = gs.study("study.toml", jobs=1, show=False)
