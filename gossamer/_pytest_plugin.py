@@ -6,6 +6,7 @@ pytest loads it wherever Gossamer is installed, so the rest is imported only whe
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
@@ -33,9 +34,22 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("gossamer")
     group.addoption(
         "--gossamer-fleet-on",
-        choices=("here", "emu", "chip"),
+        choices=("here", "emu", "chip", "hil"),
         default="here",
         help="Where gossamer_fleet runs its boards, unless the test says so (default: here).",
+    )
+    group.addoption(
+        "--gossamer-ports",
+        type=lambda text: [port.strip() for port in text.split(",") if port.strip()],
+        default=[],
+        metavar="PORT,PORT",
+        help="The boards that gossamer_fleet uses on hil, from board 0. Each test erases what they have learned.",
+    )
+    group.addoption("--gossamer-board", metavar="KIND", help="Their kind, if fleet.board leaves it in doubt.")
+    group.addoption(
+        "--gossamer-overwrite",
+        action="store_true",
+        help="Erase them even if they belong to another fleet, or hold other firmware.",
     )
     group.addoption(
         "--gossamer-run-on",
@@ -43,6 +57,16 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         default="sim",
         help="Where gossamer_run runs its nodes, unless the test says so (default: sim).",
     )
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Refuse what would go wrong in every test on boards."""
+    ports = config.getoption("gossamer_ports")
+    if ports and config.getoption("numprocesses", None):
+        raise pytest.UsageError("tests cannot share the boards of --gossamer-ports; leave out -n")
+    # pytest chooses its root folder before it knows this option, and takes a separate value for the path of a test.
+    if len(ports) == 1 and ports[0] in config.invocation_params.args and config.rootpath in Path(ports[0]).parents:
+        raise pytest.UsageError(f"pytest takes the port for a test's file; write --gossamer-ports={ports[0]}")
 
 
 def pytest_terminal_summary(terminalreporter: Any) -> None:
@@ -71,7 +95,7 @@ def _gossamer_bench(request: pytest.FixtureRequest, tmp_path_factory: pytest.Tem
 
 @pytest.fixture
 def gossamer_fleet(_gossamer_bench: Bench) -> Callable[..., RunningFleet]:
-    """Start a fleet in virtual time: `gossamer_fleet(file, on=None, *, set=None, app=None, traces=None, boards=None)`.
+    """Start a fleet: `gossamer_fleet(file, on=None, *, set=None, app=None, traces=None, boards=None)`.
 
     It returns a `gossamer.RunningFleet`, with one board per trace, or with `boards` that sense what the test plays.
     """

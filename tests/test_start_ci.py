@@ -124,7 +124,7 @@ def test_the_job_on_the_chip_runs_in_the_image_of_the_recommended_esp_idf(new, m
 
 def test_the_page_has_the_same_commands_for_gitlab(new):
     new("words")
-    (text,) = re.findall(r"```yaml\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL)
+    (text,) = re.findall(r"```yaml\n(test:.*?)```", PAGE.read_text("utf-8"), re.DOTALL)
     _, *script = yaml.safe_load(text)["test"]["script"]
     assert [shlex.split(line) for line in script] == commands("tests") + commands("scores")
 

@@ -14,14 +14,16 @@ import pytest
 
 from gossamer import door
 from gossamer._testing.clock import Clock
+from gossamer._testing.real_time import ABOVE_DRIVER, RealClock, open_bench
 from gossamer._testing.running import RunningFleet
 from gossamer.door import try_request
 from gossamer.errors import GossamerError, RunError
-from gossamer.fleet import describe_driver
+from gossamer.fleet import BenchOptions, describe_driver
 from gossamer.record import Run
 from gossamer.runs import SYNTHETIC_VOICES
 from gossamer.runs.trying import open_try
 
+_FLEET_PLACES: Final = ("here", "emu", "chip", "hil")
 _RUN_PLACES: Final = ("sim", "host", "emu", "docker", "hil")
 _NAME_LENGTH: Final = 80
 _LOGS_SHOWN: Final = 8
@@ -59,23 +61,31 @@ class Bench:
         __tracebackhide__ = True
         if boards is not None and (traces is not None or boards < 1):
             raise GossamerError("needs a number from 1, and no `traces`", "boards", "give one of the two")
+        place = on or self._test.config.getoption("gossamer_fleet_on")
+        if place not in _FLEET_PLACES:
+            raise GossamerError(f"a fleet cannot run on {place!r}", "on", f"choose one of: {', '.join(_FLEET_PLACES)}")
         self._fleets += 1
         try:
             request = try_request(
                 self._locate(fleet),
-                on or self._test.config.getoption("gossamer_fleet_on"),
+                "here" if place == "hil" else place,
                 set,
                 app and self._locate(app),
                 traces and self._locate(traces),
                 self._scratch / f"fleet-{self._fleets}",
                 idle_boards=boards,
             )
-            clock = Clock(self._stack.enter_context(open_try(request, print)))
+            if place == "hil":
+                clock: Clock = self._stack.enter_context(open_bench(request, self._bench_options()))
+            else:
+                clock = Clock(self._stack.enter_context(open_try(request, print)))
         except GossamerError as error:
             raise error.with_traceback(None) from None
         if clock.trying.is_synthetic:
             clock.doubts.append(SYNTHETIC_VOICES)
-        if not clock.trying.fleet.own.device.is_simulated:
+        if place == "hil":
+            clock.doubts.append(ABOVE_DRIVER)
+        elif not clock.trying.fleet.own.device.is_simulated:
             clock.doubts.append(describe_driver(clock.trying.fleet))
         self._clocks.append(clock)
         return RunningFleet(clock, self._locate)
@@ -140,6 +150,11 @@ class Bench:
                 report.longrepr.addsection(title, text)
             else:
                 report.sections.append((title, text))
+
+    def _bench_options(self) -> BenchOptions:
+        option = self._test.config.getoption
+        taken = sum(len(clock.histories) for clock in self._clocks if isinstance(clock, RealClock))
+        return BenchOptions(option("gossamer_ports"), option("gossamer_board"), option("gossamer_overwrite"), taken)
 
     def _last_lines(self) -> list[tuple[str, str]]:
         sections = [

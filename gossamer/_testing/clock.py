@@ -4,20 +4,48 @@ from __future__ import annotations
 
 import heapq
 import math
-from collections.abc import Callable
-from typing import Final
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Final, Protocol
 
 from gossamer._testing.history import History
 from gossamer.errors import GossamerError, RunError
-from gossamer.runs.trying import Trying
+from gossamer.experiment import Fleet
+from gossamer.fleet.boards import Air, Event
 
 _RUN_OUT_MS: Final = 10_000  # A task that hangs within 5 s of the end is noticed after another 5 s.
+
+
+class Boards(Protocol):
+    """A started fleet, such as `gossamer.runs.trying.Trying`."""
+
+    @property
+    def fleet(self) -> Fleet:
+        """The fleet file."""
+
+    @property
+    def air(self) -> Air:
+        """What runs the boards."""
+
+    @property
+    def folder(self) -> Path:
+        """The run folder."""
+
+    @property
+    def is_synthetic(self) -> bool:
+        """Whether the boards hear synthetic voices."""
+
+    def run(self, until_ms: int) -> Iterator[Event]:
+        """Go on until a time, and yield what the boards do. Raises RunError."""
+
+    def check_drivers(self) -> None:
+        """Judge how the readings were delivered, at the end of a run. Raises RunError."""
 
 
 class Clock:
     """Runs the boards, passes their events to `histories`, and works their buttons on the way."""
 
-    def __init__(self, trying: Trying) -> None:
+    def __init__(self, trying: Boards) -> None:
         self.trying = trying
         self.histories = [History(trying.fleet) for _ in trying.air.boards]
         self.doubts: list[str] = []  # These are the reasons why the test is not evidence if it passes.
@@ -33,6 +61,16 @@ class Clock:
         """Let later expectations ignore what has happened so far."""
         for history in self.histories:
             history.skip(self.ms)
+
+    def catch_up(self) -> None:
+        """Go on to the present, before the test acts. Virtual time is there already."""
+
+    def require_device(self) -> None:
+        """Raise GossamerError unless the boards have a simulated device."""
+        __tracebackhide__ = True
+        if not self.trying.fleet.own.device.is_simulated:
+            fix = "set fleet.device (docs/fleets/devices.md)"
+            raise GossamerError("has no simulated device", str(self.trying.fleet.path), fix)
 
     def press(self, board: int, pin: int, from_ms: int, until_ms: int) -> None:
         """Plan to hold an input low for a time."""
@@ -55,8 +93,12 @@ class Clock:
             air.hold_pin(air.boards[board], pin, False if is_pressed else None)
         next_edge_ms = self._edges[0][0] if self._edges else until_ms
         end_ms = min(until_ms, next_edge_ms, air.ms + max(air.step_ms, air.idle_step_ms))
+        self._follow(self.trying.run(end_ms))
+
+    def _follow(self, events: Iterator[Event]) -> None:
+        __tracebackhide__ = True
         try:
-            for event in self.trying.run(end_ms) if self._error is None else ():
+            for event in events if self._error is None else ():
                 self.histories[event.board].see(event)
         except RunError as error:
             self._error = error
@@ -67,6 +109,7 @@ class Clock:
         """Run on after a test's end, to see whether its last steps crash or hang a board. Raises RunError."""
         if self._error is not None:  # The test has seen this error, and has passed, so it expected it.
             return
+        self.catch_up()
         for history in self.histories:
             history.note(self.ms, "(the test ends)")
         self.run(self.ms + _RUN_OUT_MS)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import Final, TypeVar
 
@@ -21,7 +22,7 @@ _T = TypeVar("_T")
 class RunningFleet:
     """The boards that the fixture `gossamer_fleet` has started. See docs/start/ci.md.
 
-    Virtual time passes only in `run`, `run_until` and the boards' expectations.
+    Virtual time passes only in `run`, `run_until` and the boards' expectations. Boards on USB run in real time.
     """
 
     boards: list[RunningBoard]
@@ -42,7 +43,7 @@ class RunningFleet:
 
     @property
     def time_s(self) -> float:
-        """The virtual time since the start."""
+        """The time since the start."""
         return self._clock.ms / 1000
 
     def run(self, seconds: float) -> None:
@@ -115,7 +116,9 @@ class RunningBoard:
             trace = read_played(self._fleet, self._locate(recording), self._clock.ms, self._started_ms)
         except GossamerError as error:  # The traceback within Gossamer would only bury the message.
             raise error.with_traceback(None) from None
-        self._air.play(self._board, trace)
+        read_ms = self._clock.ms
+        self._clock.catch_up()
+        self._air.play(self._board, replace(trace, ms=trace.ms + (self._clock.ms - read_ms)))
         self._acted(f"plays {recording}")
 
     def press(self, times: int = 1, *, hold_s: float = 0.1, pin: int = 0) -> None:
@@ -125,6 +128,7 @@ class RunningBoard:
         hold_ms = milliseconds(hold_s, "hold_s")
         if times < 1 or hold_ms < 1:
             raise GossamerError("would not press at all", "press", "give `times` from 1, and `hold_s` from 0.001")
+        self._clock.catch_up()
         for _ in range(times):
             from_ms = max(self._clock.ms, self._button_free_ms)
             self._clock.press(self.number, pin, from_ms, from_ms + hold_ms)
@@ -136,11 +140,13 @@ class RunningBoard:
         __tracebackhide__ = True
         if len(line.encode()) > _LINE_BYTES:
             raise GossamerError("does not fit into the console's buffer", "line", f"type up to {_LINE_BYTES} bytes")
+        self._clock.catch_up()
         self._air.type_keys(self._board, f"{line}\n".encode())
         self._acted(f"types {line!r}")
 
     def power_off(self) -> None:
         """Cut the power. The board keeps its flash."""
+        self._clock.catch_up()
         self._air.stop(self._board)
         self._has_power = False
         self._history.lose_power(self._clock.ms)
@@ -148,6 +154,7 @@ class RunningBoard:
 
     def power_on(self) -> None:
         """Start the board again, unless it has power. Its trace has gone on meanwhile."""
+        self._clock.catch_up()
         if not self._has_power:
             self._air.start(self._board)
             self._started_ms = self._clock.ms
@@ -157,11 +164,13 @@ class RunningBoard:
 
     def radio_off(self) -> None:
         """Drop all frames from and to the board."""
+        self._clock.catch_up()
         self._air.set_radio(self._board, False)
         self._acted("cuts the radio")
 
     def radio_on(self) -> None:
         """Carry its frames again."""
+        self._clock.catch_up()
         self._air.set_radio(self._board, True)
         self._acted("restores the radio")
 
@@ -347,9 +356,7 @@ class RunningBoard:
 
     def _disturb_device(self, verb: str, **state: bool) -> None:
         __tracebackhide__ = True
-        if not self._fleet.own.device.is_simulated:
-            fix = "set fleet.device (docs/fleets/devices.md)"
-            raise GossamerError("has no simulated device", str(self._fleet.path), fix)
+        self._clock.require_device()
         self._air.disturb_device(self._board, **state)
         self._acted(f"{verb} the device")
 

@@ -46,6 +46,8 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._flashing.monitor import Keyboard
     from gossamer.fleet._flashing.plan import Placement
     from gossamer.fleet._flashing.report import report_board
+    from gossamer.fleet._hil.air import BenchAir
+    from gossamer.fleet._hil.installing import BenchOptions, install_for_test
     from gossamer.fleet._importing.command import ImportRequest, import_recordings
     from gossamer.fleet._importing.finding import TEST_FOLDERS
     from gossamer.fleet._importing.target import Sense

@@ -88,12 +88,28 @@ class Line(StrEnum):
     MARGIN = "M", Way.UNTIMED, "The least free bytes so far as a u32, and a task's name, or none for the heap."
     FAULT = "J", Way.UNTIMED, "A task's name, a zero byte, and what is wrong. The chip's console has the backtraces."
 
-    START = "I", Way.TO_BOARD, "The first message to an emulated chip.", "u32 number, u32 ms"
+    START = "I", Way.TO_BOARD, "The first message to an emulated or real chip.", "u32 number, u32 ms"
     GO = "G", Way.TO_BOARD, "Go on until a time.", "u32 until_ms"
     TRACE = "Y", Way.TO_BOARD, "The name of a file in the board's folder, which is its trace from now on."
     DEVICE = "D", Way.TO_BOARD, "The state of the simulated device.", "bool is_unplugged, bool is_stalled"
     HOLD = "H", Way.TO_BOARD, "Hold an input whatever the trace says.", "u8 pin, bool is_held, bool is_high"
     KEY = ">", Way.TO_BOARD, "A key is typed on the USB console.", "u8 key"
+
+    # Only boards on USB use this group; see port/esp_idf/hil. Its last five are the steps of a recording.
+    READY = "5", Way.TIMED, "The board has booted, and waits for START.", "u8 reset_reason"
+    PROGRESS = (
+        "6",
+        Way.TIMED,
+        "The board has received so many messages, and taken so many steps from its queue.",
+        "u32 received, u32 taken, u32 late_ms, bool is_opening, bool is_sensing",
+    )
+    PRESS = "7", Way.TO_BOARD, "Hold an input low for a time.", "u8 pin, u32 after_ms, u32 hold_ms"
+    RADIO = "8", Way.TO_BOARD, "Pass the radio's frames, or drop them.", "bool is_on"
+    LEVELS = "9", Way.TO_BOARD, "The levels of inputs 0 to 31 and 32 to 63.", "u32 ms, u32 low_pins, u32 high_pins"
+    SENSED = "(", Way.TO_BOARD, "A u32 time, and an i16 for each channel of consecutive readings, or none for a gap."
+    PIXELS = ")", Way.TO_BOARD, "A u32 time, a u32 offset, and that part of a picture."
+    CUE = "?", Way.TO_BOARD, "Announce a lesson.", "u32 ms, u32 for_ms"
+    TEACH = "!", Way.TO_BOARD, "Give a label.", "u32 ms, u8 label, u32 reach_ms"
 
     FRAME = "F", Way.BOTH, "A frame of the radio."
     AEAD = "K", Way.BOTH, "A job for the cipher, or its result; see gs_line_ask_aead."

@@ -20,5 +20,6 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.runs._profiles import check_profiles, write_module_files
     from gossamer.runs._ray import RayWorkers
     from gossamer.runs._teacher import ModelTeacher, require_asking
+    from gossamer.runs.trying import _read_scene as read_scene
 
 share_lazily(globals())

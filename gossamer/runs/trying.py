@@ -273,25 +273,7 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
         need_linux("--on emu", instead="leave the option out")
     fleet = load_fleet(request.file, request.overrides)
     chip_tools = find_chip_tools() if request.chip else None
-    app = request.app or fleet.path.parent / "main"
-    check_backbone(fleet)
-    if request.idle_boards is not None and fleet.own.front.definition.scaling() is not None:
-        read = Recordings({}, {})  # Neither the boards nor the scaling need any.
-    else:
-        read = read_recordings(fleet, request.traces, say)
-    image = image_of(fleet, read, say=say)
-    if request.idle_boards is None:
-        traces = teach_run(fleet, list(read.values()), say)
-    else:
-        traces = [idle_trace(str(number), fleet) for number in range(request.idle_boards)]
-    check_boards(fleet, len(traces))
-    for line in *describe_start(fleet), *lesson_warnings(fleet, request.traces):
-        say(line)
-    say(check_fit(fleet, image, len(traces)).report())
-    for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces)):
-        say(line)
-    for line in describe_boards(fleet, app):
-        say(line)
+    app, image, traces, is_synthetic = _read_scene(request, fleet, say)
     rules = rules_sources(fleet, image)
     chips = build_for_chip(chip_tools, fleet, app, image, len(traces), say) if chip_tools else ()
     try:
@@ -312,8 +294,31 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
         say(line)
     kept = request.out or Path("runs") / f"{fleet.name}-try"
     check_output(fleet, kept)
-    is_synthetic = read.is_synthetic and request.idle_boards is None
     return _Setup(fleet, app, image, traces, is_synthetic, program, chips, rules, radio, teacher, kept)
+
+
+def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -> tuple[Path, bytes, list[Trace], bool]:
+    """Return the application, the image, each board's trace, and whether those are synthetic. Raises GossamerError."""
+    app = request.app or fleet.path.parent / "main"
+    check_backbone(fleet)
+    if request.idle_boards is not None and fleet.own.front.definition.scaling() is not None:
+        read = Recordings({}, {})  # Neither the boards nor the scaling need any.
+    else:
+        read = read_recordings(fleet, request.traces, say)
+    image = image_of(fleet, read, say=say)
+    if request.idle_boards is None:
+        traces = teach_run(fleet, list(read.values()), say)
+    else:
+        traces = [idle_trace(str(number), fleet) for number in range(request.idle_boards)]
+    check_boards(fleet, len(traces))
+    for line in *describe_start(fleet), *lesson_warnings(fleet, request.traces):
+        say(line)
+    say(check_fit(fleet, image, len(traces)).report())
+    for line in *settle_bits(fleet, None)[1], *cautions(fleet, image, len(traces)):
+        say(line)
+    for line in describe_boards(fleet, app):
+        say(line)
+    return app, image, traces, read.is_synthetic and request.idle_boards is None
 
 
 def _model_radio(fleet: Fleet, app: Path, boards: int) -> RadioModel | None:

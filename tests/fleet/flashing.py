@@ -49,11 +49,8 @@ def idf_py() -> None:
     if (folder / "bootloader/stale").exists():
         sys.exit((folder / "bootloader/stale").read_text())
     module = f".{defined['GOSSAMER_MODULE']}" if "GOSSAMER_MODULE" in defined else ""
-    lines = (
-        Path(defined.get("GOSSAMER_EMULATOR") or defined["GOSSAMER_OUT"], f"partitions{module}.csv")
-        .read_text()
-        .splitlines()
-    )
+    (variable,) = defined.keys() & {"GOSSAMER_OUT", "GOSSAMER_EMULATOR", "GOSSAMER_HIL"}
+    lines = Path(defined[variable], f"partitions{module}.csv").read_text().splitlines()
     rows = [(row[0], int(row[3], 0), int(row[4], 0)) for row in csv.reader(lines) if row[0][0] != "#"]
     files = {"0x0": "boot.bin", "0x8000": "table.bin", "0x200000": "app.bin"}
     folder.mkdir(exist_ok=True)
@@ -65,9 +62,9 @@ def idf_py() -> None:
     (folder / "app.map").write_text(_MAP.format(bss=int(os.environ.get("IDF_BSS", 0x6000))))
     named = {"app": {"offset": "0x200000", "file": "app.bin"}, "partition-table": {"offset": "0x8000"}}
     (folder / "flasher_args.json").write_text(json.dumps({"flash_files": files, **named}))
-    if "GOSSAMER_EMULATOR" in defined:
+    if variable != "GOSSAMER_OUT":
         compiler = Path(os.environ["IDF_PATH"], "xtensa-esp32s3-elf-gcc")
-        described = {"build_components": ["gossamer_emulator"], "c_compiler": str(compiler), "app_elf": "app.elf"}
+        described = {"build_components": [variable.lower()], "c_compiler": str(compiler), "app_elf": "app.elf"}
         (folder / "project_description.json").write_text(json.dumps(described))
         if not (folder / "sdkconfig").exists():
             defaults = Path("sdkconfig.defaults").read_text() if Path("sdkconfig.defaults").exists() else ""

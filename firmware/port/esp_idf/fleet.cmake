@@ -5,12 +5,21 @@
 # Later builds leave that folder alone, because flashed boards depend on it.
 list(APPEND EXTRA_COMPONENT_DIRS "${CMAKE_CURRENT_LIST_DIR}/components")
 
-# `gossamer fleet try --on chip` writes a folder of its own, which takes the place of `out`.
+# A test build has one more component, and a folder of its own in the place of `out`. `gossamer fleet try --on chip`
+# names that folder in GOSSAMER_EMULATOR, and `pytest --gossamer-fleet-on hil` in GOSSAMER_HIL.
+set(gossamer_test "")
+unset(ENV{GOSSAMER_TEST_COMPONENT})
 if(GOSSAMER_EMULATOR)
+    set(gossamer_test emulator)
     set(GOSSAMER_OUT "${GOSSAMER_EMULATOR}")
+elseif(GOSSAMER_HIL)
+    set(gossamer_test hil)
+    set(GOSSAMER_OUT "${GOSSAMER_HIL}")
+endif()
+if(gossamer_test)
     unset(GOSSAMER_COMMAND)
-    list(APPEND EXTRA_COMPONENT_DIRS "${CMAKE_CURRENT_LIST_DIR}/emulator/gossamer_emulator")
-    set(ENV{GOSSAMER_EMULATOR_COMPONENT} gossamer_emulator)
+    list(APPEND EXTRA_COMPONENT_DIRS "${CMAKE_CURRENT_LIST_DIR}/${gossamer_test}/gossamer_${gossamer_test}")
+    set(ENV{GOSSAMER_TEST_COMPONENT} gossamer_${gossamer_test})
 endif()
 
 if(NOT GOSSAMER_OUT)
@@ -79,7 +88,7 @@ if(gossamer_beyond_4mb)
     list(PREPEND SDKCONFIG_DEFAULTS "${CMAKE_CURRENT_LIST_DIR}/sdkconfig.8mb")
 endif()
 list(PREPEND SDKCONFIG_DEFAULTS "${CMAKE_CURRENT_LIST_DIR}/sdkconfig.defaults")
-if(GOSSAMER_EMULATOR AND EXISTS "${CMAKE_SOURCE_DIR}/sdkconfig") # It has what the owner chose in menuconfig.
+if(gossamer_test AND EXISTS "${CMAKE_SOURCE_DIR}/sdkconfig") # It has what the owner chose in menuconfig.
     list(APPEND SDKCONFIG_DEFAULTS "${CMAKE_SOURCE_DIR}/sdkconfig" "${gossamer_setting}")
 endif()
 if(GOSSAMER_BOARDS)
@@ -88,6 +97,6 @@ endif()
 if(GOSSAMER_MODULE)
     list(APPEND SDKCONFIG_DEFAULTS "${gossamer_tables}/sdkconfig.${GOSSAMER_MODULE}" "${gossamer_setting}")
 endif()
-if(GOSSAMER_EMULATOR)
-    list(APPEND SDKCONFIG_DEFAULTS "${CMAKE_CURRENT_LIST_DIR}/emulator/sdkconfig.emulator")
+if(gossamer_test)
+    list(APPEND SDKCONFIG_DEFAULTS "${CMAKE_CURRENT_LIST_DIR}/${gossamer_test}/sdkconfig.${gossamer_test}")
 endif()

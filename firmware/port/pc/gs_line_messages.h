@@ -166,6 +166,30 @@ static inline void gs_line_send_delivery(uint32_t first_ms, uint32_t last_ms, ui
 /* Why the device gives no proper readings, in the same form. */
 #define GS_LINE_DEVICE_TROUBLE '4'
 
+/* The board has booted, and waits for START. */
+#define GS_LINE_READY '5'
+
+static inline void gs_line_send_ready(uint8_t reset_reason)
+{
+    uint8_t data[1];
+    data[0] = reset_reason;
+    gs_line_tell(GS_LINE_READY, data, sizeof data);
+}
+
+/* The board has received so many messages, and taken so many steps from its queue. */
+#define GS_LINE_PROGRESS '6'
+
+static inline void gs_line_send_progress(uint32_t received, uint32_t taken, uint32_t late_ms, bool is_opening, bool is_sensing)
+{
+    uint8_t data[14];
+    gs_store_u32(data + 0, received);
+    gs_store_u32(data + 4, taken);
+    gs_store_u32(data + 8, late_ms);
+    data[12] = is_opening;
+    data[13] = is_sensing;
+    gs_line_tell(GS_LINE_PROGRESS, data, sizeof data);
+}
+
 /* --- From the board, without a time --- */
 
 /* All is done until the time that was given. */
@@ -198,7 +222,7 @@ static inline void gs_line_send_waits(uint32_t called_ms)
 
 /* --- From the twin --- */
 
-/* The first message to an emulated chip. */
+/* The first message to an emulated or real chip. */
 #define GS_LINE_START 'I'
 
 typedef struct {
@@ -263,6 +287,79 @@ typedef struct {
 static inline gs_line_key_t gs_line_read_key(const uint8_t *data)
 {
     return (gs_line_key_t){data[0]};
+}
+
+/* Hold an input low for a time. */
+#define GS_LINE_PRESS '7'
+
+typedef struct {
+    uint8_t pin;
+    uint32_t after_ms;
+    uint32_t hold_ms;
+} gs_line_press_t;
+
+static inline gs_line_press_t gs_line_read_press(const uint8_t *data)
+{
+    return (gs_line_press_t){data[0], gs_load_u32(data + 1), gs_load_u32(data + 5)};
+}
+
+/* Pass the radio's frames, or drop them. */
+#define GS_LINE_RADIO '8'
+
+typedef struct {
+    bool is_on;
+} gs_line_radio_t;
+
+static inline gs_line_radio_t gs_line_read_radio(const uint8_t *data)
+{
+    return (gs_line_radio_t){data[0]};
+}
+
+/* The levels of inputs 0 to 31 and 32 to 63. */
+#define GS_LINE_LEVELS '9'
+
+typedef struct {
+    uint32_t ms;
+    uint32_t low_pins;
+    uint32_t high_pins;
+} gs_line_levels_t;
+
+static inline gs_line_levels_t gs_line_read_levels(const uint8_t *data)
+{
+    return (gs_line_levels_t){gs_load_u32(data + 0), gs_load_u32(data + 4), gs_load_u32(data + 8)};
+}
+
+/* A u32 time, and an i16 for each channel of consecutive readings, or none for a gap. */
+#define GS_LINE_SENSED '('
+
+/* A u32 time, a u32 offset, and that part of a picture. */
+#define GS_LINE_PIXELS ')'
+
+/* Announce a lesson. */
+#define GS_LINE_CUE '?'
+
+typedef struct {
+    uint32_t ms;
+    uint32_t for_ms;
+} gs_line_cue_t;
+
+static inline gs_line_cue_t gs_line_read_cue(const uint8_t *data)
+{
+    return (gs_line_cue_t){gs_load_u32(data + 0), gs_load_u32(data + 4)};
+}
+
+/* Give a label. */
+#define GS_LINE_TEACH '!'
+
+typedef struct {
+    uint32_t ms;
+    uint8_t label;
+    uint32_t reach_ms;
+} gs_line_teach_t;
+
+static inline gs_line_teach_t gs_line_read_teach(const uint8_t *data)
+{
+    return (gs_line_teach_t){gs_load_u32(data + 0), data[4], gs_load_u32(data + 5)};
 }
 
 /* --- In both directions, without a time --- */

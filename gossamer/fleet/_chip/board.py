@@ -206,10 +206,9 @@ class ChipBoard(Board):
         self.margins.equal_answers += sum(kind == Line.WINDOW.code for kind, _ in on_chip)
 
     def _error(self, fault: Fault) -> RunError:
-        calls = console.decode(fault.addresses, self.program.elf, self.program.addr2line)
-        lines = [f"{fault.what}; {fault.fix}" if fault.fix else fault.what, *(f"  {call}" for call in calls)]
+        what = console.explain(fault, self.program.elf, self.program.addr2line)
         where = f"board {self.number} ({self.trace.name}) at {self._step_ms[1] / 1000:g} s"
-        return RunError("\n".join([*lines, f"  its console is in {self.folder / CONSOLE}"]), where)
+        return RunError(f"{what}\n  its console is in {self.folder / CONSOLE}", where)
 
 
 def _show(kind: bytes, data: bytes | None) -> str:

@@ -1,4 +1,4 @@
-"""Read the console of an emulated board, and explain the faults that ESP-IDF reports there."""
+"""Read the console of an emulated or real board, and explain the faults that ESP-IDF reports there."""
 
 from __future__ import annotations
 
@@ -106,6 +106,12 @@ def last_lines(text: str) -> str:
 
 def _first_backtrace(text: str) -> Sequence[str]:
     return _FRAME.findall(text.partition("Backtrace:")[2].partition("\n")[0])
+
+
+def explain(fault: Fault, elf: Path, addr2line: Path) -> str:
+    """Return a fault with its fix, and below it one line for each call of its backtrace."""
+    headline = f"{fault.what}; {fault.fix}" if fault.fix else fault.what
+    return "\n  ".join([headline, *decode(fault.addresses, elf, addr2line)])
 
 
 def decode(addresses: Sequence[str], elf: Path, addr2line: Path) -> list[str]:

@@ -3,6 +3,7 @@
 command      the steps in their order
 idf          finds ESP-IDF, and runs idf.py
 program      builds the program, and checks it against the fleet and the boards
+hooked       builds it with the stand-ins or hooks that tests need
 contents     reads what a board holds
 sectors      tells which sectors of a board's stores are in use
 plan         decides each board's number, and what needs the owner's consent

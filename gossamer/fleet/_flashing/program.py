@@ -8,7 +8,7 @@ import shutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 from gossamer._system import quoted
 from gossamer.errors import RunError
@@ -31,6 +31,7 @@ _FLASH_SIZE: Final = r"ESPTOOLPY_FLASHSIZE_(\d+)MB"
 _PSRAM_MODE: Final = r"SPIRAM_MODE_(OCT|QUAD)"
 _TABLE_FILE: Final = "PARTITION_TABLE_CUSTOM_FILENAME"
 _SIGNS_OF_SOURCES: Final = ("CMakeLists.txt", ".git", ".svn")  # idf.py does not clean a folder with these either
+_FOLDER_VARIABLES: Final = {None: "GOSSAMER_OUT", "chip": "GOSSAMER_EMULATOR", "hil": "GOSSAMER_HIL"}  # of fleet.cmake
 _PARTITIONS: Final = ("nvs", "identity", "experiment", "samples", "checkpoints")
 
 
@@ -76,7 +77,7 @@ class Variant:
     profile: Profile | None = None
     kind: BoardKind | None = None
     is_first_kind: bool = True
-    is_emulated: bool = False  # It is built for `fleet try --on chip`, with stand-ins for its devices.
+    tested_on: Literal["chip", "hil"] | None = None  # A test build has the stand-ins or hooks for this place.
 
     def __str__(self) -> str:
         """Name what the program is built for; this is empty if the fleet has neither kinds nor modules."""
@@ -86,7 +87,7 @@ class Variant:
     def _suffix(self) -> str:
         """Return the end of its build folder's name, which is empty for the project's plain build."""
         kind = self.kind.name if self.kind and not self.is_first_kind else ""
-        parts = "chip" if self.is_emulated else "", kind, self.profile and self.profile.hardware
+        parts = self.tested_on, kind, self.profile and self.profile.hardware
         return "".join(f"-{part}" for part in parts if part)
 
     @property
@@ -150,7 +151,7 @@ class Variant:
         self._forget_old_layout()
         # CMake cannot share a folder between this machine and a container.
         folder = f"build{self._suffix}" if idf.path else f"build{self._suffix}-docker"
-        options = ["-B", folder, f"-DGOSSAMER_{'EMULATOR' if self.is_emulated else 'OUT'}={self.out.resolve()}"]
+        options = ["-B", folder, f"-D{_FOLDER_VARIABLES[self.tested_on]}={self.out.resolve()}"]
         if self.kind is not None:
             options.append(f"-DGOSSAMER_BOARD={self.kind.name}")
         if self.profile is not None:

@@ -7,6 +7,7 @@
 #include "driver/gpio.h"
 #include "gs_line.h"
 #include "gs_rtos.h"
+#include "gs_triggers.h"
 
 #define INTERRUPT_STACK_BYTES 3072u
 #define LOOK_AHEAD_MS 250u
@@ -68,21 +69,12 @@ static bool reads_high(int number)
 
 /* --- interrupts --------------------------------------------------------------------------------------------------- */
 
-static bool triggers(gpio_int_type_t trigger, bool was_high, bool is_high)
-{
-    if (trigger == (is_high ? GPIO_INTR_HIGH_LEVEL : GPIO_INTR_LOW_LEVEL)) {
-        return true;
-    }
-    return was_high != is_high &&
-           (trigger == GPIO_INTR_ANYEDGE || trigger == (is_high ? GPIO_INTR_POSEDGE : GPIO_INTR_NEGEDGE));
-}
-
 static void sample_pins(void)
 {
     for (int number = 0; armed_pins >> number; ++number) {
         if (armed_pins >> number & 1u) {
             const bool is_high = reads_high(number);
-            if (triggers(pins[number].trigger, pins[number].was_high, is_high)) {
+            if (gs_gpio_triggers(pins[number].trigger, pins[number].was_high, is_high)) {
                 pending_pins |= 1ull << number;
             }
             pins[number].was_high = is_high;

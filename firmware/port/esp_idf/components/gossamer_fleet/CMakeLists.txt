@@ -29,7 +29,7 @@ idf_component_register(
         "${here}/src" "${firmware}/fleet" "${firmware}/core" "${firmware}/port/bare" "${node}/src" "${node}/portable"
         ${kernels}
     PRIV_REQUIRES gossamer_node bootloader_support esp_driver_gpio esp_event esp_psram esp_timer mbedtls mqtt
-        $ENV{GOSSAMER_EMULATOR_COMPONENT}) # fleet.cmake sets it, for `gossamer fleet try --on chip` alone
+        $ENV{GOSSAMER_TEST_COMPONENT}) # fleet.cmake sets it, for test builds alone
 
 # Every result is decided by SPEC.md, to the bit: no contraction to fused products, none of -ffast-math.
 target_compile_options(${COMPONENT_LIB} PRIVATE
