@@ -37,6 +37,7 @@ enum { WITHHELD, OFFERED, IN_USE };
 static uint8_t *picture;
 static atomic_uint offer = WITHHELD;
 static _Atomic uint32_t camera_ms = NEVER; /* The application last fed a picture at this time. */
+static uint32_t replaced_ms;               /* The last picture that was replaced came at this time. */
 
 void gs_hil_player_open(void)
 {
@@ -86,11 +87,12 @@ gossamer_err_t __wrap_gossamer_feed_picture(const uint8_t *pixels, size_t bytes)
         return __real_gossamer_feed_picture(pixels, bytes);
     }
     camera_ms = gs_hil_now_ms();
-    const bool is_replaced = change_offer(OFFERED, IN_USE);
-    const gossamer_err_t err = __real_gossamer_feed_picture(is_replaced ? picture : pixels, bytes);
-    if (is_replaced) {
-        offer = WITHHELD;
+    if (!change_offer(OFFERED, IN_USE)) {
+        return __real_gossamer_feed_picture(pixels, bytes);
     }
+    replaced_ms = gs_hil_now_ms();
+    const gossamer_err_t err = __real_gossamer_feed_picture(picture, bytes);
+    offer = WITHHELD;
     return err;
 }
 
@@ -155,27 +157,41 @@ static uint32_t await_step(step_t *step)
     }
 }
 
+/* A label waits while the block before it is classified. It reaches back further by that time, or it would miss a
+   picture, whose label covers only a few milliseconds. */
+static void teach(gs_line_teach_t lesson, uint32_t lag_ms)
+{
+    const uint32_t late_ms = gs_hil_now_ms() - lesson.ms;
+    const uint32_t waited_ms = late_ms > lag_ms ? late_ms - lag_ms : 0;
+    const uint32_t margin_ms = picture ? 250u / form.rate_hz : 0; /* The call may have to wait for the learner. */
+    (void)gossamer_label(lesson.label, lesson.reach_ms + waited_ms + margin_ms);
+}
+
 static gs_os_block_t next_block(void)
 {
     static step_t step;
+    static uint32_t lag_ms; /* The board began to sense the last block so long after its time. */
     for (;;) {
         const uint32_t due_ms = await_step(&step);
         if (step.kind == GS_LINE_SENSED) {
             const size_t count = (step.len - WORD_BYTES) / sizeof(int16_t) / form.channels;
             const int16_t *const readings = step.values + WORD_BYTES / sizeof(int16_t);
+            lag_ms = gs_hil_now_ms() - due_ms;
             return (gs_os_block_t){.readings = count > 0 ? readings : NULL, .count = count};
         }
         if (step.kind == GS_LINE_PIXELS && !pass_to_camera(due_ms)) {
+            lag_ms = gs_hil_now_ms() - due_ms;
             return (gs_os_block_t){.pixels = picture};
         }
-        if (step.kind == GS_LINE_LEVELS) {
+        if (step.kind == GS_LINE_PIXELS) {
+            lag_ms = replaced_ms - due_ms;
+        } else if (step.kind == GS_LINE_LEVELS) {
             const gs_line_levels_t levels = gs_line_read_levels(step.data);
             gs_hil_inputs_set((uint64_t)levels.high_pins << 32 | levels.low_pins);
         } else if (step.kind == GS_LINE_CUE) {
             (void)gossamer_cue(gs_line_read_cue(step.data).for_ms);
         } else if (step.kind == GS_LINE_TEACH) {
-            const gs_line_teach_t lesson = gs_line_read_teach(step.data);
-            (void)gossamer_label(lesson.label, lesson.reach_ms);
+            teach(gs_line_read_teach(step.data), lag_ms);
         }
     }
 }
