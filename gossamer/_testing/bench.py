@@ -162,6 +162,8 @@ class Bench:
             for clock in self._clocks
             for number, history in enumerate(clock.histories)
         ]
+        if delays := [delay for clock in self._clocks if isinstance(clock, RealClock) for delay in clock.delays]:
+            sections.append(("delays, which may have caused the failure", "\n".join(delays)))
         for folder in self._run_folders:
             logs = [path for path in sorted(folder.glob("nodes/*.log")) if path.stat().st_size]
             for path in sorted(logs, key=lambda path: path.stat().st_size, reverse=True)[:_LOGS_SHOWN]:

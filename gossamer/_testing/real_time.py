@@ -43,6 +43,11 @@ class RealClock(Clock):
         super().__init__(boards)
         self._air = boards.air
 
+    @property
+    def delays(self) -> list[str]:
+        """A sentence for each board that has fallen behind its recording."""
+        return self._air.doubts
+
     def catch_up(self) -> None:
         """Take what the boards have done since the test last waited. Raises RunError."""
         __tracebackhide__ = True
@@ -60,7 +65,7 @@ class RealClock(Clock):
     def run_out(self) -> None:
         """Run on after a test's end, and note whether the boards kept up. Raises RunError."""
         super().run_out()
-        self.doubts += self._air.doubts
+        self.doubts += self.delays
 
 
 @contextmanager

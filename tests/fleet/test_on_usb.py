@@ -163,14 +163,14 @@ def test_an_unplugged_board_is_named(start, chips, monkeypatch):
 
 
 @pytest.mark.slow
-def test_a_frozen_board_and_a_callback_that_never_returns_fail(start, chips, project, monkeypatch):
+def test_a_frozen_board_and_a_callback_that_never_returns_fail(start, chips, project, monkeypatch, request):
     frozen = start()
     stuck = start()  # A second fleet takes the next port.
     stuck.boards[0].type("h")
     stuck.boards[0].play(project / "shakes.csv")
     monkeypatch.setattr(air, "_STUCK_MS", 1500)
     assert mentions(error_of(stuck.run, SOON_S), "port1", "behind its recording", "on_window")
-    assert mentions(stuck._clock.trying.air.doubts, "board 0", "late")
+    assert mentions((text for _, text in request.getfixturevalue("_gossamer_bench")._last_lines()), "board 0", "s late")
     monkeypatch.setattr(air, "_STUCK_MS", 1000 * SOON_S)
     chips[0].board.process.send_signal(signal.SIGSTOP)
     monkeypatch.setattr(link, "_SILENCE_S", 1)
@@ -237,7 +237,7 @@ def write_pictures(project):
 
 @pytest.mark.parametrize(
     ("starter", "write_trace"),
-    [("words", write_a_command), pytest.param("camera", write_pictures, marks=pytest.mark.slow)],
+    [("camera", write_pictures), pytest.param("words", write_a_command, marks=pytest.mark.slow)],
 )
 def test_the_generated_test_of_a_starter_passes(starter, write_trace, objects, tmp_path_factory, capsys):
     """Its trace is shortened, and it may wait for longer, since a virtual board can be kept from its processor."""
