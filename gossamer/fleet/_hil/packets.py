@@ -8,7 +8,8 @@ from typing import Final, NamedTuple
 
 from gossamer.fleet._messages import KINDS, Line
 from gossamer.fleet.boards import Message
-from gossamer.spec.wire import FrameError, cobs_decode, cobs_encode
+from gossamer.spec.errors import FrameError
+from gossamer.spec.wire import cobs_decode, cobs_encode
 
 COUNTS: Final = 256  # The count of a packet wraps at this number.
 _CRC_BYTES: Final = 4
