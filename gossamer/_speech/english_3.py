@@ -30,7 +30,7 @@ _PARENT: Final = bundled("models") / "speech" / "english_2.tflite"
 _FAR: Final = 0.3  # At least this share of the examples is heard across a room.
 _STEPS: Final = 3200
 _SYNTHETIC: Final = 1800
-_LIMIT: Final = 0.75  # This was chosen on validation recordings.
+_LIMIT: Final = 0.74  # This was chosen on validation recordings.
 _THINGS: Final = 3000  # So many of the corpora's most common words stand for the names of devices.
 
 

@@ -12,7 +12,7 @@ from .phrases import Phrase, meaning_key, meaning_of, opposites_of
 from .pronouncing import pronounce
 
 # The built-in models with which `margin` and `variants` are on by default. Files for other models keep their images.
-MARGINS: Final = {"english_3": 0.04}
+MARGINS: Final = {"english_3": 0.05}
 # A board compares every window with every text, so these two limit its work and its RAM.
 VARIANTS_MAX: Final = 64  # This counts the typed wordings too.
 RIVALS_MAX: Final = 96

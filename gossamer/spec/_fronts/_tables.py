@@ -105,7 +105,7 @@ def features_crc(backbone_crc: int) -> int:
 
     english_3 was trained to keep the features of english_2, so that stored examples serve both.
     """
-    english_2, english_3 = 0xEDF689E3, 0xB31C34CC
+    english_2, english_3 = 0xEDF689E3, 0x57CB6615
     return english_2 if backbone_crc == english_3 else backbone_crc
 
 
