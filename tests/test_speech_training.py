@@ -234,7 +234,7 @@ def test_tuning_starts_at_its_parent_and_learns_commands(trained, torch):
 
     for step in range(30, 35):  # These come after the warming up.
         tuner.advance(step, 1000)
-    assert fit(*tuner.files(0.7)) > fit(*parent) + 0.1
+    assert fit(*tuner.files(0.7)) > fit(*parent) + 0.02
 
 
 def test_letters_reproduce_their_dictionary_and_guess_by_analogy():

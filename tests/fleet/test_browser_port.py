@@ -75,7 +75,8 @@ def test_words_get_the_answers_of_the_native_firmware_bit_for_bit(tmp_path: Path
     fleet = starter("words")
     words = [0, 1, 2, 0, 1, 2, 3, 0, 1, 2, None]
     teachers = [0, 0, 1, 1, 0, 1]
-    sound = turns(words)
+    # The made-up word 1 lies between "lights on" and "lights off", which leaves boards unsure. So nobody teaches it.
+    sound = turns([{1: 3, 3: 1}.get(word, word) for word in words])
     sound.tofile(tmp_path / "turns")
     script = f"""
         const fleet = await load();

@@ -22,11 +22,12 @@ from gossamer.fleet.image import build_fleet_image, fleet_words, given_rows_of
 from gossamer.starts import begin
 from tests.fleet.releasing import Site, build, needs_mbedtls
 from tests.fleet.sensing import RATE_HZ
-from tests.fleet.test_built_in_speech import MODEL, write_trace
+from tests.fleet.test_built_in_speech import write_trace
 from tests.fleet.test_first_lessons import clips, with_noise
 from tests.fleet.test_media_traces import write_wav
 from tests.messages import mentions
 
+MODEL = Path(__file__).parents[2] / "models/speech/english_2.tflite"
 FLEET = """name = "home"
 [model]
 kind = "examples"
