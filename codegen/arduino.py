@@ -2,7 +2,7 @@
 
 The IDE compiles what lies in a library's `src`, with flags that the library cannot choose. So all sources lie there
 side by side, and those of the core begin with the flags that their results need. The experiment is for its author's
-rules: without any, one library serves all.
+rules, and for a model of more than 32 layers. Otherwise, one library serves all.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from gossamer.codegen._output import refuse_foreign
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_experiment
 from gossamer.native import FIRMWARE, core_sources, rules_text
+from gossamer.spec.constants import LAYERS_MAX
 
 _NODE: Final = FIRMWARE / "port" / "esp_idf" / "components" / "gossamer_node"
 _BARE: Final = FIRMWARE / "port" / "bare"
@@ -23,12 +24,14 @@ _RULES: Final = "src/rules.c"
 _FLAGS: Final = '#pragma GCC optimize("O3", "fp-contract=off", "no-math-errno", "no-trapping-math")\n'
 
 
-def write_library(folder: Path, rules: str | None = None) -> None:
+def write_library(folder: Path, rules: str | None = None, layers: int = LAYERS_MAX) -> None:
     """Write the library's files into a folder, which is made if it is missing; `rules` are an author's, as C.
 
+    The node gets room for a model of so many `layers`.
     An earlier version of the library is replaced. Raises GossamerError if other files are in the way, and writes none.
     """
     files = _files(rules)
+    files["src/gs_layers_room.h"] = f"#define GS_LAYERS_ROOM {layers}u\n".encode()
     is_update = _is_library(folder)
     guarded = {folder / name: data for name, data in files.items() if name == _RULES or not is_update}
     refuse_foreign(guarded, "folder")
@@ -56,10 +59,11 @@ def _is_library(folder: Path) -> bool:
     return properties.is_file() and b"name=Gossamer" in properties.read_bytes().splitlines()
 
 
-def _rules_of(experiment: Path) -> str | None:
+def _write_for(experiment: Path, folder: Path) -> None:
     from gossamer.models import prepare
 
-    return rules_text(prepare(load_experiment(experiment)))
+    job = prepare(load_experiment(experiment))
+    write_library(folder, rules_text(job), job.experiment.network.layers_room)
 
 
 def main(words: list[str]) -> int:
@@ -69,7 +73,10 @@ def main(words: list[str]) -> int:
         print(f"usage: {usage}", file=sys.stderr)
         return 2
     try:
-        write_library(Path(words[0]), _rules_of(Path(words[1])) if len(words) == 2 else None)
+        if len(words) == 2:
+            _write_for(Path(words[1]), Path(words[0]))
+        else:
+            write_library(Path(words[0]))
     except GossamerError as error:
         print(error, file=sys.stderr)
         return 2

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Any
 
 from gossamer.cli._check import prepare, print_groups
-from gossamer.errors import GossamerError
 from gossamer.files import write_together
 from gossamer.native import rules_sources, rules_text
 from gossamer.runs import write_module_files
@@ -89,9 +88,6 @@ def build_partitions(experiment: Path, overrides: Sequence[str], out: Path) -> d
     from gossamer.toolchain import pack_identity
 
     job = prepare(experiment, overrides)
-    if (layers := len(job.experiment.network.layers)) > LAYERS_MAX:
-        what = f"the model has {layers} layers, and the ESP-IDF node has room for {LAYERS_MAX}"
-        raise GossamerError(what, "model.layers", "run it with --on hil over serial, which builds a firmware for it")
     key = given_key() if is_key_given() else new_key(job.image)
     out.mkdir(parents=True, exist_ok=True)
     path = out / "experiment.bin"
@@ -103,6 +99,8 @@ def build_partitions(experiment: Path, overrides: Sequence[str], out: Path) -> d
         path.write_text(rules, "utf-8", newline="\n")
         files.append(path)
         print(f"{path}   (build the firmware with it: idf.py -DGOSSAMER_RULES={path.resolve()} build)")
+    if (room := job.experiment.network.layers_room) > LAYERS_MAX:
+        print(f"the model has more than {LAYERS_MAX} layers, so build with: idf.py -DGOSSAMER_LAYERS={room} build")
     for written in write_module_files(job, out):
         print(written)
         files += [written] if isinstance(written, Path) else []

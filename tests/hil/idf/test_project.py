@@ -44,6 +44,7 @@ CONFIGURATIONS: dict[str, tuple[dict[str, str], tuple[str, ...]]] = {
     "ethernet, new": (ETHERNET, (NEW,)),
     "ethernet, newest": (ETHERNET, (NEWEST,)),
     "serial": (SERIAL, ("-DGS_HAS_RULES",)),
+    "usb": ({**SERIAL, "GOSSAMER_LINE_USB": "y"}, ("-DGS_LAYERS_ROOM=256u",)),
     "serial, air": ({**SERIAL, **RADIO}, ()),
 }
 

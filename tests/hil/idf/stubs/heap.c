@@ -7,6 +7,7 @@
 
 #include "esp_heap_caps.h"
 #include "esp_psram.h"
+#include "sdkconfig.h"
 #include "stub.h"
 
 #define CHIP_BLOCKS "260000,32000,8000" /* 300,000 bytes are free before Wi-Fi starts, 40,000 of them in small blocks */

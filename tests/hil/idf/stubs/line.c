@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "driver/uart.h"
+#include "driver/usb_serial_jtag.h"
 #include "sdkconfig.h"
 #include "stub.h"
 
@@ -74,3 +75,29 @@ esp_err_t uart_wait_tx_done(uart_port_t uart_num, TickType_t ticks_to_wait)
     (void)ticks_to_wait;
     return ESP_OK;
 }
+
+#ifdef CONFIG_GOSSAMER_LINE_USB
+
+static size_t usb_send_bytes;
+
+esp_err_t usb_serial_jtag_driver_install(usb_serial_jtag_driver_config_t *config)
+{
+    line = atoi(stub_environment("STUB_LINE"));
+    has_pins = true;
+    usb_send_bytes = config->tx_buffer_size;
+    return config->rx_buffer_size > 64 ? ESP_OK : ESP_FAIL;
+}
+
+int usb_serial_jtag_read_bytes(void *into, uint32_t length, TickType_t ticks)
+{
+    return uart_read_bytes(UART_NUM_0, into, length, ticks);
+}
+
+/* Like the real driver's ring buffer, this takes all of a piece or nothing. */
+int usb_serial_jtag_write_bytes(const void *src, size_t size, TickType_t ticks)
+{
+    (void)ticks;
+    return size <= usb_send_bytes ? uart_write_bytes(UART_NUM_0, src, size) : 0;
+}
+
+#endif

@@ -15,6 +15,8 @@ esp_event_base_t const WIFI_EVENT = "WIFI_EVENT";
 #define HANDLERS 8
 #define WIFI_BYTES 50000u /* that esp_wifi_init of ESP-IDF 5 allocates */
 
+static int is_password_wrong;
+
 static struct {
     esp_event_base_t base;
     int32_t id;
@@ -54,7 +56,7 @@ static void post_later(esp_event_base_t base, int32_t id)
     event_t *event = calloc(1, sizeof *event);
     event->base = base;
     event->id = id;
-    event->disconnected.reason = 201;
+    event->disconnected.reason = is_password_wrong ? 15 : 201;
     event->got_ip.ip_info.ip.addr = 0x0100007F;
     pthread_create(&thread, NULL, dispatch, event);
     pthread_detach(thread);
@@ -138,7 +140,11 @@ esp_err_t esp_wifi_connect(void)
 {
     const int is_strongest =
         configured.sta.scan_method == WIFI_ALL_CHANNEL_SCAN && configured.sta.sort_method == WIFI_CONNECT_AP_BY_SIGNAL;
-    const int joined = ++attempts > 1 && is_strongest && strcmp((const char *)configured.sta.ssid, "a network") == 0;
+    const char *ssid = getenv("STUB_SSID") ? getenv("STUB_SSID") : "a network";
+    const char *password = getenv("STUB_WIFI_PASSWORD");
+    is_password_wrong = password && strcmp((const char *)configured.sta.password, password) != 0;
+    const int joined =
+        ++attempts > 1 && is_strongest && !is_password_wrong && strcmp((const char *)configured.sta.ssid, ssid) == 0;
     if (joined) {
         post_later(IP_EVENT, IP_EVENT_STA_GOT_IP);
     } else {

@@ -47,8 +47,8 @@ idf_component_register(
     INCLUDE_DIRS "${here}/include"
     PRIV_INCLUDE_DIRS "${here}/src" "${here}/portable" "${firmware}/core" "${firmware}/port/bare"
     PRIV_REQUIRES
-        bootloader_support esp_driver_uart esp_eth esp_event esp_netif esp_partition esp_psram esp_wifi mqtt
-        nvs_flash
+        bootloader_support esp_driver_uart esp_driver_usb_serial_jtag esp_eth esp_event esp_netif esp_partition
+        esp_psram esp_wifi mqtt nvs_flash
     EMBED_TXTFILES ${texts}
     KCONFIG "${here}/Kconfig")
 
@@ -59,6 +59,10 @@ target_compile_options(${COMPONENT_LIB} PRIVATE
 set_source_files_properties(${core} ${rules} PROPERTIES COMPILE_OPTIONS "-std=c11")
 if(CONFIG_IDF_TARGET_ESP32S3)
     target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_WIDE_LOADS) # training with ee.ldf.128
+endif()
+# Room for a deep model: idf.py -DGOSSAMER_LAYERS=64 build. Every file that includes the core must agree on it.
+if(GOSSAMER_LAYERS GREATER 32)
+    target_compile_definitions(${COMPONENT_LIB} PUBLIC GS_LAYERS_ROOM=${GOSSAMER_LAYERS}u)
 endif()
 if(rules)
     target_compile_definitions(${COMPONENT_LIB} PRIVATE GS_HAS_RULES)

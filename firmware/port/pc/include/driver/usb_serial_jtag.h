@@ -15,3 +15,4 @@ typedef struct {
 
 esp_err_t usb_serial_jtag_driver_install(usb_serial_jtag_driver_config_t *config);
 int usb_serial_jtag_read_bytes(void *into, uint32_t length, TickType_t ticks);
+int usb_serial_jtag_write_bytes(const void *src, size_t size, TickType_t ticks);

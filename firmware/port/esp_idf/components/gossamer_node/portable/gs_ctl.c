@@ -114,6 +114,7 @@ static void take(gs_ctl_t *ctl, char byte)
         break;
     case 't': /* of true */
         ctl->ask |= ctl->depth == 1 && key_is(ctl, "ask");
+        ctl->restart |= ctl->depth == 1 && key_is(ctl, "restart");
         break;
     default:
         break;

@@ -4,6 +4,8 @@
 
        {"have": {"0": [SESSION, NUMBER], "7": [SESSION, NUMBER]}, "ask": true}
 
+   A new coordinator says {"restart": true}, since boards may still be in the run of one that has died.
+
    The coordinator's text grows with the nodes, so it is read byte by byte, as it comes; only what is about one node is
    kept. Text of any other form says nothing and does no harm. */
 #ifndef GS_CTL_H
@@ -23,6 +25,7 @@ typedef struct {
     /* What was read so far. */
     bool has_have; /* there is a "have" */
     bool ask;
+    bool restart;
     gs_mark_t mark; /* of the node; zeros: the other end has nothing of it */
     /* The reader's own. */
     char key[GS_CTL_KEY_BYTES];

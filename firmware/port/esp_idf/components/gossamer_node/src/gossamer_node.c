@@ -44,6 +44,10 @@
 #define IDLE_MS 100u
 #define PRIORITY 4u /* below the network's tasks */
 
+/* The core keeps a few words for each layer on the stack. */
+#define STACK_BYTES_PER_LAYER 32u
+#define STACK_BYTES (CONFIG_GOSSAMER_STACK_BYTES + STACK_BYTES_PER_LAYER * (GS_LAYERS_ROOM - GS_LAYERS_MAX))
+
 /* The network has the first processor, where there are two. */
 #ifdef CONFIG_FREERTOS_UNICORE
 #define GS_NODE_CORE 0
@@ -109,6 +113,10 @@ static void end_noise(void)
 static _Noreturn void refuse_config(gs_err_t err, uint32_t bad_word)
 {
     char what[96];
+    if (err == GS_ERR_CONFIG && bad_word == GS_CFG_LAYERS) {
+        (void)snprintf(what, sizeof what, "this firmware has room for only %u layers", (unsigned)GS_LAYERS_ROOM);
+        gs_refuse(what, "build it with GOSSAMER_LAYERS: docs/hardware/esp-idf.md");
+    }
     if (err == GS_ERR_CONFIG) {
         (void)snprintf(what, sizeof what, "experiment: %s (word %u)", gs_err_text(err), (unsigned)bad_word);
     } else {
@@ -302,8 +310,7 @@ static void run(void *arg)
 
 void gossamer_node_start(void)
 {
-    if (xTaskCreatePinnedToCore(run, "gossamer", CONFIG_GOSSAMER_STACK_BYTES, NULL, PRIORITY, NULL, GS_NODE_CORE) !=
-        pdPASS) {
+    if (xTaskCreatePinnedToCore(run, "gossamer", STACK_BYTES, NULL, PRIORITY, NULL, GS_NODE_CORE) != pdPASS) {
         ESP_LOGE("gossamer", "there is not enough memory for the node's stack");
     }
 }

@@ -17,6 +17,7 @@ typedef enum {
     GS_ITEM_CONNECTED, /* the way is there, for the first time or again */
     GS_ITEM_RADIO,     /* an ESP-NOW message, and who sent it */
     GS_ITEM_GONE,      /* board number `len` of a fleet has left */
+    GS_ITEM_RESTART,   /* a new coordinator has come */
 } gs_item_kind_t;
 
 typedef struct {

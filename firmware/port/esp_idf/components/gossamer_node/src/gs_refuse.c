@@ -4,6 +4,8 @@
 #include "esp_system.h"
 #include "freertos/FreeRTOS.h"
 #include "freertos/task.h"
+#include "gs_options.h"
+#include "gs_way.h"
 
 #define AGAIN_MS 10000u
 #define LAST_WORDS_MS 100u
@@ -12,6 +14,9 @@ _Noreturn void gs_refuse(const char *what, const char *mend)
 {
     for (;;) {
         ESP_LOGE("gossamer", "%s; %s", what, mend);
+#ifdef CONFIG_GOSSAMER_WAY_UART
+        gs_way_send_refusal(what, mend);
+#endif
         vTaskDelay(pdMS_TO_TICKS(AGAIN_MS));
     }
 }

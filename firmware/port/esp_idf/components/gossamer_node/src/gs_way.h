@@ -31,4 +31,7 @@ uint32_t gs_way_garbage(void);
 /* Wait until all has left. */
 void gs_way_close(void);
 
+/* Serial lines only: say why the node does not start, as text, since the console may have no cable. */
+void gs_way_send_refusal(const char *what, const char *mend);
+
 #endif

@@ -78,7 +78,9 @@ static void post(const gs_item_t *item)
 
 static void end_message(uint32_t total)
 {
-    if (coming.is_words && coming.words.has_have) {
+    if (coming.is_words && coming.words.restart) {
+        post(&(gs_item_t){.kind = GS_ITEM_RESTART});
+    } else if (coming.is_words && coming.words.has_have) {
         const gs_item_t item = {.kind = GS_ITEM_WORDS, .mark = coming.words.mark, .ask = coming.words.ask};
         post(&item);
     } else if (coming.bytes) {
@@ -257,6 +259,12 @@ const uint8_t *gs_way_take(const gs_item_t *item, size_t *len)
         give_again(item->mark);
         if (item->ask) {
             say_what_we_have(false);
+        }
+        break;
+    case GS_ITEM_RESTART:
+        if (numbers.heard) {
+            ESP_LOGW("gossamer", "a new coordinator has come; starting again");
+            gs_restart();
         }
         break;
     case GS_ITEM_CONNECTED: /* what the broker held when it went is gone */
