@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any, Final
 
+from gossamer.broker import Address
+from gossamer.hil.bench import Port
+from gossamer.hil.locks import Locks
+from gossamer.link import Carrier
+from gossamer.link.lines import Lines
 from gossamer.link.remote_place import RemotePlace
 
-_CLOCK_MHZ: Final = 240.0  # as sdkconfig.defaults sets it
+IDF_CLOCK_MHZ: Final = 240  # as sdkconfig.defaults sets it
 
 
 class NetworkedPlace(RemotePlace):
@@ -15,4 +22,24 @@ class NetworkedPlace(RemotePlace):
     @property
     def facts(self) -> dict[str, Any]:
         """Describe the nodes."""
-        return {**super().facts, "ticks_unit": "processor cycles", "ticks_mhz": _CLOCK_MHZ}
+        return {**super().facts, "ticks_unit": "processor cycles", "ticks_mhz": float(IDF_CLOCK_MHZ)}
+
+    def carry(self, lines: Lines) -> Carrier:
+        """Reach the boards, and restart those that an earlier coordinator has left in the middle of a run."""
+        assert self._route.run is not None
+        self._closing.enter_context(reserved(self.address, self._route.run))
+        carrier = super().carry(lines)
+        assert self._mqtt is not None
+        self._mqtt.restart_boards()
+        return carrier
+
+
+@contextmanager
+def reserved(address: Address, run: str) -> Iterator[None]:
+    """Keep this machine's other commands off the boards of a run. Raises RunError if one has them."""
+    locks = Locks()
+    locks.take(Port(f"gossamer/{run} at {address.host}:{address.port}"))
+    try:
+        yield
+    finally:
+        locks.release()

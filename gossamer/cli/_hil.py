@@ -17,7 +17,7 @@ from gossamer.hil import Bench, Port
 from gossamer.hil.hear import Voice, hear, listen
 from gossamer.link.lines import Stream
 from gossamer.native import rules_sources
-from gossamer.runs.bench import BenchRequest, check_fits, known_boards, missing_ports
+from gossamer.runs.bench import BenchRequest, known_boards, missing_ports, prepare_wired
 from gossamer.runs.progress import print_board
 from gossamer.spec.constants import SPEC_VERSION, SPEC_VERSION_PLAIN, WIRE_VERSION
 
@@ -101,17 +101,18 @@ def flash_boards(path: Path, overrides: Sequence[str], request: BenchRequest) ->
     """Make boards the nodes of an experiment."""
     from gossamer.hil import Contents
     from gossamer.hil.place import assign
-    from gossamer.keys import new_key
+    from gossamer.runs import TerminalDialog, check_profiles
 
     job = prepare(path, overrides)
+    nodes = job.experiment.experiment.nodes
     if job.experiment.hil.backend == "remote":
-        mend = 'build the ESP-IDF project for them (docs/hardware/esp-idf.md), or set hil.backend = "lines"'
+        mend = 'use `gossamer run --on hil` with --wifi and --broker, or set hil.backend = "lines"'
         raise RunError("flash writes the program only for boards on serial lines", "hil.backend", mend)
-    check_fits(job)
-    wanted = known_boards(request, job.experiment.experiment.nodes)
-    with _bench(request.ports, list(wanted.values()), job.experiment.hil.clock_mhz) as bench:
-        ports = assign(bench.ports(), wanted, job.experiment.experiment.nodes)
-        key = new_key(job.image)
+    check_profiles(job)
+    with TerminalDialog(agrees=request.agrees) as dialog:
+        bench, wanted, key = prepare_wired(job, request.ports, known_boards(request, nodes), dialog, print_board)
+    with contextlib.closing(bench):
+        ports = assign(bench.ports(), wanted, nodes)
         rules = rules_sources(job)
         declared = job.experiment.boards.declared
         bench.flash({port: Contents(node, job.image, key, rules, declared(node)) for node, port in ports.items()})
@@ -202,10 +203,10 @@ def _show(stream: Stream, voice: Voice) -> bool:
 
 
 @contextlib.contextmanager
-def _bench(paths: Sequence[str], wanted: Sequence[str] = (), clock_mhz: int = 160) -> Iterator[Bench]:
+def _bench(paths: Sequence[str]) -> Iterator[Bench]:
     from gossamer.hil.usb import UsbBench
 
-    bench = UsbBench(paths, wanted, told=print_board, clock_mhz=clock_mhz)
+    bench = UsbBench(paths, told=print_board)
     try:
         yield bench
     finally:

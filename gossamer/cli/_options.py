@@ -152,6 +152,9 @@ Ports = Annotated[
         "--port", metavar="PATH", help="Serial port of a board. Can be repeated [default: all].", show_default=False
     ),
 ]
+Overwrite = Annotated[
+    bool, typer.Option("--yes", help="Do not ask before overwriting a fleet's board or other firmware.")
+]
 Desk = Annotated[
     Path | None,
     typer.Option(

@@ -35,11 +35,16 @@ def run(
     show: bool = True,
     callback: Callback | None = None,
     stop_at: float | None = None,
+    wifi: str | None = None,
+    broker: str | None = None,
+    yes: bool = False,
 ) -> Run:
     """Run an experiment and record it, as `gossamer run` does, and return the run.
 
     `experiment` is a file, or a mapping of its tables, which may contain arrays, models and rule classes. `set`
-    overrides options, as in `{"train.lr": 0.1}`. `virtual`, `ports`, `boards` and `flash` apply to `on="hil"`.
+    overrides options, as in `{"train.lr": 0.1}`. `virtual`, `ports`, `boards`, `flash`, `wifi`, `broker` and `yes`
+    apply to `on="hil"`.
+
     `show=False` hides the progress. `callback` receives an `Evaluation` with all nodes' weights at each evaluation. It
     may return a dictionary of numbers or of arrays [nodes], which become columns of the run
     (docs/experiments/studies.md). With `stop_at`, the run finishes as soon as its mean score reaches that value.
@@ -48,7 +53,7 @@ def run(
 
     Raises: GossamerError, with the same message as the command line.
     """
-    bench = BenchRequest(tuple(ports), None if boards is None else Path(boards), virtual, flash)
+    bench = BenchRequest(tuple(ports), None if boards is None else Path(boards), virtual, flash, wifi, broker, yes)
     bench.check(on)
     request = RunRequest(
         experiment=Path(),

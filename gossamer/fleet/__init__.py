@@ -17,7 +17,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._building.board_notes import describe_boards
     from gossamer.fleet._building.cautions import cautions, settle_bits
     from gossamer.fleet._building.default_folder import check_build_folder, check_flash_folder
-    from gossamer.fleet._building.fingerprints import doubt_about_key
+    from gossamer.fleet._building.fingerprints import doubt_about_key, fingerprint_of
     from gossamer.fleet._building.fit import board_sizes, check_backbone, check_fit
     from gossamer.fleet._building.front import front_sources, runnable_front
     from gossamer.fleet._building.given import check_output, describe_start, given_for, image_of
@@ -42,8 +42,17 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._devices.setup import pack_device
     from gossamer.fleet._flashing.broker_name import flashed_name
     from gossamer.fleet._flashing.cable import send_by_cable
-    from gossamer.fleet._flashing.command import FlashRequest, FlashResult, flash_fleet
+    from gossamer.fleet._flashing.command import Dialog, FlashRequest, FlashResult, flash_fleet
     from gossamer.fleet._flashing.monitor import Keyboard
+    from gossamer.fleet._flashing.network import (
+        EACH_BOARD,
+        broker_for_boards,
+        changed_network,
+        is_own_address,
+        parse_broker,
+        password_of,
+    )
+    from gossamer.fleet._flashing.nodes import fleet_concerns, plan_nodes, write_nodes
     from gossamer.fleet._flashing.plan import Placement
     from gossamer.fleet._flashing.report import report_board
     from gossamer.fleet._hil.air import BenchAir

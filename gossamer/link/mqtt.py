@@ -502,6 +502,11 @@ class MqttCarrier:
         """Tell gateways that a coordinator comes or goes: nodes that were with one start again, for the next."""
         self._end.client.publish(f"ctl/{_CHANGE}", b"{}")
 
+    def restart_boards(self) -> None:
+        """Restart the boards that are in a run. Access lists let them read only the coordinator's own topic."""
+        client = self._end.client
+        client.publish(f"ctl/{client.name}", json.dumps({"restart": True}).encode())
+
     def _note_lost(self, node: int, why: str) -> None:
         self._ended.append(NodeLostError([node], why, mend="--resume continues from the last committed round"))
 
@@ -582,5 +587,9 @@ def check_broker(broker: str, mtu: int, wait_s: float = 0.0) -> None:
     if broker == "auto":
         require_broker()
     elif broker != "none":
-        address, run = Address.parse(broker), secrets.token_hex(4)
-        Client(address, run, "check", probe_bytes=mtu + _ENVELOPE.size, wait_s=wait_s).close()
+        check_address(Address.parse(broker), mtu, wait_s)
+
+
+def check_address(address: Address, mtu: int, wait_s: float = 0.0) -> None:
+    """Raise RunError unless the broker at an address accepts this client, and carries frames of `mtu` bytes."""
+    Client(address, secrets.token_hex(4), "check", probe_bytes=mtu + _ENVELOPE.size, wait_s=wait_s).close()

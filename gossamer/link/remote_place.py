@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from gossamer.broker import Address
 from gossamer.errors import GossamerError, RunError
-from gossamer.experiment import RouteSection
+from gossamer.experiment import Experiment, RouteSection
 from gossamer.job import Job
 from gossamer.link import Carrier, Patience
 from gossamer.link.lines import Line, Lines, NodeLog
@@ -18,6 +18,13 @@ from gossamer.link.routed_place import RoutedPlace
 from gossamer.place import Row, Tell, tell_nobody
 
 DONE_TO_NODES: Final = ("kill", "restart", "pause", "resume")
+
+
+def check_remote_faults(experiment: Experiment) -> None:
+    """Raise RunError if an experiment has faults that cannot be applied through a broker."""
+    if any(fault.do in DONE_TO_NODES for fault in experiment.fault_schedule()):
+        what = f"the faults {', '.join(DONE_TO_NODES)} cannot be applied to nodes on other machines"
+        raise RunError(what, "faults.event", "leave them out, or let the nodes run here")
 
 
 class RemotePlace(RoutedPlace):
@@ -37,12 +44,17 @@ class RemotePlace(RoutedPlace):
         key: bytes,
         patience: Patience | None = None,
         tell: Tell = tell_nobody,
+        address: Address | None = None,
     ) -> None:
         super().__init__(job, run_dir, route, patience, tell)
         self._run_key = key
-        if any(fault.do in DONE_TO_NODES for fault in self._faults):
-            what = f"the faults {', '.join(DONE_TO_NODES)} cannot be applied to nodes on other machines"
-            raise RunError(what, "faults.event", "leave them out, or let the nodes run here")
+        self._address = address
+        check_remote_faults(job.experiment)
+
+    @property
+    def address(self) -> Address:
+        """Return the broker's address, which is the route's unless another was given."""
+        return self._address or Address.parse(self._route.broker)
 
     @property
     def facts(self) -> dict[str, Any]:
@@ -53,7 +65,7 @@ class RemotePlace(RoutedPlace):
         """Reach the nodes by the broker."""
         route, mtu = self._route, int(self._job.config["mtu"])
         assert route.run is not None  # the experiment was checked
-        opened = open_carrier(Address.parse(route.broker), route.run, self._nodes, mtu, self._tell)
+        opened = open_carrier(self.address, route.run, self._nodes, mtu, self._tell)
         self._mqtt = self._closing.enter_context(opened)
         if route is self._job.experiment.emu:  # Boards with a network of their own have no gateway.
             self._mqtt.watch_gateway()

@@ -31,6 +31,11 @@ class TerminalDialog:
     def __exit__(self, *error: object) -> None:
         self._hide_bars()
 
+    @property
+    def can_ask(self) -> bool:
+        """Tell whether somebody can answer a question."""
+        return sys.stdin.isatty()
+
     def say(self, line: str) -> None:
         """Print a line."""
         with self._turn:
@@ -52,7 +57,7 @@ class TerminalDialog:
 
     def confirm(self, concerns: Sequence[str]) -> None:
         """Raise RunError unless the owner agrees."""
-        if not self._agrees and not sys.stdin.isatty():
+        if not self._agrees and not self.can_ask:
             raise RunError("\n".join([*concerns, "Nothing was written. Add --yes to go ahead."]))
         print(*concerns, sep="\n")
         if not self._agrees:
@@ -62,7 +67,7 @@ class TerminalDialog:
 
     def ask_secret(self, what: str, variable: str) -> str:
         """Return a password that is typed without an echo. Raises RunError without a terminal."""
-        if not sys.stdin.isatty():
+        if not self.can_ask:
             raise RunError("there is no terminal on which to ask for a password", None, f"set {variable}")
         try:
             return getpass.getpass(f"{what}: ")

@@ -10,11 +10,12 @@ from typing import TYPE_CHECKING, Final
 from gossamer._system import IS_WINDOWS, quoted, system
 from gossamer.errors import GossamerError, RunError, need_linux
 from gossamer.experiment import VIRTUAL_CHECKED, Experiment
-from gossamer.hil import HilPlace, Port
+from gossamer.hil import Bench, HilPlace, Port
 from gossamer.job import Job
 from gossamer.place import Place, Tell
 
 if TYPE_CHECKING:
+    from gossamer.runs._dialog import TerminalDialog
     from gossamer.toolchain import Image
 
 DESK: Final = Path("boards.toml")
@@ -28,9 +29,18 @@ class BenchRequest:
     desk: Path | None = None
     virtual: int = 0
     flash: bool = True
+    wifi: str | None = None
+    broker: str | None = None
+    agrees: bool = False  # Overwrite a fleet's board or other firmware without asking.
 
     def check(self, on: str) -> None:
         """Raise GossamerError for what goes not together, or not with the place."""
+        if (self.wifi is not None or self.broker is not None or self.agrees) and (on != "hil" or self.virtual):
+            raise GossamerError("--wifi, --broker and --yes are for real boards: give --on hil, without --virtual")
+        if self.wifi is not None and self.broker is None:
+            raise GossamerError("--wifi needs --broker, as in --wifi home --broker mqtt://192.168.1.10")
+        if self.broker is not None and self.wifi is None and (self.ports or self.desk):
+            raise GossamerError("--broker alone uses no cables: add --wifi to flash, or leave out --port and --boards")
         if on != "hil" and self != BenchRequest():
             what = f"--virtual, --port, --boards and --no-flash apply to --on hil, not --on {on}"
             raise GossamerError(what)
@@ -38,7 +48,9 @@ class BenchRequest:
             raise GossamerError("--port, --boards and --no-flash are for real boards: leave out --virtual")
 
     def options(self) -> str:
-        """Return it as it stands on a command line."""
+        """Return the options with which a run continues on the same boards."""
+        if self.broker is not None:
+            return f" --broker {quoted(self.broker)}"
         words = [f"--port {quoted(path)}" for path in self.ports]
         words += [f"--boards {quoted(self.desk)}"] if self.desk is not None else []
         words += [f"--virtual {self.virtual}"] if self.virtual else []
@@ -52,6 +64,11 @@ def check_bench(request: BenchRequest, experiment: Experiment) -> None:
     from gossamer.hil.place import assign
 
     nodes = experiment.experiment.nodes
+    if request.broker is not None:
+        from gossamer.runs._wireless import check_wireless
+
+        check_wireless(experiment, request.broker, may_flash=request.wifi is not None)
+        return
     if experiment.hil.backend == "remote":
         if options := request.options().strip():
             what = "boards that connect through a broker are not attached to this machine"
@@ -67,17 +84,28 @@ def check_bench(request: BenchRequest, experiment: Experiment) -> None:
     from gossamer.hil.usb import find_ports
 
     wanted = known_boards(request, nodes)
-    assign(find_ports(request.ports, wanted.values()), wanted, nodes)
+    ports = find_ports(request.ports, wanted.values())
+    try:
+        assign(ports, wanted, nodes)
+    except RunError as error:
+        if ports:
+            raise
+        raise RunError(error.what, error.where, f"{error.mend}; for boards on Wi-Fi, add --broker") from error
     if request.flash:
         toolchain.find()
 
 
 def open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: Callable[[Port, str], None]) -> Place:
     """Open the place; `told` hears what boards are doing while they are made ready."""
-    from gossamer.keys import kept_key, new_key
+    from gossamer.keys import kept_key
+    from gossamer.runs._dialog import TerminalDialog
 
     if IS_WINDOWS:  # which cannot wait for a port
         need_linux("an experiment on boards")
+    dialog = TerminalDialog(agrees=request.agrees, show=lambda line: tell("progress", why=line))
+    if request.broker is not None:
+        with dialog:
+            return _open_wireless(job, request, folder, tell, dialog)
     if job.experiment.hil.backend == "remote":
         from gossamer.hil.networked import NetworkedPlace
 
@@ -88,14 +116,65 @@ def open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: Ca
         if job.reading >= VIRTUAL_CHECKED:  # Earlier versions began such runs, which can still be finished.
             check_fits(job)
         return HilPlace(job, folder, VirtualBench(request.virtual, folder / "state" / "boards"), tell=tell)
-    from gossamer.hil.usb import UsbBench
-
+    wanted = wanted_boards(request)
     if request.flash:
-        check_fits(job)
-    key = new_key(job.image) if request.flash else kept_key(job.image)
-    wanted, clock_mhz = wanted_boards(request), job.experiment.hil.clock_mhz
-    bench = UsbBench(request.ports, list(wanted.values()), flashes=request.flash, told=told, clock_mhz=clock_mhz)
+        with dialog:
+            bench, wanted, key = prepare_wired(job, request.ports, wanted, dialog, told)
+    else:
+        from gossamer.hil.usb import UsbBench
+
+        key = kept_key(job.image)
+        clock_mhz = job.experiment.hil.clock_mhz
+        bench = UsbBench(request.ports, list(wanted.values()), flashes=False, told=told, clock_mhz=clock_mhz)
     return HilPlace(job, folder, bench, wanted, key, tell)
+
+
+def prepare_wired(
+    job: Job, paths: Sequence[str], wanted: Mapping[int, str], dialog: TerminalDialog, told: Callable[[Port, str], None]
+) -> tuple[Bench, Mapping[int, str], bytes]:
+    """Choose the firmware for boards on serial lines. Raises GossamerError, OSError.
+
+    Returns the bench that flashes it, which board is which node, and the run's key. Nothing is written yet.
+    """
+    from gossamer.keys import new_key
+    from gossamer.runs._wired import IdfBench, bare_bench
+
+    if _fits_bare_metal(job):
+        return bare_bench(job, paths, wanted, dialog, told), wanted, new_key(job.image)
+    dialog.say("the nodes need more memory than the bare-metal firmware has, so they run on ESP-IDF")
+    bench = IdfBench(job, paths, wanted, dialog)
+    return bench, bench.assignment, new_key(job.image)
+
+
+def _fits_bare_metal(job: Job) -> bool:
+    from gossamer.native import rules_sources
+    from gossamer.toolchain import esp32s3
+
+    if any(placement.psram_bytes for placement in job.placements.values()):
+        return False
+    image = esp32s3.build_node(job.experiment.hil.clock_mhz, rules=rules_sources(job))
+    return sum(ram_parts(job, image).values()) <= image.symbols["gs_data_bytes"][0]
+
+
+def _open_wireless(job: Job, request: BenchRequest, folder: Path, tell: Tell, dialog: TerminalDialog) -> Place:
+    """Flash the boards if --wifi is given and all are plugged in. Otherwise they must be at the broker already."""
+    from gossamer.hil.place import assign
+    from gossamer.hil.usb import find_ports
+    from gossamer.runs._wireless import WirelessBench
+
+    assert request.broker is not None
+    bench = WirelessBench(job, request.broker, dialog)
+    if request.wifi is None or not request.flash:
+        return bench.place(bench.find(None), folder, tell)
+    nodes = job.experiment.experiment.nodes
+    try:
+        wanted = wanted_boards(request)
+        if len(find_ports(request.ports, wanted.values())) >= nodes:  # Telling boards apart restarts them.
+            known_boards(request, nodes)
+        assign(find_ports(request.ports, wanted.values()), wanted, nodes)
+    except RunError as shortage:
+        return bench.place(bench.find(shortage), folder, tell)
+    return bench.place(bench.flash(request.wifi, request.ports, wanted), folder, tell)
 
 
 def _key_of_flashed(job: Job) -> bytes:
@@ -171,5 +250,5 @@ def check_ram(job: Job, image: Image, parts: Mapping[str, int]) -> None:
         what = f"a node needs {missing:,} bytes more than the ESP32-S3 has for data"
         mend = "choose a smaller model, batch, shard or FIFO: `gossamer experiment size` shows the breakdown"
         if job.placements:
-            mend = "the bare firmware has no PSRAM or samples in flash; build with --target esp_idf, or run --on emu"
+            mend = "the bare firmware has no PSRAM or samples in flash; use real boards, --target esp_idf or --on emu"
         raise ToolchainError(what, job.experiment.experiment.name, mend)

@@ -120,7 +120,8 @@ def check_boards(bench: BenchRequest, experiment: Experiment) -> None:
     from gossamer.runs.bench import check_bench
 
     check_bench(bench, experiment)
-    _check_broker(experiment.hil.broker, experiment, 0.0)
+    if bench.broker is None:  # Otherwise a password may have to be asked for first.
+        _check_broker(experiment.hil.broker, experiment, 0.0)
 
 
 def _check_broker(broker: str, experiment: Experiment, wait_s: float) -> None:

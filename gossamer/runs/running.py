@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from functools import partial
@@ -110,6 +111,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                 opened = open_place(
                     job, request.on, engine, folder, tell, request.threads, request.bench, watcher.board, workload
                 )
+                if request.on == "hil":  # Questions and builds are no part of the run's time.
+                    recorder.time_by(time.monotonic)
                 with (
                     keeping_last_good(job, recorder, request.on, engine, watcher.say),
                     measured(opened, job, callbacks, request.on, folder, tell, workload) as place,

@@ -49,18 +49,23 @@ def idf_py() -> None:
     if (folder / "bootloader/stale").exists():
         sys.exit((folder / "bootloader/stale").read_text())
     module = f".{defined['GOSSAMER_MODULE']}" if "GOSSAMER_MODULE" in defined else ""
-    (variable,) = defined.keys() & {"GOSSAMER_OUT", "GOSSAMER_EMULATOR", "GOSSAMER_HIL"}
-    lines = Path(defined[variable], f"partitions{module}.csv").read_text().splitlines()
+    # The project of an experiment's node has none of these variables.
+    out = defined.get("GOSSAMER_OUT") or defined.get("GOSSAMER_EMULATOR") or defined.get("GOSSAMER_HIL")
+    table = Path(out, f"partitions{module}.csv") if out else next(Path().glob("partitions.*.csv"))
+    lines = table.read_text().splitlines()
     rows = [(row[0], int(row[3], 0), int(row[4], 0)) for row in csv.reader(lines) if row[0][0] != "#"]
-    files = {"0x0": "boot.bin", "0x8000": "table.bin", "0x200000": "app.bin"}
+    app_at = next(hex(at) for name, at, _ in rows if name == "factory")
+    files = {"0x0": "boot.bin", "0x8000": "table.bin", app_at: "app.bin"}
     folder.mkdir(exist_ok=True)
     program = (
         defined["GOSSAMER_BOARD"].encode().ljust(64, b"\0") + PROGRAM[64:] if "GOSSAMER_BOARD" in defined else PROGRAM
     )
+    if not out:  # See tests/hil/idf/desk.py.
+        program = json.dumps({path.name: path.read_text() for path in Path().iterdir() if path.is_file()}).encode()
     for name, contents in zip(files.values(), (b"bootloader..", table_bytes(rows), program), strict=True):
         (folder / name).write_bytes(contents)
     (folder / "app.map").write_text(_MAP.format(bss=int(os.environ.get("IDF_BSS", 0x6000))))
-    named = {"app": {"offset": "0x200000", "file": "app.bin"}, "partition-table": {"offset": "0x8000"}}
+    named = {"app": {"offset": app_at, "file": "app.bin"}, "partition-table": {"offset": "0x8000"}}
     (folder / "flasher_args.json").write_text(json.dumps({"flash_files": files, **named}))
     if variable != "GOSSAMER_OUT":
         compiler = Path(os.environ["IDF_PATH"], "xtensa-esp32s3-elf-gcc")

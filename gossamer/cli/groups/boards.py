@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Commands, Desk, ExperimentFile, Json, Overrides, Ports
+from gossamer.cli._options import PARTED_EXIT, Commands, Desk, ExperimentFile, Json, Overrides, Overwrite, Ports
 from gossamer.cli.groups import exporting, running
 
 app = typer.Typer(cls=Commands, name="board", help="List, flash, test and measure boards.", rich_markup_mode=None)
@@ -68,6 +68,7 @@ def flash(
     port: Ports = None,
     boards: Desk = None,
     set_: Overrides = None,
+    yes: Overwrite = False,
 ) -> None:
     """Flash boards as the nodes of an experiment.
 
@@ -76,7 +77,7 @@ def flash(
     from gossamer.cli._hil import flash_boards
     from gossamer.runs.bench import BenchRequest
 
-    flash_boards(experiment, set_ or [], BenchRequest(tuple(port or ()), boards))
+    flash_boards(experiment, set_ or [], BenchRequest(tuple(port or ()), boards, agrees=yes))
 
 
 def monitor(

@@ -17,6 +17,7 @@ from gossamer.cli._options import (
     Jobs,
     Json,
     Overrides,
+    Overwrite,
     Ports,
     Tracked,
     Virtual,
@@ -119,6 +120,21 @@ def run(
     max_lost: MaxLost = None,
     stop_at_target: StopAtTarget = False,
     junit: Junit = None,
+    wifi: Annotated[
+        str | None,
+        typer.Option(
+            metavar="SSID",
+            help="With --broker: flash the boards for this Wi-Fi network, if all are plugged in. Its password is asked"
+            " for, or read from GOSSAMER_WIFI_PASSWORD.",
+        ),
+    ] = None,
+    broker: Annotated[
+        str | None,
+        typer.Option(
+            metavar="URI", help="With --on hil: reach the boards at an MQTT broker, as mqtt[s]://[USER@]HOST[:PORT]."
+        ),
+    ] = None,
+    yes: Overwrite = False,
 ) -> None:
     """Run an experiment and record the results.
 
@@ -132,7 +148,7 @@ def run(
     if live and on is not Where.HIL and port and port[0].isdigit():
         mend = f"leave it out, or show the run with `gossamer live FOLDER --port {port[0]}`"
         raise typer.BadParameter(f"--port names a board, and --live takes a free port: {mend}")
-    bench = _bench_request(on, virtual, port, boards, no_flash)
+    bench = _bench_request(on, virtual, port, boards, no_flash, wifi, broker, yes)
     sets = tuple(set_ or ())
     is_recorded = is_run(experiment)
     for_running = (sets, out, resume, threads, track, live, stop_at_target, on != Where.SIM, engine != Engine.AUTO)
@@ -209,13 +225,20 @@ def worst(
 
 
 def _bench_request(
-    on: Where, virtual: int | None, port: list[str] | None, boards: Path | None, no_flash: bool = False
+    on: Where,
+    virtual: int | None,
+    port: list[str] | None,
+    boards: Path | None,
+    no_flash: bool = False,
+    wifi: str | None = None,
+    broker: str | None = None,
+    agrees: bool = False,
 ) -> BenchRequest | None:
     """Return what is said of boards, if it is for boards. Raises BadParameter: it is not."""
     from gossamer.errors import GossamerError
     from gossamer.runs.bench import BenchRequest
 
-    bench = BenchRequest(tuple(port or ()), boards, virtual or 0, not no_flash)
+    bench = BenchRequest(tuple(port or ()), boards, virtual or 0, not no_flash, wifi, broker, agrees)
     try:
         bench.check(on.value)
     except GossamerError as error:

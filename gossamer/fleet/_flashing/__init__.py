@@ -14,4 +14,6 @@ console      reads a board's log
 monitor      turns typed lines into lessons
 cable        writes a release into a board's free half
 report       describes a board for a bug report
+nodes        flashes the ESP-IDF nodes of an experiment with the same parts
+node_program builds such a node for a board's module
 """

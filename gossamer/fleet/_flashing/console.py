@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
@@ -25,6 +26,8 @@ _AFTER_REPEAT_S: Final = 6.0 + _AFTER_S
 _TIME_MS: Final = re.compile(r"I \((\d+)\) ")
 _JOIN_S: Final = 20.0  # for a board that runs to join the Wi-Fi network and reach its broker
 _JOINED: Final = "gossamer: broker: connected"
+_HAS_ADDRESS: Final = "gossamer: address "
+_JOIN_ATTEMPTS: Final = 6  # A node that has failed so often for one reason is not waited for any longer.
 # The numbers are ESP-IDF's wifi_err_reason_t.
 _NOT_JOINED: Final = {
     r"Wi-Fi: not joined, reason (15|202|204|210|211);": "check the Wi-Fi password, and give --wifi again",
@@ -102,6 +105,46 @@ def await_start(bench: UsbBench, port: Port, number: int, show: Callable[[str], 
     start.conclude()
 
 
+def await_broker(bench: UsbBench, port: Port, where: str) -> None:
+    """Restart an experiment's node, and wait until it has reached its broker. Raises RunError with the reason."""
+    watch = "press its RESET button, and watch it with `gossamer board monitor`"
+    failures: Counter[str] = Counter()
+    for line in _lines_of_program(bench, port):
+        if _JOINED in line:
+            return
+        if refusal := _REFUSAL.match(line):
+            raise RunError(f"does not start: {refusal[1]}", where)
+        if _CRASH.match(line):
+            raise RunError(f"is flashed, but stops right after its start: {line}", where, watch)
+        if _HAS_ADDRESS in line:
+            failures.clear()
+        elif _broker_advice(line):
+            failures[_LOGGED.sub("", line)] += 1
+            if max(failures.values()) >= _JOIN_ATTEMPTS:
+                break
+    for pattern, fix in _NOT_JOINED.items():  # Access points give vague reasons between the telling ones.
+        if reasons := [line for line in failures if re.search(pattern, line)]:
+            raise RunError(f"is flashed, but does not reach the broker ({reasons[0].partition(';')[0]})", where, fix)
+    raise RunError("is flashed, but has not said that it reached the broker", where, watch)
+
+
+def _lines_of_program(bench: UsbBench, port: Port) -> Iterator[str]:
+    """Restart a board, also out of a download mode that was entered by hand, and yield its lines for a while."""
+    end_s = time.monotonic() + START_S + _JOIN_S
+    for line in lines_after_restart(bench, port, lambda: time.monotonic() > end_s):
+        if line == _IN_LOADER:
+            break
+        yield line
+    else:
+        return
+    restart_chip(port)
+    yield from lines_after_restart(bench, port, lambda: time.monotonic() > end_s)
+
+
+def _broker_advice(line: str) -> str | None:
+    return next((fix for pattern, fix in _NOT_JOINED.items() if re.search(pattern, line)), None)
+
+
 @dataclass
 class _Start:
     """What a board's log has shown since its restart."""
@@ -143,8 +186,7 @@ class _Start:
         self.is_in_loader |= line == _IN_LOADER
         self.has_left_rom |= line.startswith(_LEAVES_ROM)
         self.awaits_broker &= _JOINED not in line
-        advice = (fix for pattern, fix in _NOT_JOINED.items() if re.search(pattern, line))
-        self.broker_advice = next(advice, self.broker_advice)
+        self.broker_advice = _broker_advice(line) or self.broker_advice
         if (found := RUNS.search(line)) and int(found[1]) == self.number and not self.runs:
             self.runs = True
             stamp = _TIME_MS.match(line)
