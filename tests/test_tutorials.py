@@ -21,13 +21,14 @@ from tests.emu.conftest import chain  # noqa: F401
 TUTORIALS = Path(__file__).parents[1] / "docs" / "start"
 BLOCK = re.compile(r"(?:(Save it as|Append this to) `(\S+)`:\n\n)?```(\w+)\n(.*?)```", re.DOTALL)
 NEXT = "--- next command ---"
+ON_HARDWARE = "## 6. "  # tests/emu/test_tutorial.py follows the tutorial on algorithms from here.
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(not shutil.which("cc"), reason="no C compiler")]
 
 
-def follow(page: str, folder: Path) -> None:
+def follow(page: str, folder: Path, until: str = "## Next steps") -> None:
     script, steps = [], []
-    for verb, name, language, text in BLOCK.findall((TUTORIALS / page).read_text("utf-8")):
+    for verb, name, language, text in BLOCK.findall((TUTORIALS / page).read_text("utf-8").partition(until)[0]):
         if name:
             redirection = ">" if verb == "Save it as" else ">>"
             script.append(f"cat {redirection}{name} <<'END'\n{text}END")
@@ -49,14 +50,18 @@ def follow(page: str, folder: Path) -> None:
     )
     assert done.returncode == 0, done.stdout
     for (command, shown), output in zip(steps, done.stdout.split(NEXT)[1:], strict=True):
-        printed = (line.rstrip() for line in output.splitlines())
-        for line in shown:
-            # The search consumes the generator, so the lines must come in this order.
-            if line.startswith("... "):
-                is_printed = any(other.endswith(line.removeprefix("...")) for other in printed)
-            else:
-                is_printed = line == "..." or line in printed
-            assert is_printed, f"$ {command}\ndoes not print\n{line}\nbut{output}"
+        check_output(command, shown, output)
+
+
+def check_output(command: str, shown: list[str], output: str) -> None:
+    printed = (line.rstrip() for line in output.splitlines())
+    for line in shown:
+        # The search consumes the generator, so the lines must come in this order.
+        if line.startswith("... "):
+            is_printed = any(other.endswith(line.removeprefix("...")) for other in printed)
+        else:
+            is_printed = line == "..." or line in printed
+        assert is_printed, f"$ {command}\ndoes not print\n{line}\nbut{output}"
 
 
 def test_teach_boards(tmp_path: Path) -> None:
@@ -74,4 +79,4 @@ def test_deploy_a_model(tmp_path: Path) -> None:
 
 
 def test_test_an_algorithm(tmp_path: Path) -> None:
-    follow("test-an-algorithm.md", tmp_path)
+    follow("test-an-algorithm.md", tmp_path, until=ON_HARDWARE)
