@@ -50,7 +50,8 @@ def idf_py() -> None:
         sys.exit((folder / "bootloader/stale").read_text())
     module = f".{defined['GOSSAMER_MODULE']}" if "GOSSAMER_MODULE" in defined else ""
     # The project of an experiment's node has none of these variables.
-    out = defined.get("GOSSAMER_OUT") or defined.get("GOSSAMER_EMULATOR") or defined.get("GOSSAMER_HIL")
+    variable = next((name for name in ("GOSSAMER_OUT", "GOSSAMER_EMULATOR", "GOSSAMER_HIL") if name in defined), "")
+    out = defined.get(variable)
     table = Path(out, f"partitions{module}.csv") if out else next(Path().glob("partitions.*.csv"))
     lines = table.read_text().splitlines()
     rows = [(row[0], int(row[3], 0), int(row[4], 0)) for row in csv.reader(lines) if row[0][0] != "#"]
@@ -67,7 +68,7 @@ def idf_py() -> None:
     (folder / "app.map").write_text(_MAP.format(bss=int(os.environ.get("IDF_BSS", 0x6000))))
     named = {"app": {"offset": app_at, "file": "app.bin"}, "partition-table": {"offset": "0x8000"}}
     (folder / "flasher_args.json").write_text(json.dumps({"flash_files": files, **named}))
-    if variable != "GOSSAMER_OUT":
+    if out and variable != "GOSSAMER_OUT":
         compiler = Path(os.environ["IDF_PATH"], "xtensa-esp32s3-elf-gcc")
         described = {"build_components": [variable.lower()], "c_compiler": str(compiler), "app_elf": "app.elf"}
         (folder / "project_description.json").write_text(json.dumps(described))
