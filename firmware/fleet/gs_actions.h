@@ -5,9 +5,10 @@
 #include "gs_config.h"
 
 typedef enum {
-    GS_PIN_START,     /* The pin takes its safe state. */
+    GS_PIN_START,     /* The pin takes its safe or restored state. */
     GS_PIN_CLASS,     /* The board has recognized `label`, which is GOSSAMER_UNKNOWN if a state has merely ended. */
     GS_PIN_PULSE_END, /* The time of a pulse is over. */
+    GS_PIN_SHARED, /* Another board has recognized `label`, which is GOSSAMER_UNKNOWN if it has restored the level. */
 } gs_pin_cause_t;
 
 typedef struct {
@@ -39,12 +40,41 @@ typedef struct {
     uint32_t began_ms[GS_ACTIONS_MAX]; /* of the pulses */
 } gs_actions_t;
 
+/* One row of the block. */
+typedef struct {
+    uint8_t pin;
+    uint8_t flags; /* GS_OUTPUT_... */
+    uint32_t pulse_ms;
+    const uint8_t *effects; /* GS_EFFECT_... of each class */
+    bool is_for_board;
+    size_t end; /* the offset of the next row */
+} gs_action_t;
+
+/* Replace a row by the one after it, or an empty row by the first. Returns false if there is no further whole row. */
+bool gs_actions_read(const gs_pins_t *pins, gs_action_t *action);
+
+/* Return whether an output is one of gs_outputs.h, which gs_actions_run leaves alone. */
+static inline bool gs_action_keeps_command(const gs_action_t *action)
+{
+    return action->flags & (GS_OUTPUT_SHARED | GS_OUTPUT_RESTORES);
+}
+
 /* Find a board's outputs in an image. Returns whether the block is absent or valid; if not, there are none. */
 bool gs_pins_load(gs_pins_t *pins, const gs_config_t *config, uint16_t board);
+
+/* Return whether an image has a shared output. */
+bool gs_actions_are_shared(const gs_config_t *config);
 
 /* Drive all outputs to their safe states, and return a bit for each that is on. This needs nothing but the image, so a
    port can call it long before gs_fleet_init does, and again before it restarts. */
 uint32_t gs_pins_reset(const gs_pins_t *pins);
+
+/* Do the same, but switch on the outputs that have a bit in `on`. */
+uint32_t gs_pins_start(const gs_pins_t *pins, uint32_t on);
+
+/* Apply GS_EFFECT_ON, _OFF or _PULSE to the output at a place among the board's. */
+void gs_actions_switch(gs_actions_t *actions, const gs_action_t *action, uint32_t place, uint8_t effect,
+                       gs_pin_cause_t cause, uint8_t label, uint32_t now_ms);
 
 /* Carry out the actions of a class, or of GOSSAMER_UNKNOWN. Without `is_news`, nothing is toggled or pulsed. */
 void gs_actions_run(gs_actions_t *actions, uint8_t label, bool is_news, uint32_t now_ms);

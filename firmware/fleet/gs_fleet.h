@@ -81,6 +81,7 @@ typedef struct {
 } gs_wish_t;
 
 typedef struct gs_asking gs_asking_t;
+typedef struct gs_fleet_outputs gs_fleet_outputs_t;
 
 struct gs_fleet {
     const gs_config_t *config; /* the node's */
@@ -164,6 +165,8 @@ struct gs_fleet {
     uint32_t sealed; /* the counter of a network's last encrypted message, whether a question or part of a burst */
 
     gs_signals_t signals;
+    gs_fleet_outputs_t *outputs; /* NULL if no output is shared or restored */
+    uint32_t other_actions_ms;   /* when a board with other shared outputs was last heard */
 };
 
 /* Bytes of memory that a board needs beside its gs_fleet_t. 0: the image is of no fleet; *bad_word as gs_fleet_config_load. */

@@ -47,6 +47,12 @@ static inline void gs_parts_place(const size_t *parts, uint32_t count, void *mem
 bool gs_fleet_first_wish(gs_fleet_t *fleet, gs_sample_t *sample);
 void gs_fleet_end_wish(gs_fleet_t *fleet);
 
+/* Return the log in which the learner stores its samples. */
+const gs_log_t *gs_fleet_samples_log(const gs_fleet_t *fleet);
+
+/* Between two pieces of the learner's work: add a record to that log, and return whether it is stored. */
+bool gs_fleet_store_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
+
 #define GS_WISH_REMOVAL 255u    /* the label of a wish whose number is a board to forget */
 #define GS_WISH_UNDO UINT32_MAX /* or else this number, to undo the last lesson */
 

@@ -2,6 +2,7 @@
 #include "gs_asking.h"
 #include "gs_crc.h"
 #include "gs_fleet_internal.h"
+#include "gs_outputs.h"
 
 /* The words of HERE; the start's nonce follows, and in later formats more. */
 enum { FORMAT, IMAGE_CRC, ROUNDS, SAMPLES, TROUBLE, ASK_SEQ, HERE_WORDS };
@@ -88,6 +89,7 @@ static void hear_here(gs_fleet_t *fleet, const gs_frame_t *here)
 {
     if (here->src != fleet->id) {
         hear_other(fleet, here->src, here->payload);
+        gs_outputs_meet(fleet, here->src, here->payload + 4 * HERE_WORDS);
         fleet->is_new = fleet->is_new || (fleet->round == 0 && gs_load_u32(here->payload + 4 * ROUNDS) > GS_NEW_ROUNDS);
         if ((here->len - HERE_BYTES) % 4 == CUE_BYTES) {
             gs_signals_hear_cue(fleet, gs_load_u16(here->payload + here->len - CUE_BYTES));
@@ -128,6 +130,10 @@ bool gs_fleet_on_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
     if (len >= GS_HEADER_BYTES && (bytes[1] == GS_MESSAGE_QUESTION || bytes[1] == GS_MESSAGE_ANSWER)) {
         gs_asking_hear(fleet, bytes, len);
         return false; /* it may be a replay, so it shows nothing about where its sender is */
+    }
+    if (len >= GS_HEADER_BYTES && bytes[1] == GS_MESSAGE_OUTPUTS) {
+        gs_outputs_hear(fleet, bytes, len);
+        return false; /* Even a fresh frame may be somebody else's copy. */
     }
     if (len >= GS_HEADER_BYTES && bytes[1] >= GS_DATA_TYPE_MIN) {
         return fleet->learner->hear && fleet->learner->hear(fleet, bytes, len);

@@ -155,6 +155,9 @@ size_t gs_ledger_bytes(const gs_config_t *config);
    not called meanwhile. */
 void gs_ledger_open(gs_ledger_t *ledger, const gs_ledger_owner_t *owner, const gs_flash_driver_t *driver, void *memory);
 
+/* Add a record to the log. After a failure, `is_mounted` is false. */
+void gs_ledger_store_record(gs_ledger_t *ledger, uint8_t kind, const void *data, size_t len);
+
 /* Store a new `reserved`. */
 void gs_ledger_reserve(gs_ledger_t *ledger, uint32_t until);
 

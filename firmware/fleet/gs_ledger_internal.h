@@ -45,8 +45,6 @@ uint32_t gs_ledger_sources_in_use(const gs_ledger_t *ledger);
 /* Stop writing after a failure. The flash then lags behind, so this board's source ends too. */
 void gs_ledger_give_up_flash(gs_ledger_t *ledger);
 
-void gs_ledger_store_record(gs_ledger_t *ledger, uint8_t kind, const void *data, size_t len);
-
 void gs_ledger_store_entry(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *offer);
 
 /* Remove a source's versions above `after` and up to `upto`, with one record, and set its `have`. */

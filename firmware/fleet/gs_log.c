@@ -378,6 +378,33 @@ void gs_log_read(const gs_log_t *log, gs_log_visit_t visit)
     (void)visit_sector(log, log->sector, log->at, visit, &stop);
 }
 
+static void peek_sector(const gs_log_t *log, uint32_t sector, gs_log_visit_t visit)
+{
+    const uint32_t end = sequence_of(log, sector) ? end_of(log, sector) : 0;
+    uint8_t kind;
+    size_t len;
+    for (uint32_t at = SECTOR_HEAD_BYTES; at < end;) {
+        if (read_record(log, sector, at, &kind, &len)) {
+            visit(log->owner.ctx, kind, log->owner.room, len);
+            at += bytes_of(len);
+        } else {
+            const uint32_t bytes = intact_bytes(log, sector, at); /* A long record is passed in one step. */
+            at += bytes ? bytes : 4;
+        }
+    }
+}
+
+void gs_log_peek(const gs_flash_driver_t *driver, const gs_log_owner_t *owner, gs_log_visit_t visit)
+{
+    gs_log_t log = {.driver = *driver, .owner = *owner, .sectors = driver->bytes / GS_FLASH_SECTOR_BYTES};
+    if (!find_newest(&log)) {
+        return;
+    }
+    for (uint32_t step = 1; step <= log.sectors; ++step) {
+        peek_sector(&log, (log.sector + step) % log.sectors, visit);
+    }
+}
+
 gs_err_t gs_log_compact(gs_log_t *log)
 {
     gs_err_t err = GS_OK;

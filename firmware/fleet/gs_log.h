@@ -46,6 +46,9 @@ gs_err_t gs_log_mount(gs_log_t *log, const gs_flash_driver_t *driver, const gs_l
 /* Read all records of a mounted log again. `visit` must not add any. */
 void gs_log_read(const gs_log_t *log, gs_log_visit_t visit);
 
+/* Read the records that fit the owner's room, oldest first, without mounting the log or writing to it. */
+void gs_log_peek(const gs_flash_driver_t *driver, const gs_log_owner_t *owner, gs_log_visit_t visit);
+
 /* Erase every sector once, so that only the records that are needed remain, and no damage. This takes seconds. */
 gs_err_t gs_log_compact(gs_log_t *log);
 

@@ -5,6 +5,9 @@
 #include "gs_actions.c"
 #include "gs_feedback.c"
 #include "gs_lesson.c"
+#include "gs_outputs.c"
+#include "gs_outputs_flash.c"
+#include "gs_outputs_radio.c"
 #include "gs_show.c"
 #include "gs_signals.c"
 
@@ -124,6 +127,10 @@ static void log_troubles(const gs_fleet_t *fleet, uint32_t before, uint32_t now)
          "a board of another fleet, or with another model or speech model, is ignored, and both keep their samples; "
          "if it is yours, flash both from one build",
          "the board of another fleet is gone"},
+        {GS_TROUBLE_ACTIONS,
+         "another board has different shared outputs, so some commands do not reach their pins; give all boards the "
+         "same fleet.actions",
+         "the boards' shared outputs no longer differ"},
         {GS_TROUBLE_NONSENSE,
          "a neighbour's messages are invalid and ignored; give all boards the same image, or lower train.lr if weights "
          "grow",
@@ -153,6 +160,7 @@ void gs_owner_show(gs_fleet_t *fleet)
     const uint32_t now_ms = gs_fleet_now(fleet);
     const uint32_t over = (now_ms - fleet->twin_ms > GS_GONE_MS ? GS_TROUBLE_TWIN : 0) |
                           (now_ms - fleet->stranger_ms > GS_GONE_MS ? GS_TROUBLE_STRANGER : 0) |
+                          (now_ms - fleet->other_actions_ms > GS_GONE_MS ? GS_TROUBLE_ACTIONS : 0) |
                           (now_ms - fleet->damaged_ms > DAMAGE_SHOWN_MS ? GS_TROUBLE_DAMAGED : 0);
     const uint32_t before = fleet->shown.trouble;
     const uint32_t lessons = fleet->shown.lesson.count;

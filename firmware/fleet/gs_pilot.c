@@ -2,6 +2,7 @@
 #include "gs_asking.h"
 #include "gs_fleet_internal.h"
 #include "gs_nn.h"
+#include "gs_outputs.h"
 
 #define GS_PARTS
 #include "gs_bursts.c"
@@ -22,7 +23,7 @@ static const gs_learner_t *const learners[] = {GS_EACH_LEARNER(LEARNER_ENTRY)};
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
 
-enum { PART_LEARNER, PART_SENSING, PART_ROOM, PART_WISHED, PART_ASKING, BOARD_PARTS };
+enum { PART_LEARNER, PART_SENSING, PART_ROOM, PART_WISHED, PART_ASKING, PART_OUTPUTS, BOARD_PARTS };
 
 static const gs_learner_t *learner_of(const gs_learning_t *learning, const gs_config_t *config)
 {
@@ -45,6 +46,7 @@ static size_t list_parts(const gs_config_t *config, const gs_fleet_config_t *fle
     parts[PART_ROOM] = sizeof(float) * answer_floats;
     parts[PART_WISHED] = GS_FLEET_WISHES * gs_fleet_window_bytes(fleet);
     (void)gs_asking_bytes(config, &parts[PART_ASKING]);
+    parts[PART_OUTPUTS] = gs_outputs_bytes(config);
     return gs_parts_align(parts, BOARD_PARTS);
 }
 
@@ -144,7 +146,7 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
     fleet->wished = at[PART_WISHED];
     fleet->guess = fleet->percent = -1;
     fleet->asked_for = GS_ASK_CHAPTER;
-    gs_signals_open(fleet);
+    gs_signals_open(fleet, at[PART_OUTPUTS]);
     if (gs_fleet_open_sensing(fleet, at[PART_SENSING])) {
         return GS_ERR_CONFIG;
     }
@@ -197,10 +199,34 @@ gossamer_err_t gs_fleet_wish_undo(gs_fleet_t *fleet)
     return GOSSAMER_OK;
 }
 
+/* --- the samples' log ------------------------------------------------------------------------------------------- */
+
+/* Return NULL if the learner uses fleet->keep instead. */
+static gs_ledger_t *ledger_of(const gs_fleet_t *fleet)
+{
+    return fleet->learner == &learner_examples ? &((examples_t *)fleet->state)->ledger : NULL;
+}
+
+const gs_log_t *gs_fleet_samples_log(const gs_fleet_t *fleet)
+{
+    return ledger_of(fleet) ? &ledger_of(fleet)->log : &fleet->keep.log;
+}
+
+bool gs_fleet_store_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
+{
+    gs_ledger_t *ledger = ledger_of(fleet);
+    if (!ledger) {
+        return gs_keep_write_record(&fleet->keep, kind, data, len) == GS_OK;
+    }
+    gs_ledger_store_record(ledger, kind, data, len);
+    return ledger->is_mounted;
+}
+
 /* --- calls ------------------------------------------------------------------------------------------------------ */
 
 bool gs_fleet_work(gs_fleet_t *fleet)
 {
+    gs_outputs_work(fleet);
     gs_owner_show(fleet);
     const bool is_asking = gs_asking_work(fleet);
     return fleet->learner->work(fleet) || is_asking;

@@ -1,6 +1,7 @@
 #include "gs_signals.h"
 
 #include "gs_fleet_internal.h"
+#include "gs_outputs.h"
 
 #ifdef GS_PARTS /* a part of gs_owner.c */
 
@@ -149,6 +150,7 @@ static void trigger(gs_fleet_t *fleet, uint8_t label, bool is_news)
 {
     gs_signals_t *signals = &fleet->signals;
     gs_actions_run(&signals->actions, label, is_news, gs_fleet_now(fleet));
+    gs_outputs_run(fleet, label, is_news);
     if (label == GOSSAMER_UNKNOWN) {
         return;
     }
@@ -244,13 +246,13 @@ void gs_signals_publish(gs_fleet_t *fleet)
 
 /* --- for the port ----------------------------------------------------------------------------------------------- */
 
-void gs_signals_open(gs_fleet_t *fleet)
+void gs_signals_open(gs_fleet_t *fleet, void *memory)
 {
     gs_actions_t *actions = &fleet->signals.actions;
     (void)gs_pins_load(&actions->pins, fleet->config, fleet->id); /* the image has been checked */
     actions->pins.set_pin = fleet->port.set_pin;
     actions->pins.ctx = fleet->port.ctx;
-    actions->on = gs_pins_reset(&actions->pins);
+    actions->on = gs_pins_start(&actions->pins, gs_outputs_open(fleet, memory));
     fleet->signals.state = GOSSAMER_UNKNOWN;
 }
 

@@ -28,8 +28,8 @@ typedef struct {
     uint8_t trigger_count;
 } gs_signals_t;
 
-/* For gs_fleet_init: drive the outputs to their safe states. */
-void gs_signals_open(gs_fleet_t *fleet);
+/* For gs_fleet_init: drive the outputs to their safe or restored states. `memory` has gs_outputs_bytes of zeros. */
+void gs_signals_open(gs_fleet_t *fleet, void *memory);
 
 /* Behind the guard: act on the guess of a window that ends now. */
 void gs_signals_window(gs_fleet_t *fleet, const gossamer_guess_t *guess);

@@ -137,7 +137,7 @@ class Line(StrEnum):
         return self.layout.unpack(data[TIME_BYTES:] if self.way in (Way.TIMED, Way.CALL) else data)
 
 
-PIN_CAUSES: Final = ("start", "class", "pulse_end")  # These are in the order of gs_pin_cause_t.
+PIN_CAUSES: Final = ("start", "class", "pulse_end", "shared")  # These are in the order of gs_pin_cause_t.
 TIME_BYTES: Final = 4
 KINDS: Final = {kind.code: kind for kind in Line}
 

@@ -24,6 +24,7 @@ from gossamer.fleet._trying.crashes import crash_error
 from gossamer.fleet._trying.energy import Meter
 from gossamer.fleet._trying.espnow import RadioModel, Work
 from gossamer.fleet._trying.missing_names import build_remedy
+from gossamer.fleet._trying.outputs import shares_outputs
 from gossamer.fleet.folder import JOURNAL
 from gossamer.fleet.journal import append_pieces
 from gossamer.fleet.trace import Trace
@@ -36,7 +37,9 @@ from gossamer.toolchain import pack_identity
 
 Message = tuple[bytes, bytes]  # The code of a member of `Line`, and the data.
 STEP_MS: Final = 250  # frames are under way for up to so long; boards go on side by side meanwhile
-_OUTSIDE_ROUNDS: Final = (MessageType.RESUME, MessageType.TEACHERS)  # Reports do not count these frames as sent.
+_SHARING_STEP_MS: Final = 50  # With shared outputs, the delay of a frame shows at the pins.
+# Reports do not count these frames as sent.
+_OUTSIDE_ROUNDS: Final = (MessageType.RESUME, MessageType.TEACHERS, MessageType.OUTPUTS)
 _LIVELY_MS: Final = 3000  # after a frame between boards, for which the steps stay short
 _LAST_TEXTS: Final = 10  # So many lines are passed on from the step in which a board fails.
 _OF_DEVICE: Final = {
@@ -234,7 +237,8 @@ class Air:
         self.meters: Sequence[Meter] = ()  # by board, if its energy is modelled
         self.replies: Callable[[int], Iterable[tuple[int, bytes]]] = lambda ms: ()
         self.after_step: Callable[[int], None] = lambda ms: None
-        self.step_ms = STEP_MS
+        self._shares_outputs = shares_outputs(image)
+        self.step_ms = _SHARING_STEP_MS if self._shares_outputs else STEP_MS
         self.idle_step_ms = 0  # a longer step, while the boards have nothing to say to each other
         self._lively_until_ms = _LIVELY_MS
         self._dropped: set[bytes] = set()  # by the radio, in the last step
@@ -312,7 +316,7 @@ class Air:
         """Go on until a time and yield what happens; at most `speed` times as fast as the clock."""
         begun_s, begun_ms = time.monotonic(), self.ms
         while self.ms < until_ms:
-            if any(board.coming for board in self.boards):
+            if self._shares_outputs or any(board.coming for board in self.boards):
                 self._lively_until_ms = self.ms + _LIVELY_MS
             step_ms = max(self.step_ms, self.idle_step_ms if self.ms >= self._lively_until_ms else 0)
             self.ms = min(self.ms + step_ms, until_ms)

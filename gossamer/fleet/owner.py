@@ -40,6 +40,7 @@ TROUBLES: Final = {
     Trouble.MOVED: "sensor has turned or fallen off",
     Trouble.CIPHER: "cannot encrypt, so it shares nothing",
     Trouble.STRANGER: "hears another fleet",
+    Trouble.ACTIONS: "another board has different shared outputs",
     Trouble.NONSENSE: "a neighbour sends nonsense",
     Trouble.RATE: "audio at a wrong sample rate",
     Trouble.CLIPPED: "clipped audio",

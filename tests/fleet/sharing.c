@@ -33,6 +33,8 @@ typedef struct {
     uint32_t group;         /* frames stay within one */
     uint32_t sent_bytes;    /* to boards and to the owner */
     uint32_t writes;        /* and erases of its flash */
+    uint32_t ahead_ms;      /* of its clock */
+    uint32_t unheard;       /* a bit for each of the first 32 boards that is out of its reach */
     bool was_full;          /* its store, since that was last asked */
     bool has_heard[BOARDS]; /* a data frame of each, likewise */
     gossamer_guess_t guess; /* of the last window */
@@ -52,6 +54,7 @@ static frame_t *caught[CAUGHT];
 static uint32_t caught_count;
 static uint32_t now_ms, loss, duplication, delay_ms, data_frames, heres, state = 1;
 static uint32_t tick_ms = 10, samples_bytes = SAMPLES_BYTES, boards_count;
+static bool is_tapped; /* Frames of the type OUTPUTS are logged. */
 static jmp_buf power_cut;
 
 static uint32_t draw(uint32_t n)
@@ -60,10 +63,31 @@ static uint32_t draw(uint32_t n)
     return (uint32_t)((uint64_t)state * n >> 32);
 }
 
+static void print_hex(const void *data, size_t len)
+{
+    for (size_t i = 0; i < len; ++i) {
+        printf("%02x", ((const uint8_t *)data)[i]);
+    }
+}
+
+static uint32_t read_hex(const char *hex, uint8_t *bytes)
+{
+    uint32_t len = 0;
+    for (; hex[0]; hex += 2) {
+        bytes[len++] = (uint8_t)strtol((const char[]){hex[0], hex[1], 0}, NULL, 16);
+    }
+    return len;
+}
+
 static uint32_t on_now_ms(void *ctx)
 {
-    (void)ctx;
-    return now_ms;
+    return now_ms + ((board_t *)ctx)->ahead_ms;
+}
+
+static void on_set_pin(void *ctx, const gs_pin_change_t *change)
+{
+    printf("log %u pin %u %d %d %u\n", (unsigned)((board_t *)ctx - boards), change->pin, change->is_on,
+           (int)change->cause, now_ms);
 }
 
 static void on_log(void *ctx, const char *text)
@@ -145,10 +169,16 @@ static void on_send(void *ctx, const uint8_t *bytes, size_t len)
         *copy = copy_frame(*copy, bytes, len);
         ++data_frames;
     }
+    if (is_tapped && bytes[1] == GS_MESSAGE_OUTPUTS) {
+        printf("log %u frame ", gs_load_u16(bytes + 6));
+        print_hex(bytes, len);
+        puts("");
+    }
     heres += bytes[1] == GS_MESSAGE_HELLO;
     for (uint32_t to = 0; to < boards_count; ++to) {
         const bool is_meant = bytes[1] == GS_MESSAGE_HELLO ? &boards[to] != from : gs_load_u16(bytes + 6) == to;
-        if (!is_meant || !boards[to].is_on || boards[to].group != from->group || draw(100) < loss) {
+        const bool is_too_far = to < 32 && from->unheard >> to & 1;
+        if (!is_meant || is_too_far || !boards[to].is_on || boards[to].group != from->group || draw(100) < loss) {
             continue;
         }
         for (uint32_t copies = 1 + (draw(100) < duplication); copies > 0 && flying_count < FLYING; --copies) {
@@ -179,6 +209,7 @@ static void start(board_t *board, const char *path)
                             .send = on_send,
                             .log = on_log,
                             .aead = on_aead,
+                            .set_pin = on_set_pin,
                             .samples = {board, on_read, on_erase, on_program, samples_bytes},
                             .checkpoints = {board, on_read_checkpoint, on_erase_checkpoint, on_program_checkpoint,
                                             FLASH_BYTES - SAMPLES_BYTES}};
@@ -238,6 +269,7 @@ static void deliver(board_t *board, const uint8_t *bytes, size_t len)
 static void work(board_t *board)
 {
     if (board->is_on && !setjmp(power_cut)) {
+        (void)gs_fleet_end_pulses(&board->fleet);
         for (uint32_t piece = 0; piece < tick_ms / 2 && gs_fleet_work(&board->fleet); ++piece) {
             note_fullness(board);
         }
@@ -308,18 +340,8 @@ static void inject(board_t *board, const char *hex)
                         .seq = 1,
                         .fragments = 1,
                         .payload = payload};
-    for (; hex[0]; hex += 2) {
-        payload[ENVELOPE_BYTES + frame.len++] = (uint8_t)strtol((const char[]){hex[0], hex[1], 0}, NULL, 16);
-    }
-    frame.len += GS_SEAL_BYTES;
+    frame.len = read_hex(hex, payload + ENVELOPE_BYTES) + GS_SEAL_BYTES;
     deliver(board, bytes, gs_wire_pack(&frame, &board->fleet.key, bytes));
-}
-
-static void print_hex(const void *data, size_t len)
-{
-    for (size_t i = 0; i < len; ++i) {
-        printf("%02x", ((const uint8_t *)data)[i]);
-    }
 }
 
 /* Print whether the store was full, and then label:features of each sample; the label of one that is set aside is 255. */
@@ -466,6 +488,19 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         printf("%d", gs_fleet_undo(fleet));
     } else if (!strcmp(verb, "inject")) {
         inject(board, rest);
+    } else if (!strcmp(verb, "recognize")) {
+        gs_signals_window(fleet, &(gossamer_guess_t){.label = (uint8_t)b, .event = (uint8_t)b, .round = 1});
+    } else if (!strcmp(verb, "uptime")) {
+        board->ahead_ms = b - now_ms;
+    } else if (!strcmp(verb, "unheard")) {
+        board->unheard = b;
+    } else if (!strcmp(verb, "tap")) {
+        is_tapped = a;
+    } else if (!strcmp(verb, "deliver")) {
+        uint8_t bytes[FRAME_BYTES];
+        deliver(board, bytes, read_hex(rest, bytes));
+    } else if (!strcmp(verb, "load")) {
+        (void)read_hex(rest, board->flash);
     } else if (!strcmp(verb, "costs")) {
         printf("%u %u %u", fleet->round, board->sent_bytes, board->writes);
     } else if (!strcmp(verb, "attack")) {

@@ -62,6 +62,10 @@ def write(folder: Path, text: str) -> Path:
         (EVENTS + action(4, SHAKEN) + action(4, SHAKEN, "boards = 1"), ["pin", "4", "merge"]),
         (EVENTS + action(4, SHAKEN, "boards = [1, 2]") + action(4, SHAKEN, "boards = 2"), ["pin", "4", "merge"]),
         (EVENTS + "".join(action(pin, SHAKEN, "boards = 3") for pin in range(1, 18)), ["17 outputs", "16"]),
+        (STATES + action(4, 'during = "shaken"', "shared = true"), ["shared", "during", "on and off"]),
+        (EVENTS + action(4, 'pulse = "shaken"', 'start = "last"'), ["start", "level to restore"]),
+        (EVENTS + action(4, SHAKEN, "shared = true") + "[link]\nmtu_bytes = 64", ["mtu_bytes", "raise it"]),
+        (EVENTS + "".join(action(4, SHAKEN, "shared = true", f"boards = {n}") for n in range(17)), ["17 shared"]),
         (EVENTS + action(19, SHAKEN), ["actions", "pin 19", "USB", "free pin"]),
         (EVENTS + action(27, SHAKEN), ["pin 27", "flash"]),
         (EVENTS + XIAO + action(4, SHAKEN) + action(21, SHAKEN), ["pin 21", "light of xiao"]),
@@ -87,6 +91,13 @@ def test_the_block_has_the_bytes_of_the_specification(tmp_path: Path) -> None:
     assert actions_block(load_fleet(write(tmp_path, STATES))) == b""
 
 
+def test_an_action_overrides_the_sharing_of_its_fleet_and_during_stays_local(tmp_path: Path) -> None:
+    actions = action(4, SHAKEN, 'start = "last"') + action(5, SHAKEN, "shared = false")
+    actions += action(6, SHAKEN, "shared = true") + action(7, 'during = "shaken"')
+    for line, flags in ("", [8, 0, 4, 0]), ("share_outputs = true\n", [12, 0, 4, 0]):
+        assert list(actions_block(load_fleet(write(tmp_path, STATES + line + actions)))[9::12]) == flags
+
+
 def test_a_strapping_pin_gets_a_warning(tmp_path: Path) -> None:
     file = write_shaker(tmp_path, EVENTS + action(45, SHAKEN) + action(4, SHAKEN), 8, [Life(SHAKES)])
     (warning,) = (line for line in build(file, tmp_path / "out").splitlines() if "for an action" in line)
@@ -98,6 +109,8 @@ def test_a_strapping_pin_gets_a_warning(tmp_path: Path) -> None:
     [
         (['off = "shaken"'], ["starts off", "never changes", "`on`"]),
         ([SHAKEN, 'start = "on"'], ["starts on", "never changes", "`off`"]),
+        ([SHAKEN, 'start = "last"'], ["is on", "nothing switches it off"]),
+        ([SHAKEN, "shared = true"], ["is on", "restart of all boards"]),
         ([SHAKEN], ["is on", "restart", "`off`"]),
         (['off = "shaken"', 'start = "on"'], ["is off", "restart", "`on`"]),
         (['pulse = "shaken"', 'start = "on"'], ["first pulse", "active_low"]),
@@ -167,6 +180,21 @@ def test_fleet_try_tells_the_changes_of_pins_in_words_and_in_json(
     assert first == [] and [change["cause"] for change in second] == ["start", "class", "pulse_end"]
     time_s = pytest.approx(21, abs=1)
     assert second[1] == {"time_s": time_s, "pin": 4, "on": True, "high": False, "cause": "class", "class": "shaken"}
+
+
+@pytest.mark.long
+def test_fleet_try_shows_a_lamp_that_obeys_another_board_once(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    text = EVENTS + action(4, 'toggle = "shaken"', "shared = true", "boards = 1")
+    file = write_shaker(tmp_path, text, 29, [Life(SHAKES, LESSONS), Life([(26.32, 26.62)])])
+    assert main(["fleet", "try", str(file), "--app", str(HERE / "signals_app.c"), "-o", str(tmp_path / "run")]) == 0
+    assert re.findall(r" s  board 1  (?!I light)(.*)", capfd.readouterr().out) == [
+        "starts with pin 4 off",
+        "follows another board, which recognized 'shaken': pin 4 on",
+        "follows another board, which recognized 'shaken': pin 4 off",
+        "recognized 'shaken', which switches nothing more",
+    ]
 
 
 @pytest.mark.long

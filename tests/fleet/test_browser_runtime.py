@@ -306,6 +306,21 @@ def test_leds_and_pins_show_what_the_firmware_does(tmp_path: Path) -> None:
     assert actions_left == [{"name": "b", "verb": "off", "pin": 4}] and pins_left == [{"pin": 4, "level": False}]
 
 
+def test_only_the_chosen_board_and_the_one_being_taught_hear(tmp_path: Path) -> None:
+    script = """
+        fleet.listener = 1;
+        fleet.idle(1000);
+        say(fleet, turns, 0, 0, 0);
+        fleet.idle(3000);
+        fleet.setRadio(2, false);
+        const events = collect(fleet, "event");
+        say(fleet, turns, 3);
+        fleet.idle(300);
+        return [events.map(({ board }) => board), fleet.boards.map(({ pins }) => pins[0].level)];"""
+    site = site_of(tmp_path, ['fleet.actions=[{pin = 4, toggle = "a", shared = true}]'])
+    assert run(site, tmp_path, script) == [[1], [True, True, False]]
+
+
 def test_the_led_shows_success_for_an_unlike_lesson_only_once_another_agrees(tmp_path: Path) -> None:
     script = """
         const lights = collect(fleet, "light");

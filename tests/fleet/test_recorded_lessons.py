@@ -43,6 +43,8 @@ pin = 5
 pulse = "c"
 pulse_s = 3
 toggle = "b"
+start = "last"
+shared = true
 [[fleet.actions]]
 pin = 6
 on = "c"
@@ -167,7 +169,7 @@ def test_a_renamed_class_keeps_its_lessons_and_actions_in_the_page_and_in_the_fl
             "start": "on",
             "boards": [0, 2],
         },
-        {"pin": 5, "pulse": ["c"], "pulse_s": 3, "toggle": ["a"]},
+        {"pin": 5, "pulse": ["c"], "pulse_s": 3, "toggle": ["a"], "start": "last", "shared": True},
         {"pin": 6, "on": ["c"]},
     ]
     assert (tmp_path / "lessons/0.told.txt").read_text().split()[2::3] == ["b", "a"]

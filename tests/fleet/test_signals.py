@@ -224,7 +224,10 @@ def test_an_anomaly_lights_the_led_and_switches_a_siren_for_as_long_as_it_lasts(
     "rows",
     [
         "0400 0000 00000000 0006 0000",  # an unknown effect
-        "0404 0000 00000000 0001 0000",  # an unknown flag
+        "0410 0000 00000000 0001 0000",  # an unknown flag
+        "040a 0000 00000000 0001 0000",  # two starts
+        "0404 0000 00000000 0005 0000",  # a shared output that follows a state
+        "0404 0100 00000000 0900 0001" * 17,  # too many shared outputs, of another board
         "4000 0000 00000000 0001 0000",  # pin 64
         "0400 0000 00000000 0004 0000",  # a pulse without a length
         "0400 0200 00000000 0001 0000",  # a row that is cut short

@@ -229,6 +229,18 @@ def test_the_leds_and_lamps_follow_the_firmware(visit: Visit) -> None:
     assert all("rgb(0 0 255)" in colors and "rgb(0 255 0)" not in colors for colors in others)
 
 
+def test_one_board_hears_and_the_lamps_of_the_others_follow_by_radio(visit: Visit) -> None:
+    visitor = visit()
+    rename(visitor, 0, WORD)
+    visitor.tab.get_by_label("Speak to").select_option("1")
+    visitor.set_radio(2, False)
+    visitor.tab.click("#power")
+    visitor.boards_show("answer", ["far away", WORD, "far away"])
+    visitor.boards_show("pins", ["pin 4 on", "pin 4 on", "pin 4 off"])
+    visitor.set_radio(2, True)
+    visitor.boards_show("pins", ["pin 4 on"] * 3)
+
+
 def test_removing_a_class_names_the_pin_that_it_no_longer_switches(visit: Visit) -> None:
     visitor = visit()
     rename(visitor, 0, "lamp on")

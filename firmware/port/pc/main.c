@@ -48,7 +48,8 @@ static uint32_t traces_opened;
 
 static gs_fleet_config_t form;
 static gs_front_plan_t plan;
-static bool gives_cues;  /* before the lessons of the trace, as the starters for words and pictures do */
+static bool gives_cues; /* before the lessons of the trace, as the starters for words and pictures do */
+static bool shares_outputs;
 static bool is_starting; /* from gs_os_open until the learning task first looks for frames */
 static char last_log[TEXT_BYTES];
 
@@ -450,6 +451,7 @@ bool gs_os_open(gs_os_board_t *board)
         plan = gs_front_get(form.front)->plan(&form);
         kept_bytes = checkpoints_bytes(&config, board->id);
         gives_cues = (plan.is_sound || plan.look) && gs_config_block(&config, GS_BLOCK_ACTIONS, &len);
+        shares_outputs = gs_actions_are_shared(&config);
     }
     board->has_trace = gs_device.kind == GS_DEVICE_NONE;
     board->play = board->has_trace && (plan.is_sound || plan.look) ? play : NULL;
@@ -501,10 +503,10 @@ void gs_os_sleep_until_us(uint64_t us)
 }
 
 /* A piece of learning takes a board a millisecond or less, and as much rest. An idle board of a slow sensor rests for
-   longer than on a chip, so that days of readings take seconds. */
+   longer than on a chip, so that days of readings take seconds, unless it must pass on commands in time. */
 void gs_os_rest(bool is_busy)
 {
-    const uint32_t idle_us = form.front == GS_FRONT_LEVELS ? IDLE_US : 50000;
+    const uint32_t idle_us = form.front == GS_FRONT_LEVELS && !shares_outputs ? IDLE_US : 50000;
     gs_watchdog_leave();
     gs_tasks_sleep_until_us(gs_tasks_now_us() + (is_busy ? 2000 : idle_us));
 }

@@ -11,7 +11,7 @@ from pydantic import BeforeValidator, Field
 from gossamer.experiment._explain import Finding, Key, explain_choice
 from gossamer.experiment._fleets.traces import Texts, listed
 from gossamer.experiment._section import NodeId, Section
-from gossamer.spec.constants import ACTIONS_MAX, Effect
+from gossamer.spec.constants import ACTIONS_MAX, HEADER_BYTES, OUTPUTS_HEAD_BYTES, OUTPUTS_ROW_BYTES, TAG_BYTES, Effect
 
 _KEY: Final = ("fleet", "actions")
 _EFFECTS: Final = {effect.name.lower(): effect for effect in Effect if effect is not Effect.NONE}
@@ -42,10 +42,13 @@ class ActionSection(Section):
     """Length of a pulse. Another pulse starts the time again."""
     active_low: bool = False
     """The pin is low while the output is on, as many relay modules need."""
-    start: Literal["off", "on"] = "off"
-    """The safe state, which the output takes after every reset and update."""
+    start: Literal["off", "on", "last"] = "off"
+    """The state that the output takes after every reset and update. `last` restores its level from flash.
+    A shared output then follows the other boards."""
     boards: _Boards | None = None
     """The numbers of the boards that have this output. By default, all have it."""
+    shared: bool | None = None
+    """Whether a class that any board recognizes switches this output. It overrides `fleet.share_outputs`."""
 
     @property
     def effects(self) -> dict[str, Effect]:
@@ -85,6 +88,11 @@ def check_actions(
             yield (*key, "during"), "does not apply to events", "use on, off, toggle or pulse"
         if "pulse_s" in action.model_fields_set and not action.pulse:
             yield (*key, "pulse_s"), "has no effect without pulse", "remove it, or name a class in pulse"
+        if action.during and action.shared:
+            fix = "remove it, or use on and off, so that the last change on any board decides"
+            yield (*key, "shared"), "does not apply to during, because boards can be in different states", fix
+        if action.start == "last" and not (action.on or action.toggle):
+            yield (*key, "start"), "is 'last', but only on and toggle leave a level to restore", "remove it"
         if any(_share_a_pin(action, earlier) for earlier in actions[:place]):
             fix = "merge the two tables, which can each name several classes, or give them different pins or boards"
             yield (*key, "pin"), f"is {action.pin}, which an earlier action switches too", fix
@@ -92,6 +100,15 @@ def check_actions(
     most = sum(action.boards is None for action in actions) + max(named.values(), default=0)
     if most > ACTIONS_MAX:
         yield _KEY, f"gives a board {most} outputs", f"allowed {ACTIONS_MAX}"
+
+
+def check_shared_outputs(count: int, mtu_bytes: int) -> Iterator[Finding]:
+    """Yield the problems of sharing so many outputs, which all travel in one frame."""
+    frame_bytes = HEADER_BYTES + OUTPUTS_HEAD_BYTES + count * OUTPUTS_ROW_BYTES + TAG_BYTES
+    if count > ACTIONS_MAX:
+        yield _KEY, f"has {count} shared outputs", f"allowed {ACTIONS_MAX}; write shared = false in the others"
+    elif count and mtu_bytes < frame_bytes:
+        yield ("link", "mtu_bytes"), f"is {mtu_bytes}, too small for the shared outputs", f"raise it to {frame_bytes}"
 
 
 def _check_classes(

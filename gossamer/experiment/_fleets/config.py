@@ -149,6 +149,8 @@ class FleetSection(LearnerOptions):
     ask: AskSection | None = None
     actions: tuple[ActionSection, ...] = ()
     """Output pins that classes switch."""
+    share_outputs: bool = False
+    """Let a class that any board recognizes switch the outputs of all boards, except those with `during`."""
     board: tuple[BoardKind, ...] = ()
     """The kind of board, whose pins the starters use: a name, a table that describes it, or a list of these."""
     device: DeviceSection = DeviceSection()
@@ -182,6 +184,15 @@ class FleetSection(LearnerOptions):
     def check_pins(self, uses: Iterable[tuple[int, str]]) -> Iterator[PinProblem]:
         """Yield the problems of pins, each given with its purpose, on every kind of board in the fleet."""
         return check_pins(self.board, self.sense, uses)
+
+    @property
+    def shared_actions(self) -> list[ActionSection]:
+        """The actions that any board can trigger."""
+        return [
+            action
+            for action in self.actions
+            if action.shared or (action.shared is None and self.share_outputs and not action.during)
+        ]
 
     def check_action_pins(self) -> Iterator[PinProblem]:
         """Yield the problems of the pins that actions switch. Actions of different boards may share a pin."""

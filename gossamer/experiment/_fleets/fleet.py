@@ -17,7 +17,7 @@ from gossamer.experiment._checks import check_success
 from gossamer.experiment._dump import as_toml_line
 from gossamer.experiment._energy import FleetEnergy, PowerTable
 from gossamer.experiment._explain import Key, explain_unknown
-from gossamer.experiment._fleets.actions import ActionSection, drop_misplaced
+from gossamer.experiment._fleets.actions import ActionSection, check_shared_outputs, drop_misplaced
 from gossamer.experiment._fleets.ask import AskSection
 from gossamer.experiment._fleets.bursts import (
     PERIODIC_SCHEDULES,
@@ -340,6 +340,8 @@ class FleetLoader(OtherLoader):
         fleet, schedule, link = (sections[name] for name in ("fleet", "schedule", "link"))
         if isinstance(fleet, FleetSection):
             findings = check_fleet(fleet, sections["model"])
+            if isinstance(link, FleetLink):
+                findings += check_shared_outputs(len(fleet.shared_actions), link.mtu_bytes)
             if not findings and self._run_files:  # A stored fleet has its prototypes in its image.
                 findings = check_typed(fleet, sections["model"])
             for finding in findings:

@@ -136,6 +136,8 @@ def _actions(fleet: Fleet) -> list[dict[str, Any]]:
             "pin": action.pin,
             "activeLow": action.active_low,
             "start": action.start,
+            "isShared": action in fleet.own.shared_actions,
+            "sharedOption": action.shared,
             "boards": sorted(set(action.boards or ())),
             "pulseMs": action.pulse_ms,
             "effects": [{"name": name, "verb": _name(effect)} for name, effect in action.effects.items()],

@@ -18,6 +18,10 @@ def actions_block(fleet: Fleet) -> bytes:
         flags = Output.ACTIVE_LOW if action.active_low else Output(0)
         if action.start == "on":
             flags |= Output.STARTS_ON
+        elif action.start == "last":
+            flags |= Output.RESTORES
+        if action in fleet.own.shared_actions:
+            flags |= Output.SHARED
         rows += struct.pack(f"<BBHI{len(boards)}H", action.pin, flags, len(boards), action.pulse_ms, *boards)
         rows += bytes(action.effects.get(name, Effect.NONE) for name in fleet.own.classes)
         rows += bytes(-len(rows) % 4)
@@ -33,13 +37,15 @@ def action_warnings(fleet: Fleet, boards: int) -> Iterator[str]:
                 "check `boards` in its action"
             )
         effects = set(action.effects.values())
-        other = "off" if action.start == "on" else "on"
-        if effects == {Effect[action.start.upper()]}:
-            yield f"warning: pin {action.pin} starts {action.start}, and never changes; name a class in `{other}`"
+        start, other = ("on", "off") if action.start == "on" else ("off", "on")
+        if effects == {Effect[start.upper()]}:
+            yield f"warning: pin {action.pin} starts {start}, and never changes; name a class in `{other}`"
         elif effects == {Effect[other.upper()]}:
+            restart = "a restart of all boards at once" if action in fleet.own.shared_actions else "a restart"
+            remedy = "nothing" if action.start == "last" else f"only {restart}"
             yield (
-                f"warning: once pin {action.pin} is {other}, only a restart switches it {action.start} again; "
-                f"name a class in `{action.start}`, or use `toggle` or `pulse`"
+                f"warning: once pin {action.pin} is {other}, {remedy} switches it {start} again; "
+                f"name a class in `{start}`, or use `toggle` or `pulse`"
             )
         elif effects == {Effect.PULSE} and action.start == "on":
             yield (

@@ -172,7 +172,9 @@ def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Iterator[str]
         yield "Home Assistant has the old classes: run `gossamer fleet announce` when boards run the new image"
     added = new.blocks.keys() - old.blocks.keys()
     refuses = "refuses the new image; if boards run that, flash the program too"
-    if Block.ACTIONS in added:
+    if _keeps_commands(fleet) and not _keeps_commands(before):
+        yield f'firmware from before version 0.10.0, which brought shared outputs and start = "last", {refuses}'
+    elif Block.ACTIONS in added:
         yield f"firmware from before fleet.actions {refuses}"
     if Block.SENSITIVITY in added:
         yield f"firmware from before fleet.sensitivity {refuses}"
@@ -189,6 +191,10 @@ def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Iterator[str]
         yield f"firmware from before fleet.hold_s {refuses}"
     elif Block.DRIFT in added:
         yield f"firmware from before fleet.follow_drift {refuses}"
+
+
+def _keeps_commands(fleet: Fleet) -> bool:
+    return bool(fleet.own.shared_actions) or any(action.start == "last" for action in fleet.own.actions)
 
 
 def _reworded(before: Fleet, fleet: Fleet) -> Iterator[str]:

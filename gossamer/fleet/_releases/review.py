@@ -80,7 +80,8 @@ def review(store: Store, before: Release, after: Release) -> Review:
     is_other_model = fleet_words(old.image)["model"] != fleet_words(new.image)["model"]
     starts_untrained = is_other_model and not parse_image(new.image).given.size
     caveats = tuple(cost.sentence for cost in changes.costs if cost.harm is Harm.OLD_FIRMWARE)
-    return Review(_losses(changes), _kept(changes), starts_untrained, "fleet.actions" in changes.options, caveats)
+    changes_actions = not {"fleet.actions", "fleet.share_outputs"}.isdisjoint(changes.options)
+    return Review(_losses(changes), _kept(changes), starts_untrained, changes_actions, caveats)
 
 
 def loses(store: Store, before: Release, after: Release) -> bool:

@@ -12,6 +12,7 @@ from gossamer.fleet.boards import Event
 from gossamer.spec import UNKNOWN
 
 BURST_EVENT: Final = "burst"  # The kind of an event whose value is a line about a burst.
+_TOGETHER_MS: Final = 5000  # Boards report one command within this time, at most (SPEC.md 15.23).
 _TEXTS_PER_S: Final = 200  # A board's console could not carry many more.
 _OUTCOMES: Final = (  # These are in the order of gossamer_err_t.
     "",
@@ -30,6 +31,7 @@ class Narrator:
     def __init__(self) -> None:
         self.pin_changes: defaultdict[int, list[dict[str, Any]]] = defaultdict(list)
         self._named: dict[int, tuple[int, int]] = {}  # The time and the class of each board's last line about one.
+        self._followed_ms: dict[int, int] = {}  # When each board last obeyed another board.
         self._texts: dict[int, tuple[int, int]] = {}  # Each board's last second with log lines, and their number.
 
     def line(self, event: Event, fleet: Fleet) -> str | None:
@@ -59,8 +61,10 @@ class Narrator:
             case Line.WINDOW if fleet.learner.learns_normal and event.reported != UNKNOWN:
                 return f"{classes[event.reported]}, distance {event.distance:.2f}"
             case Line.WINDOW if _switches(fleet, event.board, event.reported) and not fleet.own.has_states:
-                # A change of a pin would have come before its window, so the board must be muted.
+                # A change of a pin would have come before its window, so the board is muted or came second.
                 text = self._recognition(event, fleet, event.reported)
+                if event.board in self._followed_ms and event.ms - self._followed_ms[event.board] < _TOGETHER_MS:
+                    return text and f"{text}, which switches nothing more"
                 return text and f"{text} during a lesson, which switches nothing"
             case Line.ROUND if fleet.learner.learns_normal:
                 return "has learned what is normal"
@@ -92,6 +96,10 @@ class Narrator:
             state += " (high)" if is_high else " (low)"
         if cause == "start":
             return f"starts with pin {pin} {state}"
+        if cause == "shared":
+            self._followed_ms[event.board] = event.ms
+            reason = "" if name is None else f", which {_perception(fleet, label)}"
+            return f"follows another board{reason}: pin {pin} {state}"
         if cause == "pulse_end":
             return f"ends the pulse: pin {pin} {state}"
         self._named[event.board] = event.ms, label

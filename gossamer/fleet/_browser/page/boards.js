@@ -2,7 +2,7 @@
 
 import { Air } from "./air.js";
 import { lessonsMissing, lessonsOf } from "./counts.js";
-import { byId, classColor, counted, fromTemplate, setText } from "./dom.js";
+import { byId, classColor, counted, element, fromTemplate, setText } from "./dom.js";
 
 const ANSWER_MS = 2500; // How long a recognized word stays on display.
 const TROUBLES = { clipped: "too loud", dark: "too dark", full: "store is full", "new-light": "teach this light", blocked: "unknown view" };
@@ -41,6 +41,7 @@ class BoardView {
     const trouble = board.troubles.map((name) => TROUBLES[name]).find(Boolean);
     const activity = this.#fleet.input === "sound" ? "listening" : "unknown";
     this.#restingText = isSensing ? (trouble ?? activity) : "waiting";
+    if (!this.#fleet.hears(this.#id)) this.#restingText = "far away";
     if (!isSensing) this.#answer = null;
     this.#drawAnswer();
     this.drawLight();
@@ -92,6 +93,17 @@ class BoardView {
   #part(name) {
     return this.#figure.querySelector(`figcaption .${name}`);
   }
+}
+
+/** Let the visitor choose which board hears, as if the boards stood in different rooms. */
+export function offerListeners(fleet, redraw) {
+  const choice = byId("listener");
+  choice.append(...fleet.boards.map(({ id }) => element("option", { value: id, textContent: `board ${id} only` })));
+  choice.parentElement.hidden = fleet.input !== "sound";
+  choice.onchange = () => {
+    fleet.listener = choice.value === "" ? null : Number(choice.value);
+    redraw();
+  };
 }
 
 /** Build the boards from the drawing's SVG element, and return a function that brings them up to date. */

@@ -1,7 +1,7 @@
 // Load the chosen fleet, and connect the parts of the page to it. runtime/fleet.js runs the boards.
 
 import { announceEvents } from "./announcer.js";
-import { showBoards } from "./boards.js";
+import { offerListeners, showBoards } from "./boards.js";
 import { ClassList } from "./classes.js";
 import { byId, element } from "./dom.js";
 import { Input } from "./input.js";
@@ -69,6 +69,7 @@ async function show(fleet, drawing) {
 
   for (const type of REDRAWING_EVENTS) fleet.on(type, redraw);
   input.addEventListener("change", redraw);
+  offerListeners(fleet, redraw);
   announceEvents(fleet);
   await keeper.open();
   draw();

@@ -18,6 +18,7 @@ export function tour(fleet) {
       ["teach", unknown ? `Teach ${quoted(unknown.name)}` : "Teach a command", "Press Teach, and say it. Only one board is taught."],
       ["spread", "Say it again", "The boards that you never taught recognize it."],
     );
+    if (fleet.sharesOutputs) steps.push(["share", "Speak to one board only", "Its command switches the lamps of the others too."]);
   } else {
     steps.push(
       ["teach", "Teach two classes", "Press Teach, and hold the thing still."],
@@ -53,6 +54,7 @@ export class Steps {
     byId("starter").textContent = fleet.input === "sound" ? "words" : "camera";
     fleet.on("event", ({ board, label }) => {
       this.#done.add("recognize");
+      if (fleet.listener !== null && !fleet.lesson) this.#done.add("share");
       const isByRadio = board !== teaching.teacher && fleet.boards[board].samples[label] > 0;
       if (isByRadio && !fleet.lesson) this.#done.add("spread");
     });

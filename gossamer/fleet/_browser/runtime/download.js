@@ -69,14 +69,15 @@ async function pictureFiles({ picture, rateHz, region }, recordings, boards) {
   });
 }
 
-function actionLines({ pin, activeLow, start, boards, pulseMs, effects }) {
+function actionLines({ pin, activeLow, start, sharedOption, boards, pulseMs, effects }) {
   const lines = ["", "[[fleet.actions]]", `pin = ${pin}`];
   for (const verb of new Set(effects.map((effect) => effect.verb))) {
     lines.push(`${verb} = ${list(effects.filter((effect) => effect.verb === verb).map(({ name }) => name))}`);
   }
   if (pulseMs > 0) lines.push(`pulse_s = ${pulseMs / 1000}`);
   if (activeLow) lines.push("active_low = true");
-  if (start === "on") lines.push('start = "on"');
+  if (start !== "off") lines.push(`start = ${quoted(start)}`);
+  if (sharedOption !== null) lines.push(`shared = ${sharedOption}`);
   if (boards.length > 0) lines.push(`boards = [${boards.join(", ")}]`);
   return lines;
 }

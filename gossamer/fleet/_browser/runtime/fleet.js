@@ -17,7 +17,7 @@
 //                                                         "none", "cue", "stored", "again", "refused", "neighbour", "class",
 //                                                         "unsure" or "awake".
 //   pin        {pin, level}                               An output was switched. `level` is true for on, even if it is
-//                                                         active low. A restart puts all outputs into their safe states.
+//                                                         active low. A restart puts all outputs into their starting states.
 //   status     {troubles}                                 The names of the board's troubles, such as "clipped".
 //   log        {text}                                     A line of the board's console.
 //   change     {}                                         `save` would now return something else.
@@ -113,6 +113,8 @@ class Fleet {
     this.actions = []; // Each is {name, verb, pin}.
     this.image = image; // This is experiment.bin as the boards have it now.
     this.nowMs = 0;
+    this.sharesOutputs = false;
+    this.listener = null; // The only board that hears, or null for all. The page sets it.
     this.boards = Array.from({ length: BOARDS }, (_, id) => ({
       id,
       radio: true,
@@ -147,12 +149,17 @@ class Fleet {
 
   // --- input and time ------------------------------------------------------------------------------------------------
 
-  /** Let all boards hear an Int16Array of any length, at `rateHz`. */
+  /** Whether sound reaches a board. One that is being taught hears its lesson in any case. */
+  hears(board) {
+    return this.listener === null || this.listener === board || this.#lesson?.board === board;
+  }
+
+  /** Play an Int16Array of any length, at `rateHz`. A board that does not hear it gets silence, and so stays in step. */
   hear(samples) {
     this.#need("sound");
     for (const block of this.#sense.blocks(samples)) {
       this.nowMs += this.#description.tickMs;
-      for (const board of this.#running) board.feed(block);
+      for (const [id, board] of this.#running.entries()) board.feed(this.hears(id) ? block : new Int16Array(block.length));
       this.#followSoundLesson();
       this.#work();
     }
@@ -419,7 +426,9 @@ class Fleet {
     this.#fileNames = fileNames;
     const description = withFileNames(this.#description, fileNames);
     this.givenClasses = givenClasses(this.#fileImage, description);
-    this.actions = actionsFor(description, classes).flatMap(({ pin, effects }) =>
+    const outputs = actionsFor(description, classes);
+    this.sharesOutputs = outputs.some(({ isShared }) => isShared);
+    this.actions = outputs.flatMap(({ pin, effects }) =>
       effects.map((effect) => ({ ...effect, pin })),
     );
     for (const board of this.boards) {
