@@ -21,8 +21,9 @@ from gossamer._typed import pronounce
 from gossamer.spec import F32
 
 _SHIFT_FRAMES: Final = 20  # A board wants a typed command in five successive windows, up to so far off centre.
-_SYNTHETIC: Final = 0.2  # of the commands
-_REAL_AT_EDGE, _REAL_INSIDE = 0.7, 0.3  # the chance that a word is replaced by a recording of it alone
+_SYNTHETIC: Final = 0.2  # Synthetic voices say this share of the commands.
+_REAL_AT_EDGE: Final = 0.7  # This is the chance that a word is replaced by a recording of it alone.
+_REAL_INSIDE: Final = 0.3  # The chance is lower within a longer phrase.
 _HUM_LINES: Final = 5
 _GAP_FRAMES: Final = 25  # A sound that is farther from a word than this is no part of it.
 
@@ -108,7 +109,7 @@ def _spoken_part(powers: F32) -> F32:
 
 
 def _stretched(sound: F32, frames: float) -> F32:
-    return sound[np.linspace(0, len(sound), round(frames), endpoint=False).astype(int)]
+    return np.asarray(sound[np.linspace(0, len(sound), round(frames), endpoint=False).astype(int)])
 
 
 def _placed(sound: F32, draw: Random) -> F32:

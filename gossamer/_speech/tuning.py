@@ -47,7 +47,7 @@ _WEIGHTS: Final = {"choice": 1, "found": 13, "alarms": 0.6, "phrases": 5, "ancho
 
 
 class Tuner:
-    """Hold all that changes during tuning."""
+    """A model and its text encoder in training, with their parents."""
 
     def __init__(self, model: bytes, encoder: bytes, examples: Examples, cuts: Cuts, orders: Orders, seed: int) -> None:
         torch.manual_seed(seed)
