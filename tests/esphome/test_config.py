@@ -94,7 +94,7 @@ REFUSED = {
     "gossamer.stop_listening needs a `microphone`": FAST + STOP,
     "only for a microphone with `classes`": f"{FAST}  press_first: true\n",
     "Typed commands need a `microphone`": f"{FAST}  typed: true\n",
-    "there is no speech model; write `backbone: english_3`": TYPED.replace("  backbone: english_2\n", ""),
+    "there is no speech model; write `backbone: english_3`": TYPED.replace("  backbone: english_3\n", ""),
     "english_1 has no text encoder; write": TYPED.replace("english_3", "english_1"),
     "mute.zip has no text encoder; run `gossamer models esphome` again": TYPED.replace("english_3", "mute.zip"),
     "is also the command of the class 'lights on'": f"{TYPED}  wake_word: lights on\n",
