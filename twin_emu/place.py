@@ -1,4 +1,4 @@
-"""Run one emulator a node: the cross-compiled firmware, its UART a socket, its flash files."""
+"""Run one emulator a node: the cross-compiled firmware, its line a socket, its flash files."""
 
 from __future__ import annotations
 
@@ -84,7 +84,9 @@ class EmuPlace(RoutedPlace):
         """Start a node."""
         secret = identity(node, self._image, self._key), address(self._firmware, "gs_identity")
         mtu = int(self._job.config["mtu"])
-        boot = Boot(self._firmware.elf, list(self._contents(node)), secret, mtu, self._counted)
+        # The cost table, with which counts are compared, describes a node that writes to a UART.
+        ethernet_at = None if self._counted else address(self._firmware, "gs_ethernet")
+        boot = Boot(self._firmware.elf, list(self._contents(node)), secret, mtu, self._counted, ethernet_at)
         line, self._monitors[node] = self._emulators.start(node, boot, log)
         return line
 

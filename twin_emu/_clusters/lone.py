@@ -13,6 +13,7 @@ import socket
 import struct
 import subprocess
 import tempfile
+import threading
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -23,6 +24,7 @@ from gossamer.job import Job
 from gossamer.link.processes import die_with, memory_file
 from gossamer.native import rules_sources
 from gossamer.toolchain import Image, find_emulator
+from gossamer.twin_emu._machines._ethernet import relay
 from gossamer.twin_emu._machines.boot import Boot, arguments
 from gossamer.twin_emu._machines.flash import SLOTS, address, save_slots, slot_address
 from gossamer.twin_emu._machines.monitor import Monitor
@@ -108,7 +110,9 @@ class _Node:
         files = [(self._image, address(self._firmware, "gs_experiment"))]
         files += [(path, slot_address(self._firmware, at)) for at, path in enumerate(self._slots) if path.exists()]
         secret = identity(self._node, self._image, self._key), address(self._firmware, "gs_identity")
-        self._emulator = _Emulator(self._node, Boot(self._firmware.elf, files, secret, self._mtu, counted=False), line)
+        ethernet_at = address(self._firmware, "gs_ethernet")
+        boot = Boot(self._firmware.elf, files, secret, self._mtu, counted=False, ethernet_at=ethernet_at)
+        self._emulator = _Emulator(self._node, boot, line)
 
     def is_over(self) -> bool:
         """Look after an emulator to which something happened; return whether the node has no more to do."""
@@ -127,29 +131,33 @@ class _Node:
 
 
 class _Emulator:
-    """Run an emulator whose serial line is a connection; when its program has ended it waits, to be read."""
+    """Run an emulator whose line is relayed to a connection; when its program has ended it waits, to be read."""
 
     def __init__(self, node: int, boot: Boot, line: socket.socket) -> None:
         line.settimeout(None)
         for level, option in ((socket.SOL_SOCKET, socket.SO_KEEPALIVE), (socket.IPPROTO_TCP, socket.TCP_NODELAY)):
             line.setsockopt(level, option, 1)
         ours, theirs = socket.socketpair()
+        wire, their_wire = socket.socketpair()
         secret = memory_file(f"identity-{node}")
         try:
             os.write(secret, boot.secret[0])
             files = [(f"/proc/self/fd/{secret}", boot.secret[1]), *((str(path), at) for path, at in boot.contents)]
             command = [find_emulator(), "-kernel", str(boot.program), "-action", "shutdown=pause"]
-            command += arguments(boot, files, f"fd={line.fileno()}", f"fd={theirs.fileno()}")
+            command += arguments(boot, files, f"fd={their_wire.fileno()}", f"fd={theirs.fileno()}")
             self._process = subprocess.Popen(
                 command,
                 stdin=subprocess.DEVNULL,
-                pass_fds=[secret, line.fileno(), theirs.fileno()],
+                pass_fds=[secret, their_wire.fileno(), theirs.fileno()],
                 start_new_session=True,  # Ctrl-C on the terminal is for us alone
                 preexec_fn=die_with(os.getpid()),
             )
         finally:
             os.close(secret)
             theirs.close()
+            their_wire.close()
+        self._relay = threading.Thread(target=relay, args=(wire, line), daemon=True)
+        self._relay.start()
         self.monitor = Monitor(ours, f"node {node}")
         self.files = [(line.fileno(), _HUNG_UP), (ours.fileno(), select.POLLIN)]
         self._line = line
@@ -168,6 +176,9 @@ class _Emulator:
         self._process.kill()
         self._process.wait()
         self.monitor.close()
+        self._relay.join(_END_S)  # for the node's last words
+        with contextlib.suppress(OSError):
+            self._line.shutdown(socket.SHUT_RDWR)
         self._line.close()
 
 

@@ -94,7 +94,7 @@ class ContainerEmulators:
                     undo.pop_all()
         finally:
             shutil.rmtree(folder, ignore_errors=True)  # what is in there is loaded, or of no use
-        return Line(node, ours, body, log, boot.mtu), monitor
+        return Line(node, boot.stream(ours), body, log, boot.mtu), monitor
 
     def resident_mib(self, line: Line) -> float:
         """Return the memory that a node's processes take, of what is shared their part."""

@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Protocol
 
-from gossamer.link.lines import Line, NodeLog
+from gossamer.link.lines import Line, NodeLog, Stream
 from gossamer.toolchain import COUNTED, MACHINE
+from gossamer.twin_emu._machines._ethernet import EthernetStream
 from gossamer.twin_emu._machines.monitor import Monitor
 
 RUN_FOLDER: Final = "gs-"  # begins the name of a run's folder
@@ -23,6 +24,11 @@ class Boot:
     secret: tuple[bytes, int]
     mtu: int  # bytes of a frame on its line
     counted: bool
+    ethernet_at: int | None = None  # the address of `gs_ethernet`, or None for a line over the UART
+
+    def stream(self, wire: Stream) -> Stream:
+        """Return the node's byte stream, given our end of the emulator's socket."""
+        return wire if self.ethernet_at is None else EthernetStream(wire)
 
 
 class Emulators(Protocol):
@@ -46,7 +52,12 @@ class Emulators(Protocol):
 def arguments(boot: Boot, files: Sequence[tuple[str, int]], line: str, control: str | None = None) -> list[str]:
     """Return QEMU's arguments; the files are named as the emulator sees them, line and control as its sockets."""
     words = [*MACHINE, "-nodefaults", "-display", "none", "-no-reboot", *(COUNTED if boot.counted else ())]
-    words += ["-chardev", f"socket,id=line,{line}", "-serial", "chardev:line"]
+    if boot.ethernet_at is None:
+        words += ["-chardev", f"socket,id=line,{line}", "-serial", "chardev:line"]
+    else:
+        backend = f"socket,{line}" if line.startswith("fd=") else f"stream,server=off,addr.type=unix,addr.{line}"
+        words += ["-netdev", f"{backend},id=line", "-net", "nic,netdev=line"]
+        words += ["-device", f"loader,addr={boot.ethernet_at:#x},data=1,data-len=4"]
     if control is not None:
         words += ["-chardev", f"socket,id=control,{control}", "-mon", "chardev=control,mode=control"]
     for file, address in files:

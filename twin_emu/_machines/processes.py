@@ -40,6 +40,7 @@ class ProcessEmulators:
             return Program(command, files=[secret, control], ends_with_line=False, on_start=self._die_with_us)
 
         line = start_process(node, program, log, boot.mtu)
+        line.stream = boot.stream(line.stream)
         assert monitor is not None
         return line, monitor
 

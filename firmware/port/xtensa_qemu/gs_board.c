@@ -1,4 +1,5 @@
 #include "gs_board.h"
+#include "gs_ethernet.h"
 #include "gs_registers.h"
 
 /* A 16550 with registers of 32 bits, and the register that resets the board (QEMU is told to stop instead). */
@@ -16,6 +17,7 @@
 #define RESET_VALUE 0xDEADu
 
 #define INTERRUPT_UART (1u << 0)
+#define INTERRUPT_ETHERNET (1u << 1)
 #define INTERRUPT_TIMER (1u << 6)
 #define TICK_CYCLES 40000000u /* QEMU's clock of this processor: 40 MHz */
 
@@ -32,6 +34,13 @@ static volatile bool ring_full; /* no interrupt at received bytes until there is
 static bool is_set_up;
 static volatile uint32_t ticks;
 static volatile uint32_t away_cycles; /* asleep or in interrupts */
+static const gs_ethernet_t *ethernet; /* NULL: the line is the UART */
+
+/* Only the node's program has the driver. */
+__attribute__((weak)) const gs_ethernet_t *gs_ethernet_open(void)
+{
+    return NULL;
+}
 
 /* Say which of the line's events interrupt. */
 static void listen_for(uint32_t more)
@@ -65,8 +74,24 @@ static void sleep_until_interrupt(void)
     gs_open_interrupts(inside);
 }
 
+static void put_on_ethernet(uint8_t byte)
+{
+    while (!ethernet->has_room()) {
+        const uint32_t before = gs_close_interrupts();
+        if ((before & PS_EXCM) == 0 && !ethernet->has_room()) {
+            sleep_until_interrupt();
+        }
+        gs_open_interrupts(before);
+    }
+    ethernet->put(byte);
+}
+
 void gs_board_put(uint8_t byte)
 {
+    if (ethernet) {
+        put_on_ethernet(byte);
+        return;
+    }
     if (is_set_up && !has_room()) {
         const uint32_t before = gs_close_interrupts();
         /* In a fault interrupts stay off, and so does sleep. */
@@ -85,7 +110,7 @@ void gs_board_put(uint8_t byte)
 int gs_board_get(void)
 {
     if (ring_in == ring_out) {
-        return -1;
+        return ethernet ? ethernet->get() : -1;
     }
     const uint8_t byte = ring[ring_out % RING_BYTES];
     ring_out = ring_out + 1;
@@ -125,6 +150,9 @@ void gs_board_on_interrupt(void)
         receive();
         listen_for(0); /* who waits for room looks himself, and asks again */
     }
+    if (pending & INTERRUPT_ETHERNET) {
+        ethernet->on_interrupt();
+    }
     if (pending & INTERRUPT_TIMER) {
         ticks = ticks + 1;
         gs_board_interrupt_after(gs_board_cycles(), TICK_CYCLES);
@@ -137,9 +165,10 @@ void gs_board_init(void)
     UART_FIFO = FIFO_OF_16;
     listen_for(0);
     is_set_up = true;
+    ethernet = gs_ethernet_open();
     GS_WRITE_REGISTER("vecbase", (uint32_t)(uintptr_t)gs_vectors);
     gs_board_interrupt_after(gs_board_cycles(), TICK_CYCLES);
-    GS_WRITE_REGISTER("intenable", INTERRUPT_UART | INTERRUPT_TIMER);
+    GS_WRITE_REGISTER("intenable", INTERRUPT_UART | INTERRUPT_ETHERNET | INTERRUPT_TIMER);
     GS_WRITE_REGISTER("ps", 0u); /* no windows, kernel mode, all interrupts that are enabled */
 }
 
@@ -147,7 +176,7 @@ void gs_board_wait(void)
 {
     static uint32_t seen;
     const uint32_t before = gs_close_interrupts();
-    if (ring_in == ring_out && ticks == seen) {
+    if (ring_in == ring_out && ticks == seen && !(ethernet && ethernet->has_byte())) {
         sleep_until_interrupt();
     }
     gs_open_interrupts(before);

@@ -28,6 +28,9 @@ gs_shard_end = gs_shard + 16M;
 gs_psram = gs_shard_end;
 gs_psram_end = gs_psram + 16M;
 
+/* The state of gs_ethernet.c, which a board does not have. */
+gs_ethernet = gs_psram_end;
+
 /* For those who tell what is left. */
 gs_code_bytes = LENGTH(code);
 gs_data_bytes = LENGTH(data);

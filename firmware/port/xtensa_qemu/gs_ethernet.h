@@ -1,0 +1,20 @@
+/* The node's line over the Ethernet controller of QEMU's board, which moves a packet in about the time that the UART takes
+   for a byte. twin_emu/_machines/_ethernet.py is the other end, and describes the packets. */
+#ifndef GS_ETHERNET_H
+#define GS_ETHERNET_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+typedef struct {
+    bool (*has_room)(void);
+    void (*put)(uint8_t byte); /* only if there is room */
+    bool (*has_byte)(void);
+    int (*get)(void); /* -1 if there is no byte */
+    void (*on_interrupt)(void);
+} gs_ethernet_t;
+
+/* Start the controller. Returns NULL if the emulator was started with the line on the UART. */
+const gs_ethernet_t *gs_ethernet_open(void);
+
+#endif
