@@ -6,7 +6,10 @@ PyTorch, the faster of its two memory formats counts. The node's time includes t
 With --accuracy, the second table has the test accuracy on MNIST's first 5,000 images at 14 x 14, after 200 steps of
 Adam on 32 samples. Both sides start from the same weights, and draw their own batches.
 
-Run: python benchmarks/published_cnns.py [--accuracy] (needs the extras torch and zoo)
+With --gestures, it instead times the whole run of studies/tinygist/gestures.toml, which says how to get the data,
+against the training steps alone in PyTorch. The two take turns in every round, and one node in PyTorch counts for all.
+
+Run: python benchmarks/published_cnns.py [--accuracy | --gestures] (needs the extras torch and zoo)
 """
 
 from __future__ import annotations
@@ -132,6 +135,25 @@ def step_times_ms(module: nn.Module, shape: tuple[int, ...]) -> tuple[float, flo
     return ours, min(theirs)
 
 
+def gesture_times_s() -> tuple[float, float]:
+    """Return the time of all rounds of the gesture task, and that of as many training steps in PyTorch."""
+    job = prepare(Path(__file__).parents[1] / "studies" / "tinygist" / "gestures.toml", (), print)
+    train, size = job.experiment.train, job.experiment.experiment
+    stages = [nn.Sequential(nn.Conv2d(*pair, 3, padding=1), nn.AvgPool2d(2), nn.ReLU()) for pair in ((1, 8), (8, 16))]
+    module = nn.Sequential(*stages, nn.Flatten(), nn.Linear(64, 32), nn.ReLU(), nn.Linear(32, 4))
+    x, y = torch.randn(train.batch, 1, 8, 8), torch.arange(train.batch) % 4
+    # At this rate PyTorch cannot learn its batch by heart, which would slow it down with subnormal numbers.
+    step = partial(torch_step, module, torch.optim.Adam(module.parameters(), 1e-6), x, y)
+    step()
+    ours = theirs = 0.0
+    with tempfile.TemporaryDirectory() as folder, open_place(job, "sim", "native", Path(folder), 1) as place:
+        place.start(0)
+        for number in range(size.rounds):
+            ours += timeit.timeit(partial(place.round, number), timer=time.process_time, number=1)
+            theirs += size.nodes * timeit.timeit(step, timer=time.process_time, number=train.local_steps)
+    return ours, theirs
+
+
 def accuracies(make: Callable[[int], nn.Module], x: torch.Tensor, y: torch.Tensor, seed: int) -> list[float]:
     """Return the test accuracy in percent after training on a node, and in PyTorch."""
     torch.manual_seed(seed)
@@ -152,6 +174,10 @@ def main() -> None:
     """Print the tables in Markdown."""
     torch.set_num_threads(1)
     print(f"| model | node | PyTorch {torch.__version__} | node / PyTorch |\n|---|---|---|---|")
+    if "--gestures" in sys.argv:
+        ours, theirs = gesture_times_s()
+        print(f"| gestures | {ours:.1f} s | {theirs:.1f} s | 1 / {theirs / ours:.1f} |")
+        return
     for name, (make, shape) in MODELS.items():
         ours, theirs = step_times_ms(make(shape[0]), shape)
         print(f"| {name} | {ours:.0f} ms | {theirs:.0f} ms | {ours / theirs:.2f} |", flush=True)

@@ -1,4 +1,4 @@
-/* The layer BATCH_NORM (SPEC.md 3.11). Only gs_nn.c includes this. */
+/* The layer BATCH_NORM (SPEC.md 3.11). Only gs_pass.h includes this. */
 #ifndef GS_BATCH_NORM_H
 #define GS_BATCH_NORM_H
 
@@ -16,12 +16,6 @@ typedef struct {
     float *r;
     float *gamma;
 } gs_normal_t;
-
-/* The same value of all samples of a batch lies at equal distances. */
-typedef struct {
-    uint32_t count;
-    size_t stride;
-} gs_spacing_t;
 
 static inline gs_normal_t gs_normal_at(const gs_layer_t *layer, float *rows)
 {

@@ -5,6 +5,13 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
+
+/* The same value of all samples of a batch lies at equal distances. */
+typedef struct {
+    uint32_t count;
+    size_t stride;
+} gs_spacing_t;
 
 typedef struct {
     float *values;       /* the input; becomes the gradient by what came before its ReLU */

@@ -10,4 +10,11 @@ void gs_conv_forward(const gs_layer_t *layer, const float *w, const float *x, fl
 void gs_conv_backward(const gs_layer_t *layer, const float *w, const float *dz, const float *x, float *g,
                       const gs_below_t *below, float *scratch);
 
+/* The same for several samples, in their order, given the values of the first. Only builds with vectors have these. */
+size_t gs_conv_samples_floats(const gs_layer_t *layer, uint32_t samples);
+void gs_conv_samples_forward(const gs_layer_t *layer, gs_spacing_t samples, const float *w, const float *x, float *z,
+                             float *scratch);
+void gs_conv_samples_backward(const gs_layer_t *layer, gs_spacing_t samples, const float *w, const float *dz,
+                              const float *x, float *g, const gs_below_t *below, float *scratch);
+
 #endif

@@ -47,12 +47,17 @@ static size_t down_floats(const gs_layer_t *layer)
     return gs_layer_is_depthwise(layer) ? filter_size(layer) * padded : GS_PANEL_COLUMNS * (size_t)group_outputs(layer);
 }
 
-/* Scratch: a panel of filters, or of the gradients by them; or the filters that pass down and the gradient by the input, after
+static size_t padded_floats(const gs_layer_t *layer)
+{
+    return layer->y.in * padded_line(layer);
+}
+
+/* Scratch: a panel of filters, or of the gradients by them; or the filters that pass down and the gradients by the inputs, after
    which a vector may end. */
-size_t gs_conv_scratch_floats(const gs_layer_t *layer)
+size_t gs_conv_samples_floats(const gs_layer_t *layer, uint32_t samples)
 {
     const size_t up = GS_PANEL_COLUMNS * (size_t)filter_size(layer);
-    const size_t down = down_floats(layer) + layer->y.in * padded_line(layer) + GS_PANEL_COLUMNS;
+    const size_t down = down_floats(layer) + samples * padded_floats(layer) + GS_PANEL_COLUMNS;
     return up > down ? up : down;
 }
 
@@ -91,8 +96,8 @@ static outputs_t outputs_from(const gs_layer_t *layer, uint32_t first)
 }
 
 /* One rectangle of positions with the same taps after the other. */
-static void convolve(const gs_layer_t *layer, const outputs_t *outputs, const float *filters, const float *bias,
-                     const float *x, float *z)
+static void convolve(const gs_layer_t *layer, gs_spacing_t samples, const outputs_t *outputs, const float *filters,
+                     const float *bias, const float *x, float *z)
 {
     const size_t x_line = (size_t)layer->x.in * layer->channels;
     const size_t z_line = (size_t)layer->x.out * layer->outputs;
@@ -114,10 +119,11 @@ static void convolve(const gs_layer_t *layer, const outputs_t *outputs, const fl
                          outputs->input,
                     .b = filters + k_y * outputs->line + k_xs.first * inputs * outputs->width,
                     .c = z + v * z_line + (size_t)u * layer->outputs + outputs->first,
-                    .a_r = {layer->y.stride * x_line, (size_t)layer->x.stride * layer->channels},
-                    .a_k = {joined ? x_line : layer->channels, next},
-                    .b_k = {joined ? outputs->line : inputs * outputs->width, outputs->width},
-                    .c_r = {z_line, layer->outputs},
+                    .a_r = {layer->y.stride * x_line, (size_t)layer->x.stride * layer->channels, samples.stride},
+                    .a_k = {joined ? x_line : layer->channels, next, 0},
+                    .b_k = {joined ? outputs->line : inputs * outputs->width, outputs->width, 0},
+                    .c_r = {z_line, layer->outputs, samples.stride},
+                    .more_row_samples = samples.count - 1,
                     .row_lines = height,
                     .rows = length,
                     .term_lines = joined ? k_ys.end - k_ys.first : k_x_count,
@@ -130,7 +136,8 @@ static void convolve(const gs_layer_t *layer, const outputs_t *outputs, const fl
     }
 }
 
-void gs_conv_forward(const gs_layer_t *layer, const float *w, const float *x, float *z, float *scratch)
+void gs_conv_samples_forward(const gs_layer_t *layer, gs_spacing_t samples, const float *w, const float *x, float *z,
+                             float *scratch)
 {
     const uint32_t size = filter_size(layer);
     outputs_t outputs;
@@ -141,7 +148,7 @@ void gs_conv_forward(const gs_layer_t *layer, const float *w, const float *x, fl
             gs_lanes_copy(bias, w + layer->weights + o, outputs.columns);
         }
         gs_turn(w + (size_t)o * size, size, outputs.columns, size, scratch, outputs.width);
-        convolve(layer, &outputs, scratch, bias, x, z);
+        convolve(layer, samples, &outputs, scratch, bias, x, z);
     }
 }
 
@@ -162,10 +169,10 @@ static void add_filters(const gs_layer_t *layer, const outputs_t *outputs, const
                      read_at(&layer->x, us.first, k_x) * layer->channels + outputs->input,
                 .b = dz + v * z_line + (size_t)us.first * layer->outputs + outputs->first,
                 .c = g + k_ys.first * outputs->line + k_x * inputs * outputs->width,
-                .a_r = {x_line, 1},
-                .a_k = {layer->y.stride * x_line, (size_t)layer->x.stride * layer->channels},
-                .b_k = {z_line, layer->outputs},
-                .c_r = {outputs->line, outputs->width},
+                .a_r = {x_line, 1, 0},
+                .a_k = {layer->y.stride * x_line, (size_t)layer->x.stride * layer->channels, 0},
+                .b_k = {z_line, layer->outputs, 0},
+                .c_r = {outputs->line, outputs->width, 0},
                 .row_lines = k_ys.end - k_ys.first,
                 .rows = inputs,
                 .term_lines = height,
@@ -177,18 +184,54 @@ static void add_filters(const gs_layer_t *layer, const outputs_t *outputs, const
     }
 }
 
+/* The same for several samples, one tap after the other. That is faster for few positions. */
+static void add_taps(const gs_layer_t *layer, gs_spacing_t samples, const outputs_t *outputs, const float *dz,
+                     const float *x, float *g)
+{
+    const size_t x_line = (size_t)layer->x.in * layer->channels;
+    const size_t z_line = (size_t)layer->x.out * layer->outputs;
+    const uint32_t inputs = group_inputs(layer);
+    for (uint32_t k_y = 0; k_y < layer->y.kernel; ++k_y) {
+        const gs_range_t vs = gs_axis_outputs(&layer->y, k_y);
+        for (uint32_t k_x = 0; k_x < layer->x.kernel && vs.first < vs.end; ++k_x) {
+            const gs_range_t us = gs_axis_outputs(&layer->x, k_x);
+            if (us.first >= us.end) {
+                continue;
+            }
+            gs_conv_multiply(&(gs_conv_product_t){
+                .a = x + read_at(&layer->y, vs.first, k_y) * x_line +
+                     read_at(&layer->x, us.first, k_x) * layer->channels + outputs->input,
+                .b = dz + vs.first * z_line + (size_t)us.first * layer->outputs + outputs->first,
+                .c = g + k_y * outputs->line + k_x * inputs * outputs->width,
+                .a_r = {0, 1, 0},
+                .a_k = {layer->y.stride * x_line, (size_t)layer->x.stride * layer->channels, samples.stride},
+                .b_k = {z_line, layer->outputs, samples.stride},
+                .c_r = {0, outputs->width, 0},
+                .more_term_samples = samples.count - 1,
+                .row_lines = 1,
+                .rows = inputs,
+                .term_lines = vs.end - vs.first,
+                .terms = us.end - us.first,
+                .columns = (uint32_t)outputs->width,
+                .each = gs_layer_is_depthwise(layer),
+            });
+        }
+    }
+}
+
 /* The same for a pointwise layer, in place: the product's rows are the rows of W. */
-static void add_matrix(const gs_layer_t *layer, const float *dz, const float *x, float *g)
+static void add_matrix(const gs_layer_t *layer, gs_spacing_t samples, const float *dz, const float *x, float *g)
 {
     for (uint32_t c = 0; c < layer->channels; c += GS_PANEL_COLUMNS) {
         gs_conv_multiply(&(gs_conv_product_t){
             .a = dz,
             .b = x + c,
             .c = g + c,
-            .a_r = {0, 1},
-            .a_k = {0, layer->outputs},
-            .b_k = {0, layer->channels},
-            .c_r = {0, layer->channels},
+            .a_r = {0, 1, 0},
+            .a_k = {0, layer->outputs, samples.stride},
+            .b_k = {0, layer->channels, samples.stride},
+            .c_r = {0, layer->channels, 0},
+            .more_term_samples = samples.count - 1,
             .row_lines = 1,
             .rows = layer->outputs,
             .term_lines = 1,
@@ -198,21 +241,28 @@ static void add_matrix(const gs_layer_t *layer, const float *dz, const float *x,
     }
 }
 
-/* Add a sample's share to the gradient by W and b. */
-static void add_gradient(const gs_layer_t *layer, const float *dz, const float *x, float *g, float *scratch)
+/* Add the samples' share to the gradient by W and b. */
+static void add_gradient(const gs_layer_t *layer, gs_spacing_t samples, const float *dz, const float *x, float *g,
+                         float *scratch)
 {
     const uint32_t size = filter_size(layer);
     const float one = 1.0f;
+    const bool by_taps = samples.count > 1 && layer->y.out * layer->x.out <= 64;
     outputs_t outputs;
     if (is_pointwise(layer)) {
-        add_matrix(layer, dz, x, g);
+        add_matrix(layer, samples, dz, x, g);
     }
     for (uint32_t o = 0; o < layer->outputs; o += outputs.columns) {
         float bias[GS_PANEL_COLUMNS] = {0};
         outputs = outputs_from(layer, o);
         if (!is_pointwise(layer)) {
             gs_turn(g + (size_t)o * size, size, outputs.columns, size, scratch, outputs.width);
-            add_filters(layer, &outputs, dz, x, scratch);
+            if (by_taps) {
+                add_taps(layer, samples, &outputs, dz, x, scratch);
+            }
+            for (uint32_t s = 0; !by_taps && s < samples.count; ++s) {
+                add_filters(layer, &outputs, dz + s * samples.stride, x + s * samples.stride, scratch);
+            }
             gs_turn(scratch, outputs.width, size, outputs.columns, g + (size_t)o * size, size);
         }
         if (layer->lacks_bias) {
@@ -224,7 +274,8 @@ static void add_gradient(const gs_layer_t *layer, const float *dz, const float *
             .a = &one,
             .b = dz + o,
             .c = g + layer->weights + o,
-            .b_k = {0, layer->outputs},
+            .b_k = {0, layer->outputs, samples.stride},
+            .more_term_samples = samples.count - 1,
             .row_lines = 1,
             .rows = 1,
             .term_lines = 1,
@@ -236,8 +287,8 @@ static void add_gradient(const gs_layer_t *layer, const float *dz, const float *
 
 /* Add to dx[y][x with padding][channels] what outputs o, o + 1, ... hand down through taps k_xs of line k_y. The columns of the
    filters are for neighbouring inputs, the first of them channel i of what the first tap reads. */
-static void spread(const gs_layer_t *layer, uint32_t k_y, gs_range_t k_xs, uint32_t i, uint32_t columns,
-                   const float *filters, const float *dz, uint32_t o, float *dx)
+static void spread(const gs_layer_t *layer, gs_spacing_t samples, uint32_t k_y, gs_range_t k_xs, uint32_t i,
+                   uint32_t columns, const float *filters, const float *dz, uint32_t o, float *dx)
 {
     const size_t x_line = padded_line(layer);
     const size_t z_line = (size_t)layer->x.out * layer->outputs;
@@ -252,10 +303,11 @@ static void spread(const gs_layer_t *layer, uint32_t k_y, gs_range_t k_xs, uint3
             .a = dz + vs.first * z_line + (size_t)u * layer->outputs + o,
             .b = filters,
             .c = dx + read_at(&layer->y, vs.first, k_y) * x_line + u * next + (size_t)k_xs.first * layer->channels + i,
-            .a_r = {z_line, layer->outputs},
-            .a_k = {0, 1},
-            .b_k = {0, gs_panel_width(columns)},
-            .c_r = {layer->y.stride * x_line, next},
+            .a_r = {z_line, layer->outputs, samples.stride},
+            .a_k = {0, 1, 0},
+            .b_k = {0, gs_panel_width(columns), 0},
+            .c_r = {layer->y.stride * x_line, next, padded_floats(layer)},
+            .more_row_samples = samples.count - 1,
             .row_lines = vs.end - vs.first,
             .rows = rows,
             .term_lines = 1,
@@ -266,8 +318,8 @@ static void spread(const gs_layer_t *layer, uint32_t k_y, gs_range_t k_xs, uint3
 }
 
 /* Spread through a line of taps of one group, as many of their numbers side by side as have neighbours as inputs. */
-static void spread_line(const gs_layer_t *layer, uint32_t group, uint32_t k_y, const float *w, const float *dz,
-                        float *dx, float *filters)
+static void spread_line(const gs_layer_t *layer, gs_spacing_t samples, uint32_t group, uint32_t k_y, const float *w,
+                        const float *dz, float *dx, float *filters)
 {
     const uint32_t inputs = group_inputs(layer);
     const uint32_t outputs = group_outputs(layer);
@@ -282,25 +334,27 @@ static void spread_line(const gs_layer_t *layer, uint32_t group, uint32_t k_y, c
             const float *filter = w + (size_t)(group * outputs + o) * filter_size(layer);
             gs_lanes_copy(filters + (size_t)o * gs_panel_width(columns), filter + k_y * line + first, columns);
         }
-        spread(layer, k_y, k_xs, group * inputs + first % inputs, columns, filters, dz, group * outputs, dx);
+        spread(layer, samples, k_y, k_xs, group * inputs + first % inputs, columns, filters, dz, group * outputs, dx);
     }
 }
 
 /* For one input, the outputs (y, x, o) that read it ascend as its taps (k_y, k_x) descend. */
-static void spread_down(const gs_layer_t *layer, const float *w, const float *dz, const gs_below_t *below,
-                        float *scratch)
+static void spread_down(const gs_layer_t *layer, gs_spacing_t samples, const float *w, const float *dz,
+                        const gs_below_t *below, float *scratch)
 {
     const size_t x_line = padded_line(layer);
     const size_t count = (size_t)layer->x.in * layer->channels;
     float *dx = scratch + down_floats(layer);
-    memset(dx, 0, layer->y.in * x_line * sizeof *dx);
+    memset(dx, 0, samples.count * padded_floats(layer) * sizeof *dx);
     for (uint32_t k_y = layer->y.kernel; k_y-- > 0;) {
         for (uint32_t group = 0; group < layer->option; ++group) {
-            spread_line(layer, group, k_y, w, dz, dx, scratch);
+            spread_line(layer, samples, group, k_y, w, dz, dx, scratch);
         }
     }
-    for (uint32_t y = 0; y < layer->y.in; ++y) {
-        gs_below_take(below, y * count, dx + y * x_line + (size_t)layer->x.before * layer->channels, count);
+    for (uint32_t s = 0; s < samples.count; ++s) {
+        for (uint32_t y = 0; y < layer->y.in; ++y, dx += x_line) {
+            gs_below_take(below, s * samples.stride + y * count, dx + (size_t)layer->x.before * layer->channels, count);
+        }
     }
 }
 
@@ -338,7 +392,8 @@ static uint32_t next_run(const gs_axis_t *axis, uint32_t first, uint32_t count)
 static const float zeros[GS_PANEL_COLUMNS];
 
 /* Write the gradient by the input of a depthwise layer, each sum at once. */
-static void gather_each(const gs_layer_t *layer, const float *w, const float *dz, float *dx, bool gate, float *filters)
+static void gather_each(const gs_layer_t *layer, gs_spacing_t samples, const float *w, const float *dz, float *dx,
+                        size_t dx_stride, bool gate, float *filters)
 {
     const size_t channels = layer->channels;
     const uint32_t taps = filter_size(layer);
@@ -364,10 +419,11 @@ static void gather_each(const gs_layer_t *layer, const float *w, const float *dz
                     .a = dz + ys.reader * z_line + xs.reader * channels + c,
                     .b = filters + (ys.tap * layer->x.kernel + xs.tap) * width + c,
                     .c = dx + y * x_line + x * channels + c,
-                    .a_r = {z_line, channels},
-                    .a_k = {z_line, channels},
-                    .b_k = {layer->y.stride * width * layer->x.kernel, layer->x.stride * width},
-                    .c_r = {layer->y.stride * x_line, layer->x.stride * channels},
+                    .a_r = {z_line, channels, samples.stride},
+                    .a_k = {z_line, channels, 0},
+                    .b_k = {layer->y.stride * width * layer->x.kernel, layer->x.stride * width, 0},
+                    .c_r = {layer->y.stride * x_line, layer->x.stride * channels, dx_stride},
+                    .more_row_samples = samples.count - 1,
                     .row_lines = ys.count,
                     .rows = xs.count,
                     .term_lines = ys.readers,
@@ -382,7 +438,8 @@ static void gather_each(const gs_layer_t *layer, const float *w, const float *dz
 }
 
 /* The same for a pointwise layer. */
-static void gather_matrix(const gs_layer_t *layer, const float *w, const float *dz, float *dx, bool gate, float *panel)
+static void gather_matrix(const gs_layer_t *layer, gs_spacing_t samples, const float *w, const float *dz, float *dx,
+                          size_t dx_stride, bool gate, float *panel)
 {
     for (uint32_t c = 0; c < layer->channels; c += GS_PANEL_COLUMNS) {
         const uint32_t columns = gs_panel_columns(layer->channels, c);
@@ -394,10 +451,11 @@ static void gather_matrix(const gs_layer_t *layer, const float *w, const float *
             .a = dz,
             .b = panel,
             .c = dx + c,
-            .a_r = {0, layer->outputs},
-            .a_k = {0, 1},
-            .b_k = {0, columns},
-            .c_r = {0, layer->channels},
+            .a_r = {0, layer->outputs, samples.stride},
+            .a_k = {0, 1, 0},
+            .b_k = {0, columns, 0},
+            .c_r = {0, layer->channels, dx_stride},
+            .more_row_samples = samples.count - 1,
             .row_lines = 1,
             .rows = layer->y.in * layer->x.in,
             .term_lines = 1,
@@ -409,26 +467,46 @@ static void gather_matrix(const gs_layer_t *layer, const float *w, const float *
 }
 
 /* Write over the input directly, unless the gradients of an ADD come on top. */
-static void gather_down(const gs_layer_t *layer, const float *w, const float *dz, const gs_below_t *below,
-                        float *scratch)
+static void gather_down(const gs_layer_t *layer, gs_spacing_t samples, const float *w, const float *dz,
+                        const gs_below_t *below, float *scratch)
 {
     float *dx = below->others ? scratch + down_floats(layer) : below->values;
-    (gs_layer_is_depthwise(layer) ? gather_each : gather_matrix)(layer, w, dz, dx, below->relu && !below->others,
-                                                                 scratch);
-    if (below->others) {
-        gs_below_take(below, 0, dx, gs_layer_inputs(layer));
+    const size_t dx_stride = below->others ? gs_layer_inputs(layer) : samples.stride;
+    (gs_layer_is_depthwise(layer) ? gather_each : gather_matrix)(layer, samples, w, dz, dx, dx_stride,
+                                                                 below->relu && !below->others, scratch);
+    for (uint32_t s = 0; below->others && s < samples.count; ++s) {
+        gs_below_take(below, s * samples.stride, dx + s * dx_stride, gs_layer_inputs(layer));
     }
+}
+
+void gs_conv_samples_backward(const gs_layer_t *layer, gs_spacing_t samples, const float *w, const float *dz,
+                              const float *x, float *g, const gs_below_t *below, float *scratch)
+{
+    if (g) {
+        add_gradient(layer, samples, dz, x, g, scratch);
+    }
+    if (below) {
+        (gs_layer_is_depthwise(layer) || is_pointwise(layer) ? gather_down : spread_down)(layer, samples, w, dz, below,
+                                                                                          scratch);
+    }
+}
+
+static const gs_spacing_t one_sample = {1, 0};
+
+size_t gs_conv_scratch_floats(const gs_layer_t *layer)
+{
+    return gs_conv_samples_floats(layer, 1);
+}
+
+void gs_conv_forward(const gs_layer_t *layer, const float *w, const float *x, float *z, float *scratch)
+{
+    gs_conv_samples_forward(layer, one_sample, w, x, z, scratch);
 }
 
 void gs_conv_backward(const gs_layer_t *layer, const float *w, const float *dz, const float *x, float *g,
                       const gs_below_t *below, float *scratch)
 {
-    if (g) {
-        add_gradient(layer, dz, x, g, scratch);
-    }
-    if (below) {
-        (gs_layer_is_depthwise(layer) || is_pointwise(layer) ? gather_down : spread_down)(layer, w, dz, below, scratch);
-    }
+    gs_conv_samples_backward(layer, one_sample, w, dz, x, g, below, scratch);
 }
 
 #endif

@@ -6,43 +6,63 @@
 
 #define LANES ((uint32_t)GS_LANES)
 
-/* A row of a product. */
+/* A row of a product. Rows do not depend on each other, so those of all samples at one place come together. */
 typedef struct {
     uint32_t line;
     uint32_t place;
+    uint32_t sample;
+    size_t a_at;
+    float *c;
 } row_t;
+
+GS_INLINE void next_row(const gs_conv_product_t *p, row_t *row)
+{
+    if (row->sample++ < p->more_row_samples) {
+        row->a_at += p->a_r.sample;
+        row->c += p->c_r.sample;
+        return;
+    }
+    row->sample = 0;
+    if (++row->place == p->rows) {
+        row->place = 0;
+        ++row->line;
+    }
+    row->a_at = row->line * p->a_r.line + row->place * p->a_r.next;
+    row->c = p->c + row->line * p->c_r.line + row->place * p->c_r.next;
+}
 
 /* Write the first `count` lanes of each row's last vector. Inlined into every block, its branches would double the time
    that this file takes to compile. */
-__attribute__((noinline)) static void put_ends(float *const *to, const gs_lanes_t *ends, uint32_t rows, uint32_t count)
+__attribute__((noinline)) static void put_ends(float *const *to, size_t at, const gs_lanes_t *ends, uint32_t rows,
+                                               uint32_t count)
 {
     for (uint32_t r = 0; r < rows; ++r) {
-        gs_lanes_copy(to[r], (const float *)&ends[r], count);
+        if (count == LANES / 2) {
+            memcpy(to[r] + at, &ends[r], sizeof ends[r] / 2);
+        } else {
+            gs_lanes_copy(to[r] + at, (const float *)&ends[r], count);
+        }
     }
 }
 
-/* Compute the next `rows` rows of `vectors` * LANES columns, held in registers over all terms. */
-GS_INLINE void block(const gs_conv_product_t *p, row_t *row, const uint32_t rows, const uint32_t vectors,
-                     const bool each)
+/* Compute `rows` rows of `vectors` * LANES columns, held in registers over all terms. */
+GS_INLINE void block(const gs_conv_product_t *p, const size_t *a_at, float *const *c, const uint32_t rows,
+                     const uint32_t vectors, const bool each)
 {
     gs_lanes_t sum[16];
-    size_t a_at[8];
-    float *c[8];
     GS_UNROLL for (uint32_t r = 0; r < rows; ++r)
     {
-        a_at[r] = row->line * p->a_r.line + row->place * p->a_r.next;
-        c[r] = p->c + row->line * p->c_r.line + row->place * p->c_r.next;
         GS_UNROLL for (uint32_t v = 0; v < vectors; ++v)
         {
             sum[r * vectors + v] = gs_lanes_load((p->start ? p->start : c[r]) + v * LANES);
         }
-        if (++row->place == p->rows) {
-            *row = (row_t){row->line + 1, 0};
-        }
     }
-    for (uint32_t line = 0; line < p->term_lines; ++line) {
-        const float *a = p->a + line * p->a_k.line;
-        const float *b = p->b + line * p->b_k.line;
+    for (uint32_t line = 0, sample = 0; line < p->term_lines;) {
+        const float *a = p->a + sample * p->a_k.sample + line * p->a_k.line;
+        const float *b = p->b + sample * p->b_k.sample + line * p->b_k.line;
+        if (++line == p->term_lines && sample++ < p->more_term_samples) {
+            line = 0;
+        }
         for (uint32_t k = p->terms; k > 0; --k) {
             gs_lanes_t right[2];
             GS_UNROLL for (uint32_t v = 0; v < vectors; ++v)
@@ -71,7 +91,6 @@ GS_INLINE void block(const gs_conv_product_t *p, row_t *row, const uint32_t rows
     const uint32_t last = vectors - 1;
     const uint32_t rest = p->columns - last * LANES;
     gs_lanes_t ends[8];
-    float *ends_at[8];
     GS_UNROLL for (uint32_t r = 0; r < rows; ++r)
     {
         if (last > 0) {
@@ -88,43 +107,48 @@ GS_INLINE void block(const gs_conv_product_t *p, row_t *row, const uint32_t rows
     GS_UNROLL for (uint32_t r = 0; r < rows; ++r)
     {
         ends[r] = sum[r * vectors + last];
-        ends_at[r] = c[r] + last * LANES;
     }
-    put_ends(ends_at, ends, rows, rest);
+    put_ends(c, last * LANES, ends, rows, rest);
 }
 
-/* Blocks of the same size, as far as that goes: one of few rows waits for each of its sums. */
+/* The last two blocks share their rows evenly, since one of few rows waits for each of its sums. */
 GS_INLINE void blocks(const gs_conv_product_t *p, const uint32_t vectors, const bool each)
 {
     const uint32_t most = vectors == 1 || LANES == 16 ? 8 : 4; /* as many as there are registers for */
-    row_t row = {0, 0};
+    row_t row = {.c = p->c};
     uint32_t rows;
-    for (uint32_t left = p->row_lines * p->rows; left > 0; left -= rows) {
-        rows = left / ((left + most - 1) / most);
+    for (uint32_t left = (p->more_row_samples + 1) * p->row_lines * p->rows; left > 0; left -= rows) {
+        size_t a_at[8];
+        float *c[8];
+        rows = left >= 2 * most ? most : left > most ? left / 2 : left;
+        for (uint32_t r = 0; r < rows; ++r, next_row(p, &row)) {
+            a_at[r] = row.a_at;
+            c[r] = row.c;
+        }
         switch (rows) {
         case 1:
-            block(p, &row, 1, vectors, each);
+            block(p, a_at, c, 1, vectors, each);
             break;
         case 2:
-            block(p, &row, 2, vectors, each);
+            block(p, a_at, c, 2, vectors, each);
             break;
         case 3:
-            block(p, &row, 3, vectors, each);
+            block(p, a_at, c, 3, vectors, each);
             break;
         case 4:
-            block(p, &row, 4, vectors, each);
+            block(p, a_at, c, 4, vectors, each);
             break;
         case 5:
-            block(p, &row, 5, vectors, each);
+            block(p, a_at, c, 5, vectors, each);
             break;
         case 6:
-            block(p, &row, 6, vectors, each);
+            block(p, a_at, c, 6, vectors, each);
             break;
         case 7:
-            block(p, &row, 7, vectors, each);
+            block(p, a_at, c, 7, vectors, each);
             break;
         default:
-            block(p, &row, 8, vectors, each);
+            block(p, a_at, c, 8, vectors, each);
             break;
         }
     }

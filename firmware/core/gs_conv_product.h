@@ -6,14 +6,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Steps through memory, in floats: from one line to the next, and from one place of a line to the next. */
+/* Steps through memory, in floats: to the next line, to the next place of a line, and to the next sample. */
 typedef struct {
     size_t line;
     size_t next;
+    size_t sample;
 } gs_conv_steps_t;
 
 /* c(r) = start + a(r, 0) * b(0) + a(r, 1) * b(1) + ..., every product and every sum rounded, in this order. Rows r and terms k
-   are places of a rectangle each, line by line. b(k) and c(r) are columns side by side; a(r, k) is one number for all of them
+   are places of a rectangle each, line by line and sample by sample. b(k) and c(r) are columns side by side; a(r, k) is one number for all of them
    or, with `each`, one for each. */
 typedef struct {
     const float *start; /* one row for all; NULL: what c holds */
@@ -24,6 +25,8 @@ typedef struct {
     gs_conv_steps_t a_k;
     gs_conv_steps_t b_k;
     gs_conv_steps_t c_r;
+    uint32_t more_row_samples; /* besides the first */
+    uint32_t more_term_samples;
     uint32_t row_lines;
     uint32_t rows; /* in a line */
     uint32_t term_lines;

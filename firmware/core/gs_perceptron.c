@@ -2,6 +2,7 @@
 
 #include "gs_bytes.h"
 #include "gs_panel.h"
+#include "gs_terms.h"
 
 #if GS_LANES == 1 /* else gs_perceptron_lanes.c */
 
@@ -44,6 +45,65 @@ static void pad(gs_panel_row_t *panel, uint32_t terms, uint32_t columns)
     }
 }
 
+#if GS_TUNED
+
+#define UNBLOCKED_MOST 10u /* sixteenths of the gradients; above that, panels are faster */
+#define LISTED 64u         /* samples whose gradients by an output are listed at a time */
+
+/* The features, if they are floats that can be read in place; else NULL. */
+static const float *floats_of(const gs_samples_t *samples)
+{
+    const bool is_aligned = (uintptr_t)samples->features % sizeof(float) == 0;
+    return samples->type == GS_FEATURE_F32 && is_aligned ? (const float *)(const void *)samples->features : NULL;
+}
+
+/* read_column for a whole column, without a branch per feature. */
+static void read_whole_column(const gs_samples_t *samples, size_t at, gs_panel_row_t *panel, uint32_t column)
+{
+    float converted[GS_PANEL_TERMS];
+    const float *from = floats_of(samples);
+    if (!from) {
+        gs_loop_read(samples, at, GS_PANEL_TERMS, converted);
+    }
+    from = from ? from + at : converted;
+    _Pragma("GCC unroll 32") for (uint32_t k = 0; k < GS_PANEL_TERMS; k += 2)
+    {
+        const float pair[2] = {from[k], from[k + 1]}; /* so that no store waits for its load */
+        panel[k].column[column] = pair[0];
+        panel[k + 1].column[column] = pair[1];
+    }
+}
+
+/* Add the gradient by the first layer's W from features in place, without the samples in which ReLU has blocked an output
+   (gs_terms.h). Returns false, with g unchanged, if the batch does not suit. */
+static bool add_unblocked(const gs_layer_t *layer, const float *dz, const gs_batch_t *batch, float *g)
+{
+    const uint32_t fan_in = gs_layer_inputs(layer);
+    const float *features = floats_of(batch->samples);
+    if (!features || gs_terms_density(dz, layer->outputs * batch->count) > UNBLOCKED_MOST) {
+        return false;
+    }
+    for (uint32_t s = 0; s < batch->count; ++s) {
+        if (!gs_loop_are_finite(features + (size_t)gs_batch_row(batch, s) * fan_in, fan_in)) {
+            return false;
+        }
+    }
+    for (uint32_t o = 0; o < layer->outputs; ++o, dz += batch->count, g += fan_in) {
+        for (uint32_t first = 0; first < batch->count; first += LISTED) {
+            gs_term_t room[LISTED];
+            const gs_term_t *end = gs_loop_list(room, dz + first, gs_panel_next(batch->count, first, LISTED), first, 1);
+            for (gs_term_t *term = room; term < end; ++term) {
+                term->at_bytes = gs_batch_row(batch, term->at_bytes) * fan_in * GS_FLOAT_BYTES;
+            }
+            gs_terms_sum(&(gs_terms_sums_t){g, features, g, GS_FLOAT_BYTES, fan_in, false},
+                         (gs_terms_t){room, (uint32_t)(end - room)});
+        }
+    }
+    return true;
+}
+
+#endif
+
 /* z = W x + b, then ReLU where the layer has one; samples are the columns. Where x is NULL, the batch is read: converted on
    the way, so that it is never held as floats. */
 static void dense(const gs_layer_t *layer, const float *w, const gs_batch_t *batch, const float *x, float *z)
@@ -73,6 +133,12 @@ static void dense(const gs_layer_t *layer, const float *w, const gs_batch_t *bat
             product.terms = gs_panel_next(fan_in, from, GS_PANEL_TERMS);
             for (uint32_t s = 0; s < product.columns; ++s) {
                 const size_t row = gs_batch_row(batch, first + s);
+#if GS_TUNED
+                if (product.terms == GS_PANEL_TERMS) {
+                    read_whole_column(batch->samples, row * fan_in + from, panel, s);
+                    continue;
+                }
+#endif
                 read_column(batch->samples, row * fan_in + from, product.terms, panel, s);
             }
             gs_panel_add(&product);
@@ -92,7 +158,11 @@ static void gradient_of_layer(const gs_layer_t *layer, const float *dz, const gs
     gs_panel_product_t product = {
         .b = panel, .c_r = fan_in, .c_i = 1, .a_r = samples, .a_k = 1, .rows = layer->outputs};
     memset(g, 0, layer->weights * sizeof *g);
-    for (uint32_t from = 0; from < fan_in; from += GS_PANEL_WIDTH) {
+    uint32_t from = 0;
+#if GS_TUNED
+    from = !x && add_unblocked(layer, dz, batch, g) ? fan_in : 0;
+#endif
+    for (; from < fan_in; from += GS_PANEL_WIDTH) {
         product.c = g + from;
         product.columns = gs_panel_next(fan_in, from, GS_PANEL_WIDTH);
         if (!x) {

@@ -1,4 +1,4 @@
-/* The piecewise activations, and the layer MULTIPLY (SPEC.md 3.4, 3.6). Only gs_nn.c includes this. */
+/* The piecewise activations, and the layer MULTIPLY (SPEC.md 3.4, 3.6). Only gs_pass.h includes this. */
 #ifndef GS_POINTWISE_H
 #define GS_POINTWISE_H
 

@@ -6,6 +6,64 @@
 #include "gs_loops.h"
 #include "gs_short_math.h"
 
+/* Whether every input position is in one window, and every window is whole. */
+static bool is_tiled(const gs_axis_t *axis)
+{
+    return axis->before == 0 && axis->kernel == axis->stride && axis->out * axis->stride == axis->in;
+}
+
+#if GS_LANES > 1 || GS_TUNED
+
+/* Channels that are computed together: in a vector, or one after the other so that no sum waits for the one before. */
+#define SIDE_BY_SIDE 4u
+typedef float channels_t __attribute__((vector_size(4 * SIDE_BY_SIDE), aligned(4), may_alias));
+
+/* Whether the layer averages tiles of 2 x 2, the usual case. Multiplying by 1/4 rounds exactly as dividing by 4 does. */
+static bool averages_squares(const gs_layer_t *layer)
+{
+    return layer->kind == GS_KIND_POOL_AVERAGE && layer->y.kernel == 2 && layer->x.kernel == 2 && is_tiled(&layer->y) &&
+           is_tiled(&layer->x) && layer->channels % SIDE_BY_SIDE == 0;
+}
+
+static void average_squares(const gs_layer_t *layer, const float *x, float *z)
+{
+    const size_t channels = layer->channels;
+    const size_t line = layer->x.in * channels;
+    for (const float *end = x + gs_layer_inputs(layer); x < end; x += line) {
+        for (const float *lower = x + line; x < lower; x += channels) {
+            for (const float *right = x + channels; x < right; x += SIDE_BY_SIDE, z += SIDE_BY_SIDE) {
+                const float *const taps[4] = {x, x + channels, x + line, x + line + channels};
+                channels_t sum = {0};
+                GS_UNROLL for (uint32_t t = 0; t < 4; ++t)
+                {
+                    sum = sum + *(const channels_t *)taps[t];
+                }
+                *(channels_t *)z = sum * 0.25f;
+            }
+        }
+    }
+}
+
+static void spread_over_squares(const gs_layer_t *layer, const float *dz, float *dx)
+{
+    const size_t channels = layer->channels;
+    const size_t line = layer->x.in * channels;
+    for (const float *end = dx + gs_layer_inputs(layer); dx < end; dx += line) {
+        for (const float *lower = dx + line; dx < lower; dx += channels) {
+            for (const float *right = dx + channels; dx < right; dx += SIDE_BY_SIDE, dz += SIDE_BY_SIDE) {
+                float *const taps[4] = {dx, dx + channels, dx + line, dx + line + channels};
+                const channels_t share = 0.0f + *(const channels_t *)dz * 0.25f; /* a sum of one term: -0 becomes 0 */
+                GS_UNROLL for (uint32_t t = 0; t < 4; ++t)
+                {
+                    *(channels_t *)taps[t] = share;
+                }
+            }
+        }
+    }
+}
+
+#endif
+
 #if GS_LANES > 1
 
 #define LANES ((uint32_t)GS_LANES)
@@ -50,6 +108,10 @@ GS_INLINE gs_lanes_t pool(const gs_layer_t *layer, const window_t *window, const
 
 void gs_pool_forward(const gs_layer_t *layer, const float *x, float *z)
 {
+    if (averages_squares(layer)) {
+        average_squares(layer, x, z);
+        return;
+    }
     for (uint32_t v = 0; v < layer->y.out; ++v) {
         for (uint32_t u = 0; u < layer->x.out; ++u) {
             const window_t window = window_at(layer, v, u);
@@ -98,6 +160,12 @@ static void add_to_all(const gs_layer_t *layer, const window_t *window, const fl
 void gs_pool_backward(const gs_layer_t *layer, float *dz, const float *x, const gs_below_t *below, float *scratch)
 {
     if (!below) {
+        return;
+    }
+    if (averages_squares(layer)) {
+        const bool is_direct = !below->relu && !below->others;
+        spread_over_squares(layer, dz, is_direct ? below->values : scratch);
+        gs_below_take(below, 0, scratch, is_direct ? 0 : gs_layer_inputs(layer));
         return;
     }
     memset(scratch, 0, gs_layer_inputs(layer) * sizeof *scratch);
@@ -244,6 +312,10 @@ static void pool(const gs_layer_t *layer, const float *x, uint32_t v, uint32_t u
 void gs_pool_forward(const gs_layer_t *layer, const float *x, float *z)
 {
 #if GS_TUNED
+    if (averages_squares(layer)) {
+        average_squares(layer, x, z);
+        return;
+    }
     if (pool_small(layer, x, z)) {
         return;
     }
@@ -295,12 +367,6 @@ static void prepare(const gs_layer_t *layer, float *dz, const float *x, float *r
             }
         }
     }
-}
-
-/* Whether every input position is in one window, and every window is whole. */
-static bool is_tiled(const gs_axis_t *axis)
-{
-    return axis->kernel == axis->stride && axis->out * axis->stride == axis->in;
 }
 
 /* Turn one channel of a whole window of POOL_MAX, which nothing else reads, into its gradients. */
@@ -360,6 +426,12 @@ void gs_pool_backward(const gs_layer_t *layer, float *dz, const float *x, const 
         pass_to_maxima(layer, dz, below);
         return;
     }
+#if GS_TUNED
+    if (averages_squares(layer) && !below->relu && !below->others) {
+        spread_over_squares(layer, dz, below->values);
+        return;
+    }
+#endif
     prepare(layer, dz, x, row, found);
     for (uint32_t y_in = 0; y_in < layer->y.in; ++y_in) {
         const gs_range_t ys = gs_axis_readers(&layer->y, y_in);

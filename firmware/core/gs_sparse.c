@@ -15,17 +15,6 @@
 #define FORWARD_DENSITY_MOST 9u
 #define BACKWARD_DENSITY_MOST 8u
 
-static void take_gradients(const gs_below_t *below, size_t at, const float *gradients, uint32_t count)
-{
-    if (below->relu && !below->others) {
-        gs_loop_gate(below->values + at, gradients, count);
-    } else if (count % 4 == 0 && !below->others) {
-        gs_loop_copy_fours(below->values + at, gradients, count / 4);
-    } else {
-        gs_below_take(below, at, gradients, count);
-    }
-}
-
 /* --- DENSE ------------------------------------------------------------------------------------------------------ */
 
 static void sparse_dense_forward(const gs_layer_t *layer, const float *w, const float *x, float *z)
@@ -67,7 +56,7 @@ static void sparse_dense_down(const gs_layer_t *layer, const float *w, const flo
             const gs_term_t *end = gs_loop_list(room, dz + o, count, o * row_bytes, row_bytes);
             gs_terms_sum(&sums, (gs_terms_t){room, (uint32_t)(end - room)});
         }
-        take_gradients(below, first, dx, sums.columns);
+        gs_sparse_take(below, first, dx, sums.columns);
     }
 }
 
@@ -298,7 +287,7 @@ static void sparse_conv_down(const gs_layer_t *layer, const float *w, const floa
             const uint32_t floats = gs_panel_next(line, first, BELOW);
             gs_loop_clear(dx, rows * floats);
             add_windows(layer, (gs_range_t){y, y + rows}, (gs_range_t){first, first + floats}, dz, w, dx, false);
-            take_gradients(below, (size_t)y * line + first, dx, rows * floats);
+            gs_sparse_take(below, (size_t)y * line + first, dx, rows * floats);
         }
     }
 }

@@ -4,6 +4,7 @@
 #define GS_SPARSE_H
 
 #include "gs_below.h"
+#include "gs_loops.h"
 #include "gs_model.h"
 #include "gs_samples.h"
 #include "gs_task.h"
@@ -28,5 +29,17 @@ bool gs_sparse_gradient(const gs_model_t *model, const float *w, const gs_batch_
                         float *scratch);
 bool gs_sparse_evaluate(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss,
                         float sums[GS_SUMS], float *scratch);
+
+/* gs_below_take in hardware loops. */
+static inline void gs_sparse_take(const gs_below_t *below, size_t at, const float *gradients, size_t count)
+{
+    if (below->relu && !below->others) {
+        gs_loop_gate(below->values + at, gradients, (uint32_t)count);
+    } else if (count % 4 == 0 && !below->others) {
+        gs_loop_copy_fours(below->values + at, gradients, (uint32_t)count / 4);
+    } else {
+        gs_below_take(below, at, gradients, count);
+    }
+}
 
 #endif

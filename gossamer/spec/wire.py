@@ -138,9 +138,12 @@ def cobs_encode(data: bytes) -> bytes:
     """
     out = bytearray()
     for run in data.split(b"\0"):  # between two runs stands a zero, which the last block of the first implies
-        for at in range(0, len(run) + 1, _FULL):
-            block = run[at : at + _FULL]
-            out += bytes([len(block) + 1]) + block
+        rest = run
+        while len(rest) >= _FULL:
+            out += b"\xff" + rest[:_FULL]
+            rest = rest[_FULL:]
+        out.append(len(rest) + 1)
+        out += rest
     whole = len(run) and len(run) % _FULL == 0
     return bytes(out[:-1] if whole else out)  # nothing need follow a last block that is full
 

@@ -158,10 +158,10 @@ def random_branching_model(draw: random.Random, size: tuple[int, int, int], clas
     return {"input": list(size), "layers": drawer.layers}
 
 
-def branching_network(seed: int, frozen_share: float = 0.3) -> tuple[Network, F32]:
+def branching_network(seed: int, frozen_share: float = 0.3, table: Table | None = None) -> tuple[Network, F32]:
     """Return such a model with three outputs and some frozen layers, and its parameters."""
     draw = random.Random(seed)
-    table = random_branching_model(draw, (5, 6, 2), 3)
+    table = table or random_branching_model(draw, (5, 6, 2), 3)
     layers = [{k: tuple(v) if isinstance(v, list) else v for k, v in layer.items()} for layer in table["layers"]]
     model = network(ModelSection(input=(5, 6, 2), layers=tuple(layers)), TrainSection(batch=2, local_steps=1, lr=0.1))
     frozen = {block.layer for block in model.blocks[:-1] if draw.random() < frozen_share}

@@ -143,6 +143,14 @@ OTHERS: dict[str, tuple[Shape, list[Layer], int, int]] = {
         2, U8,
     ),
     "average": ((5, 5, 3), [conv(4, 2), pool(AVERAGE, (3, 3), (2, 2), SAME), dense(3, False)], 2, FLOAT),
+    "average of squares": (
+        (4, 8, 1),
+        [conv(8, 1, relu=False), pool(AVERAGE, (2, 2), (2, 2)), conv(4, 1), pool(AVERAGE, (2, 2), (2, 2)), FLATTEN],
+        2, FLOAT,
+    ),
+    "several groups of samples": (
+        (2, 2, 1), [conv(2, 2, padding=SAME), dropout(0.25), conv(2, 2, padding=SAME), dense(3, False)], 19, U8,
+    ),
     "pool first": ((6, 6, 2), [pool(MAX, (2, 2), (2, 2)), pool(AVERAGE, (2, 2), (1, 1)), dense(3, False)], 2, U8),
     "norm": ((3, 4, 6), [conv(12, 2), norm(3, relu=True), conv(6, 2, relu=False), norm(1), dense(3, False)], 2, U8),
     "norm of channels": ((3, 3, 2), [norm(2), conv(18, 2, relu=False), norm(18, relu=True), dense(3, False)], 3, FLOAT),

@@ -124,9 +124,17 @@ def test_gradients_are_the_specification_to_the_bit(parts: Parts, name: str) -> 
         case.step(sgd, parts.ffi.NULL)
 
 
+# As many windows as tiles would have, but shifted by their padding.
+SHIFTED_TILES = [
+    {"kind": "conv", "filters": 3, "kernel": [3, 4]},
+    {"kind": "max_pool", "size": 3, "padding": [1, 1, 1, 1]},
+    {"kind": "dense", "width": 3},
+]
+
+
 @cache
 def branching_case(seed: int) -> tuple[Any, ...]:
-    network, w = branching_network(seed)
+    network, w = branching_network(seed) if seed < 60 else branching_network(seed, 0, {"layers": SHIFTED_TILES})
     x = np.random.default_rng(seed).normal(0, 2, (3, network.model.input.numbers)).astype(np.float32)
     dropout = Dropout(SEED[0] | SEED[1] << 32, ROUND, 0, np.array([NODE]))
     return network, w, x, train_batch(network, w[:, None], x.T[:, :, None], np.arange(3)[:, None], dropout)
@@ -135,7 +143,7 @@ def branching_case(seed: int) -> tuple[Any, ...]:
 def test_branching_models_have_the_bits_of_numpy(parts: Parts) -> None:
     """tests/test_taken_training.py compares these layers with PyTorch."""
     ffi, lib = parts.ffi, parts.lib
-    for seed, recomputes in itertools.product(range(60), (False, True)):
+    for seed, recomputes in itertools.product(range(61), (False, True)):
         network, w, x, expected = branching_case(seed)
         model, bad = parts.model(network.model.words())
         cuts = best_cuts(network.model, network.model.trainable[0].layer) * recomputes

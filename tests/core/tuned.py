@@ -40,6 +40,7 @@ MORE: dict[str, tuple[Shape, list[Layer], int, int]] = {
     "lists": ((1, 1, 70), perceptron(70, 23, 10), 12, U8),
     "deep lists": ((1, 1, 9), perceptron(9, 8, 17, 6, 4), 9, FLOAT),
     "lists that outgrow the scratch": ((1, 1, 90), perceptron(90, 12, 3), 13, U8),
+    "many floats": ((1, 1, 35), perceptron(35, 5, 3), 67, FLOAT),
     "long dense": ((1, 1, 5), [dense(135), dense(34), dropout(0.25), LOGITS], 2, U8),
     "digits": ((8, 8, 1), [conv(8, 3, padding=SAME), HALVES, conv(16, 3, padding=SAME), HALVES, LOGITS], 2, U8),
     "small": ((4, 4, 1), [conv(8, 2, padding=SAME), HALVES, conv(8, 2, relu=False), dense(4), LOGITS], 2, FLOAT),
@@ -74,7 +75,9 @@ def ordinary() -> list[Case]:
     cases = [Case(f"{name}, {zeros} zeros", drawn(name, zeros)) for name in CASES | MORE for zeros in (0.0, 0.6)]
     outgrowing = drawn("lists that outgrow the scratch", 0.0)
     outgrowing.stored[outgrowing.rows[:3], 5:] = 0
-    return [Case("a sample whose list does not fit", outgrowing), *cases]
+    infinite = drawn("many floats", 0.0)
+    infinite.stored[5, 7] = np.inf
+    return [Case("a sample whose list does not fit", outgrowing), *cases, Case("an infinite feature", infinite)]
 
 
 def special() -> Iterator[Case]:
