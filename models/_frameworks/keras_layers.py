@@ -15,8 +15,8 @@ import numpy as np
 
 from gossamer.errors import GossamerError
 from gossamer.models._frameworks._chain import Chain
+from gossamer.models._frameworks._keras_check import differences
 from gossamer.models._frameworks._ordering import Value
-from gossamer.models._frameworks.keras import layers_within
 from gossamer.models._frameworks.steps import (
     F32,
     BatchNorm,
@@ -25,13 +25,11 @@ from gossamer.models._frameworks.steps import (
     Step,
     Taken,
     UnsupportedLayerError,
-    differs,
-    first_sentence,
     pair,
     require,
     weighted,
 )
-from gossamer.spec.nn import Network, Shape, forward
+from gossamer.spec.nn import Shape
 
 _ACTIVATIONS: Final[dict[str, dict[str, Any]]] = {
     **{name: {"kind": name} for name in ("relu", "relu6", "softmax", "sigmoid", "tanh", "hard_sigmoid", "silu")},
@@ -52,7 +50,7 @@ def take(model: Any, task: str, batch_norm: NormMode = None) -> Taken:
         )
     chain = Chain(Shape(*([1] * (4 - len(shapes))), *shapes[1:]), batch_norm)
     taken = chain.finish(_call(chain, model, [chain.input]), task)
-    found = [*_wrong_outputs(model, taken), *_ignored(model, taken)]
+    found = differences(model, taken)
     mend = "remove these; train.weight_decay can stand in for an L2 regularizer"
     warnings = [f"model: nodes differ from Keras: {'; '.join(found)}; {mend}"] if found else []
     return replace(taken, warnings=[*taken.warnings, *warnings]).for_task(task)
@@ -62,38 +60,6 @@ def assign(values: Sequence[tuple[Any, F32]]) -> None:
     """Give variables of a model new values."""
     for variable, array in values:
         variable.assign(array)
-
-
-def _wrong_outputs(model: Any, taken: Taken) -> Iterator[str]:
-    """Compare the outputs for random samples, which reveals layers whose classes only share a name with Keras's."""
-    x = np.random.default_rng(0).standard_normal((4, *model.input_shape[1:]), np.float32)
-    try:
-        result = model(x, training=False)
-        expected = np.asarray(result.detach().cpu().numpy() if hasattr(result, "detach") else result, np.float32)
-    except Exception as error:  # the user's layers run here
-        yield f"they could not be compared on random samples: {first_sentence(error)}"
-        return
-    own = taken.model()
-    network, flat = Network(own, own.part(taken.weights, True)), own.part(taken.weights, False)
-    found = forward(network, flat[:, None], x.reshape(len(x), -1).T[:, :, None])[..., 0].T
-    if taken.has_softmax:
-        found = np.exp(found - found.max(axis=1, keepdims=True))
-        found /= found.sum(axis=1, keepdims=True)
-    if differs(found.ravel(), expected.ravel()):
-        yield "some layers compute other outputs than their names and options say"
-
-
-def _ignored(model: Any, taken: Taken) -> Iterator[str]:
-    """Name what changes a training step in Keras, but not the outputs."""
-    for layer in layers_within(model):
-        options = {} if hasattr(layer, "layers") else layer.get_config()
-        options["activity_regularizer"] = getattr(layer, "activity_regularizer", None)
-        for key, value in options.items():
-            if value and layer.trainable and key.endswith(("_regularizer", "_constraint", "noise_shape", "renorm")):
-                yield f"they ignore the {key} of layer {layer.name!r}"
-    for step in taken.steps:
-        if step.trainable and not all(held.tensor.trainable for held in step.learned if held):
-            yield f"they also train the frozen weights of layer {step.name!r}"
 
 
 def _call(chain: Chain, layer: Any, inputs: list[Value]) -> Value:

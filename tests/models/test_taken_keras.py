@@ -152,3 +152,24 @@ def test_what_nodes_do_differently_is_named(keras: Any) -> None:
     first = keras.layers.Dense(4, kernel_regularizer="l2", bias_constraint="non_neg", name="first")
     (warning,) = take(keras.Sequential([keras.Input((6,)), first, Dense(3)]), None, None, "classification").warnings
     assert mentions(warning, "other outputs", "kernel_regularizer of layer 'first'", "bias_constraint")
+
+
+@pytest.mark.parametrize("activation", [None, "softmax"])
+def test_a_difference_that_only_training_shows_is_named(keras: Any, activation: str | None) -> None:
+    def warnings_with(change: Any) -> Any:
+        class Dense(keras.layers.Dense):
+            def call(self, x: Any, training: bool = False) -> Any:
+                return change(super().call(x), training)
+
+        rest = keras.layers.BatchNormalization(), keras.layers.Dropout(0.5), keras.layers.Dense(3, activation)
+        model = keras.Sequential([keras.Input((6,)), Dense(5, name="odd"), *rest])
+        before = model.get_weights()
+        found = take(model, None, None, "classification").warnings
+        np.testing.assert_equal(model.get_weights(), before)
+        return found
+
+    assert not warnings_with(lambda z, training: z)
+    assert mentions(*warnings_with(lambda z, training: 2 * z if training else z), "in training, layer 'odd'")
+    assert mentions(
+        *warnings_with(lambda z, training: 2 * z - keras.ops.stop_gradient(z)), "'odd' gets another gradient"
+    )
