@@ -1,12 +1,15 @@
 """Measure emulated nodes: how many fit, how fast they are, and what they cost when they wait.
 
 Run: python benchmarks/emulation.py [--nodes 8 16 40] [--docker 50] [--rounds 2]
+     python benchmarks/emulation.py --lines EXP.toml [KEY=VALUE ...]
 
 The digits experiment, one QEMU a node: processes, then containers where there is Docker. `boot` is from the first
 emulator to the last HELLO answered and every shard delivered; `idle` is the processor time of a node that waits, as a
 share of one core. Rounds a second depend on the cores that the nodes share: compare within one run of this program. The
 last column is the instructions that all nodes together ran in a second of a round: counted ones (`-icount`) of one
 node-round, times the node-rounds a second.
+
+With --lines, it instead compares the emulators' processor time for an experiment over Ethernet and over the UART.
 """
 
 from __future__ import annotations
@@ -70,13 +73,38 @@ def measure(nodes: int, rounds: int, backend: str) -> dict[str, float]:
     }
 
 
+class UartPlace(EmuPlace):
+    """Run nodes whose line is the UART."""
+
+    def _ethernet_at(self) -> None:
+        return None
+
+
+def compare_lines(experiment: str, overrides: list[str], rounds: int) -> None:
+    """Print the processor time that a node takes to start and for a round, over each kind of line."""
+    job = models.prepare(load_experiment(Path(experiment), overrides))
+    nodes = job.experiment.experiment.nodes
+    for name, kind in (("Ethernet", EmuPlace), ("UART", UartPlace)):
+        with tempfile.TemporaryDirectory() as folder, kind(job, Path(folder)) as place:
+            place.start(0)
+            start_s = processor_s(place)
+            for number in range(rounds):
+                place.round(number)
+            round_s = (processor_s(place) - start_s) / rounds
+        print(f"{name}: {start_s / nodes:.2f} s to start, {round_s / nodes:.2f} s per round", flush=True)
+
+
 def main() -> None:
     """Print one row for every number of nodes."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--nodes", type=int, nargs="+", default=[8, 16, 40])
     parser.add_argument("--docker", type=int, nargs="*", default=[50], metavar="NODES")
     parser.add_argument("--rounds", type=int, default=2)
+    parser.add_argument("--lines", nargs="+", metavar=("EXP.toml", "KEY=VALUE"))
     options = parser.parse_args()
+    if options.lines:
+        compare_lines(options.lines[0], options.lines[1:], options.rounds)
+        return
     print(f"{os.cpu_count()} cores, load {os.getloadavg()[0]:.1f} before")
     round_instructions = instructions()
     print(f"{round_instructions / 1e6:.0f} million instructions a node and round")

@@ -84,11 +84,13 @@ class EmuPlace(RoutedPlace):
         """Start a node."""
         secret = identity(node, self._image, self._key), address(self._firmware, "gs_identity")
         mtu = int(self._job.config["mtu"])
-        # The cost table, with which counts are compared, describes a node that writes to a UART.
-        ethernet_at = None if self._counted else address(self._firmware, "gs_ethernet")
-        boot = Boot(self._firmware.elf, list(self._contents(node)), secret, mtu, self._counted, ethernet_at)
+        boot = Boot(self._firmware.elf, list(self._contents(node)), secret, mtu, self._counted, self._ethernet_at())
         line, self._monitors[node] = self._emulators.start(node, boot, log)
         return line
+
+    def _ethernet_at(self) -> int | None:
+        # The cost table, with which counts are compared, describes a node that writes to a UART.
+        return None if self._counted else address(self._firmware, "gs_ethernet")
 
     def start(self, committed: int) -> int:
         """Start the emulators; continue from what was saved."""

@@ -378,3 +378,15 @@ def test_a_killed_node_is_revived_to_the_same_bits(policy: str, tmp_path: Path) 
         assert place.lost == []
     assert first_difference(expected, rows) is None
     assert told[:2] == [("lost", [2]), ("back", [2])]
+
+
+@pytest.mark.parametrize("counted", [False, True], ids=["ethernet", "uart"])
+def test_both_lines_carry_more_than_their_buffers_hold(tmp_path: Path, counted: bool) -> None:
+    tables = short("dpsgd", 32, model={"layers": [64, 64, 10]}, link={"mtu_bytes": 250})
+    job = prepare(tables | {"experiment": tables["experiment"] | {"rounds": 1}}, tmp_path)
+    with EmuPlace(job, tmp_path, counted=counted) as place:
+        place.start(0)
+        assert (b"-netdev" in Path(f"/proc/{pids(place)[0]}/cmdline").read_bytes()) != counted
+        rows = place.round(0)
+    assert rows[0]["frames_sent"] > 200 and rows[0]["bytes_received"] > 40_000
+    assert first_difference(run(job, "numpy", tmp_path), [rows]) is None
