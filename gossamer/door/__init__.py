@@ -6,7 +6,8 @@ from gossamer.door._fit import FitResult, fit
 from gossamer.door._judge import judge
 from gossamer.door._run import check, load, run
 from gossamer.door._study import StudyResult, study
-from gossamer.door._try import SURE, FleetResult, try_fleet, try_request
+from gossamer.door._try import FleetResult, try_fleet, try_request
+from gossamer.runs.trying import SURE
 
 __all__ = [
     "Comparisons",

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final, Generic, Self, TypeVar, cast
+from typing import Any, Final, Generic, Self, TypeVar, cast, overload
 
 from gossamer._system import system
 from gossamer.errors import RunError, describe_ending
@@ -60,8 +60,16 @@ class _Field(Generic[_T]):
         self._name = name
         self._places = {str(kind): list(kind.fields).index(name) for kind in Line if name in kind.fields}
 
-    def __get__(self, event: Event | None, owner: type) -> _T:
-        if event is None or (place := self._places.get(event.kind)) is None:
+    @overload
+    def __get__(self, event: None, owner: type) -> Self: ...
+
+    @overload
+    def __get__(self, event: Event, owner: type) -> _T: ...
+
+    def __get__(self, event: Event | None, owner: type) -> Self | _T:
+        if event is None:
+            return self
+        if (place := self._places.get(event.kind)) is None:
             raise AttributeError(f"{event} has no field {self._name!r}")
         value: _T = event.values[place] if place < _FIRST_FIELDS else event.more[place - _FIRST_FIELDS]
         return value

@@ -52,7 +52,7 @@ def _compare(model: Any, taken: Taken, probe: Probe, *, trains: bool) -> Iterato
         if taken.has_softmax:  # it passes back only gradients whose sum is 0
             shift = errors.mean(axis=0)
             trained, errors = train_batch(probe.network, probe.weights, probe.x, probe.targets + shift), errors - shift
-        slopes = 2 / errors.size * errors[..., 0].T.reshape(result.shape)
+        slopes = (2 / errors.size * errors[..., 0].T.reshape(result.shape)).astype(np.float32)
         result, gradients = _step(model, x, slopes, taken.has_softmax, packages_of(result))
     if wrong := _wrong_output(taken, trained.values, seen, result):
         yield f"in training, {wrong}"
