@@ -29,6 +29,8 @@ DATA: Final = "data"
 PLACE: Final = "/etc/gossamer"  # of the experiment, and of its data beside it
 
 _PARTS: Final = ("gossamer", FIRMWARE.name)
+# No part of a cluster reads this folder, and users download data sets into it.
+_LEFT_OUT: Final = "gossamer/studies"
 _INSTALLER_MODULES: Final = (
     *("_system/__init__", "_system/_posix", "cache", "errors"),
     *("toolchain/_debian", "toolchain/_error", "toolchain/_install"),
@@ -95,7 +97,7 @@ def ignored_files(secret: Sequence[str]) -> dict[str, str]:
 
 def write_code(path: Path) -> None:
     """Pack the code that runs here; in a clone, packages of it are links."""
-    with tarfile.open(path, "w:gz", dereference=True) as archive:
+    with tarfile.open(path, "w:gz", compresslevel=1, dereference=True) as archive:
         for part in _PARTS:
             archive.add(FIRMWARE.parent / part, part, filter=_of_nobody)
 
@@ -118,14 +120,14 @@ def code_digest() -> str:
         files = glob.glob(f"{part}/**", root_dir=FIRMWARE.parent, recursive=True)  # follows links
         for name in sorted(files):
             path = FIRMWARE.parent / name
-            if path.is_file() and path.suffix != ".pyc":
+            if path.is_file() and path.suffix != ".pyc" and not Path(name).is_relative_to(_LEFT_OUT):
                 digest.update(f"{name}\0".encode() + path.read_bytes())
     return digest.hexdigest()[:16]
 
 
 def _of_nobody(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
-    """Leave out what Python compiled, and who owns the files here."""
-    if "__pycache__" in entry.name:
+    """Leave out the studies, what Python compiled, and who owns the files here."""
+    if "__pycache__" in entry.name or entry.name == _LEFT_OUT:
         return None
     entry.uid = entry.gid = 0
     entry.uname = entry.gname = ""
