@@ -144,6 +144,7 @@ def prune(net):
         (lambda net: net[0].weight.requires_grad_(False), "bias of layer '0' learns in PyTorch only"),
         (lambda net: net.append(Net(lambda m, x: x + torch.randn_like(x) if m.training else x)), "randn_like"),
         (lambda net: net.append(Net(lambda m, x: x if m.training else x / 2)), "outputs differ"),
+        (lambda net: net.insert(2, Net(lambda m, x: F.dropout(x, 0.5))), "dropout in evaluation"),
     ],
 )
 def test_what_nodes_do_differently_is_named(change, said):

@@ -20,9 +20,12 @@ _LEFT_OUT: Final = ("softmax", "log_softmax", "dropout", "dropout1d", "dropout2d
 class _WithoutDropout(torch.overrides.TorchFunctionMode):  # type: ignore[misc]
     """Skip dropout, whose draws differ on nodes, and the final softmax, which nodes leave to the loss."""
 
+    has_skipped_dropout = False
+
     def __torch_function__(self, func: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
         kwargs = kwargs or {}
         if getattr(func, "__name__", "") in _LEFT_OUT:
+            self.has_skipped_dropout |= bool(kwargs.get("training") and kwargs.get("p"))
             return args[0] if args else kwargs["input"]
         return func(*args, **kwargs)
 
@@ -43,9 +46,11 @@ def _compare(
     def as_tensor(values: F32, places: NDArray[np.int64]) -> torch.Tensor:
         return torch.from_numpy(np.ascontiguousarray(values[..., 0].T[:, places])).to(next(module.parameters()))
 
-    with _observed(module.eval()) as seen, torch.no_grad():
+    with _observed(module.eval()) as seen, torch.no_grad(), _WithoutDropout() as mode:
         result = module(as_tensor(x, inputs))
         wrong = _first_wrong_output(taken, activations(network, flat, x), seen, result, outputs)
+    if mode.has_skipped_dropout:
+        yield "it applies dropout in evaluation too, which nodes do not; pass training=self.training to the function"
     if wrong or not model.trainable:
         yield from [wrong] if wrong else []
         return
@@ -54,7 +59,7 @@ def _compare(
     for part in module.modules():
         part.training = folded.isdisjoint(map(id, part.buffers(recurse=False)))
     trained = train_batch(network, flat, x, targets)
-    with _observed(module) as seen, torch.enable_grad():
+    with _observed(module) as seen, torch.enable_grad(), _WithoutDropout():
         result = module(as_tensor(x, inputs))
         if wrong := _first_wrong_output(taken, trained.values, seen, result, outputs):
             yield f"in training, {wrong}"
@@ -76,7 +81,7 @@ def _observed(module: Any) -> Iterator[dict[int, F32]]:
             tensors = (getattr(part, name, None) for name in ("weight", "running_mean"))
             seen.update({id(tensor): _array(output) for tensor in tensors if tensor is not None})
 
-    with ExitStack() as stack, torch.random.fork_rng(devices=[]), _WithoutDropout():
+    with ExitStack() as stack, torch.random.fork_rng(devices=[]):
         for buffer in module.buffers():
             stack.callback(buffer.data.copy_, buffer.detach().clone())
         for part in module.modules():

@@ -12,6 +12,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tarfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -257,6 +258,14 @@ def test_every_node_is_in_it_once(written: tuple[str, Path]) -> None:
         assert job["spec"]["completions"] == job["spec"]["parallelism"] == 5
         args = job["spec"]["template"]["spec"]["containers"][0]["args"]
         assert args[args.index("--node") + 1] == "$(JOB_COMPLETION_INDEX)"
+
+
+def test_the_image_has_the_code_but_not_the_folder_of_the_studies_data(tmp_path: Path) -> None:
+    manifest.write(load_experiment(EXAMPLE, SMALL), "compose", tmp_path / "cluster", "example/gossamer:1")
+    with tarfile.open(tmp_path / "cluster" / "code.tar.gz") as archive:
+        names = archive.getnames()
+    assert "gossamer/twin_emu/place.py" in names
+    assert not [name for name in names if name.startswith("gossamer/studies/")]
 
 
 def test_the_key_is_in_files_of_ours_alone_and_none_of_them_is_for_git(written: tuple[str, Path]) -> None:
