@@ -98,7 +98,10 @@ class WirelessBench:
         except RunError as error:
             if is_key_given():
                 raise
-            raise RunError(f"{error.what}{cables}", "boards", f"{fix}, or lower experiment.nodes") from error
+            if shortage is None:
+                raise RunError(error.what, "boards", fix) from error
+            fix = "plug in a board for each node, which the first run needs, or lower experiment.nodes"
+            raise RunError(shortage.what, "boards", fix) from error
         if shortage is not None:
             self._dialog.say("not all boards are plugged in, so none is flashed, and they keep their network settings")
         self._await_nodes(key, f"switch them on within reach of their network, or {fix}{cables}")

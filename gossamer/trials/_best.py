@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import Tables, dump, fleet_tables
+from gossamer.experiment import Tables, dump, fleet_tables, read_fleet
 from gossamer.trials._report import Found, grouped, ranking
 from gossamer.trials._text import in_line
 
@@ -22,6 +22,7 @@ class Winner:
     where: str
     fleet: Path
     tables: Tables
+    caution: str = ""
 
     def dumps(self) -> str:
         """Return the tables as TOML, below a comment that says what to do with them."""
@@ -29,7 +30,19 @@ class Winner:
         if not self.tables:
             return in_line(f"{heading} It is {self.fleet.name} without changes.") + "\n"
         advice = f"# Replace the tables of the same names in {self.fleet.name} with these."
-        return f"{in_line(heading)}\n{in_line(advice)}\n\n{dump(self.tables)}"
+        caution = f"# {self.caution}\n" if self.caution else ""
+        return f"{in_line(heading)}\n{in_line(advice)}\n{caution}\n{dump(self.tables)}"
+
+
+def _caution(path: Path, tables: Tables) -> str:
+    """Say what an experiment's accuracy does not show about the fleet that gets its tables."""
+    fleet = read_fleet(path)
+    check = "Check them with `gossamer fleet try`."
+    if tables["model"].get("means"):
+        return f"These tables keep the fleet's means, but the experiment started from random weights. {check}"
+    if fleet.has_means or not fleet.learner.trains:
+        return f"These tables replace the fleet's learner, which can cause many more false alarms. {check}"
+    return ""
 
 
 def best_of_experiments(found: Found, warn: Callable[[str], None]) -> list[Winner]:
@@ -42,7 +55,8 @@ def best_of_experiments(found: Found, warn: Callable[[str], None]) -> list[Winne
             if experiment.experiment.nodes == 1:  # This is a central baseline.
                 continue
             try:
-                winners.append(Winner(place.name, where, Path(experiment.data.files[0]), fleet_tables(experiment)))
+                path, tables = Path(experiment.data.files[0]), fleet_tables(experiment)
+                winners.append(Winner(place.name, where, path, tables, _caution(path, tables)))
                 break
             except ExperimentError as error:
                 problem = error.problems[0]
@@ -51,7 +65,7 @@ def best_of_experiments(found: Found, warn: Callable[[str], None]) -> list[Winne
 
 
 def write_winners(winners: Sequence[Winner], folder: Path) -> list[str]:
-    """Replace best.toml, or the numbered files of several situations. Return a line about each. Raises RunError."""
+    """Replace best.toml, or the numbered files of several situations. Return what to say of them. Raises RunError."""
     lines = []
     try:
         for earlier in (*folder.glob("best.toml"), *folder.glob("best-[0-9]*.toml")):
@@ -61,6 +75,8 @@ def write_winners(winners: Sequence[Winner], folder: Path) -> list[str]:
             path = folder / ("best.toml" if len(winners) == 1 else f"best-{number}.toml")
             path.write_text(winner.dumps(), "utf-8", newline="\n")
             lines.append(in_line(f"tables of {', '.join(filter(None, (winner.case, winner.where)))}: {path}"))
+            if winner.caution:
+                lines.append(f"  {winner.caution}")
     except OSError as error:
         raise RunError(f"cannot be written: {error.strerror}", str(folder), "choose another --out") from error
     return lines

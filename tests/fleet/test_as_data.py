@@ -206,6 +206,17 @@ def test_the_best_experiment_goes_into_the_fleet_file_with_its_meaning() -> None
 
 
 @pytest.mark.long
+@pytest.mark.parametrize(("layers", "keeps"), [([12, 2], True), ([12, 4, 2], False)])
+def test_a_fleet_keeps_its_means_or_is_told_that_it_loses_them(layers: list[int], keeps: bool) -> None:
+    Path("levels.toml").write_text(FLEET.replace("bursts = true", "means = true"))
+    write_study("sim.toml", f'set = {{ "model.layers" = {layers} }}')
+    best = gs.study("study.toml", jobs=1, show=False).folder / "best.toml"
+    paste(best)
+    assert load_fleet("levels.toml").has_means == keeps
+    assert ("false alarms" in best.read_text()) != keeps
+
+
+@pytest.mark.long
 def test_a_study_ranks_what_fleet_try_measures(capsys: pytest.CaptureFixture[str]) -> None:
     cases = '[[case]]\nname = "stuck"\nset = { "train.lr" = 2e-5, "fleet.unknown_below" = 0.9 }\n'
     cases += '[[case]]\nname = "whole"\nset = { "policy.name" = "dpsgd" }\n'

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from contextlib import suppress
 from copy import deepcopy
 from pathlib import Path
 from typing import Any, Final
@@ -121,16 +122,26 @@ def add_fleet_defaults(tables: Tables, path: Path, *, may_run: bool) -> None:
 
 
 def fleet_tables(experiment: Experiment) -> Tables:
-    """Return the tables with which its fleet learns as an experiment does. Raises ExperimentError if it cannot."""
+    """Return the tables with which its fleet learns as an experiment does. Raises ExperimentError if it cannot.
+
+    A fleet keeps its means if the tables allow it, because it also rejects unknown input by them.
+    """
     path = Path(experiment.data.files[0])
     tables = _learning_tables(experiment)
     tables["model"] |= {"bursts": True, "burst_rounds": experiment.experiment.rounds}
     for name, tag in TAGS.items():
         if names_rules(tables[name][tag]):
             tables[name][tag] = _short_source(tables[name][tag], path.parent)
-    options = _Loader(path).written(())["fleet"]
+    written = _Loader(path).written(())
+    options = written["fleet"]
     if options.get("held_out", 0) != experiment.data.validation:
         tables["fleet"] = options | {"held_out": experiment.data.validation}
+    if (model := written.get("model", {})).get("means"):
+        kept = {key: model[key] for key in ("means", "teachers") if key in model}
+        with_means = tables | {"model": tables["model"] | kept}
+        with suppress(ExperimentError):
+            _Loader(path, with_means, may_run=True).load(())
+            return with_means
     _Loader(path, tables, may_run=True).load(())
     return tables
 

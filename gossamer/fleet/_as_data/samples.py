@@ -160,7 +160,7 @@ def _check_lessons(
     taught = {fleet.own.classes[label] for samples in stored for label, _ in samples}
     when = f"in its first {split_ms / 1000:.0f} s, from which the nodes learn"
     if not lessons_ms or not taught:
-        fix = "add a column label or a file NAME.told.txt, or import recordings with `gossamer fleet traces`"
+        fix = "add a column label, gpio0 for the button or a file NAME.told.txt, or use `gossamer fleet traces`"
         raise RunError(f"has no labels {when}", where, fix)
     if len(taught) == 1:
         raise RunError(f"teaches only {taught.pop()!r} {when}", where, "label another class, or set fleet.background")
