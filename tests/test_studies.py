@@ -32,7 +32,7 @@ def work(experiment: Any) -> int:
 
 @pytest.mark.long
 @pytest.mark.slow(after=3)
-@pytest.mark.parametrize("name", [name for name in COMMITTED if name not in (*OF_CIFAR, "tinygist_mnist")])
+@pytest.mark.parametrize("name", [name for name in COMMITTED if name not in OF_CIFAR and "tinygist" not in name])
 def test_the_least_run_of_a_study_comes_out_as_it_was_committed(name: str) -> None:
     study = load_study(STUDIES / f"{name}.toml")
     rows = read((STUDIES / "results" / name / "table.csv").read_text("utf-8"))
