@@ -286,6 +286,9 @@ static void greet(void)
 static void run(void *arg)
 {
     (void)arg;
+#ifdef CONFIG_GOSSAMER_WAY_UART
+    gs_copy_refusals_to(gs_way_send_refusal);
+#endif
     start();
     while (!gs_node_stopped(&node)) {
         gs_item_t item;

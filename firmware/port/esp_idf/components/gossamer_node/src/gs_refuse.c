@@ -4,19 +4,24 @@
 #include "esp_system.h"
 #include "freertos/FreeRTOS.h"
 #include "freertos/task.h"
-#include "gs_options.h"
-#include "gs_way.h"
 
 #define AGAIN_MS 10000u
 #define LAST_WORDS_MS 100u
+
+static gs_refusal_sink_t *sink;
+
+void gs_copy_refusals_to(gs_refusal_sink_t *other)
+{
+    sink = other;
+}
 
 _Noreturn void gs_refuse(const char *what, const char *mend)
 {
     for (;;) {
         ESP_LOGE("gossamer", "%s; %s", what, mend);
-#ifdef CONFIG_GOSSAMER_WAY_UART
-        gs_way_send_refusal(what, mend);
-#endif
+        if (sink) {
+            sink(what, mend);
+        }
         vTaskDelay(pdMS_TO_TICKS(AGAIN_MS));
     }
 }

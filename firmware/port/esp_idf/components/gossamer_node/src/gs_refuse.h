@@ -7,6 +7,11 @@
 /* Say what is wrong and how to mend it, again and again. Neither text holds a secret. */
 _Noreturn void gs_refuse(const char *what, const char *mend);
 
+typedef void gs_refusal_sink_t(const char *what, const char *mend);
+
+/* Report refusals there as well as on the console. */
+void gs_copy_refusals_to(gs_refusal_sink_t *other);
+
 /* Refuse unless all went well; `what` names what was tried. */
 void gs_require(esp_err_t err, const char *what);
 
