@@ -106,7 +106,7 @@ def flash_boards(path: Path, overrides: Sequence[str], request: BenchRequest) ->
     job = prepare(path, overrides)
     nodes = job.experiment.experiment.nodes
     if job.experiment.hil.backend == "remote":
-        mend = 'use `gossamer run --on hil` with --wifi and --broker, or set hil.backend = "lines"'
+        mend = 'flash the ESP-IDF node with `run --on hil --wifi SSID --broker URI`, or set hil.backend = "lines"'
         raise RunError("flash writes the program only for boards on serial lines", "hil.backend", mend)
     check_profiles(job)
     with TerminalDialog(agrees=request.agrees) as dialog:

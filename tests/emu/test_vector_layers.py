@@ -202,6 +202,8 @@ def test_interrupts_that_use_the_unit_change_nothing(tmp_path: Path, monkeypatch
     more = "#include <stdint.h>\nextern volatile uint32_t interrupted;\nvoid gs_use_vectors(void *state);\n"
     more += "static _Alignas(16) uint8_t state[240];\n"
     (tmp_path / "board.c").write_text(more + text)
+    for part in board.parent.glob("gs_ethernet.[ch]"):
+        (tmp_path / part.name).write_bytes(part.read_bytes())
     state = (HERE / "vector_clobber.S", BARE / "gs_vector_state.S")
     monkeypatch.setattr(inference, "RUN_TIME", (tmp_path / "board.c", *state, *others))
     for file, written in emit(program).items():
