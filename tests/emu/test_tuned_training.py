@@ -19,6 +19,7 @@ def cases(tmp_path_factory: pytest.TempPathFactory) -> Cases:
     return Cases(tmp_path_factory.mktemp("tuned"))
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize("flags", [toolchain.WIDE_LOADS, TUNED], ids=["wide loads", "plain loads"])
 def test_the_hardware_loops_keep_every_bit(cases: Cases, flags: tuple[str, ...], chain: toolchain.Toolchain) -> None:
     sources, folder = [*RUN_TIME, *SOURCES], cases.folder
