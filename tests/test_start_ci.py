@@ -50,7 +50,7 @@ def change(file, old, new):
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    "kind", [kind if kind in ("csv", "machine") else pytest.param(kind, marks=pytest.mark.slow) for kind in STARTS]
+    "kind", [kind if kind == "csv" else pytest.param(kind, marks=pytest.mark.slow) for kind in STARTS]
 )
 def test_the_jobs_pass(new, kind):
     new(kind)

@@ -66,7 +66,7 @@ def test_emulated_nodes_agree(seed, tmp_path):
 
 
 @pytest.mark.long
-@pytest.mark.slow(after=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["native", "host", "emu"])
 def test_a_deep_model_agrees(place, tmp_path):
     layers = [{"kind": "dense", "width": 6, "name": "sum0"}]

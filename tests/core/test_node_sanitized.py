@@ -17,7 +17,7 @@ FILES = ("config", "model_core", "units_core", "wire_core", "policy_core", "node
 RUNTIME = {"gcc": "libasan.so", "clang": "libclang_rt.asan-x86_64.so"}
 
 
-@pytest.mark.slow(after=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("compiler", RUNTIME)
 def test_no_sanitizer_complains(compiler: str) -> None:
     if not shutil.which(compiler):

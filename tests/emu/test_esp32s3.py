@@ -116,6 +116,7 @@ class OneBoard(FakeLine):
         return ()
 
 
+@pytest.mark.slow
 def test_a_round_in_an_emulator_of_the_chip_has_the_simulations_bits(chain: Toolchain, tmp_path: Path) -> None:
     labwired = pytest.importorskip("labwired", reason="labwired is not installed")
     job = small_job(tmp_path, nodes=40, rounds=1, policy={"name": "local"}, link={"mtu_bytes": 256})

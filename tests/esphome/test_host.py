@@ -233,6 +233,7 @@ def test_typed_commands_switch_the_relay_at_the_first_start(relay, start, tmp_pa
     assert 50 < board.states["Confidence"] <= 100
 
 
+@pytest.mark.slow
 def test_a_light_shows_when_to_speak_after_the_wake_word(folder, start, tmp_path):
     block = {"classes": ["computer"], "typed": True, "microphone": "mic", "backbone": "english_2"}
     block |= {"wake_word": "jarvis", "on_wake": {"switch.turn_on": "lights"}, "on_sleep": {"switch.turn_off": "lights"}}

@@ -138,6 +138,7 @@ def test_bad_input_is_named_before_any_board_is_touched(
 
 
 @long
+@pytest.mark.slow
 def test_a_deep_model_that_needs_psram_runs_over_both_kinds_of_cable(desk: Desk, capfd: Capture) -> None:
     boards = {"module": "n4r2", "ram": "24k", "frugal": False}
     small_job(Path(), nodes=2, rounds=2, model=DEEP, boards=boards)
@@ -152,6 +153,7 @@ def test_a_deep_model_that_needs_psram_runs_over_both_kinds_of_cable(desk: Desk,
 
 
 @long
+@pytest.mark.slow
 def test_a_node_on_a_cable_says_why_it_does_not_start(desk: Desk, capfd: Capture) -> None:
     """A size without a module may be a separate chip, which the bootloader cannot see."""
     small_job(Path(), nodes=2, model=DEEP, boards={"psram": "2M", "ram": "24k", "frugal": False})
