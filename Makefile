@@ -55,7 +55,7 @@ demo-emu: # of demo, where there is an emulator
 	gossamer run $(DIGITS) $(FEWER) --on host --out runs/demo-emu-host </dev/null
 	gossamer run $(DIGITS) $(FEWER) --on sim --engine numpy --out runs/demo-emu-sim </dev/null
 	gossamer compare runs/demo-emu-sim runs/demo-emu-host runs/demo-emu </dev/null
-	@python -c 'import tflite_micro' 2>/dev/null || python -m pip install -qq --no-input --no-compile 'gossamer-twin[check]' </dev/null || true
+	@python -c 'import tflite_micro' 2>/dev/null || python scripts/install.py -e '.[check]' </dev/null || true
 	gossamer codegen runs/demo-model/digits.tflite -o runs/demo-model-esp32s3 --name digits --target esp32s3 \
 		--check --samples 5 </dev/null
 

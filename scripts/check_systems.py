@@ -289,17 +289,8 @@ def main() -> int:
         raise SystemExit(f"{min(unknown)} is none of {', '.join(checks)}")
     WORK.mkdir(parents=True, exist_ok=True)
     if not TOOLS.exists():
-        call(
-            sys.executable,
-            "-m",
-            "pip",
-            "install",
-            "-qq",
-            "--target",
-            TOOLS,
-            "hatchling",
-            *PROJECT["optional-dependencies"]["cc"],
-        )
+        wanted = ["hatchling", *PROJECT["optional-dependencies"]["cc"]]
+        call(sys.executable, ROOT / "scripts/install.py", "--target", TOOLS, *wanted)
     build_wheel()
     chosen = {name: checks[name] for name in sys.argv[1:] or checks}
     with ThreadPoolExecutor() as pool:  # the other Pythons are installed meanwhile
