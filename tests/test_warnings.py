@@ -91,6 +91,17 @@ def test_a_study_keeps_the_warnings_of_its_data_and_its_graph(
     assert json.loads(capfd.readouterr().out)["warnings"] == done.warnings
 
 
+@pytest.mark.long
+def test_a_warning_of_every_case_is_given_once(tmp_path: Path) -> None:
+    (tmp_path / "rooms.toml").write_text(dump(BASE | table_with_words(tmp_path)))
+    (tmp_path / "study.toml").write_text(
+        '[study]\nname = "rooms"\nexperiment = "rooms.toml"\nseeds = 2\n[[case]]\nname = "joined"\n'
+        '[[case]]\nname = "apart"\nset = { "topology.kind" = "file", "topology.links" = [[0, 1], [2, 3]] }\n'
+    )
+    common, single = gs.study(tmp_path / "study.toml", out=tmp_path / "out", jobs=1, show=False).warnings
+    assert mentions(common, "all cases", "side") and mentions(single, "apart", "disconnected")
+
+
 @pytest.mark.parametrize(
     ("sections", "words"),
     [
