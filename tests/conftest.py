@@ -11,10 +11,12 @@ import signal
 import zlib
 from collections import defaultdict
 from collections.abc import Generator
+from functools import cache
 from pathlib import Path
 from typing import Final
 
 import pytest
+import typer
 from hypothesis import settings
 
 from gossamer import native
@@ -26,6 +28,15 @@ settings.load_profile("same")
 # A script's background job begins with interrupts ignored, and so would every program that a test interrupts.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
+
+# Workers already occupy every processor, so idle threads of numerical libraries should sleep instead of spinning.
+if "PYTEST_XDIST_WORKER" in os.environ:
+    os.environ.setdefault("OMP_WAIT_POLICY", "passive")
+    os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
+
+# Typer evaluates the annotations of all commands in each call of `main`, which takes longer than most tests.
+if hasattr(typer.main, "get_params_from_function"):
+    typer.main.get_params_from_function = cache(typer.main.get_params_from_function)
 
 # Packages that some tests need, and that not every machine has a build of -> how to get them.
 OPTIONAL: Final = {
@@ -74,6 +85,7 @@ def pytest_collection() -> Generator[None, object, object]:
         return (yield)
     finally:
         gc.freeze()
+        gc.set_threshold(10_000)  # as on the command line
         gc.enable()
 
 
@@ -84,8 +96,21 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     return None
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(
+    collector: pytest.Collector,
+) -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
+    """Let every other worker import the files in reverse, so that in a new clone it finds half of them compiled."""
+    report = yield
+    if isinstance(collector, pytest.Directory) and int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[-1]) % 2:
+        report.result.reverse()
+    return report
+
+
 @pytest.hookimpl(tryfirst=True)  # before -m looks at the markers
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if "PYTEST_XDIST_WORKER" in os.environ:
+        items.sort(key=lambda item: item.path)  # Workers must agree on the order.
     cases = defaultdict(list)
     for item in items:
         cases[item.nodeid.partition("[")[0]].append(item)

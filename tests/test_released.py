@@ -42,6 +42,7 @@ RELEASED = (
     "c33cc2d8",
     "9aa2413c",
     "596696f8",
+    "6d162679",
 )
 PACKAGES = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil")
 ROOT = Path(__file__).parent.parent

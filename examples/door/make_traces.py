@@ -61,8 +61,8 @@ def write_door(folder: Path, door: int, minutes: int) -> None:
         at += int(draw.integers(6 * RATE_HZ, 14 * RATE_HZ))
     felt = np.clip(felt, -32768, 32767).astype(int)
     columns = np.column_stack([np.arange(rows) * 1000 // RATE_HZ, felt, button, knocks])
-    with (folder / f"{door}.csv").open("wb") as file:  # the same line ends on every system
-        np.savetxt(file, columns, "%d", ",", header="ms,x,y,z,gpio0,truth", comments="")
+    lines = b"%d,%d,%d,%d,%d,%d\n" * rows % tuple(columns.ravel().tolist())  # much faster than np.savetxt
+    (folder / f"{door}.csv").write_bytes(b"ms,x,y,z,gpio0,truth\n" + lines)
 
 
 def main() -> None:

@@ -3,7 +3,11 @@
 #ifndef GS_INLINE_H
 #define GS_INLINE_H
 
-#if defined(__clang__)
+#if defined(GS_NO_UNROLLING) /* for sanitizers, whose checks make unrolled blocks very slow to compile */
+#define GS_INLINE static inline
+#define GS_UNROLL
+#define GS_SIDE_BY_SIDE
+#elif defined(__clang__)
 #define GS_INLINE static inline __attribute__((always_inline))
 #define GS_UNROLL _Pragma("clang loop unroll(full)")
 #define GS_SIDE_BY_SIDE

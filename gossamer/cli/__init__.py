@@ -6,6 +6,7 @@ Commands import what they need when they run: `gossamer --help` loads neither nu
 from __future__ import annotations
 
 import copy
+import gc
 import io
 import sys
 from collections.abc import Callable
@@ -147,6 +148,8 @@ def main(arguments: list[str] | None = None) -> int:
     from gossamer._system import system
     from gossamer.errors import GossamerError, describe_os_error
 
+    if arguments is None:  # The process is ours. Imports and tables create many objects, but hardly any cycles.
+        gc.set_threshold(10_000)
     given = system.expanded(sys.argv[1:]) if arguments is None else arguments
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):

@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 _INCLUDE: Final = re.compile(
     rb'(?:#[ \t]*include|__has_include[ \t]*\(|\.incbin|\.include)[ \t]*(?:["<]([^">\n]+)|(\w))'
 )
+_DIRECTIVES: Final[dict[bytes, list[tuple[bytes, bytes]]]] = {}  # The matches of _INCLUDE, by the hash of the text.
 
 
 class _File(NamedTuple):
@@ -65,12 +66,14 @@ class Inputs:
     def _read(self, path: str) -> _File:
         if path not in self._files:
             text = Path(path).read_bytes()
-            included = list(self._included(text, os.path.dirname(path)))
-            self._files[path] = _File(text, hashlib.sha256(text).digest(), included)
+            digest = hashlib.sha256(text).digest()
+            if digest not in _DIRECTIVES:
+                _DIRECTIVES[digest] = _INCLUDE.findall(text)
+            self._files[path] = _File(text, digest, list(self._included(digest, os.path.dirname(path))))
         return self._files[path]
 
-    def _included(self, text: bytes, folder: str) -> Iterator[str]:
-        for name, macro in _INCLUDE.findall(text):
+    def _included(self, digest: bytes, folder: str) -> Iterator[str]:
+        for name, macro in _DIRECTIVES[digest]:
             if macro:  # `#include NAME` can mean any header
                 yield from (str(path) for each in (folder, *self._folders) for path in sorted(Path(each).glob("*.h")))
             else:

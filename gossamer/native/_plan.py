@@ -17,7 +17,7 @@ _TEXT_BYTES: Final = 1024
 def _library(*defines: str) -> tuple[Any, Any]:
     port = FIRMWARE / "port" / "native"
     sources = [*core_sources(), *sorted(port.glob("*.c"))]
-    flags = ("-O1", "-DGS_LANES=1", *(f"-D{define}" for define in defines))
+    flags = ("-O0", "-DGS_LANES=1", *(f"-D{define}" for define in defines))  # It only adds up sizes.
     return shared_library("gossamer-arena", sources, declarations(port / "gs_native.h"), flags)
 
 

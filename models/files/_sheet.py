@@ -152,7 +152,7 @@ def _rows(text: Text, separator: str, before: int) -> Iterator[Row]:
 
 def _is_empty(cells: Sequence[str]) -> bool:
     """Tell whether a row holds nothing, or a line drawn with dashes."""
-    if cells and cells[0][:1].isdigit():
+    if cells and cells[0].lstrip("-")[:1].isdigit():
         return False  # nearly every row of a large file
     filled = [cell for cell in cells if cell.strip()]
     return not filled or all(len(cell.strip()) > 2 and _RULE.fullmatch(cell) for cell in filled)

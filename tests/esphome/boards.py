@@ -15,6 +15,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from gossamer.native import Inputs
 from tests.esphome.conftest import COMPONENTS, KEY, PYTHON, esphome
 
 HERE = Path(__file__).parent
@@ -63,8 +64,11 @@ def build(folder: Path, block: dict, python: Path = PYTHON, on_guess: str = "") 
     header.write_text('#include "esphome/core/application.h"\n')
     make(header.with_suffix(".h.gch"), *CXX, "-xc++-header", header)
 
+    inputs = Inputs(compiling, [project / "src"])
+
     def compiled(source: Path) -> Path:
-        target = folder / f"{hashlib.sha256(defines + source.read_bytes()).hexdigest()[:16]}.o"
+        read = inputs.digest(source).encode() if source.suffix == ".c" else defines + source.read_bytes()
+        target = folder / f"{hashlib.sha256(read).hexdigest()[:16]}.o"
         command = ["gcc", "-O1"] if source.suffix == ".c" else [*CXX]
         if "gossamer" in source.parent.name:
             command += ["-Wall", "-Werror"]
