@@ -29,6 +29,7 @@ def intrusions(path: Path, tree: ast.AST) -> Iterator[str]:
             yield f"{path.relative_to(ROOT)}:{line}: {name}"
 
 
+@pytest.mark.long
 def test_no_package_imports_from_the_private_modules_of_another() -> None:
     found = [one for path in SOURCES for one in intrusions(path, parsed(path))]
     assert not found, "offer these in their package's __init__.py, and import them from there:\n" + "\n".join(found)

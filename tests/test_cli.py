@@ -86,6 +86,7 @@ def interrupting(times: int) -> Callable[[Experiment, Path], FakePlace]:
 # --- the program itself ----------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_help_loads_nothing_heavy() -> None:
     code = (
         "import sys; from gossamer.cli import main; main(['--help']); main([]);"
@@ -188,6 +189,7 @@ def test_auto_takes_native_where_there_is_a_compiler(places: Places, monkeypatch
     assert json.loads(Path("native/run.json").read_text())["engine"] == "native"
 
 
+@pytest.mark.long
 def test_an_interrupted_run_continues_to_the_same_record(places: Places, capsys: pytest.CaptureFixture[str]) -> None:
     assert run("--out", "straight") == 0
     places.change = interrupting(1)
@@ -232,6 +234,7 @@ def test_the_second_interrupt_aborts_without_losing_rounds(places: Places, capsy
     assert read_run(Path("a")).rounds == 7
 
 
+@pytest.mark.long
 def test_the_first_interrupt_ends_a_run_that_still_starts(places: Places, capsys: pytest.CaptureFixture[str]) -> None:
     class Hanging(FakePlace):
         def start(self, committed: int) -> int:
@@ -259,6 +262,7 @@ def test_a_full_disk_is_one_line_and_the_run_goes_on_later(places: Places, capsy
     assert Path("a/metrics.jsonl").read_bytes() == Path("straight/metrics.jsonl").read_bytes()
 
 
+@pytest.mark.long
 def test_a_file_where_a_folder_is_needed_is_named_with_its_mend(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -271,6 +275,7 @@ def test_a_file_where_a_folder_is_needed_is_named_with_its_mend(
     assert file.read_text() == "kept"
 
 
+@pytest.mark.long
 def test_a_place_behind_the_record_repeats_rounds(places: Places) -> None:
     places.change = interrupting(1)
     assert run("--out", "a") == 130
@@ -351,6 +356,7 @@ def test_what_is_built_says_what_for(places: Places, monkeypatch: pytest.MonkeyP
 # --- comparison and report -------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_compare_returns_one_when_runs_part(places: Places, capsys: pytest.CaptureFixture[str]) -> None:
     from gossamer.experiment import load_experiment
 

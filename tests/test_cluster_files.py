@@ -154,7 +154,7 @@ def test_a_problem_names_the_original_file(head: Path) -> None:
         assert delivery.call(find_problems, experiment, (), store.get) == expected
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["yolo", "coco", "edge_impulse"])
 def test_images_are_sent_with_the_file_that_names_them(kind: str, head: Path) -> None:
     for number, scene in enumerate(boxes.SCENES):

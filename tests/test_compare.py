@@ -99,6 +99,7 @@ def test_other_settings_are_no_alarm(tmp_path: Path, experiment: Experiment) -> 
     assert ">They differ<" in render([runs[0], same]) and "settings that differ" not in render([runs[0], same])
 
 
+@pytest.mark.long
 def test_a_report_of_several_runs_replaces_none_of_theirs(
     tmp_path: Path, experiment: Experiment, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

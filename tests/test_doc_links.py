@@ -48,6 +48,7 @@ def test_a_missing_page_or_anchor_is_noticed() -> None:
     assert not exists("fleets.md", ROOT / "docs")
 
 
+@pytest.mark.long
 def test_links_lead_somewhere() -> None:
     broken = [
         f"{page.relative_to(ROOT)}: {link}"
@@ -59,6 +60,7 @@ def test_links_lead_somewhere() -> None:
     assert not broken, "\n".join(broken)
 
 
+@pytest.mark.long
 def test_the_source_names_only_pages_that_exist() -> None:
     broken = [
         f"{file.relative_to(ROOT)}: {address}"
@@ -82,6 +84,7 @@ def test_the_index_lists_every_page() -> None:
     assert set(docs.rglob("*.md")) - listed == {docs / "README.md"}
 
 
+@pytest.mark.long
 def test_no_page_asks_for_a_flash_offset() -> None:
     offset = re.compile(r"\b0x[0-9a-f]+ +\S+\.bin\b|(?:write|read|erase)[-_](?:flash|region) +0x", re.IGNORECASE)
     assert [path for path in list_files() if path.suffix == ".md" and offset.search(path.read_text("utf-8"))] == []

@@ -113,6 +113,7 @@ def test_type_checkers_know_it(tmp_path: Path) -> None:
 # --- runs -------------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_a_run_leaves_the_folder_of_the_command_line() -> None:
     sets = [part for key, value in SMALL.items() for part in ("--set", f"{key}={value}")]
     assert main(["run", str(EXAMPLE), *sets, "--engine", "numpy", "--out", "typed"]) == 0
@@ -130,6 +131,7 @@ def test_a_run_leaves_the_folder_of_the_command_line() -> None:
     assert found.agree and mentions(str(found), "same bits", "6 nodes")
 
 
+@pytest.mark.long
 def test_metrics_are_columns_and_weights_are_those_of_a_node() -> None:
     run = small(set=SMALL)
     rows = [json.loads(line) for line in (run.folder / "metrics.jsonl").read_text().splitlines()]
@@ -153,6 +155,7 @@ def test_errors_have_the_words_of_the_command_line(capsys: pytest.CaptureFixture
         small(virtual=3)
 
 
+@pytest.mark.long
 def test_ctrl_c_leaves_what_resume_continues(monkeypatch: pytest.MonkeyPatch) -> None:
     class Interrupted(FakePlace):
         def round(self, r: int) -> list[Row]:
@@ -177,6 +180,7 @@ def test_ctrl_c_leaves_what_resume_continues(monkeypatch: pytest.MonkeyPatch) ->
 # --- experiments made in Python ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_an_experiment_of_arrays_runs_from_the_command_line_too() -> None:
     run = small(sections())
     assert run.folder == Path("runs/notebook-sim-numpy") and run.experiment.network.parameters == 26
@@ -256,6 +260,7 @@ def one_peer() -> type:
     return cls
 
 
+@pytest.mark.long
 def test_rules_of_a_cell_run_as_those_of_a_file(one_peer: type) -> None:
     given = small(sections(policy={"name": one_peer, "strength": 1.0}), out="given")
     assert given.experiment.policy.name.endswith("OnePeer.py:OnePeer")

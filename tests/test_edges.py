@@ -54,6 +54,7 @@ def test_another_report_is_not_replaced_in_silence(run: Path, capsys: pytest.Cap
     assert Path("notes.txt").read_text() == "mine"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("number", "words"),
     [(errno.EROFS, "make it writable, or continue in a copy"), (errno.ENOSPC, "make room and continue")],
@@ -74,6 +75,7 @@ def test_a_record_that_cannot_be_written_says_what_helps(
     assert words in capsys.readouterr().err
 
 
+@pytest.mark.long
 def test_a_decimal_comma_is_seen(capsys: pytest.CaptureFixture[str]) -> None:
     Path("e.toml").write_text(EXAMPLE.read_text().replace("lr = 0.5", "lr = 0,5  # rate"))
     line = 1 + Path("e.toml").read_text().splitlines().index("lr = 0,5  # rate")
@@ -89,6 +91,7 @@ def test_monitor_without_a_board_ends(monkeypatch: pytest.MonkeyPatch, capsys: p
     assert mentions(capsys.readouterr().err, "no board", "port")
 
 
+@pytest.mark.long
 def test_help_is_not_cut_off(capsys: pytest.CaptureFixture[str]) -> None:
     for group in ([], ["emu"], ["toolchain"]):
         assert main([*group, "--help"]) == 0

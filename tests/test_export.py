@@ -69,6 +69,7 @@ def test_the_result_has_the_sizes() -> None:
     assert f" {done.flash_bytes:,} bytes of flash" in done.report
 
 
+@pytest.mark.long
 def test_a_run_is_quantized(run: gs.Run) -> None:
     assert main(["quantize-run", str(run.folder), "--node", "3", "-o", "older"]) == 0
     assert main(["codegen", str(run.folder), "--node", "3", "-o", "command"]) == 0
@@ -98,6 +99,7 @@ def test_the_command_names_the_option_that_it_refuses(
     assert capsys.readouterr().err.startswith(f"error: {named}: ") and not contents()
 
 
+@pytest.mark.long
 def test_json_reports_any_export(run: gs.Run, capsys: pytest.CaptureFixture[str]) -> None:
     for source, out in (run.folder, "run"), (TREES, "trees"):
         assert main(["codegen", str(source), "--json", "-o", out]) == 0

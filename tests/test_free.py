@@ -123,6 +123,7 @@ def test_losses_are_those_of_the_plan(tmp_path: Path) -> None:
     assert 0.3 < lost.sum() / sent.sum() < 0.7
 
 
+@pytest.mark.long
 def test_learning_is_as_in_lockstep(tmp_path: Path) -> None:
     found = {}
     for pace in ("free", "lockstep"):

@@ -34,6 +34,7 @@ def total(done: gs.Run, column: str) -> int:
 OTHERS = ("dpsgd", "star"), ("gist", "full"), ("topk", "star"), ("epidemic", "ring"), ("divshare", "ring")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("policy", "topology"), [("dpsgd", "full"), *(pytest.param(*case, marks=pytest.mark.long) for case in OTHERS)]
 )

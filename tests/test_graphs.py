@@ -106,6 +106,7 @@ def test_one_peer_exponential_graphs_average_exactly_in_log_n_rounds() -> None:
     assert (done.columns["frames_sent"] == 1).all() and not done.warnings
 
 
+@pytest.mark.long
 def test_push_sum_finds_the_mean_on_an_unbalanced_graph_where_plain_averaging_does_not() -> None:
     first = starts(5)
     common = {

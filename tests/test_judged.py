@@ -31,6 +31,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
+@pytest.mark.long
 def test_a_run_is_held_to_limits(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([*RUN, "--out", "a", "--min-accuracy", "0.94", "--max-bytes", "6492"]) == 0
     assert main([*RUN, "--out", "b", "--equal-to", "a"]) == 0
@@ -54,6 +55,7 @@ def test_a_run_prints_one_object(capsys: pytest.CaptureFixture[str]) -> None:
     assert found["unmet"] == ["accuracy is 0.9440, below --min-accuracy 0.95"]
 
 
+@pytest.mark.long
 def test_runs_are_compared_for_programs(capsys: pytest.CaptureFixture[str]) -> None:
     experiment = load_experiment(TINY)
     record_run(Path("a"), experiment)

@@ -53,6 +53,7 @@ def softmax(z: np.ndarray) -> np.ndarray:
     return np.exp(z) / np.exp(z).sum(axis=1, keepdims=True)
 
 
+@pytest.mark.long
 def test_built_in_metrics_are_those_of_numpy_and_scikit_learn() -> None:
     views: list[gs.Evaluation] = []
     done = run(views.append, metrics={"built_in": ALL}, churn={"leave": [{"node": 2, "from": 4, "to": 5}]})
@@ -184,6 +185,7 @@ def test_a_study_has_the_columns_and_notices_a_changed_callback() -> None:
         assert [row["own"] for row in csv.DictReader(file)] == ["", "2.5", "", "7.5", "10"] * 2
 
 
+@pytest.mark.long
 def test_each_node_is_tested_on_the_samples_given_for_it() -> None:
     x = np.random.default_rng(1).normal(size=(4, 60, 2)).astype(np.float32)
     y = (x[:, :, 0] > 0) ^ np.array([0, 1, 0, 1], bool)[:, None]  # nodes disagree, so no common model can do well

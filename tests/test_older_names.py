@@ -51,7 +51,7 @@ else:
 """
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("room", "module"),
     [("models", "data"), ("codegen", "emit"), ("hil", "bench"), ("twin_sim", "host"), ("twin_emu", "place")],

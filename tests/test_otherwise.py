@@ -75,6 +75,7 @@ def run(tmp_path):
     return unpack("journal-2", tmp_path)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("rounds", [4, 2], ids=["finished", "interrupted"])
 def test_it_is_printed_beside_what_was(rounds, run, capsys):
     change_lines(run / "metrics.jsonl", lambda lines: lines[: 3 * rounds])

@@ -164,6 +164,7 @@ def test_a_study_varies_the_options_of_rules(path: Path) -> None:
     assert many == pytest.approx(4 * few, rel=0.1)
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not native.available(), reason="no C compiler")
 def test_free_nodes_follow_rules_to_the_same_bits_each_time(path: Path) -> None:
     first, second = (str(path.with_name(name)) for name in ("first", "second"))

@@ -121,6 +121,7 @@ def test_a_record_without_its_crcs_is_refused_with_the_mend(tmp_path: Path) -> N
         place.start(1)
 
 
+@pytest.mark.long
 def test_a_process_that_starts_again_changes_nothing(tmp_path: Path) -> None:
     job = prepare(combination("gist", 8, "adaloss"), tmp_path)
     whole = run(job, "native", tmp_path)

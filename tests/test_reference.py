@@ -57,6 +57,7 @@ def undescribed(schema: Any) -> Iterator[str]:
         yield from undescribed(inner)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", SAMPLES)
 def test_every_option_is_described(kind: str, validators: dict[str, Draft7Validator]) -> None:
     Draft7Validator.check_schema(validators[kind].schema)
@@ -70,6 +71,7 @@ def test_a_new_option_without_a_description_is_found() -> None:
     assert list(undescribed(_table(Later))) == ["echo"]
 
 
+@pytest.mark.long
 def test_every_file_of_the_repository_is_valid(validators: dict[str, Draft7Validator]) -> None:
     kinds = []
     for folder in ("examples", "studies", "benchmarks", "tests/stored"):

@@ -73,6 +73,7 @@ def test_every_released_command_line_still_parses() -> None:
     assert breaks(listed(), declared(app)) == []
 
 
+@pytest.mark.long
 def test_the_list_has_every_command_and_parameter() -> None:
     assert grown(listed(), declared(app)) == listed(), "run: python tests/test_released_commands.py"
 
@@ -96,6 +97,7 @@ def test_an_older_spelling_is_the_same_command() -> None:
         assert inspect.unwrap(older.callback) is inspect.unwrap(newer.callback)
 
 
+@pytest.mark.long
 def test_an_older_spelling_prints_the_same_and_no_warning(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["methods"]) == 0
     older = capsys.readouterr()

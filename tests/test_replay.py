@@ -36,6 +36,7 @@ def change_lines(path, how):
     path.write_text("".join(how(path.read_text().splitlines(keepends=True))))
 
 
+@pytest.mark.long
 def test_processes_on_bad_links_are_replayed(run, capsys):
     assert main(["replay", str(run)]) == 0
     assert mentions(capsys.readouterr().out, "20 rounds", "6 nodes", "host: the same bits")

@@ -101,6 +101,7 @@ def test_corrected_rules_go_on_from_the_last_whole_round(how: str, capsys: pytes
     assert after.score[0].mean() < failed.score[0].mean() / 2
 
 
+@pytest.mark.long
 def test_rules_that_fail_in_the_first_round_leave_their_folder_free() -> None:
     Path("mine.py").write_text(RULES)
     experiment = {**BASE, "policy": {"name": "mine.py:Mine"}}
@@ -121,6 +122,7 @@ def test_paths_in_set_are_found_from_the_current_folder() -> None:
     assert gs.run(BASE, set=options, engine="numpy", show=False).rounds == 5
 
 
+@pytest.mark.long
 def test_training_that_diverges_is_told() -> None:
     done = run(train={**BASE["train"], "lr": 1e30})
     assert done.warnings == ["training diverged and was undone in 10 of the nodes' 10 rounds; lower train.lr"]

@@ -23,7 +23,7 @@ def test_empty_places_of_the_queue_take_no_room(tmp_path: Path) -> None:
     assert weights_bytes < (tmp_path / "state" / "native.npz").stat().st_size < 1.2 * weights_bytes
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("policy", [{"threshold": 5, "fifo": 6}, {"threshold": 3, "fifo": 3, "merge_momentum": 0.3}])
 def test_waiting_messages_and_absent_nodes_survive_every_round(
     policy: dict[str, Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch

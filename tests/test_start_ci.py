@@ -113,6 +113,7 @@ def test_an_inverted_light_fails(new):
     assert done.returncode == 1 and mentions(done.stdout, "did not switch its LED on", "has been dark since")
 
 
+@pytest.mark.long
 def test_the_job_on_the_chip_runs_in_the_image_of_the_recommended_esp_idf(new, monkeypatch, capsys):
     new("words")
     job = yaml.safe_load(Path(".github/workflows/ci.yml").read_text())["jobs"]["chip"]

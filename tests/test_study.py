@@ -183,6 +183,7 @@ def finished(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
+@pytest.mark.long
 def test_figures_are_those_of_a_run(finished: Path, tmp_path: Path) -> None:
     row = read_table(finished / "out" / "table.csv")[1]
     assert (row["case"], row["seed"]) == ("train.lr=0.5", "2")

@@ -188,6 +188,7 @@ def rmse_by_hand(run: gs.Run) -> Any:
     return np.sqrt(np.mean((predicted - job.test_y) ** 2, axis=0))
 
 
+@pytest.mark.long
 def test_a_run_tells_its_error_in_the_targets_units(capsys: pytest.CaptureFixture[str]) -> None:
     write_diabetes()
     assert main(["run", "e.toml", "--out", "a", "--json", "--target", "40"]) == 4

@@ -52,6 +52,7 @@ def record_cluster(file: Path, *sets: str, lost: tuple[int, ...] = (), returned:
         recorder.finish()
 
 
+@pytest.mark.long
 def test_the_fixture_says_which_nodes_were_lost_and_can_allow_it(gossamer_run) -> None:  # noqa: F811
     record_cluster(TINY, *REMOTE, lost=(1, 2))
     options = {"set": dict(option.split("=") for option in REMOTE), "out": "run", "resume": True}
@@ -62,6 +63,7 @@ def test_the_fixture_says_which_nodes_were_lost_and_can_allow_it(gossamer_run) -
     assert gossamer_run(TINY, "emu", max_lost=2, **options).is_finished
 
 
+@pytest.mark.long
 def test_a_folder_is_judged_like_its_run(capsys: pytest.CaptureFixture[str]) -> None:
     limits = ["--min-accuracy", "0.95", "--max-bytes", "6492", "--json"]
     assert main([*RUN, "--out", "a", *limits, "--junit", "first.xml"]) == 4
@@ -104,6 +106,7 @@ def test_a_forgotten_name_of_the_report_does_not_cost_the_experiment() -> None:
     assert Path("own.toml").read_bytes() == TINY.read_bytes()
 
 
+@pytest.mark.long
 def test_a_run_is_not_compared_with_itself(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([*RUN, "--out", "a"]) == 0
     for command in ["run", "a"], [*RUN, "--out", "a"], [*RUN, "--out", "a", "--resume"]:
@@ -141,6 +144,7 @@ def test_a_threshold_without_a_measurement_fails() -> None:
     assert "no modelled cost" in str(outcomes()["--max-joules"])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("sets", "flags", "code"),
     [

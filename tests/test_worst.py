@@ -37,6 +37,7 @@ def test_what_ends_comes_ahead_of_what_begins_and_the_file_is_read_as_it_was_mea
     ]
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(("reach", "nodes", "rounds"), [(0.25, 1, 2), (1.0, 4, 8)])
 def test_schedules_are_possible_however_often_they_are_varied(reach, nodes, rounds):
     experiment = load_experiment(EXAMPLE, ["experiment.nodes=5", "experiment.rounds=9"])
@@ -67,6 +68,7 @@ def simulate_by(monkeypatch, accuracy):
     monkeypatch.setattr(worst, "on_this_machine", lambda *_: contextlib.nullcontext(Here()))
 
 
+@pytest.mark.long
 def test_the_search_finds_what_does_harm_and_leaves_out_what_does_not(tmp_path, monkeypatch):
     """Node 6 suffers where it is cut off in rounds 10 to 14, a hundredth a round; nothing else matters."""
 

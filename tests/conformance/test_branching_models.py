@@ -44,7 +44,7 @@ def tables(seed, parts=5):
     }
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.slow(after=10)
 @pytest.mark.parametrize("seed", range(40))
 def test_numpy_native_and_host_agree(seed, tmp_path):

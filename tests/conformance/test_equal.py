@@ -95,7 +95,7 @@ def test_every_policy_small(policy: str, tmp_path: Path) -> None:
 HEADLINE = {"head": 0.4, "score": "pending", "merge_momentum": 0.4, "threshold": 1, "success": "equal"}
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("options", [{"sends": 0}, {"sends": 5, "unit": "kernel", "error_feedback": True}])
 def test_a_head_and_momentum(options: dict[str, Any], tmp_path: Path) -> None:
     tables = combination("gist", 8, "adastair")
@@ -184,10 +184,12 @@ def planted(folder: Path, tamper: Callable[[Any, int], None]) -> Parting | None:
     return comparison.parting
 
 
+@pytest.mark.long
 def test_nothing_planted_nothing_found(tmp_path: Path) -> None:
     assert planted(tmp_path, lambda place, number: None) is None
 
 
+@pytest.mark.long
 def test_the_last_bit_of_one_float_is_found(tmp_path: Path) -> None:
     def flip(place: Any, number: int) -> None:
         if number == 3:
@@ -217,7 +219,7 @@ def test_one_random_counter_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyP
 # --- a run that was interrupted ends with the same bits --------------------------------------------------------------
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("name", PLACES)
 @pytest.mark.parametrize(
     ("policy", "optimizer"),

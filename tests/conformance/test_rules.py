@@ -38,7 +38,7 @@ def tables(name: str, **policy: Any) -> dict[str, Any]:
     }
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("name", CLASSES)
 def test_python_and_c_hold_the_same_bits(name: str, tmp_path: Path) -> None:
     job = prepare(tables(name, **CLASSES[name]), tmp_path)
@@ -66,6 +66,7 @@ def test_a_run_that_was_cut_goes_on_with_what_rules_kept(name: str, tmp_path: Pa
     assert first_difference(whole, rows) is None
 
 
+@pytest.mark.long
 def test_a_policy_sees_the_rate_that_the_schedule_left(tmp_path: Path) -> None:
     (tmp_path / "rated.py").write_text("""from gossamer.rules import Rules
 class Rated(Rules):

@@ -37,6 +37,7 @@ def told(weights: np.ndarray) -> bytes:
     return Segment(0, 32, 0, 1.0, 0.0, b"", weights.astype("<f4").tobytes()).pack()
 
 
+@pytest.mark.long
 def test_own_samples_teach_as_a_shard_does() -> None:
     """Without validation a shard is trained on in its own order: so the same samples must give the same bits."""
     x, y = samples(20, 100)

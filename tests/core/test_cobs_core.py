@@ -88,6 +88,7 @@ def test_what_is_encoded_comes_back(parts: Parts, data: bytes) -> None:
     assert decode(parts, code, len(data)) == ([data], 0)
 
 
+@pytest.mark.long
 @given(
     st.lists(st.sampled_from([0, 0, 1, 2, 3, 4, 9, 254, 255]) | st.integers(0, 255), max_size=300), st.integers(0, 40)
 )

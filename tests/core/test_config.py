@@ -184,6 +184,7 @@ def test_every_truncation_is_refused() -> None:
     assert load(image + b"\0")[0] == "IMAGE_LENGTH"
 
 
+@pytest.mark.long
 def test_every_flipped_bit_is_refused() -> None:
     image = image_of(words())
     for bit in range(8 * len(image)):

@@ -165,6 +165,7 @@ def test_words_of_adam(changes: dict[str, float], word: str | None) -> None:
     assert load(image(SHAPE, GOOD, raw)) == (("CONFIG", word) if word else ("OK", None))
 
 
+@pytest.mark.long
 def test_kinds_and_paddings_are_all_tried() -> None:
     layers = [layer for _, layers, *_ in CASES.values() for layer in layers]
     layers += [layer for seed in range(60) for layer in branching_network(seed)[0].model.layers]

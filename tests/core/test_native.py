@@ -63,6 +63,7 @@ def test_a_change_of_header_or_flags_builds_anew(tmp_path: Path, cache: Path) ->
     assert len(built(cache)) == 3
 
 
+@pytest.mark.long
 def test_a_file_of_the_firmware_is_compiled_again_only_for_options_that_it_reads(tmp_path, cache, monkeypatch):
     monkeypatch.setattr("gossamer.native._build.FIRMWARE", tmp_path)
     path = source(tmp_path / "c", "GS_READ")

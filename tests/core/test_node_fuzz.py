@@ -278,7 +278,7 @@ def damage(data: bytes, draw: random.Random) -> bytes:
             return bytes(damaged)
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("mtu", [64, 1024])
 @pytest.mark.parametrize("auth", [0, 1])
 @pytest.mark.parametrize(

@@ -73,6 +73,7 @@ def add_context(folder: Path, name: str, address: str) -> None:
     (folder / "config.json").write_text(json.dumps({"currentContext": name}))
 
 
+@pytest.mark.long
 def test_the_address_of_a_context_is_checked_used_and_named(server, tmp_path, monkeypatch, capsys):
     def clean():
         return main(["emu", "clean"]), "".join(capsys.readouterr())

@@ -57,6 +57,7 @@ def test_a_launcher_starts_its_program_with_the_libraries_beside_it(tmp_path: Pa
     assert {path.parent for path in loaded(moved / "usr/bin/cat") | loaded(link)} == {moved / "lib"}
 
 
+@pytest.mark.long
 def test_a_second_install_does_nothing(chain: Toolchain, monkeypatch: pytest.MonkeyPatch) -> None:
     if chain.source is not toolchain.Source.CACHE:
         pytest.skip(f"the compiler is of source {chain.source.value}")
@@ -64,6 +65,7 @@ def test_a_second_install_does_nothing(chain: Toolchain, monkeypatch: pytest.Mon
     toolchain.install()
 
 
+@pytest.mark.long
 def test_every_installed_program_starts(chain: Toolchain) -> None:
     """Those that are not position independent, too: gcc, and cc1 and collect2, which it starts."""
     if chain.source is not toolchain.Source.CACHE:
@@ -75,6 +77,7 @@ def test_every_installed_program_starts(chain: Toolchain) -> None:
         assert done.returncode >= 0, path  # no signal ended it
 
 
+@pytest.mark.long
 def test_an_emulators_image_has_the_program_not_its_launcher(chain: Toolchain) -> None:
     files = dict(_container_image._files(Path(find_emulator())))
     assert files[_container_image.QEMU].read_bytes()[:4] == b"\x7fELF"

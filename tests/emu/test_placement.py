@@ -38,6 +38,7 @@ def small(**settings: Any) -> Program:
     return compile_graph(chain.graph(), Settings(target=Target.ESP32S3, **settings))
 
 
+@pytest.mark.long
 def test_a_small_model_takes_ram_only_within_the_limit() -> None:
     whole = small(fast_bytes=None)
     both = whole.arena.peak_bytes + whole.placement.fast_bytes

@@ -47,6 +47,7 @@ def add_trace() -> None:
     Path("fleet/traces/2.csv").write_text(f"ms,z,label,truth\n{rows}")
 
 
+@pytest.mark.long
 def test_another_trace_and_another_board_leave_the_fleet_whole(capfd: Said) -> None:
     before = contents()
     add_trace()
@@ -57,7 +58,7 @@ def test_another_trace_and_another_board_leave_the_fleet_whole(capfd: Said) -> N
     assert "the image is the same as before" in capfd.readouterr().out
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("words", "says"),
     [
@@ -100,6 +101,7 @@ def test_removed_identities_are_named_and_can_be_written_again(capfd: Said) -> N
     assert build("--boards=4") == 0 and contents() == before
 
 
+@pytest.mark.long
 def test_a_harmless_change_goes_through_and_every_image_is_kept(capfd: Said) -> None:
     key = FleetFolder.read(OUT).key()
     assert build("--set=fleet.home=show") == build("--set=fleet.home=teach") == 0
@@ -119,6 +121,7 @@ def test_a_lost_key_is_not_replaced_silently(capfd: Said) -> None:
     assert build("--new-key") == 0
 
 
+@pytest.mark.long
 def test_a_new_key_leaves_no_identity_with_the_old_one() -> None:
     before = FleetFolder.read(OUT)
     old_key, frames_key = bytes.fromhex((OUT / "fleet.key").read_text()), before.key()
@@ -139,7 +142,7 @@ def test_an_image_of_an_earlier_version_stays_until_it_is_replaced(capfd: Said) 
     assert build(*BETWEEN, "--replace") == 0
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("out", ["out", "new"])
 def test_a_full_disk_changes_nothing(out: str, monkeypatch: pytest.MonkeyPatch, capfd: Said) -> None:
     def create(path: Path, private: bool) -> int:
@@ -155,6 +158,7 @@ def test_a_full_disk_changes_nothing(out: str, monkeypatch: pytest.MonkeyPatch, 
     assert after == {".gitignore": after[".gitignore"]} | before
 
 
+@pytest.mark.long
 def test_one_peer_gets_a_warning_where_it_gives_no_neighbour(capfd: Said) -> None:
     assert build("--set=fleet.peers=1") == 0 and "warning: fleet.peers" in capfd.readouterr().out
     assert build("--set=fleet.peers=1", "--boards=2") == 0 and "warning: fleet.peers" not in capfd.readouterr().out
@@ -179,6 +183,7 @@ def test_ram_is_told_and_what_does_not_fit_is_refused(sets: list[str], status: i
     assert says in "".join(capfd.readouterr()) and Path("new").exists() == (status == 0)
 
 
+@pytest.mark.long
 def test_without_a_compiler_the_weights_still_have_to_fit(monkeypatch: pytest.MonkeyPatch, capfd: Said) -> None:
     def fail() -> None:
         raise BuildError("there is no compiler")
@@ -245,6 +250,7 @@ def test_a_killed_command_leaves_no_key_to_git_and_the_next_one_removes_it(
     assert not list(Path().rglob(".[0-9]*"))
 
 
+@pytest.mark.long
 def test_keys_that_a_killed_build_of_an_earlier_version_left_are_removed_with_a_warning(capfd: Said) -> None:
     assert build("--set=train.lr=0.04") == 0
     (OUT / ".gitignore").write_text("/fleet.key\n/owner.key\n/identity-*.bin\n")

@@ -31,6 +31,7 @@ needs_emulator = pytest.mark.skipif(
 )
 
 
+@pytest.mark.long
 def test_try_tells_how_well_boards_answer(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     file = write_fleet(tmp_path / "fleet", 80, labelled=(0,))
     words = ["fleet", "try", str(file), "--app", str(file.parent / "main.c"), "-o", str(tmp_path / "boards")]

@@ -40,6 +40,7 @@ def lost(report: RadioReport) -> dict[str, int]:
     return {name: count for name, count in report.lost.items() if count}
 
 
+@pytest.mark.long
 def test_full_fragments_reach_the_throughput_that_espressif_measured() -> None:
     """At 214 kbit/s, 250 bytes take 9.346 ms. On an ideal channel they take 3.210 ms, and 64 bytes 1.722 ms."""
     report = modelled([], message(1, 1))

@@ -139,6 +139,7 @@ def test_what_is_wrong_with_a_trace_is_told_with_its_line(tmp_path: Path, text: 
     assert str(found.value).startswith(f"{tmp_path / 't.csv'}{expected}")
 
 
+@pytest.mark.long
 def test_build_keeps_the_key_for_boards_that_come_later(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     file, out = write_fleet(tmp_path / "fleet", 10, ()), tmp_path / "out"
     assert main(["fleet", "build", str(file), "--boards", "2", "-o", str(out)]) == 0

@@ -341,6 +341,7 @@ def test_without_a_board_nothing_is_built(options: tuple[str, ...], parts: tuple
     assert not OUT.exists() and "fleet.cmake" in Path("home/gossamer.cmake").read_text()
 
 
+@pytest.mark.long
 def test_a_wrong_place_or_an_interruption_names_the_next_step(capfd: Capture, monkeypatch: pytest.MonkeyPatch) -> None:
     assert main(["fleet", "flash", "home"]) == 2 and "home/fleet.toml" in capfd.readouterr().err
     assert main(["board", "monitor", "home/fleet.toml"]) == 2 and "fleet flash" in capfd.readouterr().err

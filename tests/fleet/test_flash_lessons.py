@@ -244,6 +244,7 @@ def test_a_checkout_with_a_revoked_or_foreign_key_is_told(board: Board) -> None:
     assert mentions(board.run("build", WASHER, "--out", str(OUT)).splitlines(), "warning", "is not the key")
 
 
+@pytest.mark.long
 @long(after=1)
 @pytest.mark.parametrize("cut_at", [IMAGE, IDENTITY, TABLE])
 def test_an_interrupted_board_is_recognized_without_the_register(cut_at: int, board: Board) -> None:

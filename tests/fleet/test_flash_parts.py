@@ -325,7 +325,7 @@ def test_a_failed_build_shows_its_cause(said: str, shown: str, home: Path, monke
     assert (home / "sdkconfig").read_text() == "CONFIG_MINE=y\n"
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize(
     "said",  # by ESP-IDF 5.5.4
     [

@@ -82,6 +82,7 @@ def test_bands_are_those_of_a_spectrum() -> None:
     assert lively == pytest.approx((apart**2).mean(axis=1), rel=1e-5)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("kind", "inputs"), [("motion", 17), ("raw", 32)])
 def test_a_board_runs_the_front_end_that_the_file_names(kind: str, inputs: int, tmp_path: Path) -> None:
     chosen = [f"fleet.front.kind={kind}", f"model.layers=[{inputs}, 8, 2]"]

@@ -63,7 +63,7 @@ def beeps(board: str, track: str) -> list[tuple[int, str, float]]:
     return found
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("count", [12, 40])  # the taught part is the longer one, or the judged part
 def test_taught_clips_come_before_the_half_and_are_never_judged(run: Import, count: int) -> None:
     write_clips("in/on", range(count))
@@ -162,6 +162,7 @@ def parts(traces: list[Trace]) -> tuple[set[int], set[int]]:
     return first, second
 
 
+@pytest.mark.long
 def test_tables_are_converted_once_and_a_long_state_is_split(run: Import) -> None:
     Path("door.toml").write_text(STATES + '[fleet.traces]\ncounts_per_unit = 4\nfiles = "Acc*"\ntime = "Time (s)"\n')
     write_table("in/knock/Acc.csv", 0, 1600)
@@ -220,6 +221,7 @@ def test_what_cannot_be_imported_is_refused(run: Import, folders: str, words: tu
     assert (code, Path("traces").exists()) == (2, False) and message in said
 
 
+@pytest.mark.long
 def test_another_class_is_judged_as_none_and_a_misspelling_is_pointed_out(run: Import) -> None:
     Path("door.toml").write_text(STATES.replace('"knock"]', '"knock", "steps"]').replace("8, 2]", "8, 3]"))
     for number, folder in enumerate(("knock", "nothing", "stepps")):
@@ -283,6 +285,7 @@ def test_more_examples_than_the_boards_keep_get_a_warning(run: Import) -> None:
     assert mentions(run("in", "--boards=1")[1], "6 examples", "keep 4", "fleet.keep")
 
 
+@pytest.mark.long
 def test_a_machine_learns_from_the_start_of_each_normal_state(run: Import) -> None:
     front = 'front = { kind = "motion", channels = 3, rate_hz = 100, window = 32, step = 32 }'
     options = 'scaling = "traces"\ntraces = { counts_per_unit = 4 }'
@@ -326,7 +329,7 @@ NAMES = [
 NAMES += ["train", "test"]
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["wav", "png", "csv"])
 def test_any_class_name_survives(kind: str, run: Import) -> None:
     for place, name in enumerate(NAMES):

@@ -22,11 +22,13 @@ def lines_with(pattern: str, files: list[Path]) -> list[str]:
     return [f"{file.relative_to(ROOT)}: {line.strip()}" for file, line in lines if re.search(pattern, line)]
 
 
+@pytest.mark.long
 def test_no_module_asks_which_learner_a_fleet_has() -> None:
     files = list((ROOT / "gossamer").rglob("*.py"))
     assert not lines_with(rf"{COMPARISON}{MEMBER}|{MEMBER} (is|[=!]=)|(kind|learner).*[=!]= {NAME}", files)
 
 
+@pytest.mark.long
 def test_no_c_file_asks_which_learner_a_board_has() -> None:
     files = [file for file in (ROOT / "firmware").rglob("*") if file.suffix in (".c", ".h", ".cpp")]
     assert not lines_with(r"([=!]=|case) GS_LEARNER_|GS_LEARNER_\w+ [=!]=", files)

@@ -22,6 +22,7 @@ def run(name: str, *more: Path) -> str:
     return done.stdout
 
 
+@pytest.mark.long
 def test_no_newest_record_is_lost() -> None:
     assert int(run("log_faults").removeprefix("cuts ")) > 1000
 

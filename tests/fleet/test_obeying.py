@@ -57,6 +57,7 @@ def test_the_block_is_laid_out_as_specified():
     assert CommandRules().pack() == b""
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("margin", "expected"), [(0, (0, CLASS)), (0.02, (0, CLASS)), (0.022, (UNKNOWN, UNSURE))])
 def test_a_board_that_cannot_decide_does_nothing_and_shows_it(board, margin, expected):
     house = board(CommandRules(margin))
@@ -66,6 +67,7 @@ def test_a_board_that_cannot_decide_does_nothing_and_shows_it(board, margin, exp
     assert hear(house, QUIET) == (UNKNOWN, DARK)
 
 
+@pytest.mark.long
 def test_an_opposite_is_rejected_even_in_the_voice_of_the_teacher(board):
     taught = sound(lights=4, on=2, voice=4)
     house = board(CommandRules(rivals=[UP]), lessons=[(0, taught)] * 3)
@@ -73,6 +75,7 @@ def test_an_opposite_is_rejected_even_in_the_voice_of_the_teacher(board):
     assert [hear(house, window) for window in said] == [(UNKNOWN, UNSURE)] * 2 + [(0, CLASS)] * 2
 
 
+@pytest.mark.long
 def test_lessons_win_back_a_command_that_an_accent_makes_sound_like_its_opposite(board):
     accent = sound(lights=4, off=0.8, up=1.2)
     house = board(CommandRules(0.04, [UP]))
@@ -81,6 +84,7 @@ def test_lessons_win_back_a_command_that_an_accent_makes_sound_like_its_opposite
     assert hear(board(CommandRules(0.04, [UP]), lessons=[(1, accent)] * 3), accent) == (1, CLASS)
 
 
+@pytest.mark.long
 def test_a_worse_window_is_not_reported_in_place_of_a_rejected_one(board):
     house = board(CommandRules(rivals=[UP]), "fleet.front.mean_of=3", "fleet.front.rate_hz=10")
     partial = sound(lights=4, on=2, voice=2)
@@ -93,6 +97,7 @@ def test_a_worse_window_is_not_reported_in_place_of_a_rejected_one(board):
     assert events(partial, UP, UP, UP) == []
 
 
+@pytest.mark.long
 def test_the_wake_word_admits_one_command_while_the_led_is_lit(board):
     house = board(CommandRules(0.04, wake_words=[WAKE]))
     assert house.show(0, ON).label == UNKNOWN
@@ -115,11 +120,13 @@ def test_the_wake_word_admits_one_command_while_the_led_is_lit(board):
     assert is_meant.tolist() == [signal != DARK for *_, signal in script]
 
 
+@pytest.mark.long
 def test_the_wake_word_also_guards_commands_that_are_only_taught(board):
     house = board(CommandRules(wake_words=[WAKE]), lessons=WORDINGS, wordings=())
     assert [hear(house, window)[0] for window in (OFF, WAKE, OFF)] == [UNKNOWN, UNKNOWN, 1]
 
 
+@pytest.mark.long
 def test_verdicts_have_the_bits_of_the_specification(board):
     rules = CommandRules(0.1, [UP], [WAKE, sound(wake=2, lights=3)])
     lessons = [(0, sound(lights=4, on=2, voice=2)), *[(1, sound(voice=-4))] * 2]
@@ -133,6 +140,7 @@ def test_verdicts_have_the_bits_of_the_specification(board):
     assert seen == set(Verdict)
 
 
+@pytest.mark.long
 def test_a_stored_image_keeps_its_rules(board, tmp_path):
     house = board(CommandRules())
     stored = Path(__file__).parents[1] / "stored" / "commands-1.bin.gz"

@@ -61,6 +61,7 @@ def update(out: Path, capfd: pytest.CaptureFixture[str], *words: str, code: int 
     return "".join(capfd.readouterr())
 
 
+@pytest.mark.long
 def test_releases_are_listed_with_their_parents_and_differences(out: Path, capfd: pytest.CaptureFixture[str]) -> None:
     first = (out / "earlier/1/experiment.bin").read_bytes()
     for _ in range(2):  # repeating the command makes no further release
@@ -79,6 +80,7 @@ def test_releases_are_listed_with_their_parents_and_differences(out: Path, capfd
     assert "there is no board 2" in update(out, capfd, "--cable", "--node", "2", code=2)
 
 
+@pytest.mark.long
 def test_a_refused_way_back_leaves_the_folder_as_it_was(out: Path, capfd: pytest.CaptureFixture[str]) -> None:
     def contents() -> dict[Path, bytes]:
         return {path: path.read_bytes() for path in out.rglob("*") if path.is_file()}
@@ -126,6 +128,7 @@ def test_the_owners_key_outlives_the_fleets_and_is_never_replaced_silently(out: 
     assert "need the cable once" in said and "their identity and the image again" in said
 
 
+@pytest.mark.long
 def test_a_folder_from_before_releases_is_told_about_the_cable(out: Path, capfd: pytest.CaptureFixture[str]) -> None:
     shutil.rmtree(out / "releases")
     (out / "owner.key").unlink()
@@ -134,6 +137,7 @@ def test_a_folder_from_before_releases_is_told_about_the_cable(out: Path, capfd:
     assert mentions(rebuild(out, "train.lr=0.04"), "cable once")
 
 
+@pytest.mark.long
 def test_the_cable_warns_of_a_loss_in_a_release_that_was_never_sent(
     out: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -142,6 +146,7 @@ def test_the_cable_warns_of_a_loss_in_a_release_that_was_never_sent(
     assert mentions(update(out, capfd, "--cable", "--node", "0"), "release 1 or 2 lose")
 
 
+@pytest.mark.long
 def test_a_switch_to_bursts_asks_for_the_new_program(out: Path, capfd: pytest.CaptureFixture[str]) -> None:
     assert mentions(rebuild(out, "model.bursts=true"), "0.9.0", "flash the program too", "keep their samples")
     assert mentions(update(out, capfd, "--cable", "--node", "0", code=2), "0.9.0", "flash the program too")

@@ -123,6 +123,7 @@ def test_the_figures_and_the_advice_are_those_counted_by_hand(tmp_path: Path) ->
     assert "&lt;knock&gt;" in page and "<knock>" not in page and "left out" not in page
 
 
+@pytest.mark.long
 def test_the_page_begins_with_the_boards_that_were_never_taught(tmp_path: Path) -> None:
     taught = trace_of(TRUTH), answers_of(GUESS, LESSONS)
     untaught = trace_of(TRUTH), answers_of(" " * 50 + "0   0   1   b   2".ljust(50))

@@ -34,6 +34,7 @@ def damaged(out: Path) -> list[Path]:
     return [blob for blob in blobs if hashlib.sha256(blob.read_bytes()).hexdigest() != blob.name]
 
 
+@pytest.mark.long
 @pytest.mark.skipif(shutil.which("git") is None, reason="git is not installed")
 @pytest.mark.parametrize(
     ("line_end", "autocrlf", "has_attributes"), [(LF, "true", True), (LF, "true", False), (CRLF, "input", False)]

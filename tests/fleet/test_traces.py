@@ -172,6 +172,7 @@ def test_folders_that_cannot_be_played(names: list[str], says: str, tmp_path: Pa
         read_folder(tmp_path, dict.fromkeys(names, flat("time_ms,x,y,z", 1, 2, 3)))
 
 
+@pytest.mark.long
 def test_try_explains_its_dashes(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     files = {"0.csv": flat("ms,x,y,z", 1, 2, 3, rows=900), "1.csv": flat("ms,x,y,z,truth", 1, 2, 3, 0, rows=300)}
     (_, short), said = tried(write_files(tmp_path, files), capfd)
@@ -180,6 +181,7 @@ def test_try_explains_its_dashes(tmp_path: Path, capfd: pytest.CaptureFixture[st
     assert "board 1: its trace ends after 3 s" in said and short["windows"] > 5
 
 
+@pytest.mark.long
 def test_a_label_in_the_row_of_the_only_reading_counts(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     fleet = DOOR.replace("[51,", "[3,").replace('"motion"', '"raw"').replace("= 32, step = 16", "= 1, step = 1")
     rows = csv("ms,x,y,z,label", range(0, 40_000, 4000), *[range(10)] * 3, [0, 1] * 5)

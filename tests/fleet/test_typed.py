@@ -148,6 +148,7 @@ def test_a_model_needs_its_own_encoder():
     assert image_of(WAKE_WORDS, "fleet.front.file=copy.tflite") == image_of(WAKE_WORDS)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("classes", "expected"),
     [
@@ -163,6 +164,7 @@ def test_a_command_that_will_work_badly_gets_a_warning(classes, expected):
     assert [mentions(line, "warning:", *expected) for line in lines] == [True]
 
 
+@pytest.mark.long
 def test_on_and_off_get_a_note_whose_suggestion_is_accepted():
     options = 'classes = ["lights on", "lights off"]\ntyped = true\n'
     expected = "note:", "confuse 'lights on' and 'lights off'", "'stop lights'"

@@ -53,6 +53,7 @@ def test_an_opposite_is_a_rival_unless_it_is_a_class():
     assert listened_for("open the blinds", "close blinds")[-1] == set()
 
 
+@pytest.mark.long
 def test_two_classes_with_one_meaning_get_a_warning_and_no_variants():
     classes = ["lights on", "turn on the light"]
     assert listened_for(*classes)[:2] == ({"lights on"}, {"turn on the light"})
@@ -98,6 +99,7 @@ def test_a_wake_word_that_cannot_work_is_refused(options, expected):
     assert mentions(str(caught.value), "fleet.wake_word", *expected)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("options", "expected"),
     [

@@ -289,6 +289,7 @@ def test_a_leaf_of_equal_shares_votes_for_the_first() -> None:
     assert check.run_forest(compiled(model, votes=True), np.c_[[0, 1]]).numbers.tolist() == [[1, 0], [0, 1]]
 
 
+@pytest.mark.long
 def test_check_of_votes_excuses_no_tie() -> None:
     x, y = CELLS
     model = make_pipeline(StandardScaler(), ensemble.ExtraTreesClassifier(2, max_depth=3, random_state=0))
@@ -345,6 +346,7 @@ def forest(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "forest.joblib"
 
 
+@pytest.mark.long
 def test_command(forest: Path, capsys: pytest.CaptureFixture[str]) -> None:
     words = ["codegen", str(forest), "-o", "out", "--name", "digits", "--input", "uint8", "--plan", "plan.html"]
     assert main([*words, "--check"]) == 0

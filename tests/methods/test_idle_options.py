@@ -170,6 +170,7 @@ def test_the_options_of_each_schedule(schedule: str, tmp_path: Path) -> None:
     assert [text for situation in situations for text in misjudged(tmp_path, situation, changes)] == []
 
 
+@pytest.mark.long
 def test_every_option_has_a_value_to_try() -> None:
     options = {option for name in (*BUILT_IN, *METHODS) for option in extremes_of(name)}
     assert options | set(COMMON) == CHANGED.keys()

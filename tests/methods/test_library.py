@@ -42,6 +42,7 @@ def test_every_method_is_listed_documented_and_readable_without_running(capsys: 
     assert all(f"| `{name}` |" in PAGE for name in ASSUMPTIONS)
 
 
+@pytest.mark.long
 def test_a_copy_is_the_same_method_and_is_not_overwritten(tmp_path: Path, capsys: Said) -> None:
     assert main(["methods", "fedprox"]) == 0
     assert re.search(r'arXiv:1812.06127.*name = "fedprox"\nmu = 0.1', capsys.readouterr().out, re.DOTALL)

@@ -71,6 +71,7 @@ def test_attacks_and_defences_follow_their_definitions(
             assert_close(found[node], aggregate(sent[node], np.delete(sent, node, axis=0)))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["clipped_gossip", "krum"])
 def test_a_defence_bounds_what_liars_can_do(name: str, tmp_path: Path) -> None:
     def largest_weight(policy: str, **options: int) -> float:
@@ -82,7 +83,7 @@ def test_a_defence_bounds_what_liars_can_do(name: str, tmp_path: Path) -> None:
     assert largest_weight(name, suspects=2) < 2 and largest_weight("dpsgd") > 20
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "options", "sections"),
     [
@@ -109,6 +110,7 @@ def test_updates_are_clipped(tmp_path: Path) -> None:
         assert_close(found, metropolis(KITE) @ (x + (trace.step(x) - x) * np.minimum(1, 0.2 / norm)))
 
 
+@pytest.mark.long
 def test_noise_is_gaussian_independent_and_added_also_without_peers(tmp_path: Path) -> None:
     links = [(1, 2), (2, 3), (3, 4)]
     settings = {"experiment": {"rounds": 25}, "topology": {"kind": "file", "links": [list(link) for link in links]}}

@@ -245,6 +245,7 @@ def test_the_digest_covers_labels_and_images(changed: str, folder: Path) -> None
         models.deal(experiment)
 
 
+@pytest.mark.long
 def test_data_show_counts_objects_and_draws_them(folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["data", "show", str(write(folder, yolo())), "-o", str(folder / "page.html")]) == 0
     shown, page = capsys.readouterr().out, (folder / "page.html").read_text()
@@ -255,6 +256,7 @@ def test_data_show_counts_objects_and_draws_them(folder: Path, capsys: pytest.Ca
     assert np.array_equal(np.array(pictures).reshape(4, -1), load(folder, yolo()).x)
 
 
+@pytest.mark.long
 def test_the_shapes_are_where_their_boxes_say_and_never_change() -> None:
     dataset = models.load("shapes")
     objects, images = dataset.objects, dataset.x.reshape(-1, 48, 48).astype(int)

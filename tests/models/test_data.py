@@ -44,6 +44,7 @@ def test_float_features_are_standardized() -> None:
     assert np.abs(x.std(axis=0) - 1).max() < 1e-7
 
 
+@pytest.mark.long
 def test_blobs_lie_around_their_centres() -> None:
     """A third of (four bytes - 510): deviation sqrt(4 * (256^2 - 1) / 12) / 3 = 49.3, and -1/3 by rounding down."""
     blobs = models.load("blobs")
@@ -109,6 +110,7 @@ def test_japanese_vowels_are_the_published_ones() -> None:
     assert np.abs(spoken.mean(axis=0)).max() < 1e-6 and np.abs(spoken.std(axis=0) - 1).max() < 1e-6
 
 
+@pytest.mark.long
 def test_mnist_1d_is_of_the_published_kind() -> None:
     digits = models.load("mnist_1d")
     assert digits.x.shape == (5000, 40) and digits.x.dtype == np.float32

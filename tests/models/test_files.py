@@ -174,6 +174,7 @@ def test_everything_wrong_with_a_table_is_told_at_once(own: Callable[..., Experi
     ]
 
 
+@pytest.mark.long
 def test_what_is_wrong_elsewhere_hides_nothing(
     own: Callable[..., Experiment], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -28,7 +28,7 @@ KINDS: dict[str, Deal] = {
 }
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 @settings(max_examples=25)
 @given(seed=st.integers(0, 2**64 - 1), nodes=st.integers(5, 40))
@@ -64,6 +64,7 @@ def test_the_fraction_is_the_decimal_that_was_written() -> None:
     assert len(partition.split(1, 100, 0.29)[0]) == 29
 
 
+@pytest.mark.long
 def test_every_place_in_the_test_set_is_equally_likely() -> None:
     hits = np.zeros(20)
     for seed in range(1000):

@@ -96,6 +96,7 @@ def test_pictures_with_boxes(form: str, tmp_path: Path) -> None:
         assert (models.deal(experiment, reading=2).dataset.x.reshape(4, 16, 32)[:, ::4, ::8] == LEVELS).all()
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.filterwarnings("ignore:an image of the data set")
 @pytest.mark.parametrize("source", ["parquet", "python"])
 def test_a_run_that_began_with_the_hidden_colours_goes_on_with_them(source: str, tmp_path: Path) -> None:

@@ -45,6 +45,7 @@ def inputs(entry: zoo.Entry) -> tuple[NDArray[np.int8], NDArray[np.uint8]]:
         return stored["x"], stored["y"]
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("name", zoo.names())
 def test_files_fit_together(name: str) -> None:
     entry = zoo.get(name)
@@ -100,6 +101,7 @@ def test_random_weights_answer_in_many_ways() -> None:
     assert len(np.unique(outputs)) > 50
 
 
+@pytest.mark.long(after=1)
 @needs_oracle
 @pytest.mark.parametrize("name", zoo.names())
 def test_cards_are_current(name: str) -> None:

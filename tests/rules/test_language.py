@@ -324,7 +324,7 @@ EXAMPLES = {
 }
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("compiler", ["gcc", "clang"])
 def test_the_examples_compile_without_a_warning(compiler: str, tmp_path: Path) -> None:
     if not shutil.which(compiler):

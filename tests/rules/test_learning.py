@@ -184,6 +184,7 @@ def test_a_liar_flips_its_own_arrays_unless_the_class_reads_lies(tmp_path: Path)
         assert sorted(row["extra"]["heard_"] for row in rows_of(tmp_path, text, **changes)[0]) == expected
 
 
+@pytest.mark.long
 def test_normal_numbers_are_normal(tmp_path: Path) -> None:
     rules = """
     drawn = kept(f32, 0.0, 3000)
@@ -204,6 +205,7 @@ def test_a_class_with_the_new_names_keeps_its_meaning(tmp_path: Path) -> None:
     assert crcs(rows_of(tmp_path, "", policy={"name": name})) == [1641734658, 4017392300, 245312776, 606454722]
 
 
+@pytest.mark.long
 def test_a_class_with_array_arguments_is_read_without_running_and_from_a_cell(tmp_path: Path) -> None:
     name = f"{LEARNING / 'everything.py'}:Everything"
     ran, read = load(name), load(name, run=False)

@@ -65,6 +65,7 @@ def steps_by_hand(job: Job, epochs: int) -> list[int]:
     return [math.ceil(epochs * (len(y) - len(y) // 10) / 64) for _, y in job.shards]
 
 
+@pytest.mark.long
 def test_a_node_with_epochs_ends_as_with_its_own_number_of_steps(tmp_path: Path) -> None:
     job = prepare(with_epochs(2, experiment={"nodes": 2}), tmp_path)
     expected, found = steps_by_hand(job, 2), crcs(run(job, "numpy", tmp_path))

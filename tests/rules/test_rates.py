@@ -37,6 +37,7 @@ def test_the_options_are_the_words_of_the_image() -> None:
     assert place == last + 1
 
 
+@pytest.mark.long
 def test_the_c_in_the_repository_is_up_to_date(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "argv", ["built_in_rules", "--check"])
     assert built_in_rules.main() == 0, "run: python -m codegen.built_in_rules"

@@ -154,6 +154,7 @@ def test_no_reader_of_a_run_runs_its_file(run: Path, monkeypatch: pytest.MonkeyP
     assert not (run / "ran").exists()
 
 
+@pytest.mark.long
 def test_a_folder_cannot_have_a_file_elsewhere_run(run: Path) -> None:
     (run.parent / "other.py").write_text(MARKS + PLAIN)
     (run.parent / "ran").unlink()
@@ -165,6 +166,7 @@ def test_a_folder_cannot_have_a_file_elsewhere_run(run: Path) -> None:
     assert (run.parent / "ran").exists()
 
 
+@pytest.mark.long
 def test_resuming_from_python_does_not_run_the_folders_copy(tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text(PLAIN)
     (tmp_path / "own.toml").write_text(EXPERIMENT)

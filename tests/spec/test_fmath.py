@@ -57,6 +57,7 @@ def every_binade(per_binade: int) -> Any:
     return floats(np.arange(255, dtype=np.uint32)[:, None] << np.uint32(23) | mantissas)
 
 
+@pytest.mark.long
 def test_exp_in_every_binade() -> None:
     x = every_binade(4096).ravel()
     x = np.concatenate([x[x <= 88], -x[x <= 87], np.linspace(-87, 88, 1_000_000, dtype=np.float32)])

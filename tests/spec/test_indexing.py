@@ -90,6 +90,7 @@ def test_malformed(coding: int, data: str, n_units: int, reason: str) -> None:
         indexing.decode(coding, bytes.fromhex(data), n_units)
 
 
+@pytest.mark.long
 @given(st.sampled_from([Coding.BITMAP, Coding.DELTA, Coding.RICE]), st.binary(max_size=20), st.integers(1, 170))
 def test_decode_survives_garbage(coding: Coding, data: bytes, n_units: int) -> None:
     try:

@@ -82,6 +82,7 @@ def test_columns_and_masks_are_parts(bits: int) -> None:
         assert np.array_equal(quant.dequantize(alone, scale[n], bits), seen[where[:, n], n])
 
 
+@pytest.mark.long
 @given(WEIGHTS, st.sampled_from([8, 4, 2]))
 def test_steps_are_the_nearest(values: list[float], bits: int) -> None:
     v = f32(*values)
@@ -98,6 +99,7 @@ def test_steps_are_the_nearest(values: list[float], bits: int) -> None:
         assert abs(Fraction(x) - Fraction(y)) <= Fraction(float(scale)) / 2 + slack
 
 
+@pytest.mark.long
 @given(st.lists(st.floats(width=32, allow_nan=False, allow_infinity=False), min_size=1, max_size=40))
 def test_bfloat16_is_the_nearest(values: list[float]) -> None:
     v = f32(*values)
@@ -119,6 +121,7 @@ def _bfloat16(field: int) -> Fraction:
     return (-1) ** sign * size * Fraction(2) ** (max(exponent, 1) - 127)
 
 
+@pytest.mark.long
 @given(WEIGHTS, st.sampled_from(quant.BITS))
 def test_packing_round_trips(values: list[float], bits: int) -> None:
     v = f32(*values)

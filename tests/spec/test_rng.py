@@ -51,6 +51,7 @@ def test_known_answers(counter: tuple[int, ...], key: tuple[int, int], output: t
     assert slow_philox(list(counter), key[0] | key[1] << 32) == list(output)
 
 
+@pytest.mark.long
 @given(U64, U32, U32, U32, U32)
 def test_every_word_has_its_place(seed: int, stream: int, round_: int, node: int, index: int) -> None:
     expected = slow_philox([index // 4, stream, round_, node], seed)[index % 4]
@@ -118,6 +119,7 @@ def test_probability24(p: float, p24: int) -> None:
     assert rng.probability24(p) == p24
 
 
+@pytest.mark.long
 @given(U64, st.integers(1, 40), st.integers(0, 50), st.integers(0, 1000))
 def test_choose_follows_floyd(seed: int, n: int, k: int, index0: int) -> None:
     taken: list[int] = []

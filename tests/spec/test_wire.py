@@ -96,6 +96,7 @@ def test_frames_round_trip(frame: Frame, key: bytes | None) -> None:
     assert parse_frame(pack_frame(frame, key), key) == frame
 
 
+@pytest.mark.long
 @given(FRAMES, st.data())
 def test_one_changed_bit_is_never_taken(frame: Frame, data: st.DataObject) -> None:
     tagged = bytearray(pack_frame(frame, KEY))
@@ -417,6 +418,7 @@ def test_asking_leaves_no_trace() -> None:
     assert window.is_new(500) and window.is_new(500) and window.is_new(1)
 
 
+@pytest.mark.long
 @given(st.lists(st.integers(-130, 130), max_size=200))
 def test_replay_against_a_set(steps: list[int]) -> None:
     window, seen, last = ReplayWindow(), set[int](), 1

@@ -80,6 +80,7 @@ def near_and_far(graph: Graph) -> list[list[np.ndarray]]:
     return [[np.clip(values, -128, 127).astype(np.int8)] for values in (*near, np.full(x.shape, 127))]
 
 
+@pytest.mark.long
 def test_rows_of_length_1_agree(compared: Compared) -> None:
     agree(unit_rows(), near_and_far, compared, "L2_NORMALIZATION")
 
@@ -93,6 +94,7 @@ def embedding(table: Tensor, axis: int) -> Graph:
     )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("table", "axis"), [(Drawn(1).constant("table", (9, 4)), 0), (int8("x", (3, 5, 2)), 1)])
 def test_computed_indices_are_checked_with_ones_that_exist(table: Tensor, axis: int, tmp_path: Path) -> None:
     (tmp_path / "m.tflite").write_bytes(write(embedding(table, axis)))
@@ -105,6 +107,7 @@ def test_an_index_that_leads_out_names_the_nearest_end() -> None:
     assert found.ravel().tolist() == [10, 10, 20, 30, 30, 30]
 
 
+@pytest.mark.long
 def test_quantizing_keeps_what_turns_floats_into_indices() -> None:
     values = np.float32([[-1], [0], [1]])
     graph = embedding(Tensor("table", (3, 1), DType.FLOAT32, data=values), 0)

@@ -130,6 +130,7 @@ def resized(levels: Array, white: Array | int, view: Array) -> Array:
     return picture
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("width", "height"), [(320, 240), (240, 240), (333, 101), (64, 48), (23, 57), (1, 1)])
 def test_frames_equal_numpy(library: Library, photo: Array, width: int, height: int) -> None:
     rgb = photo[150 : 150 + height, 100 : 100 + width]

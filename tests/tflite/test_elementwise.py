@@ -98,7 +98,7 @@ def test_scales_far_apart(compared: Compared) -> None:
     agree(graphs, lambda graph: random_inputs(graph, 10), compared, "elementwise")
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 def test_one_value_with_itself_or_a_constant_is_looked_up(kind: str, compared: Compared) -> None:
     x, output = int8("x", (1, 256), 0.04, 3), int8("out", (1, 256), 0.1, 2)
@@ -163,6 +163,7 @@ def test_softmax_beyond_what_tflite_micro_can_divide() -> None:
     assert (peak[0][:, 7] >= 126).all()
 
 
+@pytest.mark.long
 def test_from_float(compared: Compared) -> None:
     """Halves, their neighbours on both sides, and what saturates."""
     graphs = []

@@ -262,6 +262,7 @@ def test_files_are_written_together_or_not_at_all(tmp_path: Path) -> None:
     assert (tmp_path / "a").read_bytes() == b"before"
 
 
+@pytest.mark.long
 def test_the_command_line(model: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     pytest.importorskip("tflite_micro", reason="tflite_micro is not installed; pip install 'gossamer-twin[check]'")
     words = ["codegen", str(model), "-o", str(tmp_path / "out"), "--name", "net"]
@@ -309,6 +310,7 @@ def test_data_that_tell_nothing_are_refused(x: Array, y: Array, message: str, tm
     assert str(caught.value).startswith(f"{path}: ") and message in str(caught.value)
 
 
+@pytest.mark.long
 def test_what_fewer_bits_cost_is_told_under_any_name(model: Path, tmp_path: Path) -> None:
     assert main(["codegen", str(model), "-o", str(tmp_path / "out"), "--name", "a" * 41, "--weights", "4"]) == 0
 

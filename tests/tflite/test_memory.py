@@ -93,6 +93,7 @@ def check_plan(buffers: Sequence[Buffer], plan: Plan) -> None:
         assert not buffer.pinned or offset + buffer.size_bytes <= end_of_state
 
 
+@pytest.mark.long
 @given(buffers_of(40, 12, 10, pinned=True))
 def test_no_two_buffers_alive_at_once_overlap(buffers: list[Buffer]) -> None:
     plan = pack(buffers)
@@ -141,6 +142,7 @@ def test_models_of_usual_size_are_packed_as_tightly_as_possible(seed: int) -> No
     assert plan.proved_optimal
 
 
+@pytest.mark.long
 def test_a_network_in_stripes_is_packed_to_its_lower_bound() -> None:
     """Each stripe waits for its turn, goes through five layers, and leaves a result; first fit fragments this."""
     draw, stripes, layers = random.Random(7), 10, 5

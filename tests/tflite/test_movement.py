@@ -126,6 +126,7 @@ def resizes() -> Iterator[Graph]:
         yield of_operators(operators, [part.outputs[0] for part in parts])
 
 
+@pytest.mark.long
 def test_resizing(compared: Compared) -> None:
     graphs = list(resizes())
     inputs = [random_inputs(graph, 3, seed) for seed, graph in enumerate(graphs)]

@@ -182,6 +182,7 @@ def test_sine_and_cosine_err_by_less_than_an_ulp() -> None:
         assert (np.abs(found - exact) < np.spacing(np.abs(exact).astype(np.float32))).all()
 
 
+@pytest.mark.long
 def test_detection() -> None:
     graphs = [
         detector(background=background, use_regular_nms=regular, detections_per_class=each, nms_score_threshold=least)

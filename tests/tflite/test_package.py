@@ -56,6 +56,7 @@ def contents(folder):
     return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
+@pytest.mark.long
 def test_the_example_prints_its_outputs_and_notices_wrong_ones(tmp_path):
     out = tmp_path / "relu"
     gs.export(relu(), out=out, package="esp-idf", data=np.array([[-3, 0.3, 7, 1000]], np.float32))
@@ -68,6 +69,7 @@ def test_the_example_prints_its_outputs_and_notices_wrong_ones(tmp_path):
     assert "check: FAILED" in done.stdout and done.returncode != 0
 
 
+@pytest.mark.long
 def test_the_example_says_how_many_outputs_it_leaves_out(tmp_path):
     gs.export(relu(30), out=tmp_path, package="esp-idf")
     assert "\nand 22 more\n" in run_example(tmp_path).stdout

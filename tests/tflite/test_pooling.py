@@ -66,6 +66,7 @@ def test_pools(kind: str, compared: Compared) -> None:
     agree([drawn_pool(kind, seed) for seed in range(32)], with_low_values, compared, "pooling")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", POOLS)
 def test_windows_of_every_kind(kind: str, compared: Compared) -> None:
     """More pixels than fast division takes, a window larger than the image, and strides beyond the window."""
@@ -80,6 +81,7 @@ def test_windows_of_every_kind(kind: str, compared: Compared) -> None:
     agree(graphs, with_low_values, compared, "pooling")
 
 
+@pytest.mark.long
 def test_averages_of_every_count() -> None:
     """Division by multiplication is exact at and beyond its bound, for the largest sums and for halves."""
     counts = (1, 2, 3, 7, 64, 255, 359, 360, 361, 1000)

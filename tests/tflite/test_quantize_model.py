@@ -64,6 +64,7 @@ def test_a_network_stays_near_its_floats(seed: int) -> None:
         assert model.invoke(given)[0].tobytes() == theirs[0].tobytes()
 
 
+@pytest.mark.long
 def test_what_has_no_int8_form_stays_float() -> None:
     """A layer, then SQUARE and LOG_SOFTMAX, which stay together: no rounding lies between them."""
     draw = Drawn(4)
@@ -138,6 +139,7 @@ def model(tmp_path: Path) -> Path:
     return path
 
 
+@pytest.mark.long
 def test_the_command_tells_what_it_costs(
     model: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

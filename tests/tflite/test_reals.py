@@ -48,6 +48,7 @@ def test_networks_agree(compared: Compared) -> None:
     agree([small_net(seed) for seed in range(20)], inputs_of, compared, "float32 networks", (*FAST, *FROM_C_LIBRARY))
 
 
+@pytest.mark.long
 def test_constants_may_be_infinite_or_no_numbers(compared: Compared) -> None:
     mask = ir.Tensor("mask", (4,), ir.DType.FLOAT32, data=np.float32([0, -np.inf, np.inf, np.nan]))
     graph = one_operator("ADD", [real("x", (3, 4)), mask], real("y", (3, 4)), ir.FusedOptions())

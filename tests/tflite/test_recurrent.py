@@ -124,6 +124,7 @@ def test_svdf(dtype: DType, compared: Compared) -> None:
     agree(graphs, lambda graph: random_inputs(graph, 25), compared, "recurrent")
 
 
+@pytest.mark.long
 def test_factors_of_svdf(compared: Compared) -> None:
     graphs = [echo(seed, bool(seed % 2)) for seed in range(24)]
     agree(graphs, lambda graph: random_inputs(graph, 40), compared, "recurrent")
@@ -134,6 +135,7 @@ def test_lstm(compared: Compared) -> None:
     agree([lstm(seed) for seed in range(40)], lambda graph: random_inputs(graph, 20), compared, "recurrent")
 
 
+@pytest.mark.long
 def test_factors_of_lstm(compared: Compared) -> None:
     graphs = [long_lstm(seed) for seed in (2, 16, 19)]  # which products in float32 would change
     agree(graphs, lambda graph: random_inputs(graph, 40), compared, "recurrent")

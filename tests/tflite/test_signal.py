@@ -66,6 +66,7 @@ def test_transforms_agree(compared: Compared) -> None:
 EVERY_LENGTH = [length for length in range(4, 2049, 2) if 30**11 % length == 0]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("lengths", [[10, 240], pytest.param(EVERY_LENGTH, marks=pytest.mark.slow)], ids=len)
 def test_transforms_of_other_lengths_agree(lengths: list[int], compared: Compared) -> None:
     """Up to 2,048 samples tflite-micro's Python writes any even length; it runs those of the factors 2, 3 and 5."""
@@ -101,6 +102,7 @@ def test_frames_agree_where_they_are_valid() -> None:
     assert len(seen) == 4
 
 
+@pytest.mark.long
 def test_logarithms_agree_for_every_fraction(compared: Compared) -> None:
     """With a scale of 2^16 the output is the lower half of the logarithm, where that is below 2^15."""
     graph = having(signals.log(Drawn(0), 1 << 16), input_correction_bits=0, output_scale=1 << 16)
@@ -157,6 +159,7 @@ def test_what_tflite_micro_leaves_open_is_defined() -> None:
     assert [output.tolist() for [[output]] in found] == [expected for _, _, expected in cases]
 
 
+@pytest.mark.long
 def test_reset_forgets_what_was_heard() -> None:
     graph = signals.front_end()
     model = host.build([compile_graph(graph)])[0].inside()

@@ -197,6 +197,7 @@ def test_shared_weights_stay_shared() -> None:
     assert first.input(1) is second.input(1) and first.input(1).bits == 1
 
 
+@pytest.mark.long
 def test_a_network_still_knows_its_classes() -> None:
     """Prototypes as rows of weights: the nearest one wins with 4, 2 and 1 bits as well."""
     random = np.random.default_rng(3)

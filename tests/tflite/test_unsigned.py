@@ -64,6 +64,7 @@ def test_outputs_are_those_of_the_original_less_128(weight_zero: int, steps: int
         assert np.abs(np.array([outputs[position] for outputs in signed], int) + 128 - expected).max() <= most
 
 
+@pytest.mark.long
 def test_the_option_converts_and_reports(tmp_path: Path) -> None:
     model, raw = write(old_model(110)), np.random.default_rng(0).integers(0, 256, (20, 5, 5, 3))
     with pytest.raises(gs.GossamerError, match="uint8 model.*--quantize"):

@@ -90,6 +90,7 @@ def joined(shape: tuple[int, int], begin: int, *, is_last: bool = True) -> Graph
 GRAPHS = (window, total, delays, shared)
 
 
+@pytest.mark.long
 def test_equal_to_tflite_micro(compared: Compared) -> None:
     agree([make() for make in GRAPHS], lambda graph: random_inputs(graph, 25), compared, "variables")
 

@@ -46,6 +46,7 @@ def model() -> host.HostModel:
     return host.build([compiled(trained(1))])[0]
 
 
+@pytest.mark.long
 def test_retrained_weights_run_in_the_old_build(model: host.HostModel) -> None:
     graphs = [trained(seed) for seed in (1, 2, 3)]
     inputs = random_inputs(graphs[0], 6)

@@ -36,6 +36,7 @@ def test_conversions_agree(compared: Compared) -> None:
     agree(graphs, lambda graph: random_inputs(graph, 4), compared, "conversions of wide integers")
 
 
+@pytest.mark.long
 def test_conversions_of_int32_agree(compared: Compared) -> None:
     draw = np.random.default_rng(0)
     graphs = [one_operator("QUANTIZE", [end("x", DType.INT32, draw)], end("y", to, draw), Options()) for to in TO[:2]]

@@ -72,6 +72,7 @@ def ask(server: LiveServer, path: str) -> str:
         return str(answer.read().decode())
 
 
+@pytest.mark.long
 def test_a_page_waits_for_the_next_round(run: Run) -> None:
     rest = cut(run, 7)
     with serve(run) as server:
@@ -136,6 +137,7 @@ def test_a_simulation_shows_the_faults_that_it_went_through(tmp_path: Path) -> N
     assert re.findall("kill node|restart node", body([read_run(run.folder)], [])) == ["kill node"]
 
 
+@pytest.mark.long
 def test_a_free_node_stands_out_while_it_is_slow(tmp_path: Path) -> None:
     events = '[{at="round 1", do="slow", nodes=[5]}, {at="round 2", do="heal"}]'
     for rounds, stands_out in ((3, True), (4, False)):
@@ -204,6 +206,7 @@ def test_a_page_says_live_only_while_its_run_goes_on(run: Run) -> None:
         assert tab.inner_text("#live") == "Finished"
 
 
+@pytest.mark.long
 def test_a_longer_run_in_the_same_folder_is_not_taken_for_more_of_the_first(run: Run) -> None:
     cut(run, 7)
     with serve(run) as server:
@@ -213,6 +216,7 @@ def test_a_longer_run_in_the_same_folder_is_not_taken_for_more_of_the_first(run:
         assert "20 nodes  &middot;  30 of 30 rounds" in json.loads(ask(server, "newer?1"))["body"]
 
 
+@pytest.mark.long
 def test_a_reader_follows_a_run_that_grows_and_goes_back(run: Run) -> None:
     path, reader = run.folder / "metrics.jsonl", RunReader(run.folder)
     lines = path.read_bytes().splitlines(keepends=True)
@@ -222,6 +226,7 @@ def test_a_reader_follows_a_run_that_grows_and_goes_back(run: Run) -> None:
         assert reader.read().tensor_crcs.reshape(-1, 4).tolist() == written
 
 
+@pytest.mark.long
 def test_a_page_that_grew_is_the_report_of_the_same_rounds(run: Run) -> None:
     path, live = run.folder / "metrics.jsonl", LiveRun(RunReader(run.folder))
     lines = path.read_bytes().splitlines(keepends=True)
@@ -301,6 +306,7 @@ def test_a_study_is_shown_trial_by_trial(tmp_path: Path) -> None:
     assert "2 of 4 runs are done" in LiveStudy(ending.study, apart).body()
 
 
+@pytest.mark.long
 def test_what_is_no_run_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["live", str(tmp_path)]) == 2
     assert "`fleet try` or `fleet watch`" in capsys.readouterr().err
@@ -314,6 +320,7 @@ def test_what_is_no_run_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture
     assert "holds a study; give the study's file" in capsys.readouterr().err
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("event", "words"),
     [
@@ -338,6 +345,7 @@ def test_a_long_event_is_read_without_scrolling(run: Run) -> None:
         assert cell.evaluate("e => e.getBoundingClientRect().right <= e.closest('.card').getBoundingClientRect().right")
 
 
+@pytest.mark.long
 def test_what_happens_before_the_first_round_is_shown(run: Run) -> None:
     cut(run, 0)
     tell(run, {"event": "failed", "error": "node 2 does not boot"})
@@ -347,6 +355,7 @@ def test_what_happens_before_the_first_round_is_shown(run: Run) -> None:
     assert "node 2 does not boot" in page and "Guru Meditation" in page and "<figure" not in page
 
 
+@pytest.mark.long
 def test_a_broken_node_is_listed_ahead_of_the_many_that_are_away(run: Run) -> None:
     path = run.folder / "metrics.jsonl"
     rows = [json.loads(line) for line in path.read_text().splitlines()]

@@ -33,6 +33,7 @@ def compile_all(paths: list[Path], folder: Path, *flags: str) -> None:
     subprocess.run(words, check=True, timeout=120)
 
 
+@pytest.mark.long
 @needs_cmake
 def test_what_esp_idf_copies_of_the_folder_is_whole(tmp_path: Path) -> None:
     """`idf.py add-dependency --git` copies one folder of a repository, and of that what the manifest lists."""
@@ -59,6 +60,7 @@ def test_both_manifests_of_esp_idf_say_the_same() -> None:
     assert 'idf: ">=5.3"' in inner and "espressif/mqtt" in inner and 'if: "idf_version >=6.0"' in inner
 
 
+@pytest.mark.long
 def test_platformio_builds_the_same(tmp_path: Path) -> None:
     taken: set[Path] = set()
     for sign, pattern in (re.fullmatch(r"([+-])<(.*)>", each).groups() for each in PIO["build"]["srcFilter"]):  # type: ignore[union-attr]
@@ -92,6 +94,7 @@ def test_defaults_without_kconfig_are_its_own() -> None:
     assert defaults == {name: expected[name] for name in defaults}
 
 
+@pytest.mark.long
 def test_the_arduino_library_is_whole(tmp_path: Path) -> None:
     """The IDE compiles all of `src`, with that folder and the platform's own to include from."""
     folder = tmp_path / "Gossamer"
@@ -134,7 +137,7 @@ def test_the_arduino_librarys_command_line(tmp_path: Path, capsys: pytest.Captur
     assert capsys.readouterr().err.count("\n") == 3
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("way", ["", "-DCONFIG_GOSSAMER_WAY_UART=1", "-DCONFIG_GOSSAMER_RADIO=1"])
 def test_options_without_kconfig(way: str, tmp_path: Path) -> None:
     folders = [FIRMWARE / "core", FIRMWARE / "port" / "bare", NODE / "portable", NODE / "src", NODE / "include"]
