@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[1]
 FOLDERS = "benchmarks codegen docs examples firmware gossamer hil models scripts studies tests twin_emu twin_sim"
 SUFFIXES = {"", ".c", ".cmake", ".cpp", ".csv", ".defaults", ".h", ".ino", ".js", ".ld", ".md", ".py", ".toml", ".txt"}
