@@ -58,6 +58,7 @@ def unread(tree: ast.Module) -> set[str]:
     return names - used - {node.value for node in nodes if isinstance(node, ast.Constant)} - {"annotations"}
 
 
+@pytest.mark.long
 def test_every_shared_name_is_used() -> None:
     offered = {f"{package}.{name}" for package, path in PACKAGES.items() for name in unread(parsed(path))}
     wanted = {name for path in SOURCES for _, name in full_names(parsed(path), path)}

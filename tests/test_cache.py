@@ -71,6 +71,7 @@ def test_a_home_where_no_program_may_run_is_not_taken(
         make_cache_folder(GossamerError)
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not native.available(), reason="no C compiler")
 def test_what_edited_rules_leave_goes_after_two_weeks(home: Path) -> None:
     def build(number: int) -> tuple[Path, Path]:

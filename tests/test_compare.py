@@ -26,6 +26,7 @@ def experiment() -> Experiment:
     return load_experiment(EXAMPLE, ["experiment.rounds=5", "experiment.nodes=6"])
 
 
+@pytest.mark.long
 def test_equal_runs_agree(tmp_path: Path, experiment: Experiment) -> None:
     runs = [record_run(tmp_path / "a", experiment), record_run(tmp_path / "b", experiment, "host")]
     (comparison,) = compare(runs)
@@ -52,6 +53,7 @@ def test_the_first_parting_is_named(
     )
 
 
+@pytest.mark.long
 def test_later_runs_are_compared_with_the_first(tmp_path: Path, experiment: Experiment) -> None:
     folders = [tmp_path / name for name in "abc"]
     record_run(folders[0], experiment)
@@ -87,6 +89,7 @@ def test_experiments_that_differ_say_in_what(tmp_path: Path, experiment: Experim
     assert describe(comparison)[1:2] == ["    train.lr: 0.5 and 0.25"]
 
 
+@pytest.mark.long
 def test_other_settings_are_no_alarm(tmp_path: Path, experiment: Experiment) -> None:
     """They are listed on top, and no bits are compared; two runs of one experiment that differ are an alarm."""
     other = load_experiment(EXAMPLE, ["experiment.rounds=5", "experiment.nodes=6", "train.lr=0.25", "policy.bits=4"])
@@ -171,6 +174,7 @@ def free(*options: str) -> Experiment:
     return load_experiment(EXAMPLE.parent / "digits_free.toml", ["experiment.nodes=6", *options])
 
 
+@pytest.mark.long
 def test_free_runs_of_other_lengths_are_compared_where_both_have_rounds(tmp_path: Path) -> None:
     short = record_run(tmp_path / "short", free("experiment.rounds=5"))
     long = record_run(tmp_path / "long", free("experiment.rounds=20"))

@@ -237,6 +237,7 @@ def on_batteries(folder: Path, rounds: int = 5) -> Path:
     return pair(folder, experiment={"rounds": rounds}, energy=energy, policy={"name": "mine.py:Mine", "fifo": 1})
 
 
+@pytest.mark.long
 def test_a_node_reads_its_charge_and_leaves_when_it_is_spent(tmp_path: Path) -> None:
     result = gs.run(on_batteries(tmp_path), engine="numpy", out=tmp_path / "run", show=False)
     assert result.columns["present"].T.tolist() == [[True] * 3 + [False] * 2, [True] * 5]

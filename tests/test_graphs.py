@@ -200,6 +200,7 @@ def test_what_cannot_work_is_refused(sections: dict[str, Any], said: str) -> Non
         gs.check({**BASE, **sections})
 
 
+@pytest.mark.long
 def test_a_run_with_a_frozen_layer_continues_from_each_nodes_weights() -> None:
     common = {"policy": {"name": "local"}, "experiment": {"nodes": 5, "rounds": 1}}
     before = run(**common, model=[30, 4, 2], train={**BASE["train"], "trainable": 1})

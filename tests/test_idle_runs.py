@@ -43,7 +43,7 @@ def warnings(folder: Path, rules: str = "", options: dict[str, Any] | None = Non
 
 
 # 4 nodes with 3 peers each send 36 messages in 3 rounds.
-@pytest.mark.long(after=2)
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("rules", "options", "said"),
     [
@@ -93,6 +93,7 @@ def test_helpers_of_plans_and_of_replaced_methods_are_called(tmp_path: Path) -> 
     assert load("mine.py:Other", tmp_path).warnings == ()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "where",
     [["--engine", "numpy"], *(pytest.param(["--on", on], marks=pytest.mark.long) for on in ("sim", "host"))],

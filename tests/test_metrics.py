@@ -77,6 +77,7 @@ def test_built_in_metrics_are_those_of_numpy_and_scikit_learn() -> None:
     assert all(title in done.report().read_text() for title in ("Consensus distance", "Macro F1", "Local accuracy"))
 
 
+@pytest.mark.long
 def test_a_callback_computes_what_the_nodes_do_and_the_gradient() -> None:
     views: list[gs.Evaluation] = []
 
@@ -154,6 +155,7 @@ def test_what_cannot_be_measured_is_refused_before_the_run() -> None:
     assert not list(Path().glob("runs/*"))
 
 
+@pytest.mark.long
 def test_metrics_end_where_nodes_part_from_the_simulation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("gossamer.native.available", lambda: False)
     planned = models.prepare(gs.check({**BASE, "metrics": {"built_in": ["mean_model"]}}))
@@ -200,6 +202,7 @@ def test_each_node_is_tested_on_the_samples_given_for_it() -> None:
     assert all(2 < len(y) < 8 for _, y in views[0].local_tests)  # one common set is dealt, not given to node 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("scaling", ["standard", "range"])
 def test_predict_takes_unscaled_samples_and_gives_the_datas_labels(scaling: str) -> None:
     wine = load_wine()
@@ -239,6 +242,7 @@ def test_predict_on_known_sets_and_images() -> None:
     assert np.allclose(done.predict(x.transpose(0, 3, 1, 2), 0, outputs=True), expected, atol=1e-4)
 
 
+@pytest.mark.long
 def test_regression_is_measured_and_predicted_in_its_own_units() -> None:
     x = np.random.default_rng(1).normal(size=(120, 3))
     y = 1000 + 50 * x[:, 0] - 20 * x[:, 2]

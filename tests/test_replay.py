@@ -70,6 +70,7 @@ def test_the_first_difference_is_named(run, capsys):
     assert f"first difference: round 5, node 3, {tensor}, after" in capsys.readouterr().out
 
 
+@pytest.mark.long
 def test_without_its_frames_a_journal_leads_to_other_bits(run, capsys):
     def deaf(lines):
         kept = [json.loads(line)[1:] for line in lines[1:] if "data" not in line]

@@ -114,6 +114,7 @@ def test_rules_that_fail_in_the_first_round_leave_their_folder_free() -> None:
     assert gs.run(experiment, set={"policy.until": 9.0}, engine="numpy", out="a", show=False).rounds == 5
 
 
+@pytest.mark.long
 def test_paths_in_set_are_found_from_the_current_folder() -> None:
     Path("mine.py").write_text(RULES)
     np.save("start.npy", np.ones((3, 2), np.float32))
@@ -238,6 +239,7 @@ def test_a_study_cannot_rank_by_what_it_does_not_measure() -> None:
         load_study(write_study('rank_by = "local_test"\nset = { "metrics.built_in" = ["mean_model"] }'))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("task", "y", "width", "name"),
     [("regression", Y, 1, "rmse"), ("multi_label", X > 20, 2, "f1"), ("autoencoder", Y, 2, "rmse")],

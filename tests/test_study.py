@@ -94,6 +94,7 @@ def test_layers_can_be_set_and_compared(tmp_path: Path) -> None:
     assert "\n" not in trial.label
 
 
+@pytest.mark.long
 def test_a_result_is_named_by_what_changes_bits(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def digest(*sets: str) -> str:
         text = write(tmp_path).read_text("utf-8").replace("set = {", f"set = {{ {', '.join(sets)}{',' * bool(sets)}")
@@ -202,6 +203,7 @@ def test_figures_are_those_of_a_run(finished: Path, tmp_path: Path) -> None:
     assert [float(r["accuracy"]) for r in curves] == pytest.approx(run.accuracy.mean(axis=1).tolist())
 
 
+@pytest.mark.long
 def test_the_page_names_all_cases(finished: Path) -> None:
     page = (finished / "out" / "report.html").read_text("utf-8")
     assert (
@@ -209,6 +211,7 @@ def test_the_page_names_all_cases(finished: Path) -> None:
     )
 
 
+@pytest.mark.long
 def test_what_is_known_is_not_run_again_and_tables_are_the_same(
     finished: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -250,6 +253,7 @@ def test_what_a_place_lacks_is_told_before_the_first_run(
     assert not (tmp_path / "out").exists()
 
 
+@pytest.mark.long
 def test_the_summary_says_what_the_table_says(finished: Path) -> None:
     rows = read_table(finished / "out" / "table.csv")
     fast = [float(row["accuracy"]) for row in rows if row["case"] == "train.lr=0.5"]
@@ -440,6 +444,7 @@ def test_what_liars_know_does_not_count(tmp_path: Path) -> None:
     assert (found.bytes_sent > 0).all()
 
 
+@pytest.mark.long
 def test_a_cache_gives_back_what_it_was_given(finished: Path, tmp_path: Path) -> None:
     trial = load_study(finished / "study.toml").trials[0]  # 3 rounds of 5 nodes
     given = outcome([[1, 2, 3, 4, 5]] * 3, [[6] * 5] * 3, [[7] * 5] * 3)

@@ -103,6 +103,7 @@ def test_a_warning_of_every_case_is_given_once(tmp_path: Path) -> None:
     assert mentions(common, "all cases", "side") and mentions(single, "apart", "disconnected")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("sections", "words"),
     [

@@ -73,7 +73,7 @@ class _Adam:
             w[p] = w[p] - (a * self.m[p]) / (np.sqrt(self.v[p] * c) + epsilon)
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("trainable", ["all", 1])
 def test_rounds_are_those_of_the_text(trainable: Any, tmp_path: Path) -> None:
     """Two nodes, two rounds: steps, dropout and Adam go on where they should, and frozen layers stay."""

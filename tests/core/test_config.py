@@ -251,6 +251,7 @@ def test_a_test_label_beyond_the_classes_is_refused() -> None:
     assert load(reseal(bytes(image)))[0] != "OK"
 
 
+@pytest.mark.long
 def test_random_words_never_crash() -> None:
     draw = random.Random(1)
     good = image_of(words())

@@ -67,6 +67,7 @@ def test_sha256_gives_the_published_digests(parts: Parts, data: bytes) -> None:
     assert sha256(parts, data) == SHA256[data]
 
 
+@pytest.mark.long
 def test_sha256_of_every_length_and_cut(parts: Parts) -> None:
     data = bytes(i * 7 & 255 for i in range(200))
     for length in range(len(data)):

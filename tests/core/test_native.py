@@ -56,6 +56,7 @@ def test_a_library_is_built_once(tmp_path: Path, cache: Path) -> None:
     assert [library.stat().st_mtime_ns] == [found.stat().st_mtime_ns for found in built(cache)] == [before]
 
 
+@pytest.mark.long
 def test_a_change_of_header_or_flags_builds_anew(tmp_path: Path, cache: Path) -> None:
     assert answer(source(tmp_path / "c", 42)) == 42
     assert answer(source(tmp_path / "c", 43)) == 43
@@ -81,6 +82,7 @@ def test_included_files_count_wherever_they_are(tmp_path: Path) -> None:
         assert answer(path) == value
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "line", ['#define NAME "value.h"\n#include NAME', '#if __has_include("value.h")\n#define ANSWER 2\n#endif']
 )
@@ -94,6 +96,7 @@ def test_indirect_includes_count(line: str, tmp_path: Path) -> None:
     assert answer(path) == 2
 
 
+@pytest.mark.long
 def test_the_order_of_include_folders_counts(tmp_path: Path) -> None:
     path = source(tmp_path / "c", 0)
     (tmp_path / "c" / "answer.h").unlink()
@@ -120,6 +123,7 @@ def test_what_an_interrupted_build_compiled_is_kept(tmp_path: Path, cache: Path)
     assert [path.stat().st_ino for path in (cache / "objects").iterdir()] == [before]
 
 
+@pytest.mark.long
 def test_parallel_builds_compile_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     compiler, calls = tmp_path / "cc", tmp_path / "calls"
     script = f'case " $* " in *" -c "*) echo >>"{calls}"; sleep 0.3 ;; esac\nexec {find_compiler()} "$@"'
@@ -182,6 +186,7 @@ def test_a_cache_that_cannot_be_written_is_said_with_a_mend(tmp_path: Path, monk
         executable("answer", [source(tmp_path / "c", 1)])
 
 
+@pytest.mark.long
 def test_a_cache_may_have_any_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "Zoë's home"))
     whole = ("-flto=auto",) if find_compiler().is_gcc() else ()

@@ -91,6 +91,7 @@ class Slow:
         return naive.add(F(0), losses) / F(STEPS), naive.add(F(0), checks) / F(len(checks))
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("name", MODELS)
 def test_rounds_are_the_specification_to_the_bit(name: str) -> None:
     config = config_of(name)

@@ -105,6 +105,7 @@ def publish(repository: Path, name: str, file: str, text: str) -> None:
         index.write(f"{about}Filename: ./{archive.name}\nSize: {archive.stat().st_size}\nSHA256: {digest}\n\n")
 
 
+@pytest.mark.long
 @needs_apt
 @pytest.mark.parametrize("file", ["Debian.info", "debian.info"])
 def test_another_distributions_apt_tells_of_debian(

@@ -115,6 +115,7 @@ def test_factors_far_apart_and_sums_beyond_32_bits() -> None:
     assert agree(graphs, draw=extremes) == {"": len(graphs)}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("factor", "bias_type", "reason"), [(1e-3, np.int64, ""), (1e-3, np.int32, "32 bits"), (17, np.int64, "too large")]
 )
@@ -131,6 +132,7 @@ def padded_layer() -> Graph:
     return widened(draw, draw.conv(padding=Padding.SAME, taps=(3, 3), channels=32))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("limit", ["ram_limit_bytes", "flash_limit_bytes"])
 def test_limits_that_the_portable_kernel_meets_are_met(limit: str) -> None:
     portable = compile_graph(padded_layer())

@@ -102,6 +102,7 @@ def test_fetched_boards_give_their_mean() -> None:
         image("model.weights=fetched")
 
 
+@pytest.mark.long
 def test_a_run_on_a_table_gives_boards_the_same_logits() -> None:
     x = np.random.default_rng(1).normal((100, 27), (40, 18), (60, 2)).round()
     run = gs.run(

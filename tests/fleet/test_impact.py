@@ -30,7 +30,7 @@ def fleet_of(folder: Path, channels: int, window: int) -> Fleet:
     return load_fleet(file)
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize(("channels", "window"), [(3, 128), (1, 32), (2, 1024)])
 def test_c_gives_the_same_bytes(channels: int, window: int, tmp_path: Path) -> None:
     readings = windows(30, window, channels)

@@ -300,6 +300,7 @@ def test_a_machine_learns_from_the_start_of_each_normal_state(run: Import) -> No
     assert "too few to learn for 13 s and then test" in run("in", "--set=fleet.learn_normal_s=13")[1]
 
 
+@pytest.mark.long
 def test_a_machines_trace_has_no_pause_that_looks_like_a_silent_sensor(run: Import) -> None:
     front = 'front = { kind = "motion", channels = 3, rate_hz = 100, window = 32, step = 32 }'
     options = 'scaling = "traces"\ntraces = { counts_per_unit = 4 }'

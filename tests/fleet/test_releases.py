@@ -97,6 +97,7 @@ def test_a_refused_way_back_leaves_the_folder_as_it_was(out: Path, capfd: pytest
     assert struct.unpack_from("<I", half, 8)[0] == max(Store(out).releases) == 4
 
 
+@pytest.mark.long
 def test_no_secret_enters_the_store_and_the_public_key_checks_a_ticket(
     out: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -163,7 +164,7 @@ def test_a_review_names_what_is_kept_in_part(out: Path) -> None:
     assert review(store, store.releases[2], store.releases[3]).kept == ["weights", "some samples"]
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("override", "kept", "lost"),
     [

@@ -30,6 +30,7 @@ def test_a_fleet_above_the_largest_block_gets_a_warning_or_psram(
     assert (line.startswith("warning"), "180,000" in line, "its PSRAM" in line) == (warns, warns, not warns)
 
 
+@pytest.mark.long
 def test_such_a_release_is_still_sent(tmp_path: Path) -> None:
     file = write_fleet(tmp_path / "fleet", 10, ())
     build(file, tmp_path / "out")

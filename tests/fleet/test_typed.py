@@ -172,6 +172,7 @@ def test_on_and_off_get_a_note_whose_suggestion_is_accepted():
     assert messages(options + 'say = { "lights off" = "stop lights" }') == []
 
 
+@pytest.mark.long
 def test_a_guessed_pronunciation_is_shown_and_can_be_corrected():
     options = 'classes = ["hey zorbly"]\ntyped = true\n'
     assert [mentions(line, "'zorbly'", "pronounce", "Z AO R B L") for line in messages(options)] == [True]

@@ -46,6 +46,7 @@ def holds(house: House, lessons: list[list[Sample]]) -> bool:
     return house.samples(0)[0] == sorted(sample for lesson in lessons for sample in lesson)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("restarts", [False, True])
 def test_each_undo_removes_one_whole_lesson(house: House, restarts: bool) -> None:
     lessons = [give_lesson(house, label, windows) for label, windows in [(0, 3), (1, 1), (1, 8), (1, 2), (2, 1)]]
@@ -92,6 +93,7 @@ def test_a_second_undo_completes_one_that_a_power_cut_interrupted(house: House) 
     assert left == {0, 1, 2, 3, 4}
 
 
+@pytest.mark.long
 def test_an_undo_follows_a_correction_of_an_older_window(house: House) -> None:
     house.show(0, house.make(0))
     house.say("label", 0, 0, 5)

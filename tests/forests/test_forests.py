@@ -76,7 +76,7 @@ ESTIMATORS = {
 }
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.slow(after=6)
 @pytest.mark.parametrize("name", ESTIMATORS)
 def test_scikit_learn(name: str) -> None:
@@ -244,6 +244,7 @@ def test_estimators_of_other_libraries() -> None:
         assert equal, lines
 
 
+@pytest.mark.long
 def test_check_finds_a_wrong_leaf() -> None:
     x, y = CELLS
     model = ensemble.RandomForestClassifier(5, max_depth=4, random_state=0).fit(x, y)
@@ -254,6 +255,7 @@ def test_check_finds_a_wrong_leaf() -> None:
     assert not found.equal and "classes differ; sample 0 is class" in found.lines[0]
 
 
+@pytest.mark.long
 def test_ties_are_told() -> None:
     """Two trees that disagree: which class the library takes is its rounding's choice."""
     x, y = CELLS
@@ -272,7 +274,7 @@ def counted_votes(model: Any, x: np.ndarray) -> np.ndarray:
     )
 
 
-@pytest.mark.long(after=2)
+@pytest.mark.long
 @pytest.mark.parametrize("layout", [Layout.AUTO, Layout.TABLE, Layout.CODE, Layout.INDEX])
 @pytest.mark.parametrize("classes", [2, 10])
 def test_one_vote_a_tree(classes: int, layout: Layout) -> None:

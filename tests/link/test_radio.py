@@ -192,6 +192,7 @@ def test_frames_that_collided_come_through_when_they_are_repeated(tmp_path: Path
     assert facts["arrived"] == 2 and facts["repeated"] >= 2
 
 
+@pytest.mark.long
 def test_losses_of_links_come_on_top(tmp_path: Path) -> None:
     air = Air(tmp_path, NEAR, link={"loss": 0.3})
     air.say(0, 1, count=500)

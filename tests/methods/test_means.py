@@ -53,6 +53,7 @@ def cases() -> list[Any]:
     return [pytest.param(name, marks=() if name == "dpsgd" else pytest.mark.long) for name in names]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", cases())
 def test_means_of_0_and_1_stay_between_them(name: str, tmp_path: Path) -> None:
     seen = weights_seen(tmp_path, name, **OPTIONS.get(name, {}))

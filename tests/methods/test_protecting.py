@@ -102,6 +102,7 @@ def test_a_defence_holds_when_messages_are_missing(
     assert np.abs(trace.x[:, honest_in(trace)]).max() < 3
 
 
+@pytest.mark.long
 def test_updates_are_clipped(tmp_path: Path) -> None:
     trace = run(tmp_path, "dp_gaussian", policy={"bound": 0.2, "noise": 0.0})
     norms = np.array([np.linalg.norm(trace.step(x) - x, axis=1, keepdims=True) for x in trace.x])

@@ -26,6 +26,7 @@ def test_fedper_averages_the_base_by_samples_and_keeps_the_head(tmp_path: Path) 
         assert_close(found[:, 16:], stepped[:, 16:])
 
 
+@pytest.mark.long
 def test_dispfl_averages_among_holders_and_moves_its_masks(tmp_path: Path) -> None:
     trace = run(tmp_path, "dispfl", model=TWO_LAYERS, policy={"density": 0.6})
     masks = trace.kept["mask"] > 0
@@ -73,6 +74,7 @@ def wavelet_matrix(size: int) -> np.ndarray:
     return whole
 
 
+@pytest.mark.long
 def test_jwins_sends_the_wavelet_coefficients_with_most_accumulated_change(tmp_path: Path) -> None:
     trace = run(tmp_path, "jwins", model=TWO_LAYERS, experiment={"nodes": 2, "rounds": 12}, **PAIR)
     transform = wavelet_matrix(31)

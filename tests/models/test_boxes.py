@@ -151,6 +151,7 @@ def test_a_declared_size_shows_that_the_stored_pixels_were_labelled(folder: Path
     assert "EXIF rotation is ignored" in dataset.notes[0]
 
 
+@pytest.mark.long
 def test_files_mark_their_test_images(folder: Path) -> None:
     lists = {"a.txt": "images/0.jpg\nimages/1.jpg\nimages/2.jpg", "b.txt": "images/3.jpg"}
     marked = yolo(yaml="train: a.txt\nval: b.txt\ntest: none\nnames: [cat, dog]") | lists

@@ -52,6 +52,7 @@ def test_exactly_two_samples_a_node_can_be_dealt(kind: str) -> None:
     assert {len(own) for own in shards} == {2}
 
 
+@pytest.mark.long
 @given(seed=st.integers(0, 2**32), samples=st.integers(2, 500), fraction=st.sampled_from([0.01, 0.1, 0.2, 0.5]))
 def test_split_holds_back_the_fraction(seed: int, samples: int, fraction: float) -> None:
     test, rest = partition.split(seed, samples, fraction)
@@ -73,6 +74,7 @@ def test_every_place_in_the_test_set_is_equally_likely() -> None:
     assert np.abs(hits - 250).max() < 4.5 * math.sqrt(1000 * 0.25 * 0.75)
 
 
+@pytest.mark.long
 @given(seed=st.integers(0, 2**32), nodes=st.integers(1, 300))
 def test_iid_shards_are_even(seed: int, nodes: int) -> None:
     sizes = [len(own) for own in partition.iid(seed, LABELS, nodes)]
@@ -155,6 +157,7 @@ def test_dirichlet_moments(alpha: float) -> None:
     assert first.var() == pytest.approx(variance, rel=0.15)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("alpha", [0.2, 0.9, 1.0, 3.5])
 def test_gamma_moments(alpha: float) -> None:
     """Mean and variance of gamma(alpha, 1) are both alpha."""

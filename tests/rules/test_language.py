@@ -348,7 +348,7 @@ def test_the_first_examples_still_load(name: str) -> None:
 # --- C ----------------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.skipif(not available(), reason="no C compiler here")
 @pytest.mark.parametrize("level", ["-O0", "-O1", "-O2", "-O3"])
 def test_zero_minus_zero_is_no_negative_zero(level: str, tmp_path: Path) -> None:

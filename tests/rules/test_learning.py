@@ -112,7 +112,7 @@ SAME_AS_BUILT_IN = {
 }
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("name", SAME_AS_BUILT_IN)
 def test_a_rule_gives_the_bits_of_a_built_in_option(name: str, tmp_path: Path) -> None:
     rules, option = SAME_AS_BUILT_IN[name]

@@ -77,6 +77,7 @@ def test_a_node_with_epochs_ends_as_with_its_own_number_of_steps(tmp_path: Path)
     assert train[0] / train[1] == pytest.approx(expected[0] / expected[1], rel=0.01)
 
 
+@pytest.mark.long
 def test_chosen_steps_give_the_bits_of_the_same_number_in_the_experiment(tmp_path: Path) -> None:
     chosen = rows_of(tmp_path, METROPOLIS + "    def begin_round(self): self.local_steps += 3")
     assert crcs(chosen) == crcs(rows_of(tmp_path, METROPOLIS, train={"local_steps": 5}))
@@ -122,6 +123,7 @@ def test_too_many_steps_stop_the_run_at_their_line(place: str, tmp_path: Path) -
         run(job, place, tmp_path)
 
 
+@pytest.mark.long
 def test_only_begin_round_sets_the_steps_and_a_class_keeps_its_own_of_that_name(tmp_path: Path) -> None:
     (tmp_path / "late.py").write_text(HEAD + "    def share(self): self.local_steps = 1")
     with pytest.raises(RulesError, match="local_steps; begin_round can"):

@@ -83,6 +83,7 @@ def test_it_is_up_to_date() -> None:
     assert spec_headers.HEADER.read_text("utf-8") == spec_headers.header(), "run: python -m codegen.spec_headers"
 
 
+@pytest.mark.long
 def test_numbers_are_those_of_the_specification(found: dict[str, str]) -> None:
     assert {name: int(found[name]) for name in SPECIFIED} == SPECIFIED
 

@@ -165,6 +165,7 @@ def test_sharpening_prefers_the_gist() -> None:
     assert share[1] > share[0] + 0.2
 
 
+@pytest.mark.long
 def test_importance_zero_draws_all_segments_alike() -> None:
     chosen = settings(policy=PolicyKind.GIST, sends=300)
     state = state_of(chosen)

@@ -74,7 +74,7 @@ def test_broadcasting_and_constants(kind: str, compared: Compared) -> None:
     agree([drawn(kind, seed) for seed in range(COUNT)], lambda graph: random_inputs(graph, 20), compared, "elementwise")
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 def test_every_pair(kind: str, compared: Compared) -> None:
     """Among all pairs there are many whose result is a half, which tells how the factors were rounded."""

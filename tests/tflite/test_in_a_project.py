@@ -51,6 +51,7 @@ def test_the_examples_compile_and_shapes_have_macros(tmp_path: Path, compiler: s
     subprocess.run(command, input=text, text=True, check=True)
 
 
+@pytest.mark.long
 def test_folders_with_their_own_kernels_link_even_if_these_differ(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

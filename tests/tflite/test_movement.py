@@ -246,6 +246,7 @@ def test_computed_indices_of_64_bits_are_refused() -> None:
     assert "its indices are int64" in refused(graph)
 
 
+@pytest.mark.long
 def test_padding_with_any_value(compared: Compared) -> None:
     graphs = []
     for dtype, fill in ((DType.FLOAT32, -np.inf), (DType.FLOAT32, None), (DType.INT32, 7), (DType.INT8, None)):

@@ -41,6 +41,7 @@ def network(layers: tuple[Layer, ...]) -> tuple[Network, np.ndarray]:
     return Network(model, frozen), initial
 
 
+@pytest.mark.long
 def test_a_network_in_int8_is_near_its_floats() -> None:
     net, flat = network(LAYERS)
     samples = np.random.default_rng(0).random((64, net.model.input.numbers)).astype(np.float32)

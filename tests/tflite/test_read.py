@@ -385,7 +385,7 @@ def assert_survives(data: bytes) -> bool:
     return True
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("path", CORPUS, ids=lambda path: path.stem)
 def test_every_truncation(path: Path) -> None:
     data = path.read_bytes()

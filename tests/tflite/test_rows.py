@@ -56,6 +56,7 @@ def test_a_depthwise_layer_runs_in_place() -> None:
     assert program.arena.peak_bytes == (20 + 2) * 10 * 16 + 48  # two rows ahead, and the offsets of nine taps
 
 
+@pytest.mark.long
 def test_rows_only_where_the_limit_requires_them() -> None:
     whole = compile_graph(inverted_residuals())
     assert not whole.layout.loops

@@ -144,6 +144,7 @@ def test_casts_agree(compared: Compared) -> None:
     agree(graphs, inputs, compared, "casts")
 
 
+@pytest.mark.long
 def test_what_tflite_micro_leaves_open_is_defined() -> None:
     x, y, z = (plain(name, [2], I32) for name in "xyz")
     cases: list[tuple[Graph, list[Array], list[int]]] = [

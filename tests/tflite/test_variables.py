@@ -113,6 +113,7 @@ def test_new_values_are_written_where_old_ones_were() -> None:
     assert "memcpy" not in text.split("int model_invoke")[1].split("void model_reset")[0]
 
 
+@pytest.mark.long
 def test_only_what_shifts_is_shifted_in_place(compared: Compared) -> None:
     shown = joined((1, 63), 1)
     shown.outputs.append(shown.operators[0].output)

@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 
 import numpy as np
+import pytest
 
 from gossamer.experiment import load_experiment
 from gossamer.live import LiveRun
@@ -46,11 +47,13 @@ def test_equal_curves_take_turns_and_share_one_band() -> None:
     assert re.findall(r'class="band inner (\w+)', drawn) == ["shared", "c1"]
 
 
+@pytest.mark.long
 def test_runs_in_folders_of_one_name_are_told_apart(tmp_path: Path) -> None:
     old, new = (record_run(tmp_path / name / "run", load_experiment(EXAMPLE, SMALL)) for name in ("old", "new"))
     assert re.findall("<i></i><b>(.*?)</b>", render([old, new, old])) == ["old/run", "new/run", "old/run #2"]
 
 
+@pytest.mark.long
 def test_a_live_page_gains_a_column_that_begins_late(tmp_path: Path) -> None:
     record_run(tmp_path, load_experiment(EXAMPLE, SMALL))
     lines = rewrite_rows(

@@ -89,6 +89,7 @@ def test_a_page_waits_for_the_next_round(run: Run) -> None:
         assert "holds no run" in json.loads(ask(server, "newer?2"))["body"]
 
 
+@pytest.mark.long
 def test_who_waits_when_the_run_ends_gets_its_last_round(run: Run) -> None:
     rest = cut(run, 29)
     answers: list[str] = []
@@ -103,6 +104,7 @@ def test_who_waits_when_the_run_ends_gets_its_last_round(run: Run) -> None:
     assert "30 of 30 rounds" in json.loads(answers[0])["body"]
 
 
+@pytest.mark.long
 def test_nobody_without_the_token_sees_anything(run: Run) -> None:
     with serve(run) as server:
         root, token = re.fullmatch(r"(http://127\.0\.0\.1:\d+/)(\S{20,})/", server.address).groups()  # type: ignore[union-attr]
@@ -118,6 +120,7 @@ def test_nobody_without_the_token_sees_anything(run: Run) -> None:
             connection.close()
 
 
+@pytest.mark.long
 def test_what_nodes_say_stays_text(run: Run) -> None:
     tell(run, {"event": "lost", "why": "<script>no</script>"})
     (run.folder / "nodes").mkdir()
@@ -128,6 +131,7 @@ def test_what_nodes_say_stays_text(run: Run) -> None:
     assert "<td>node 2</td><td>&lt;i&gt;the last" in page and "the first line" not in page
 
 
+@pytest.mark.long
 def test_a_simulation_shows_the_faults_that_it_went_through(tmp_path: Path) -> None:
     events = '[{at="round 2", do="kill", nodes=[5, 6]}, {at="round 9", do="restart", nodes=[5]}]'
     run = record_run(tmp_path / "run", load_experiment(EXAMPLE, [f"faults.event={events}"]))
@@ -366,6 +370,7 @@ def test_a_broken_node_is_listed_ahead_of_the_many_that_are_away(run: Run) -> No
     assert listed[:2] == [("15", "diverged"), ("0", "offline")]
 
 
+@pytest.mark.long
 def test_figures_are_final_once_the_run_has_ended(run: Run) -> None:
     assert "Final results" in body([run])
     set_finished(run, False)

@@ -75,6 +75,7 @@ def test_platformio_builds_the_same(tmp_path: Path) -> None:
     compile_all(OWN, tmp_path, *(f"-I{FIRMWARE / folder}" for folder in (PIO["build"]["includeDir"], *folders)))
 
 
+@pytest.mark.long
 def test_platformio_takes_an_authors_rules_by_the_flags_of_the_page(tmp_path: Path) -> None:
     small_job(tmp_path, policy={"name": f"{RULES / 'one_peer.py'}:OnePeer"})
     assert cli.main(["build", str(tmp_path / "small.toml"), "--target", "esp_idf", "-o", str(tmp_path / "out")]) == 0
@@ -109,6 +110,7 @@ def test_the_arduino_library_is_whole(tmp_path: Path) -> None:
     assert "mulss" in text and "fmadd" not in text  # of a processor that has both, and a compiler that prefers one
 
 
+@pytest.mark.long
 def test_the_arduino_library_has_an_authors_rules(tmp_path: Path) -> None:
     small_job(tmp_path, policy={"name": f"{RULES / 'one_peer.py'}:OnePeer"})
     assert main([str(tmp_path / "Gossamer"), str(tmp_path / "small.toml")]) == 0
