@@ -135,6 +135,7 @@ def model_of(layers: Any) -> dict[str, Any]:
     return {"layers": layers} if isinstance(layers[0], int) else {"input": [8, 8, 1], "layers": layers}
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize("compiler", ["gcc", "clang"])
 def test_a_node_starts_in_exactly_the_arena_that_is_named(compiler: str, tmp_path: Path) -> None:
     if not shutil.which(compiler):
@@ -197,6 +198,7 @@ POLICIES: list[tuple[dict[str, Any], Any]] = [
 ]
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize(("policy", "layers"), POLICIES, ids=[str(policy["name"]) for policy, _ in POLICIES])
 def test_nodes_with_the_experiment_built_in_compute_the_same(
     policy: dict[str, Any], layers: Any, usual: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -34,6 +34,7 @@ void uart_write(const uint8_t *data, size_t len)
 """
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize("compiler", ["gcc", "clang"])
 def test_the_port_of_the_readme_builds_and_starts(compiler: str, tmp_path: Path) -> None:
     if not shutil.which(compiler):

@@ -64,6 +64,7 @@ def votes_as_the_library(model: ensemble.RandomForestClassifier, program: Forest
     assert np.array_equal(shares, here.numbers) and np.array_equal(classes, here.classes)
 
 
+@pytest.mark.slow(after=2)
 @pytest.mark.parametrize(
     ("classes", "input_", "layout", "options"),
     [
@@ -109,6 +110,7 @@ def test_check_finds_a_wrong_table_of_the_assembly() -> None:
     assert not all(check_on_chip(program, X[start:]).equal for start in range(0, len(X), 500))
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize("input_", Input)
 def test_index_on_the_vector_unit(input_: Input) -> None:
     x = np.tile(SPREAD[input_], 4)  # sides lie farther apart than a load steps
@@ -161,6 +163,7 @@ def test_register_windows(chain: Toolchain, layout: Layout, tmp_path: Path) -> N
     assert np.array_equal(run.outputs[:, 0], model.predict(X[:60]))
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize("level", ["-O0", "-Og", "-Os", "-O3"])
 def test_other_chips_get_the_c(chain: Toolchain, level: str, tmp_path: Path) -> None:
     program = for_chip(ensemble.RandomForestClassifier(25, max_depth=8, random_state=0).fit(X, Y), Input.UINT8)

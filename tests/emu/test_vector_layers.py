@@ -127,6 +127,7 @@ def test_a_constant_for_every_pixel_of_few_channels() -> None:
     assert agree(graphs) == {"": 12}
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize("channels", [6, 16, 24, 33])
 def test_outputs_that_do_not_fill_vectors(channels: int) -> None:
     """Between layers that give and take any number of channels, and look them up in a table."""

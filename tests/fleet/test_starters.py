@@ -92,6 +92,7 @@ def test_a_starter_learns_and_its_commands_work(
     assert Path("mine/sdkconfig.defaults").read_text().count("CONFIG_GOSSAMER_RADIO=y") == 1
 
 
+@pytest.mark.slow(after=1)
 @needs_emulator
 def test_a_starter_runs_on_emulated_processors(starter: tuple[str, Path, list[str]]) -> None:
     kind, folder, _ = starter

@@ -81,6 +81,7 @@ class Puller(threading.Thread):
             time.sleep(0.3)
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize(("boards", "rounds", "pulled"), [(4, 12, (2, 0)), (20, 3, (7,))])
 def test_boards_that_are_unplugged_and_plugged_in_again_change_no_bit(
     tmp_path: Path, boards: int, rounds: int, pulled: tuple[int, ...]

@@ -277,6 +277,7 @@ def judged() -> list[tuple[Graph, list[list[Array]], list[list[Array]]]]:
     return list(zip(graphs, inputs, outputs, strict=True))
 
 
+@pytest.mark.slow(after=3)
 @pytest.mark.parametrize("name", BUILDS)
 def test_every_build_gives_the_same_bits(
     name: str, judged: list[tuple[Graph, list[list[Array]], list[list[Array]]]], monkeypatch: pytest.MonkeyPatch

@@ -394,6 +394,7 @@ def test_every_truncation(path: Path) -> None:
         assert_survives(data[:length])
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.long
 @pytest.mark.parametrize("path", CORPUS, ids=lambda path: path.stem)
 def test_bytes_flipped(path: Path) -> None:
