@@ -59,7 +59,6 @@ def table_with_words(folder: Path) -> dict[str, Any]:
     return {"data": {"file": str(folder / "rooms.csv"), "label": "warm"}, "model": {"layers": [1, 2]}}
 
 
-@pytest.mark.long
 def test_a_column_that_is_left_out(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "rooms.toml").write_text(dump(BASE | table_with_words(tmp_path)))
     assert main(["run", str(tmp_path / "rooms.toml"), "--engine", "numpy", "--out", str(tmp_path / "a"), "--json"]) == 0
@@ -92,18 +91,6 @@ def test_a_study_keeps_the_warnings_of_its_data_and_its_graph(
     assert json.loads(capfd.readouterr().out)["warnings"] == done.warnings
 
 
-@pytest.mark.long
-def test_a_warning_of_every_case_is_given_once(tmp_path: Path) -> None:
-    (tmp_path / "rooms.toml").write_text(dump(BASE | table_with_words(tmp_path)))
-    (tmp_path / "study.toml").write_text(
-        '[study]\nname = "rooms"\nexperiment = "rooms.toml"\nseeds = 2\n[[case]]\nname = "joined"\n'
-        '[[case]]\nname = "apart"\nset = { "topology.kind" = "file", "topology.links" = [[0, 1], [2, 3]] }\n'
-    )
-    common, single = gs.study(tmp_path / "study.toml", out=tmp_path / "out", jobs=1, show=False).warnings
-    assert mentions(common, "all cases", "side") and mentions(single, "apart", "disconnected")
-
-
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("sections", "words"),
     [
@@ -131,7 +118,6 @@ def test_an_assumption_that_holds_gives_no_warning(tmp_path: Path) -> None:
     assert run(tmp_path, policy={"name": "push_sum"}).warnings == []
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("engine", ["numpy", pytest.param("native", marks=pytest.mark.long)])
 def test_liars_with_their_own_attack_need_not_lie_as_well(engine: str, tmp_path: Path) -> None:
     (tmp_path / "attack.py").write_text(ATTACK)
@@ -197,7 +183,6 @@ def test_only_the_liars_that_a_node_hears_count(seed: int) -> None:
     assert bool(experiment.warnings()) == (second - first in (2, 4))  # with an honest node between them
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(("loss", "is_affected"), [(0.0, False), (0.3, True)])
 def test_an_older_run_of_krum_says_if_it_kept_too_many(loss: float, is_affected: bool, tmp_path: Path) -> None:
     sections = {"experiment": BASE["experiment"] | {"nodes": 5}, "link": {"loss": loss}}

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import re
-from collections import Counter
 from collections.abc import Sequence
 from html import escape
 
@@ -96,24 +95,18 @@ def grouped(found: Found) -> Groups:
 
 
 def warnings_of(found: Found) -> list[str]:
-    """Say which cases may not have done what was meant.
-
-    Each kind of warning is given for the first seed of a case that has it. One that all cases share is given once.
-    """
-    warnings: list[tuple[str, str]] = []
-    first_seeds: dict[tuple[str, str, str], int] = {}
+    """Say which cases may not have done what was meant; of a case's seeds, the first with a kind of warning speaks."""
+    lines: list[str] = []
+    speakers: dict[tuple[str, str, str], int] = {}
     shared = shared_idle_options(trial.experiment for trial, _ in found)
     for (trial, outcome), needless in zip(found, shared, strict=True):
         for text in (*trial.experiment.warnings(), *outcome.warnings(trial.experiment)):
             if text in needless:
                 continue
             kind = re.sub(r"nodes?|[^a-z]", "", text)  # without counts and lists of nodes
-            if first_seeds.setdefault((trial.case, trial.where, kind), trial.seed) == trial.seed:
-                warnings.append((trial.label, text))
-    cases = len({(trial.case, trial.where) for trial, _ in found})
-    counts = Counter(text for _, text in set(warnings))
-    lines = (f"{'all cases' if counts[text] == cases > 1 else label}: {text}" for label, text in warnings)
-    return list(dict.fromkeys(lines))
+            if speakers.setdefault((trial.case, trial.where, kind), trial.seed) == trial.seed:
+                lines.append(f"{trial.label}: {text}")
+    return lines
 
 
 def ranking(cases: dict[str, list[tuple[Trial, Outcome]]]) -> list[Rank]:
