@@ -8,6 +8,7 @@ import os
 import re
 import shutil
 import signal
+import warnings
 import zlib
 from collections import defaultdict
 from collections.abc import Generator
@@ -151,6 +152,15 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
     """Put a test's CPU time, with that of its fixtures, into the JUnit file for .ci/report.py."""
     if call.when == "teardown":
         item.user_properties.append(("cpu_s", f"{_cpu_s() - item.stash[_CPU_BEFORE_S]:.2f}"))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown(item: pytest.Item) -> Generator[None]:
+    """Collect the sockets that a library is permitted to leak in this test, or they would fail a later one."""
+    yield
+    if any("Unraisable" in rule for mark in item.iter_markers("filterwarnings") for rule in mark.args):
+        with warnings.catch_warnings(action="ignore", category=ResourceWarning):
+            gc.collect()
 
 
 def missing(error: Exception) -> str | None:
