@@ -80,8 +80,11 @@ def test_the_studies_of_tinygist_set_up_its_nodes(
         labels = struct.pack(">2I", 0x801, count) + bytes(range(10)) * (count // 10)
         (data / f"{part}-images-idx3-ubyte.gz").write_bytes(gzip.compress(images))
         (data / f"{part}-labels-idx1-ubyte.gz").write_bytes(gzip.compress(labels))
-    trials = load_study(Path(shutil.copy(STUDIES / f"tinygist_{task}.toml", tmp_path))).trials
-    assert len(trials) == 6 * 5 * 3
+    for name, runs in ((f"tinygist_{task}", 3 * 5 * 3), (f"tinygist_{task}_schedule", 6 * 5)):
+        trials = load_study(Path(shutil.copy(STUDIES / f"{name}.toml", tmp_path))).trials
+        rows = read((STUDIES / "results" / name / "table.csv").read_text("utf-8"))
+        assert len(trials) == runs
+        assert [(trial.case, str(trial.seed)) for trial in trials] == [(row["case"], row["seed"]) for row in rows]
     job = models.prepare(trials[0].experiment)
     _, y = job.shards[1]
     assert (job.starts.shape, len(y), set(y[100:])) == ((parameters, 10), 700, classes)
