@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+import tempfile
 from typing import Final
 
 from gossamer.toolchain._build import Image
@@ -23,11 +24,17 @@ def run_image(image: Image, *, timeout_s: float, counted: bool = False) -> bytes
     """
     command = [find_emulator(), *MACHINE, *(COUNTED if counted else ()), "-display", "none", "-monitor", "none"]
     command += ["-serial", "stdio", "-no-reboot", "-kernel", str(image.elf)]
-    try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=timeout_s)
-    except subprocess.TimeoutExpired as error:
-        said = (error.stdout or b"")[-200:].decode("utf-8", "replace")
-        raise ToolchainError(f"did not end within {timeout_s:g} s; it wrote {said!r}", image.elf.name) from error
-    if done.returncode:
-        raise ToolchainError(f"the emulator failed: {done.stderr.decode(errors='replace').strip()}", image.elf.name)
-    return done.stdout
+    # QEMU writes each byte by itself, so a pipe would wake this process for every one.
+    with tempfile.TemporaryFile() as serial:
+        try:
+            done = subprocess.run(
+                command, stdin=subprocess.DEVNULL, stdout=serial, stderr=subprocess.PIPE, timeout=timeout_s
+            )
+        except subprocess.TimeoutExpired as error:
+            serial.seek(0)
+            said = serial.read()[-200:].decode("utf-8", "replace")
+            raise ToolchainError(f"did not end within {timeout_s:g} s; it wrote {said!r}", image.elf.name) from error
+        if done.returncode:
+            raise ToolchainError(f"the emulator failed: {done.stderr.decode(errors='replace').strip()}", image.elf.name)
+        serial.seek(0)
+        return serial.read()

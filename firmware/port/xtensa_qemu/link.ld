@@ -44,8 +44,12 @@ SECTIONS
     /* What stands in for the ESP32-S3's vector unit, which takes no memory there. */
     .vector_unit :
     {
-        *(.vector_unit.literal .vector_unit .vector_unit.bss)
-        *gs_vector_unit.o(.literal .literal.* .text .text.* .rodata .rodata.* .data .data.* .bss .bss.*)
+        *(.vector_unit.literal .vector_unit)
+        *gs_vector_unit.o(.literal .literal.* .text .text.* .rodata .rodata.*)
+        /* QEMU checks every store into a page with code for self-modification, which is slow. */
+        . = ALIGN(4096);
+        *(.vector_unit.bss)
+        *gs_vector_unit.o(.data .data.* .bss .bss.*)
     } > unit
 
     .text :
