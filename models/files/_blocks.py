@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterator, Sequence
-from dataclasses import dataclass
+import re
+from collections.abc import Callable, Container, Generator, Iterator, Sequence
+from dataclasses import dataclass, replace
 from itertools import islice
 from typing import Final
 
@@ -60,9 +61,38 @@ def sheet_table(sheet: Sheet, findings: Findings, words: Container[str] = ()) ->
     """Open delimited text, in which `words` begin no comment. Reading its blocks raises RaggedError, csv.Error."""
 
     def blocks() -> Iterator[Block]:
-        return in_blocks(_whole_rows(sheet, findings, words))
+        head = next(in_blocks(_whole_rows(sheet, findings, words)), None)
+        if head is None:
+            return
+        yield head
+        if len(head.lines) == BLOCK_ROWS:
+            lines_read = yield from _regular_blocks(sheet, head.lines[-1])
+            yield from in_blocks(_whole_rows(replace(sheet, before=lines_read), findings, words))
 
     return Table(sheet.names, blocks, bool(sheet.header), sheet.units, sheet)
+
+
+def _regular_blocks(sheet: Sheet, lines_read: int) -> Generator[Block, None, int]:
+    """Split the following lines in bulk, which is several times as fast as parsing each, and return the last line read.
+
+    This stops before the first block that needs the parser: for quotes, a comment, a repeated header, a row of another
+    width, or a row that may be empty.
+    """
+    width = len(sheet.names)
+    cell = f'[^{sheet.separator}"#\r\n]*+'
+    regular = re.compile(f"(?:-?[0-9A-Za-z]{cell}(?:[{sheet.separator}]{cell}){{{width - 1}}}\n)++")
+    header = f"\n{sheet.separator.join(sheet.header)}\n"
+    with sheet.text.open() as stream:
+        remaining = islice(stream, lines_read, None)
+        while lines := list(islice(remaining, BLOCK_ROWS)):
+            text = "".join(lines).replace("\r\n", "\n")
+            if not regular.fullmatch(text) or header in f"\n{text}":
+                break
+            cells = text[:-1].replace("\n", sheet.separator).split(sheet.separator)
+            first = lines_read + 1
+            lines_read += len(lines)
+            yield Block(range(first, lines_read + 1), [cells[place::width] for place in range(width)])
+    return lines_read
 
 
 def _whole_rows(sheet: Sheet, findings: Findings, words: Container[str]) -> Iterator[Row]:

@@ -56,6 +56,16 @@ def spread(items: Sequence[_T], most: int) -> list[_T]:
     return [items[turn * len(items) // count] for turn in range(count)]
 
 
+def _as_csv(array: NDArray[np.generic]) -> bytes:
+    """Return one or several recordings as a table, with a gap after each."""
+    readings, channels = array.shape[-2:]
+    header = ",".join(f"c{channel}" for channel in range(channels)) + "\n"
+    row = ",".join(["%s"] * channels) + "\n"
+    template = row * readings + row.replace("%s", "nan") * _GAP_ROWS
+    tables = (template % tuple(recording.ravel().tolist()) for recording in array.reshape(-1, readings, channels))
+    return (header + "".join(tables)).encode()
+
+
 class Cutter:
     """Read files for one target. `notes` gets the warnings, and `changes` what was converted."""
 
@@ -251,13 +261,8 @@ class Cutter:
             if array.ndim not in (2, 3) or array.dtype.kind not in "iuf" or array.shape[-1] != self._target.channels:
                 what = f"has {array.dtype} {list(array.shape)}, but the fleet has {self._target.channels} channels"
                 raise RunError(what, str(path), fix)
-            lines = [",".join(f"c{channel}" for channel in range(array.shape[-1]))]
-            for recording in array.reshape(-1, *array.shape[-2:]).tolist():
-                lines += [",".join(map(str, row)) for row in recording] + [
-                    ",".join(["nan"] * array.shape[-1])
-                ] * _GAP_ROWS
             name = self._namer.of_path(("",), key)[0] or whole.name or key
-            for run in self._runs(self._rows("array.csv", "\n".join(lines).encode() + b"\n", path, has_no_time=True)):
+            for run in self._runs(self._rows("array.csv", _as_csv(array), path, has_no_time=True)):
                 yield Example(run["readings"], 0, len(run), name, str(one.entry), str(path), whole.is_held_out)
 
     def _rows(self, name: str, content: bytes | None, path: Path, *, has_no_time: bool = False) -> Rows:

@@ -157,10 +157,9 @@ class _Readings(_Writer):
                 table.writerow((0, *blank, "", ""))  # a trace begins at its first row
             for (start, example, is_taught), following in zip_longest(placed, placed[1:]):
                 values, own = self._played(example, is_taught)
-                table.writerows(
-                    (start + 1000 * at // rate_hz, *row, "", example.name if at in own else "")
-                    for at, row in enumerate(values.tolist())
-                )
+                times_ms = (start + 1000 * np.arange(len(values)) // rate_hz).tolist()
+                truths = [example.name if at in own else "" for at in range(len(values))]
+                table.writerows(zip(times_ms, *values.T.tolist(), [""] * len(values), truths, strict=True))
                 label = example.name if is_taught and not self.target.learn_s else ""
                 # One answer may be about several short recordings of a state, so its truth goes on through their gaps.
                 is_short = len(values) < self.target.window + (self.target.mean_of - 1) * self.target.step

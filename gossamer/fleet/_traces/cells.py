@@ -34,8 +34,9 @@ class Page:
         cells = self.block.columns[column.place]
         if isinstance(cells, np.ndarray):
             return cells
-        found: Sequence[float | None] = numbers(cells, self.mark) or []
-        found = found or [np.nan if cell.strip() in NO_STATE else number(cell, self.mark) for cell in cells]
+        if regular := numbers(cells, self.mark):
+            return np.array(regular, np.float64)
+        found = [np.nan if cell.strip() in NO_STATE else number(cell, self.mark) for cell in cells]
         if None in found:
             row = found.index(None)
             raise self.wrong(row, f"{column} is {cells[row].strip()!r}", fix)

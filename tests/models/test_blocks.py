@@ -1,0 +1,48 @@
+"""A long table is read alike whether its blocks are split in bulk or parsed line by line."""
+
+import io
+
+import pytest
+
+from gossamer.models.files import BLOCK_ROWS, Findings, RaggedError, find_sheet, find_text, sheet_table
+
+ROWS = [(str(number), f"-{number % 7}.5", "") for number in range(2 * BLOCK_ROWS + 20)]
+LATE = 2 * BLOCK_ROWS + 10  # The second block is regular, and this row is in the third.
+
+
+def read(inserted, separator=",", line_end="\n", tail=""):
+    """Return the rows of a table with one more line before row LATE, by the numbers of their lines."""
+    lines = ["ms,x,label", *map(",".join, ROWS[:LATE]), inserted, *map(",".join, ROWS[LATE:]), tail]
+    content = "\n".join(lines).replace(",", separator).replace("\n", line_end).encode()
+    findings = Findings("table.csv")
+    table = sheet_table(find_sheet(find_text(lambda: io.BytesIO(content), findings), frozenset()), findings)
+    return [row for block in table.blocks() for row in zip(block.lines, zip(*block.columns, strict=True), strict=True)]
+
+
+def expected(inserted):
+    return [(line, cells) for line, cells in enumerate([*ROWS[:LATE], inserted, *ROWS[LATE:]], 2) if cells]
+
+
+@pytest.mark.parametrize(("separator", "line_end"), [(",", "\n"), (";", "\r\n"), ("\t", "\r"), ("|", "\n")])
+def test_regular_rows_keep_their_cells_and_line_numbers(separator, line_end):
+    assert read("1, 2,très bien", separator, line_end) == expected(("1", " 2", "très bien"))
+
+
+@pytest.mark.parametrize("line", ["", ",,", "---,---,---", "ms,x,label", "# one, two, three"])
+def test_a_late_line_without_a_sample_is_skipped(line):
+    assert read(line) == expected(None)
+
+
+@pytest.mark.parametrize(("line", "label"), [('1,2,"on"', "on"), ("1,2,on # at last", "on "), ("1,2,on,", "on")])
+def test_a_late_irregular_line_is_parsed(line, label):
+    assert read(line) == expected(("1", "2", label))
+
+
+def test_a_short_line_is_named_even_if_the_next_has_a_cell_more():
+    with pytest.raises(RaggedError) as raised:
+        read("1,2\n3,4,5,6")
+    assert raised.value.line == LATE + 2
+
+
+def test_a_last_line_without_a_line_end_is_read():
+    assert read("", tail="7,8,on")[-1] == (len(ROWS) + 3, ("7", "8", "on"))
