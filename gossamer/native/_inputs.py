@@ -5,7 +5,8 @@ from __future__ import annotations
 import hashlib
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -37,6 +38,7 @@ class Inputs:
         self._files: dict[str, _File] = {}
         self._found: dict[str, list[str]] = {}
         self._beside: dict[tuple[str, str], list[str]] = {}
+        self._real: Callable[[str], str] = cache(os.path.realpath)
 
     def digest(self, source: Path) -> str:
         """Return a hash of a source file and of all that it includes. Raises OSError."""
@@ -81,12 +83,17 @@ class Inputs:
 
     def _find(self, name: str, beside: str) -> list[str]:
         if name not in self._found:
-            self._found[name] = _existing(name, self._folders)
+            self._found[name] = self._existing(name, self._folders)
         if (name, beside) not in self._beside:
-            self._beside[name, beside] = _existing(name, [beside])
+            self._beside[name, beside] = self._existing(name, [beside])
         return list(dict.fromkeys([*self._beside[name, beside], *self._found[name]]))
 
+    def _existing(self, name: str, folders: Sequence[str]) -> list[str]:
+        paths = (os.path.join(folder, name) for folder in folders)
+        # Most candidates do not exist, which `access` reports without the cost of an exception.
+        return [self._resolved(path) for path in paths if os.access(path, os.F_OK) and os.path.isfile(path)]
 
-def _existing(name: str, folders: Sequence[str]) -> list[str]:
-    paths = (os.path.join(folder, name) for folder in folders)
-    return [os.path.realpath(path) for path in paths if os.path.isfile(path)]
+    def _resolved(self, path: str) -> str:
+        """Return the real path of a file, resolving each folder only once."""
+        folder, name = os.path.split(path)
+        return self._real(path) if os.path.islink(path) else os.path.join(self._real(folder), name)
