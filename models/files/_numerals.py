@@ -28,6 +28,7 @@ def _written(mark: Mark, other: Mark) -> re.Pattern[str]:
 
 _WRITTEN: Final[dict[Mark, re.Pattern[str]]] = {".": _written(".", ","), ",": _written(",", ".")}
 _EITHER: Final = re.compile(r"[+-]?[1-9]\d{0,2}[.,]\d{3}", re.ASCII)  # a thousand and more, or three decimals
+_ORDINARY: Final = re.compile(r"-?\d+(?:\.\d+)?", re.ASCII)  # Nearly all numbers, which need no normalization.
 _TRUTHS: Final = {"true": 1.0, "false": 0.0}
 
 
@@ -69,7 +70,7 @@ def numbers(cells: Sequence[str], mark: Mark) -> list[float] | None:
 
 def is_number(cell: str) -> bool:
     """Tell whether a cell is a number with one decimal mark or the other."""
-    return plain(cell, ".") is not None or plain(cell, ",") is not None
+    return bool(_ORDINARY.fullmatch(cell)) or plain(cell, ".") is not None or plain(cell, ",") is not None
 
 
 def marks(cells: Iterable[str], at_first_proof: bool = False) -> tuple[dict[Mark, str], str | None]:
