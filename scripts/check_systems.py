@@ -10,7 +10,6 @@ those that this machine makes, and each must open the other's. Everything is kep
 from __future__ import annotations
 
 import compileall
-import json
 import os
 import re
 import shlex
@@ -39,22 +38,6 @@ NOT_PASSED_ON: Final = ("PYTHONPATH", "PYTHONDONTWRITEBYTECODE")  # or each proc
 PRNG: Final = """
 unsigned char SystemFunction036(void *, unsigned long);
 __declspec(dllexport) int ProcessPrng(void *to, unsigned long long bytes) { return SystemFunction036(to, bytes); }
-"""
-# Wine 8 also lacks the file locks of zig for Windows. So this stands in for it, and `compiling` runs zig for Linux.
-BRIDGE: Final = """
-import json, os, sys, time
-name = os.path.join(os.path.dirname(__file__), "asked", os.urandom(8).hex())
-with open(name + ".new", "w") as file:
-    json.dump([os.getcwd(), *sys.argv[1:]], file)
-os.rename(name + ".new", name + ".json")
-while not os.path.exists(name + ".done"):
-    time.sleep(0.05)
-with open(name + ".done") as file:
-    status, out, errors = json.load(file)
-os.remove(name + ".done")  # Wine reads the whole folder to learn that a file is missing
-print(out, end="")
-print(ascii(errors).replace("\\\\n", "\\n") * bool(errors), end="", file=sys.stderr)
-sys.exit(status)
 """
 # The kernel does not know that programs for Arm need QEMU, so each is replaced by a script that starts it.
 ARM_CC: Final = """#!/bin/sh
@@ -166,11 +149,12 @@ def check_windows(reference: Future[None]) -> None:
         (WORK / "prng.c").write_text(PRNG, "utf-8")
         # In a folder above its own, zig would spend minutes on a second copy of its C library.
         call(*zig, "-O2", "-s", "-shared", WORK / "prng.c", "-ladvapi32", "-o", "bcryptprimitives.dll", cwd=home)
-    (WORK / "bridge.py").write_text(BRIDGE, "utf-8")
+    call(*zig, "-O2", "-s", "-municode", ROOT / "scripts/wine_bridge.c", "-o", "bridge.exe", cwd=home)
     variables = wine | {
         "WINEDLLOVERRIDES": "mscoree,mshtml=;ucrtbase=n,b",  # numpy crashes with Wine's own C library
+        "XDG_CACHE_HOME": "",  # This machine's cache has a cross-compiler that cannot run there.
         "WINEPATH": f"Z:{home};Z:{home}/Library/bin",
-        "CC": f'"Z:{home}/python.exe" -I -S "Z:{WORK}/bridge.py"',
+        "CC": f'"Z:{home}/bridge.exe" "Z:{WORK}/asked"',
     }
     reference.result()
     with compiling(zig, fresh("asked")):
@@ -179,7 +163,7 @@ def check_windows(reference: Future[None]) -> None:
 
 @contextmanager
 def compiling(compiler: tuple[str, ...], asked: Path) -> Iterator[None]:
-    """Answer the requests of BRIDGE meanwhile."""
+    """Answer the requests of wine_bridge.c meanwhile."""
     ended = threading.Event()
 
     def here(word: str) -> str:
@@ -188,14 +172,14 @@ def compiling(compiler: tuple[str, ...], asked: Path) -> Iterator[None]:
         )
 
     def answer(request: Path) -> None:
-        folder, *words = map(here, json.loads(request.read_bytes()))
-        done = subprocess.run([*compiler, *words], cwd=folder, input="", capture_output=True, text=True, check=False)
-        request.write_text(json.dumps([done.returncode, done.stdout, done.stderr]), "utf-8")
+        folder, *words = map(here, request.read_text("utf-16-le").split("\0")[:-1])
+        done = subprocess.run([*compiler, *words], cwd=folder, input=b"", capture_output=True, check=False)
+        request.write_bytes(bytes([done.returncode % 256]) + done.stdout + b"\0" + done.stderr)
         request.rename(request.with_suffix(".done"))
 
     def serve() -> None:
         while not ended.wait(0.02):
-            for request in asked.glob("*.json"):
+            for request in asked.glob("*.request"):
                 pool.submit(answer, request.rename(request.with_suffix(".taken")))
 
     with ThreadPoolExecutor(8) as pool:
@@ -249,10 +233,14 @@ def check_macos() -> None:
     from gossamer.fleet._building.board_files import pins_folder
 
     out = fresh("macos")
+    includes = [f"-I{folder}" for folder in (*(firmware / room for room in rooms), pins_folder())]
+    objects = [out / f"{source.stem}.o" for source in core]
+    for source, compiled in zip(core, objects, strict=True):
+        call(*target, *includes, "-c", source, "-o", compiled)
     for name, patterns in programs.items():
-        own = [path for pattern in patterns for path in firmware.glob(pattern)]
-        flags = [*(f"-I{firmware / room}" for room in rooms), *["-shared"] * name.endswith(".dylib")]
-        call(*target, *flags, f"-I{pins_folder()}", *core, *own, "-o", out / name)
+        sources = [path for pattern in patterns for path in firmware.glob(pattern)]
+        kind = ["-shared"] if name.endswith(".dylib") else []
+        call(*target, *includes, *kind, *objects, *sources, "-o", out / name)
 
 
 def make_reference() -> None:
