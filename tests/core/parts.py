@@ -157,7 +157,7 @@ class Parts:
         return memory
 
     def room(self, count: int, ctype: str = "uint8_t") -> Any:
-        return self.ffi.new(f"{ctype}[{count}]")
+        return self.ffi.new(f"{ctype}[]", count)
 
     def take(self, memory: Any, dtype: str = "u1", count: int | None = None) -> NDArray[Any]:
         return np.frombuffer(bytes(self.ffi.buffer(memory)), dtype)[:count]

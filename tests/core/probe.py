@@ -203,7 +203,7 @@ class Node:
     def frame(self, data: bytes) -> int:
         """Call gs_node_on_frame; the bytes stand alone in memory, so that a sanitizer sees every read beyond them."""
         alone = self.ffi.new("uint8_t[]", data) if data else self.ffi.NULL
-        exact = self.ffi.new(f"uint8_t[{len(data)}]") if data else alone
+        exact = self.ffi.new("uint8_t[]", len(data)) if data else alone
         if data:
             self.ffi.memmove(exact, alone, len(data))
         return int(self.lib.probe_frame(self._probe, exact, len(data)))

@@ -25,7 +25,7 @@ def load(image: bytes) -> tuple[str, str | None]:
     """Return the error's name and the word it names."""
     ffi, lib = library()
     bad_word = ffi.new("uint32_t *")
-    exact = ffi.new(f"uint8_t[{len(image)}]", image) if image else ffi.NULL
+    exact = ffi.new("uint8_t[]", list(image)) if image else ffi.NULL
     code = lib.probe_config(exact, len(image), bad_word)
     return CODES[code], ALL_NAMES[bad_word[0]] if code == CORE_ERRORS["CONFIG"][0] else None
 

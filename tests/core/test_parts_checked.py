@@ -37,7 +37,7 @@ def run_checked(compiler: str, *arguments: str, build: str = "checked") -> subpr
         "GOSSAMER_PARTS": f"{compiler}-{build}",
         "LD_PRELOAD": run_time,
         "PYTHONMALLOC": "malloc",  # or the sanitizer cannot see where an array ends
-        "ASAN_OPTIONS": "detect_leaks=0",  # the interpreter's own
+        "ASAN_OPTIONS": "detect_leaks=0:malloc_context_size=0",  # Only the interpreter allocates.
     }
     command = [sys.executable, *arguments]
     return subprocess.run(command, capture_output=True, text=True, env=environment, cwd=HERE.parents[1], timeout=600)

@@ -20,14 +20,14 @@ def core_key(key: bytes | None) -> Any:
     ffi, lib = library()
     if key is None:
         return ffi.NULL
-    held = ffi.new(f"uint8_t[{HMAC_KEY_BYTES}]")
+    held = ffi.new("uint8_t[]", HMAC_KEY_BYTES)
     lib.gs_hmac_init(held, key, len(key))
     return held
 
 
 def to_core(frame: Frame) -> Any:
     ffi, _ = library()
-    payload = ffi.new(f"uint8_t[{max(1, len(frame.payload))}]", frame.payload)
+    payload = ffi.new("uint8_t[]", list(frame.payload) or 1)
     made = ffi.new("gs_frame_t *", {
         "type": frame.type, "src": frame.src, "dst": frame.dst, "round": frame.round, "seq": frame.seq,
         "fragment": frame.fragment, "fragments": frame.fragments, "len": len(frame.payload), "payload": payload,
@@ -37,7 +37,7 @@ def to_core(frame: Frame) -> Any:
 
 def pack(frame: Frame, key: bytes | None) -> bytes:
     ffi, lib = library()
-    out = ffi.new(f"uint8_t[{len(frame.payload) + 38}]")
+    out = ffi.new("uint8_t[]", len(frame.payload) + 38)
     made, _payload = to_core(frame)
     size = lib.gs_wire_pack(made, core_key(key), out)
     return bytes(ffi.buffer(out, size))
@@ -46,7 +46,7 @@ def pack(frame: Frame, key: bytes | None) -> bytes:
 def parse(data: bytes, key: bytes | None) -> Frame | str:
     """Return the frame, or why it is dropped."""
     ffi, lib = library()
-    held = ffi.new(f"uint8_t[{len(data)}]", data) if data else ffi.NULL
+    held = ffi.new("uint8_t[]", list(data)) if data else ffi.NULL
     frame = ffi.new("gs_frame_t *")
     reason = lib.gs_wire_parse(frame, held, len(data), core_key(key))
     if reason:
@@ -149,8 +149,8 @@ class Core:
         ffi, self._lib = library()
         self._ffi = ffi
         self._held = ffi.new("gs_reassembly_t *")
-        self._places = ffi.new(f"gs_place_t[{max(places, 1)}]")
-        self._bytes = ffi.new(f"uint8_t[{max(1, places * place_bytes)}]")
+        self._places = ffi.new("gs_place_t[]", max(places, 1))
+        self._bytes = ffi.new("uint8_t[]", max(1, places * place_bytes))
         self._lib.gs_reassembly_init(self._held, self._places, self._bytes, place_bytes, places)
 
     def take(self, frame: Frame) -> tuple[int, bytes | None]:
