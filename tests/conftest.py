@@ -126,9 +126,16 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 def _of_other_shares(name: str, cases: list[pytest.Item], share: int, shares: int) -> set[pytest.Item]:
-    """Deal a test's cases evenly into shares, in an order that depends only on their names."""
+    """Deal a test's cases evenly into shares, in an order that depends only on their names.
+
+    The cases of all tests with the same `slow(group=NAME)` get one share, so that only it builds their fixture.
+    """
     shuffled = sorted(cases, key=lambda item: zlib.crc32(item.nodeid.encode()))
-    return {item for place, item in enumerate(shuffled, zlib.crc32(name.encode())) if place % shares != share - 1}
+    places = {item: place for place, item in enumerate(shuffled, zlib.crc32(name.encode()))}
+    for item in cases:
+        if group := item.get_closest_marker("slow").kwargs.get("group"):
+            places[item] = zlib.crc32(group.encode())
+    return {item for item, place in places.items() if place % shares != share - 1}
 
 
 def _of_other_parts(items: list[pytest.Item], part: int, parts: int) -> set[pytest.Item]:

@@ -108,6 +108,14 @@ def test_skips_of_whole_files_and_missing_programs_are_found_under_xdist(tmp_pat
 
 
 @pytest.mark.long
+def test_the_cases_of_a_group_have_one_share(tmp_path: Path) -> None:
+    sweep = "@pytest.mark.slow(group='clang')\n@pytest.mark.parametrize('n', range(3))\ndef test_sweep(n): pass"
+    files = {"test_a.py": sweep, "test_b.py": sweep}
+    runs = [pytest_in(tmp_path, files, "--collect-only", f"--share={k}/2").stdout for k in (1, 2)]
+    assert sorted(run.count("::test_sweep") for run in runs) == [0, 6]
+
+
+@pytest.mark.long
 def test_the_shares_hold_every_slow_case_once_and_every_other_test(tmp_path: Path) -> None:
     sweep = (
         "@pytest.mark.slow\n@pytest.mark.parametrize('n', range(6))\ndef test_sweep(n): pass\ndef test_plain(): pass"
@@ -215,6 +223,16 @@ def test_the_systems_take_turns_and_only_their_packages_are_installed(
     assert f"python scripts/check_systems.py {systems} macos" in calls
     packages = " ".join(call for call in calls if call.startswith("apt-get install")).split()
     assert ("wine" in packages, "qemu-user" in packages) == ("windows" in systems, "arm" in systems)
+
+
+@needs_linux
+@pytest.mark.long
+@pytest.mark.parametrize("program", [".venv/bin/mypy", "scripts/check_core"])
+def test_a_step_that_fails_after_the_tests_have_ended_fails_the_run(program, stand_ins, tmp_path) -> None:
+    broken = shutil.copytree(stand_ins, tmp_path / "broken")
+    (broken / program).write_text("#!/bin/sh\nsleep 2; echo a late finding; exit 1\n")
+    with pytest.raises(AssertionError, match="(?s)a late finding.*=== failed"):
+        calls_of("types core long", broken, tmp_path / "clone")
 
 
 def work_in(calls: list[str]) -> set[str]:

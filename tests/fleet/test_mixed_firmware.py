@@ -43,7 +43,7 @@ def is_intact(record: bytes) -> bool:
     scope="module",
     params=[
         *(
-            pytest.param(older, marks=pytest.mark.slow)
+            pytest.param(older, marks=pytest.mark.slow(group=older))
             for older in ("13c47dc", "18049c45", "d5b42ebf", "cc8d4d27", "91e00c30", "9aa2413c")
         ),
         "3e352fd4",
