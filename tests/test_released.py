@@ -43,6 +43,7 @@ RELEASED = (
     "9aa2413c",
     "596696f8",
     "6d162679",
+    "bef7f86e",
 )
 PACKAGES = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil")
 ROOT = Path(__file__).parent.parent
