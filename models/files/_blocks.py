@@ -79,8 +79,9 @@ def _regular_blocks(sheet: Sheet, lines_read: int) -> Generator[Block, None, int
     width, or a row that may be empty.
     """
     width = len(sheet.names)
-    cell = f'[^{sheet.separator}"#\r\n]*+'
-    regular = re.compile(f"(?:-?[0-9A-Za-z]{cell}(?:[{sheet.separator}]{cell}){{{width - 1}}}\n)++")
+    cell = f'[^{sheet.separator}"#\r\n]*'
+    # Possessive groups would be faster, but Python 3.11.2 lets them match incomplete lines.
+    regular = re.compile(f"(?:-?[0-9A-Za-z]{cell}(?:[{sheet.separator}]{cell}){{{width - 1}}}\n)+")
     header = f"\n{sheet.separator.join(sheet.header)}\n"
     with sheet.text.open() as stream:
         remaining = islice(stream, lines_read, None)

@@ -13,7 +13,10 @@ LATE = 2 * BLOCK_ROWS + 10  # The second block is regular, and this row is in th
 def read(inserted, separator=",", line_end="\n", tail=""):
     """Return the rows of a table with one more line before row LATE, by the numbers of their lines."""
     lines = ["ms,x,label", *map(",".join, ROWS[:LATE]), inserted, *map(",".join, ROWS[LATE:]), tail]
-    content = "\n".join(lines).replace(",", separator).replace("\n", line_end).encode()
+    return rows_of("\n".join(lines).replace(",", separator).replace("\n", line_end).encode())
+
+
+def rows_of(content):
     findings = Findings("table.csv")
     table = sheet_table(find_sheet(find_text(lambda: io.BytesIO(content), findings), frozenset()), findings)
     return [row for block in table.blocks() for row in zip(block.lines, zip(*block.columns, strict=True), strict=True)]
@@ -45,4 +48,12 @@ def test_a_short_line_is_named_even_if_the_next_has_a_cell_more():
 
 
 def test_a_last_line_without_a_line_end_is_read():
-    assert read("", tail="7,8,on")[-1] == (len(ROWS) + 3, ("7", "8", "on"))
+    assert read("1,2,", tail="7,8,on")[-1] == (len(ROWS) + 3, ("7", "8", "on"))
+
+
+def test_a_last_line_that_ends_in_its_first_cell_is_skipped():
+    assert read("1,2,", tail="1234") == expected(("1", "2", ""))
+
+
+def test_a_single_column_without_a_last_line_end_keeps_its_last_digit():
+    assert rows_of(b"x\n" + b"100\n" * LATE + b"1234")[-1] == (LATE + 2, ("1234",))
