@@ -111,7 +111,7 @@ def pytest_make_collect_report(
 @pytest.hookimpl(tryfirst=True)  # before -m looks at the markers
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if "PYTEST_XDIST_WORKER" in os.environ:
-        items.sort(key=lambda item: item.path)  # Workers must agree on the order.
+        items.sort(key=_place_in_run)  # Workers must agree on the order.
     cases = defaultdict(list)
     for item in items:
         cases[item.nodeid.partition("[")[0]].append(item)
@@ -123,6 +123,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         others |= _of_other_shares(name, slow, *_fraction(config, "--share"))
     config.hook.pytest_deselected(items=list(others))
     items[:] = [item for item in items if item not in others]
+
+
+def _place_in_run(item: pytest.Item) -> tuple[str, Path]:
+    """Sort by path, but start the browser's tests with those of `hil`: at the end, all would wait for one worker."""
+    folder = item.nodeid.removeprefix("tests/").partition("::")[0].partition("/")[0]
+    return "hil" if folder == "ui" else folder, item.path
 
 
 def _of_other_shares(name: str, cases: list[pytest.Item], share: int, shares: int) -> set[pytest.Item]:

@@ -227,12 +227,12 @@ def test_the_systems_take_turns_and_only_their_packages_are_installed(
 
 @needs_linux
 @pytest.mark.long
-@pytest.mark.parametrize("program", [".venv/bin/mypy", "scripts/check_core"])
-def test_a_step_that_fails_after_the_tests_have_ended_fails_the_run(program, stand_ins, tmp_path) -> None:
+def test_a_step_that_fails_after_the_tests_have_ended_fails_the_run(stand_ins, tmp_path) -> None:
     broken = shutil.copytree(stand_ins, tmp_path / "broken")
-    (broken / program).write_text("#!/bin/sh\nsleep 2; echo a late finding; exit 1\n")
+    late = "case $1 in *check_systems.py) sleep 2; echo a late finding; exit 1 ;; esac"
+    (broken / ".venv/bin/python").write_text(f"#!/bin/sh\n{late}\n")
     with pytest.raises(AssertionError, match="(?s)a late finding.*=== failed"):
-        calls_of("types core long", broken, tmp_path / "clone")
+        calls_of("systems long", broken, tmp_path / "clone")
 
 
 def work_in(calls: list[str]) -> set[str]:
