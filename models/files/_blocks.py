@@ -65,18 +65,20 @@ def sheet_table(sheet: Sheet, findings: Findings, words: Container[str] = ()) ->
         if head is None:
             return
         yield head
-        if len(head.lines) == BLOCK_ROWS:
-            lines_read = yield from _regular_blocks(sheet, head.lines[-1])
+        if len(head.lines) < BLOCK_ROWS:
+            return
+        lines_read = yield from _regular_blocks(sheet, head.lines[-1])
+        if lines_read is not None:
             yield from in_blocks(_whole_rows(replace(sheet, before=lines_read), findings, words))
 
     return Table(sheet.names, blocks, bool(sheet.header), sheet.units, sheet)
 
 
-def _regular_blocks(sheet: Sheet, lines_read: int) -> Generator[Block, None, int]:
-    """Split the following lines in bulk, which is several times as fast as parsing each, and return the last line read.
+def _regular_blocks(sheet: Sheet, lines_read: int) -> Generator[Block, None, int | None]:
+    """Split the following lines in bulk, which is faster than parsing each.
 
     This stops before the first block that needs the parser: for quotes, a comment, a repeated header, a row of another
-    width, or a row that may be empty.
+    width, or a row that may be empty. It returns the last line read, or None at the end of the text.
     """
     width = len(sheet.names)
     cell = f'[^{sheet.separator}"#\r\n]*'
@@ -88,12 +90,12 @@ def _regular_blocks(sheet: Sheet, lines_read: int) -> Generator[Block, None, int
         while lines := list(islice(remaining, BLOCK_ROWS)):
             text = "".join(lines).replace("\r\n", "\n")
             if not regular.fullmatch(text) or header in f"\n{text}":
-                break
+                return lines_read
             cells = text[:-1].replace("\n", sheet.separator).split(sheet.separator)
             first = lines_read + 1
             lines_read += len(lines)
             yield Block(range(first, lines_read + 1), [cells[place::width] for place in range(width)])
-    return lines_read
+    return None
 
 
 def _whole_rows(sheet: Sheet, findings: Findings, words: Container[str]) -> Iterator[Row]:

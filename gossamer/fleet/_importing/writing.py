@@ -157,7 +157,7 @@ class _Readings(_Writer):
                 table.writerow((0, *blank, "", ""))  # a trace begins at its first row
             for (start, example, is_taught), following in zip_longest(placed, placed[1:]):
                 values, own = self._played(example, is_taught)
-                times_ms = (start + 1000 * np.arange(len(values)) // rate_hz).tolist()
+                times_ms = (start + 1000 * np.arange(len(values), dtype=np.int64) // rate_hz).tolist()
                 truths = [example.name if at in own else "" for at in range(len(values))]
                 table.writerows(zip(times_ms, *values.T.tolist(), [""] * len(values), truths, strict=True))
                 label = example.name if is_taught and not self.target.learn_s else ""
