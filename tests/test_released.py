@@ -45,6 +45,7 @@ RELEASED = (
     "6d162679",
     "bef7f86e",
     "d16849e0",
+    "b40e1d6f",
 )
 PACKAGES = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil")
 ROOT = Path(__file__).parent.parent
