@@ -42,6 +42,7 @@ class Start:
 
 
 _EVENT_THRESHOLDS: Final = "--min-found 0.9 --max-false-alarms 1"
+_STRAIN_THRESHOLDS: Final = "--max-channel-load 0.9 --max-gaps 0"
 _FLEET_COMMANDS: Final = (
     "gossamer fleet try {file}",
     "gossamer fleet replay {run}-try",
@@ -115,7 +116,7 @@ def begin(folder: Path, kind: str, boards: Sequence[str] = ()) -> tuple[str, ...
     file.write_text(text.replace(f'name = "{start.example or kind}"', f'name = "{name}"', 1), "utf-8", newline="\n")
     if kinds:
         write_boards(file, kind, kinds)
-    write_ci(folder, start.file, start.thresholds)
+    write_ci(folder, start.file, start.thresholds and f"{start.thresholds} {_STRAIN_THRESHOLDS}")
     for program in filter(None, (start.prepares, start.makes)):
         if status := subprocess.run([sys.executable, folder / program], stdout=subprocess.DEVNULL).returncode:
             raise RunError(describe_ending(status), str(folder / program), "fix the cause, and run it again")

@@ -16,7 +16,7 @@ from gossamer.errors import GossamerError
 from gossamer.experiment import load_fleet
 from gossamer.fleet.trace import read_fleet_trace
 
-ADDRESS, SCL, SDA, BUTTON = 0x68, 9, 8, 0  # as in main/main.c
+ADDRESS, SCL, SDA, BUTTON = 0x68, 9, 8, 0  # as in main/sensor.c
 ACCELERATION, POWER, WHO_AM_I, REGISTERS = 0x3B, 0x6B, 0x75, 0x80
 ASLEEP = 0x40
 

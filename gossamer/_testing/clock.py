@@ -11,6 +11,7 @@ from typing import Final, Protocol
 from gossamer._testing.history import History
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Fleet
+from gossamer.fleet import Strain
 from gossamer.fleet.boards import Air, Event
 
 _RUN_OUT_MS: Final = 10_000  # A task that hangs within 5 s of the end is noticed after another 5 s.
@@ -40,6 +41,9 @@ class Boards(Protocol):
 
     def check_drivers(self) -> None:
         """Judge how the readings were delivered, at the end of a run. Raises RunError."""
+
+    def strain(self) -> Strain:
+        """Return the load of the channel and the gaps in the readings so far."""
 
 
 class Clock:
@@ -71,6 +75,9 @@ class Clock:
         if not self.trying.fleet.own.device.is_simulated:
             fix = "set fleet.device (docs/fleets/devices.md)"
             raise GossamerError("has no simulated device", str(self.trying.fleet.path), fix)
+
+    def require_model(self) -> None:
+        """Skip the test unless its radio and flash are simulated, as they are here."""
 
     def press(self, board: int, pin: int, from_ms: int, until_ms: int) -> None:
         """Plan to hold an input low for a time."""
@@ -114,6 +121,7 @@ class Clock:
             history.note(self.ms, "(the test ends)")
         self.run(self.ms + _RUN_OUT_MS)
         self.trying.check_drivers()
+        self.doubts += self.trying.strain().warnings()
         for board in self.trying.air.boards:
             board.await_callbacks(self.ms)
 

@@ -11,7 +11,7 @@ from unittest import SkipTest
 
 from gossamer._testing.clock import Clock
 from gossamer.experiment import Fleet, load_fleet
-from gossamer.fleet import BenchAir, BenchOptions, install_for_test
+from gossamer.fleet import BenchAir, BenchOptions, Strain, install_for_test
 from gossamer.fleet.boards import Event
 from gossamer.runs import read_scene
 from gossamer.runs.trying import TryRequest
@@ -34,6 +34,10 @@ class _OnBench:
     def check_drivers(self) -> None:
         """No driver has seen the recordings, but the callbacks that they led to must return."""
         self.air.await_callbacks()
+
+    def strain(self) -> Strain:
+        """Nothing is modelled on real boards."""
+        return Strain(True, None, ())
 
 
 class RealClock(Clock):
@@ -62,6 +66,11 @@ class RealClock(Clock):
         __tracebackhide__ = True
         raise SkipTest("boards on USB have no simulated device to unplug or stall; run this test on the PC")
 
+    def require_model(self) -> None:
+        """Skip the test."""
+        __tracebackhide__ = True
+        raise SkipTest("the radio and the flash of boards on USB are not simulated; run this test on the PC")
+
     def run_out(self) -> None:
         """Run on after a test's end, and note whether the boards kept up. Raises RunError."""
         super().run_out()
@@ -73,6 +82,8 @@ def open_bench(request: TryRequest, options: BenchOptions) -> Iterator[RealClock
     """Flash and start the boards. Raises GossamerError."""
     assert request.out is not None
     fleet = load_fleet(request.file, request.overrides)
+    if fleet.own.trial.reach is not None or fleet.own.trial.one_way:
+        raise SkipTest("fleet.trial cannot decide which boards on USB hear each other; run this test on the PC")
     app, image, traces, is_synthetic = read_scene(request, fleet, print)
     with (
         install_for_test(options, fleet, app, image, len(traces), print) as installed,

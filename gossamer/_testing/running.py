@@ -46,6 +46,12 @@ class RunningFleet:
         """The time since the start."""
         return self._clock.ms / 1000
 
+    @property
+    def channel_load(self) -> float:
+        """The share of the ESP-NOW channel that the boards have needed in their busiest minute; 0 without ESP-NOW."""
+        self._clock.require_model()
+        return self._clock.trying.strain().channel_load or 0.0
+
     def run(self, seconds: float) -> None:
         """Let time pass."""
         __tracebackhide__ = True
@@ -100,6 +106,12 @@ class RunningBoard:
     def action_pins(self) -> dict[int, bool]:
         """The GPIO numbers of its `fleet.actions`, and whether the action has last set each of them high."""
         return dict(sorted(self._history.action_levels.items()))
+
+    @property
+    def gaps(self) -> int:
+        """How often writes to flash have cost it readings, or would have with `fleet.trial.timed`."""
+        self._clock.require_model()
+        return self._board.gaps
 
     def truth(self, name: str) -> list[tuple[float, float]]:
         """Return the first and last second of each time that its trace shows a class. There must be at least one."""
@@ -162,17 +174,13 @@ class RunningBoard:
         self._has_power = True
         self._acted("restores the power")
 
-    def radio_off(self) -> None:
-        """Drop all frames from and to the board."""
-        self._clock.catch_up()
-        self._air.set_radio(self._board, False)
-        self._acted("cuts the radio")
+    def radio_off(self, *, to: RunningBoard | None = None) -> None:
+        """Drop all frames from and to the board, or only those that it sends `to` another board."""
+        self._set_radio(False, to)
 
-    def radio_on(self) -> None:
-        """Carry its frames again."""
-        self._clock.catch_up()
-        self._air.set_radio(self._board, True)
-        self._acted("restores the radio")
+    def radio_on(self, *, to: RunningBoard | None = None) -> None:
+        """Undo `radio_off` with the same argument. `to` can also add a link that `fleet.trial` lacks."""
+        self._set_radio(True, to)
 
     def unplug(self) -> None:
         """Disconnect the simulated device of `fleet.device`. An I2C sensor loses its settings."""
@@ -353,6 +361,17 @@ class RunningBoard:
         elif wanted not in self.pins:
             states.insert(0, f"pin {wanted} is not driven")
         return ", and ".join(states)
+
+    def _set_radio(self, is_on: bool, to: RunningBoard | None) -> None:
+        self._clock.catch_up()
+        if to is None:
+            self._air.set_radio(self._board, is_on)
+        else:
+            self._clock.require_model()
+            change = self._air.unheard.discard if is_on else self._air.unheard.add
+            change((self.number, to.number))
+        link = "the radio" if to is None else f"the link to board {to.number}"
+        self._acted(f"{'restores' if is_on else 'cuts'} {link}")
 
     def _disturb_device(self, verb: str, **state: bool) -> None:
         __tracebackhide__ = True

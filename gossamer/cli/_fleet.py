@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 from dataclasses import asdict
 from functools import partial
@@ -9,6 +10,7 @@ from typing import Any, Final
 
 from gossamer._quantities import duration, significant
 from gossamer.cli._printing import print_table
+from gossamer.cli._trial_progress import TrialProgress
 from gossamer.experiment import Fleet
 from gossamer.fleet import (
     INBOX,
@@ -45,10 +47,18 @@ _CAUSES: Final = {
 }
 
 
-def print_tried(request: TryRequest, thresholds: Thresholds) -> tuple[Verdict, dict[str, Any]]:
-    """Run boards with traces, and print what they say and how well they answer; return the verdict and the figures."""
+def print_tried(request: TryRequest, thresholds: Thresholds, logs: bool) -> tuple[Verdict, dict[str, Any]]:
+    """Run boards with traces, and print how well they answer; return the verdict and the figures.
+
+    What the boards do is printed too, but in a terminal only with `logs` or at a given speed.
+    """
     narrator = Narrator()
-    tried = try_boards(request, print, partial(_tell, narrator))
+    if logs or request.speed is not None or not sys.stdout.isatty():
+        tried = try_boards(request, print, partial(_tell, narrator))
+    else:
+        with TrialProgress(narrator) as progress:
+            tried = try_boards(request, print, progress.see, progress.start)
+    assert tried.strain is not None
     print_scores(tried.fleet, tried.traces, tried.scores)
     limits = print_limits(tried.fleet, tried.scores)
     rows = [_row(trace, score) for trace, score in zip(tried.traces, tried.scores, strict=True)]
@@ -65,8 +75,19 @@ def print_tried(request: TryRequest, thresholds: Thresholds) -> tuple[Verdict, d
     for row, draw in zip(rows, tried.draws, strict=True):
         row["energy"] = {"modelled": True, **vars(draw)}
     _print_draws(tried.draws)
-    found = {"boards": rows, "esp_now": tried.radio and _report_radio(tried.radio), "unknown_below": limits}
-    return judge_fleet(tried.fleet, tried.scores, thresholds), found | fleet_figures(tried.fleet, tried.scores)
+    found: dict[str, Any] = {
+        "boards": rows,
+        "esp_now": tried.radio and _report_radio(tried.radio),
+        "unknown_below": limits,
+    }
+    for row, gaps in zip(rows, tried.strain.gaps, strict=True):
+        row["gaps"] = gaps
+    for warning in tried.strain.warnings():
+        print(f"warning: {warning}")
+    found["timed"] = tried.strain.is_timed
+    return judge_fleet(tried.fleet, tried.scores, thresholds, tried.strain), found | fleet_figures(
+        tried.fleet, tried.scores
+    )
 
 
 def _row(trace: str, score: Score) -> dict[str, Any]:
@@ -97,6 +118,8 @@ def _report_radio(radio: RadioReport) -> dict[str, Any]:
         "sizes": radio.sizes,
         "needed": radio.needed,
         "air_s": radio.air_s,
+        "load": radio.load,
+        "longest_wait_s": radio.longest_wait_s,
         "fix": radio.fix,
     }
 

@@ -82,6 +82,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._trying.review_file import write_review
     from gossamer.fleet._trying.score_table import count_text, score_notes, score_rows, scored_time, share_text, unit_of
     from gossamer.fleet._trying.scoring import Answers, explain_troubles, follows_reports, has_events, judge_boards
+    from gossamer.fleet._trying.strain import Strain
     from gossamer.fleet._trying.try_folder import emptied, mark
 
 share_lazily(globals())

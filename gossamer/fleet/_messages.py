@@ -66,6 +66,7 @@ class Line(StrEnum):
     NOTE = "N", Way.TIMED, "A piece for the journal."
     SENDS = "S", Way.TIMED, "The next frame is sent at this time."
     BUSY = "B", Way.TIMED, "A real board would spend this long on a write to its flash.", "u32 flash_us"
+    GAP = "%", Way.TIMED, "A write to flash has left a gap in the readings, or would have on a timed board."
     FAILED = "X", Way.TIMED, "The reason why the fleet did not start."
     UNCROPPED = "/", Way.TIMED, "A picture was refused, because the application ignores fleet.front.region."
     RESET = "Z", Way.TIMED, "The board waits to be started again."
@@ -90,6 +91,7 @@ class Line(StrEnum):
 
     START = "I", Way.TO_BOARD, "The first message to an emulated or real chip.", "u32 number, u32 ms"
     GO = "G", Way.TO_BOARD, "Go on until a time.", "u32 until_ms"
+    SENDING = "~", Way.TO_BOARD, "The board's frames still wait for the channel until this time.", "u32 until_ms"
     TRACE = "Y", Way.TO_BOARD, "The name of a file in the board's folder, which is its trace from now on."
     DEVICE = "D", Way.TO_BOARD, "The state of the simulated device.", "bool is_unplugged, bool is_stalled"
     HOLD = "H", Way.TO_BOARD, "Hold an input whatever the trace says.", "u8 pin, bool is_held, bool is_high"

@@ -22,7 +22,7 @@ from gossamer.fleet._devices.setup import DEVICE_FILE
 from gossamer.fleet._messages import KINDS, TIME_BYTES, Line, Way, time_of
 from gossamer.fleet._trying.crashes import crash_error
 from gossamer.fleet._trying.energy import Meter
-from gossamer.fleet._trying.espnow import RadioModel, Work
+from gossamer.fleet._trying.espnow import RadioModel, Work, is_on_air
 from gossamer.fleet._trying.missing_names import build_remedy
 from gossamer.fleet._trying.outputs import shares_outputs
 from gossamer.fleet.folder import JOURNAL
@@ -38,6 +38,7 @@ from gossamer.toolchain import pack_identity
 Message = tuple[bytes, bytes]  # The code of a member of `Line`, and the data.
 STEP_MS: Final = 250  # frames are under way for up to so long; boards go on side by side meanwhile
 _SHARING_STEP_MS: Final = 50  # With shared outputs, the delay of a frame shows at the pins.
+_SENDING_STEP_MS: Final = 50  # A board whose frames wait for the channel is held up in steps of this length.
 # Reports do not count these frames as sent.
 _OUTSIDE_ROUNDS: Final = (MessageType.RESUME, MessageType.TEACHERS, MessageType.OUTPUTS)
 _LIVELY_MS: Final = 3000  # after a frame between boards, for which the steps stay short
@@ -162,6 +163,7 @@ class Board:
     on_slow: Callable[[], None] = lambda: None  # It is called when a task has computed for long.
     waiting_since_ms: set[int] = field(default_factory=set)  # When the callbacks that are waiting were called.
     device_messages: list[Message] = field(default_factory=list)  # They wait here for the audit of its driver.
+    gaps: int = 0  # Writes to flash have cost it readings so often, or would have if it were timed.
     has_device: bool = True  # Its simulated device is neither unplugged nor stalled.
 
     def say(self, messages: Sequence[Message]) -> None:
@@ -230,6 +232,9 @@ class Air:
     data frame; where that is nothing, `lost` gets the board that sent it. `radio` follows the traffic; if its options
     have ESP-NOW switched on, the messages that it loses do not arrive either. `replies` is called with the time after
     each step, and returns the owner's frames for boards.
+
+    If `is_timed` is set before the boards start, their flash pauses them. On ESP-NOW, a frame then arrives only after
+    the step in which `radio` delivers it, and its sender's learning task waits until it has been sent.
     """
 
     _options: tuple[str, ...] = ()  # of the program
@@ -242,6 +247,8 @@ class Air:
         self.fate: Callable[[bytes], list[bytes]] = lambda frame: [frame]
         self.lost: Callable[[int], None] = lambda board: None
         self.radio: RadioModel | None = None
+        self.is_timed = False
+        self.unheard: set[tuple[int, int]] = set()  # The pairs of a sender and a board that does not hear it.
         self.meters: Sequence[Meter] = ()  # by board, if its energy is modelled
         self.replies: Callable[[int], Iterable[tuple[int, bytes]]] = lambda ms: ()
         self.after_step: Callable[[int], None] = lambda ms: None
@@ -250,6 +257,8 @@ class Air:
         self.idle_step_ms = 0  # a longer step, while the boards have nothing to say to each other
         self._lively_until_ms = _LIVELY_MS
         self._dropped: set[bytes] = set()  # by the radio, in the last step
+        self._senders: set[int] = set()  # The frames of these boards still wait for the channel.
+        self._duplicated: set[bytes] = set()  # These frames wait for the channel, and will arrive twice.
         self._silenced: set[int] = set()  # These boards have their radios off.
         self._last_texts: list[Event] = []  # of a board that has failed
         self._logs = [NodeLog.of(folder / "nodes", board.number) for board in self.boards]
@@ -282,11 +291,15 @@ class Air:
         start = board.starts << 16 | board.number
         cwd, folder = system.reach(board.folder)
         command = [str(self._program), folder, str(start), str(self.ms), *self._options]
+        if self.is_timed:
+            command.append("timed")
         board.process = subprocess.Popen(command, cwd=cwd, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
     def stop(self, board: Board) -> None:
         """Take a board's power, at once."""
         board.cut()
+        if self.radio is not None:
+            self.radio.switch_off(board.number)
 
     def play(self, board: Board, trace: Trace) -> None:
         """Let a board sense another trace from now on. Its times count from the start of the fleet."""
@@ -327,7 +340,7 @@ class Air:
             if self._shares_outputs or any(board.coming for board in self.boards):
                 self._lively_until_ms = self.ms + _LIVELY_MS
             step_ms = max(self.step_ms, self.idle_step_ms if self.ms >= self._lively_until_ms else 0)
-            self.ms = min(self.ms + step_ms, until_ms)
+            self.ms = min(self.ms + (_SENDING_STEP_MS if self._senders else step_ms), until_ms)
             try:
                 events = self._step()
             except RunError:
@@ -365,6 +378,8 @@ class Air:
         for board in running:
             if board.number in self._silenced:
                 board.coming.clear()
+            if board.number in self._senders:
+                board.unsent_inputs.append(Line.SENDING.pack(until_ms=self.ms))
             board.say([*board.unsent_inputs, *given(board), Line.GO.pack(until_ms=self.ms)])
             board.coming.clear()
             board.unsent_inputs.clear()
@@ -372,8 +387,7 @@ class Air:
         fates = {data: self._fate_of(data) for told in said.values() for kind, data in told if kind == Line.FRAME.code}
         are_doubles = any(board is not self.boards[board.number] for board in running)  # they repeat the boards' frames
         if self.radio is not None and not are_doubles:
-            dropped = self.radio.step({number: list(_work_of(told, fates)) for number, told in said.items()})
-            self._dropped = dropped if self.radio.options.is_on else set()
+            self._run_radio(self.radio, {number: list(_work_of(told, fates)) for number, told in said.items()})
         for number, told in said.items() if self.meters and not are_doubles else ():
             for work in _work_of(told, fates):
                 self.meters[number].count(len(work.frame), work.flash_us)
@@ -385,15 +399,13 @@ class Air:
                     board.sent_crc = zlib.crc32(data, board.sent_crc)
                     if board.number in self._silenced:
                         continue
-                    copies = [] if data in self._dropped else fates[data]
-                    if not copies and not are_doubles and Header.of(data).type not in _OUTSIDE_ROUNDS:
-                        self.lost(board.number)
-                    for copy in copies:
-                        _carry(board, copy, running)
+                    self._carry(board, data, fates[data], running, is_counted=not are_doubles)
                     if Header.of(data).dst == COORDINATOR:
                         owner(self.ms, data)
                 elif kind == Line.NOTE.code:
                     pieces.append((time_of(data), data[TIME_BYTES:]))
+                elif kind == Line.GAP.code:
+                    board.gaps += 1
                 elif kind in _OF_DEVICE:
                     board.device_messages.append((kind, data))
                 elif KINDS[kind].way is Way.CALL:
@@ -405,7 +417,53 @@ class Air:
             if any(kind == Line.RESET.code for kind, _ in said[board.number]):
                 self.stop(board)
                 self.start(board)
+        self._take_from_channel()
         return sorted(events, key=lambda event: event.ms)
+
+    @property
+    def _timed_radio(self) -> RadioModel | None:
+        return self.radio if self.is_timed and self.radio is not None and self.radio.options.is_on else None
+
+    def _run_radio(self, radio: RadioModel, work: dict[int, list[Work]]) -> None:
+        if self._timed_radio is None:
+            dropped = radio.step(work)
+            self._dropped = dropped if radio.options.is_on else set()
+            return
+        for number in self._silenced & work.keys():
+            work[number] = [done._replace(arrives=False) for done in work[number]]
+        for frame in radio.step(work, self.ms):
+            if (head := Header.of(frame)).type not in _OUTSIDE_ROUNDS:
+                self.lost(head.src)
+
+    def _carry(
+        self, source: Board, frame: bytes, copies: Sequence[bytes], boards: Sequence[Board], *, is_counted: bool
+    ) -> None:
+        """Give the boards what arrives of a frame, unless it has to wait for the channel."""
+        head = Header.of(frame)
+        if frame in self._dropped or (source.number, head.dst) in self.unheard:
+            copies = []
+        if not copies and is_counted and head.type not in _OUTSIDE_ROUNDS:
+            self.lost(source.number)
+        if self._timed_radio is not None and is_on_air(head) and frame in copies:
+            if len(copies) > 1:
+                self._duplicated.add(frame)
+            return
+        for copy in copies:
+            head = Header.of(copy)
+            for board in boards:
+                is_meant = head.type == MessageType.HELLO or head.dst == board.number
+                if is_meant and board is not source and (source.number, board.number) not in self.unheard:
+                    board.coming.append(copy)
+
+    def _take_from_channel(self) -> None:
+        if (radio := self._timed_radio) is None:
+            return
+        self._senders = radio.senders
+        for number, frame in radio.take_arrivals():
+            self._hand(number, frame)
+            if frame in self._duplicated:
+                self._duplicated.remove(frame)
+                self._hand(number, frame)
 
     def _collect(self, board: Board, running: Sequence[Board]) -> list[Message]:
         """Return a board's messages of this step. Raises RunError.
@@ -446,13 +504,6 @@ def _work_of(said: Sequence[Message], fates: Mapping[bytes, Sequence[bytes]]) ->
             yield Work(ms, flash_us=Line.BUSY.unpack(data)[0])
         elif kind == Line.NOTE.code and data[TIME_BYTES + 1] != Note.FRAME:
             yield Work(ms, piece_bytes=len(data) - TIME_BYTES)
-
-
-def _carry(source: Board, frame: bytes, boards: Sequence[Board]) -> None:
-    head = Header.of(frame)
-    for board in boards:
-        if board is not source and (head.type == MessageType.HELLO or head.dst == board.number):
-            board.coming.append(frame)
 
 
 def event_of(board: int, kind: str, data: bytes) -> Event:

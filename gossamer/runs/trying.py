@@ -26,6 +26,7 @@ from gossamer.fleet import (
     RadioModel,
     RadioReport,
     Recordings,
+    Strain,
     Teacher,
     build_for_chip,
     cautions,
@@ -82,6 +83,9 @@ _NOT_COMPARED: Final = (
     "warning: the application does not build for this PC (`gossamer fleet try` says why), so the chip's answers are "
     "not compared with the PC's; note that callbacks of esp_timer and FreeRTOS timers do not follow the traces' time"
 )
+_NOT_TIMED: Final = (
+    "note: on emulated boards, the radio and the flash take no time, so results may differ from the PC's"
+)
 _SLOW_BACKBONE: Final = (
     "the emulator runs the backbone's vector instructions in software, which takes up to 20 s per window or step "
     "and board; --seconds and --trace shorten the run"
@@ -120,6 +124,7 @@ class Tried:
     folder: Path | None = None
     margins: Sequence[Margins] = ()
     sent_bytes: Sequence[int] = ()
+    strain: Strain | None = None
 
 
 @dataclass(frozen=True)
@@ -135,6 +140,7 @@ class _Setup:
     chips: Sequence[ChipProgram]
     rules: Sequence[Path]
     radio: RadioModel | None
+    unheard: set[tuple[int, int]]  # The air and the radio share this set.
     teacher: Teacher | None
     folder: Path
 
@@ -157,6 +163,7 @@ class Trying:
         air.owner = self._follower.hear
         air.lost = watcher.rows.count_lost
         air.radio = setup.radio
+        air.unheard = setup.unheard
         air.meters = [Meter(over_esp_now=setup.radio is not None and setup.radio.options.is_on) for _ in self.traces]
         air.idle_step_ms = _SLOW_STEP_MS if self.fleet.own.front.definition.is_slow and not request.speed else 0
         air.fate = LinkModel(watcher.recorder.experiment.plan()).fate
@@ -179,6 +186,12 @@ class Trying:
         """Judge what the drivers have delivered up to the end of a run. Raises RunError."""
         for audit in self._audits:
             audit.finish()
+
+    def strain(self) -> Strain:
+        """Return the load of the channel and the gaps in the readings so far."""
+        radio = self.air.radio
+        load = radio.report(self.air.ms).load if radio is not None and radio.options.is_on else None
+        return Strain(self.air.is_timed, load, tuple(board.gaps for board in self.air.boards))
 
     def _follow_drivers(self, ms: int) -> None:
         for audit in self._audits:
@@ -213,17 +226,26 @@ class Trying:
         draws = [
             Draw.of(meter, fleet.rules, air.ms / 1000, load) for meter, load in zip(air.meters, loads, strict=True)
         ]
-        radio = air.radio.report() if air.radio else None
+        radio = air.radio.report(air.ms) if air.radio else None
         margins = air.margins if isinstance(air, ChipAir) else []
         names = [trace.name for trace in traces]
         sent_bytes = [meter.sent_bytes for meter in air.meters]
-        return Tried(fleet, names, scores, costs, radio, asked, draws, self.folder, margins, sent_bytes)
+        return Tried(fleet, names, scores, costs, radio, asked, draws, self.folder, margins, sent_bytes, self.strain())
 
 
-def try_boards(request: TryRequest, say: Callable[[str], None], tell: Callable[[Event, Fleet], None]) -> Tried:
-    """Run one board per trace, and score them; `tell` is given what they do, as they do it. Raises GossamerError."""
+def try_boards(
+    request: TryRequest,
+    say: Callable[[str], None],
+    tell: Callable[[Event, Fleet], None],
+    on_start: Callable[[int], None] = lambda end_ms: None,
+) -> Tried:
+    """Run one board per trace, and score them. Raises GossamerError.
+
+    `on_start` is given the time at which the run will end, and `tell` what the boards do, as they do it.
+    """
     with open_try(request, say) as trying:
         end_ms = 1000 * request.seconds if request.seconds else _end_of_traces_ms(trying)
+        on_start(end_ms)
         for event in trying.run(end_ms):
             tell(event, trying.fleet)
         tried = trying.score()
@@ -253,6 +275,7 @@ def open_try(request: TryRequest, say: Callable[[str], None]) -> Iterator[Trying
         mark(kept)
         say(f"{counted(len(traces), 'board')}; in a browser: gossamer live {kept}")
         air = _air_of(request, setup, key)
+        air.is_timed = fleet.own.trial.timed and not (request.emulate or request.chip)
         air.attach_device(pack_device(fleet))
         with air:
             yield Trying(request, setup, air, watcher, key)
@@ -288,13 +311,16 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
         board_image(rules)
         if fleet.own.front.file is not None:
             say(_SLOW_BACKBONE)
-    radio = _model_radio(fleet, app, len(traces))
+    if fleet.own.trial.timed and (request.emulate or request.chip):
+        say(_NOT_TIMED)
+    unheard = _unheard_pairs(fleet, len(traces))
+    radio = _model_radio(fleet, app, len(traces), unheard)
     teacher, lines = load_teacher(request.teacher, fleet, image, read_radio_options(app))
     for line in lines or describe_asking(fleet, image, len(traces), app):
         say(line)
     kept = request.out or Path("runs") / f"{fleet.name}-try"
     check_output(fleet, kept)
-    return _Setup(fleet, app, image, traces, is_synthetic, program, chips, rules, radio, teacher, kept)
+    return _Setup(fleet, app, image, traces, is_synthetic, program, chips, rules, radio, unheard, teacher, kept)
 
 
 def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -> tuple[Path, bytes, list[Trace], bool]:
@@ -321,12 +347,21 @@ def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -
     return app, image, traces, read.is_synthetic and request.idle_boards is None
 
 
-def _model_radio(fleet: Fleet, app: Path, boards: int) -> RadioModel | None:
+def _unheard_pairs(fleet: Fleet, boards: int) -> set[tuple[int, int]]:
+    """Return the pairs of a sender and a board that does not hear it. Raises RunError if a pair names no board."""
+    trial = fleet.own.trial
+    if (last := max(map(max, (*(trial.reach or ()), *trial.one_way)), default=0)) >= boards:
+        what = f"fleet.trial names board {last}, but the boards are 0 to {boards - 1}"
+        raise RunError(what, str(fleet.path), "remove the pair, or add boards")
+    return trial.unheard(boards)
+
+
+def _model_radio(fleet: Fleet, app: Path, boards: int, unheard: set[tuple[int, int]]) -> RadioModel | None:
     """Return the model of ESP-NOW; None if the project does not use it and could not. Raises RunError."""
     options, link = read_radio_options(app), fleet.rules.link
     assert link.reassembly is not None  # a fleet's has a default
     if fits_radio(link.mtu_bytes):
-        return RadioModel(options, boards, link.mtu_bytes, link.reassembly)
+        return RadioModel(options, boards, link.mtu_bytes, link.reassembly, unheard)
     if options.is_on:
         raise RunError(f"link.mtu_bytes is {link.mtu_bytes}, too long for ESP-NOW", str(fleet.path), "lower it")
     return None

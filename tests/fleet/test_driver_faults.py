@@ -52,8 +52,8 @@ FAULTS: dict[str, dict[str, tuple[str, str, str]]] = {
         "pin": ("@BOARD_CAMERA_VSYNC@", "BOARD_CAMERA_HREF", "pin_vsync is 47.*38"),
     },
     "machine": {
-        "range": ("ACCEL_CONFIG, @GS_MPU6050_RANGE_16_G@", "0x10", "2 times.*range is 8 g"),
-        "rate": ("is_6050 ? @7@ : 0", "15", r"(49\d|50\d) readings per second.*needs 1000"),
+        "range": ("0 : @GS_MPU6050_RANGE_16_G@", "0x10", "2 times.*range is 8 g"),
+        "rate": ("is_6050 ? @8u@ : 1u", "16", r"(49\d|50\d) readings per second.*needs 1000"),
         "slow bus": ("scl_speed_hz = @400000@", "20000", "no readings.*timeout is 20 ms"),
         "fifo": ("FIFO_EN, @GS_MPU6050_ACCEL_TO_FIFO@", "0", "no readings.*FIFO is off"),
     },

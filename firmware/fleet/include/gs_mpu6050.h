@@ -1,5 +1,5 @@
-/* The accelerometer of an MPU-6050 or MPU-6500, read through its FIFO at 1 kHz, on any I2C driver. The starter `machine`
-   and ESPHome share it. Its range is 16 g, because the sensor's noise is coarser than a count even then. */
+/* The accelerometer of an MPU-6050 or MPU-6500, read through its FIFO, on any I2C driver. Two starters and ESPHome share
+   it. By default it runs at 1 kHz, and its range is 16 g, because the sensor's noise is coarser than a count even then. */
 #ifndef GS_MPU6050_H
 #define GS_MPU6050_H
 
@@ -44,7 +44,9 @@ typedef struct {
     void *ctx; /* It is passed to the two functions, which return whether the sensor answered. */
     bool (*put)(void *ctx, uint8_t reg, uint8_t value);
     bool (*get)(void *ctx, uint8_t reg, uint8_t *bytes, size_t len);
-    bool is_open; /* It starts as false. */
+    bool is_open;      /* It starts as false. */
+    uint8_t period_ms; /* The time between two readings, up to 32. With 0, it is 1. */
+    bool is_2_g;       /* The range is 2 g, and 1 g is 16384 counts. */
 } gs_mpu6050_t;
 
 /* Set the sensor up with its widest filter, and empty its FIFO. Returns whether it answered. */
@@ -56,11 +58,18 @@ static inline bool gs_mpu6050_open(gs_mpu6050_t *sensor)
     /* An MPU-6050 divides 8 kHz while its filter is widest. Many modules with that name have an MPU-6500, which divides
        only while the gyroscope's filter is on, and has another register for the accelerometer's. */
     const bool is_6050 = kind == GS_MPU6050_IDENTITY;
+    const unsigned period_ms = sensor->period_ms ? sensor->period_ms : 1u;
+    const uint8_t divider = (uint8_t)((is_6050 ? 8u : 1u) * period_ms - 1u);
+    const uint8_t range = (uint8_t)(sensor->is_2_g ? 0 : GS_MPU6050_RANGE_16_G);
     const uint8_t settings[][2] = {
-        {GS_MPU6050_PWR_MGMT_1, GS_MPU6050_AWAKE_ON_PLL},    {GS_MPU6050_USER_CTRL, 0},
-        {GS_MPU6050_CONFIG, (uint8_t)(is_6050 ? 0 : 1)},     {GS_MPU6050_SMPLRT_DIV, (uint8_t)(is_6050 ? 7 : 0)},
-        {GS_MPU6050_ACCEL_CONFIG, GS_MPU6050_RANGE_16_G},    {GS_MPU6050_FIFO_EN, GS_MPU6050_ACCEL_TO_FIFO},
-        {GS_MPU6050_INT_ENABLE, GS_MPU6050_FIFO_OVERFLOWED}, {GS_MPU6050_USER_CTRL, GS_MPU6050_FIFO_RESET},
+        {GS_MPU6050_PWR_MGMT_1, GS_MPU6050_AWAKE_ON_PLL},
+        {GS_MPU6050_USER_CTRL, 0},
+        {GS_MPU6050_CONFIG, (uint8_t)(is_6050 ? 0 : 1)},
+        {GS_MPU6050_SMPLRT_DIV, divider},
+        {GS_MPU6050_ACCEL_CONFIG, range},
+        {GS_MPU6050_FIFO_EN, GS_MPU6050_ACCEL_TO_FIFO},
+        {GS_MPU6050_INT_ENABLE, GS_MPU6050_FIFO_OVERFLOWED},
+        {GS_MPU6050_USER_CTRL, GS_MPU6050_FIFO_RESET},
     };
     for (size_t i = 0; i < sizeof settings / sizeof *settings; ++i) {
         is_fine = is_fine && sensor->put(sensor->ctx, settings[i][0], settings[i][1]);
@@ -97,7 +106,7 @@ static inline int gs_mpu6050_drain(const gs_mpu6050_t *sensor, int16_t *xyz, siz
 }
 
 /* Take up to `most` readings of x, y and z, oldest first. Returns their number, or a negative GS_MPU6050_... The FIFO
-   holds 170 ms, or 85 ms in an MPU-6500. */
+   holds 170 readings, or 85 in an MPU-6500. */
 static inline int gs_mpu6050_read(gs_mpu6050_t *sensor, int16_t *xyz, size_t most)
 {
     if (!sensor->is_open) {

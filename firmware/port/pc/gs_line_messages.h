@@ -133,6 +133,9 @@ static inline void gs_line_send_busy(uint32_t flash_us)
     gs_line_tell(GS_LINE_BUSY, data, sizeof data);
 }
 
+/* A write to flash has left a gap in the readings, or would have on a timed board. */
+#define GS_LINE_GAP '%'
+
 /* The reason why the fleet did not start. */
 #define GS_LINE_FAILED 'X'
 
@@ -245,6 +248,18 @@ typedef struct {
 static inline gs_line_go_t gs_line_read_go(const uint8_t *data)
 {
     return (gs_line_go_t){gs_load_u32(data + 0)};
+}
+
+/* The board's frames still wait for the channel until this time. */
+#define GS_LINE_SENDING '~'
+
+typedef struct {
+    uint32_t until_ms;
+} gs_line_sending_t;
+
+static inline gs_line_sending_t gs_line_read_sending(const uint8_t *data)
+{
+    return (gs_line_sending_t){gs_load_u32(data + 0)};
 }
 
 /* The name of a file in the board's folder, which is its trace from now on. */

@@ -1,11 +1,12 @@
 /* A board of a fleet as a process on this PC: it runs the application as it is, with time, sensor, pins and air from
    whoever started it (gossamer/fleet/boards.py).
 
-       board FOLDER START MS [calls]
+       board FOLDER START MS [calls | timed]
 
    FOLDER has identity.bin and experiment.bin, as the partitions of these names, trace.bin and device.bin; the board
    keeps flash.bin there.
-   No other start of any board has the number START; MS is when it is. With `calls` it tells those of gs_line.h. */
+   No other start of any board has the number START; MS is when it is. With `calls` it tells those of gs_line.h.
+   With `timed` it pauses as gs_pauses.h describes. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +20,7 @@
 #include "gs_identity.h"
 #include "gs_line.h"
 #include "gs_os.h"
+#include "gs_pauses.h"
 #include "gs_profile.h"
 #include "gs_releases.h"
 #include "gs_tasks.h"
@@ -133,10 +135,11 @@ static gs_err_t write_flash(void *ctx, uint32_t offset, const uint8_t *data, siz
     return GS_OK;
 }
 
-static void tell_busy(uint32_t us)
+static void spend_on_flash(uint32_t us)
 {
     if (!is_starting) {
         gs_line_send_busy(us);
+        gs_pauses_write_flash(us);
     }
 }
 
@@ -144,7 +147,7 @@ static gs_err_t on_erase(void *ctx, uint32_t offset)
 {
     uint8_t ones[GS_FLASH_SECTOR_BYTES];
     memset(ones, 0xFF, sizeof ones);
-    tell_busy(GS_ERASE_US);
+    spend_on_flash(GS_ERASE_US);
     return write_flash(ctx, offset, ones, sizeof ones);
 }
 
@@ -155,7 +158,7 @@ static gs_err_t on_program(void *ctx, uint32_t offset, const uint8_t *data, size
     for (size_t i = 0; i < len; ++i) {
         page[i] &= data[i];
     }
-    tell_busy(gs_program_us((uint32_t)len));
+    spend_on_flash(gs_program_us((uint32_t)len));
     return err ? err : write_flash(ctx, offset, page, len);
 }
 
@@ -216,6 +219,9 @@ static void on_note(void *ctx, const uint8_t *piece, size_t len)
 {
     (void)ctx;
     gs_line_tell(GS_LINE_NOTE, piece, len);
+    if (!is_starting) {
+        gs_pauses_write_journal(piece, len);
+    }
 }
 
 static void on_set_pin(void *ctx, const gs_pin_change_t *change)
@@ -254,6 +260,8 @@ static uint64_t wait_for_go_us(void)
         } else if (kind == GS_LINE_TRACE) {
             open_trace((const char *)data, len);
             gs_tasks_interrupt();
+        } else if (kind == GS_LINE_SENDING) {
+            gs_pauses_hold_radio_until_us(1000 * (uint64_t)gs_line_read_sending(data).until_ms);
         } else if (kind == GS_LINE_KEY) {
             gs_console_type(gs_line_read_key(data).key);
         } else if (kind == GS_LINE_DEVICE) {
@@ -377,6 +385,9 @@ static gs_os_block_t play(void)
 
 static bool on_block(gs_os_block_t *block)
 {
+    if (!block->readings && !block->pixels && gs_device.kind != GS_DEVICE_NONE) {
+        gs_pauses_see_gap();
+    }
     if (!gs_devices_deliver(block)) {
         return false;
     }
@@ -466,6 +477,7 @@ bool gs_os_open(gs_os_board_t *board)
     open_flash(SAMPLES_BYTES + kept_bytes);
     board->port = (gs_fleet_port_t){.now_ms = on_now_ms,
                                     .send = on_send,
+                                    .guard = gs_pauses_guard,
                                     .log = on_log,
                                     .note = on_note,
                                     .aead = on_aead,
@@ -515,6 +527,7 @@ bool gs_os_receive(gs_os_item_t *item)
 {
     static frame_t *last;
     is_starting = false;
+    gs_pauses_await_radio();
     free(last);
     last = frames;
     if (!last) {
@@ -542,12 +555,31 @@ bool gs_os_open_sensor(const gossamer_app_t *app)
     return gs_devices_open_sensor(app);
 }
 
+/* Return when the next reading is measured. Where the trace stands for a sensor with a FIFO, a pause does not move that. */
+static uint64_t reading_us(const gossamer_app_t *app)
+{
+    static uint64_t first_us;
+    static uint64_t count;
+    first_us = count > 0 ? first_us : gs_tasks_now_us();
+    const uint64_t due_us = first_us + count++ * 1000000u / form.rate_hz;
+    return !app->read && gs_pauses_have_delayed(due_us) ? due_us : gs_tasks_now_us();
+}
+
 bool gs_os_read(const gossamer_app_t *app, int16_t *channels)
 {
     static gs_os_pace_t pace;
-    const bool is_late = gs_os_is_late(&pace, gs_tasks_now_us(), form.rate_hz);
-    const bool has_reading = gs_device.kind == GS_DEVICE_NONE ? gs_trace_read(on_now_ms(NULL), 2 * period_ms, channels)
-                                                              : gs_devices_read(app, channels);
+    const uint64_t us = reading_us(app);
+    const bool was_late = pace.is_late;
+    const bool is_late = gs_os_is_late(&pace, us, form.rate_hz);
+    const bool has_reading = gs_device.kind == GS_DEVICE_NONE
+                                 ? gs_trace_read((uint32_t)(us / 1000), 2 * period_ms, channels)
+                                 : gs_devices_read(app, channels);
+    if (has_reading && app->read) {
+        gs_pauses_see_poll(form.rate_hz);
+    }
+    if (has_reading && is_late && !was_late) {
+        gs_pauses_see_gap();
+    }
     const bool is_read = has_reading && !is_late;
     tell_call(GS_CALL_SENSE, channels, is_read ? gs_trace_channels() * sizeof *channels : 0);
     return is_read;
@@ -615,7 +647,8 @@ int main(int count, char **words)
         return 2;
     }
     folder = words[1];
-    tells_calls = count > 4;
+    tells_calls = count > 4 && strcmp(words[4], "calls") == 0;
+    gs_pauses_open(count > 4 && strcmp(words[4], "timed") == 0);
     start_number = (uint32_t)strtoul(words[2], NULL, 10);
     gs_tasks_begin_at_us(1000 * (uint64_t)strtoul(words[3], NULL, 10));
     gs_rtos_boot(gs_tasks_now_us(), start_number);

@@ -62,6 +62,12 @@ MinFound = Annotated[
 MaxFalseAlarms = Annotated[
     float | None, _limit("Exit with code 4 if a board raises more false alarms per hour than this, on average.")
 ]
+MaxChannelLoad = Annotated[
+    float | None, _share("Exit with code 4 if the boards need a larger share of the ESP-NOW channel in any minute.")
+]
+MaxGaps = Annotated[
+    int | None, _limit("Exit with code 4 if writes to flash leave more gaps than this in all boards' readings.")
+]
 Junit = Annotated[
     Path | None, typer.Option(metavar="FILE.xml", help="Also write a JUnit report to this file.", show_default=False)
 ]

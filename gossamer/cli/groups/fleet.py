@@ -10,7 +10,7 @@ from typing import Annotated
 import typer
 
 from gossamer.cli._options import PARTED_EXIT, Commands, Json, Overrides, Ports, Seeds
-from gossamer.cli.groups._thresholds import FleetAccuracy, Junit, MaxFalseAlarms, MinFound
+from gossamer.cli.groups._thresholds import FleetAccuracy, Junit, MaxChannelLoad, MaxFalseAlarms, MaxGaps, MinFound
 
 app = typer.Typer(
     cls=Commands,
@@ -116,7 +116,12 @@ def try_fleet(
     min_accuracy: FleetAccuracy = None,
     min_found: MinFound = None,
     max_false_alarms: MaxFalseAlarms = None,
+    max_channel_load: MaxChannelLoad = None,
+    max_gaps: MaxGaps = None,
     junit: Junit = None,
+    logs: Annotated[
+        bool, typer.Option("--logs", help="Print what the boards do and log, also in a terminal, instead of progress.")
+    ] = False,
 ) -> None:
     """Run a fleet on this PC, with recorded sensor data.
 
@@ -138,7 +143,10 @@ def try_fleet(
             "--min-accuracy": min_accuracy is not None,
             "--min-found": min_found is not None,
             "--max-false-alarms": max_false_alarms is not None,
+            "--max-channel-load": max_channel_load is not None,
+            "--max-gaps": max_gaps is not None,
             "--junit": junit is not None,
+            "--logs": logs,
         }
         if given := [name for name, is_given in for_traces.items() if is_given]:
             raise typer.BadParameter(f"--live plays no traces and writes no results; leave out {', '.join(given)}")
@@ -149,7 +157,13 @@ def try_fleet(
     from gossamer.runs import Thresholds
     from gossamer.runs.trying import TryRequest
 
-    thresholds = Thresholds(min_accuracy=min_accuracy, min_found=min_found, max_false_alarms=max_false_alarms)
+    thresholds = Thresholds(
+        min_accuracy=min_accuracy,
+        min_found=min_found,
+        max_false_alarms=max_false_alarms,
+        max_channel_load=max_channel_load,
+        max_gaps=max_gaps,
+    )
     with judging("fleet try", fleet, json_, junit) as results:
         request = TryRequest(
             fleet,
@@ -164,7 +178,7 @@ def try_fleet(
             teacher,
             chip=on is Machine.CHIP,
         )
-        results.append(print_tried(request, thresholds))
+        results.append(print_tried(request, thresholds, logs))
 
 
 @app.command("traces")

@@ -26,6 +26,7 @@ from gossamer.experiment._fleets.learner import OPTIONS, LearnerName, LearnerOpt
 from gossamer.experiment._fleets.named_boards import missing_part, named_boards
 from gossamer.experiment._fleets.pins import PinProblem, check_board_pins, check_pins
 from gossamer.experiment._fleets.traces import Texts, TracesSection
+from gossamer.experiment._fleets.trial import TrialSection, check_trial
 from gossamer.experiment._layers import Layers
 from gossamer.experiment._policies import PolicySection
 from gossamer.experiment._section import (
@@ -154,6 +155,7 @@ class FleetSection(LearnerOptions):
     board: tuple[BoardKind, ...] = ()
     """The kind of board, whose pins the starters use: a name, a table that describes it, or a list of these."""
     device: DeviceSection = DeviceSection()
+    trial: TrialSection = TrialSection()
 
     def learner(self, kind: Learner) -> FleetLearner:
         """Return a learner with these options."""
@@ -420,6 +422,7 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
     elif fleet.hold_s and fleet.ask is not None:
         found.append((("fleet", "hold_s"), "does not apply to the answers of fleet.ask", "remove one of the two"))
     found += check_actions(fleet.actions, fleet.classes, fleet.has_states, fleet.background)
+    found += check_trial(fleet.trial)
     front_problems = check_front(front)
     found += front_problems or _check_boards(fleet)
     if not front_problems:

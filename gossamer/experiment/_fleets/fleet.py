@@ -42,6 +42,7 @@ from gossamer.experiment._fleets.device import DeviceSection
 from gossamer.experiment._fleets.front import FrontSection, complete_front
 from gossamer.experiment._fleets.named_boards import complete_boards
 from gossamer.experiment._fleets.traces import TracesSection
+from gossamer.experiment._fleets.trial import TrialSection
 from gossamer.experiment._fleets.typed import check_typed
 from gossamer.experiment._fleets.weights import SOURCES, layers_of
 from gossamer.experiment._free_checks import FREE_POLICIES
@@ -152,6 +153,7 @@ class FleetLoader(OtherLoader):
         ("fleet", "ask"): list(AskSection.model_fields),
         ("fleet", "device"): list(DeviceSection.model_fields),
         ("fleet", "traces"): list(TracesSection.model_fields),
+        ("fleet", "trial"): list(TrialSection.model_fields),
     }
 
     def load(self, overrides: Sequence[str], known: Mapping[str, Any] | None = None) -> Fleet:
@@ -373,6 +375,7 @@ def _add_defaults(tables: Tables) -> None:
         tables["policy"] = {**POLICY_DEFAULTS, **tables["policy"]}
     if isinstance(tables.get("fleet"), dict):
         tables["fleet"].setdefault("traces", {})
+        tables["fleet"].setdefault("trial", {})
 
 
 def _add_normal_defaults(tables: Tables) -> None:

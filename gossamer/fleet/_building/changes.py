@@ -235,7 +235,7 @@ def _options(fleet: Fleet) -> dict[str, Any]:
         sections["model"] |= {"bursts": True, "burst_rounds": bursts.rounds}
         if bursts.has_means:
             sections["model"] |= {"means": True, "teachers": bursts.teachers}
-    sections["fleet"] = fleet.own.model_dump(exclude={"board", "device"})  # These are no part of the image.
+    sections["fleet"] = fleet.own.model_dump(exclude={"board", "device", "trial"})  # These are no part of the image.
     if fleet.rule_file is not None:
         sections["policy"].pop("fifo", None)  # a stored folder has it written out
     return {f"{name}.{key}": value for name, options in sections.items() for key, value in options.items()}

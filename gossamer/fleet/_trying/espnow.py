@@ -1,9 +1,10 @@
-"""Model which messages the boards of a fleet lose over ESP-NOW although the radio itself loses nothing.
+"""Model when the frames of a fleet arrive over ESP-NOW, and which are lost although the radio itself loses nothing.
 
 All boards share one channel and take turns, one fragment each. A board's learning task empties its inbox between pieces
 of work, but not while it sends or writes flash. Sizes, reassembly and the journal are the firmware's own code
 (firmware/port/pc/model). Radio and flash take as long as in experiments (`gossamer.air.Channel` and
-`gossamer._flash_chip`), and computation takes no time.
+`gossamer._flash_chip`), and computation takes no time. Boards that do not hear each other still take turns, and
+frames neither collide nor are repeated.
 """
 
 from __future__ import annotations
@@ -12,10 +13,12 @@ import heapq
 import itertools
 import math
 from collections import Counter, deque
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, partial
 from typing import Any, Final, NamedTuple
+
+import numpy as np
 
 from gossamer.air import Channel
 from gossamer.experiment import RadioSection
@@ -27,6 +30,8 @@ from gossamer.spec.wire import Frame, Header, Reassembler
 
 REASSEMBLY: Final = "link.reassembly"
 _REASSEMBLY_MAX: Final = 64
+_LOAD_S: Final = 60  # The channel's load is averaged over so long.
+_LOAD_S_MIN: Final = 10  # In a shorter run, it is averaged over the run, but at least over so long.
 
 MessageName = tuple[int, int]  # the sender, and the sequence number of the first frame
 
@@ -51,6 +56,8 @@ class RadioReport:
     sizes: dict[str, int]
     needed: dict[str, int]  # the sizes with which nothing would have been lost
     air_s: float
+    load: float = 0.0  # The airtime that the busiest minute needs, as a share. Only in a timed model is it at most 1.
+    longest_wait_s: float = 0.0  # From the sending of a frame to the end of its transmission.
 
     @property
     def fix(self) -> str | None:
@@ -91,44 +98,100 @@ def fits_radio(mtu_bytes: int) -> bool:
 
 
 class RadioModel:
-    """Run the model with a project's buffers, and with unlimited ones to find the sizes that it needs."""
+    """Run the model with a project's buffers, and with unlimited ones to find the sizes that it needs.
 
-    def __init__(self, options: RadioOptions, boards: int, mtu_bytes: int, reassembly: int) -> None:
+    `unheard` has the pairs of a sender and a board that does not hear it, and may change between steps.
+    """
+
+    def __init__(
+        self,
+        options: RadioOptions,
+        boards: int,
+        mtu_bytes: int,
+        reassembly: int,
+        unheard: Container[tuple[int, int]] = (),
+    ) -> None:
         self.options = options
+        self._unheard = unheard
         self._sizes = {INBOX: options.inbox, OPEN_FRAMES: options.open_frames, REASSEMBLY: reassembly}
         self._places_per_frame: int = _firmware()[1].gs_receiver_places(1, mtu_bytes)
         places = _firmware()[1].gs_receiver_places(options.inbox, mtu_bytes)
-        self._real = _Simulation(boards, mtu_bytes, places, options.open_frames, reassembly)
-        self._ideal = _Simulation(boards, mtu_bytes, math.inf, boards, _REASSEMBLY_MAX)
+        self._real = _Simulation(boards, mtu_bytes, places, options.open_frames, reassembly, unheard)
+        self._ideal = _Simulation(boards, mtu_bytes, math.inf, boards, _REASSEMBLY_MAX, unheard)
+        self._under_way: dict[MessageName, list[bytes]] = {}  # The frames of messages that the radio does not spoil.
         self._messages = 0
         self._lost: Counter[str] = Counter()
 
-    def step(self, work: Mapping[int, Sequence[Work]]) -> set[bytes]:
-        """Take what each running board did during a step; return the frames of the messages that are lost."""
-        if not any(work.values()):
+    def step(self, work: Mapping[int, Sequence[Work]], until_ms: float = math.inf) -> set[bytes]:
+        """Take what each running board did during a step; return the frames of the messages that are lost.
+
+        What has not happened by `until_ms` is left for later steps.
+        """
+        if not any(work.values()) and not self._real.has_events and not self._ideal.has_events:
             return set()
-        frames: dict[MessageName, list[bytes]] = {}
+        self._add_messages(work)
+        self._ideal.run(work, 1000 * until_ms)
+        self._ideal.arrivals.clear()
+        self._real.run(work, 1000 * until_ms)
+        if until_ms == math.inf:
+            self._real.arrivals.clear()
+        lost = set()
+        for name, cause in self._real.outcomes.items():
+            if (frames := self._under_way.pop(name, None)) and cause:
+                lost.update(frames)
+                self._lost[cause] += _is_reported(Header.of(frames[0]))
+        return lost
+
+    def take_arrivals(self) -> list[tuple[int, bytes]]:
+        """Return the frames that boards have received since the last call, each after the number of its board."""
+        arrivals, self._real.arrivals = self._real.arrivals, []
+        return arrivals
+
+    @property
+    def senders(self) -> set[int]:
+        """The boards whose frames still wait for the channel."""
+        return self._real.senders
+
+    def switch_off(self, board: int) -> None:
+        """Drop what a board has not yet sent or read."""
+        self._real.switch_off(board)
+        self._ideal.switch_off(board)
+
+    def _add_messages(self, work: Mapping[int, Sequence[Work]]) -> None:
         spoiled = set()
         for done in itertools.chain.from_iterable(work.values()):
             if done.frame and (head := Header.of(done.frame)).type >= DATA_TYPE_MIN and head.dst in work:
-                frames.setdefault(_name_of(head), []).append(done.frame)
-                if not done.arrives:
+                if head.fragment == 0:
+                    self._under_way[_name_of(head)] = []
+                    self._messages += _is_reported(head)
+                self._under_way.get(_name_of(head), []).append(done.frame)
+                if not done.arrives or (head.src, head.dst) in self._unheard:
                     spoiled.add(_name_of(head))
-        self._ideal.run(work)
-        self._real.run(work)
-        lost = frames.keys() - self._real.complete - spoiled
-        # TEACHERS can be lost too, but it is repeated, so the report leaves it out.
-        reported = {name for name, parts in frames.items() if Header.of(parts[0]).type != MessageType.TEACHERS}
-        self._messages += len(reported)
-        self._lost.update(self._real.causes.get(name, REASSEMBLY) for name in lost & reported)
-        return {frame for name in lost for frame in frames[name]}
+        for name in spoiled:
+            self._under_way.pop(name, None)
 
-    def report(self) -> RadioReport:
-        """Return the result so far."""
+    def report(self, run_ms: float = math.inf) -> RadioReport:
+        """Return the result of a run that has lasted so long."""
         needed = {name: self._ideal.peaks[name] for name in self._sizes}
         needed[INBOX] = math.ceil(needed[INBOX] / self._places_per_frame)
         lost = {name: self._lost[name] for name in self._sizes}
-        return RadioReport(self.options, self._messages, lost, self._sizes, needed, self._real.air_us / 1e6)
+        air_us = self._real.air_us
+        seconds = np.array(sorted(air_us), np.int64)
+        before_us = np.cumsum([0, *(air_us[second] for second in seconds.tolist())])
+        minutes_us = before_us[np.searchsorted(seconds, seconds + _LOAD_S)] - before_us[:-1]
+        load = float(minutes_us.max(initial=0)) / 1e6 / min(max(run_ms / 1000, _LOAD_S_MIN), _LOAD_S)
+        wait_s = self._real.longest_wait_us / 1e6
+        return RadioReport(self.options, self._messages, lost, self._sizes, needed, air_us.total() / 1e6, load, wait_s)
+
+
+def is_on_air(head: Header) -> bool:
+    """Tell whether a board sends such a frame over ESP-NOW. The others are for its owner."""
+    return head.type == MessageType.HELLO or head.type >= DATA_TYPE_MIN
+
+
+def _is_reported(head: Header) -> bool:
+    """TEACHERS can be lost too, but it is repeated, so the report leaves it out."""
+    return head.type != MessageType.TEACHERS
 
 
 def _name_of(head: Header) -> MessageName:
@@ -140,18 +203,19 @@ class _Fragment(NamedTuple):
     number: int  # of its frame, on the radio
     at: int
     is_last: bool
-    arrives: bool
+    work: Work
 
 
 @dataclass
 class _Board:
+    number: int
     receiver: Any  # gs_receiver_t
     messages: Reassembler
     work: deque[Work] = field(default_factory=deque)
     sending: deque[_Fragment] = field(default_factory=deque)
     inbox: deque[_Fragment] = field(default_factory=deque)
     holds_place: bool = False  # for the fragment that the task is processing
-    piece_ms: int | None = None  # of the piece of work that the task is in
+    piece_ms: int = -1  # Work up to this time belongs to the piece that the task is in.
     busy_until_us: int = 0
     frames_sent: int = 0
     open_frames: set[int] = field(default_factory=set)  # by sender
@@ -159,36 +223,70 @@ class _Board:
 
 
 class _Simulation:
-    """Simulate the channel and the learning tasks by discrete events; each step's traffic runs to its end."""
+    """Simulate the channel and the learning tasks by discrete events."""
 
-    def __init__(self, boards: int, mtu_bytes: int, places: float, open_frames: int, reassembly: int) -> None:
+    def __init__(
+        self,
+        boards: int,
+        mtu_bytes: int,
+        places: float,
+        open_frames: int,
+        reassembly: int,
+        unheard: Container[tuple[int, int]],
+    ) -> None:
         ffi, self._lib = _firmware()
         receivers = [self._lib.gs_receiver_new(mtu_bytes, open_frames) for _ in range(boards)]
         if not all(receivers):
             raise MemoryError
-        self._boards = [_Board(ffi.gc(made, self._lib.gs_receiver_free), Reassembler(reassembly)) for made in receivers]
+        self._boards = [
+            _Board(number, ffi.gc(made, self._lib.gs_receiver_free), Reassembler(reassembly))
+            for number, made in enumerate(receivers)
+        ]
         self._places = places
         self._running: dict[int, _Board] = {}
         self._events: list[tuple[int, int, Callable[[], None]]] = []
         self._order = itertools.count()
         self._now_us = self._free_us = 0
-        self.air_us = 0
+        self._unheard = unheard
+        self._is_timed = False
+        self._causes: dict[MessageName, str] = {}  # The buffer that overflowed first, for messages that are under way.
+        self.air_us: Counter[int] = Counter()  # By the second.
+        self.longest_wait_us = 0
         self.peaks: Counter[str] = Counter()
-        self.complete: set[MessageName] = set()  # in the last step
-        self.causes: dict[MessageName, str] = {}  # of losses in the last step
+        self.outcomes: dict[MessageName, str | None] = {}  # Why each message that ended in the last step was lost.
+        self.arrivals: list[tuple[int, bytes]] = []
 
-    def run(self, work: Mapping[int, Iterable[Work]]) -> None:
-        self.complete, self.causes = set(), {}
+    @property
+    def has_events(self) -> bool:
+        return bool(self._events)
+
+    @property
+    def senders(self) -> set[int]:
+        running = self._running.items() if self._events else ()
+        return {number for number, board in running if board.sending or any(work.frame for work in board.work)}
+
+    def run(self, work: Mapping[int, Iterable[Work]], until_us: float) -> None:
+        """Without a limit, the step's traffic runs to its end, even if that lies after the next step's beginning."""
+        self.outcomes = {}
+        self._is_timed = until_us < math.inf
         self._running = {number: self._boards[number] for number in work}
+        is_quiet = not self._events
         for number, board in self._running.items():
+            was_idle = not board.work
             board.work.extend(work[number])
-            board.open_frames.clear()
-            board.open_messages.clear()
-            if board.work:
+            if is_quiet:
+                board.open_frames.clear()
+                board.open_messages.clear()
+            if board.work and was_idle:
                 self._schedule(max(board.busy_until_us, 1000 * board.work[0].ms), partial(self._wake, board))
-        while self._events:
+        while self._events and self._events[0][0] <= until_us:
             self._now_us, _, happen = heapq.heappop(self._events)
             happen()
+
+    def switch_off(self, number: int) -> None:
+        board = self._boards[number]
+        for queue in board.work, board.sending, board.inbox:
+            queue.clear()
 
     def _schedule(self, at_us: int, happen: Callable[[], None]) -> None:
         heapq.heappush(self._events, (at_us, next(self._order), happen))
@@ -199,7 +297,7 @@ class _Simulation:
             board.holds_place = False
             if board.sending:
                 self._send(board, board.sending.popleft())
-            elif board.work and board.work[0].ms == board.piece_ms:
+            elif board.work and board.work[0].ms <= board.piece_ms:
                 self._do(board, board.work.popleft())
             elif board.inbox:
                 self._take(board, board.inbox.popleft())
@@ -217,21 +315,23 @@ class _Simulation:
 
     def _do(self, board: _Board, work: Work) -> None:
         if not work.frame:
+            if self._is_timed and work.flash_us:  # The board itself has paused, so the piece's next work is later.
+                board.piece_ms = work.ms + math.ceil(work.flash_us / 1000)
             self._occupy(board, work.flash_us + self._lib.gs_receiver_note(board.receiver, work.piece_bytes, 0))
-        elif (head := Header.of(work.frame)).type == MessageType.HELLO or head.type >= DATA_TYPE_MIN:
+        elif is_on_air(head := Header.of(work.frame)):
             board.frames_sent = (board.frames_sent + 1) % 2**16
             count = self._lib.gs_receiver_fragments(head.frame_bytes)
-            board.sending += (
-                _Fragment(head, board.frames_sent, at, at + 1 == count, work.arrives) for at in range(count)
-            )
+            board.sending += (_Fragment(head, board.frames_sent, at, at + 1 == count, work) for at in range(count))
 
     def _send(self, board: _Board, fragment: _Fragment) -> None:
         is_broadcast = fragment.head.type == MessageType.HELLO
         air_us = _air_us(self._lib.gs_receiver_data_bytes(fragment.head.frame_bytes, fragment.at), is_broadcast)
-        self.air_us += air_us
         self._free_us = max(self._free_us, self._now_us) + air_us
+        self.air_us[self._free_us // 1_000_000 if self._is_timed else fragment.work.ms // 1000] += air_us
+        self.longest_wait_us = max(self.longest_wait_us, self._free_us - 1000 * fragment.work.ms)
         for number in self._running if is_broadcast else self._running.keys() & {fragment.head.dst}:
-            if fragment.arrives and self._running[number] is not board:
+            is_heard = fragment.work.arrives and (fragment.head.src, number) not in self._unheard
+            if is_heard and self._running[number] is not board:
                 self._schedule(self._free_us, partial(self._arrive, self._running[number], fragment))
         self._occupy(board, self._free_us - self._now_us)
 
@@ -239,6 +339,7 @@ class _Simulation:
         used = len(board.inbox) + board.holds_place
         if used >= self._places:
             self._blame(fragment.head, INBOX)
+            self._conclude(fragment, is_complete=False)
             return
         self._note_peak(INBOX, used + 1)
         board.inbox.append(fragment)
@@ -254,26 +355,34 @@ class _Simulation:
         if not fragment.is_last:
             return
         board.open_frames.remove(head.src)
-        if not is_whole:
+        if is_whole:
+            self.arrivals.append((board.number, fragment.work.frame))
+        else:
             self._blame(head, OPEN_FRAMES)
-        elif head.type >= DATA_TYPE_MIN:
-            self._reassemble(board, head)
+        self._conclude(fragment, is_whole and head.type >= DATA_TYPE_MIN and self._reassemble(board, head))
 
-    def _reassemble(self, board: _Board, head: Header) -> None:
+    def _conclude(self, fragment: _Fragment, is_complete: bool) -> None:
+        """Note the outcome of a message, if this is the last fragment of its last frame."""
+        head = fragment.head
+        if head.type >= DATA_TYPE_MIN and fragment.is_last and head.fragment + 1 == head.fragments:
+            cause = self._causes.pop(_name_of(head), REASSEMBLY)
+            self.outcomes[_name_of(head)] = None if is_complete else cause
+
+    def _reassemble(self, board: _Board, head: Header) -> bool:
+        """Take a whole frame, and return whether it completes its message."""
         if head.fragments > 1:
             board.open_messages.add(head.src)
             self._note_peak(REASSEMBLY, len(board.open_messages))
         if head.fragment + 1 == head.fragments:
             board.open_messages.discard(head.src)
         frame = Frame(head.type, head.src, head.dst, head.round, head.seq, b"", head.fragment, head.fragments)
-        if board.messages.take(frame) is not None:
-            self.complete.add(_name_of(head))
         board.holds_place = True
         self._occupy(board, self._lib.gs_receiver_note(board.receiver, head.frame_bytes, PIECE_HEAD_BYTES))
+        return board.messages.take(frame) is not None
 
     def _blame(self, head: Header, buffer: str) -> None:
         if head.type >= DATA_TYPE_MIN:  # HERE is repeated, and has sequence numbers of its own
-            self.causes.setdefault(_name_of(head), buffer)
+            self._causes.setdefault(_name_of(head), buffer)
 
     def _note_peak(self, buffer: str, used: int) -> None:
         self.peaks[buffer] = max(self.peaks[buffer], used)

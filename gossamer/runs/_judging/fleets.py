@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from gossamer.experiment import Fleet
-from gossamer.fleet import NOBODY, describe_driver, has_events, rate_bound, unit_of
+from gossamer.fleet import NOBODY, Strain, describe_driver, has_events, rate_bound, unit_of
 from gossamer.fleet.score import Score
 from gossamer.runs._judging.thresholds import Thresholds, flag
 from gossamer.runs._judging.verdict import Check, Verdict
@@ -60,15 +60,33 @@ def fleet_figures(fleet: Fleet, scores: Sequence[Score]) -> dict[str, float | No
     }
 
 
-def judge_fleet(fleet: Fleet, scores: Sequence[Score], thresholds: Thresholds) -> Verdict:
+def judge_fleet(fleet: Fleet, scores: Sequence[Score], thresholds: Thresholds, strain: Strain | None = None) -> Verdict:
     """Check a fleet's scores against the thresholds. Raises GossamerError for one that fleets do not have."""
     ratios = {"min_accuracy": _accuracy, "min_found": _found, "max_false_alarms": _false_alarms}
-    thresholds.check_among(ratios, "a fleet")
+    thresholds.check_among([*ratios, *(("max_channel_load", "max_gaps") if strain else ())], "a fleet")
     checks = [Check("finished", True, f"{counted(len(scores), 'board')} ran to the end")]
-    for name in thresholds.given():
+    for name in filter(ratios.__contains__, thresholds.given()):
         checks.append(_check(ratios[name](fleet, scores), flag(name), getattr(thresholds, name), fleet, scores))
+    if strain is not None:
+        checks += _check_strain(strain, thresholds)
     checks.append(Check("driver", True, describe_driver(fleet), is_evidence=fleet.own.device.is_simulated))
     return Verdict(fleet.name, tuple(checks))
+
+
+def _check_strain(strain: Strain, thresholds: Thresholds) -> Iterator[Check]:
+    if (limit := thresholds.max_channel_load) is not None:
+        option = flag("max_channel_load")
+        if strain.channel_load is None:
+            yield Check(option, True, f"{option} {limit:g} does not apply, since the boards do not use ESP-NOW")
+        else:
+            yield _check_at_most(strain.describe_load(), strain.channel_load, option, limit)
+    if thresholds.max_gaps is not None:
+        yield _check_at_most(strain.describe_gaps(), sum(strain.gaps), flag("max_gaps"), thresholds.max_gaps)
+
+
+def _check_at_most(finding: str, value: float, option: str, limit: float) -> Check:
+    outcome = "which meets" if value <= limit else "above"
+    return Check(option, value <= limit, f"{finding}, {outcome} {option} {limit:g}", value, limit)
 
 
 def _check(ratio: _Ratio, option: str, limit: float, fleet: Fleet, scores: Sequence[Score]) -> Check:

@@ -24,6 +24,8 @@ class Thresholds:
     max_lost: int | None = None
     min_found: float | None = None
     max_false_alarms: float | None = None  # Per board and hour.
+    max_channel_load: float | None = None
+    max_gaps: int | None = None
 
     @property
     def score(self) -> float | None:

@@ -1,0 +1,91 @@
+#include "gs_pauses.h"
+
+#include "gs_line.h"
+#include "gs_os.h"
+#include "gs_tasks.h"
+#include "model/gs_timed_journal.h"
+#include "rtos/gs_turns.h"
+
+#define BLAME_US 100000u /* A driver notices within this time after a pause that its buffer has overflowed. */
+
+static bool is_timed;
+static gs_timed_journal_t journal;
+static uint32_t guards;
+static uint64_t ended_us;  /* The last pause ended at this time. */
+static bool is_unblamed;   /* An erase has happened, and no gap has been reported for it yet. */
+static uint64_t polled_us; /* This is the time of the last reading, and the next is its period. */
+static uint64_t period_us;
+static uint64_t radio_free_us;
+
+void gs_pauses_open(bool timed)
+{
+    is_timed = timed;
+    gs_timed_journal_open(&journal);
+}
+
+/* Report the gap that a pause would have left in the readings of a polled sensor, by the rule of gs_os_is_late. */
+static void predict_gap(uint32_t us)
+{
+    const bool is_polled = period_us > 0 && gs_tasks_now_us() - polled_us <= period_us;
+    if (is_polled && us > 2 * period_us + GS_OS_JITTER_US) {
+        gs_line_tell(GS_LINE_GAP, "", 0);
+        period_us = 0; /* Further erases before the next reading only widen this gap. */
+    }
+}
+
+void gs_pauses_write_flash(uint32_t us)
+{
+    if (!is_timed) {
+        predict_gap(us);
+        return;
+    }
+    gs_turn_spend_us(us);
+    ended_us = gs_tasks_now_us();
+    is_unblamed |= us >= GS_ERASE_US;
+    if (guards == 0 && !gs_turn_is_held()) {
+        gs_tasks_sleep_until_us(ended_us + 1);
+    }
+}
+
+void gs_pauses_write_journal(const uint8_t *piece, size_t len)
+{
+    gs_pauses_write_flash(gs_timed_journal_add(&journal, piece, len));
+}
+
+void gs_pauses_guard(void *ctx, bool enter)
+{
+    (void)ctx;
+    guards = enter ? guards + 1 : guards - 1;
+}
+
+bool gs_pauses_have_delayed(uint64_t us)
+{
+    return ended_us > us;
+}
+
+void gs_pauses_see_poll(uint32_t rate_hz)
+{
+    polled_us = gs_tasks_now_us();
+    period_us = 1000000u / rate_hz;
+}
+
+void gs_pauses_see_gap(void)
+{
+    if (is_unblamed && gs_tasks_now_us() - ended_us <= BLAME_US) {
+        gs_line_tell(GS_LINE_GAP, "", 0);
+    }
+    is_unblamed = false;
+}
+
+void gs_pauses_hold_radio_until_us(uint64_t us)
+{
+    radio_free_us = us;
+}
+
+/* The twin prolongs the wait between two steps, so the task wakes only after that has been possible. */
+void gs_pauses_await_radio(void)
+{
+    while (radio_free_us > 0 && gs_tasks_now_us() <= radio_free_us) {
+        gs_tasks_sleep_until_us(radio_free_us + 1);
+    }
+}

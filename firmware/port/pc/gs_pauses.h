@@ -1,0 +1,38 @@
+/* The time that flash and the radio take from a board.
+
+   While the chip erases or programs its flash, neither core runs a task. While it sends, the learning task waits. A timed
+   board pauses likewise. Any other board goes on at once, but still reports the gaps that its readings would have. */
+#ifndef GS_PAUSES_H
+#define GS_PAUSES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+void gs_pauses_open(bool is_timed);
+
+/* Stop all tasks for one operation on the flash. Those that became due meanwhile run before this returns. */
+void gs_pauses_write_flash(uint32_t us);
+
+/* Likewise for a piece of the journal, which the board does not keep in its own flash. */
+void gs_pauses_write_journal(const uint8_t *piece, size_t len);
+
+/* This is the fleet's `guard`. No other task runs while it is held. */
+void gs_pauses_guard(void *ctx, bool enter);
+
+/* Return whether a pause has kept tasks from running at a time or since. */
+bool gs_pauses_have_delayed(uint64_t us);
+
+/* Note that the application polls its sensor at this rate, and has a reading now. */
+void gs_pauses_see_poll(uint32_t rate_hz);
+
+/* Note a gap in the readings. It is reported if a pause has just ended. */
+void gs_pauses_see_gap(void);
+
+/* The board's frames wait for the channel until this time at least. */
+void gs_pauses_hold_radio_until_us(uint64_t us);
+
+/* Let the learning task sleep until they have been sent. */
+void gs_pauses_await_radio(void);
+
+#endif

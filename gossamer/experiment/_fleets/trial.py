@@ -1,0 +1,41 @@
+"""Define the options of `fleet.trial`, the surroundings of simulated boards (docs/fleets/fleets.md)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Annotated
+
+from pydantic import Field
+
+from gossamer.experiment._explain import Finding
+from gossamer.experiment._section import Section
+from gossamer.experiment._topologies import Link
+
+_Pairs = Annotated[tuple[Link, ...], Field(max_length=65535)]
+
+
+class TrialSection(Section):
+    """The surroundings of the boards in `fleet try` and in tests. The firmware is not told about them."""
+
+    timed: bool = False
+    """Let frames wait for the ESP-NOW channel, and let writes to flash pause a board. The starters set this. It does
+    not apply to emulated boards."""
+    reach: _Pairs | None = None
+    """Pairs of boards that hear each other, such as `[[0, 1], [1, 2]]`. By default, all boards do."""
+    one_way: _Pairs = ()
+    """Pairs in which the second board hears the first, but the first does not hear the second."""
+
+    def unheard(self, boards: int) -> set[Link]:
+        """Return the pairs of a sender and a board that does not hear it."""
+        pairs = {(sender, other) for sender in range(boards) for other in range(boards) if sender != other}
+        heard = pairs if self.reach is None else {*self.reach, *(pair[::-1] for pair in self.reach)}
+        return (pairs - heard - set(self.one_way)) | {pair[::-1] for pair in self.one_way}
+
+
+def check_trial(trial: TrialSection) -> Iterator[Finding]:
+    """Yield the pairs that make no sense."""
+    for option, pairs in ("reach", trial.reach or ()), ("one_way", trial.one_way):
+        if any(first == second for first, second in pairs):
+            yield ("fleet", "trial", option), "pairs a board with itself", "name two boards in each, such as [[0, 1]]"
+    if both := sorted({pair[::-1] for pair in trial.one_way if pair[0] != pair[1]} & set(trial.one_way)):
+        yield ("fleet", "trial", "one_way"), f"has {list(both[0])} in both directions", "move that pair to reach"
