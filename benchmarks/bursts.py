@@ -25,7 +25,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
 import numpy as np
 import soundfile
@@ -161,6 +161,12 @@ class Situation:
         self._random = np.random.default_rng(self.draw)
         self._unused = list(self._random.permutation(len(self.task.y)))
 
+    def test(self, at_s: int, boards: Iterable[int]) -> None:
+        """Let some boards guess the classes of the tested person at a time."""
+        for board in boards:
+            self.steps += (Step(at_s, board, TEST, self.task.y[row], self.task.x[row].tobytes()) for row in self.tested)
+            self.steps.append(Step(at_s, board, SCORE))
+
     def teach(self, board: int, classes: Iterable[int], count: int = 3, at_s: int = 5) -> None:
         """Add lessons. A few come class by class, and many in random order."""
         x, y, g = self.task
@@ -174,12 +180,12 @@ class Situation:
     @property
     def last_s(self) -> int:
         """The time of the last lesson, undo or arrival."""
-        return max(self.comes_s, *(step.at_s for step in self.steps))
+        return max(self.comes_s, *(step.at_s for step in self.steps if step.action < TEST))
 
     @property
     def judged(self) -> list[int]:
         """The latecomer, or else the untaught boards, or else all."""
-        untaught = sorted(set(range(self.boards)) - {step.board for step in self.steps})
+        untaught = sorted(set(range(self.boards)) - {step.board for step in self.steps if step.action < TEST})
         return untaught[-1:] if self.comes_s else untaught or list(range(self.boards))
 
 
@@ -228,8 +234,30 @@ class Outcome(NamedTuple):
     load: float  # of the radio channel, over the whole run
 
 
-class _ScriptedAir(Air):
+class ScriptedAir(Air):
+    """Boards that follow their scripts."""
+
+    @classmethod
+    def over_esp_now(cls, fleet: Fleet, image: bytes, boards: int, work: Path) -> Self:
+        """Make boards with the default buffers, which sense nothing."""
+        air = cls(_program(), image, bytes(32), [trace_of("none", blank_rows(1, 1))] * boards, work)
+        buffers = RadioOptions(True, declared(INBOX)[1], declared(OPEN_FRAMES)[1], work)
+        link = fleet.rules.link
+        air.radio = RadioModel(buffers, boards, link.mtu_bytes, link.reassembly or 2, air.unheard)
+        return air
+
+    def write_scripts(self, steps: Sequence[Step], last_comes_s: int = 0) -> None:
+        """Give the boards their steps, for their next start. The last board may start late."""
+        for board in self.boards:
+            now_s = last_comes_s if board is self.boards[-1] else 0
+            with (board.folder / "script").open("wb") as file:
+                for step in (step for step in steps if step.board == board.number):
+                    file.write(struct.pack("<IBBH", step.at_s - now_s, step.action, step.label, len(step.features)))
+                    file.write(step.features)
+                    now_s = step.at_s
+
     def start(self, board: Board) -> None:
+        """Switch a board on, and begin its script."""
         os.environ["BURSTS_SCRIPT"] = str(board.folder / "script")
         super().start(board)
 
@@ -239,19 +267,6 @@ def _program() -> Path:
     return build_board(Path(__file__).with_name("bursts_board.c"))
 
 
-def _write_script(made: Situation, board: Board, after_s: Sequence[int]) -> None:
-    steps = [step for step in made.steps if step.board == board.number]
-    for at_s in [made.last_s + wait_s for wait_s in after_s if board.number in made.judged]:
-        steps += (Step(at_s, board.number, TEST, made.task.y[row], made.task.x[row].tobytes()) for row in made.tested)
-        steps.append(Step(at_s, board.number, SCORE))
-    now_s = made.comes_s if board.number == made.boards - 1 else 0
-    with (board.folder / "script").open("wb") as file:
-        for step in steps:
-            file.write(struct.pack("<IBBH", step.at_s - now_s, step.action, step.label, len(step.features)))
-            file.write(step.features)
-            now_s = step.at_s
-
-
 def _last_burst_bytes(board: Board, sent_bytes: int) -> int:
     """Return what a board has sent since it last joined a burst, which includes passing on the result."""
     entries = read_journal(board.folder / JOURNAL).entries
@@ -259,16 +274,15 @@ def _last_burst_bytes(board: Board, sent_bytes: int) -> int:
     return sent_bytes - max((before for event, _, before in notes if event == BurstEvent.JOINED), default=sent_bytes)
 
 
-def play(made: Situation, learner: str, work: Path, after_s: Sequence[int] = (60,)) -> Outcome:
+def play(made: Situation, learner: str, work: Path, after_s: Sequence[int] = (60,), is_timed: bool = False) -> Outcome:
     """Run a situation in an empty folder. `learner` is one of LEARNERS, followed by any "/KEY=VALUE"."""
     name, *overrides = learner.split("/")
     features, classes = made.task.x.shape[1], len(made.classes)
     front = f'kind = "raw", channels = 1, rate_hz = 1, window = {features}, step = {features}'
     fleet = write_fleet(work, LEARNERS[name].format(features=features, classes=classes), classes, front, overrides)
     image = build_fleet_image(fleet, scaling=np.ones((2, features), np.float32))
-    air = _ScriptedAir(_program(), image, bytes(32), [trace_of("none", blank_rows(1, 1))] * made.boards, work)
-    buffers = RadioOptions(True, declared(INBOX)[1], declared(OPEN_FRAMES)[1], work)
-    air.radio = RadioModel(buffers, made.boards, fleet.rules.link.mtu_bytes, fleet.rules.link.reassembly or 2)
+    air = ScriptedAir.over_esp_now(fleet, image, made.boards, work)
+    air.is_timed = is_timed
     air.idle_step_ms = 4 * STEP_MS
     sent: Counter[int] = Counter()
     random = np.random.default_rng(made.draw)
@@ -279,8 +293,9 @@ def play(made: Situation, learner: str, work: Path, after_s: Sequence[int] = (60
         return [] if random.random() < LOSS else [frame]
 
     air.fate = fate
-    for board in air.boards:
-        _write_script(made, board, after_s)
+    for wait_s in after_s:
+        made.test(last_s + wait_s, made.judged)
+    air.write_scripts(made.steps, made.comes_s)
     with air:
         if made.comes_s:
             air.stop(air.boards[-1])
@@ -294,6 +309,7 @@ def play(made: Situation, learner: str, work: Path, after_s: Sequence[int] = (60
     right = np.array([int(line.split()[-1]) for line in lines if "score:" in line])
     percent = 100 * right.reshape(len(after_s), len(made.judged)) / len(made.tested)
     burst_bytes = max(_last_burst_bytes(board, sent[board.number]) for board in air.boards) if fleet.bursts else 0
+    assert air.radio is not None
     return Outcome(percent, burst_bytes, board_sizes(image)[0], 1000 * air.radio.report().air_s / air.ms)
 
 
@@ -316,6 +332,7 @@ def main() -> None:
     parser.add_argument("--learners", nargs="+", default=list(LEARNERS)[:4], help="such as means/train.lr=0.5")
     parser.add_argument("--draws", type=int, default=2)
     parser.add_argument("--after", nargs="+", type=int, default=[5, 60], help="seconds from the last lesson to a test")
+    parser.add_argument("--timed", action="store_true", help="let the radio and the flash take time")
     parser.add_argument("--features", type=Path, help="a folder that keeps the features between runs")
     arguments = parser.parse_args()
     if arguments.data is None:
@@ -329,7 +346,8 @@ def main() -> None:
                 outcomes = []
                 for draw in range(arguments.draws):
                     with tempfile.TemporaryDirectory() as work:
-                        outcomes.append(play(situation(name, task, draw), learner, Path(work), arguments.after))
+                        made = situation(name, task, draw)
+                        outcomes.append(play(made, learner, Path(work), arguments.after, arguments.timed))
                 print(f"{task_name:9} {name:5} {_describe(outcomes)}  {learner}", flush=True)
 
 

@@ -35,8 +35,14 @@ void app_main(void)
         } else if (step.action == SCORE) {
             ESP_LOGI("score", "%u", right);
             right = 0;
-        } else if ((step.action == UNDO ? gossamer_undo() : gossamer_add(features, step.label)) != GOSSAMER_OK) {
-            abort();
+        } else {
+            gossamer_err_t err;
+            while ((err = step.action == UNDO ? gossamer_undo() : gossamer_add(features, step.label)) == GOSSAMER_BUSY) {
+                vTaskDelay(pdMS_TO_TICKS(100));
+            }
+            if (err != GOSSAMER_OK) {
+                abort();
+            }
         }
     }
     fclose(script);

@@ -55,16 +55,21 @@ def journal_years(fleet: Fleet, image: bytes, boards: int) -> float:
     own, link = fleet.own, fleet.rules.link
     messages, message_bytes = round_messages(fleet, min(own.peers_max, boards - 1))
     frames = math.ceil(message_bytes / (link.mtu_bytes - HEADER_BYTES - TAG_BYTES))
-    round_bytes = _ROUND_BYTES + messages * frames * _noted(message_bytes / frames + HEADER_BYTES + TAG_BYTES)
-    sample_bytes, samples_hz = _noted(4 + own.front.features), _samples_hz(fleet)
+    round_bytes = _ROUND_BYTES + messages * frames * noted_bytes(message_bytes / frames + HEADER_BYTES + TAG_BYTES)
+    sample_bytes, samples_hz = noted_bytes(4 + own.front.features), _samples_hz(fleet)
     rate_bytes_s = round_bytes / _round_s(samples_hz, own.round_new, own.round_every_s) + samples_hz * sample_bytes
     try:
         checkpoint_bytes = board_sizes(image)[1]
     except BuildError:
         checkpoint_bytes = 4 * fleet.rules.network.parameters
     assert link.reassembly is not None  # a fleet's has a default
-    state_bytes = _noted(checkpoint_bytes + link.reassembly * message_bytes) + own.keep * sample_bytes
+    state_bytes = noted_bytes(checkpoint_bytes + link.reassembly * message_bytes) + own.keep * sample_bytes
     rate_bytes_s *= 1 + state_bytes / (CHAPTER_BYTES + round_bytes / 2)  # a chapter ends only between rounds
+    return journal_years_at(rate_bytes_s)
+
+
+def journal_years_at(rate_bytes_s: float) -> float:
+    """Return the years that a journal lasts if its flash takes so many bytes per second."""
     return SECTOR_ERASES_MAX * _FILLED * places_of(TABLES[4])["journal"][1] / rate_bytes_s / _YEAR_S
 
 
@@ -104,7 +109,7 @@ def _round_s(samples_hz: float, round_new: int, every_s: int) -> float:
     return (round_new - sum((round_new - count) * chance for count, chance in enumerate(chances))) / samples_hz
 
 
-def _noted(size_bytes: float) -> float:
+def noted_bytes(size_bytes: float) -> float:
     """Return the bytes of flash that a note takes."""
     pieces = math.ceil(size_bytes / (PIECE_BYTES - PIECE_HEAD_BYTES))
     return size_bytes + pieces * (PIECE_HEAD_BYTES + LOG_HEAD_BYTES + _PADDING_BYTES)
