@@ -37,7 +37,8 @@ void app_main(void)
             right = 0;
         } else {
             gossamer_err_t err;
-            while ((err = step.action == UNDO ? gossamer_undo() : gossamer_add(features, step.label)) == GOSSAMER_BUSY) {
+            while ((err = step.action == UNDO ? gossamer_undo() : gossamer_add(features, step.label)) ==
+                   GOSSAMER_BUSY) {
                 vTaskDelay(pdMS_TO_TICKS(100));
             }
             if (err != GOSSAMER_OK) {
