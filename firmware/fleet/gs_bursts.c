@@ -38,28 +38,28 @@ static size_t bursts_bytes(const gs_config_t *config, const gs_learning_t *learn
     size_t names_bytes;
     (void)gs_config_block(config, GS_BLOCK_CLASSES, &names_bytes);
     const bool is_taken = names_bytes == 4 * (size_t)config->model.classes && !gs_config_is_frugal(config) &&
-                          gs_gossip_message_bytes(config, learning) <= gs_bursts_room(config);
+                          gs_bursts_message_bytes(config, learning) <= gs_bursts_room(config);
     return is_taken ? bursts_list_parts(config, learning, parts) : 0;
 }
 
 static void bursts_place(gs_fleet_t *fleet, gs_log_owner_t *log)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    gs_gossip_t *gossip = &bursts->gossip;
+    gs_bursts_radio_t *radio = &bursts->radio;
     size_t parts[BURSTS_PARTS];
     void *at[BURSTS_PARTS];
     (void)bursts_list_parts(fleet->config, &fleet->learning, parts);
     gs_parts_place(parts, BURSTS_PARTS, bursts, at);
     gs_tallies_open(&bursts->tallies, fleet, at[BURSTS_TALLIES]);
     gs_coach_open(&gs_network_of(fleet)->coach, fleet->config, at[BURSTS_COACH]);
-    gs_seal_derive_key(fleet, gossip->key);
-    gossip->message = at[BURSTS_FRAMES];
-    gossip->sealed = gossip->message + fleet->config->mtu;
-    gossip->heard = gossip->sealed + fleet->config->mtu;
-    gossip->neighbours = at[BURSTS_NEIGHBOURS];
+    gs_seal_derive_key(fleet, radio->key);
+    radio->message = at[BURSTS_FRAMES];
+    radio->sealed = radio->message + fleet->config->mtu;
+    radio->heard = radio->sealed + fleet->config->mtu;
+    radio->neighbours = at[BURSTS_NEIGHBOURS];
     log->room = at[BURSTS_LOG];
     log->room_bytes = bursts->tallies.tally_bytes;
-    bursts->is_saving = true; /* the weights that are carried over from another image */
+    bursts->phase = GS_BURST_SAVING;
 }
 
 static void bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
@@ -88,9 +88,15 @@ void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record)
 
 static void bursts_note(gs_fleet_t *fleet, uint32_t event, uint32_t number)
 {
-    const uint32_t words[] = {event, number, gs_bursts_of(fleet)->gossip.sent_bytes};
+    const uint32_t words[] = {event, number, gs_bursts_of(fleet)->radio.sent_bytes};
     gs_notes_add(fleet, GS_NOTE_BURST, words, sizeof words);
     gs_notes_tell(fleet, GS_NOTE_BURST, words, sizeof words);
+}
+
+/* Return where the node's weights come from. */
+static const gs_result_t *bursts_origin(const gs_burst_state_t *bursts)
+{
+    return gs_bursts_holds_result(bursts) ? &bursts->stored.result : &bursts->making;
 }
 
 /* Bring the weights that answer up to date. Rows that were trained for other classes give way to the nearest mean. */
@@ -99,7 +105,7 @@ static void bursts_answer(gs_fleet_t *fleet)
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_network_t *network = gs_network_of(fleet);
     const gs_census_t *census = &bursts->tallies.census;
-    const gs_result_t *result = bursts->is_training ? &bursts->making : &bursts->stored.result;
+    const gs_result_t *result = bursts_origin(bursts);
     bool knows = result->maturity > 0 || fleet->config->init == GS_INIT_GIVEN;
     gs_fleet_enter(fleet);
     if (fleet->config->bursts.has_means) {
@@ -149,7 +155,7 @@ static void bursts_open(gs_fleet_t *fleet)
     record.reserved = record.reserved > INT32_MAX ? 0 : record.reserved; /* This takes 32,768 starts. */
     gs_bursts_store(fleet, &record);
     fleet->sealed = record.reserved;
-    bursts->is_saving = false;
+    bursts->phase = GS_BURST_RESTING;
     bursts->must_count = true;
     bursts->quiet_count = UINT32_MAX;
     bursts->opened_ms = gs_fleet_now(fleet);
@@ -274,7 +280,8 @@ static bool bursts_is_wanted(const gs_fleet_t *fleet)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_result_t *result = &bursts->stored.result;
     const bool is_same_news = bursts->training == bursts_news(fleet);
-    if (!bursts_can_teach(fleet) || (is_same_news && (bursts->is_member || bursts->repeats >= BURSTS_REPEATS))) {
+    if (!bursts_can_teach(fleet) ||
+        (is_same_news && (gs_bursts_is_member(bursts) || bursts->repeats >= BURSTS_REPEATS))) {
         return false;
     }
     return bursts->stored.trained != bursts_news(fleet) || result->digest != bursts->tallies.census.digest ||
@@ -301,7 +308,7 @@ static void bursts_consider_calling(gs_fleet_t *fleet)
     const bool is_calm = gs_fleet_since(fleet, bursts->news_ms) >= BURSTS_CALM_MS;
     if (!bursts_is_wanted(fleet)) {
         bursts->content_ms = gs_fleet_now(fleet);
-        if (is_calm && !bursts->is_member && bursts->stored.unfinished > 0) {
+        if (is_calm && !gs_bursts_is_member(bursts) && bursts->stored.unfinished > 0) {
             gs_bursts_record_t record = bursts->stored;
             record.unfinished = 0;
             gs_bursts_store(fleet, &record);
@@ -309,12 +316,12 @@ static void bursts_consider_calling(gs_fleet_t *fleet)
         return;
     }
     /* Only a member cuts a burst short, and only once in a row, so that steady lessons cannot keep results from coming. */
-    const bool is_time = call->is_on || bursts->is_member
-                             ? is_calm && bursts->is_training && !call->has_cut_short
+    const bool is_time = call->is_on || gs_bursts_is_member(bursts)
+                             ? is_calm && bursts->phase == GS_BURST_TRAINING && !call->has_cut_short
                              : is_calm || gs_fleet_since(fleet, bursts->content_ms) >= BURSTS_PATIENCE_MS;
     const bool is_waiting =
         bursts->training == bursts_news(fleet) && gs_bursts_expects_better(fleet, &bursts->stored.result);
-    if (is_time && !is_waiting && !bursts->handover.is_active) {
+    if (is_time && !is_waiting && bursts->phase != GS_BURST_FETCHING) {
         bursts_disturb(fleet);
         *call = (gs_call_t){.number = call->number + 1,
                             .called_ms = gs_fleet_now(fleet),
@@ -342,18 +349,21 @@ bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result
 
 /* Teachers reach each other directly, unless `links` says who hears whom. Then the untaught boards between them relay. A board
    whose weights are older than the last burst catches up first, since it would pull the others back. */
-static void bursts_consider_joining(gs_fleet_t *fleet)
+static bool bursts_can_join(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool is_behind =
+        bursts->phase == GS_BURST_FETCHING && bursts->handover.result.burst != bursts->stored.result.burst;
+    return (bursts_can_teach(fleet) || fleet->fleet.links) && !is_behind &&
+           !bursts_has_reached(fleet, (fleet->config->bursts.rounds + 3) / 4);
+}
+
+static void bursts_join(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_call_t *call = &bursts->call;
-    if (bursts->joined == call->number) {
-        return;
-    }
-    const bool is_behind = bursts->handover.is_active && bursts->handover.result.burst != bursts->stored.result.burst;
-    bursts->is_member = (bursts_can_teach(fleet) || fleet->fleet.links) && !is_behind &&
-                        !bursts_has_reached(fleet, (fleet->config->bursts.rounds + 3) / 4);
-    if (!bursts->is_member) {
-        return;
+    if (bursts->phase != GS_BURST_TRAINING) {
+        bursts->phase = GS_BURST_WAITING;
     }
     bursts->joined = call->number;
     bursts->step = 0;
@@ -387,9 +397,7 @@ static uint32_t bursts_begin_training(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_census_t *census = &bursts->tallies.census;
-    const bool is_other_basis =
-        census->basis != (bursts->is_training ? bursts->making.basis : bursts->stored.result.basis);
-    bursts->has_new_class = census->basis != bursts->stored.result.basis;
+    const bool is_other_basis = census->basis != bursts_origin(bursts)->basis;
     bursts->repeats = bursts->training == bursts_news(fleet) ? bursts->repeats + 1 : 1;
     bursts->training = bursts_news(fleet);
     bursts->making = (gs_result_t){.maturity = bursts->stored.result.maturity + census->samples + 1,
@@ -397,7 +405,7 @@ static uint32_t bursts_begin_training(gs_fleet_t *fleet)
                                    .digest = census->digest,
                                    .basis = census->basis,
                                    .burst = bursts->joined};
-    bursts->is_training = true;
+    bursts->phase = GS_BURST_TRAINING;
     while (bursts->step < fleet->config->bursts.rounds / 4 && bursts_has_reached(fleet, bursts->step + 1)) {
         ++bursts->step;
     }
@@ -410,6 +418,7 @@ static gs_plan_t bursts_plan(const gs_fleet_t *fleet, uint32_t flags)
     const gs_config_t *config = fleet->config;
     const uint32_t all = bursts->tallies.census.samples;
     gs_plan_t plan = {.flags = flags, .step = gs_min_u32(bursts->step, config->bursts.rounds - 1)};
+    const bool has_new_class = bursts->making.basis != bursts->stored.result.basis;
     uint32_t attending = 0;
     for (uint32_t label = 0; label < config->model.classes; ++label) {
         const bool is_known =
@@ -421,12 +430,12 @@ static gs_plan_t bursts_plan(const gs_fleet_t *fleet, uint32_t flags)
     }
     plan.flags |= bursts->samples > 0 ? GS_PLAN_TEACHES : GS_PLAN_RELAYS;
     plan.flags |= bursts->step >= config->bursts.rounds ? GS_PLAN_ONLY_SHARES : 0u;
-    plan.flags |= bursts->has_new_class ? GS_PLAN_CONTESTS : 0u;
+    plan.flags |= has_new_class ? GS_PLAN_CONTESTS : 0u;
     /* A relay stands for all teachers behind it. It mostly returns what it was sent, so less would hardly couple them. */
     plan.evidence =
         bursts->samples > 0 ? (float)bursts->samples / (float)(all > bursts->samples ? all : bursts->samples) : 1.0f;
     /* A few lessons must not train away what many, whose teachers have gone, have left in the rows. */
-    plan.attendance = bursts->has_new_class || attending >= all ? 1.0f : (float)attending / (float)all;
+    plan.attendance = has_new_class || attending >= all ? 1.0f : (float)attending / (float)all;
     return plan;
 }
 
@@ -453,9 +462,9 @@ static void bursts_begin_round(gs_fleet_t *fleet)
 static void bursts_commit(gs_fleet_t *fleet, bool has_finished)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    bursts->is_saving = true;
+    const uint32_t event = bursts->phase == GS_BURST_ADOPTING ? GS_BURST_EVENT_ADOPTED : GS_BURST_EVENT_FINISHED;
+    bursts->phase = GS_BURST_SAVING;
     gs_memory_save(&fleet->node);
-    bursts->is_saving = false;
     gs_bursts_record_t record = bursts->stored;
     record.result = bursts->making;
     record.result.crc = gs_answers_crc(fleet);
@@ -464,11 +473,34 @@ static void bursts_commit(gs_fleet_t *fleet, bool has_finished)
         record.unfinished = 0;
     }
     gs_bursts_store(fleet, &record);
-    bursts_note(fleet, bursts->is_adopting ? GS_BURST_EVENT_ADOPTED : GS_BURST_EVENT_FINISHED, record.result.burst);
-    bursts->is_member = false;
-    bursts->is_training = false;
-    bursts->is_adopting = false;
+    bursts_note(fleet, event, record.result.burst);
+    bursts->phase = GS_BURST_RESTING;
     bursts_answer(fleet);
+}
+
+/* Join a burst that this board has not been in, or else leave the one that it replaces. */
+static void bursts_follow_call(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (bursts_can_join(fleet)) {
+        bursts_join(fleet);
+    } else if (bursts->phase == GS_BURST_TRAINING) {
+        bursts_commit(fleet, false);
+    } else if (bursts->phase == GS_BURST_WAITING) {
+        bursts->phase = GS_BURST_RESTING;
+    }
+}
+
+static void bursts_fetch(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const float *weights = gs_handover_work(fleet);
+    if (weights) {
+        bursts->making = bursts->handover.result;
+        bursts->phase = GS_BURST_ADOPTING;
+        bursts_note_means(fleet);
+        gs_network_adopt(fleet, weights);
+    }
 }
 
 static void bursts_between_rounds(gs_fleet_t *fleet)
@@ -489,21 +521,13 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
             bursts_note(fleet, GS_BURST_EVENT_MEANS, bursts->call.number + 1);
         }
     }
-    bursts_consider_joining(fleet);
-    if (bursts->is_member) {
-        if (bursts_has_reached(fleet, bursts->step)) {
-            bursts_begin_round(fleet);
-        }
-    } else if (bursts->is_training) { /* Its burst gave way to one that it cannot join. */
-        bursts_commit(fleet, false);
-    } else {
-        const float *weights = gs_handover_work(fleet);
-        if (weights) {
-            bursts->making = bursts->handover.result;
-            bursts->is_adopting = true;
-            bursts_note_means(fleet);
-            gs_network_adopt(fleet, weights);
-        }
+    if (bursts->joined != bursts->call.number) {
+        bursts_follow_call(fleet);
+    }
+    if (bursts->phase == GS_BURST_FETCHING) {
+        bursts_fetch(fleet);
+    } else if (gs_bursts_is_member(bursts) && bursts_has_reached(fleet, bursts->step)) {
+        bursts_begin_round(fleet);
     }
 }
 
@@ -512,7 +536,7 @@ static bool bursts_tend(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     bursts->call.is_on = !bursts_has_reached(fleet, fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS + 2);
-    gs_gossip_work(fleet);
+    gs_bursts_work(fleet);
     gs_fleet_enter(fleet);
     const bool is_pressed = fleet->wishes_count > 0 && fleet->node.n_val > 0;
     gs_fleet_leave(fleet);
@@ -526,7 +550,7 @@ static void bursts_merge(gs_fleet_t *fleet)
 
 static bool bursts_wants_checkpoint(const gs_fleet_t *fleet)
 {
-    return gs_bursts_of(fleet)->is_saving;
+    return gs_bursts_of(fleet)->phase == GS_BURST_SAVING;
 }
 
 /* During a burst, a board's weights lean towards its own samples. So it answers with them only if it has no others, or with
@@ -537,8 +561,10 @@ static void bursts_end_round(gs_fleet_t *fleet)
     const bool has_others =
         fleet->config->bursts.has_means || fleet->config->init == GS_INIT_GIVEN || bursts->stored.result.maturity > 0;
     const bool is_settling = fleet->config->bursts.has_means && 2 * bursts->step > fleet->config->bursts.rounds;
-    if (bursts->is_adopting || bursts->step == fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS) {
-        bursts_commit(fleet, !bursts->is_adopting);
+    if (bursts->phase == GS_BURST_ADOPTING) {
+        bursts_commit(fleet, false);
+    } else if (bursts->step == fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS) {
+        bursts_commit(fleet, true);
     } else if ((!has_others || is_settling) && bursts->samples > 0) {
         bursts_answer(fleet);
     }
@@ -549,9 +575,9 @@ const gs_pacer_t gs_pacer_bursts = {.bytes = bursts_bytes,
                                     .on_record = bursts_on_record,
                                     .needs_record = bursts_needs_record,
                                     .open = bursts_open,
-                                    .hear = gs_gossip_hear,
-                                    .meet = gs_gossip_meet,
-                                    .send = gs_gossip_send_frame,
+                                    .hear = gs_bursts_hear,
+                                    .meet = gs_bursts_meet,
+                                    .send = gs_bursts_send_frame,
                                     .see_wish = bursts_see_wish,
                                     .tend = bursts_tend,
                                     .between_rounds = bursts_between_rounds,

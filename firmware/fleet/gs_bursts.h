@@ -1,7 +1,7 @@
 /* The pacer of a network that learns in bursts (SPEC.md 16). It has three files:
 
    - gs_bursts.c publishes this board's tallies, calls a burst when the weights are older than the tallies, and runs its rounds.
-   - gs_bursts_gossip.c encrypts all messages, and exchanges notices and tallies until the neighbours agree.
+   - gs_bursts_radio.c encrypts all messages, and exchanges notices and tallies until the neighbours agree.
    - gs_bursts_handover.c fetches the weights of a neighbour that has a better result.
 
    No step depends on a particular message. Each compares states and repeats until they are equal, so a lost frame, a restart
@@ -16,6 +16,36 @@
 
 /* The first byte of a message of the type BURST. */
 enum { GS_BURST_NOTICE = 1, GS_BURST_LIST, GS_BURST_TALLY, GS_BURST_WANT, GS_BURST_PIECE };
+
+/* What a board is doing about its weights. tests/fleet/bursts_check.h states what holds in each phase.
+
+                     (1)                   (3)                    (5)
+      +---------+ -------> +---------+ -------> +----------+ ---------------+
+      |         | <------- | WAITING |          | TRAINING | <--+           v
+      |         |    (2)   +---------+          +----------+ ---+ (4)   +--------+
+      | RESTING |               ^ (1)                                   | SAVING | <-- start
+      |         |    (6)   +----------+   (8)   +----------+            +--------+
+      |         | -------> | FETCHING | ------> | ADOPTING | ------------^  |
+      |         | <------- +----------+         +----------+                |
+      +---------+    (7)                                                    |
+           ^----------------------------------------------------------------+
+
+   1. The board joins a burst.
+   2. A burst that it cannot join replaces that one.
+   3. The time of its first round has come.
+   4. It joins a burst that replaces its own, and goes on with the weights that it has.
+   5. Its last round has ended, or a burst that it cannot join replaces its own.
+   6. A neighbour offers a better result.
+   7. That neighbour no longer answers, or its weights are unsound.
+   8. All pieces have come. */
+typedef enum {
+    GS_BURST_SAVING, /* Only in this phase does a checkpoint reach the flash. At a start, it is that of another image. */
+    GS_BURST_RESTING,
+    GS_BURST_WAITING,
+    GS_BURST_TRAINING,
+    GS_BURST_FETCHING,
+    GS_BURST_ADOPTING,
+} gs_burst_phase_t;
 
 /* Where a set of weights comes from. Results are ranked by their fields in this order. */
 typedef struct {
@@ -85,7 +115,7 @@ typedef struct {
     uint32_t listed[4];  /* the digests that it has lately sent lists for */
     uint32_t listed_ms;
     uint32_t sent_bytes;
-} gs_gossip_t;
+} gs_bursts_radio_t;
 
 typedef struct {
     gs_result_t result;
@@ -96,14 +126,13 @@ typedef struct {
     uint16_t from;
     uint8_t awaited; /* pieces */
     uint8_t tries;   /* since the last piece came */
-    bool is_active;
 } gs_handover_t;
 
 typedef struct {
     gs_bursts_record_t stored;
     gs_tallies_t tallies;
     gs_call_t call;
-    gs_gossip_t gossip;
+    gs_bursts_radio_t radio;
     gs_handover_t handover;
 
     /* This board's samples. */
@@ -118,7 +147,8 @@ typedef struct {
     bool is_withholding; /* small changes, until the lessons pause */
 
     /* Its part in bursts. */
-    gs_result_t making; /* what the node's weights will be, while `is_training` or `is_adopting` */
+    gs_burst_phase_t phase;
+    gs_result_t making; /* what the node's weights will be, while it is training or adopting */
     uint32_t training;  /* likewise for `trained` */
     uint32_t joined;    /* the number of the last burst that it took part in */
     uint32_t rank;      /* which it joined with */
@@ -129,11 +159,8 @@ typedef struct {
     uint32_t content_ms; /* when no burst was last wanted */
     uint32_t pooled;     /* the digest that answers come from */
     uint32_t reported;   /* the digest whose means the owner last heard of */
-    bool is_member;      /* of the burst `joined`, which has rounds left */
-    bool is_training;    /* The node's weights are no longer those of the stored result. */
-    bool is_adopting;
-    bool is_saving;
-    bool has_new_class;
+
+    /* These happen at most once between two starts. */
     bool has_disturbed;
     bool has_warned_of_room;
 } gs_burst_state_t;
@@ -141,6 +168,18 @@ typedef struct {
 static inline gs_burst_state_t *gs_bursts_of(const gs_fleet_t *fleet)
 {
     return gs_network_of(fleet)->pacer;
+}
+
+/* Whether the board takes part in the burst `joined`, which has rounds left. */
+static inline bool gs_bursts_is_member(const gs_burst_state_t *bursts)
+{
+    return bursts->phase == GS_BURST_WAITING || bursts->phase == GS_BURST_TRAINING;
+}
+
+/* Whether the node's weights are those of the stored result. */
+static inline bool gs_bursts_holds_result(const gs_burst_state_t *bursts)
+{
+    return bursts->phase != GS_BURST_TRAINING && bursts->phase != GS_BURST_ADOPTING;
 }
 
 /* The bytes of a message that fit one encrypted frame. */
@@ -157,22 +196,22 @@ bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result
 void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record);
 uint32_t gs_bursts_check_view(const gs_fleet_t *fleet, const uint8_t *features);
 
-/* --- gs_bursts_gossip.c ----------------------------------------------------------------------------------------- */
+/* --- gs_bursts_radio.c ----------------------------------------------------------------------------------------- */
 
 /* The bytes of the longest message that cannot be cut into pieces. */
-size_t gs_gossip_message_bytes(const gs_config_t *config, const gs_learning_t *learning);
+size_t gs_bursts_message_bytes(const gs_config_t *config, const gs_learning_t *learning);
 
 /* These are as in gs_pacer_t and gs_learner_t. */
-bool gs_gossip_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
-void gs_gossip_meet(gs_fleet_t *fleet, uint16_t board);
-void gs_gossip_send_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
-size_t gs_gossip_seal_note(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len, uint8_t *out);
+bool gs_bursts_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
+void gs_bursts_meet(gs_fleet_t *fleet, uint16_t board);
+void gs_bursts_send_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
+size_t gs_bursts_seal_note(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len, uint8_t *out);
 
 /* Send the first bytes of `message`, which overwrites it. */
-void gs_gossip_send(gs_fleet_t *fleet, uint16_t to, size_t len);
+void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len);
 
 /* Send the notices that are due. */
-void gs_gossip_work(gs_fleet_t *fleet);
+void gs_bursts_work(gs_fleet_t *fleet);
 
 /* --- gs_bursts_handover.c --------------------------------------------------------------------------------------- */
 
@@ -182,7 +221,7 @@ void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *resu
 /* Take WANT or PIECE; returns whether it is well formed. */
 bool gs_handover_hear(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, size_t len);
 
-/* Between rounds: ask for pieces. Returns the weights once they are complete and sound, and NULL otherwise. */
+/* While fetching: ask for pieces. Returns the weights once they are complete and sound, and NULL otherwise. */
 const float *gs_handover_work(gs_fleet_t *fleet);
 
 #endif

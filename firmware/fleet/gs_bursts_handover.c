@@ -32,7 +32,7 @@ static uint32_t handover_length(const gs_fleet_t *fleet, uint64_t piece, uint32_
 static uint8_t *handover_begin_message(gs_fleet_t *fleet, uint8_t kind, uint32_t piece_bytes, uint32_t crc,
                                        uint32_t piece)
 {
-    uint8_t *message = gs_bursts_of(fleet)->gossip.message;
+    uint8_t *message = gs_bursts_of(fleet)->radio.message;
     gs_store_u32(message, kind | piece_bytes << 16);
     gs_store_u32(message + 4, crc);
     gs_store_u32(message + 8, piece);
@@ -51,21 +51,21 @@ void gs_handover_offer(gs_fleet_t *fleet, uint16_t from, const gs_result_t *resu
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     gs_handover_t *handover = &bursts->handover;
-    if (bursts->is_member || bursts->is_training || bursts->is_adopting || result->maturity == 0 ||
+    const bool is_fetching = bursts->phase == GS_BURST_FETCHING;
+    if ((!is_fetching && bursts->phase != GS_BURST_RESTING) || result->maturity == 0 ||
         gs_bursts_expects_better(fleet, result) || result->crc == handover->refused_crc ||
         !handover_is_better(result, &bursts->stored.result)) {
         return;
     }
     if (memcmp(result, &handover->result, sizeof *result) == 0) {
-        if (!handover->is_active || handover->tries > 2) { /* The pieces that have come stay valid. */
+        if (!is_fetching || handover->tries > 2) { /* The pieces that have come stay valid. */
             handover->from = from;
             handover->tries = 0;
-            handover->is_active = true;
         }
-    } else if (!handover->is_active || handover_is_better(result, &handover->result)) {
-        *handover =
-            (gs_handover_t){.result = *result, .refused_crc = handover->refused_crc, .from = from, .is_active = true};
+    } else if (!is_fetching || handover_is_better(result, &handover->result)) {
+        *handover = (gs_handover_t){.result = *result, .refused_crc = handover->refused_crc, .from = from};
     }
+    bursts->phase = GS_BURST_FETCHING;
 }
 
 static void handover_serve(gs_fleet_t *fleet, uint16_t to, const uint8_t *want)
@@ -73,7 +73,7 @@ static void handover_serve(gs_fleet_t *fleet, uint16_t to, const uint8_t *want)
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint32_t piece_bytes = gs_load_u16(want + 2);
     const uint32_t crc = gs_load_u32(want + 4);
-    if (bursts->is_training || bursts->is_adopting || crc != bursts->stored.result.crc ||
+    if (!gs_bursts_holds_result(bursts) || crc != bursts->stored.result.crc ||
         piece_bytes > handover_piece_bytes(fleet)) {
         return;
     }
@@ -83,7 +83,7 @@ static void handover_serve(gs_fleet_t *fleet, uint16_t to, const uint8_t *want)
         if (length > 0 && gs_set_has(want + HANDOVER_HEAD_BYTES, bit)) {
             memcpy(handover_begin_message(fleet, GS_BURST_PIECE, piece_bytes, crc, piece),
                    (const uint8_t *)fleet->node.w + piece * piece_bytes, length);
-            gs_gossip_send(fleet, to, HANDOVER_HEAD_BYTES + length);
+            gs_bursts_send(fleet, to, HANDOVER_HEAD_BYTES + length);
             ++sent;
         }
     }
@@ -108,7 +108,7 @@ static void handover_take(gs_fleet_t *fleet, uint32_t piece, const uint8_t *data
 
 bool gs_handover_hear(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, size_t len)
 {
-    const gs_handover_t *handover = &gs_bursts_of(fleet)->handover;
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     if (len < HANDOVER_HEAD_BYTES + 1) {
         return false;
     }
@@ -119,7 +119,7 @@ bool gs_handover_hear(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, 
     }
     if (is_want) {
         handover_serve(fleet, from, message);
-    } else if (handover->is_active && gs_load_u32(message + 4) == handover->result.crc) {
+    } else if (bursts->phase == GS_BURST_FETCHING && gs_load_u32(message + 4) == bursts->handover.result.crc) {
         handover_take(fleet, piece, message + HANDOVER_HEAD_BYTES, len - HANDOVER_HEAD_BYTES);
     }
     return true;
@@ -140,7 +140,7 @@ static void handover_ask(gs_fleet_t *fleet, gs_handover_t *handover)
     ++handover->tries;
     gs_store_u32(handover_begin_message(fleet, GS_BURST_WANT, piece_bytes, handover->result.crc, handover->first),
                  wanted);
-    gs_gossip_send(fleet, handover->from, HANDOVER_HEAD_BYTES + 4);
+    gs_bursts_send(fleet, handover->from, HANDOVER_HEAD_BYTES + 4);
 }
 
 /* The same test as for a message of the policy (SPEC.md 6.8), which NaN fails. */
@@ -155,15 +155,13 @@ static bool handover_is_sound(const gs_fleet_t *fleet, const float *weights, uin
 
 const float *gs_handover_work(gs_fleet_t *fleet)
 {
-    gs_handover_t *handover = &gs_bursts_of(fleet)->handover;
-    if (!handover->is_active) {
-        return NULL;
-    }
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_handover_t *handover = &bursts->handover;
     if (handover_length(fleet, handover->first, handover_piece_bytes(fleet)) == 0) {
-        handover->is_active = false;
         if (handover_is_sound(fleet, fleet->node.start, handover->result.crc)) {
             return fleet->node.start;
         }
+        bursts->phase = GS_BURST_RESTING;
         handover->refused_crc = handover->result.crc;
         gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE, true);
         gs_owner_log(fleet,
@@ -172,9 +170,10 @@ const float *gs_handover_work(gs_fleet_t *fleet)
                      handover->from, 0);
     } else if (handover->awaited == 0 ||
                gs_fleet_since(fleet, handover->asked_ms) >= HANDOVER_WAIT_MS * (1u + handover->tries / 2u)) {
-        handover->is_active = handover->tries < HANDOVER_TRIES;
-        if (handover->is_active) {
+        if (handover->tries < HANDOVER_TRIES) {
             handover_ask(fleet, handover);
+        } else {
+            bursts->phase = GS_BURST_RESTING;
         }
     }
     return NULL;

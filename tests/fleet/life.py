@@ -329,7 +329,7 @@ class Life:
             lesson.names, lesson.may_go = names, True  # the others may have only the first label, or only its removal
 
     def _look(self) -> None:
-        """Each ledger keeps its invariants, and no sample has vanished from the whole fleet without a reason."""
+        """Each ledger and burst keeps its invariants, and no sample has vanished from the whole fleet without a reason."""
         for number, board in enumerate(self.boards):
             assert board.may_be_damaged or not self.house.damage_reports(number), (
                 "a report of damage that there was not"

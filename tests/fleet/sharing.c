@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "bursts_check.h"
 #include "check.h"
 #include "gs_bytes.h"
 #include "gs_crc.h"
@@ -273,6 +274,7 @@ static void work(board_t *board)
         (void)gs_fleet_end_pulses(&board->fleet);
         for (uint32_t piece = 0; piece < tick_ms / 2 && gs_fleet_work(&board->fleet); ++piece) {
             note_fullness(board);
+            gs_bursts_check(&board->fleet);
         }
     }
 }
@@ -457,6 +459,7 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         list_samples(board);
     } else if (!strcmp(verb, "check")) {
         check_ledger(board);
+        gs_bursts_check(fleet);
     } else if (!strcmp(verb, "heard")) {
         list_heard(board);
     } else if (!strcmp(verb, "present")) {
