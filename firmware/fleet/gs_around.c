@@ -93,6 +93,15 @@ bool gs_around_has(const gs_around_t *around, uint16_t id)
     return other && other->is_here;
 }
 
+uint32_t gs_around_count_present(const gs_around_t *around)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < around->count; ++i) {
+        count += around->others[i].is_here;
+    }
+    return count;
+}
+
 bool gs_around_note_start(gs_around_t *around, uint16_t id, uint8_t start)
 {
     gs_other_t *other = find(around, id);

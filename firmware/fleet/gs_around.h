@@ -50,6 +50,7 @@ uint32_t gs_around_choose_among(const gs_around_t *around, uint16_t own, uint64_
 
 /* Whether a board is present. */
 bool gs_around_has(const gs_around_t *around, uint16_t id);
+uint32_t gs_around_count_present(const gs_around_t *around);
 
 /* Whether a data frame of a known board came before; note one that was taken. */
 bool gs_around_is_new(const gs_around_t *around, uint16_t id, uint32_t seq);

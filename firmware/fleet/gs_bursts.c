@@ -19,7 +19,7 @@
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
 
-enum { BURSTS_STATE, BURSTS_TALLIES, BURSTS_COACH, BURSTS_FRAMES, BURSTS_NEIGHBOURS, BURSTS_LOG, BURSTS_PARTS };
+enum { BURSTS_STATE, BURSTS_TALLIES, BURSTS_COACH, BURSTS_FRAMES, BURSTS_LOG, BURSTS_PARTS };
 
 static size_t bursts_list_parts(const gs_config_t *config, const gs_learning_t *learning, size_t parts[BURSTS_PARTS])
 {
@@ -27,7 +27,6 @@ static size_t bursts_list_parts(const gs_config_t *config, const gs_learning_t *
     parts[BURSTS_TALLIES] = gs_tallies_bytes(config, learning);
     parts[BURSTS_COACH] = gs_coach_bytes(config);
     parts[BURSTS_FRAMES] = 3 * (size_t)config->mtu;
-    parts[BURSTS_NEIGHBOURS] = sizeof(gs_agreement_t) * config->peers_max;
     parts[BURSTS_LOG] = gs_tally_bytes(config, learning);
     return gs_parts_align(parts, BURSTS_PARTS);
 }
@@ -56,7 +55,6 @@ static void bursts_place(gs_fleet_t *fleet, gs_log_owner_t *log)
     radio->message = at[BURSTS_FRAMES];
     radio->sealed = radio->message + fleet->config->mtu;
     radio->heard = radio->sealed + fleet->config->mtu;
-    radio->neighbours = at[BURSTS_NEIGHBOURS];
     log->room = at[BURSTS_LOG];
     log->room_bytes = bursts->tallies.tally_bytes;
     bursts->phase = GS_BURST_SAVING;
@@ -164,6 +162,7 @@ static void bursts_open(gs_fleet_t *fleet)
     bursts->call = (gs_call_t){.number = record.result.burst, .period_ms = BURSTS_SOLO_MS};
     bursts_answer(fleet);
     bursts->reported = bursts->pooled;
+    gs_bursts_open_topic(fleet);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_CIPHER, !fleet->port.aead);
     if (bursts_probation_ms(bursts) > 0) {
         gs_owner_log(
@@ -344,7 +343,7 @@ bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result
     const uint32_t length_ms =
         BURSTS_LEAD_MS + (fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS) * call->period_ms;
     return result->burst == call->number && result->rank < call->leader &&
-           gs_fleet_since(fleet, call->called_ms) < length_ms + BURSTS_LEADER_MS;
+           gs_fleet_since(fleet, call->called_ms) < length_ms + gs_gossip_stretch(fleet->gossip, BURSTS_LEADER_MS);
 }
 
 /* Teachers reach each other directly, unless `links` says who hears whom. Then the untaught boards between them relay. A board
@@ -536,7 +535,7 @@ static bool bursts_tend(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     bursts->call.is_on = !bursts_has_reached(fleet, fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS + 2);
-    gs_bursts_work(fleet);
+    gs_bursts_report(fleet);
     gs_fleet_enter(fleet);
     const bool is_pressed = fleet->wishes_count > 0 && fleet->node.n_val > 0;
     gs_fleet_leave(fleet);
@@ -576,7 +575,6 @@ const gs_pacer_t gs_pacer_bursts = {.bytes = bursts_bytes,
                                     .needs_record = bursts_needs_record,
                                     .open = bursts_open,
                                     .hear = gs_bursts_hear,
-                                    .meet = gs_bursts_meet,
                                     .send = gs_bursts_send_frame,
                                     .see_wish = bursts_see_wish,
                                     .tend = bursts_tend,

@@ -1,7 +1,7 @@
 /* The pacer of a network that learns in bursts (SPEC.md 16). It has three files:
 
    - gs_bursts.c publishes this board's tallies, calls a burst when the weights are older than the tallies, and runs its rounds.
-   - gs_bursts_radio.c encrypts all messages, and exchanges notices and tallies until the neighbours agree.
+   - gs_bursts_radio.c encrypts all messages, and exchanges notices and tallies with the boards that gossip names.
    - gs_bursts_handover.c fetches the weights of a neighbour that has a better result.
 
    No step depends on a particular message. Each compares states and repeats until they are equal, so a lost frame, a restart
@@ -94,25 +94,13 @@ _Static_assert(sizeof(gs_bursts_record_t) == 48 && offsetof(gs_bursts_record_t, 
                "the record of bursts has the layout that released firmware stores");
 
 typedef struct {
-    uint32_t state; /* the CRC of its last notice */
-    uint16_t id;
-    bool was_told; /* at `told_ms` */
-} gs_agreement_t;
-
-typedef struct {
     uint8_t key[GS_SHA256_BYTES];
     uint8_t *message; /* These three have the size of a frame. */
     uint8_t *sealed;
     uint8_t *heard;
-    gs_agreement_t *neighbours;
-    uint32_t neighbour_count;
-    uint32_t state; /* the CRC of this board's notice, when it last looked at its neighbours */
-    uint32_t looked_ms;
-    uint32_t told_ms;
-    uint32_t wait_ms;
-    uint32_t checked_ms; /* when it last doubted all agreements */
+    gs_topic_t topic;    /* Its digest is the CRC of the state in this board's notice. */
     uint32_t next_label; /* whose tallies are compared first */
-    uint32_t listed[4];  /* the digests that it has lately sent lists for */
+    uint32_t listed[16]; /* the digests that it has lately sent lists for */
     uint32_t listed_ms;
     uint32_t sent_bytes;
 } gs_bursts_radio_t;
@@ -120,9 +108,9 @@ typedef struct {
 typedef struct {
     gs_result_t result;
     uint32_t refused_crc;
-    uint32_t first;   /* missing piece */
-    uint32_t arrived; /* a bit for each piece from that one on */
-    uint32_t asked_ms;
+    uint32_t first;    /* missing piece */
+    uint32_t arrived;  /* a bit for each piece from that one on */
+    uint32_t asked_ms; /* or when the last piece came */
     uint16_t from;
     uint8_t awaited; /* pieces */
     uint8_t tries;   /* since the last piece came */
@@ -203,15 +191,17 @@ size_t gs_bursts_message_bytes(const gs_config_t *config, const gs_learning_t *l
 
 /* These are as in gs_pacer_t and gs_learner_t. */
 bool gs_bursts_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
-void gs_bursts_meet(gs_fleet_t *fleet, uint16_t board);
 void gs_bursts_send_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
 size_t gs_bursts_seal_note(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len, uint8_t *out);
 
 /* Send the first bytes of `message`, which overwrites it. */
 void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len);
 
-/* Send the notices that are due. */
-void gs_bursts_work(gs_fleet_t *fleet);
+/* Make the notices a topic of gossip. */
+void gs_bursts_open_topic(gs_fleet_t *fleet);
+
+/* Report this board's state to gossip. */
+void gs_bursts_report(gs_fleet_t *fleet);
 
 /* --- gs_bursts_handover.c --------------------------------------------------------------------------------------- */
 

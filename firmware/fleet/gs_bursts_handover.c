@@ -104,6 +104,7 @@ static void handover_take(gs_fleet_t *fleet, uint32_t piece, const uint8_t *data
         --handover->awaited;
     }
     handover->tries = 0;
+    handover->asked_ms = gs_fleet_now(fleet);
 }
 
 bool gs_handover_hear(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, size_t len)
@@ -169,7 +170,8 @@ const float *gs_handover_work(gs_fleet_t *fleet)
                      "lower train.lr, or erase that board",
                      handover->from, 0);
     } else if (handover->awaited == 0 ||
-               gs_fleet_since(fleet, handover->asked_ms) >= HANDOVER_WAIT_MS * (1u + handover->tries / 2u)) {
+               gs_fleet_since(fleet, handover->asked_ms) >=
+                   gs_gossip_stretch(fleet->gossip, HANDOVER_WAIT_MS * (1u + handover->tries / 2u))) {
         if (handover->tries < HANDOVER_TRIES) {
             handover_ask(fleet, handover);
         } else {

@@ -1,18 +1,16 @@
-/* The messages of a fleet that learns in bursts (SPEC.md 16.4). A notice sums up a board's state. A board repeats it, at
-   growing intervals, to each neighbour whose last notice was different, and asks for the tallies of classes that differ. */
+/* The messages of a fleet that learns in bursts (SPEC.md 16.4). A notice sums up a board's state, and gossip decides who
+   gets it. Its receiver asks for the tallies of the classes that differ. */
 #include "gs_bursts.h"
 #include "gs_crc.h"
 #include "gs_seal.h"
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 
-#define RADIO_GAP_MS 400u     /* at least, between two notices to a neighbour */
-#define RADIO_REPEAT_MS 1000u /* before the first repetition */
-#define RADIO_SHARE_MS 80u    /* The gap is at least this for each board, since all share one channel. */
-#define RADIO_TRIP_MS 750u    /* within which an answer usually comes */
-#define RADIO_CHECK_MS 600000u
-#define RADIO_LISTS 3u   /* in answer to one notice */
-#define RADIO_TALLIES 2u /* in answer to one list; together these fill half of a board's default inbox */
+#define RADIO_TRIP_MS 750u  /* within which an answer usually comes */
+#define RADIO_LISTS 3u      /* in answer to one notice */
+#define RADIO_TALLIES 2u    /* messages in answer to one list; together these fill half of a board's default inbox */
+#define RADIO_TAKES_MANY 1u /* The round of a frame tells that its sender takes several tallies in one message. */
+#define RADIO_FRAME_BYTES (GS_HEADER_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES) /* around a message */
 #define RADIO_HEAD_BYTES 2u
 #define RADIO_ITEM_BYTES 10u  /* of a list: u16 board, u32 version, u32 CRC */
 #define RADIO_COUNTERS 65536u /* reserved at once */
@@ -98,6 +96,7 @@ void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len)
     radio_send_sealed(fleet, (gs_frame_t){.type = GS_MESSAGE_BURST,
                                           .src = fleet->id,
                                           .dst = to,
+                                          .round = RADIO_TAKES_MANY,
                                           .seq = ++fleet->published | 1u << 31,
                                           .fragments = 1,
                                           .len = (uint32_t)len,
@@ -123,6 +122,7 @@ static void radio_send_list(gs_fleet_t *fleet, uint16_t to, uint32_t label)
         }
     }
     gs_bursts_send(fleet, to, len);
+    gs_gossip_pay(fleet->gossip, RADIO_FRAME_BYTES + len);
 }
 
 /* Whether the sender of a list would accept a tally. */
@@ -138,23 +138,38 @@ static bool radio_is_missed(const gs_fleet_t *fleet, const gs_tally_t *tally, co
     return tally->version > 0 && lower < fleet->config->bursts.teachers;
 }
 
-static bool radio_hear_list(gs_fleet_t *fleet, uint16_t from, const uint8_t *list, size_t len)
+/* Send one message of the tallies that a list lacks, from a slot on. Returns the next slot. */
+static uint32_t radio_send_tallies(gs_fleet_t *fleet, const gs_frame_t *list, uint32_t slot)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const size_t tally_bytes = bursts->tallies.tally_bytes;
+    const size_t room =
+        list->round >= RADIO_TAKES_MANY ? gs_bursts_room(fleet->config) : RADIO_HEAD_BYTES + tally_bytes;
     uint8_t *message = bursts->radio.message;
-    if (list[1] >= fleet->config->model.classes || (len - RADIO_HEAD_BYTES) % RADIO_ITEM_BYTES) {
+    size_t len = RADIO_HEAD_BYTES;
+    for (; slot < fleet->config->bursts.teachers && len + tally_bytes <= room; ++slot) {
+        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, list->payload[1], slot);
+        if (radio_is_missed(fleet, tally, list->payload, list->len)) {
+            memcpy(message + len, tally, tally_bytes);
+            message[len + offsetof(gs_tally_t, is_local)] = 0;
+            len += tally_bytes;
+        }
+    }
+    if (len > RADIO_HEAD_BYTES) {
+        gs_store_u16(message, GS_BURST_TALLY);
+        gs_bursts_send(fleet, list->src, len);
+        gs_gossip_pay(fleet->gossip, RADIO_FRAME_BYTES + len);
+    }
+    return slot;
+}
+
+static bool radio_hear_list(gs_fleet_t *fleet, const gs_frame_t *list)
+{
+    if (list->payload[1] >= fleet->config->model.classes || (list->len - RADIO_HEAD_BYTES) % RADIO_ITEM_BYTES) {
         return false;
     }
-    for (uint32_t slot = 0, sent = 0; slot < fleet->config->bursts.teachers && sent < RADIO_TALLIES; ++slot) {
-        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, list[1], slot);
-        if (radio_is_missed(fleet, tally, list, len)) {
-            gs_store_u16(message, GS_BURST_TALLY);
-            memcpy(message + RADIO_HEAD_BYTES, tally, tally_bytes);
-            message[RADIO_HEAD_BYTES + offsetof(gs_tally_t, is_local)] = 0;
-            gs_bursts_send(fleet, from, RADIO_HEAD_BYTES + tally_bytes);
-            ++sent;
-        }
+    for (uint32_t slot = 0, sent = 0; sent < RADIO_TALLIES; ++sent) {
+        slot = radio_send_tallies(fleet, list, slot);
     }
     return true;
 }
@@ -175,6 +190,16 @@ static bool radio_hear_tally(gs_fleet_t *fleet, const uint8_t *data, size_t len)
         }
     }
     return true;
+}
+
+static bool radio_hear_tallies(gs_fleet_t *fleet, const uint8_t *data, size_t len)
+{
+    const size_t tally_bytes = gs_bursts_of(fleet)->tallies.tally_bytes;
+    bool is_valid = len > 0 && len % tally_bytes == 0;
+    for (size_t at = 0; is_valid && at < len; at += tally_bytes) {
+        is_valid = radio_hear_tally(fleet, data + at, tally_bytes);
+    }
+    return is_valid;
 }
 
 /* --- notices ---------------------------------------------------------------------------------------------------- */
@@ -211,14 +236,33 @@ static void radio_send_notice(gs_fleet_t *fleet, uint16_t to, bool asks)
     gs_bursts_send(fleet, to, radio_notice_bytes(fleet->config));
 }
 
-static gs_agreement_t *radio_find(const gs_bursts_radio_t *radio, uint16_t id)
+static size_t radio_ask_for_notice(void *owner, uint16_t to)
 {
-    for (uint32_t i = 0; i < radio->neighbour_count; ++i) {
-        if (radio->neighbours[i].id == id) {
-            return &radio->neighbours[i];
-        }
+    gs_fleet_t *fleet = owner;
+    radio_send_notice(fleet, to, true);
+    return RADIO_FRAME_BYTES + radio_notice_bytes(fleet->config);
+}
+
+static const gs_topic_kind_t notices_topic = {
+    .tell = radio_ask_for_notice,
+    .lead_ms = 100,
+    .pace = {.first_ms = RADIO_TRIP_MS, .longest_ms = GS_HERE_MS, .repeats = 3},
+    .check_ms = 600000,
+    .greeting_ms = GS_HERE_MS};
+
+void gs_bursts_open_topic(gs_fleet_t *fleet)
+{
+    if (fleet->config->policy != GS_POLICY_LOCAL) {
+        gs_topic_open(&gs_bursts_of(fleet)->radio.topic, fleet->gossip, GS_TOPIC_LEARNER, &notices_topic, fleet);
+        gs_bursts_report(fleet);
     }
-    return NULL;
+}
+
+void gs_bursts_report(gs_fleet_t *fleet)
+{
+    if (fleet->config->policy != GS_POLICY_LOCAL) {
+        gs_topic_update(&gs_bursts_of(fleet)->radio.topic, radio_write_notice(fleet, false));
+    }
 }
 
 static void radio_merge_call(gs_fleet_t *fleet, const radio_notice_t *notice, const uint8_t *classes)
@@ -250,8 +294,9 @@ static void radio_merge_call(gs_fleet_t *fleet, const radio_notice_t *notice, co
 static bool radio_is_first_with(gs_fleet_t *fleet, uint32_t digest)
 {
     gs_bursts_radio_t *radio = &gs_bursts_of(fleet)->radio;
-    if (gs_fleet_since(fleet, radio->listed_ms) >= RADIO_TRIP_MS) {
+    if (gs_fleet_since(fleet, radio->listed_ms) >= gs_gossip_stretch(fleet->gossip, RADIO_TRIP_MS)) {
         memset(radio->listed, 0, sizeof radio->listed);
+        radio->listed_ms = gs_fleet_now(fleet);
     }
     for (size_t i = 0; i < sizeof radio->listed / sizeof *radio->listed; ++i) {
         if (radio->listed[i] == digest) {
@@ -260,20 +305,7 @@ static bool radio_is_first_with(gs_fleet_t *fleet, uint32_t digest)
     }
     memmove(radio->listed + 1, radio->listed, sizeof radio->listed - sizeof *radio->listed);
     radio->listed[0] = digest;
-    radio->listed_ms = gs_fleet_now(fleet);
     return true;
-}
-
-/* A neighbour needs no answer if this board's own notice has just left for it, or soon will. One that is catching up
-   needs it at once, to ask for the next tallies. */
-static bool radio_must_answer(gs_fleet_t *fleet, const gs_agreement_t *neighbour, bool has_changed)
-{
-    const gs_bursts_radio_t *radio = &gs_bursts_of(fleet)->radio;
-    const uint32_t state = radio_write_notice(fleet, false);
-    if (neighbour->state != state) {
-        return state == radio->state && (has_changed || radio->wait_ms > 2 * RADIO_REPEAT_MS);
-    }
-    return state != radio->state || !neighbour->was_told || gs_fleet_since(fleet, radio->told_ms) >= RADIO_TRIP_MS;
 }
 
 static void radio_compare_digests(gs_fleet_t *fleet, uint16_t from, const uint8_t *digests)
@@ -283,6 +315,10 @@ static void radio_compare_digests(gs_fleet_t *fleet, uint16_t from, const uint8_
     for (uint32_t i = 0, sent = 0; i < classes && sent < RADIO_LISTS; ++i) {
         const uint32_t label = bursts->radio.next_label++ % classes;
         const uint32_t digest = gs_load_u32(digests + sizeof(uint32_t) * label);
+        if (digest != bursts->tallies.digests[label]) {
+            bursts->news_ms =
+                gs_fleet_now(fleet); /* A burst before the tallies have spread would have to be repeated. */
+        }
         if (digest != 0 && digest != bursts->tallies.digests[label] && radio_is_first_with(fleet, digest)) {
             radio_send_list(fleet, from, label);
             ++sent;
@@ -301,75 +337,32 @@ static bool radio_hear_notice(gs_fleet_t *fleet, uint16_t from, const uint8_t *m
         (notice.number > 0 && notice.period_ms == 0)) {
         return false;
     }
-    gs_agreement_t *neighbour = radio_find(&gs_bursts_of(fleet)->radio, from);
-    const bool has_changed = neighbour && neighbour->state != radio_state_of(fleet, message);
-    if (neighbour) {
-        neighbour->state = radio_state_of(fleet, message);
-    }
     radio_merge_call(fleet, &notice, message + sizeof notice + sizeof(uint32_t) * fleet->config->model.classes);
     radio_compare_digests(fleet, from, message + sizeof notice);
     gs_handover_offer(fleet, from, &notice.result);
-    if (notice.asks && (!neighbour || radio_must_answer(fleet, neighbour, has_changed))) {
+    gs_topic_t *topic = &gs_bursts_of(fleet)->radio.topic;
+    gs_bursts_report(fleet);
+    gs_topic_hear(topic, from, radio_state_of(fleet, message) == topic->digest);
+    if (notice.asks) {
         radio_send_notice(fleet, from, false);
     }
     return true;
 }
 
-void gs_bursts_meet(gs_fleet_t *fleet, uint16_t board)
-{
-    gs_bursts_radio_t *radio = &gs_bursts_of(fleet)->radio;
-    gs_agreement_t *neighbour = radio_find(radio, board);
-    if (neighbour) {
-        neighbour->state = 0;
-    }
-    radio->state = 0;
-}
-
-void gs_bursts_work(gs_fleet_t *fleet)
-{
-    gs_bursts_radio_t *radio = &gs_bursts_of(fleet)->radio;
-    const uint32_t waited_ms = gs_fleet_since(fleet, radio->told_ms);
-    if (waited_ms < RADIO_GAP_MS || waited_ms < RADIO_SHARE_MS * fleet->around.count ||
-        fleet->config->policy == GS_POLICY_LOCAL) {
-        return;
-    }
-    const uint32_t state = radio_write_notice(fleet, true);
-    if (state == radio->state && gs_fleet_since(fleet, radio->looked_ms) < radio->wait_ms) {
-        return;
-    }
-    const uint32_t longer_ms = radio->wait_ms + radio->wait_ms / 2;
-    radio->wait_ms = state != radio->state ? RADIO_REPEAT_MS : longer_ms < GS_HERE_MS ? longer_ms : GS_HERE_MS;
-    radio->state = state;
-    radio->looked_ms = gs_fleet_now(fleet);
-    const bool doubts = gs_fleet_since(fleet, radio->checked_ms) >= RADIO_CHECK_MS;
-    radio->checked_ms = doubts ? radio->looked_ms : radio->checked_ms;
-
-    uint16_t ids[GS_FLEET_PEERS_MAX];
-    radio->neighbour_count = gs_fleet_neighbours(fleet, ids);
-    for (uint32_t i = 0; i < radio->neighbour_count; ++i) {
-        if (doubts || radio->neighbours[i].id != ids[i]) {
-            radio->neighbours[i] = (gs_agreement_t){.id = ids[i]};
-        }
-        radio->neighbours[i].was_told =
-            radio->neighbours[i].state != state && (doubts || gs_around_has(&fleet->around, ids[i]));
-        if (radio->neighbours[i].was_told) {
-            radio->told_ms = radio->looked_ms;
-            radio_send_notice(fleet, ids[i], true);
-        }
-    }
-}
-
 /* --- frames ----------------------------------------------------------------------------------------------------- */
 
-static bool radio_hear_message(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, size_t len)
+static bool radio_hear_message(gs_fleet_t *fleet, const gs_frame_t *frame)
 {
+    const uint16_t from = frame->src;
+    const uint8_t *message = frame->payload;
+    const size_t len = frame->len;
     switch (len < RADIO_HEAD_BYTES ? 0 : message[0]) {
     case GS_BURST_NOTICE:
         return radio_hear_notice(fleet, from, message, len);
     case GS_BURST_LIST:
-        return radio_hear_list(fleet, from, message, len);
+        return radio_hear_list(fleet, frame);
     case GS_BURST_TALLY:
-        return radio_hear_tally(fleet, message + RADIO_HEAD_BYTES, len - RADIO_HEAD_BYTES);
+        return radio_hear_tallies(fleet, message + RADIO_HEAD_BYTES, len - RADIO_HEAD_BYTES);
     case GS_BURST_WANT:
     case GS_BURST_PIECE:
         return gs_handover_hear(fleet, from, message, len);
@@ -397,13 +390,11 @@ bool gs_bursts_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
         return bursts->phase == GS_BURST_TRAINING &&
                gs_network_hear(fleet, radio->message, gs_wire_pack(&frame, &fleet->key, radio->message));
     }
-    if (frame.type != GS_MESSAGE_BURST || !radio_hear_message(fleet, frame.src, frame.payload, frame.len)) {
+    if (frame.type != GS_MESSAGE_BURST || !radio_hear_message(fleet, &frame)) {
         gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE, true);
         return false;
     }
-    if (gs_around_hear(&fleet->around, frame.src, gs_fleet_now(fleet))) { /* Its HERE was lost. */
-        gs_bursts_meet(fleet, frame.src);
-    }
+    (void)gs_around_hear(&fleet->around, frame.src, gs_fleet_now(fleet)); /* Its HERE may have been lost. */
     return true;
 }
 

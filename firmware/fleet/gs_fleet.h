@@ -6,6 +6,7 @@
 #define GS_FLEET_H
 
 #include "gossamer.h"
+#include "gossip/gs_gossip.h"
 #include "gs_around.h"
 #include "gs_fleet_config.h"
 #include "gs_keep.h"
@@ -167,6 +168,8 @@ struct gs_fleet {
     gs_signals_t signals;
     gs_fleet_outputs_t *outputs; /* NULL if no output is shared or restored */
     uint32_t other_actions_ms;   /* when a board with other shared outputs was last heard */
+
+    gs_gossip_t *gossip;
 };
 
 /* Bytes of memory that a board needs beside its gs_fleet_t. 0: the image is of no fleet; *bad_word as gs_fleet_config_load. */

@@ -5,7 +5,7 @@
 #include "gs_bytes.h"
 #include "gs_fleet.h"
 
-#define GS_HERE_MS 60000u            /* from one HERE to the next */
+#define GS_HERE_MS GS_GOSSIP_REST_MS /* from one HERE to the next */
 #define GS_GONE_MS (5u * GS_HERE_MS) /* after which a silent board has left */
 #define GS_NEW_ROUNDS 3u             /* that a newcomer only takes, where others are ahead */
 
@@ -85,11 +85,17 @@ void gs_answers_merge(gs_fleet_t *fleet);
 /* Send a frame that is for no board in particular: HERE, or one for the owner. `len` is that of a sealed piece at most. */
 void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, size_t len);
 
+/* Set up fleet->gossip, before any topic. */
+void gs_fleet_open_gossip(gs_fleet_t *fleet, gs_gossip_t *gossip);
+
 /* Say that this board is there, if it is time to; returns whether it was. */
 bool gs_fleet_say_here(gs_fleet_t *fleet);
 
 /* Give a data frame to the node; returns whether it was taken. */
 bool gs_fleet_hear_data(gs_fleet_t *fleet, const uint8_t *frame, size_t len);
+
+/* Whether a board is a neighbour now. */
+bool gs_fleet_is_neighbour(gs_fleet_t *fleet, uint16_t id);
 
 /* Write the neighbours as they are now, ascending; returns how many. */
 uint32_t gs_fleet_neighbours(gs_fleet_t *fleet, uint16_t ids[GS_FLEET_PEERS_MAX]);

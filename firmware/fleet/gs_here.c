@@ -4,9 +4,11 @@
 #include "gs_fleet_internal.h"
 #include "gs_outputs.h"
 
-/* The words of HERE; the start's nonce follows, and in later formats more. */
+/* The words of HERE. The start's nonce follows, and then what the board has of: its release, the digests, and a cue. */
 enum { FORMAT, IMAGE_CRC, ROUNDS, SAMPLES, TROUBLE, ASK_SEQ, HERE_WORDS };
 #define HERE_BYTES (4u * HERE_WORDS + GS_NONCE_BYTES)
+#define HERE_DIGESTS_AT (GS_HERE_RELEASE_AT + 4u)
+#define HERE_DIGESTS_END (HERE_DIGESTS_AT + 4u * GS_TOPICS)
 #define CUE_BYTES 2u      /* at the end of HERE, after whole words */
 #define CUE_AGAIN_MS 400u /* A broadcast is not acknowledged, so HERE is repeated during a cue. */
 
@@ -24,15 +26,25 @@ void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, s
     fleet->port.send(fleet->port.ctx, bytes, gs_wire_pack(&frame, &fleet->key, bytes));
 }
 
-bool gs_fleet_say_here(gs_fleet_t *fleet)
+/* Write the release and the digests behind the nonce, as far as there are any. Returns the bytes of the payload so far. */
+static size_t write_digests(const gs_fleet_t *fleet, uint8_t *payload)
 {
-    uint8_t payload[HERE_BYTES + 4 + CUE_BYTES];
-    size_t len = HERE_BYTES;
-    const uint16_t cue_ms = gs_signals_cue_ms(fleet);
-    if (gs_fleet_now(fleet) - fleet->here_ms < (cue_ms ? CUE_AGAIN_MS : GS_HERE_MS)) {
-        return false;
+    size_t len = fleet->port.release ? HERE_DIGESTS_AT : HERE_BYTES;
+    gs_store_u32(payload + GS_HERE_RELEASE_AT, fleet->port.release ? *fleet->port.release : GS_HERE_NO_RELEASE);
+    for (uint32_t topic = 0; topic < GS_TOPICS; ++topic) {
+        const uint32_t digest = gs_gossip_digest(fleet->gossip, topic);
+        gs_store_u32(payload + HERE_DIGESTS_AT + 4 * topic, digest);
+        len = digest ? HERE_DIGESTS_END : len;
     }
-    fleet->here_ms = gs_fleet_now(fleet);
+    return len;
+}
+
+/* Returns the bytes of the frame. */
+static size_t send_here(void *ctx)
+{
+    gs_fleet_t *fleet = ctx;
+    uint8_t payload[HERE_DIGESTS_END + CUE_BYTES];
+    const uint16_t cue_ms = gs_signals_cue_ms(fleet);
     gs_store_u32(payload + 4 * FORMAT, GS_FLEET_VERSION);
     gs_store_u32(payload + 4 * IMAGE_CRC, fleet->config->image_crc);
     gs_store_u32(payload + 4 * ROUNDS, fleet->round);
@@ -40,16 +52,46 @@ bool gs_fleet_say_here(gs_fleet_t *fleet)
     gs_store_u32(payload + 4 * TROUBLE, fleet->shown.trouble);
     gs_store_u32(payload + 4 * ASK_SEQ, fleet->ask_seq);
     memcpy(payload + 4 * HERE_WORDS, fleet->port.nonce, GS_NONCE_BYTES);
-    if (fleet->port.release) {
-        gs_store_u32(payload + GS_HERE_RELEASE_AT, *fleet->port.release);
-        len += 4;
-    }
+    size_t len = write_digests(fleet, payload);
     if (cue_ms) {
         gs_store_u16(payload + len, cue_ms);
         len += CUE_BYTES;
     }
     gs_fleet_publish(fleet, GS_MESSAGE_HELLO, payload, len);
+    return GS_HEADER_BYTES + len + GS_TAG_BYTES;
+}
+
+bool gs_fleet_say_here(gs_fleet_t *fleet)
+{
+    if (gs_fleet_now(fleet) - fleet->here_ms < (gs_signals_cue_ms(fleet) ? CUE_AGAIN_MS : GS_HERE_MS)) {
+        return false;
+    }
+    fleet->here_ms = gs_fleet_now(fleet);
+    (void)send_here(fleet);
     return true;
+}
+
+static uint32_t now_for_gossip(void *ctx)
+{
+    return gs_fleet_now(ctx);
+}
+
+static uint32_t neighbours_for_gossip(void *ctx, uint16_t *ids)
+{
+    _Static_assert(GS_FLEET_PEERS_MAX <= GS_GOSSIP_CONTACTS, "every neighbour has a place among the contacts");
+    return gs_fleet_neighbours(ctx, ids);
+}
+
+void gs_fleet_open_gossip(gs_fleet_t *fleet, gs_gossip_t *gossip)
+{
+    const gs_gossip_host_t host = {.ctx = fleet,
+                                   .now_ms = now_for_gossip,
+                                   .greet = send_here,
+                                   .neighbours = neighbours_for_gossip,
+                                   .around = &fleet->around,
+                                   .is_confined = fleet->fleet.links > 0 || fleet->fleet.peers == 0};
+    fleet->gossip = gossip;
+    gs_gossip_open(gossip, &host, gs_crc32(fleet->id, fleet->port.nonce, GS_NONCE_BYTES));
 }
 
 void gs_fleet_greet(gs_fleet_t *fleet)
@@ -57,7 +99,7 @@ void gs_fleet_greet(gs_fleet_t *fleet)
     fleet->here_ms = gs_fleet_now(fleet) - GS_HERE_MS;
 }
 
-static bool is_neighbour(gs_fleet_t *fleet, uint16_t id)
+bool gs_fleet_is_neighbour(gs_fleet_t *fleet, uint16_t id)
 {
     uint16_t ids[GS_FLEET_PEERS_MAX];
     uint32_t count = gs_fleet_neighbours(fleet, ids);
@@ -77,11 +119,21 @@ static void hear_other(gs_fleet_t *fleet, uint16_t id, const uint8_t *payload)
     if (!gs_around_note_start(around, id, (uint8_t)gs_crc32(0, nonce, GS_NONCE_BYTES)) && !has_come) {
         return;
     }
-    if ((has_come && around->count < GS_AROUND_MAX) || fleet->id < around->pinned || is_neighbour(fleet, id)) {
-        gs_fleet_greet(fleet);
+    if ((has_come && around->count < GS_AROUND_MAX) || fleet->id < around->pinned || gs_fleet_is_neighbour(fleet, id)) {
+        gs_gossip_greet(fleet->gossip);
     }
+    gs_gossip_meet(fleet->gossip, id);
     if (fleet->learner->meet) {
         fleet->learner->meet(fleet, id, gs_load_u32(payload + 4 * ROUNDS));
+    }
+}
+
+static void hear_digests(gs_fleet_t *fleet, const gs_frame_t *here)
+{
+    for (uint32_t topic = 0; topic < GS_TOPICS; ++topic) {
+        const uint32_t digest =
+            here->len >= HERE_DIGESTS_END ? gs_load_u32(here->payload + HERE_DIGESTS_AT + 4 * topic) : 0;
+        gs_gossip_hear_digest(fleet->gossip, topic, here->src, digest);
     }
 }
 
@@ -89,7 +141,7 @@ static void hear_here(gs_fleet_t *fleet, const gs_frame_t *here)
 {
     if (here->src != fleet->id) {
         hear_other(fleet, here->src, here->payload);
-        gs_outputs_meet(fleet, here->src, here->payload + 4 * HERE_WORDS);
+        hear_digests(fleet, here);
         fleet->is_new = fleet->is_new || (fleet->round == 0 && gs_load_u32(here->payload + 4 * ROUNDS) > GS_NEW_ROUNDS);
         if ((here->len - HERE_BYTES) % 4 == CUE_BYTES) {
             gs_signals_hear_cue(fleet, gs_load_u16(here->payload + here->len - CUE_BYTES));
@@ -187,6 +239,7 @@ void gs_fleet_set_peers(gs_fleet_t *fleet, const uint16_t *ids, uint32_t count)
 }
 
 #define GS_PARTS
+#include "gossip/gs_gossip.c"
 #include "gs_asking.c"
 #include "gs_seal.c"
 #include "gs_sync.c"

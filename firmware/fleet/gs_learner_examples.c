@@ -471,8 +471,11 @@ static void examples_show(gs_fleet_t *fleet, examples_t *own)
 static bool examples_work(gs_fleet_t *fleet)
 {
     examples_t *own = fleet->state;
-    bool is_busy = examples_publish(fleet, own) || examples_take_wish(fleet, own) || gs_sync_work(&own->sync) ||
-                   examples_chapter(fleet, own);
+    bool is_busy = examples_publish(fleet, own) || examples_take_wish(fleet, own);
+    if (!is_busy) {
+        gs_sync_work(&own->sync);
+        is_busy = examples_chapter(fleet, own);
+    }
     if (!is_busy && own->is_solving) {
         examples_solve(fleet, own);
         is_busy = true;

@@ -138,7 +138,9 @@ static void network_meet(gs_fleet_t *fleet, uint16_t board, uint32_t rounds)
         fleet->used_until = NUMBERS_OF_NEWCOMER;
     }
     tell_resume(fleet, board);
-    pacer_of(fleet->config)->meet(fleet, board);
+    if (pacer_of(fleet->config)->meet) {
+        pacer_of(fleet->config)->meet(fleet, board);
+    }
 }
 
 static bool network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)

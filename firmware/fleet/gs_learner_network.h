@@ -8,7 +8,7 @@
 
 enum { GS_RECORD_UNDO = GS_KEEP_GUEST_KINDS, GS_RECORD_TAUGHT, GS_RECORD_TALLY, GS_RECORD_BURSTS };
 
-/* All of these are called in the learning task, and none is NULL. */
+/* All of these are called in the learning task, and only `meet` may be NULL. */
 typedef struct {
     /* Return the bytes of memory that the pacer needs, or 0 if it refuses the image. */
     size_t (*bytes)(const gs_config_t *config, const gs_learning_t *learning);

@@ -49,8 +49,8 @@ size_t gs_outputs_bytes(const gs_config_t *config)
             rows_bytes += sizeof(gs_output_t);
         }
     }
-    const size_t peers_bytes = gs_actions_are_shared(config) ? GS_AROUND_MAX * sizeof(gs_output_peer_t) : 0;
-    return rows_bytes ? sizeof(gs_fleet_outputs_t) + rows_bytes + peers_bytes : 0;
+    const size_t radio_bytes = gs_actions_are_shared(config) ? sizeof(gs_outputs_radio_t) : 0;
+    return rows_bytes ? sizeof(gs_fleet_outputs_t) + rows_bytes + radio_bytes : 0;
 }
 
 /* The wiring is left out, so that boards still agree while a lamp moves to another pin or board. */
@@ -86,8 +86,10 @@ uint32_t gs_outputs_open(gs_fleet_t *fleet, void *memory)
     outputs->started_ms = gs_fleet_now(fleet);
     outputs->serial = (uint8_t)gs_crc32(0, fleet->port.nonce, GS_NONCE_BYTES);
     list_outputs(outputs, &fleet->signals.actions.pins);
-    outputs->peers = gs_actions_are_shared(fleet->config) ? (void *)(outputs->each + outputs->count) : NULL;
     gs_outputs_restore(fleet);
+    if (gs_actions_are_shared(fleet->config)) {
+        gs_outputs_open_radio(fleet, (void *)(outputs->each + outputs->count));
+    }
     uint32_t on = 0;
     for (const gs_output_t *output = outputs->each; output < outputs->each + outputs->count; ++output) {
         if (output->action.is_for_board && output->last.effect == GS_EFFECT_ON) {
@@ -206,19 +208,19 @@ static void follow_command(gs_fleet_t *fleet, const gs_output_t *output)
     }
 }
 
-bool gs_outputs_merge(gs_fleet_t *fleet, gs_output_t *output, const gs_command_t *command)
+void gs_outputs_merge(gs_fleet_t *fleet, gs_output_t *output, const gs_command_t *command)
 {
     if (output->last.label == GOSSAMER_UNKNOWN && command->label != GOSSAMER_UNKNOWN &&
         rank_of(command) == rank_of(&output->last)) {
         output->last = *command; /* The other board still knows the class and the age of a restored command. */
     }
     if (!gs_command_outranks(command, &output->last)) {
-        return false;
+        return;
     }
     /* A board that restarted out of reach has lost count, but its command must win if it is the later one. */
     if (is_clearly_later(&output->last, command, gs_fleet_now(fleet))) {
         output->last.counter = command->counter + 1;
-        return true;
+        return;
     }
     const bool is_done = command->effect == output->last.effect && is_same_utterance(fleet, output, command);
     output->last = *command;
@@ -226,7 +228,6 @@ bool gs_outputs_merge(gs_fleet_t *fleet, gs_output_t *output, const gs_command_t
         output->has_recognized = false;
         follow_command(fleet, output);
     }
-    return true;
 }
 
 static void limit_age(uint32_t *at_ms, uint32_t now_ms)
@@ -251,10 +252,9 @@ void gs_outputs_work(gs_fleet_t *fleet)
         limit_age(&outputs->each[i].last.at_ms, now_ms);
     }
     gs_fleet_leave(fleet);
-    if (outputs->peers) {
-        gs_outputs_offer(fleet, has_own_news);
+    if (has_own_news) {
+        gs_outputs_announce(fleet);
     }
-    gs_outputs_save(fleet); /* This comes last, because it may have to erase a sector. */
 }
 
 #endif

@@ -42,11 +42,15 @@ typedef struct {
 
 typedef struct {
     gs_peer_clock_t clock;
-    uint32_t offered_ms;
     uint16_t id;
-    uint8_t offers; /* that it has not answered */
-    bool is_behind; /* It has not confirmed this board's commands. */
 } gs_output_peer_t;
+
+/* What a board needs only if an output is shared. */
+typedef struct {
+    gs_topic_t topic;
+    gs_output_peer_t peers[GS_AROUND_MAX];
+    uint32_t peer_count;
+} gs_outputs_radio_t;
 
 struct gs_fleet_outputs {
     /* Behind the guard. */
@@ -55,13 +59,9 @@ struct gs_fleet_outputs {
     bool has_own_news; /* This board has recognized a command that it has not offered yet. */
 
     /* Of the learning task. */
-    gs_output_peer_t *peers; /* room for GS_AROUND_MAX; NULL if no output is shared */
-    uint32_t peer_count;
-    uint32_t greetings;
-    uint32_t checks;
-    uint32_t checked_ms;
-    uint32_t recent_saves; /* falls by one at regular times, */
-    uint32_t forgiven_ms;  /* of which this is the last */
+    gs_outputs_radio_t *radio; /* NULL if no output is shared */
+    uint32_t recent_saves;     /* falls by one at regular times, */
+    uint32_t forgiven_ms;      /* of which this is the last */
     uint32_t next_to_save;
 
     uint32_t count;
@@ -79,10 +79,10 @@ uint32_t gs_outputs_open(gs_fleet_t *fleet, void *memory);
 /* Behind the guard: do for these outputs what gs_actions_run does for the others. */
 void gs_outputs_run(gs_fleet_t *fleet, uint8_t label, bool is_news);
 
-/* Behind the guard: obey another board's command if it is the later one. Returns whether output->last has changed. */
-bool gs_outputs_merge(gs_fleet_t *fleet, gs_output_t *output, const gs_command_t *command);
+/* Behind the guard: obey another board's command if it is the later one. */
+void gs_outputs_merge(gs_fleet_t *fleet, gs_output_t *output, const gs_command_t *command);
 
-/* In the learning task: send and store what is due. */
+/* In the learning task: have a command that this board has recognized passed on. */
 void gs_outputs_work(gs_fleet_t *fleet);
 
 bool gs_command_outranks(const gs_command_t *command, const gs_command_t *other);
@@ -91,20 +91,21 @@ gs_command_t gs_command_unpack(const uint8_t bytes[GS_COMMAND_BYTES], uint8_t la
 
 /* --- gs_outputs_radio.c, in the learning task ------------------------------------------------------------------- */
 
-/* A board has sent HERE with this nonce. */
-void gs_outputs_meet(gs_fleet_t *fleet, uint16_t id, const uint8_t *nonce);
+/* Start sharing, once the stored commands have been read. `memory` is zeroed. */
+void gs_outputs_open_radio(gs_fleet_t *fleet, gs_outputs_radio_t *memory);
 
 /* Take a frame of the type OUTPUTS. */
 void gs_outputs_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
 
-/* Offer the commands to the boards that may lack them, which are all with `has_own_news`. */
-void gs_outputs_offer(gs_fleet_t *fleet, bool has_own_news);
+/* Offer the commands to all boards. */
+void gs_outputs_announce(gs_fleet_t *fleet);
 
 /* --- gs_outputs_flash.c, in the learning task ------------------------------------------------------------------- */
 
 /* Read the stored commands. This must precede the start of the learner, which may compact the log. */
 void gs_outputs_restore(gs_fleet_t *fleet);
 
+/* Store the commands that have changed, if there are any. This may have to erase a sector. */
 void gs_outputs_save(gs_fleet_t *fleet);
 
 #endif

@@ -74,6 +74,9 @@ static bool save_output(gs_fleet_t *fleet, gs_output_t *output)
 void gs_outputs_save(gs_fleet_t *fleet)
 {
     gs_fleet_outputs_t *outputs = fleet->outputs;
+    if (!outputs) {
+        return;
+    }
     const uint32_t now_ms = gs_fleet_now(fleet);
     if (outputs->recent_saves > 0 && now_ms - outputs->forgiven_ms >= SAVE_EVERY_MS) {
         outputs->forgiven_ms = now_ms;

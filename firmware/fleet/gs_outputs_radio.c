@@ -3,19 +3,12 @@
    Every frame has all of its sender's commands, so any later frame makes up for a lost one. It also says what the receiver's
    clock showed, at least, when it was sent. The receiver thereby knows the frame's greatest possible age without a round trip,
    and can refuse one that was recorded or held back without storing anything. */
+#include "gs_crc.h"
 #include "gs_fleet_internal.h"
 #include "gs_outputs.h"
 
 #ifdef GS_PARTS /* a part of gs_owner.c */
 
-#define OFFER_QUICK_MS 40u /* just below the learning task's rest, so that each of its turns repeats an offer */
-#define OFFERS_QUICK 6u
-#define OFFER_SOON_MS 250u
-#define OFFERS_SOON 12u
-#define OFFER_SLOW_MS 2000u
-#define PEER_CHECK_MS 10000u /* between offers without a reason, which go to each board in turn */
-#define GREETING_MS 250u     /* HERE is repeated so long after the start, and then after twice the time, and so on. */
-#define GREETINGS 7u
 #define CLOCK_DRIFT_MS 100u /* by which an estimate of this board's clock may be ahead */
 
 enum { OUTPUTS_OFFER = 1, OUTPUTS_REPLY, OUTPUTS_CHALLENGE };
@@ -26,58 +19,47 @@ enum { ROW_AT_COMMAND = 4, ROW_AT_LABEL = ROW_AT_COMMAND + GS_COMMAND_BYTES, ROW
 
 /* --- the other boards ------------------------------------------------------------------------------------------- */
 
-static void mark_behind(gs_output_peer_t *peer)
+static bool is_sharing(const gs_fleet_t *fleet)
 {
-    peer->is_behind = true;
-    peer->offers = 0;
+    return fleet->outputs && fleet->outputs->radio;
 }
 
-/* Find or add a board. One that has left stays until its place is needed, so that it catches up as soon as it is in reach.
-   Returns NULL if there is no place. */
-static gs_output_peer_t *admit_peer(gs_fleet_t *fleet, uint16_t id)
+static gs_output_peer_t *find_peer(gs_outputs_radio_t *radio, uint16_t id)
 {
-    gs_fleet_outputs_t *outputs = fleet->outputs;
-    if (!outputs || !outputs->peers) {
-        return NULL;
-    }
-    for (uint32_t i = 0; i < outputs->peer_count; ++i) {
-        if (outputs->peers[i].id == id) {
-            return &outputs->peers[i];
+    for (uint32_t i = 0; i < radio->peer_count; ++i) {
+        if (radio->peers[i].id == id) {
+            return &radio->peers[i];
         }
     }
-    gs_output_peer_t *peer = outputs->peer_count < GS_AROUND_MAX ? &outputs->peers[outputs->peer_count++] : NULL;
+    return NULL;
+}
+
+/* A frame that was delayed or replayed shows an earlier time, which would make this board's commands seem older than they are.
+   So a known clock is set back only by what drift explains, or after a challenge. */
+static gs_peer_clock_t best_clock(const gs_fleet_t *fleet, const gs_frame_t *frame, gs_peer_clock_t clock)
+{
+    const gs_output_peer_t *peer = is_sharing(fleet) ? find_peer(fleet->outputs->radio, frame->src) : NULL;
+    if (!peer || frame->payload[0] == OUTPUTS_CHALLENGE ||
+        memcmp(peer->clock.nonce, clock.nonce, GS_NONCE_BYTES) != 0) {
+        return clock;
+    }
+    const uint32_t back_ms = peer->clock.ahead_ms - clock.ahead_ms;
+    return back_ms > CLOCK_DRIFT_MS && back_ms <= INT32_MAX ? peer->clock : clock;
+}
+
+/* A board that has left keeps its place until that is needed. Without a place, each offer to a board takes a challenge. */
+static void remember_clock(gs_fleet_t *fleet, uint16_t id, const gs_peer_clock_t *clock)
+{
+    gs_outputs_radio_t *radio = fleet->outputs->radio;
+    gs_output_peer_t *peer = find_peer(radio, id);
+    if (!peer && radio->peer_count < GS_AROUND_MAX) {
+        peer = &radio->peers[radio->peer_count++];
+    }
     for (uint32_t i = 0; !peer && i < GS_AROUND_MAX; ++i) {
-        peer = gs_around_has(&fleet->around, outputs->peers[i].id) ? NULL : &outputs->peers[i];
+        peer = gs_around_has(&fleet->around, radio->peers[i].id) ? NULL : &radio->peers[i];
     }
     if (peer) {
-        *peer = (gs_output_peer_t){.id = id, .is_behind = true};
-    }
-    return peer;
-}
-
-void gs_outputs_meet(gs_fleet_t *fleet, uint16_t id, const uint8_t *nonce)
-{
-    gs_output_peer_t *peer = admit_peer(fleet, id);
-    if (!peer) {
-        return;
-    }
-    if (peer->is_behind) {
-        peer->offered_ms = gs_fleet_now(fleet) - PEER_CHECK_MS; /* The next offer is due at once. */
-    } else if (memcmp(peer->clock.nonce, nonce, GS_NONCE_BYTES) != 0) {
-        mark_behind(peer);
-    }
-}
-
-/* Pass a command on, for the boards that are out of its sender's reach. */
-static void mark_neighbours_behind(gs_fleet_t *fleet)
-{
-    uint16_t ids[GS_FLEET_PEERS_MAX];
-    const uint32_t count = gs_fleet_neighbours(fleet, ids);
-    for (uint32_t i = 0; i < count; ++i) {
-        gs_output_peer_t *peer = admit_peer(fleet, ids[i]);
-        if (peer) {
-            mark_behind(peer);
-        }
+        *peer = (gs_output_peer_t){.clock = *clock, .id = id};
     }
 }
 
@@ -97,7 +79,8 @@ static gs_output_t *next_shared(gs_fleet_outputs_t *outputs, gs_output_t *output
     return NULL;
 }
 
-static void send_commands(gs_fleet_t *fleet, uint8_t kind, uint16_t to, const gs_peer_clock_t *clock)
+/* Returns the bytes of the frame. */
+static size_t send_commands(gs_fleet_t *fleet, uint8_t kind, uint16_t to, const gs_peer_clock_t *clock)
 {
     uint8_t payload[GS_OUTPUTS_HEAD_BYTES + GS_ACTIONS_MAX * GS_OUTPUTS_ROW_BYTES] = {kind};
     uint8_t packed[GS_HEADER_BYTES + sizeof payload + GS_TAG_BYTES];
@@ -122,46 +105,50 @@ static void send_commands(gs_fleet_t *fleet, uint8_t kind, uint16_t to, const gs
                               .fragments = 1,
                               .len = (uint32_t)(row - payload),
                               .payload = payload};
-    fleet->port.send(fleet->port.ctx, packed, gs_wire_pack(&frame, &fleet->key, packed));
+    const size_t len = gs_wire_pack(&frame, &fleet->key, packed);
+    fleet->port.send(fleet->port.ctx, packed, len);
+    return len;
 }
 
-static uint32_t offer_pause_ms(uint8_t offers)
+static size_t offer_commands(void *owner, uint16_t to)
 {
-    if (offers < OFFERS_QUICK) {
-        return offers == 0 ? 0 : OFFER_QUICK_MS;
-    }
-    if (offers < OFFERS_SOON) {
-        return OFFER_SOON_MS;
-    }
-    return offers < UINT8_MAX ? OFFER_SLOW_MS : PEER_CHECK_MS;
+    gs_fleet_t *fleet = owner;
+    const gs_output_peer_t *peer = find_peer(fleet->outputs->radio, to);
+    return send_commands(fleet, OUTPUTS_OFFER, to, peer ? &peer->clock : &(gs_peer_clock_t){0});
 }
 
-void gs_outputs_offer(gs_fleet_t *fleet, bool has_own_news)
+static const gs_topic_kind_t outputs_topic = {
+    .tell = offer_commands,
+    .pace = {.first_ms = 40, .longest_ms = 2000, .repeats = 6}, /* At first, each turn of the learning task repeats. */
+    .check_ms = 2400000, /* Two crystals drift apart by less than CLOCK_DRIFT_MS in this time. */
+    .greeting_ms = 30000,
+    .is_command = true};
+
+/* The digest is a sum, because boards may list their outputs in different orders. */
+static void report_commands(gs_fleet_t *fleet)
 {
-    gs_fleet_outputs_t *outputs = fleet->outputs;
-    const uint32_t now_ms = gs_fleet_now(fleet);
-    if (outputs->greetings < GREETINGS && now_ms - outputs->started_ms >= GREETING_MS << outputs->greetings) {
-        ++outputs->greetings;
-        gs_fleet_greet(fleet); /* Otherwise one lost HERE would leave a lamp out for a minute. */
+    uint32_t digest = 0;
+    gs_fleet_enter(fleet);
+    for (gs_output_t *output = NULL; (output = next_shared(fleet->outputs, output));) {
+        uint8_t command[GS_COMMAND_BYTES];
+        gs_command_pack(&output->last, command);
+        digest += gs_crc32(output->name, command, sizeof command);
     }
-    if (outputs->peer_count > 0 && now_ms - outputs->checked_ms >= PEER_CHECK_MS) {
-        gs_output_peer_t *peer = &outputs->peers[outputs->checks++ % outputs->peer_count];
-        outputs->checked_ms = now_ms;
-        if (!peer->is_behind) {
-            peer->is_behind = true;
-            peer->offers = OFFERS_SOON; /* There is no hurry. */
-        }
-    }
-    for (gs_output_peer_t *peer = outputs->peers; peer < outputs->peers + outputs->peer_count; ++peer) {
-        if (has_own_news) {
-            mark_behind(peer);
-        }
-        if (peer->is_behind && now_ms - peer->offered_ms >= offer_pause_ms(peer->offers)) {
-            peer->offered_ms = now_ms;
-            peer->offers = peer->offers < UINT8_MAX ? (uint8_t)(peer->offers + 1) : UINT8_MAX;
-            send_commands(fleet, OUTPUTS_OFFER, peer->id, &peer->clock);
-        }
-    }
+    gs_fleet_leave(fleet);
+    gs_topic_update(&fleet->outputs->radio->topic, digest);
+}
+
+void gs_outputs_open_radio(gs_fleet_t *fleet, gs_outputs_radio_t *memory)
+{
+    fleet->outputs->radio = memory;
+    gs_topic_open(&memory->topic, fleet->gossip, GS_TOPIC_OUTPUTS, &outputs_topic, fleet);
+    report_commands(fleet);
+}
+
+void gs_outputs_announce(gs_fleet_t *fleet)
+{
+    report_commands(fleet);
+    gs_topic_tell_everybody(&fleet->outputs->radio->topic);
 }
 
 /* --- receiving -------------------------------------------------------------------------------------------------- */
@@ -195,7 +182,6 @@ static bool is_well_formed(const gs_fleet_t *fleet, const gs_frame_t *frame)
 }
 
 typedef struct {
-    bool has_changed;
     bool is_sender_behind;
     bool has_other_outputs;
 } comparison_t;
@@ -211,7 +197,7 @@ static comparison_t merge_rows(gs_fleet_t *fleet, const gs_frame_t *frame, uint3
             const uint8_t *row = frame->payload + GS_OUTPUTS_HEAD_BYTES + i * GS_OUTPUTS_ROW_BYTES;
             if (gs_load_u32(row) == output->name) {
                 const gs_command_t command = command_in(row, sent_ms);
-                result.has_changed |= gs_outputs_merge(fleet, output, &command);
+                gs_outputs_merge(fleet, output, &command);
                 result.is_sender_behind |= gs_command_outranks(&output->last, &command);
                 unmatched_rows &= ~(1u << i);
                 is_matched = true;
@@ -231,14 +217,10 @@ static void take_commands(gs_fleet_t *fleet, const gs_frame_t *frame, const gs_p
         fleet->other_actions_ms = gs_fleet_now(fleet);
         gs_fleet_set_trouble(fleet, GS_TROUBLE_ACTIONS, true);
     }
-    if (result.has_changed) {
-        mark_neighbours_behind(fleet);
-    }
-    gs_output_peer_t *peer = admit_peer(fleet, frame->src);
-    if (peer) {
-        peer->clock = *clock;
-        peer->is_behind = result.is_sender_behind;
-        peer->offers = 1; /* The pause before the next offer leaves time for frames that are under way. */
+    if (is_sharing(fleet)) {
+        remember_clock(fleet, frame->src, clock);
+        report_commands(fleet);
+        gs_topic_hear(&fleet->outputs->radio->topic, frame->src, !result.is_sender_behind);
     }
 }
 
@@ -260,10 +242,11 @@ void gs_outputs_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
     gs_peer_clock_t clock = {.ahead_ms = gs_load_u32(sender + GS_NONCE_BYTES) - now_ms};
     memcpy(clock.nonce, sender, GS_NONCE_BYTES);
     if (is_fresh) {
+        clock = best_clock(fleet, &frame, clock);
         take_commands(fleet, &frame, &clock, sent_ms);
     }
     if (kind == OUTPUTS_OFFER || (kind == OUTPUTS_CHALLENGE && is_fresh)) {
-        send_commands(fleet, is_fresh ? OUTPUTS_REPLY : OUTPUTS_CHALLENGE, frame.src, &clock);
+        (void)send_commands(fleet, is_fresh ? OUTPUTS_REPLY : OUTPUTS_CHALLENGE, frame.src, &clock);
     }
 }
 

@@ -4,6 +4,7 @@
    Neighbours tell each other how many hops away the nearest teacher of each class is. So an untaught board relays weights
    only away from their teachers, who would otherwise be held back by their own echo, and training spares the classes whose
    teachers have gone. */
+#include "gs_crc.h"
 #include "gs_learner_network.h"
 #include "gs_seal.h"
 
@@ -12,8 +13,6 @@
 #define PERIODIC_SAVE_MS 600000u
 #define PERIODIC_EXTRA_MS 2000u   /* between extra rounds */
 #define PERIODIC_EXTRA_ROUNDS 16u /* for a new class or an undo, and to pass on a model in parts */
-#define PERIODIC_TELL_MS 250u     /* at least, between two messages about changes */
-#define PERIODIC_REPEATS 2u       /* of such a message, PERIODIC_EXTRA_MS apart, since frames get lost */
 #define PERIODIC_CHECK_MS 5000u   /* between two looks at who is still there */
 #define PERIODIC_ASK_MS 3000u     /* before a board without weights first asks for them */
 #define PERIODIC_FAVOURS 8u /* requests that are granted per PERIODIC_SAVE_MS, lest a restart loop keep a board busy */
@@ -38,7 +37,8 @@ typedef struct {
     bool has_shared;
     bool has_told; /* It has sent TEACHERS, which firmware before release 0.9.0 never does. */
     bool knows;
-    uint8_t owed; /* rounds in which it gets weights because it asked */
+    bool must_ask; /* The next TEACHERS to it asks for weights. */
+    uint8_t owed;  /* rounds in which it gets weights because it asked */
 } periodic_neighbour_t;
 
 /* The record of the classes that the fleet has ever been taught. */
@@ -49,19 +49,16 @@ typedef struct {
 
 typedef struct {
     periodic_taught_t taught;
-    uint8_t *hops; /* [classes]: this board's own */
+    gs_topic_t topic; /* It stays closed with the policy `local`. */
+    uint8_t *hops;    /* [classes]: this board's own */
     uint32_t opened_ms;
     uint32_t checked_ms;
-    uint32_t told_ms;
     uint32_t asked_ms;
     uint32_t ask_after_ms;
     uint32_t favours_ms;
     uint8_t favours;
     uint8_t extra_rounds;
-    uint8_t repeats;
     bool is_stale; /* `hops` must be computed again */
-    bool must_tell;
-    bool has_told_knowing;
     bool restarts_rate;
     bool contests;
     bool tells_undo;
@@ -105,22 +102,6 @@ static bool periodic_needs_record(const gs_fleet_t *fleet, uint8_t kind, const u
            !memcmp(&periodic_of(fleet)->taught, data, len);
 }
 
-static void periodic_open(gs_fleet_t *fleet)
-{
-    periodic_t *pacer = periodic_of(fleet);
-    if (pacer->taught.model != fleet->fleet.model) {
-        pacer->taught.model = fleet->fleet.model;
-        /* Given weights, and those of older firmware, may know any class. */
-        memset(pacer->taught.classes, fleet->learned.rounds ? 0xFF : 0, GS_CLASS_SET_BYTES);
-    }
-    /* A board whose weights start anew learns from its stored samples at once. */
-    fleet->had = fleet->round && fleet->learned.rounds ? fleet->last_number : 0;
-    fleet->began_ms = gs_fleet_now(fleet);
-    pacer->opened_ms = fleet->began_ms;
-    pacer->ask_after_ms = PERIODIC_ASK_MS;
-    pacer->is_stale = true;
-}
-
 /* --- neighbours ------------------------------------------------------------------------------------------------- */
 
 static periodic_neighbour_t *periodic_find(const gs_fleet_t *fleet, uint16_t id)
@@ -155,7 +136,6 @@ static void periodic_list_neighbours(gs_fleet_t *fleet)
             }
             *vacant = (periodic_neighbour_t){.hops = vacant->hops, .id = ids[i], .is_used = true};
             memset(vacant->hops, PERIODIC_NEVER, fleet->config->model.classes);
-            pacer->must_tell = true;
         }
     }
     if (!gs_network_is_in_round(fleet)) {
@@ -165,8 +145,8 @@ static void periodic_list_neighbours(gs_fleet_t *fleet)
 
 static void periodic_meet(gs_fleet_t *fleet, uint16_t board)
 {
+    (void)board;
     periodic_list_neighbours(fleet);
-    periodic_of(fleet)->must_tell |= periodic_find(fleet, board) != NULL;
     periodic_of(fleet)->is_stale = true;
 }
 
@@ -188,7 +168,7 @@ static void periodic_see_undo(periodic_t *pacer)
     periodic_see_news(pacer);
     pacer->contests = true;
     pacer->tells_undo = true;
-    pacer->must_tell = true;
+    gs_topic_tell_neighbours(&pacer->topic);
 }
 
 /* The rounds in which a whole model reaches a neighbour. */
@@ -222,7 +202,9 @@ static void periodic_hear_flags(gs_fleet_t *fleet, periodic_neighbour_t *neighbo
 {
     periodic_t *pacer = periodic_of(fleet);
     neighbour->knows = flags & PERIODIC_KNOWS;
-    pacer->must_tell |= (flags & PERIODIC_WONDERS) != 0;
+    if (flags & PERIODIC_WONDERS) {
+        gs_topic_tell_neighbour(&pacer->topic, neighbour->id);
+    }
     if (flags & PERIODIC_ASKS && periodic_knows(fleet)) {
         neighbour->owed = periodic_passing_rounds(fleet);
         if (periodic_grant(fleet)) {
@@ -265,7 +247,9 @@ static bool periodic_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
     if (neighbour && !neighbour->has_shared) {
         neighbour->has_shared = true;
         neighbour->first_shared_ms = gs_fleet_now(fleet);
-        periodic_of(fleet)->must_tell |= !neighbour->has_told;
+        if (!neighbour->has_told) {
+            gs_topic_tell_neighbour(&periodic_of(fleet)->topic, neighbour->id);
+        }
     }
     const bool ends_message = gs_load_u16(bytes + 16) + 1u == gs_load_u16(bytes + 18);
     if (ends_message && !periodic_knows(fleet) && !gs_network_is_in_round(fleet)) {
@@ -279,8 +263,23 @@ static void periodic_send(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
     fleet->port.send(fleet->port.ctx, frame, len);
 }
 
-static void periodic_tell(gs_fleet_t *fleet, uint16_t to, uint8_t flags)
+static uint8_t periodic_flags_for(const gs_fleet_t *fleet, const periodic_neighbour_t *neighbour)
 {
+    return (uint8_t)((periodic_knows(fleet) ? PERIODIC_KNOWS : 0) | (neighbour->must_ask ? PERIODIC_ASKS : 0) |
+                     (neighbour->has_told ? 0 : PERIODIC_WONDERS) |
+                     (periodic_of(fleet)->tells_undo ? PERIODIC_UNDONE : 0));
+}
+
+static size_t periodic_tell(void *owner, uint16_t to)
+{
+    gs_fleet_t *fleet = owner;
+    periodic_neighbour_t *neighbour = periodic_find(fleet, to);
+    if (!neighbour || periodic_of(fleet)->is_stale) {
+        return 0;
+    }
+    const uint8_t flags = periodic_flags_for(fleet, neighbour);
+    size_t bytes = 0;
+    neighbour->must_ask = false;
     /* Firmware that does not know the type drops this round as stale, without reporting a trouble. */
     const gs_frame_t way = {.type = GS_MESSAGE_TEACHERS, .src = fleet->id, .dst = to, .round = UINT32_MAX};
     const uint32_t classes = fleet->config->model.classes;
@@ -290,6 +289,35 @@ static void periodic_tell(gs_fleet_t *fleet, uint16_t to, uint8_t flags)
         const uint32_t count = classes - first < PERIODIC_SLICE ? classes - first : PERIODIC_SLICE;
         memcpy(payload + 2, periodic_of(fleet)->hops + first, count);
         gs_seal_send(fleet, way, payload, 2 + count, packed);
+        bytes += GS_HEADER_BYTES + 2 + count + GS_TAG_BYTES;
+    }
+    return bytes;
+}
+
+/* Each board has distances of its own, so there is no digest to compare and no answer. */
+static const gs_topic_kind_t teachers_topic = {
+    .tell = periodic_tell,
+    .lead_ms = 100,
+    .pace = {.first_ms = PERIODIC_EXTRA_MS, .longest_ms = PERIODIC_EXTRA_MS, .repeats = 1},
+    .check_ms = GS_GONE_MS,
+    .blind_tells = 3};
+
+static void periodic_open(gs_fleet_t *fleet)
+{
+    periodic_t *pacer = periodic_of(fleet);
+    if (pacer->taught.model != fleet->fleet.model) {
+        pacer->taught.model = fleet->fleet.model;
+        /* Given weights, and those of older firmware, may know any class. */
+        memset(pacer->taught.classes, fleet->learned.rounds ? 0xFF : 0, GS_CLASS_SET_BYTES);
+    }
+    /* A board whose weights start anew learns from its stored samples at once. */
+    fleet->had = fleet->round && fleet->learned.rounds ? fleet->last_number : 0;
+    fleet->began_ms = gs_fleet_now(fleet);
+    pacer->opened_ms = fleet->began_ms;
+    pacer->ask_after_ms = PERIODIC_ASK_MS;
+    pacer->is_stale = true;
+    if (fleet->config->policy != GS_POLICY_LOCAL) {
+        gs_topic_open(&pacer->topic, fleet->gossip, GS_TOPIC_LEARNER, &teachers_topic, fleet);
     }
 }
 
@@ -310,33 +338,16 @@ static bool periodic_must_ask(gs_fleet_t *fleet)
 static bool periodic_tend(gs_fleet_t *fleet)
 {
     periodic_t *pacer = periodic_of(fleet);
-    const bool knows = periodic_knows(fleet);
-    const bool asks = periodic_must_ask(fleet);
-    const uint32_t silent_ms = gs_fleet_since(fleet, pacer->told_ms);
-    const bool has_changed = pacer->must_tell || knows != pacer->has_told_knowing;
-    const bool is_due = asks || has_changed || silent_ms >= (pacer->repeats ? PERIODIC_EXTRA_MS : GS_GONE_MS);
-    if (!is_due || pacer->is_stale || silent_ms < PERIODIC_TELL_MS || fleet->config->policy == GS_POLICY_LOCAL) {
-        return true;
-    }
-    const uint8_t flags = (uint8_t)((knows ? PERIODIC_KNOWS : 0) | (asks ? PERIODIC_ASKS : 0) |
-                                    (pacer->tells_undo ? PERIODIC_UNDONE : 0));
-    for (uint32_t i = 0; i < fleet->config->peers_max; ++i) {
-        const periodic_neighbour_t *neighbour = &pacer->neighbours[i];
-        if (neighbour->is_used) {
-            periodic_tell(fleet, neighbour->id, neighbour->has_told ? flags : (uint8_t)(flags | PERIODIC_WONDERS));
+    if (periodic_must_ask(fleet)) {
+        for (uint32_t i = 0; i < fleet->config->peers_max; ++i) {
+            pacer->neighbours[i].must_ask = true;
         }
-    }
-    if (has_changed) {
-        pacer->repeats = PERIODIC_REPEATS;
-    } else if (pacer->repeats > 0) {
-        --pacer->repeats;
-    }
-    pacer->told_ms = gs_fleet_now(fleet);
-    pacer->must_tell = false;
-    pacer->has_told_knowing = knows;
-    if (asks) {
-        pacer->asked_ms = pacer->told_ms;
+        gs_topic_tell_neighbours(&pacer->topic);
+        pacer->asked_ms = gs_fleet_now(fleet);
         pacer->ask_after_ms += pacer->ask_after_ms < GS_GONE_MS ? pacer->ask_after_ms : 0;
+    }
+    if (fleet->config->policy != GS_POLICY_LOCAL) {
+        gs_topic_update(&pacer->topic, gs_crc32(periodic_knows(fleet), pacer->hops, fleet->config->model.classes));
     }
     return true;
 }
@@ -420,7 +431,6 @@ static void periodic_find_hops(gs_fleet_t *fleet)
         if (hops != PERIODIC_NEVER) {
             gs_set_add(taught.classes, label);
         }
-        pacer->must_tell |= hops != pacer->hops[label];
         pacer->hops[label] = hops;
     }
     gs_network_store(fleet, GS_RECORD_TAUGHT, &pacer->taught, &taught, sizeof taught);

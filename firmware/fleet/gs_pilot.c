@@ -23,7 +23,7 @@ static const gs_learner_t *const learners[] = {GS_EACH_LEARNER(LEARNER_ENTRY)};
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
 
-enum { PART_LEARNER, PART_SENSING, PART_ROOM, PART_WISHED, PART_ASKING, PART_OUTPUTS, BOARD_PARTS };
+enum { PART_LEARNER, PART_SENSING, PART_ROOM, PART_WISHED, PART_ASKING, PART_OUTPUTS, PART_GOSSIP, BOARD_PARTS };
 
 static const gs_learner_t *learner_of(const gs_learning_t *learning, const gs_config_t *config)
 {
@@ -47,6 +47,7 @@ static size_t list_parts(const gs_config_t *config, const gs_fleet_config_t *fle
     parts[PART_WISHED] = GS_FLEET_WISHES * gs_fleet_window_bytes(fleet);
     (void)gs_asking_bytes(config, &parts[PART_ASKING]);
     parts[PART_OUTPUTS] = gs_outputs_bytes(config);
+    parts[PART_GOSSIP] = sizeof(gs_gossip_t);
     return gs_parts_align(parts, BOARD_PARTS);
 }
 
@@ -146,6 +147,7 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
     fleet->wished = at[PART_WISHED];
     fleet->guess = fleet->percent = -1;
     fleet->asked_for = GS_ASK_CHAPTER;
+    gs_fleet_open_gossip(fleet, at[PART_GOSSIP]);
     gs_signals_open(fleet, at[PART_OUTPUTS]);
     if (gs_fleet_open_sensing(fleet, at[PART_SENSING])) {
         return GS_ERR_CONFIG;
@@ -227,9 +229,14 @@ bool gs_fleet_store_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data,
 bool gs_fleet_work(gs_fleet_t *fleet)
 {
     gs_outputs_work(fleet);
+    const bool has_told = gs_gossip_work(fleet->gossip);
     gs_owner_show(fleet);
+    if (has_told && fleet->outputs) {
+        return true; /* A command may wait for further boards, and must not wait for a training step or the flash. */
+    }
+    gs_outputs_save(fleet);
     const bool is_asking = gs_asking_work(fleet);
-    return fleet->learner->work(fleet) || is_asking;
+    return fleet->learner->work(fleet) || is_asking || has_told;
 }
 
 uint32_t gs_fleet_answer(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess)

@@ -1,13 +1,13 @@
 #include "gs_sync.h"
 
+#include "gs_crc.h"
 #include "gs_fleet_internal.h"
 #include "gs_seal.h"
 
 #ifdef GS_PARTS /* a part of gs_here.c */
 
 #define COUNTERS_AHEAD 4096u /* of sealed messages, reserved at once */
-#define SETTLE_MS 100u       /* from a change to the summaries: more changes may follow */
-#define RETRY_MS 600u
+#define RETRY_MS 600u        /* before a board pulls from another neighbour */
 #define LOOK_MS 250u
 #define VOUCH_MS 10000u /* from the first voucher until the others count as absent */
 #define KNOWS_ASIDE 1u  /* The round of a frame tells what its sender can do: set entries aside, */
@@ -56,28 +56,6 @@ size_t gs_sync_bytes(const gs_config_t *config)
     return list_sync_parts(config, parts);
 }
 
-void gs_sync_open(gs_sync_t *sync, gs_fleet_t *fleet, gs_ledger_t *ledger, void *memory)
-{
-    const uint32_t now_ms = gs_fleet_now(fleet);
-    size_t parts[SYNC_PARTS];
-    void *at[SYNC_PARTS];
-    (void)list_sync_parts(fleet->config, parts);
-    gs_parts_place(parts, SYNC_PARTS, memory, at);
-    *sync = (gs_sync_t){.fleet = fleet,
-                        .ledger = ledger,
-                        .counter = ledger->stamp.reserved,
-                        .looked_ms = now_ms - LOOK_MS,
-                        .checked_ms = now_ms,
-                        .pulled_ms = now_ms - RETRY_MS,
-                        .message_bytes = message_bytes(fleet->config),
-                        .heard = at[HEARD],
-                        .said = at[SAID],
-                        .sealed = at[SEALED]};
-    gs_seal_derive_key(fleet, sync->key);
-    gs_reassembly_init(&sync->fragments, at[PLACES], at[FRAGMENTS], sync->message_bytes + GS_SEAL_BYTES,
-                       fragment_places(fleet->config));
-}
-
 /* --- sealing ---------------------------------------------------------------------------------------------------- */
 
 /* The counter is in flash before it is used, so it does not repeat after a restart. If the flash was erased or fails, the
@@ -113,7 +91,8 @@ static void say(gs_sync_t *sync, uint16_t to, size_t len)
     gs_seal_send(sync->fleet, way, sync->sealed, bytes, sync->said);
 }
 
-static void say_summary(gs_sync_t *sync, uint16_t to, uint8_t flags)
+/* Write the summary into `said`; returns its bytes. */
+static size_t write_summary(gs_sync_t *sync, uint8_t flags)
 {
     uint8_t *out = sync->said;
     *out++ = SUMMARY;
@@ -128,7 +107,12 @@ static void say_summary(gs_sync_t *sync, uint16_t to, uint8_t flags)
             out += SOURCE_BYTES;
         }
     }
-    say(sync, to, (size_t)(out - sync->said));
+    return (size_t)(out - sync->said);
+}
+
+static void say_summary(gs_sync_t *sync, uint16_t to, uint8_t flags)
+{
+    say(sync, to, write_summary(sync, flags));
 }
 
 static void put_range(gs_sync_t *sync, uint8_t kind, uint8_t slot, uint32_t after, uint32_t upto)
@@ -292,37 +276,19 @@ static bool answer(gs_sync_t *sync, const gs_frame_t *frame, const compared_t *t
     return true;
 }
 
-static uint64_t bit_of(const gs_sync_t *sync, uint16_t board)
+/* The digest is a sum, because boards keep the sources in different slots. */
+static void report_changes(gs_sync_t *sync)
 {
-    for (uint32_t i = 0; i < sync->peers_count; ++i) {
-        if (sync->peers[i] == board) {
-            return (uint64_t)1 << i;
-        }
+    if (sync->changes == sync->ledger->changes) {
+        return;
     }
-    return 0;
-}
-
-static void unsettle(gs_sync_t *sync, uint64_t peers)
-{
-    const uint32_t now_ms = gs_fleet_now(sync->fleet);
-    if (!sync->unsettled || sync->wait_ms != SETTLE_MS) {
-        sync->sent_ms = now_ms;
-        sync->wait_ms = SETTLE_MS;
+    sync->changes = sync->ledger->changes;
+    const size_t len = write_summary(sync, 0);
+    uint32_t digest = 0;
+    for (size_t at = 2; at < len; at += SOURCE_BYTES) {
+        digest += gs_crc32(0, sync->said + at, SOURCE_BYTES);
     }
-    sync->unsettled |= peers;
-}
-
-static uint64_t all_peers(const gs_sync_t *sync)
-{
-    return sync->peers_count ? UINT64_MAX >> (64 - sync->peers_count) : 0;
-}
-
-static void notice_changes(gs_sync_t *sync)
-{
-    if (sync->changes != sync->ledger->changes) {
-        sync->changes = sync->ledger->changes;
-        unsettle(sync, all_peers(sync));
-    }
+    gs_topic_update(&sync->topic, digest);
 }
 
 /* A board pulls from one neighbour at a time, for as long as that brings something. */
@@ -366,26 +332,21 @@ void gs_sync_vouch(gs_sync_t *sync)
 
 bool gs_sync_has_caught_up(const gs_sync_t *sync)
 {
-    return sync->vouchers && gs_fleet_now(sync->fleet) - sync->vouched_ms >= VOUCH_MS && sync->peers_count > 0 &&
-           !sync->unsettled;
+    return sync->vouchers && gs_fleet_now(sync->fleet) - sync->vouched_ms >= VOUCH_MS &&
+           sync->changes == sync->ledger->changes && gs_topic_is_settled(&sync->topic);
 }
 
 static void hear_summary(gs_sync_t *sync, const gs_frame_t *frame, uint32_t count)
 {
     const uint16_t from = frame->src;
     const uint8_t flags = sync->heard[1];
-    const uint64_t bit = bit_of(sync, from);
     compared_t theirs;
-    notice_changes(sync);
+    report_changes(sync);
     compare(sync->ledger, sync->heard + 2, count, &theirs);
-    if (!answer(sync, frame, &theirs, flags & PULLS) && !theirs.has_more) {
-        sync->unsettled &= ~bit;
-        sync->due &= ~bit;
-        if (!sync->ledger->is_vouched || !sync->vouchers) {
-            add_voucher(sync, from);
-        }
-    } else if (bit & ~sync->unsettled) {
-        unsettle(sync, bit);
+    const bool agrees = !answer(sync, frame, &theirs, flags & PULLS) && !theirs.has_more;
+    gs_topic_hear(&sync->topic, from, agrees);
+    if (agrees && (!sync->ledger->is_vouched || !sync->vouchers)) {
+        add_voucher(sync, from);
     }
     if (theirs.has_more && may_pull(sync, from)) {
         sync->pulled_ms = gs_fleet_now(sync->fleet);
@@ -469,7 +430,8 @@ bool gs_sync_hear(gs_sync_t *sync, const uint8_t *bytes, size_t len)
     const uint8_t *sealed;
     size_t sealed_len;
     if (is_silenced(sync) || gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.dst != fleet->id ||
-        frame.src == fleet->id || frame.src == GS_COORDINATOR || (fleet->fleet.links && !bit_of(sync, frame.src))) {
+        frame.src == fleet->id || frame.src == GS_COORDINATOR ||
+        (fleet->fleet.links && !gs_fleet_is_neighbour(fleet, frame.src))) {
         return false;
     }
     const gs_take_t taken = gs_reassembly_take(&sync->fragments, &frame, &sealed, &sealed_len);
@@ -490,65 +452,79 @@ bool gs_sync_hear(gs_sync_t *sync, const uint8_t *bytes, size_t len)
 
 /* --- work ------------------------------------------------------------------------------------------------------- */
 
-static void look_around(gs_sync_t *sync, uint32_t now_ms)
-{
-    uint16_t ids[GS_FLEET_PEERS_MAX];
-    const uint32_t count = gs_fleet_neighbours(sync->fleet, ids);
-    sync->looked_ms = now_ms;
-    gs_ledger_meet(sync->ledger, present_boards(sync, NULL, 0));
-    if (count != sync->peers_count || memcmp(ids, sync->peers, sizeof *ids * count) != 0) {
-        memcpy(sync->peers, ids, sizeof *ids * count);
-        sync->peers_count = count;
-        sync->unsettled = sync->due = 0;
-        unsettle(sync, all_peers(sync));
-    }
-    if (now_ms - sync->checked_ms >= GS_HERE_MS) {
-        sync->checked_ms = now_ms;
-        sync->due = all_peers(sync);
-    }
-    if (sync->fleet->shown.trouble & GS_TROUBLE_NONSENSE && now_ms - sync->nonsense_ms > GS_GONE_MS) {
-        gs_fleet_set_trouble(sync->fleet, GS_TROUBLE_NONSENSE, false);
-    }
-}
-
 void gs_sync_announce(gs_sync_t *sync, const gs_entry_t *entry)
 {
-    for (uint32_t i = 0; i < sync->peers_count && entry->source != GS_DRAFTS && !is_silenced(sync); ++i) {
-        say_entry(sync, sync->peers[i], entry, UNASKED);
+    uint16_t ids[GS_FLEET_PEERS_MAX];
+    const uint32_t count = entry->source == GS_DRAFTS || is_silenced(sync) ? 0 : gs_fleet_neighbours(sync->fleet, ids);
+    for (uint32_t i = 0; i < count; ++i) {
+        say_entry(sync, ids[i], entry, UNASKED);
     }
 }
 
 void gs_sync_announce_forgotten(gs_sync_t *sync, uint16_t board)
 {
-    for (uint8_t slot = 0; slot < GS_SOURCES_MAX && !is_silenced(sync); ++slot) {
+    uint16_t ids[GS_FLEET_PEERS_MAX];
+    const uint32_t count = is_silenced(sync) ? 0 : gs_fleet_neighbours(sync->fleet, ids);
+    for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
         const gs_source_t *source = &sync->ledger->sources[slot];
-        for (uint32_t i = 0; source->board == board && i < sync->peers_count; ++i) {
-            say_held(sync, sync->peers[i], slot, 0, source->have);
+        for (uint32_t i = 0; source->board == board && i < count; ++i) {
+            say_held(sync, ids[i], slot, 0, source->have);
         }
     }
 }
 
-bool gs_sync_work(gs_sync_t *sync)
+void gs_sync_work(gs_sync_t *sync)
 {
     const uint32_t now_ms = gs_fleet_now(sync->fleet);
     if (now_ms - sync->looked_ms >= LOOK_MS) {
-        look_around(sync, now_ms);
+        sync->looked_ms = now_ms;
+        gs_ledger_meet(sync->ledger, present_boards(sync, NULL, 0));
     }
-    notice_changes(sync);
-    if (sync->unsettled && now_ms - sync->sent_ms >= sync->wait_ms) {
-        const uint32_t longer = sync->wait_ms < RETRY_MS ? RETRY_MS : sync->wait_ms + sync->wait_ms / 8;
-        sync->due |= sync->unsettled;
-        sync->sent_ms = now_ms;
-        sync->wait_ms = longer < GS_HERE_MS ? longer : GS_HERE_MS;
+    if (sync->fleet->shown.trouble & GS_TROUBLE_NONSENSE && now_ms - sync->nonsense_ms > GS_GONE_MS) {
+        gs_fleet_set_trouble(sync->fleet, GS_TROUBLE_NONSENSE, false);
     }
-    for (uint32_t i = 0; sync->due && i < sync->peers_count && !is_silenced(sync); ++i) {
-        if (sync->due >> i & 1) {
-            sync->due &= ~((uint64_t)1 << i);
-            say_summary(sync, sync->peers[i], ASKS);
-            return true;
-        }
+    report_changes(sync);
+}
+
+static size_t ask_for_summary(void *owner, uint16_t to)
+{
+    gs_sync_t *sync = owner;
+    if (is_silenced(sync)) {
+        return 0;
     }
-    return false;
+    const size_t len = write_summary(sync, ASKS);
+    say(sync, to, len);
+    return GS_HEADER_BYTES + GS_SEAL_BYTES + len + GS_TAG_BYTES;
+}
+
+static const gs_topic_kind_t ledger_topic = {.tell = ask_for_summary,
+                                             .lead_ms = 100,
+                                             .pace = {.first_ms = RETRY_MS, .longest_ms = GS_HERE_MS, .repeats = 6},
+                                             .check_ms = 600000,
+                                             .greeting_ms = GS_HERE_MS};
+
+void gs_sync_open(gs_sync_t *sync, gs_fleet_t *fleet, gs_ledger_t *ledger, void *memory)
+{
+    const uint32_t now_ms = gs_fleet_now(fleet);
+    size_t parts[SYNC_PARTS];
+    void *at[SYNC_PARTS];
+    (void)list_sync_parts(fleet->config, parts);
+    gs_parts_place(parts, SYNC_PARTS, memory, at);
+    sync->fleet = fleet;
+    sync->ledger = ledger;
+    sync->counter = ledger->stamp.reserved;
+    sync->changes = ledger->changes - 1;
+    sync->looked_ms = now_ms - LOOK_MS;
+    sync->pulled_ms = now_ms - RETRY_MS;
+    sync->message_bytes = message_bytes(fleet->config);
+    sync->heard = at[HEARD];
+    sync->said = at[SAID];
+    sync->sealed = at[SEALED];
+    gs_seal_derive_key(fleet, sync->key);
+    gs_reassembly_init(&sync->fragments, at[PLACES], at[FRAGMENTS], sync->message_bytes + GS_SEAL_BYTES,
+                       fragment_places(fleet->config));
+    gs_topic_open(&sync->topic, fleet->gossip, GS_TOPIC_LEARNER, &ledger_topic, sync);
+    report_changes(sync);
 }
 
 #endif

@@ -1,7 +1,7 @@
 /* How neighbours make their ledgers equal, in messages that only the fleet can read (SPEC.md 15.12, 15.14).
 
-   Every message states a fact about its sender's ledger that stays true, so it may be lost, repeated or late. A board sends
-   its summary to each neighbour until that one answers with an equal one. Only the learning task may call. */
+   Every message states a fact about its sender's ledger that stays true, so it may be lost, repeated or late. Gossip decides
+   who gets the board's summary, until that board answers with an equal one. Only the learning task may call. */
 #ifndef GS_SYNC_H
 #define GS_SYNC_H
 
@@ -14,17 +14,11 @@ typedef struct {
     uint8_t key[GS_SHA256_BYTES];
     uint32_t counter;      /* of the last sealed message */
     uint32_t sealed_count; /* since the start */
-    uint16_t peers[GS_FLEET_PEERS_MAX];
-    uint32_t peers_count;
-    uint64_t unsettled;   /* a bit per neighbour: its ledger may differ */
-    uint64_t due;         /* and its summary is to be sent now */
+    gs_topic_t topic;
     uint64_t vouchers;    /* the boards that had nothing more than this one, at some time since the start */
     uint32_t vouched_ms;  /* when the first was found */
-    uint32_t changes;     /* of the ledger, when the neighbours were last unsettled */
-    uint32_t looked_ms;   /* for neighbours */
-    uint32_t checked_ms;  /* all of them */
-    uint32_t sent_ms;     /* summaries */
-    uint32_t wait_ms;     /* from then until the next ones */
+    uint32_t changes;     /* of the ledger, when its digest was last reported */
+    uint32_t looked_ms;   /* at the boards that are present */
     uint32_t pulled_ms;   /* entries were last asked for, */
     uint32_t pulled_at;   /* at so many changes, */
     uint16_t pulled_from; /* of this board */
@@ -39,7 +33,7 @@ typedef struct {
 
 size_t gs_sync_bytes(const gs_config_t *config);
 
-/* `memory` has gs_sync_bytes, aligned to 16. The ledger is open. */
+/* `sync` is zeroed, and `memory` has gs_sync_bytes, aligned to 16. The ledger is open. */
 void gs_sync_open(gs_sync_t *sync, gs_fleet_t *fleet, gs_ledger_t *ledger, void *memory);
 
 /* Encrypt a message of a type for a board or the owner. Returns the bytes of `out`, GS_SEAL_BYTES more; 0: it failed. */
@@ -60,7 +54,7 @@ void gs_sync_announce(gs_sync_t *sync, const gs_entry_t *entry);
 /* Likewise say that a board was forgotten. */
 void gs_sync_announce_forgotten(gs_sync_t *sync, uint16_t board);
 
-/* Send a summary, if one is due; returns whether it was. */
-bool gs_sync_work(gs_sync_t *sync);
+/* Report the ledger's changes to gossip, and the boards that are present to the ledger. */
+void gs_sync_work(gs_sync_t *sync);
 
 #endif

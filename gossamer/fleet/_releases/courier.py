@@ -13,6 +13,7 @@ from gossamer.fleet.owner import claims_to_be_here
 from gossamer.spec.constants import (
     COORDINATOR,
     HEADER_BYTES,
+    HERE_NO_RELEASE,
     HERE_RELEASE_AT,
     RELEASE_PIECE_BYTES,
     RELEASE_WINDOW,
@@ -77,7 +78,8 @@ class Courier:
         """Take a frame; return whether it is of use."""
         if len(data) >= HEADER_BYTES + HERE_RELEASE_AT and claims_to_be_here(board := Header.of(data).src, data):
             self.samples[board] = int.from_bytes(data[_SAMPLES_AT : _SAMPLES_AT + 4], "little")
-            takes_releases = len(data) >= HEADER_BYTES + HERE_RELEASE_AT + 4 + TAG_BYTES
+            release = data[HEADER_BYTES + HERE_RELEASE_AT : -TAG_BYTES][:4]
+            takes_releases = len(release) == 4 and int.from_bytes(release, "little") != HERE_NO_RELEASE
             (self.need_cable.discard if takes_releases else self.need_cable.add)(board)
             return True
         try:
