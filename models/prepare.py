@@ -18,6 +18,7 @@ from gossamer.experiment import (
     COSTS_CORRECTED,
     FREE_CORRECTED,
     READING,
+    STATISTICS_APART,
     DataSection,
     Experiment,
     Placement,
@@ -137,6 +138,8 @@ def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
     config |= fitted_words(experiment, dataset, dealt.shards)
     if (experiment.experiment.pace, experiment.policy.name) == ("free", "dpsgd") and reading >= FREE_CORRECTED:
         config["convex"] = 1
+    if reading < STATISTICS_APART and experiment.policy.frames != "independent":
+        config = {name: word for name, word in config.items() if name not in ("frames", "statistics")}
     test_x, test_y = dataset.samples(test)
     given, starts = _given(experiment), node_weights(experiment)
 

@@ -7,10 +7,12 @@ from dataclasses import dataclass, field
 import numpy as np
 
 from gossamer.rules.author import U32
-from gossamer.spec import nn, quant
+from gossamer.spec import cut_slices, nn, quant
+from gossamer.spec.constants import Unit
 from gossamer.spec.nn import F32, I64, Dropout, Network
 from gossamer.spec.robust import lie
 from gossamer.spec.settings import Settings
+from gossamer.spec.units import Units
 from gossamer.twin_sim.samples import Samples
 
 
@@ -42,6 +44,11 @@ class NodeEngine:
         """Return what a receiver reads of some coordinates of an array [P] that the node packs."""
         if self.falsifies:
             values = lie(self.settings, self.round, np.tile(values[:, None], self.settings.nodes))[:, self.number]
+        if self.settings.independent_frames:
+            assert self.settings.rules is not None
+            units, parameters = Units(self.settings.model, Unit.PARAMETER), np.arange(len(values))[coordinates]
+            slices = cut_slices(self.settings, units, parameters, self.settings.rules.indexed)
+            return np.concatenate([values[:0], *(one.received(values) for one in slices)])
         bits, plain = self.settings.bits, values[coordinates, None]
         scale = quant.scale_of(plain, bits)
         return quant.dequantize(quant.quantize(plain, scale, bits), scale, bits)[:, 0]

@@ -272,18 +272,20 @@ class OwnRules(Policy):
         if "heard" not in self._programs[-1].entries:
             return
         for number, column, field in zip(arrivals.dst, arrivals.src, arrivals.weight, strict=True):
-            self._call(self._sharing[number], number, "heard", _place(state, number, sources[column]), field)
+            if np.isfinite(field) and field >= 0:
+                self._call(self._sharing[number], number, "heard", _place(state, number, sources[column]), field)
 
     def merge_waiting(self, state: Round, arrivals: Arrivals, evicted: I64) -> None:
         """Let each present node's own `merge` have what arrived, but for the first `evicted` [N] messages."""
         sources = np.concatenate(self._sources)
         ends = np.searchsorted(arrivals.dst, np.arange(len(evicted) + 1))
         for number in _numbers(state.present):
-            rows = slice(ends[number] + evicted[number], ends[number + 1])
-            waiting = [
-                Message(_place(state, number, sources[at]), field, arrivals.values[:, at], arrivals.part[:, at] == 0)
-                for at, field in zip(arrivals.src[rows], arrivals.weight[rows], strict=True)
-            ]
+            waiting = []
+            for row in range(ends[number] + evicted[number], ends[number + 1]):
+                column, covers = arrivals.src[row], arrivals.covers(np.array([row]))[:, 0]
+                sender = _place(state, number, sources[column])
+                lost = None if arrivals.lost is None or self._rules.indexed else arrivals.lost[:, row]
+                waiting.append(Message(sender, arrivals.weight[row], arrivals.values[:, column], covers, lost))
             self._call(self._sharing[number], number, "merge", waiting)
 
     def _weights(self, entry: str, nodes: I64, given: F32) -> F32:
@@ -343,8 +345,13 @@ def one_after_the_other(arrivals: list[Arrivals]) -> Arrivals:
     ahead = np.cumsum([0, *(a.values.shape[1] for a in arrivals)])
     src = src + np.repeat(ahead[:-1], [len(a.src) for a in arrivals])
     values, part = (np.concatenate([getattr(a, name) for a in arrivals], axis=1) for name in ("values", "part"))
-    order = np.argsort(dst, kind="stable")
-    return Arrivals(dst[order], src[order], number[order], weight[order], values, part)
+    lost, rejected = (_beside([getattr(a, name) for a in arrivals]) for name in ("lost", "rejected"))
+    return Arrivals(dst, src, number, weight, values, part, lost, rejected).only(np.argsort(dst, kind="stable"))
+
+
+def _beside(arrays: list[Any]) -> Any:
+    """Join arrays along their last axis. They are all None unless frames are independent."""
+    return None if arrays[0] is None else np.concatenate(arrays, axis=-1)
 
 
 def _join(parts: list[Parts], parameters: int) -> Parts:
@@ -353,9 +360,8 @@ def _join(parts: list[Parts], parameters: int) -> Parts:
         none = np.zeros((1, 0))
         empty = np.zeros((parameters, 0))
         weight = np.zeros(0, np.float32)
-        return Parts(
-            empty.astype(np.int16), empty.astype(np.float32), weight, none.astype(np.int64), none.astype(np.bool_)
-        )
+        by_part = none.astype(np.int64), none.astype(np.bool_)
+        return Parts(empty.astype(np.int16), empty.astype(np.float32), weight, *by_part, empty.astype(np.int64))
 
     def beside(of: Callable[[Parts], np.ndarray]) -> np.ndarray:
         return np.concatenate([of(p) for p in parts], axis=-1)
@@ -366,4 +372,5 @@ def _join(parts: list[Parts], parameters: int) -> Parts:
         beside(lambda p: p.weight),
         beside(lambda p: p.payload_bytes),
         beside(lambda p: p.rejected),
+        _beside([p.fragment for p in parts]),
     )

@@ -14,6 +14,20 @@ static uint8_t *bytes_at(const gs_node_t *node, uint32_t place)
     return node->fifo + (size_t)place * node->place_bytes;
 }
 
+/* Where the message at a place is, which may be lent. */
+static const uint8_t *message_at(const gs_node_t *node, uint32_t place)
+{
+    const uint8_t *lent = node->port.lent ? node->port.lent[place] : NULL;
+    return lent ? lent : bytes_at(node, place);
+}
+
+/* NULL if places have no names. */
+static gs_fifo_name_t *name_at(const gs_node_t *node, uint32_t place)
+{
+    gs_fifo_name_t *names = (gs_fifo_name_t *)(void *)(node->fifo_lens + node->config.fifo);
+    return gs_fifo_has_names(&node->config, &node->facts) ? names + place : NULL;
+}
+
 /* Wait at a place; a message that is lent stays where it is. */
 static void append(gs_node_t *node, uint32_t place, const uint8_t *payload, size_t len)
 {
@@ -43,68 +57,44 @@ void gs_fifo_move(gs_node_t *node, uint32_t to, uint32_t from)
         gs_fifo_keep(node);
         node->fifo_lens[place_of(node, to)] = node->fifo_lens[place];
         memcpy(bytes_at(node, place_of(node, to)), bytes_at(node, place), node->fifo_lens[place]);
-    }
-}
-
-/* Whether the norm of the values is surely within the bound, however its sum is rounded. Serial sums of up to 2^22 squares,
-   as the one below, end less than a third above the true one; this is a bound of four times that. */
-static bool is_surely_small(const gs_config_t *config, const gs_segment_t *segment, uint32_t count)
-{
-    const uint32_t bits = config->bits;
-    const float max = config->max_norm;
-    float squares = 0.0f;
-    if (bits < 16) {
-        const float greatest = segment->scale * (float)(1u << (bits - 1));
-        squares = (float)count * (greatest * greatest);
-    } else if (GS_LANES > 1) {
-        float sums[GS_RUN] = {0};
-        float buffer[GS_RUN];
-        for (uint32_t from = 0; from < count; from += GS_RUN) {
-            const uint32_t some = gs_min_u32(GS_RUN, count - from);
-            const float *values = gs_segment_floats(segment, from, buffer, some, bits);
-            for (uint32_t i = 0; i < some; ++i) {
-                sums[i] = sums[i] + values[i] * values[i];
-            }
+        if (name_at(node, place)) {
+            *name_at(node, place_of(node, to)) = *name_at(node, place);
         }
-        for (uint32_t half = GS_RUN / 2; half > 0; half /= 2) {
-            for (uint32_t i = 0; i < half; ++i) {
-                sums[i] = sums[i] + sums[half + i];
-            }
-        }
-        squares = sums[0];
-    } else {
-        return false;
     }
-    const float above = 4.0f * squares;
-    return count < 1u << 22 && above <= max * max && gs_is_finite(above);
 }
 
-/* Whether a receiver may use the values (SPEC.md 6.8). */
-static bool is_acceptable(const gs_config_t *config, const gs_segment_t *segment, uint32_t count)
+/* Make room for a message from the peer at a place of the list, and set *place to where it is to wait. */
+static gs_err_t admit(gs_node_t *node, uint32_t peer, float field, uint32_t *place)
 {
-    float squares = 0.0f;
-    if (!gs_is_finite(segment->weight) || segment->weight < 0.0f) {
-        return false;
+    gs_state_t *state = node->state;
+    gs_rules_hear(node, peer, field);
+    if (gs_rules_failed(node)) {
+        node->phase = GS_PHASE_FAILED;
+        return GS_ERR_RULES_FAULT;
     }
-    if (is_surely_small(config, segment, count)) {
-        return true;
+    if (state->fifo_count == node->config.fifo) {
+        state->fifo_head = (state->fifo_head + 1) % node->config.fifo;
+        --state->fifo_count;
+        ++node->counters[GS_METRIC_MESSAGES_EVICTED];
     }
-    for (uint32_t i = 0; i < count; ++i) {
-        const float value = gs_quant_load_one(segment->values, i, segment->scale, config->bits);
-        squares = squares + value * value;
-    }
-    return gs_sqrtf(squares) <= config->max_norm; /* false for NaN; infinity is above any bound */
+    *place = place_of(node, state->fifo_count++);
+    return GS_OK;
 }
 
-/* The same of a well-formed message; there are no more values than fit the bytes. */
+/* --- whole messages --------------------------------------------------------------------------------------------- */
+
+/* Whether the norm of a well-formed message is surely within the bound; there are no more values than fit the bytes. */
 static bool is_lent_small(const gs_config_t *config, const gs_segment_t *segment, size_t values_bytes)
 {
-    return is_surely_small(config, segment, (uint32_t)(8 * values_bytes / config->bits));
+    return gs_reader_is_small(config, segment, (uint32_t)(8 * values_bytes / config->bits));
 }
 
 bool gs_lend_is_small(const gs_node_t *node, const uint8_t *payload, size_t len)
 {
     gs_segment_t segment;
+    if (node->config.independent_frames) {
+        return gs_reader_are_slices_small(node, payload, len);
+    }
     return !gs_segment_parse(node, payload, len, &segment) &&
            is_lent_small(&node->config, &segment, len - GS_SEGMENT_HEADER_BYTES - segment.index_bytes);
 }
@@ -122,8 +112,8 @@ static gs_err_t check(const gs_node_t *node, const uint8_t *payload, size_t len,
     }
     const size_t values_bytes = len - GS_SEGMENT_HEADER_BYTES - segment.index_bytes;
     if (node->lending) { /* well formed */
-        *acceptable = segment.weight >= 0.0f && gs_is_finite(segment.weight) &&
-                      (node->is_small || is_lent_small(config, &segment, values_bytes));
+        *acceptable =
+            gs_reader_is_weight(segment.weight) && (node->is_small || is_lent_small(config, &segment, values_bytes));
         if (*acceptable) {
             return GS_OK;
         }
@@ -136,15 +126,15 @@ static gs_err_t check(const gs_node_t *node, const uint8_t *payload, size_t len,
         !gs_quant_is_valid(segment.values, count, config->bits)) {
         return GS_ERR_MALFORMED;
     }
-    *acceptable = is_acceptable(config, &segment, count);
+    *acceptable = gs_reader_accepts(node, payload, len, count);
     return GS_OK;
 }
 
 gs_err_t gs_fifo_take(gs_node_t *node, uint32_t peer, const uint8_t *payload, size_t len)
 {
-    gs_state_t *state = node->state;
     bool acceptable;
-    const gs_err_t err = check(node, payload, len, &acceptable);
+    uint32_t place;
+    gs_err_t err = check(node, payload, len, &acceptable);
     if (err) {
         return err;
     }
@@ -152,24 +142,142 @@ gs_err_t gs_fifo_take(gs_node_t *node, uint32_t peer, const uint8_t *payload, si
         ++node->counters[GS_METRIC_MESSAGES_REJECTED];
         return GS_OK;
     }
-    gs_rules_hear(node, peer, gs_load_f32(payload + 4));
-    if (gs_rules_failed(node)) {
-        node->phase = GS_PHASE_FAILED;
-        return GS_ERR_RULES_FAULT;
+    err = admit(node, peer, gs_load_f32(payload + 4), &place);
+    if (!err) {
+        append(node, place, payload, len);
     }
-    if (state->fifo_count == node->config.fifo) {
-        state->fifo_head = (state->fifo_head + 1) % node->config.fifo;
-        --state->fifo_count;
-        ++node->counters[GS_METRIC_MESSAGES_EVICTED];
+    return err;
+}
+
+/* --- slices ----------------------------------------------------------------------------------------------------- */
+
+/* Whether a slice is well formed, and its message fits a place. */
+static bool is_slice(const gs_node_t *node, const gs_frame_t *frame)
+{
+    const size_t room = gs_slice_room(&node->config);
+    const bool is_last = frame->fragment + 1 == frame->fragments;
+    gs_reader_t reader;
+    if ((uint64_t)(frame->fragments - 1u) * room + (is_last ? frame->len : 1) > node->place_bytes ||
+        (!is_last && frame->len != room) ||
+        gs_slice_parse(node, frame->payload, frame->len, frame->fragment, &reader.segment)) {
+        return false;
     }
-    append(node, place_of(node, state->fifo_count), payload, len);
-    ++state->fifo_count;
+    if (node->facts.coding == GS_CODING_RANGE && !gs_slice_has_statistics(&node->config)) {
+        return true; /* Its header says all. */
+    }
+    gs_run_t run;
+    float buffer[GS_RUN];
+    gs_reader_open(node, &reader, frame->payload, frame->len);
+    while (gs_reader_run(node, &reader, &run, buffer)) {
+    }
+    return reader.done == reader.segment.fields; /* Every value has a coordinate. */
+}
+
+/* The number of the waiting message that a frame belongs to, or UINT32_MAX. It is most likely the newest. */
+static uint32_t find_message(const gs_node_t *node, const gs_frame_t *frame)
+{
+    for (uint32_t number = node->state->fifo_count; frame->fragments > 1 && number-- > 0;) {
+        const gs_fifo_name_t *name = name_at(node, place_of(node, number));
+        if (name->src == frame->src && name->first_seq == frame->seq - frame->fragment &&
+            name->fragments == frame->fragments) {
+            return number;
+        }
+    }
+    return UINT32_MAX;
+}
+
+/* Let a place hold a frame's message, with none of its slices. */
+static void open_message(gs_node_t *node, uint32_t place, const gs_frame_t *frame)
+{
+    const size_t room = gs_slice_room(&node->config);
+    for (uint32_t fragment = 0; fragment < frame->fragments; ++fragment) {
+        bytes_at(node, place)[fragment * room] = GS_SLICE_MISSING;
+    }
+    node->fifo_lens[place] = (uint32_t)((frame->fragments - 1u) * room + 1);
+    if (node->port.lent) {
+        node->port.lent[place] = NULL;
+    }
+}
+
+static void put_slice(gs_node_t *node, uint32_t place, const gs_frame_t *frame)
+{
+    const size_t at = (size_t)frame->fragment * gs_slice_room(&node->config);
+    memcpy(bytes_at(node, place) + at, frame->payload, frame->len);
+    if (frame->fragment + 1 == frame->fragments) {
+        node->fifo_lens[place] = (uint32_t)at + frame->len;
+    }
+}
+
+/* Whether a slice has the part number and the weight field of a waiting message. */
+static bool agrees(const gs_node_t *node, uint32_t number, const uint8_t *slice)
+{
+    gs_segment_t waiting;
+    gs_fifo_get(node, number, &waiting);
+    return waiting.part == gs_load_u16(slice + 2) && gs_bits_of(waiting.weight) == gs_load_u32(slice + 4);
+}
+
+gs_err_t gs_fifo_take_slice(gs_node_t *node, uint32_t peer, const gs_frame_t *frame)
+{
+    if (!node->lending && !is_slice(node, frame)) {
+        return GS_ERR_MALFORMED;
+    }
+    const uint32_t number = find_message(node, frame);
+    if (number != UINT32_MAX) {
+        if (!agrees(node, number, frame->payload)) {
+            return GS_ERR_MALFORMED;
+        }
+        put_slice(node, place_of(node, number), frame);
+        return GS_OK;
+    }
+    uint32_t place;
+    const float field = gs_load_f32(frame->payload + 4);
+    const gs_err_t err = admit(node, peer, field, &place);
+    if (err) {
+        return err;
+    }
+    if (name_at(node, place)) {
+        const bool is_accepted = node->lending && node->is_small && gs_reader_is_weight(field);
+        *name_at(node, place) =
+            (gs_fifo_name_t){frame->seq - frame->fragment, frame->src, is_accepted ? 0 : frame->fragments};
+    }
+    if (frame->fragments == 1) {
+        append(node, place, frame->payload, frame->len);
+    } else {
+        open_message(node, place, frame);
+        put_slice(node, place, frame);
+    }
     return GS_OK;
+}
+
+bool gs_fifo_accepts(const gs_node_t *node, uint32_t number)
+{
+    const uint32_t place = place_of(node, number);
+    const gs_fifo_name_t *name = name_at(node, place);
+    return (name && name->fragments == 0) ||
+           gs_reader_accepts(node, message_at(node, place), node->fifo_lens[place], 0);
+}
+
+/* --- reading ---------------------------------------------------------------------------------------------------- */
+
+void gs_fifo_read(const gs_node_t *node, uint32_t number, gs_reader_t *reader)
+{
+    const uint32_t place = place_of(node, number);
+    gs_reader_open(node, reader, message_at(node, place), node->fifo_lens[place]);
+}
+
+bool gs_fifo_get_slice(const gs_node_t *node, uint32_t number, uint32_t fragment, gs_segment_t *slice)
+{
+    const uint32_t place = place_of(node, number);
+    return gs_slice_find(node, message_at(node, place), node->fifo_lens[place], fragment, slice);
 }
 
 void gs_fifo_get(const gs_node_t *node, uint32_t number, gs_segment_t *segment)
 {
     const uint32_t place = place_of(node, number);
-    const uint8_t *lent = node->port.lent ? node->port.lent[place] : NULL;
-    (void)gs_segment_parse(node, lent ? lent : bytes_at(node, place), node->fifo_lens[place], segment);
+    if (!node->config.independent_frames) {
+        (void)gs_segment_parse(node, message_at(node, place), node->fifo_lens[place], segment);
+        return;
+    }
+    for (uint32_t fragment = 0; !gs_fifo_get_slice(node, number, fragment, segment); ++fragment) {
+    }
 }

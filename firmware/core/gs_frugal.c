@@ -1,6 +1,6 @@
 #include "gs_frugal.h"
 
-#include "gs_segment.h"
+#include "gs_reader.h"
 
 #ifdef GS_PARTS /* a part of gs_merge.c */
 
@@ -42,6 +42,9 @@ static uint32_t whole_bytes(const gs_config_t *config)
 
 static uint32_t whole_fragments(const gs_config_t *config)
 {
+    if (config->independent_frames) {
+        return (config->model.parameters + gs_slice_values(config) - 1) / gs_slice_values(config);
+    }
     return (whole_bytes(config) + frame_room(config) - 1) / frame_room(config);
 }
 
@@ -191,12 +194,49 @@ static bool open_stream(gs_node_t *node, stream_t *stream, const gs_frame_t *fra
     if (gs_segment_parse(node, frame->payload, frame->len, &segment)) {
         return false;
     }
-    const bool is_weighed = gs_is_finite(segment.weight) && segment.weight >= 0.0f;
     close_stream(node, stream);
     *stream = (stream_t){.first_seq = frame->seq,
                          .src = frame->src,
                          .scale = segment.scale,
-                         .squares = is_weighed ? 0.0f : gs_float_of(GS_CANONICAL_NAN)};
+                         .squares = gs_reader_is_weight(segment.weight) ? 0.0f : gs_float_of(GS_CANONICAL_NAN)};
+    return true;
+}
+
+/* Merge a frame's values unless they make their message too large; returns whether they do not. */
+static bool take_span(gs_node_t *node, stream_t *stream, const span_t *span, const gs_frame_t *frame)
+{
+    const gs_config_t *config = &node->config;
+    const float squares = add_squares(span, stream->squares);
+    const bool is_accepted = gs_sqrtf(squares) <= config->max_norm;
+    stream->squares = is_accepted ? squares : gs_float_of(GS_CANONICAL_NAN);
+    if (is_accepted && node->state->rounds_done < config->rounds) { /* the weights of the last report are final */
+        merge_span(node, span, frame);
+    }
+    return is_accepted;
+}
+
+/* Slices may arrive in any order, and any of them may be the last to do so. The first one therefore counts for the message. */
+static bool take_slice(gs_node_t *node, stream_t *stream, const gs_frame_t *frame)
+{
+    gs_segment_t slice;
+    if (frame->fragments != whole_fragments(&node->config) ||
+        gs_slice_parse(node, frame->payload, frame->len, frame->fragment, &slice)) {
+        return drop_frame(node, GS_METRIC_DROPPED_MALFORMED);
+    }
+    const bool is_first = !belongs_to(stream, frame);
+    if (is_first) {
+        *stream = (stream_t){.first_seq = frame->seq - frame->fragment, .src = frame->src};
+    }
+    if (!gs_reader_is_weight(slice.weight)) {
+        stream->squares = gs_float_of(GS_CANONICAL_NAN);
+    }
+    const span_t span = {.range = {slice.first, slice.first + slice.fields},
+                         .aligned = slice.first,
+                         .values = slice.values,
+                         .scale = slice.scale,
+                         .bits = node->config.bits};
+    const bool is_accepted = take_span(node, stream, &span, frame);
+    node->counters[is_accepted ? GS_METRIC_MESSAGES_MERGED : GS_METRIC_MESSAGES_REJECTED] += is_first;
     return true;
 }
 
@@ -204,6 +244,9 @@ static bool take_fragment(gs_node_t *node, stream_t *stream, const gs_frame_t *f
 {
     const gs_config_t *config = &node->config;
     span_t span;
+    if (config->independent_frames) {
+        return take_slice(node, stream, frame);
+    }
     if (!is_cut_as_ours(config, frame) || (frame->fragment == 0 && !open_stream(node, stream, frame))) {
         return drop_frame(node, GS_METRIC_DROPPED_MALFORMED);
     }
@@ -218,12 +261,7 @@ static bool take_fragment(gs_node_t *node, stream_t *stream, const gs_frame_t *f
         close_stream(node, stream);
         return drop_frame(node, GS_METRIC_DROPPED_MALFORMED);
     }
-    const float squares = add_squares(&span, stream->squares);
-    const bool is_accepted = gs_sqrtf(squares) <= config->max_norm;
-    stream->squares = is_accepted ? squares : gs_float_of(GS_CANONICAL_NAN);
-    if (is_accepted && node->state->rounds_done < config->rounds) { /* the weights of the last report are final */
-        merge_span(node, &span, frame);
-    }
+    const bool is_accepted = take_span(node, stream, &span, frame);
     if (++stream->next < frame->fragments) {
         memcpy(stream->carry, frame->payload + frame->len - sizeof stream->carry, sizeof stream->carry);
     } else {

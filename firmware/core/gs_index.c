@@ -54,22 +54,40 @@ static uint64_t plan_rice(const uint32_t *numbers, uint32_t count, uint32_t *low
     return 1 + (best + 7) / 8;
 }
 
-static void put_rice(const uint32_t *numbers, uint32_t count, uint32_t low, uint8_t *out)
+uint32_t gs_index_low_bits(const uint32_t *numbers, uint32_t count)
 {
-    bit_writer_t writer = {out + 1, 0};
-    uint32_t next = 0;
-    out[0] = (uint8_t)low;
+    uint32_t low;
+    (void)plan_rice(numbers, count, &low);
+    return low;
+}
+
+/* `next` is the number that has the gap 0. */
+static void put_gaps(bit_writer_t *writer, const uint32_t *numbers, uint32_t count, uint32_t low, uint32_t next)
+{
     for (uint32_t i = 0; i < count; ++i) {
         const uint32_t gap = numbers[i] - next;
         for (uint32_t ones = gap >> low; ones > 0; --ones) {
-            put_bit(&writer, 1);
+            put_bit(writer, 1);
         }
-        put_bit(&writer, 0);
+        put_bit(writer, 0);
         for (uint32_t bit = 0; bit < low; ++bit) {
-            put_bit(&writer, gap >> bit & 1);
+            put_bit(writer, gap >> bit & 1);
         }
         next = numbers[i] + 1;
     }
+}
+
+void gs_index_put_gaps(const uint32_t *numbers, uint32_t count, uint32_t low_bits, uint8_t *out, size_t at)
+{
+    bit_writer_t writer = {out, at};
+    put_gaps(&writer, numbers, count, low_bits, numbers[0]);
+}
+
+static void put_rice(const uint32_t *numbers, uint32_t count, uint32_t low, uint8_t *out)
+{
+    bit_writer_t writer = {out + 1, 0};
+    out[0] = (uint8_t)low;
+    put_gaps(&writer, numbers, count, low, 0);
     while (writer.at % 8) {
         put_bit(&writer, 1);
     }
@@ -130,10 +148,17 @@ void gs_index_init(gs_index_t *index, uint8_t coding, const uint8_t *data, size_
         index->ok = len == gs_index_bytes_max(units) && (units % 8 == 0 || data[len - 1] >> units % 8 == 0);
     } else if (coding == GS_CODING_RICE) {
         index->ok = len > 0 && data[0] <= GS_RICE_BITS_MAX;
+        index->low_bits = index->ok ? data[0] : 0;
         index->at = 8;
     } else {
         index->ok = coding == GS_CODING_DELTA;
     }
+}
+
+void gs_index_init_gaps(gs_index_t *index, const uint8_t *data, size_t len, size_t at, uint8_t low_bits, uint32_t first,
+                        uint32_t units)
+{
+    *index = (gs_index_t){data, len, at, units, first, GS_CODING_RICE, low_bits, true};
 }
 
 static bool next_of_bitmap(gs_index_t *index, uint32_t *unit)
@@ -185,7 +210,7 @@ static uint32_t take_bit(gs_index_t *index)
 static bool next_of_rice(gs_index_t *index, uint64_t *gap)
 {
     const size_t end = index->len * 8;
-    const uint32_t low = index->data[0];
+    const uint32_t low = index->low_bits;
     const size_t start = index->at;
     uint64_t high = 0;
     for (; index->at < end && take_bit(index); ++high) {
@@ -230,7 +255,7 @@ bool gs_index_next(gs_index_t *index, uint32_t *unit)
 /* Take the next gap of a Rice code out of eight bytes; returns false where it may not lie in them. */
 static bool quick_gap(gs_index_t *index, uint64_t *gap)
 {
-    const uint32_t low = index->data[0];
+    const uint32_t low = index->low_bits;
     uint64_t bits;
     if (index->at / 8 + sizeof bits > index->len) {
         return false;

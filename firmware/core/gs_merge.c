@@ -7,18 +7,18 @@
 #include "gs_robust.h"
 
 /* Score a message by what it does to the node's own validation loss (SPEC.md 6.10). */
-static float verify(gs_node_t *node, const gs_segment_t *segment)
+static float verify(gs_node_t *node, uint32_t number)
 {
     const gs_config_t *config = &node->config;
     const size_t bytes = config->model.parameters * sizeof(float);
-    gs_walk_t walk;
+    gs_reader_t reader;
+    float value;
     float loss;
     uint32_t correct;
-    uint32_t c;
     memcpy(node->start, node->w, bytes);
-    gs_segment_walk(node, segment, &walk);
-    for (uint32_t i = 0; gs_walk_next(&walk, &c); ++i) {
-        node->w[c] = (node->w[c] + gs_quant_load_one(segment->values, i, segment->scale, config->bits)) * 0.5f;
+    gs_fifo_read(node, number, &reader);
+    for (uint32_t c; gs_reader_next(node, &reader, &c, &value);) {
+        node->w[c] = (node->w[c] + value) * 0.5f;
     }
     gs_node_validate(node, &loss, &correct);
     memcpy(node->w, node->start, bytes);
@@ -39,7 +39,7 @@ static float weigh(gs_node_t *node)
     for (uint32_t i = 0; i < node->state->fifo_count; ++i) {
         gs_segment_t segment;
         gs_fifo_get(node, i, &segment);
-        const float field = node->facts.verifies ? verify(node, &segment) : segment.weight;
+        const float field = node->facts.verifies ? verify(node, i) : segment.weight;
         node->fifo_weights[i] = policy->message_weight(node, field);
         sum = sum + node->fifo_weights[i];
     }
@@ -65,14 +65,12 @@ GS_INLINE void add_run(gs_node_t *node, const gs_run_t *run, const bool adjacent
     }
 }
 
-/* The same of a whole segment but its first `done` values. */
-static void add_segment(gs_node_t *node, const gs_segment_t *segment, gs_walk_t *walk, uint32_t done, float weight,
-                        float own)
+/* The same of all that a reader has left. */
+static void add_message(gs_node_t *node, gs_reader_t *reader, float weight, float own)
 {
     gs_run_t run;
     float buffer[GS_RUN];
-    for (; gs_walk_run(walk, &run); done += run.count) {
-        const float *values = gs_segment_floats(segment, done, buffer, run.count, node->config.bits);
+    for (const float *values; (values = gs_reader_run(node, reader, &run, buffer)) != NULL;) {
         if (GS_LANES > 1 && run.adjacent) {
             add_run(node, &run, true, values, weight, own);
         } else {
@@ -110,13 +108,10 @@ static void approach(gs_node_t *node)
 {
     const gs_config_t *config = &node->config;
     for (uint32_t i = 0; i < node->state->fifo_count; ++i) {
-        gs_segment_t segment;
-        gs_walk_t walk;
-        uint32_t c;
-        gs_fifo_get(node, i, &segment);
-        gs_segment_walk(node, &segment, &walk);
-        for (uint32_t k = 0; gs_walk_next(&walk, &c); ++k) {
-            const float value = gs_quant_load_one(segment.values, k, segment.scale, config->bits);
+        gs_reader_t reader;
+        float value;
+        gs_fifo_read(node, i, &reader);
+        for (uint32_t c; gs_reader_next(node, &reader, &c, &value);) {
             node->gap[c] = node->gap[c] + node->fifo_weights[i] * value;
         }
     }
@@ -130,7 +125,8 @@ static void approach(gs_node_t *node)
 
 static uint32_t stretch_of(const gs_node_t *node)
 {
-    return GS_LANES > 1 && node->facts.coding == GS_CODING_RANGE ? STRETCH : node->config.model.parameters;
+    const bool is_range = node->facts.coding == GS_CODING_RANGE && !node->config.independent_frames;
+    return GS_LANES > 1 && is_range ? STRETCH : node->config.model.parameters;
 }
 
 /* Add `weight` times the segment's values from number `from` on to sums[count]. */
@@ -148,30 +144,54 @@ static void add_values(const gs_segment_t *segment, uint32_t from, uint32_t bits
     }
 }
 
+/* The coordinates that have one denominator, where every message has all of them: those of a slice, or all. */
+typedef struct {
+    uint32_t fragment;
+    uint32_t first;
+    uint32_t count;
+} band_t;
+
+/* Find these coordinates in a waiting message; returns false if it has no weight, or if they have not arrived. */
+static bool counts_in(const gs_node_t *node, const band_t *band, uint32_t number, gs_segment_t *segment)
+{
+    if (!(node->fifo_weights[number] > 0.0f)) {
+        return false;
+    }
+    if (node->config.independent_frames) {
+        return gs_fifo_get_slice(node, number, band->fragment, segment);
+    }
+    gs_fifo_get(node, number, segment);
+    return true;
+}
+
 #if GS_LANES > 1
 #define MESSAGES_MAX 16u
 #define VECTORS 4u
 
-/* Merge a few messages of floats in one pass, with the sums in registers; returns how many coordinates are done. */
-static uint32_t merge_floats(const gs_node_t *node, float own, float denominator)
+/* Merge a few messages of floats in one pass, with the sums in registers; returns false if that is not possible. */
+static bool merge_floats(const gs_node_t *node, const band_t *band, float own)
 {
+    const uint32_t step = VECTORS * GS_LANES;
     const uint8_t *values[MESSAGES_MAX];
     float weights[MESSAGES_MAX];
+    float denominator = own;
     uint32_t messages = 0;
-    if (node->config.bits != 32 || node->state->fifo_count > MESSAGES_MAX) {
-        return 0;
+    if (node->config.bits != 32 || node->state->fifo_count > MESSAGES_MAX || band->count < step) {
+        return false;
     }
     for (uint32_t i = 0; i < node->state->fifo_count; ++i) {
         gs_segment_t segment;
-        gs_fifo_get(node, i, &segment);
-        values[messages] = segment.values;
-        weights[messages] = node->fifo_weights[i];
-        messages += weights[messages] > 0.0f;
+        if (counts_in(node, band, i, &segment)) {
+            values[messages] = segment.values;
+            weights[messages++] = node->fifo_weights[i];
+            denominator = denominator + node->fifo_weights[i];
+        }
     }
-    const uint32_t done = node->config.model.parameters / (VECTORS * GS_LANES) * (VECTORS * GS_LANES);
-    const float *w = node->w;
-    float *merged = node->start;
-    for (size_t c = 0; c < done; c += VECTORS * GS_LANES) {
+    denominator = messages ? denominator : gs_float_of(GS_CANONICAL_NAN);
+    const float *w = node->w + band->first;
+    float *merged = node->start + band->first;
+    for (uint32_t next = 0; next < band->count; next += step) {
+        const size_t c = gs_min_u32(next, band->count - step); /* The last step repeats a part of the one before. */
         gs_lanes_t sum[VECTORS];
         GS_UNROLL for (size_t v = 0; v < VECTORS; ++v)
         {
@@ -191,43 +211,45 @@ static uint32_t merge_floats(const gs_node_t *node, float own, float denominator
             gs_lanes_put(merged + c + v * GS_LANES, &mean, GS_LANES);
         }
     }
-    return done;
+    return true;
 }
 #endif
 
-void gs_merge_whole(gs_node_t *node, float own)
+static void merge_band(gs_node_t *node, const band_t *band, float own)
 {
-    const gs_config_t *config = &node->config;
-    const uint32_t parameters = config->model.parameters;
-    const uint32_t waiting = node->state->fifo_count;
-    float denominator = gs_float_of(GS_CANONICAL_NAN);
-    for (uint32_t i = 0; i < waiting; ++i) {
-        const float weight = node->fifo_weights[i];
-        if (weight > 0.0f) {
-            denominator = (denominator == denominator ? denominator : own) + weight;
-        }
-    }
-    uint32_t from = 0;
 #if GS_LANES > 1
-    from = merge_floats(node, own, denominator);
+    if (merge_floats(node, band, own)) {
+        return;
+    }
 #endif
-    for (; from < parameters; from += STRETCH) {
-        const uint32_t count = gs_min_u32(STRETCH, parameters - from);
-        const float *restrict w = node->w + from;
-        float *restrict merged = node->start + from;
+    for (uint32_t from = 0; from < band->count; from += STRETCH) {
+        const uint32_t count = gs_min_u32(STRETCH, band->count - from);
+        const float *restrict w = node->w + band->first + from;
+        float *restrict merged = node->start + band->first + from;
+        float denominator = gs_float_of(GS_CANONICAL_NAN);
         for (uint32_t c = 0; c < count; ++c) {
             merged[c] = own * w[c];
         }
-        for (uint32_t i = 0; i < waiting; ++i) {
+        for (uint32_t i = 0; i < node->state->fifo_count; ++i) {
             gs_segment_t segment;
-            gs_fifo_get(node, i, &segment);
-            if (node->fifo_weights[i] > 0.0f) {
-                add_values(&segment, from, config->bits, node->fifo_weights[i], merged, count);
+            if (counts_in(node, band, i, &segment)) {
+                add_values(&segment, from, node->config.bits, node->fifo_weights[i], merged, count);
+                denominator = (denominator == denominator ? denominator : own) + node->fifo_weights[i];
             }
         }
         for (uint32_t c = 0; c < count; ++c) {
             merged[c] = merged[c] / denominator;
         }
+    }
+}
+
+void gs_merge_whole(gs_node_t *node, float own)
+{
+    const uint32_t parameters = node->config.model.parameters;
+    const uint32_t full = node->config.independent_frames ? gs_slice_values(&node->config) : parameters;
+    for (band_t band = {0}; band.first < parameters; ++band.fragment, band.first += full) {
+        band.count = gs_min_u32(full, parameters - band.first);
+        merge_band(node, &band, own);
     }
 }
 
@@ -240,7 +262,8 @@ static void average(gs_node_t *node, float others)
     const float own =
         node->listens ? 0.0f : gs_policy_get(config->policy)->own_weight(node, others) * config->own_weight;
     float *numerator = node->start;
-    if ((GS_LANES > 1 || node->lean) && node->facts.coding == GS_CODING_RANGE && node->facts.parts == 1) {
+    if ((GS_LANES > 1 || node->lean) && node->facts.coding == GS_CODING_RANGE && node->facts.parts == 1 &&
+        !gs_slice_has_statistics(config)) {
         (GS_LANES > 1 ? gs_merge_whole : node->lean->merge_whole)(node, own);
         return;
     }
@@ -253,13 +276,11 @@ static void average(gs_node_t *node, float others)
         }
         for (uint32_t i = 0; i < node->state->fifo_count; ++i) {
             const float weight = node->fifo_weights[i];
-            gs_segment_t segment;
-            gs_walk_t walk;
-            gs_fifo_get(node, i, &segment);
-            gs_segment_walk(node, &segment, &walk);
-            const uint32_t before = stretch < parameters ? gs_walk_within(&walk, from, end) : 0;
+            gs_reader_t reader;
+            gs_fifo_read(node, i, &reader);
+            reader.done = stretch < parameters ? gs_walk_within(&reader.walk, from, end) : 0;
             if (weight > 0.0f) {
-                add_segment(node, &segment, &walk, before, weight, own);
+                add_message(node, &reader, weight, own);
             }
         }
         for (uint32_t c = from; c < end; ++c) {
@@ -289,8 +310,25 @@ static void merge_waiting(gs_node_t *node)
     state->fifo_count = 0;
 }
 
+/* Remove the messages of slices that cannot be used. Only now is it known which of their slices have arrived. */
+static void reject_waiting(gs_node_t *node)
+{
+    uint32_t staying = 0;
+    for (uint32_t number = 0; number < node->state->fifo_count; ++number) {
+        if (gs_fifo_accepts(node, number)) {
+            gs_rules_move_sender(node, staying, number);
+            gs_fifo_move(node, staying++, number);
+        }
+    }
+    node->counters[GS_METRIC_MESSAGES_REJECTED] += node->state->fifo_count - staying;
+    node->state->fifo_count = staying;
+}
+
 void gs_merge_commit(gs_node_t *node)
 {
+    if (node->config.independent_frames) {
+        reject_waiting(node);
+    }
     const uint32_t waiting = node->state->fifo_count;
     if (gs_rules_are_policy(&node->config) && gs_rules_merge(node)) {
         return;
@@ -308,3 +346,4 @@ void gs_merge_commit(gs_node_t *node)
 
 #define GS_PARTS
 #include "gs_frugal.c"
+#include "gs_reader.c"

@@ -44,7 +44,10 @@ void gs_rules_evict_strangers(gs_node_t *node);
 /* Let the rules merge what waits, and empty the FIFO; false if they have no merge of their own. */
 bool gs_rules_merge(gs_node_t *node);
 
-/* A SEGMENT that can be merged came from the peer at a place of the list; `field` is its weight. */
+/* Let the sender of waiting message `from` be that of an earlier one, as gs_fifo_move does with the message. */
+void gs_rules_move_sender(gs_node_t *node, uint32_t to, uint32_t from);
+
+/* A SEGMENT is about to wait. It came from the peer at a place of the list, and `field` is its weight. */
 void gs_rules_hear(gs_node_t *node, uint32_t place, float field);
 
 /* The row of gs_policy_t for rules that decide what is shared. */

@@ -101,6 +101,23 @@ void gs_quant_load(const uint8_t *packed, uint32_t from, float *values, uint32_t
     }
 }
 
+void gs_quant_store_exact(uint8_t *packed, uint32_t from, float value, uint32_t bits)
+{
+    const uint32_t shift = from * bits % 8;
+    uint8_t *bytes = packed + from * bits / 8;
+    gs_store_u32(bytes, bytes[0] | gs_bits_of(value) << shift);
+    if (shift) {
+        bytes[4] = (uint8_t)(gs_bits_of(value) >> (32 - shift));
+    }
+}
+
+float gs_quant_load_exact(const uint8_t *packed, uint32_t from, uint32_t bits)
+{
+    const uint32_t shift = from * bits % 8;
+    const uint8_t *bytes = packed + from * bits / 8;
+    return gs_float_of(gs_load_u32(bytes) >> shift | (shift ? (uint32_t)bytes[4] << (32 - shift) : 0));
+}
+
 bool gs_quant_is_valid(const uint8_t *packed, uint32_t count, uint32_t bits)
 {
     const uint32_t spare = (uint32_t)(8 * gs_quant_bytes(count, bits) - (uint64_t)count * bits);

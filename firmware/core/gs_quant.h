@@ -35,6 +35,10 @@ void gs_quant_store(uint8_t *packed, uint32_t from, const float *values, uint32_
 void gs_quant_load(const uint8_t *packed, uint32_t from, float *values, uint32_t count, float scale, uint32_t bits);
 float gs_quant_load_one(const uint8_t *packed, uint32_t i, float scale, uint32_t bits);
 
+/* Write or read the 32 bits of a float in the place of the fields from `from` on. */
+void gs_quant_store_exact(uint8_t *packed, uint32_t from, float value, uint32_t bits);
+float gs_quant_load_exact(const uint8_t *packed, uint32_t from, uint32_t bits);
+
 /* Whether gs_quant_store could have written these `count` fields: spare bits zero, no field below its least. */
 bool gs_quant_is_valid(const uint8_t *packed, uint32_t count, uint32_t bits);
 

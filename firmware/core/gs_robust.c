@@ -4,10 +4,9 @@
 
 /* A waiting message on its way through the coordinates, which it names in ascending order. */
 typedef struct {
-    gs_segment_t segment;
-    gs_walk_t walk;
+    gs_reader_t values;
     uint32_t c; /* the coordinate of its next value; UINT32_MAX: none is left */
-    uint32_t k; /* the place of that value */
+    float value;
 } reader_t;
 
 static size_t readers_bytes(const gs_config_t *config)
@@ -27,26 +26,21 @@ size_t gs_robust_bytes(const gs_config_t *config)
     }
 }
 
-static float value_of(const gs_node_t *node, const reader_t *reader)
-{
-    return gs_quant_load_one(reader->segment.values, reader->k, reader->segment.scale, node->config.bits);
-}
-
 static void open_reader(gs_node_t *node, uint32_t message, reader_t *reader)
 {
-    gs_fifo_get(node, message, &reader->segment);
-    gs_segment_walk(node, &reader->segment, &reader->walk);
-    reader->k = 0;
-    if (!gs_walk_next(&reader->walk, &reader->c)) {
+    gs_fifo_read(node, message, &reader->values);
+    if (!gs_reader_next(node, &reader->values, &reader->c, &reader->value)) {
         reader->c = UINT32_MAX;
     }
 }
 
-static void move_on(reader_t *reader)
+/* A liar's slices may overlap, but its message has only one value for each coordinate. */
+static void move_on(const gs_node_t *node, reader_t *reader)
 {
-    ++reader->k;
-    if (!gs_walk_next(&reader->walk, &reader->c)) {
-        reader->c = UINT32_MAX;
+    for (const uint32_t last = reader->c; reader->c <= last;) {
+        if (!gs_reader_next(node, &reader->values, &reader->c, &reader->value)) {
+            reader->c = UINT32_MAX;
+        }
     }
 }
 
@@ -89,8 +83,8 @@ static void merge_ranked(gs_node_t *node)
         sorted[count++] = node->w[c];
         for (uint32_t i = 0; i < waiting; ++i) {
             if (readers[i].c == c) {
-                insert(sorted, count++, value_of(node, &readers[i]));
-                move_on(&readers[i]);
+                insert(sorted, count++, readers[i].value);
+                move_on(node, &readers[i]);
             }
         }
         node->start[c] = count > 1 ? middle_of(&node->config, sorted, count) : node->w[c];
@@ -99,56 +93,85 @@ static void merge_ranked(gs_node_t *node)
 
 /* --- clipping --------------------------------------------------------------------------------------------------- */
 
-/* Root of the mean square by which a message is away from the node's weights, where it covers them. */
-static float distance_of(gs_node_t *node, uint32_t message)
+/* Whether the reader's coordinate is among those that are clipped together: the statistics, or all others (SPEC.md 6.17). */
+static bool is_among(const gs_node_t *node, reader_t *reader, bool statistics)
+{
+    const gs_config_t *config = &node->config;
+    return statistics ==
+           (config->statistics_apart && gs_statistics_has(&reader->values.statistics, &config->model, reader->c));
+}
+
+/* Root of the mean square by which a message is away from the node's weights, where it covers them; -1 if it covers none. */
+static float distance_of(gs_node_t *node, uint32_t message, bool statistics)
 {
     reader_t reader;
     float squares = 0.0f;
-    for (open_reader(node, message, &reader); reader.c != UINT32_MAX; move_on(&reader)) {
-        const float away = value_of(node, &reader) - node->w[reader.c];
-        squares = squares + away * away;
+    uint32_t count = 0;
+    for (open_reader(node, message, &reader); reader.c != UINT32_MAX; move_on(node, &reader)) {
+        if (is_among(node, &reader, statistics)) {
+            const float away = reader.value - node->w[reader.c];
+            squares = squares + away * away;
+            ++count;
+        }
     }
-    return gs_sqrtf(squares / (float)reader.k);
+    return count ? gs_sqrtf(squares / (float)count) : -1.0f;
 }
 
-/* The lower median of distances[count]. */
+/* The lower median of those of distances[count] that are not negative. */
 static float lower_median(const float *distances, uint32_t count)
 {
+    uint32_t absent = 0;
     for (uint32_t i = 0; i < count; ++i) {
+        absent += distances[i] < 0.0f;
+    }
+    for (uint32_t i = 0; absent < count && i < count; ++i) {
         uint32_t before = 0;
         for (uint32_t j = 0; j < count; ++j) {
             before += distances[j] < distances[i] || (j < i && distances[j] == distances[i]);
         }
-        if (before == (count - 1) / 2) {
+        if (before == absent + (count - absent - 1) / 2) {
             return distances[i];
         }
     }
     return 0.0f;
 }
 
-static void merge_clipped(gs_node_t *node)
+/* Add the clipped statistics of all messages to the numerators and denominators, or their other values. */
+static void add_clipped(gs_node_t *node, bool statistics)
 {
-    const gs_config_t *config = &node->config;
     const uint32_t waiting = node->state->fifo_count;
     float *distances = (float *)(void *)node->robust;
     float *numerator = node->start;
     float *denominator = node->gradient;
     for (uint32_t i = 0; i < waiting; ++i) {
-        distances[i] = distance_of(node, i);
+        distances[i] = distance_of(node, i, statistics);
     }
-    const float bound = config->clip * lower_median(distances, waiting);
+    const float bound = node->config.clip * lower_median(distances, waiting);
+    for (uint32_t i = 0; i < waiting; ++i) {
+        const float share = distances[i] > bound ? bound / distances[i] : 1.0f;
+        reader_t reader;
+        for (open_reader(node, i, &reader); reader.c != UINT32_MAX; move_on(node, &reader)) {
+            if (is_among(node, &reader, statistics)) {
+                const float own = node->w[reader.c];
+                numerator[reader.c] = numerator[reader.c] + (own + share * (reader.value - own));
+                denominator[reader.c] = denominator[reader.c] + 1.0f;
+            }
+        }
+    }
+}
+
+static void merge_clipped(gs_node_t *node)
+{
+    const gs_config_t *config = &node->config;
+    float *numerator = node->start;
+    float *denominator = node->gradient;
     for (uint32_t c = 0; c < config->model.parameters; ++c) {
         numerator[c] = config->own_weight * node->w[c];
         denominator[c] = config->own_weight;
     }
-    for (uint32_t i = 0; i < waiting; ++i) {
-        const float share = distances[i] > bound ? bound / distances[i] : 1.0f;
-        reader_t reader;
-        for (open_reader(node, i, &reader); reader.c != UINT32_MAX; move_on(&reader)) {
-            const float own = node->w[reader.c];
-            numerator[reader.c] = numerator[reader.c] + (own + share * (value_of(node, &reader) - own));
-            denominator[reader.c] = denominator[reader.c] + 1.0f;
-        }
+    add_clipped(node, false);
+    if (config->statistics_apart) {
+        add_clipped(node, true);
     }
     for (uint32_t c = 0; c < config->model.parameters; ++c) {
         const bool covered = denominator[c] > config->own_weight;

@@ -1,4 +1,5 @@
 #include "gs_pull.h"
+#include "gs_reader.h"
 #include "gs_rules_internal.h"
 
 /* Whether there are any. In a build for one experiment without them, most of this file vanishes. */
@@ -234,7 +235,7 @@ void gs_rules_hear(gs_node_t *node, uint32_t place, float field)
         return;
     }
     note_sender(node, place);
-    if (node->port.rules->policy.heard) {
+    if (node->port.rules->policy.heard && gs_reader_is_weight(field)) {
         gs_rules_node_t view = seen(node, 0);
         node->port.rules->policy.heard(&view, place, field);
         keep(node, 0, &view);

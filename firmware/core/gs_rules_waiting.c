@@ -16,6 +16,13 @@ static uint32_t place_of_sender(const gs_node_t *node, uint32_t message)
     return place;
 }
 
+void gs_rules_move_sender(gs_node_t *node, uint32_t to, uint32_t from)
+{
+    if (gs_rules_are_policy(&node->config) && senders_bytes(node, 0)) {
+        *sender_of(node, to) = *sender_of(node, from);
+    }
+}
+
 void gs_rules_evict_strangers(gs_node_t *node)
 {
     if (!senders_bytes(node, 0)) {
@@ -24,7 +31,7 @@ void gs_rules_evict_strangers(gs_node_t *node)
     uint32_t staying = 0;
     for (uint32_t message = 0; message < node->state->fifo_count; ++message) {
         if (place_of_sender(node, message) < gs_node_places(node)) {
-            *sender_of(node, staying) = *sender_of(node, message);
+            gs_rules_move_sender(node, staying, message);
             gs_fifo_move(node, staying++, message);
         }
     }
@@ -69,20 +76,26 @@ float gs_rules_read(gs_rules_node_t *view, uint32_t message, float *out, uint32_
         !gs_rules_take(view, view->parameters, where)) {
         return 0.0f;
     }
-    gs_segment_t segment;
-    gs_walk_t walk;
+    gs_reader_t reader;
     gs_run_t run;
-    gs_fifo_get(node, message, &segment);
-    gs_segment_walk(node, &segment, &walk);
-    for (uint32_t done = 0; gs_walk_run(&walk, &run); done += run.count) {
-        float scattered[GS_RUN];
-        gs_quant_load(segment.values, done, run.adjacent ? out + run.c[0] : scattered, run.count, segment.scale,
-                      node->config.bits);
-        for (uint32_t i = 0; !run.adjacent && i < run.count; ++i) {
-            out[run.c[i]] = scattered[i];
+    float buffer[GS_RUN];
+    gs_fifo_read(node, message, &reader);
+    if (node->config.independent_frames && node->facts.coding == GS_CODING_RANGE) {
+        /* The rules expect the whole range. Where a slice is missing, they read what the node itself has. */
+        const gs_range_t part = gs_segment_range(node, reader.segment.part);
+        for (uint32_t c = part.first; c < part.end; ++c) {
+            out[c] = node->w[c];
         }
     }
-    return segment.weight;
+    for (const float *values; (values = gs_reader_run(node, &reader, &run, buffer)) != NULL;) {
+        if (run.adjacent) {
+            memcpy(out + run.c[0], values, run.count * sizeof *values);
+        }
+        for (uint32_t i = 0; !run.adjacent && i < run.count; ++i) {
+            out[run.c[i]] = values[i];
+        }
+    }
+    return reader.segment.weight;
 }
 
 #endif

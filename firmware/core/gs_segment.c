@@ -2,6 +2,21 @@
 
 #include "gs_inline.h"
 #include "gs_liar.h"
+#include "gs_slice.h"
+
+/* Walk the coordinates of a part that is a range or a mask. */
+static void walk_without_index(const gs_node_t *node, const gs_segment_t *segment, gs_walk_t *walk)
+{
+    const gs_config_t *config = &node->config;
+    if (segment->coding == GS_CODING_RANGE) {
+        const gs_range_t range = gs_segment_range(node, segment->part);
+        gs_walk_range(walk, range.first, range.end);
+        return;
+    }
+    gs_rng_t rng;
+    gs_rng_init(&rng, config->seed, GS_STREAM_MASK, node->round, 0);
+    gs_walk_mask(walk, config->model.parameters, &rng, config->ratio24);
+}
 
 /* --- writing ---------------------------------------------------------------------------------------------------- */
 
@@ -51,10 +66,16 @@ static void remember(gs_node_t *node, const gs_run_t *run, const float *plain, c
     }
 }
 
+#define GS_PARTS
+#include "gs_slice.c"
+
 size_t gs_segment_encode(gs_node_t *node, uint32_t part, const gs_walk_t *coordinates, const uint32_t *list,
                          uint32_t listed, float weight)
 {
     const gs_config_t *config = &node->config;
+    if (config->independent_frames) {
+        return gs_slice_encode(node, part, list, listed, weight);
+    }
     uint8_t *out = node->message;
     uint8_t coding = node->facts.coding;
     size_t index_bytes = 0;
@@ -126,6 +147,7 @@ gs_err_t gs_segment_parse(const gs_node_t *node, const uint8_t *payload, size_t 
     segment->scale = gs_load_f32(payload + 8);
     segment->index_bytes = gs_load_u32(payload + 12);
     segment->index = payload + GS_SEGMENT_HEADER_BYTES;
+    segment->fields = UINT32_MAX;
     if (segment->index_bytes > len - GS_SEGMENT_HEADER_BYTES || segment->part >= node->facts.parts) {
         return GS_ERR_MALFORMED;
     }
@@ -139,20 +161,9 @@ gs_err_t gs_segment_parse(const gs_node_t *node, const uint8_t *payload, size_t 
 void gs_segment_walk(const gs_node_t *node, const gs_segment_t *segment, gs_walk_t *walk)
 {
     const gs_config_t *config = &node->config;
-    const uint64_t parameters = config->model.parameters;
-    const uint32_t parts = node->facts.parts;
-    gs_rng_t rng;
-    switch (segment->coding) {
-    case GS_CODING_RANGE:
-        gs_walk_range(walk, (uint32_t)(segment->part * parameters / parts),
-                      (uint32_t)((segment->part + 1u) * parameters / parts));
-        break;
-    case GS_CODING_MASK:
-        gs_rng_init(&rng, config->seed, GS_STREAM_MASK, node->round, 0);
-        gs_walk_mask(walk, config->model.parameters, &rng, config->ratio24);
-        break;
-    default:
+    if (segment->coding == GS_CODING_RANGE || segment->coding == GS_CODING_MASK) {
+        walk_without_index(node, segment, walk);
+    } else {
         gs_walk_index(walk, &config->model, config->unit, segment->coding, segment->index, segment->index_bytes);
-        break;
     }
 }

@@ -16,21 +16,34 @@ size_t gs_segment_encode_part(gs_node_t *node, uint32_t part, float weight);
 /* Send node->message to the peer at a place of the list; nothing if it is empty. */
 void gs_segment_send(gs_node_t *node, uint32_t peer, size_t len);
 
-/* Taken apart; index and values stay in the message. */
+/* A SEGMENT or one of its slices (gs_slice.h), taken apart; index and values stay in the message. */
 typedef struct {
-    uint8_t coding;
+    uint8_t coding;   /* of a slice: the policy's */
+    uint8_t low_bits; /* of a slice's Rice code */
     uint16_t part;
     float weight;
     float scale;
-    const uint8_t *index;
     uint32_t index_bytes;
+    const uint8_t *index;
     const uint8_t *values;
+    uint32_t first; /* the unit or coordinate with which a slice begins */
+    uint32_t skip;  /* the parameters of that unit that are in earlier slices */
+    uint32_t
+        fields; /* of a slice's values; UINT32_MAX in a whole SEGMENT, where the coordinates say how many there are */
 } gs_segment_t;
 
 /* Take a message apart. Returns GS_ERR_MALFORMED for a header that no encoder writes; index and values are not looked at. */
 gs_err_t gs_segment_parse(const gs_node_t *node, const uint8_t *payload, size_t len, gs_segment_t *segment);
 
-/* Walk the coordinates of a segment. */
+/* The coordinates of a part that is a range; all of them for a mask. */
+static inline gs_range_t gs_segment_range(const gs_node_t *node, uint32_t part)
+{
+    const uint64_t parameters = node->config.model.parameters;
+    const uint32_t parts = node->facts.parts;
+    return (gs_range_t){(uint32_t)(part * parameters / parts), (uint32_t)((part + 1u) * parameters / parts)};
+}
+
+/* Walk the coordinates of a whole segment. */
 void gs_segment_walk(const gs_node_t *node, const gs_segment_t *segment, gs_walk_t *walk);
 
 /* Values from number `from` on: where they lie, if they lie there as floats; else in `buffer`. */

@@ -325,10 +325,17 @@ void gs_walk_list(gs_walk_t *walk, const gs_model_t *model, uint32_t kind, const
 void gs_walk_index(gs_walk_t *walk, const gs_model_t *model, uint32_t kind, uint8_t coding, const uint8_t *data,
                    size_t len)
 {
+    gs_index_t index = {0};
+    gs_index_init(&index, coding, data, len, gs_units_count(model, kind));
+    gs_walk_units(walk, model, kind, &index);
+}
+
+void gs_walk_units(gs_walk_t *walk, const gs_model_t *model, uint32_t kind, const gs_index_t *index)
+{
     begin(walk, WALK_INDEX, 0, 0);
     walk->model = model;
     walk->kind = kind;
-    gs_index_init(&walk->index, coding, data, len, gs_units_count(model, kind));
+    walk->index = *index;
 }
 
 static bool next_unit(gs_walk_t *walk)
@@ -344,6 +351,15 @@ static bool next_unit(gs_walk_t *walk)
     }
     walk->unit = gs_units_get(walk->model, walk->kind, number);
     return true;
+}
+
+void gs_walk_skip(gs_walk_t *walk, uint32_t count)
+{
+    if (count > 0 && next_unit(walk)) {
+        count = count < walk->unit.count ? count : walk->unit.count;
+        walk->unit.first += count * walk->unit.stride;
+        walk->unit.count -= count;
+    }
 }
 
 bool gs_walk_next(gs_walk_t *walk, uint32_t *coordinate)

@@ -50,7 +50,7 @@ typedef struct {
 /* Coordinates first <= c < end. */
 void gs_walk_range(gs_walk_t *walk, uint32_t first, uint32_t end);
 
-/* Leave of a walk over a range what is from `first` up to `end`; returns how many coordinates stood before that. */
+/* Leave of a walk over a range or a mask what is from `first` up to `end`; returns how many coordinates stood before that. */
 uint32_t gs_walk_within(gs_walk_t *walk, uint32_t first, uint32_t end);
 
 /* Coordinates below `end` whose draw is under `ratio24`; `rng` is at stream MASK. */
@@ -62,6 +62,12 @@ void gs_walk_list(gs_walk_t *walk, const gs_model_t *model, uint32_t kind, const
 /* The parameters of the units in an encoded index. After the walk, gs_walk_ok tells whether it was well formed. */
 void gs_walk_index(gs_walk_t *walk, const gs_model_t *model, uint32_t kind, uint8_t coding, const uint8_t *data,
                    size_t len);
+
+/* The same for an index that has been opened. */
+void gs_walk_units(gs_walk_t *walk, const gs_model_t *model, uint32_t kind, const gs_index_t *index);
+
+/* Leave out the first `count` parameters of a new walk over units. Its first unit has more than that. */
+void gs_walk_skip(gs_walk_t *walk, uint32_t count);
 
 bool gs_walk_next(gs_walk_t *walk, uint32_t *coordinate);
 
@@ -89,6 +95,11 @@ static inline size_t gs_run_start(const gs_run_t *run, const bool adjacent)
 static inline size_t gs_run_at(const gs_run_t *run, const bool adjacent, uint32_t i)
 {
     return adjacent ? i : run->c[i];
+}
+
+static inline uint32_t gs_run_coordinate(const gs_run_t *run, uint32_t i)
+{
+    return run->adjacent ? run->c[0] + i : run->c[i];
 }
 
 #endif

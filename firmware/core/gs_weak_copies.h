@@ -12,10 +12,14 @@
 #define GS_WEAK_COPIES_H
 
 #pragma weak gs_node_tell_error
+#pragma weak gs_fifo_accepts
 #pragma weak gs_fifo_get
+#pragma weak gs_fifo_get_slice
 #pragma weak gs_fifo_keep
 #pragma weak gs_fifo_move
+#pragma weak gs_fifo_read
 #pragma weak gs_fifo_take
+#pragma weak gs_fifo_take_slice
 #pragma weak gs_lend_is_small
 #pragma weak gs_liar_is
 #pragma weak gs_liar_value
@@ -48,6 +52,7 @@
 #pragma weak gs_rules_layer_start
 #pragma weak gs_rules_merge
 #pragma weak gs_rules_message_weight
+#pragma weak gs_rules_move_sender
 #pragma weak gs_rules_names
 #pragma weak gs_rules_own_weight
 #pragma weak gs_rules_pack
@@ -70,6 +75,11 @@
 #pragma weak gs_segment_parse
 #pragma weak gs_segment_send
 #pragma weak gs_segment_walk
+#pragma weak gs_slice_encode
+#pragma weak gs_slice_find
+#pragma weak gs_slice_message_bytes
+#pragma weak gs_slice_parse
+#pragma weak gs_slice_walk
 #pragma weak gs_node_begin_ticks
 #pragma weak gs_node_end_ticks
 #pragma weak gs_node_key

@@ -6,31 +6,34 @@ import math
 from collections.abc import Mapping
 from typing import Final
 
-from gossamer.experiment import Experiment
+from gossamer.experiment import Experiment, can_have_independent_frames, has_independent_frames
 from gossamer.spec.constants import MTU_MAX, PolicyKind
 
 _MOST: Final = 0.5
 _FEWEST_FRAMES: Final = 50  # With fewer, the share that arrives is a matter of luck.
-_ENOUGH_BITS: Final = 8
+_NEEDLESS: Final = 0.75  # The share of messages that arrive is worth a warning below this multiple of that of frames.
 
 
 def arrival_warnings(experiment: Experiment, totals: Mapping[str, int]) -> list[str]:
-    """Give the share of the messages that arrived, if it is less than half. `totals` are sums of `COUNTED`."""
+    """Give the share of the messages that arrived, if it is less than half, or much less than that of the frames.
+
+    `totals` are sums of `COUNTED`.
+    """
     sent = totals["frames_sent"]
     gone = totals["frames_lost"] + totals.get("dropped_tag", 0)
     if "frames_received" not in totals or sent < _FEWEST_FRAMES or not 0 < gone < sent:
         return []
-    arrived = totals["messages_merged"] + totals["messages_evicted"] + totals["messages_rejected"]
     frame_share = 1 - gone / sent
-    messages = _messages_sent(experiment, totals, arrived, frame_share)
-    if arrived >= _MOST * messages:
-        return []
+    cause = f"{100 * gone / sent:.2g} % of the frames were lost"
+    arrived = totals["messages_merged"] + totals["messages_evicted"] + totals["messages_rejected"]
+    if has_independent_frames(experiment):
+        return [f"{cause}; check [link], [faults] and [churn]"] if frame_share < _MOST else []
+    messages = max(_messages_sent(experiment, totals, arrived, frame_share), 1)
     share = arrived / messages
     what = f"only about {100 * share:.2g} % of the messages arrived"
-    cause = f"{100 * gone / sent:.2g} % of the frames were lost"
-    if frame_share < _MOST and share > frame_share * _MOST:  # Shorter messages would not help much.
-        return [f"{what}, because {cause}; check [link], [faults] and [churn]"]
-    return [f"{what}: {cause}, and one lost frame discards its message; {_remedy(experiment, sent / messages)}"]
+    if share < _NEEDLESS * frame_share:
+        return [f"{what}: {cause}, and one lost frame discards its message; {_remedy(experiment, sent / messages)}"]
+    return [f"{what}, because {cause}; check [link], [faults] and [churn]"] if share < _MOST else []
 
 
 def _messages_sent(experiment: Experiment, totals: Mapping[str, int], arrived: int, frame_share: float) -> float:
@@ -51,13 +54,8 @@ def _messages_sent(experiment: Experiment, totals: Mapping[str, int], arrived: i
 
 
 def _remedy(experiment: Experiment, frames_per_message: float) -> str:
-    # The statistics of batch normalization may not survive 8 bits.
-    can_quantize = experiment.policy.bits > _ENOUGH_BITS and not experiment.network.statistics.size
-    options = ["policy.bits = 8"] if can_quantize else []
-    options.append("a lower policy.ratio" if experiment.policy.name == "topk" else 'the policy "topk" with a low ratio')
+    if can_have_independent_frames(experiment):
+        return 'add frames = "independent" to [policy], so that it costs only its own values'
     # Messages differ in length, so the suggested frame has some room to spare.
     mtu_bytes = min(math.ceil(1.25 * frames_per_message) * experiment.link.mtu_bytes, MTU_MAX)
-    remedy = f"shorten the messages with {' and '.join(options)}"
-    if mtu_bytes > experiment.link.mtu_bytes:
-        remedy += f", or set link.mtu_bytes = {mtu_bytes} if your network carries such frames"
-    return remedy
+    return f"shorten the messages, or set link.mtu_bytes = {mtu_bytes} if your network carries such frames"

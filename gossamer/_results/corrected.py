@@ -7,7 +7,14 @@ from typing import Any, Final
 
 from numpy.typing import NDArray
 
-from gossamer.experiment import FREE_CORRECTED, METHODS_CORRECTED, Experiment, RulesPolicy
+from gossamer.experiment import (
+    FREE_CORRECTED,
+    METHODS_CORRECTED,
+    STATISTICS_APART,
+    Experiment,
+    RulesPolicy,
+    statistics_fault,
+)
 
 # Policies as a run's folder names them.
 _KRUM: Final = "byzantine.py:Krum"
@@ -34,6 +41,8 @@ def corrected_since(experiment: Experiment, reading: int, merged: NDArray[Any]) 
             faults.append("the method left weight decay out of the gradient that it scales or tracks")
         if name == _KRUM and _kept_suspects(policy.own, merged):
             faults.append("Krum left out fewer models than policy.suspects")
+    if reading < STATISTICS_APART and (fault := statistics_fault(experiment)):
+        faults.append(fault)
     return faults
 
 

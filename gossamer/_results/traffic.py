@@ -8,7 +8,13 @@ from typing import Any, Final
 from numpy.typing import NDArray
 
 from gossamer._results.arrivals import arrival_warnings
-from gossamer.experiment import Experiment, broken_assumptions, ranges
+from gossamer.experiment import (
+    Experiment,
+    broken_assumptions,
+    can_have_independent_frames,
+    has_independent_frames,
+    ranges,
+)
 from gossamer.spec.constants import PolicyKind
 
 # The columns of the metrics that tell, each summed over the rounds. Trials store them in this order, so only append.
@@ -62,7 +68,9 @@ def _dropped(experiment: Experiment, dropped: int) -> Iterator[str]:
     if (link.reassembly or needed) < needed:
         yield f"{what}, which has room for {link.reassembly} of {needed} senders; raise link.reassembly to {needed}"
     elif link.jitter_ms or link.overtaking:
-        yield f"{what}, because link.jitter_ms or link.overtaking reorders a message's frames; raise link.mtu_bytes"
+        can_slice = can_have_independent_frames(experiment) and not has_independent_frames(experiment)
+        fix = 'add frames = "independent" to [policy]' if can_slice else "raise link.mtu_bytes"
+        yield f"{what}, because link.jitter_ms or link.overtaking reorders a message's frames; {fix}"
 
 
 def _too_late(totals: Mapping[str, int]) -> Iterator[str]:

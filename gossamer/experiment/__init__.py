@@ -57,6 +57,7 @@ from gossamer.experiment._section import NonNegative, Section
 from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSection, RouteSection, TrainSection
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.experiment._data import STATISTICS_APART
     from gossamer.experiment._fleets.as_data import fleet_tables, load_sampled_fleet, read_fleet, sampled_digest
     from gossamer.experiment._fleets.board import CODECS, BoardKind, RegisterValue, Sense
     from gossamer.experiment._fleets.device import AdcInputs, DeviceSection
@@ -71,6 +72,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     )
     from gossamer.experiment._fleets.pins import free_pins
     from gossamer.experiment._fleets.typed import can_be_typed, text_encoder
+    from gossamer.experiment._frames import can_have_independent_frames, has_independent_frames, statistics_fault
     from gossamer.experiment._named_files import named_files, with_files
     from gossamer.experiment._placement import (
         ACTIVATIONS,

@@ -12,6 +12,7 @@ from gossamer.experiment._data import DataSection, check_data
 from gossamer.experiment._energy import check_energy
 from gossamer.experiment._explain import Key
 from gossamer.experiment._faults import effects
+from gossamer.experiment._frames import check_frame_size
 from gossamer.experiment._free_checks import FREE_RULES, Rule
 from gossamer.experiment._graphs import check_listed
 from gossamer.experiment._learning import check_frugal_model, check_learning
@@ -48,10 +49,8 @@ from gossamer.experiment._topologies import (
     TorusTopology,
     WattsStrogatzTopology,
 )
-from gossamer.spec.constants import HEADER_BYTES, SEGMENT_HEADER_BYTES, TAG_BYTES
 from gossamer.spec.nn import Model
 
-_FRAGMENTS_MAX = 65535
 _DROPOUT_DRAWS_MAX = 2**32
 _BACKENDS = {"esp32s3": ("process",), "renode": ("process", "docker")}  # of machines that have not all
 
@@ -255,12 +254,7 @@ def _link(link: LinkSection, network: Model, policy: PolicySection) -> Iterator[
         yield ("link", "jitter_ms"), f"is {link.jitter_ms:g}, above delay_ms {link.delay_ms:g}", "lower it"
     if link.corruption and not link.auth:
         yield ("link", "corruption"), "would go unnoticed, because frames are not authenticated", "set auth = true"
-    count = network.parameters
-    message_bytes = SEGMENT_HEADER_BYTES + -(-count * policy.bits // 8) + -(-count // 8)
-    room_bytes = link.mtu_bytes - HEADER_BYTES - (TAG_BYTES if link.auth else 0)
-    if message_bytes > room_bytes * _FRAGMENTS_MAX:
-        mend = f"allowed {message_bytes // _FRAGMENTS_MAX + HEADER_BYTES + TAG_BYTES + 1} or more for this model"
-        yield ("link", "mtu_bytes"), f"is {link.mtu_bytes}: a message would need over 65535 fragments", mend
+    yield from check_frame_size(link, network, policy)
 
 
 def _own_links(link: LinkSection, experiment: ExperimentSection) -> Iterator[Finding]:

@@ -35,11 +35,12 @@ CLASS_PARTITIONS: Final = ("dirichlet", "labels", "shards")
 
 _CIFAR_PAGE: Final = "https://www.cs.toronto.edu/~kriz/cifar.html"
 _NAMED: Final = 6  # files, at most
-READING: Final = 4  # how an experiment and its files are read; a run notes it, and goes on as it began
+READING: Final = 5  # how an experiment and its files are read; a run notes it, and goes on as it began
 FREE_CORRECTED: Final = 3  # from this reading on, free-running senders wait for their links, and dpsgd is convex
 METHODS_CORRECTED: Final = 3  # from this reading on, the shipped methods are free of what `_results/corrected.py` lists
 COSTS_CORRECTED: Final = 4  # from this reading on, the cost model is free of the faults in `timing/_earlier.py`
 VIRTUAL_CHECKED: Final = 4  # from this reading on, virtual boards refuse what does not fit real ones
+STATISTICS_APART: Final = 5  # from this reading on, running statistics stay out of scales and norms (SPEC.md 6.17)
 WHITE_BACKGROUND: Final = 3  # from this reading on, the transparent parts of pictures are white
 
 _TABLE: Final = frozenset({"label", "features", "classes", "split", "scaling"})

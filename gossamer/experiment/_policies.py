@@ -32,6 +32,10 @@ class _Policy(Section):
     """Bits per transmitted value. 32 is float32, 16 is bfloat16, and fewer bits give scaled integers."""
     error_feedback: bool = False
     """Add each value's quantization error to the next transmission of that value."""
+    frames: Literal["joined", "independent"] | None = None
+    """With `independent`, each frame of a message can be used without the others, so a lost frame costs only the values
+    in it. With `joined`, it discards its whole message. The default is `joined`, except for a model that trains a batch
+    normalization and has fewer than 16 `bits`."""
     fifo: Count16 | None = None
     """Capacity of the queue of received messages. When it is full, the oldest is dropped. The default is computed from
     the policy and the topology."""

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Final
 
 from gossamer.experiment._explain import Finding
+from gossamer.experiment._frames import check_partial_messages
 from gossamer.experiment._setup import Setup
 from gossamer.place import is_column_name
 from gossamer.spec.constants import Task
@@ -21,6 +22,7 @@ def unmet(experiment: Setup) -> Iterator[Finding]:
     yield from _misnamed_metrics(experiment)
     if experiment.policy.program is not None:
         yield from _conflicts(experiment)
+        yield from check_partial_messages(experiment)
 
 
 def add_core_bytes(words: dict[str, int], experiment: Setup, fifo: int) -> None:

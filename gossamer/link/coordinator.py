@@ -447,7 +447,10 @@ class Coordinator:
             by_node.setdefault(node, []).append(frame)
             head = Header.of(frame)
             message = node, head.src, head.seq - head.fragment
-            if whole and following.get(message, 0) == head.fragment:  # else the node drops it (SPEC.md 9.3)
+            expected = following.get(message, 0)
+            is_slice = self._settings.independent_frames and head.type == MessageType.SEGMENT
+            # A node drops the second copy of a frame, and fragments after a gap unless they are slices (SPEC.md 9.3).
+            if whole and (head.fragment == expected or (is_slice and head.fragment > expected)):
                 following[message] = head.fragment + 1
                 due[node] += 1
         by_node.pop(SERVER, None)

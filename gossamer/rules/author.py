@@ -43,12 +43,16 @@ class Packed:
 
 @dataclass(frozen=True)
 class Message:
-    """A message that waits: its sender's place, its weight field, and `values` [P] where `covers` [P] is true."""
+    """A message that waits: its sender's place, its weight field, and `values` [P] where `covers` [P] is true.
+
+    `lost` [P] marks the coordinates of a range that were in lost frames.
+    """
 
     sender: int
     field: np.float32
     values: F32
     covers: NDArray[np.bool_]
+    lost: NDArray[np.bool_] | None = None
 
 
 class Engine(Protocol):
@@ -245,12 +249,15 @@ class Rules:
     def read(self, message: Any, out: F32) -> Any:
         """Copy the values of a waiting message into `out`, and return the message's weight field.
 
-        Coordinates that the message does not contain are left unchanged.
+        Coordinates that the message does not contain are left unchanged. With independent frames, those of `pack` or
+        `pack_part` that were in a lost frame are set to the node's own weights.
         """
         found, count = _waiting(self, message), int(self.parameters)
         if len(out) < count:
             raise RulesFaultError("SHORT")
         _charge(self, "read")
+        if found.lost is not None:
+            np.copyto(out[:count], self.w, where=found.lost)
         np.copyto(out[:count], found.values, where=found.covers)
         return found.field
 

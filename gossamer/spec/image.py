@@ -33,6 +33,8 @@ from gossamer.spec.nn import Model, faults, task_words
 
 _HEADER = struct.Struct("<IHHII")
 _BLOCK = struct.Struct("<II")
+_EMPTY_BLOCKS = {"convex": Block.CONVEX, "frames": Block.FRAMES, "statistics": Block.STATISTICS}
+_AS_BLOCKS = ("task", "epochs", *_EMPTY_BLOCKS)  # How the keys of a config begin that are not words of the image.
 _NAMES = {SPEC_VERSION_PLAIN: CONFIG_WORDS, SPEC_VERSION: CONFIG_WORDS | RULES_WORDS}  # by version
 
 
@@ -127,12 +129,12 @@ def build_image(
     """Return the image of an experiment, whose words are `CONFIG_WORDS` and, with an author's rules, `RULES_WORDS`.
 
     `test_x` is [n, d0] as stored, `test_y` the stored targets, `given` the given parameters, `behind` any number of
-    blocks from `pack_block`, joined. A `task` in the config becomes the blocks TASK and TARGETS, `convex` the
-    block CONVEX, and `epochs` the block EPOCHS.
+    blocks from `pack_block`, joined. A `task` in the config becomes the blocks TASK and TARGETS, and each of
+    `convex`, `frames`, `statistics` and `epochs` the block of that name.
     """
     version = image_version(config)
     names, further = _NAMES[version], further_words(config.get("layers", 0))
-    if wrong := {name for name in config if not name.startswith(("task", "convex", "epochs"))} ^ {*names, *further}:
+    if wrong := {name for name in config if not name.startswith(_AS_BLOCKS)} ^ {*names, *further}:
         raise ValueError(f"words missing or unknown: {sorted(wrong)}")
     model = Model.from_words(config)
     if test_x.shape != (config["test_count"], model.input.numbers):
@@ -141,8 +143,7 @@ def build_image(
         raise ValueError(f"given parameters are {given.dtype} {given.shape}, not those of the config")
     words = _WORDS[version].pack(*(config[name] for name in names))
     words += np.array([config[name] for name in further], "<u4").tobytes()
-    if "convex" in config:
-        behind += pack_block(Block.CONVEX, b"")
+    behind += b"".join(pack_block(tag, b"") for name, tag in _EMPTY_BLOCKS.items() if name in config)
     if "epochs" in config:
         behind += pack_block(Block.EPOCHS, struct.pack("<I", config["epochs"]))
     if model.task is not Task.CLASSIFICATION:
@@ -197,7 +198,7 @@ def parse_image(image: bytes) -> Image:
         held = f"{given} parameters and {count} test samples of {width} features"
         raise MalformedError(f"the image does not hold {held}")
     config |= _parse_task(blocks[Block.TASK]) if Block.TASK in blocks else {}
-    config |= {"convex": 1} if Block.CONVEX in blocks else {}
+    config |= {name: 1 for name, tag in _EMPTY_BLOCKS.items() if tag in blocks}
     if Block.EPOCHS in blocks:
         config["epochs"] = int.from_bytes(blocks[Block.EPOCHS], "little")
         if len(blocks[Block.EPOCHS]) != 4 or not 1 <= config["epochs"] <= 65535:

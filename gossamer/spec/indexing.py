@@ -79,12 +79,18 @@ def _rice_parameters(gaps: I64, counts: I64) -> tuple[I64, I64]:
     return low, 1 + (best + 7) // 8
 
 
-def _rice(gaps: I64, low: int) -> bytes:
+def rice_code(gaps: list[int], low: int) -> Bits:
+    """Return the Rice code of some gaps, with one element per bit."""
     bits: list[int] = []
-    for gap in gaps.tolist():
+    for gap in gaps:
         bits += [1] * (gap >> low) + [0] + [gap >> i & 1 for i in range(low)]
-    bits += [1] * (-len(bits) % 8)
-    return bytes([low]) + np.packbits(np.array(bits, np.uint8), bitorder="little").tobytes()
+    return np.array(bits, np.uint8)
+
+
+def _rice(gaps: I64, low: int) -> bytes:
+    bits = rice_code(gaps.tolist(), low)
+    padded = np.pad(bits, (0, -len(bits) % 8), constant_values=1)
+    return bytes([low]) + np.packbits(padded, bitorder="little").tobytes()
 
 
 def _of_rice(data: bytes) -> list[int]:

@@ -15,6 +15,9 @@ class Arrivals:
     """List accepted messages in order of delivery, sorted by receiver: parallel arrays [M].
 
     `values` and `part` [P, sources] are the offers the messages point into; `weight` [M] is their weight field.
+
+    With independent frames, `lost` [P, M] marks the parameters in frames that did not arrive, and `rejected` [M] the
+    messages that wait like the others, but will be rejected at COMMIT.
     """
 
     dst: I64
@@ -23,6 +26,20 @@ class Arrivals:
     weight: F32
     values: F32
     part: np.ndarray
+    lost: Bool | None = None
+    rejected: Bool | None = None
+
+    def covers(self, rows: I64) -> Bool:
+        """Mark the parameters that arrived in some of the messages, [P, n]."""
+        sent: Bool = self.part[:, self.src[rows]] == self.number[rows]
+        return sent if self.lost is None else sent & ~self.lost[:, rows]
+
+    def only(self, which: Bool | I64) -> Arrivals:
+        """List some of the messages."""
+        lost = None if self.lost is None else self.lost[:, which]
+        rejected = None if self.rejected is None else self.rejected[which]
+        listed = self.dst[which], self.src[which], self.number[which], self.weight[which]
+        return Arrivals(*listed, self.values, self.part, lost, rejected)
 
 
 @dataclass(frozen=True)
@@ -61,6 +78,28 @@ class Fifo:
         total = self.held + np.bincount(arrivals.dst, minlength=len(self.held))
         return np.minimum(total, self.places), np.maximum(total - self.places, 0)
 
+    def reject(self, arrivals: Arrivals) -> tuple[Arrivals, I64, I64]:
+        """Let all arrivals push older messages out, and then remove the rejected ones (SPEC.md 6.8).
+
+        Returns the arrivals that are left, and how many messages each node evicted and rejected, [N] each.
+        """
+        nodes = len(self.held)
+        if arrivals.rejected is None:
+            return arrivals, np.zeros(nodes, np.int64), np.zeros(nodes, np.int64)
+        _, evicted = self.lengths(arrivals)
+        turn = np.arange(len(arrivals.dst)) - np.searchsorted(arrivals.dst, arrivals.dst)
+        stays = self.held[arrivals.dst] + turn >= evicted[arrivals.dst]
+        self._drop_oldest(np.minimum(evicted, self.held))
+        rejected = np.bincount(arrivals.dst[stays & arrivals.rejected], minlength=nodes)
+        return arrivals.only(stays & ~arrivals.rejected), evicted, rejected
+
+    def _drop_oldest(self, counts: I64) -> None:
+        self.held = self.held - counts
+        for node in np.flatnonzero(counts):
+            for place in range(self.held[node]):
+                for stored in (self.values, self.covers, self.weight):
+                    stored[place][..., node] = stored[place + counts[node]][..., node]
+
     def keep(self, arrivals: Arrivals, which: Bool) -> None:
         """Store the queue of the nodes marked in `which`; empty that of the others."""
         count, _ = self.lengths(arrivals)
@@ -79,8 +118,7 @@ class Fifo:
     def _wave(self, arrivals: Arrivals, nodes: I64, place: I64, row: I64) -> Wave:
         if (place < 0).all():
             source = arrivals.src[row]
-            covers = arrivals.part[:, source] == arrivals.number[row]
-            return Wave(nodes, arrivals.values[:, source], covers, arrivals.weight[row])
+            return Wave(nodes, arrivals.values[:, source], arrivals.covers(row), arrivals.weight[row])
         parameters = self.values[0].shape[0]
         wave = Wave(
             nodes,
@@ -146,7 +184,14 @@ def verified_weight(loss: F32, trial_loss: F32) -> F32:
     return np.where(np.isfinite(x), np.clip(x, np.float32(0), np.float32(1)), np.float32(0))
 
 
-def server_average(values: F32, weight: F32) -> F32:
-    """Return the server's average [P] of the models [P, M] that arrived, ascending source (SPEC.md 6.11)."""
-    den = ordered_sum(weight)
-    return ordered_sum((values * weight).T) / den
+def server_average(values: F32, weight: F32, covers: Bool | None = None) -> F32:
+    """Return the server's average [P] of the models [P, M] that arrived, ascending source (SPEC.md 6.11).
+
+    `covers` [P, M] marks what arrived of partial messages. The average is +0 where nothing did.
+    """
+    if covers is None:
+        return ordered_sum((values * weight).T) / ordered_sum(weight)
+    zero = np.float32(0)
+    num, den = (ordered_sum(np.where(covers, terms, zero).T) for terms in (values * weight, weight))
+    with np.errstate(all="ignore"):
+        return np.where(covers.any(axis=1), num / den, zero)

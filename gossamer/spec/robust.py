@@ -48,10 +48,24 @@ def robust_merge(settings: Settings, w: F32, waves: Iterable[Wave]) -> F32:
     for wave in waiting:
         touched[:, wave.nodes] |= wave.covers
     if settings.robust is Robust.CLIPPED:
-        mixed = _clipped(w, settings.own_weight, settings.clip, waiting)
+        in_norm = settings.in_norm[:, None]
+        mixed = _clipped(w, settings.own_weight, settings.clip, _covering(waiting, in_norm))
+        if not in_norm.all():  # Statistics have distances and a radius of their own (SPEC.md 6.17).
+            statistics = _clipped(w, settings.own_weight, settings.clip, _covering(waiting, ~in_norm))
+            mixed = np.where(in_norm, mixed, statistics)
     else:
         mixed = _ranked(w, settings.trim if settings.robust is Robust.TRIMMED else None, waiting)
     return np.where(touched & np.isfinite(mixed), mixed, w)
+
+
+def _covering(waiting: list[Wave], which: Bool) -> list[Wave]:
+    """Return what the messages hold of the parameters marked in `which` [P, 1], without those that hold none."""
+    waves = []
+    for wave in waiting:
+        covers = wave.covers & which
+        some = covers.any(axis=0)
+        waves.append(Wave(wave.nodes[some], wave.values[:, some], covers[:, some], wave.weight[some]))
+    return waves
 
 
 def _ranked(w: F32, trim: int | None, waiting: list[Wave]) -> F32:

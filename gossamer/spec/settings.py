@@ -8,6 +8,7 @@ from functools import cache
 from typing import Any, get_type_hints
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gossamer.spec.constants import (
     GRADIENT_SCORES,
@@ -112,6 +113,15 @@ class Settings:
     pace: Pace
     rules: OwnRules | None = None
     convex: bool = False
+    independent_frames: bool = False  # A SEGMENT consists of slices (SPEC.md 10.6).
+    statistics_apart: bool = False  # Running statistics count towards no norm of the weights (SPEC.md 6.17).
+
+    @property
+    def in_norm(self) -> NDArray[np.bool_]:
+        """Which parameters count towards the norm of a message, [P]."""
+        counts = np.ones(self.model.parameters, np.bool_)
+        counts[self.model.statistics] = not self.statistics_apart
+        return counts
 
     @property
     def keeps_average(self) -> bool:
@@ -141,6 +151,8 @@ class Settings:
             "loss_patience": tuple(int(words[f"loss_patience{i}"]) for i in range(int(words["loss_count"]))),
             "rules": OwnRules.from_words(words),
             "convex": "convex" in words,
+            "independent_frames": "frames" in words,
+            "statistics_apart": "frames" in words or "statistics" in words,
         }
         for name, kind in _field_types().items():
             if name not in own:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.spec import fmath, indexing, quant
+from gossamer.spec import _slices, fmath, indexing, quant
 from gossamer.spec.constants import HEADER_BYTES, SEGMENT_HEADER_BYTES, TAG_BYTES
 from gossamer.spec.nn import F32, I64, Bool, ordered_sum
 from gossamer.spec.settings import Settings
@@ -22,13 +22,17 @@ I16 = NDArray[np.int16]
 
 @dataclass(frozen=True)
 class Parts:
-    """Offer parts: `part` [P, N], `values` [P, N], `weight` [N] and, by part, `payload_bytes` and `rejected` [K, N]."""
+    """Offer parts: `part` [P, N], `values` [P, N], `weight` [N] and, by part, `payload_bytes` and `rejected` [K, N].
+
+    With independent frames, `fragment` [P, N] says which frame of its part holds each parameter.
+    """
 
     part: I16
     values: F32
     weight: F32
     payload_bytes: I64
     rejected: Bool
+    fragment: I64 | None = None
 
 
 @dataclass(frozen=True)
@@ -66,6 +70,8 @@ def encode(settings: Settings, units: Units, part: I16, parts: int, plain: F32, 
 
     `indexed` says whether messages name their units (SPEC.md 10.1) or the part number alone suffices.
     """
+    if settings.independent_frames:
+        return _encode_slices(settings, units, part, parts, plain, weight, indexed)
     order = units.order
     ordered_part, ordered_plain = part[order], plain[order]
     values = np.zeros_like(plain)
@@ -77,13 +83,35 @@ def encode(settings: Settings, units: Units, part: I16, parts: int, plain: F32, 
         scale = quant.scale_of(ordered_plain, settings.bits, where=inside)
         seen = quant.dequantize(quant.quantize(ordered_plain, scale, settings.bits), scale, settings.bits)
         values[order] = np.where(inside, seen, values[order])  # not added: that would take the sign of -0
-        seen = np.where(inside, seen, np.float32(0))
-        norm = fmath.sqrt(ordered_sum(seen * seen))
-        rejected[k] = ~(norm <= settings.max_norm) | ~np.isfinite(weight) | (weight < 0)
+        rejected[k] = is_rejected(settings, units, values, part == k, weight)
         payload[k] = SEGMENT_HEADER_BYTES + (inside.sum(axis=0) * settings.bits + 7) // 8
         if indexed:
             payload[k] += indexing.index_bytes(inside[first_of_unit])
     return Parts(part, values, weight, payload, rejected)
+
+
+def _encode_slices(
+    settings: Settings, units: Units, part: I16, parts: int, plain: F32, weight: F32, indexed: bool
+) -> Parts:
+    values, fragment = np.zeros_like(plain), np.zeros(plain.shape, np.int64)
+    payload = np.zeros((parts, plain.shape[1]), np.int64)
+    for k, node in np.ndindex(payload.shape):
+        slices = _slices.cut_slices(settings, units, units.order[part[units.order, node] == k], indexed)
+        payload[k, node] = _slices.message_bytes(settings, slices)
+        for number, one in enumerate(slices):
+            values[one.parameters, node] = one.received(plain[:, node])
+            fragment[one.parameters, node] = number
+    rejected = np.stack([is_rejected(settings, units, values, part == k, weight) for k in range(parts)])
+    return Parts(part, values, weight, payload, rejected, fragment)
+
+
+def is_rejected(settings: Settings, units: Units, values: F32, covers: Bool, weight: F32) -> Bool:
+    """Tell which of n messages a receiver rejects (SPEC.md 6.8). `values` and `covers` are [P, n], `weight` is [n]."""
+    counted = np.where(covers & settings.in_norm[:, None], values, np.float32(0))[units.order]
+    norm = fmath.sqrt(ordered_sum(counted * counted))
+    is_finite = (np.isfinite(values) | ~covers).all(axis=0) & np.isfinite(weight)
+    rejected: Bool = ~(norm <= settings.max_norm) | ~is_finite | (weight < 0)
+    return rejected
 
 
 def feed_back(residual: F32, plain: F32, parts: Parts, sent: Bool) -> None:

@@ -15,6 +15,8 @@ from gossamer.spec import Method
 from gossamer.spec.constants import (
     HEADER_BYTES,
     SEGMENT_HEADER_BYTES,
+    SLICE_HEADER_BYTES,
+    STATISTIC_BITS,
     TAG_BYTES,
     FeatureType,
     Optimizer,
@@ -128,7 +130,17 @@ class Costs:
         """Return the bytes of a SEGMENT (SPEC.md 10.1), its units spread evenly."""
         rice = self._listed * (1.5 + math.log2(self._units / self._listed)) / 8 if self._listed else 0
         index = min(rice, (self._units + 7) // 8)
-        return SEGMENT_HEADER_BYTES + index + self.values * self.settings.bits / 8
+        return self._with_headers(index, self.values)
+
+    def _with_headers(self, index_bytes: float, values: float) -> float:
+        """Return the length of a SEGMENT with such an index and so many values, whole or in slices (SPEC.md 10.6)."""
+        settings = self.settings
+        if not settings.independent_frames:
+            return SEGMENT_HEADER_BYTES + index_bytes + values * settings.bits / 8
+        statistics = values * settings.model.statistics.size / self._parameters
+        body = index_bytes + (values * settings.bits + statistics * (STATISTIC_BITS - settings.bits)) / 8
+        room = settings.mtu - HEADER_BYTES - (TAG_BYTES if settings.auth else 0)
+        return body + SLICE_HEADER_BYTES * math.ceil(body / (room - SLICE_HEADER_BYTES))
 
     def evaluation(self, samples: int) -> Work:
         """Count forward and loss over samples, in batches."""
@@ -226,7 +238,7 @@ class Costs:
         kept += settings.error_feedback + settings.keeps_reference + int(settings.merge_momentum > 0)
         kept += settings.policy is PolicyKind.CHOCO
         index = (self._units + 7) // 8 if is_indexed else 0
-        message = SEGMENT_HEADER_BYTES + index + values * settings.bits / 8
+        message = self._with_headers(index, values)
         fifo = settings.fifo * (4 + (0 if settings.policy is PolicyKind.LOCAL else message))
         fifo = 0 if self.method.frugal else fifo
         peers = int(self.job.config["peers_max"]) * _PEER_BYTES

@@ -23,7 +23,7 @@ from gossamer._results.last_scores import untested_nodes, with_last_scores
 from gossamer._results.learning import learning_warnings
 from gossamer._results.traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer.errors import RunError
-from gossamer.experiment import READING, Experiment
+from gossamer.experiment import READING, STATISTICS_APART, Experiment, statistics_fault
 from gossamer.files import whole_file
 from gossamer.formats import check_format
 from gossamer.outcome import row_scores, scores_of
@@ -117,7 +117,11 @@ class Outcome:
         return found + traffic_warnings(experiment, sums)
 
     def is_outdated(self, experiment: Experiment) -> bool:
-        """Tell whether an earlier version left the last weights of nodes untested, because they missed a test."""
+        """Tell whether an earlier version mistreated running statistics, or left the last weights of nodes untested."""
+        if self.reading < STATISTICS_APART and experiment.network.statistics.size:
+            rejected = self.traffic is not None and self.traffic[COUNTED.index("messages_rejected")].any()
+            if rejected or statistics_fault(experiment):
+                return True
         if self.last_scores is not None or self.traffic is None or experiment.experiment.eval_every == 1:
             return False
         took_part = self.traffic[COUNTED.index("present")] > 0

@@ -107,10 +107,19 @@ def test_only_fedbn_keeps_the_normalization_local(policy, tmp_path):
     assert np.flatnonzero(first != second).tolist() == list(local)
 
 
-@pytest.mark.parametrize(("name", "bits", "warns"), [("dpsgd", 4, True), ("dpsgd", 8, False), ("fedbn", 4, False)])
-def test_coarse_statistics_are_warned_of(name, bits, warns):
-    experiment = gs.check(tables(0) | {"model": NORMALIZED, "policy": {"name": name, "bits": bits}})
-    assert any("variances" in warning for warning in experiment.warnings()) == warns
+@pytest.mark.parametrize(
+    ("policy", "warns"),
+    [
+        ({"name": "dpsgd", "bits": 4}, False),
+        ({"name": "dpsgd", "bits": 8, "frames": "joined"}, True),
+        ({"name": "dpsgd", "bits": 16, "frames": "joined"}, False),
+        ({"name": "fedbn", "bits": 4, "frames": "joined"}, False),
+        ({"name": "beer", "bits": 8}, True),  # It cannot have independent frames.
+    ],
+)
+def test_statistics_that_share_a_scale_are_warned_of(policy, warns):
+    experiment = gs.check(tables(0) | {"model": NORMALIZED, "policy": policy})
+    assert any("share a scale" in warning for warning in experiment.warnings()) == warns
 
 
 def test_batch_normalization_folds_away_in_an_export():

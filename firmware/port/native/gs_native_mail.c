@@ -22,21 +22,28 @@ static size_t pack(const gs_node_t *sender, const gs_frame_t *frame, uint8_t *ou
     return gs_wire_pack(&piece, gs_node_key(sender, frame->type), out);
 }
 
+/* As pack, but the tag of a data frame is left as zeros, for gs_node_on_trusted_frame. */
+static size_t pack_trusted(const gs_node_t *sender, const gs_frame_t *frame, uint8_t *out)
+{
+    if (!sender->config.auth || !gs_frame_is_data(frame)) {
+        return pack(sender, frame, out);
+    }
+    const gs_frame_t piece = piece_of(sender, frame);
+    const size_t written = gs_wire_pack(&piece, NULL, out);
+    out[FLAGS_AT] = TAGGED;
+    memset(out + written, 0, GS_TAG_BYTES);
+    return written + GS_TAG_BYTES;
+}
+
 void gs_native_on_send_trusted(void *ctx, const gs_frame_t *message)
 {
     gs_native_t *native = ctx;
-    const gs_hmac_key_t *key = gs_node_key(&native->node, message->type);
-    const bool is_blank = key && gs_frame_is_data(message);
+    const uint32_t overhead = GS_HEADER_BYTES + (native->node.config.auth ? GS_TAG_BYTES : 0);
     for (gs_frame_t frame = *message; frame.fragment < frame.fragments; ++frame.fragment, ++frame.seq) {
-        const gs_frame_t piece = piece_of(&native->node, &frame);
-        const uint32_t len = GS_HEADER_BYTES + piece.len + (key ? GS_TAG_BYTES : 0);
-        uint8_t *out = gs_native_extend_or_die(&native->sent, 4 + (size_t)len) + 4;
-        gs_store_u32(out - 4, len);
-        const size_t written = gs_wire_pack(&piece, is_blank ? NULL : key, out);
-        if (is_blank) {
-            out[FLAGS_AT] = TAGGED;
-            memset(out + written, 0, GS_TAG_BYTES);
-        }
+        const uint32_t len = overhead + piece_of(&native->node, &frame).len;
+        uint8_t *out = gs_native_extend_or_die(&native->sent, 4 + (size_t)len);
+        gs_store_u32(out, len);
+        (void)pack_trusted(&native->node, &frame, out + 4);
     }
 }
 
@@ -174,13 +181,20 @@ static gs_frame_t message_of(const gs_native_frame_t *frame, uint32_t round)
                         .payload = frame->payload};
 }
 
+/* The same with the frame's own numbers. */
+static gs_frame_t frame_of(const gs_native_frame_t *frame, uint32_t round)
+{
+    gs_frame_t own = message_of(frame, round);
+    own.seq = frame->seq;
+    own.fragment = frame->fragment;
+    return own;
+}
+
 size_t gs_native_pack(gs_native_t *const *nodes, const gs_native_frame_t *frame, uint8_t *out)
 {
     const gs_node_t *sender = &nodes[frame->src]->node;
-    gs_frame_t packed = message_of(frame, sender->round);
-    packed.seq = frame->seq;
-    packed.fragment = frame->fragment;
-    return pack(sender, &packed, out);
+    const gs_frame_t own = frame_of(frame, sender->round);
+    return pack(sender, &own, out);
 }
 
 /* Whether the next frames are those of one message, all of them and as they were sent. */
@@ -211,13 +225,13 @@ void gs_native_deliver(const gs_native_work_t *work, const int64_t *order, size_
             i += frame->fragments;
             continue;
         }
-        const uint8_t *arriving = frame->changed;
-        size_t len = frame->changed_len;
-        if (!arriving) {
-            arriving = bytes;
-            len = gs_native_pack(nodes, frame, bytes);
+        if (frame->changed) {
+            (void)gs_node_on_frame(node, frame->changed, frame->changed_len);
+        } else {
+            const gs_node_t *sender = &nodes[frame->src]->node;
+            const gs_frame_t own = frame_of(frame, sender->round);
+            (void)gs_node_on_trusted_frame(node, bytes, pack_trusted(sender, &own, bytes));
         }
-        (void)gs_node_on_frame(node, arriving, len);
         ++i;
     }
 }

@@ -18,7 +18,8 @@ from gossamer.spec import GivenRows
 from gossamer.spec.constants import Block
 from gossamer.spec.image import Image, parse_image
 
-_MESSAGE_WORDS: Final = ("policy", "bits", "mtu", "segments", "unit", "top", "rules_hash")  # they shape messages
+# The words of an image that shape its messages.
+_MESSAGE_WORDS: Final = ("policy", "bits", "frames", "mtu", "segments", "unit", "top", "rules_hash")
 _FIRST_UPGRADE: Final = "first build the unchanged file with --replace, and flash the program and that image"
 
 
@@ -159,7 +160,10 @@ def _program_costs(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Itera
         yield Cost(Harm.PROGRAM, "classes get other numbers: change them in the application, and flash the program too")
     if new.config.get("rules_hash") not in (None, old.config.get("rules_hash")):
         yield Cost(Harm.PROGRAM, "the rules are part of the program: build and flash that too")
-    if Block.BURSTS in new.blocks and Block.BURSTS not in old.blocks:
+    if Block.FRAMES in new.blocks and Block.FRAMES not in old.blocks:
+        sentence = "firmware before 0.11.0 has no independent frames, and refuses the new image: flash the program too"
+        yield Cost(Harm.OLD_FIRMWARE, sentence)
+    elif Block.BURSTS in new.blocks and Block.BURSTS not in old.blocks:
         sentence = "firmware before version 0.9.0 has no bursts, and refuses the new image: flash the program too"
         yield Cost(Harm.OLD_FIRMWARE, sentence)
     elif Block.LEARNER in new.blocks and Block.LEARNER not in old.blocks:

@@ -3,9 +3,12 @@ Recurrent Language Models", ICLR 2018, arXiv:1710.06963. Their server adds the n
 
 The noise is drawn from the experiment's seed, which stands in every node's image. Whoever knows the seed can subtract
 it, so on real boards it protects nobody. Use this method to measure what privacy would cost in accuracy.
+
+The running statistics of batch normalization stay on their node, as in FedBN. They describe its data directly, and are
+in the units of a layer's input, so they would use up the whole bound if they were clipped together with the weights.
 """
 
-from gossamer.rules import Rules, f32, option, scratch, sqrt
+from gossamer.rules import Rules, f32, option, scratch, sqrt, u32
 
 
 class DpGaussian(Rules):
@@ -17,19 +20,38 @@ class DpGaussian(Rules):
     received, move = scratch(f32, "parameters"), scratch(f32, "parameters")
 
     def share(self):
+        self.exchange_statistics()
         self.privatize()
         self.pack(f32(self.peers))
+        self.exchange_statistics()
         for place in range(self.peers):
             self.send(place)
 
+    def exchange_statistics(self):
+        """Exchange the running statistics with the zeros in `move`, so that they are not seen until the next call."""
+        for layer in range(self.layers):
+            for i in range(self.layer_start(layer), self.bias_start(layer)):
+                if self.is_statistic(layer, i):
+                    held = self.w[i]
+                    self.w[i] = self.move[i]
+                    self.move[i] = held
+
+    def is_statistic(self, layer: u32, i: u32) -> bool:
+        """A batch normalization holds gamma, the mean and the variance of each channel, and then its biases."""
+        return self.is_batch_norm(layer) == 1 and i < self.bias_start(layer) and (i - self.layer_start(layer)) % 3 != 0
+
     def privatize(self):
         squares = 0.0
-        for i in range(self.parameters):
-            squares += (self.w[i] - self.start[i]) * (self.w[i] - self.start[i])
+        for layer in range(self.layers):
+            for i in range(self.layer_start(layer), self.layer_end(layer)):
+                if not self.is_statistic(layer, i):
+                    squares += (self.w[i] - self.start[i]) * (self.w[i] - self.start[i])
         scale = min(1.0, self.bound / sqrt(squares))
-        for i in range(self.parameters):
-            update = scale * (self.w[i] - self.start[i])
-            self.w[i] = self.start[i] + update + self.noise * self.bound * self.normal()
+        for layer in range(self.layers):
+            for i in range(self.layer_start(layer), self.layer_end(layer)):
+                if not self.is_statistic(layer, i):
+                    update = scale * (self.w[i] - self.start[i])
+                    self.w[i] = self.start[i] + update + self.noise * self.bound * self.normal()
 
     def merge(self):
         if self.peers == 0:  # `share` was not called, and the next message would reveal this round's update
@@ -41,5 +63,7 @@ class DpGaussian(Rules):
             total += weight
             for i in range(self.parameters):
                 self.move[i] += weight * (self.received[i] - self.w[i])
-        for i in range(self.parameters):
-            self.w[i] += self.move[i] / max(1.0, total)
+        for layer in range(self.layers):
+            for i in range(self.layer_start(layer), self.layer_end(layer)):
+                if not self.is_statistic(layer, i):
+                    self.w[i] += self.move[i] / max(1.0, total)

@@ -1,0 +1,42 @@
+/* Read the coordinates and values of a SEGMENT in their order: of a whole one, or of the slices that arrived of it. */
+#ifndef GS_READER_H
+#define GS_READER_H
+
+#include "gs_slice.h"
+#include "gs_statistics.h"
+
+typedef struct {
+    const uint8_t *rest; /* the slices that follow the present one */
+    uint32_t rest_bytes;
+    uint32_t done; /* fields of the present segment */
+    gs_segment_t segment;
+    gs_walk_t walk;
+    gs_statistics_t statistics;
+} gs_reader_t;
+
+/* Begin with a message whose header has been checked, and that has at least one slice if it has slices. */
+void gs_reader_open(const gs_node_t *node, gs_reader_t *reader, const uint8_t *message, size_t len);
+
+/* Take the next coordinates. Returns their values, which may be in `buffer`, or NULL if none are left. */
+const float *gs_reader_run(const gs_node_t *node, gs_reader_t *reader, gs_run_t *run, float buffer[GS_RUN]);
+
+/* Take the next coordinate and its value; returns false if none is left. */
+bool gs_reader_next(const gs_node_t *node, gs_reader_t *reader, uint32_t *c, float *value);
+
+/* Whether a receiver may use a message: its weight field, and the norm of its values (SPEC.md 6.8, 6.17). `count` is the
+   number of values of a whole SEGMENT, and is ignored for slices. */
+bool gs_reader_accepts(const gs_node_t *node, const uint8_t *message, size_t len, uint32_t count);
+
+/* Whether the norm of the first `count` values of a whole SEGMENT is surely within the bound. */
+bool gs_reader_is_small(const gs_config_t *config, const gs_segment_t *segment, uint32_t count);
+
+/* The same of the slices of a message. */
+bool gs_reader_are_slices_small(const gs_node_t *node, const uint8_t *message, size_t len);
+
+/* Whether a weight field is usable. */
+static inline bool gs_reader_is_weight(float field)
+{
+    return field >= 0.0f && gs_is_finite(field);
+}
+
+#endif
