@@ -138,7 +138,9 @@ static void network_meet(gs_fleet_t *fleet, uint16_t board, uint32_t rounds)
         fleet->used_until = NUMBERS_OF_NEWCOMER;
     }
     tell_resume(fleet, board);
-    pacer_of(fleet->config)->meet(fleet, board);
+    if (pacer_of(fleet->config)->meet) {
+        pacer_of(fleet->config)->meet(fleet, board);
+    }
 }
 
 static bool network_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
@@ -520,7 +522,7 @@ static const gs_learner_t network_in_bursts = {.bytes = network_bytes,
                                                .guess = network_guess,
                                                .hear = network_hear,
                                                .meet = network_meet,
-                                               .seal = gs_gossip_seal_note,
+                                               .seal = gs_bursts_seal_note,
                                                .undo = gs_fleet_wish_undo,
                                                .check_view = gs_bursts_check_view,
                                                .takes_copies = true,

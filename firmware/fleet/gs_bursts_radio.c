@@ -1,0 +1,401 @@
+/* The messages of a fleet that learns in bursts (SPEC.md 16.4). A notice sums up a board's state, and gossip decides who
+   gets it. Its receiver asks for the tallies of the classes that differ. */
+#include "gs_bursts.h"
+#include "gs_crc.h"
+#include "gs_seal.h"
+
+#ifdef GS_PARTS /* a part of gs_pilot.c */
+
+#define RADIO_TRIP_MS 750u  /* within which an answer usually comes */
+#define RADIO_LISTS 3u      /* in answer to one notice */
+#define RADIO_TALLIES 2u    /* messages in answer to one list; together these fill half of a board's default inbox */
+#define RADIO_TAKES_MANY 1u /* The round of a frame tells that its sender takes several tallies in one message. */
+#define RADIO_FRAME_BYTES (GS_HEADER_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES) /* around a message */
+#define RADIO_HEAD_BYTES 2u
+#define RADIO_ITEM_BYTES 10u  /* of a list: u16 board, u32 version, u32 CRC */
+#define RADIO_COUNTERS 65536u /* reserved at once */
+
+/* Each class's digest follows, and then the set of the burst's classes. All from `number` on is the board's state. */
+typedef struct {
+    uint8_t kind;
+    uint8_t asks;
+    uint16_t period_ms;
+    uint32_t age_ms;
+    uint32_t number;
+    uint32_t leader;
+    uint64_t roster;
+    gs_result_t result;
+} radio_notice_t;
+
+/* The radio carries this struct as it lies in memory. */
+_Static_assert(sizeof(radio_notice_t) == 56 && offsetof(radio_notice_t, kind) == 0 &&
+                   offsetof(radio_notice_t, asks) == 1 && offsetof(radio_notice_t, period_ms) == 2 &&
+                   offsetof(radio_notice_t, age_ms) == 4 && offsetof(radio_notice_t, number) == 8 &&
+                   offsetof(radio_notice_t, leader) == 12 && offsetof(radio_notice_t, roster) == 16 &&
+                   offsetof(radio_notice_t, result) == 24,
+               "a notice has the layout of SPEC.md 16.4");
+
+static size_t radio_notice_bytes(const gs_config_t *config)
+{
+    return sizeof(radio_notice_t) + sizeof(uint32_t) * config->model.classes + (config->model.classes + 7) / 8;
+}
+
+size_t gs_bursts_message_bytes(const gs_config_t *config, const gs_learning_t *learning)
+{
+    const size_t list = RADIO_ITEM_BYTES * config->bursts.teachers;
+    const size_t tally = gs_tally_bytes(config, learning);
+    const size_t longer = RADIO_HEAD_BYTES + (list > tally ? list : tally);
+    return longer > radio_notice_bytes(config) ? longer : radio_notice_bytes(config);
+}
+
+/* --- encryption ------------------------------------------------------------------------------------------------- */
+
+/* Counters are reserved in flash, so that a nonce stays unique even if two starts draw the same random number. */
+static size_t radio_seal(gs_fleet_t *fleet, const gs_frame_t *way, const uint8_t *message, size_t len, uint8_t *out)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (fleet->sealed >= bursts->stored.reserved) {
+        gs_bursts_record_t record = bursts->stored;
+        record.reserved = fleet->sealed < UINT32_MAX - RADIO_COUNTERS ? fleet->sealed + RADIO_COUNTERS : UINT32_MAX;
+        gs_bursts_store(fleet, &record);
+    }
+    const bool is_sealed =
+        fleet->sealed < UINT32_MAX && gs_seal_close(fleet, bursts->radio.key, way, ++fleet->sealed, message, len, out);
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_CIPHER, !is_sealed);
+    return is_sealed ? len + GS_SEAL_BYTES : 0;
+}
+
+size_t gs_bursts_seal_note(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len, uint8_t *out)
+{
+    return radio_seal(fleet, &(gs_frame_t){.type = type, .src = fleet->id, .dst = GS_COORDINATOR}, piece, len, out);
+}
+
+static void radio_send_sealed(gs_fleet_t *fleet, gs_frame_t frame)
+{
+    gs_bursts_radio_t *radio = &gs_bursts_of(fleet)->radio;
+    frame.len = (uint32_t)radio_seal(fleet, &frame, frame.payload, frame.len, radio->sealed);
+    frame.payload = radio->sealed;
+    if (frame.len > 0) {
+        const size_t len = gs_wire_pack(&frame, &fleet->key, radio->message);
+        radio->sent_bytes += (uint32_t)len;
+        fleet->port.send(fleet->port.ctx, radio->message, len);
+    }
+}
+
+void gs_bursts_send_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+{
+    gs_frame_t frame;
+    if (gs_wire_parse(&frame, bytes, len, NULL) == 0) {
+        radio_send_sealed(fleet, frame);
+    }
+}
+
+void gs_bursts_send(gs_fleet_t *fleet, uint16_t to, size_t len)
+{
+    /* The highest bit keeps these numbers apart from those of the node's frames. */
+    radio_send_sealed(fleet, (gs_frame_t){.type = GS_MESSAGE_BURST,
+                                          .src = fleet->id,
+                                          .dst = to,
+                                          .round = RADIO_TAKES_MANY,
+                                          .seq = ++fleet->published | 1u << 31,
+                                          .fragments = 1,
+                                          .len = (uint32_t)len,
+                                          .payload = gs_bursts_of(fleet)->radio.message});
+}
+
+/* --- tallies ---------------------------------------------------------------------------------------------------- */
+
+static void radio_send_list(gs_fleet_t *fleet, uint16_t to, uint32_t label)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    uint8_t *message = bursts->radio.message;
+    size_t len = RADIO_HEAD_BYTES;
+    message[0] = GS_BURST_LIST;
+    message[1] = (uint8_t)label;
+    for (uint32_t slot = 0; slot < fleet->config->bursts.teachers; ++slot) {
+        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, label, slot);
+        if (tally->version > 0) {
+            gs_store_u16(message + len, tally->board);
+            gs_store_u32(message + len + 2, tally->version);
+            gs_store_u32(message + len + 6, tally->crc);
+            len += RADIO_ITEM_BYTES;
+        }
+    }
+    gs_bursts_send(fleet, to, len);
+    gs_gossip_pay(fleet->gossip, RADIO_FRAME_BYTES + len);
+}
+
+/* Whether the sender of a list would accept a tally. */
+static bool radio_is_missed(const gs_fleet_t *fleet, const gs_tally_t *tally, const uint8_t *list, size_t len)
+{
+    uint32_t lower = 0;
+    for (const uint8_t *item = list + RADIO_HEAD_BYTES; item < list + len; item += RADIO_ITEM_BYTES) {
+        if (gs_load_u16(item) == tally->board) {
+            return gs_tally_is_newer(tally, gs_load_u32(item + 2), gs_load_u32(item + 6));
+        }
+        lower += gs_load_u16(item) < tally->board;
+    }
+    return tally->version > 0 && lower < fleet->config->bursts.teachers;
+}
+
+/* Send one message of the tallies that a list lacks, from a slot on. Returns the next slot. */
+static uint32_t radio_send_tallies(gs_fleet_t *fleet, const gs_frame_t *list, uint32_t slot)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const size_t tally_bytes = bursts->tallies.tally_bytes;
+    const size_t room =
+        list->round >= RADIO_TAKES_MANY ? gs_bursts_room(fleet->config) : RADIO_HEAD_BYTES + tally_bytes;
+    uint8_t *message = bursts->radio.message;
+    size_t len = RADIO_HEAD_BYTES;
+    for (; slot < fleet->config->bursts.teachers && len + tally_bytes <= room; ++slot) {
+        const gs_tally_t *tally = gs_tallies_at(&bursts->tallies, list->payload[1], slot);
+        if (radio_is_missed(fleet, tally, list->payload, list->len)) {
+            memcpy(message + len, tally, tally_bytes);
+            message[len + offsetof(gs_tally_t, is_local)] = 0;
+            len += tally_bytes;
+        }
+    }
+    if (len > RADIO_HEAD_BYTES) {
+        gs_store_u16(message, GS_BURST_TALLY);
+        gs_bursts_send(fleet, list->src, len);
+        gs_gossip_pay(fleet->gossip, RADIO_FRAME_BYTES + len);
+    }
+    return slot;
+}
+
+static bool radio_hear_list(gs_fleet_t *fleet, const gs_frame_t *list)
+{
+    if (list->payload[1] >= fleet->config->model.classes || (list->len - RADIO_HEAD_BYTES) % RADIO_ITEM_BYTES) {
+        return false;
+    }
+    for (uint32_t slot = 0, sent = 0; sent < RADIO_TALLIES; ++sent) {
+        slot = radio_send_tallies(fleet, list, slot);
+    }
+    return true;
+}
+
+static bool radio_hear_tally(gs_fleet_t *fleet, const uint8_t *data, size_t len)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_tally_t *tally = bursts->tallies.draft;
+    if (!gs_tallies_read(&bursts->tallies, data, len) || tally->is_local) {
+        return false;
+    }
+    const bool had_room = gs_tallies_has_room(&bursts->tallies);
+    if (gs_tallies_accept(&bursts->tallies, true)) {
+        bursts->news_ms = gs_fleet_now(fleet);
+        bursts->must_count |= tally->board == fleet->id || had_room != gs_tallies_has_room(&bursts->tallies);
+        if (tally->lessons) {
+            gs_signals_arrival(fleet, fleet->config->bursts.has_means);
+        }
+    }
+    return true;
+}
+
+static bool radio_hear_tallies(gs_fleet_t *fleet, const uint8_t *data, size_t len)
+{
+    const size_t tally_bytes = gs_bursts_of(fleet)->tallies.tally_bytes;
+    bool is_valid = len > 0 && len % tally_bytes == 0;
+    for (size_t at = 0; is_valid && at < len; at += tally_bytes) {
+        is_valid = radio_hear_tally(fleet, data + at, tally_bytes);
+    }
+    return is_valid;
+}
+
+/* --- notices ---------------------------------------------------------------------------------------------------- */
+
+static uint32_t radio_state_of(const gs_fleet_t *fleet, const uint8_t *notice)
+{
+    const size_t from = offsetof(radio_notice_t, number);
+    return gs_crc32(0, notice + from, radio_notice_bytes(fleet->config) - from);
+}
+
+/* Write this board's notice into `message`; returns its state. */
+static uint32_t radio_write_notice(gs_fleet_t *fleet, bool asks)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_call_t *call = &bursts->call;
+    const size_t classes = fleet->config->model.classes;
+    const radio_notice_t notice = {.kind = GS_BURST_NOTICE,
+                                   .asks = asks,
+                                   .period_ms = call->period_ms,
+                                   .age_ms = call->is_on ? gs_fleet_since(fleet, call->called_ms) : GS_BURST_OVER,
+                                   .number = call->number,
+                                   .leader = call->leader,
+                                   .roster = call->roster,
+                                   .result = bursts->stored.result};
+    uint8_t *message = memcpy(bursts->radio.message, &notice, sizeof notice);
+    memcpy(message + sizeof notice, bursts->tallies.digests, sizeof(uint32_t) * classes);
+    memcpy(message + sizeof notice + sizeof(uint32_t) * classes, call->classes, (classes + 7) / 8);
+    return radio_state_of(fleet, message);
+}
+
+static void radio_send_notice(gs_fleet_t *fleet, uint16_t to, bool asks)
+{
+    (void)radio_write_notice(fleet, asks);
+    gs_bursts_send(fleet, to, radio_notice_bytes(fleet->config));
+}
+
+static size_t radio_ask_for_notice(void *owner, uint16_t to)
+{
+    gs_fleet_t *fleet = owner;
+    radio_send_notice(fleet, to, true);
+    return RADIO_FRAME_BYTES + radio_notice_bytes(fleet->config);
+}
+
+static const gs_topic_kind_t notices_topic = {
+    .tell = radio_ask_for_notice,
+    .lead_ms = 100,
+    .pace = {.first_ms = RADIO_TRIP_MS, .longest_ms = GS_HERE_MS, .repeats = 3},
+    .check_ms = 600000,
+    .greeting_ms = GS_HERE_MS};
+
+void gs_bursts_open_topic(gs_fleet_t *fleet)
+{
+    if (fleet->config->policy != GS_POLICY_LOCAL) {
+        gs_topic_open(&gs_bursts_of(fleet)->radio.topic, fleet->gossip, GS_TOPIC_LEARNER, &notices_topic, fleet);
+        gs_bursts_report(fleet);
+    }
+}
+
+void gs_bursts_report(gs_fleet_t *fleet)
+{
+    if (fleet->config->policy != GS_POLICY_LOCAL) {
+        gs_topic_update(&gs_bursts_of(fleet)->radio.topic, radio_write_notice(fleet, false));
+    }
+}
+
+static void radio_merge_call(gs_fleet_t *fleet, const radio_notice_t *notice, const uint8_t *classes)
+{
+    gs_call_t *call = &gs_bursts_of(fleet)->call;
+    if (notice->number > call->number) {
+        *call =
+            (gs_call_t){.number = notice->number,
+                        .called_ms = gs_fleet_now(fleet) - (notice->age_ms < INT32_MAX ? notice->age_ms : INT32_MAX),
+                        .period_ms = notice->period_ms,
+                        .is_on = notice->age_ms != GS_BURST_OVER,
+                        .has_cut_short = call->is_on};
+    }
+    if (notice->number == call->number) {
+        const uint32_t age_ms = gs_fleet_since(fleet, call->called_ms);
+        const uint32_t apart_ms = age_ms > notice->age_ms ? age_ms - notice->age_ms : notice->age_ms - age_ms;
+        call->is_ambiguous |=
+            notice->roster & ~call->roster && apart_ms > fleet->config->bursts.rounds * call->period_ms / 2;
+        call->leader = notice->leader > call->leader ? notice->leader : call->leader;
+        call->roster |= notice->roster;
+        call->period_ms = notice->period_ms > call->period_ms ? notice->period_ms : call->period_ms;
+        for (uint32_t i = 0; i < (fleet->config->model.classes + 7) / 8; ++i) {
+            call->classes[i] |= classes[i];
+        }
+    }
+}
+
+/* Several neighbours usually bring the same news at once, and only the first is asked for it. */
+static bool radio_is_first_with(gs_fleet_t *fleet, uint32_t digest)
+{
+    gs_bursts_radio_t *radio = &gs_bursts_of(fleet)->radio;
+    if (gs_fleet_since(fleet, radio->listed_ms) >= gs_gossip_stretch(fleet->gossip, RADIO_TRIP_MS)) {
+        memset(radio->listed, 0, sizeof radio->listed);
+        radio->listed_ms = gs_fleet_now(fleet);
+    }
+    for (size_t i = 0; i < sizeof radio->listed / sizeof *radio->listed; ++i) {
+        if (radio->listed[i] == digest) {
+            return false;
+        }
+    }
+    memmove(radio->listed + 1, radio->listed, sizeof radio->listed - sizeof *radio->listed);
+    radio->listed[0] = digest;
+    return true;
+}
+
+static void radio_compare_digests(gs_fleet_t *fleet, uint16_t from, const uint8_t *digests)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const uint32_t classes = fleet->config->model.classes;
+    for (uint32_t i = 0, sent = 0; i < classes && sent < RADIO_LISTS; ++i) {
+        const uint32_t label = bursts->radio.next_label++ % classes;
+        const uint32_t digest = gs_load_u32(digests + sizeof(uint32_t) * label);
+        if (digest != bursts->tallies.digests[label]) {
+            bursts->news_ms =
+                gs_fleet_now(fleet); /* A burst before the tallies have spread would have to be repeated. */
+        }
+        if (digest != 0 && digest != bursts->tallies.digests[label] && radio_is_first_with(fleet, digest)) {
+            radio_send_list(fleet, from, label);
+            ++sent;
+        }
+    }
+}
+
+static bool radio_hear_notice(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, size_t len)
+{
+    radio_notice_t notice;
+    if (len != radio_notice_bytes(fleet->config)) {
+        return false;
+    }
+    memcpy(&notice, message, sizeof notice);
+    if (notice.number > INT32_MAX || notice.result.maturity > INT32_MAX || notice.period_ms > GS_BURST_PERIOD_MS_MAX ||
+        (notice.number > 0 && notice.period_ms == 0)) {
+        return false;
+    }
+    radio_merge_call(fleet, &notice, message + sizeof notice + sizeof(uint32_t) * fleet->config->model.classes);
+    radio_compare_digests(fleet, from, message + sizeof notice);
+    gs_handover_offer(fleet, from, &notice.result);
+    gs_topic_t *topic = &gs_bursts_of(fleet)->radio.topic;
+    gs_bursts_report(fleet);
+    gs_topic_hear(topic, from, radio_state_of(fleet, message) == topic->digest);
+    if (notice.asks) {
+        radio_send_notice(fleet, from, false);
+    }
+    return true;
+}
+
+/* --- frames ----------------------------------------------------------------------------------------------------- */
+
+static bool radio_hear_message(gs_fleet_t *fleet, const gs_frame_t *frame)
+{
+    const uint16_t from = frame->src;
+    const uint8_t *message = frame->payload;
+    const size_t len = frame->len;
+    switch (len < RADIO_HEAD_BYTES ? 0 : message[0]) {
+    case GS_BURST_NOTICE:
+        return radio_hear_notice(fleet, from, message, len);
+    case GS_BURST_LIST:
+        return radio_hear_list(fleet, frame);
+    case GS_BURST_TALLY:
+        return radio_hear_tallies(fleet, message + RADIO_HEAD_BYTES, len - RADIO_HEAD_BYTES);
+    case GS_BURST_WANT:
+    case GS_BURST_PIECE:
+        return gs_handover_hear(fleet, from, message, len);
+    default:
+        return false;
+    }
+}
+
+bool gs_bursts_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_bursts_radio_t *radio = &bursts->radio;
+    gs_frame_t frame;
+    if (bytes[1] == GS_MESSAGE_RESUME) {
+        return gs_network_hear(fleet, bytes, len);
+    }
+    if (gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.dst != fleet->id ||
+        fleet->config->policy == GS_POLICY_LOCAL) {
+        return false;
+    }
+    frame.len = (uint32_t)gs_seal_open(fleet, radio->key, &frame, frame.payload, frame.len, radio->heard,
+                                       gs_bursts_room(fleet->config));
+    frame.payload = radio->heard;
+    if (frame.type == GS_MESSAGE_SEGMENT && frame.len > 0) {
+        return bursts->phase == GS_BURST_TRAINING &&
+               gs_network_hear(fleet, radio->message, gs_wire_pack(&frame, &fleet->key, radio->message));
+    }
+    if (frame.type != GS_MESSAGE_BURST || !radio_hear_message(fleet, &frame)) {
+        gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE, true);
+        return false;
+    }
+    (void)gs_around_hear(&fleet->around, frame.src, gs_fleet_now(fleet)); /* Its HERE may have been lost. */
+    return true;
+}
+
+#endif
