@@ -28,7 +28,7 @@ from gossamer._flash_chip import SECTOR_BYTES, SECTOR_ERASE_US, SECTOR_ERASES_MA
 from gossamer.door import try_request
 from gossamer.fleet import Line, Meter, true_spans
 from gossamer.fleet._building.tables import TABLES, places_of
-from gossamer.fleet._building.wear import journal_years_at, noted_bytes
+from gossamer.fleet._building.wear import journal_years_at, noted_bytes, steady_years
 from gossamer.fleet._traces.rows import blank_rows
 from gossamer.fleet.boards import STEP_MS, Event
 from gossamer.fleet.folder import JOURNAL
@@ -41,6 +41,7 @@ from gossamer.starts import begin
 
 YEAR_S = 365 * 86_400
 STEADY_S = 30  # A program gives each teacher a label at this interval.
+RESTART_S = 570
 
 
 @dataclass(frozen=True)
@@ -50,7 +51,8 @@ class Setting:
     task: Task
     houses: int
     draws: int
-    labels: int
+    hours: int
+    learners: Sequence[str]
     overrides: Sequence[str]
 
 
@@ -76,7 +78,9 @@ class House:
         fleet = write_fleet(work, model, classes, front, overrides)
         unchanged = np.repeat(np.array([[128], [1]], np.float32), features, axis=1)
         self.made = made
-        self.air = _LossyAir.over_esp_now(fleet, build_fleet_image(fleet, scaling=unchanged), made.boards, work)
+        self.fleet = fleet
+        self.image = build_fleet_image(fleet, scaling=unchanged)
+        self.air = _LossyAir.over_esp_now(fleet, self.image, made.boards, work)
         self.air.is_timed = True
         self.air.idle_step_ms = 4 * STEP_MS
         self.air.meters = self.counters = [_EraseCounter(over_esp_now=True) for _ in range(made.boards)]
@@ -280,14 +284,14 @@ def _find_knocks(project: Path, app: Path | None) -> tuple[dict[str, list[bool]]
     return found, gaps
 
 
-def _steady(setting: Setting, draw: int, wrong: float, every_s: float = STEADY_S) -> Situation:
+def _steady(setting: Setting, draw: int, wrong: float, every_s: int, labels: int) -> Situation:
     """Return three teachers whose labels come from a program, beside an untaught board."""
     made = Situation(setting.task, draw)
     x, y, g = setting.task
     random = np.random.default_rng(draw)
     for board in range(3):
         own = np.flatnonzero(g == (draw + 1 + board) % made.groups)
-        for number, row in enumerate(random.choice(own, setting.labels)):
+        for number, row in enumerate(random.choice(own, labels)):
             label = random.choice(made.classes) if random.random() < wrong else y[row]
             made.steps.append(Step(round(5 + (number + board / 3) * every_s), board, TEACH, label, x[row].tobytes()))
     return made
@@ -295,8 +299,8 @@ def _steady(setting: Setting, draw: int, wrong: float, every_s: float = STEADY_S
 
 def flash_life(setting: Setting) -> Iterator[str]:
     """With a label every 30 s on three boards, the flash lasts ten years, at the pace of the run's second half."""
-    for learner in "means", "hidden":
-        made = _steady(setting, 0, 0)
+    for learner in setting.learners:
+        made = _steady(setting, 0, 0, STEADY_S, setting.hours * 3600 // STEADY_S)
         half_s = made.last_s / 2
         with open_house(made, learner, setting.overrides) as house:
             house.run_until(half_s)
@@ -311,23 +315,35 @@ def flash_life(setting: Setting) -> Iterator[str]:
         others = f"samples and checkpoints at least {SECTOR_ERASES_MAX * sectors * half_s / erased / YEAR_S:.1f}"
         pace = f"{3600 * bursts / half_s:.1f} bursts per hour"
         yield f"{learner}: {pace}; the journal lasts {journal_years_at(noted / half_s):.1f} years, {others}"
+        yield "  the build estimates {:.1f} and {:.1f} years".format(*steady_years(house.fleet, house.image, 3))
 
 
 def wrong_labels(setting: Setting) -> Iterator[str]:
     """With 10 % random labels, 300 bursts cost at most 5 points beside the same lessons in quick succession."""
-    for learner in "hidden", "means":
+    for learner in setting.learners:
         outcomes = []
         for every_s in 1, STEADY_S:
-            percent, bursts = [], []
-            for draw in range(setting.draws):
-                made = _steady(setting, draw, 0.1, every_s)
-                made.test(made.last_s + 120, [3])
-                with open_house(made, learner, setting.overrides) as house:
-                    house.run_until(made.steps[-1].at_s + 10)
-                    bursts.append(len(house.burst_times_s(BurstEvent.FINISHED)[0]))
-                percent += house.percent()[3]
-            outcomes.append(f"{np.mean(percent):.1f} % after {np.mean(bursts):.0f} bursts")
+            results = [_learn_noisily(setting, learner, draw, every_s) for draw in range(setting.draws)]
+            percent, bursts = np.mean(results, axis=0)
+            outcomes.append(f"{percent:.1f} % after {bursts:.0f} bursts")
         yield f"{learner}: {', and '.join(outcomes)}"
+
+
+def _learn_noisily(setting: Setting, learner: str, draw: int, every_s: int) -> tuple[float, int]:
+    """Return the untaught board's accuracy, and the bursts. Restarts end the spacing, or 300 bursts would take days."""
+    made = _steady(setting, draw, 0.1, every_s, labels=330)
+    made.test(made.last_s + 120, [3])
+    end_s = made.steps[-1].at_s + 10
+    with open_house(made, learner, setting.overrides) as house:
+        for at_s in range(RESTART_S, made.last_s, RESTART_S):
+            house.run_until(at_s)
+            for board in house.air.boards:
+                house.air.stop(board)
+            house.air.write_scripts([step._replace(at_s=step.at_s - at_s) for step in made.steps if step.at_s > at_s])
+            for board in house.air.boards:
+                house.air.start(board)
+        house.run_until(end_s)
+        return house.percent()[3][0], len(house.burst_times_s(BurstEvent.FINISHED)[0])
 
 
 CASES = {
@@ -343,13 +359,14 @@ def main() -> None:
     parser.add_argument("--cases", nargs="+", choices=CASES, default=list(CASES))
     parser.add_argument("--houses", type=int, default=200)
     parser.add_argument("--draws", type=int, default=3)
-    parser.add_argument("--labels", type=int, default=400, help="per teacher, in flash-life and wrong-labels")
+    parser.add_argument("--hours", type=int, default=8, help="of flash-life")
+    parser.add_argument("--learners", nargs="+", choices=LEARNERS, default=["means", "hidden"], help="of the last two")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="an option of the fleet file")
     parser.add_argument("--features", type=Path, help="a folder that keeps the features between runs")
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as work:
         task = read_task(arguments.data, "digits", arguments.features or Path(work)) if arguments.data else clusters()
-    setting = Setting(task, arguments.houses, arguments.draws, arguments.labels, arguments.set)
+    setting = Setting(task, arguments.houses, arguments.draws, arguments.hours, arguments.learners, arguments.set)
     for name in arguments.cases:
         began_s = time.monotonic()
         print(f"{name}: {CASES[name].__doc__}", flush=True)

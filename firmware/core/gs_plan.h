@@ -15,6 +15,7 @@ enum {
     GS_PLAN_NEW_RATE = 16,   /* The schedule starts again. */
     GS_PLAN_NEW_RUN = 32,    /* So do the optimizer, the policy and the rules. */
     GS_PLAN_FROM_MEANS = 64, /* The weights start again, as the nearest mean. */
+    GS_PLAN_SHRINKS = 128,   /* They lose a fifth of their size. */
 };
 
 typedef struct {

@@ -150,6 +150,9 @@ static void bursts_open(gs_fleet_t *fleet)
     } else if (record.result.crc != crc) { /* The power failed between the checkpoint and its record. */
         record.result = (gs_result_t){.maturity = record.result.maturity ? record.result.maturity : 1, .crc = crc};
     }
+    /* Neighbours would refuse all notices with a greater maturity or number. */
+    record.result.maturity = record.result.maturity > INT32_MAX ? GS_MATURITY_SLOW : record.result.maturity;
+    record.result.burst = record.result.burst > INT32_MAX / 2 ? 0 : record.result.burst;
     record.reserved = record.reserved > INT32_MAX ? 0 : record.reserved; /* This takes 32,768 starts. */
     gs_bursts_store(fleet, &record);
     fleet->sealed = record.reserved;
@@ -320,7 +323,7 @@ static void bursts_consider_calling(gs_fleet_t *fleet)
                              : is_calm || gs_fleet_since(fleet, bursts->content_ms) >= BURSTS_PATIENCE_MS;
     const bool is_waiting =
         bursts->training == bursts_news(fleet) && gs_bursts_expects_better(fleet, &bursts->stored.result);
-    if (is_time && !is_waiting && bursts->phase != GS_BURST_FETCHING) {
+    if (is_time && !is_waiting && bursts->phase != GS_BURST_FETCHING && gs_spacing_allows(fleet)) {
         bursts_disturb(fleet);
         *call = (gs_call_t){.number = call->number + 1,
                             .called_ms = gs_fleet_now(fleet),
@@ -399,7 +402,7 @@ static uint32_t bursts_begin_training(gs_fleet_t *fleet)
     const bool is_other_basis = census->basis != bursts_origin(bursts)->basis;
     bursts->repeats = bursts->training == bursts_news(fleet) ? bursts->repeats + 1 : 1;
     bursts->training = bursts_news(fleet);
-    bursts->making = (gs_result_t){.maturity = bursts->stored.result.maturity + census->samples + 1,
+    bursts->making = (gs_result_t){.maturity = gs_spacing_mature(bursts->stored.result.maturity, census->samples),
                                    .rank = bursts->rank,
                                    .digest = census->digest,
                                    .basis = census->basis,
@@ -430,6 +433,7 @@ static gs_plan_t bursts_plan(const gs_fleet_t *fleet, uint32_t flags)
     plan.flags |= bursts->samples > 0 ? GS_PLAN_TEACHES : GS_PLAN_RELAYS;
     plan.flags |= bursts->step >= config->bursts.rounds ? GS_PLAN_ONLY_SHARES : 0u;
     plan.flags |= has_new_class ? GS_PLAN_CONTESTS : 0u;
+    plan.flags |= flags & GS_PLAN_NEW_RUN && gs_spacing_shrinks(fleet, &plan, attending) ? GS_PLAN_SHRINKS : 0u;
     /* A relay stands for all teachers behind it. It mostly returns what it was sent, so less would hardly couple them. */
     plan.evidence =
         bursts->samples > 0 ? (float)bursts->samples / (float)(all > bursts->samples ? all : bursts->samples) : 1.0f;
@@ -511,6 +515,7 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
     if (!(fleet->trouble & GS_TROUBLE_TWIN) &&
         gs_fleet_since(fleet, bursts->opened_ms) >= bursts_probation_ms(bursts)) {
         bursts_count_samples(fleet);
+        gs_spacing_watch(fleet);
         bursts_consider_calling(fleet);
     }
     if (fleet->config->bursts.has_means && bursts->reported != bursts->tallies.census.digest) {

@@ -9,6 +9,7 @@
 #ifndef GS_BURSTS_H
 #define GS_BURSTS_H
 
+#include "gs_spacing.h"
 #include "gs_tallies.h"
 
 #define GS_BURST_OVER UINT32_MAX /* the age of a burst that has ended */
@@ -122,6 +123,7 @@ typedef struct {
     gs_call_t call;
     gs_bursts_radio_t radio;
     gs_handover_t handover;
+    gs_spacing_t spacing;
 
     /* This board's samples. */
     uint8_t classes[GS_CLASS_SET_BYTES];

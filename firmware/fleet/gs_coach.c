@@ -7,6 +7,7 @@
 
 #define COACH_PRIOR 50.0f  /* made-up samples, as in gs_discriminant.c */
 #define COACH_STEP 0x1p-5f /* of a feature's byte, in spreads */
+#define COACH_SHRINK 0.8f  /* as a weight decay of about 0.01 would in a burst */
 #define COACH_MARGIN 32.0f /* by which a class without samples loses */
 
 size_t gs_coach_noted_bytes(const gs_config_t *config)
@@ -181,6 +182,11 @@ void gs_coach_prepare(gs_coach_t *coach, gs_node_t *node, const gs_plan_t *plan)
         coach_find_centre(coach);
         if (gs_plan_has(plan, GS_PLAN_FROM_MEANS)) {
             coach_start_from_means(coach, node->w);
+        }
+    }
+    if (gs_plan_has(plan, GS_PLAN_SHRINKS)) {
+        for (uint32_t i = 0; i < node->config.model.parameters; ++i) {
+            node->w[i] = node->w[i] * COACH_SHRINK;
         }
     }
     if (gs_plan_has(plan, GS_PLAN_NEW_RATE)) {

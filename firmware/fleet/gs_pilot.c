@@ -10,6 +10,7 @@
 #include "gs_bursts_radio.c"
 #include "gs_coach.c"
 #include "gs_periodic.c"
+#include "gs_spacing.c"
 #include "gs_tallies.c"
 #include "gs_undo.c"
 #include "gs_update.c"

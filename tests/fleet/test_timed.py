@@ -134,7 +134,7 @@ def test_an_overloaded_channel_slows_timed_boards_and_can_fail_a_job(
     assert code == 0 and untimed["esp_now"]["load"] > 1.5 and mentions(said, "overloaded", "timed = true")
     code, timed, said = tried(file, capfd, *words, "--set=fleet.trial.timed=true", "--max-channel-load=0.5")
     assert code == 4 and 0.5 < timed["esp_now"]["load"] <= 1 and mentions(said, "failed", "--max-channel-load")
-    assert timed["esp_now"]["longest_wait_s"] < 3
+    assert timed["esp_now"]["longest_wait_s"] < untimed["esp_now"]["longest_wait_s"] / 3
     assert timed["boards"][0]["rounds"] < 0.7 * untimed["boards"][0]["rounds"]
     assert main(["fleet", "replay", str(tmp_path / "run")]) == 0
     code, _, said = tried(file, capfd, *words, "--set=fleet.trial.reach=[[0,3]]")

@@ -47,3 +47,21 @@ def test_the_estimate_is_close_to_what_a_board_writes(policy: str, tmp_path: Pat
     years = 100_000 * 112 / (sectors / 400) / (365 * 86_400)
     fleet = load_fleet(file, sets)
     assert journal_years(fleet, build_fleet_image(fleet), 3) == pytest.approx(years, rel=0.25)
+
+
+def test_steady_labels_on_many_teachers_get_a_note(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """Each label of each teacher adds a tally of 52 bytes to every board's flash."""
+    build = [
+        "fleet",
+        "build",
+        str(write_fleet(tmp_path, 4, ())),
+        "-o",
+        str(tmp_path / "out"),
+        "--set=model.means=true",
+        "--set=model.layers=[17, 2]",
+    ]
+    assert main([*build, "--boards=4"]) == 0
+    assert "wear" not in capfd.readouterr().out
+    assert main([*build, "--boards=60", "--set=model.teachers=60", "--replace"]) == 0
+    [years] = re.findall(r"wear out in about ([\d.]+) years", capfd.readouterr().out)
+    assert float(years) == pytest.approx(100_000 * 0.9 * 0x40000 / (60 * 52 / 30) / (365 * 86_400), rel=0.1)

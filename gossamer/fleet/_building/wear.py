@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import math
+import struct
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
-from gossamer._flash_chip import SECTOR_ERASES_MAX
+from gossamer._flash_chip import SECTOR_BYTES, SECTOR_ERASES_MAX
 from gossamer.experiment import Fleet
 from gossamer.fleet._building.fit import board_sizes
 from gossamer.fleet._building.journal_sizes import (
@@ -19,18 +20,27 @@ from gossamer.fleet._building.journal_sizes import (
 )
 from gossamer.fleet._building.tables import TABLES, places_of
 from gossamer.native import BuildError
-from gossamer.spec.constants import HEADER_BYTES, SEGMENT_HEADER_BYTES, TAG_BYTES
+from gossamer.spec.constants import BURST_SHARING_ROUNDS, HEADER_BYTES, SEGMENT_HEADER_BYTES, TAG_BYTES, Block
+from gossamer.spec.image import parse_image
 
 _YEARS_MIN: Final = 10
 _EVERY_S_MAX: Final = 4_000_000
 _YEAR_S: Final = 365 * 86_400
 _FILLED: Final = 0.9  # The log leaves room for one longest record in a sector, and splits no record (gs_log.c).
 _ROUND_BYTES: Final = 250  # The notes of a round's beginning, merge and report take about this much.
+_STEADY_S: Final = 30  # With bursts, the estimate is for a label at this interval on every board.
 _PADDING_BYTES: Final = 2  # The log pads each record to a multiple of four bytes.
 
 
 def wear_warnings(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
     """Warn if the journal wears out its flash within ten years, and name options that avoid it."""
+    if fleet.bursts:
+        if (years := min(steady_years(fleet, image, boards))) < _YEARS_MIN:
+            yield (
+                f"note: if a program gave all {boards} boards a label every {_STEADY_S} s, their flash would wear out "
+                f"in about {years:.2g} years (modelled); label less often or on fewer boards, or use fewer features"
+            )
+        return
     if (years := journal_years(fleet, image, boards)) >= _YEARS_MIN:
         return
     fix = "raise fleet.front.step or lower fleet.keep, since the samples of the background alone are too many"
@@ -52,20 +62,42 @@ def journal_years(fleet: Fleet, image: bytes, boards: int) -> float:
     """Return the years that the journal of the board with the most neighbours lasts while nobody gives labels."""
     if fleet.bursts or not fleet.learner.trains:  # At rest, they note at most one sample per round_every_s
         return math.inf
+    own = fleet.own
+    samples_hz = _samples_hz(fleet)
+    rounds_hz = 1 / _round_s(samples_hz, own.round_new, own.round_every_s)
+    return journal_years_at(_journal_bytes_s(fleet, image, boards, rounds_hz, samples_hz))
+
+
+def steady_years(fleet: Fleet, image: bytes, boards: int) -> tuple[float, float]:
+    """Return the years that the journal and the samples' flash last with bursts, if all boards get steady labels."""
+    assert fleet.bursts is not None
+    rounds = fleet.bursts.rounds + BURST_SHARING_ROUNDS
+    air_ms = struct.unpack_from("<I", parse_image(image).blocks[Block.BURSTS], 4)[0]
+    pace_s = min(max(0.512 * rounds * air_ms, 3600), 86_400)  # SPEC.md 16.8
+    journal_bytes_s = _journal_bytes_s(fleet, image, boards, rounds / pace_s, 1 / _STEADY_S)
+    # A board stores each of its samples and every teacher's new tally. Each turn of its log copies what it keeps.
+    teachers = min(boards, fleet.bursts.teachers)
+    sample_bytes, tally_bytes = fleet.own.front.features + 2 * LOG_HEAD_BYTES, fleet.bursts.tally_bytes + LOG_HEAD_BYTES
+    kept_bytes = fleet.own.keep * sample_bytes + teachers * len(fleet.own.classes) * tally_bytes
+    free_bytes = max(_FILLED * places_of(TABLES[4])["samples"][1] - kept_bytes, SECTOR_BYTES)
+    samples_s = SECTOR_ERASES_MAX * free_bytes * _STEADY_S / (sample_bytes + teachers * tally_bytes)
+    return journal_years_at(journal_bytes_s), samples_s / _YEAR_S
+
+
+def _journal_bytes_s(fleet: Fleet, image: bytes, boards: int, rounds_hz: float, samples_hz: float) -> float:
     own, link = fleet.own, fleet.rules.link
     messages, message_bytes = round_messages(fleet, min(own.peers_max, boards - 1))
     frames = math.ceil(message_bytes / (link.mtu_bytes - HEADER_BYTES - TAG_BYTES))
     round_bytes = _ROUND_BYTES + messages * frames * noted_bytes(message_bytes / frames + HEADER_BYTES + TAG_BYTES)
-    sample_bytes, samples_hz = noted_bytes(4 + own.front.features), _samples_hz(fleet)
-    rate_bytes_s = round_bytes / _round_s(samples_hz, own.round_new, own.round_every_s) + samples_hz * sample_bytes
+    sample_bytes = noted_bytes(4 + own.front.features)
+    rate_bytes_s = round_bytes * rounds_hz + samples_hz * sample_bytes
     try:
         checkpoint_bytes = board_sizes(image)[1]
     except BuildError:
         checkpoint_bytes = 4 * fleet.rules.network.parameters
     assert link.reassembly is not None  # a fleet's has a default
     state_bytes = noted_bytes(checkpoint_bytes + link.reassembly * message_bytes) + own.keep * sample_bytes
-    rate_bytes_s *= 1 + state_bytes / (CHAPTER_BYTES + round_bytes / 2)  # a chapter ends only between rounds
-    return journal_years_at(rate_bytes_s)
+    return rate_bytes_s * (1 + state_bytes / (CHAPTER_BYTES + round_bytes / 2))  # A chapter ends only between rounds.
 
 
 def journal_years_at(rate_bytes_s: float) -> float:

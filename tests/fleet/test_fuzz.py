@@ -1,0 +1,119 @@
+"""Boards survive frames of outputs and records in flash that have valid checks, but any contents."""
+
+from __future__ import annotations
+
+import random
+import struct
+import zlib
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from gossamer.fleet.image import data_key
+from gossamer.spec.constants import MessageType, Trouble
+from gossamer.spec.wire import pack_frame, parse_frame
+from tests.builds import both_builds
+from tests.fleet.sharing import Record
+from tests.fleet.test_outputs import BELL, BELL_PIN, LAMP, LAMP_PIN, LASTING_LAMP, OFF, ON, OUTPUT_RECORD, RING, Home
+
+pytestmark = both_builds
+
+EDGES = (0, 1, 2, 0xFF, 0xFFFF, 2**30, 2**31 - 1, 2**31, 2**32 - 2, 2**32 - 1)
+SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 4))]
+
+
+@pytest.fixture
+def home(request: pytest.FixtureRequest, sanitize: bool, tmp_path: Path) -> Iterator[Home]:
+    made = Home(tmp_path, getattr(request, "param", "examples"), sanitize=sanitize)
+    yield made
+    made.close()
+
+
+def mutated(data: bytes, draw: random.Random) -> bytes:
+    """Change up to three bytes or words, often to the edge of a range."""
+    changed = bytearray(data)
+    for _ in range(draw.randint(1, 3)):
+        if len(data) >= 4 and draw.random() < 0.6:
+            at = draw.randrange(len(data) - 3)
+            struct.pack_into("<I", changed, at if draw.random() < 0.5 else at // 4 * 4, draw.choice(EDGES))
+        elif data:
+            changed[draw.randrange(len(data))] = draw.choice((draw.randrange(4), draw.randrange(256)))
+    return bytes(changed)
+
+
+def assert_commands_work(home: Home) -> None:
+    for board, label, level in (1, ON, 1), (0, OFF, 0):
+        home.hear(board, label, 12_000)
+        assert [home.drives(other, LAMP_PIN)[-1].level for other in (0, 1)] == [level, level]
+    pins = {int(line.split()[1]) for lines in home.logs.values() for line in lines if line.startswith("pin ")}
+    assert pins == {LAMP_PIN, BELL_PIN} and home.levels(0, BELL_PIN)[-1] == "0"
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_commands_work_after_mangled_frames_of_outputs(home: Home, seed: int, tmp_path: Path) -> None:
+    """No later command outranks one with the last counter, so the boards restart between the attempts."""
+    home.wire(LAMP, BELL)
+    draw = random.Random(seed)
+    key = data_key((tmp_path / "image").read_bytes(), b"\1".ljust(32, b"\0"))
+    home.say("tap", int(MessageType.OUTPUTS))
+    troubles = Trouble(0)
+    for _ in range(30):
+        home.start(0, 1)
+        home.hear(1, draw.choice((ON, OFF, RING)), 300)
+        frame = parse_frame(bytes.fromhex(home.frames_for(0)[-1]), key)  # It is still fresh.
+        for _ in range(40):
+            payload = mutated(frame.payload, draw)
+            if draw.random() < 0.2:
+                payload = (2 * payload)[: draw.randrange(2 * len(payload))]
+            home.deliver(0, [pack_frame(replace(frame, payload=payload), key).hex()])
+        home.run(100)
+        troubles |= home.state(0).trouble
+    assert Trouble.ACTIONS in troubles, "a mangled name shows that such frames pass as fresh"
+    home.start(0, 1)
+    assert_commands_work(home)
+
+
+def overwrite(home: Home, board: int, record: Record, data: bytes) -> None:
+    """Give a record other contents of the same length, with a valid CRC."""
+    crc = zlib.crc32(struct.pack("<HBB", len(data), record.kind, 1) + data)
+    for offset, byte in enumerate(struct.pack("<I", crc) + data, record.offset + 4):
+        home.damage(board, offset, 1, byte)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("home", ["means", "bursts", "network"], indirect=True)
+def test_a_board_learns_and_obeys_after_mangled_records(home: Home, seed: int) -> None:
+    """These are the records of outputs, undos, taught classes, tallies and bursts. Samples have tests of their own."""
+    draw = random.Random(seed)
+    home.build("fleet.labels=state", "fleet.keep=20")
+    home.say("tick", 100)
+    home.start(0, 1)
+    for label in 0, 0, 1, 1, 1:
+        for _ in range(3):  # A lesson of several windows needs a record for its undo.
+            home.show(0, home.make(label))
+            home.run(100)
+        home.say("label", 0, label, 300)
+        home.run(6000)
+    home.say("undo", 0)
+    home.run(1000)
+    home.wire(LASTING_LAMP, BELL)
+    home.start(0, 1, for_ms=40_000)
+    home.hear(0, ON)
+    newest = {record.kind: record for record in home.records(0) if record.kind >= OUTPUT_RECORD}
+    assert {OUTPUT_RECORD, 32} <= set(newest) and len(newest) >= 3
+    for _ in range(10):
+        newest = {record.kind: record for record in home.records(0) if record.kind >= OUTPUT_RECORD}
+        for record in draw.sample(list(newest.values()), 2):
+            data = bytearray(mutated(record.data, draw))
+            if record.kind == OUTPUT_RECORD:
+                data[11] &= 0x7F  # The counter counts seconds, and no later command would outrank the last one.
+            overwrite(home, 0, record, bytes(data))
+        home.start(0, for_ms=draw.choice((500, 20_000)))
+    for label in [2, 3] * 3:
+        home.teach(0, label)
+    home.run(4_000_000 if any("restarted" in line for line in home.logs[0]) else 120_000)
+    assert [home.show(1, home.make(label)).label for label in (2, 3)] == [2, 3]
+    home.run(10_000)
+    assert_commands_work(home)

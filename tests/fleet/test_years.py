@@ -1,0 +1,110 @@
+"""A program can teach a fleet that learns in bursts for years (SPEC.md 16.8)."""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Iterator
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from gossamer.spec.constants import Trouble
+from tests.fleet.sharing import BURSTS, House
+from tests.fleet.test_bursts import BURSTS_RECORD, CLASSES, MINUTE_MS, ROUNDS, assert_all_know, known, teach
+from tests.fleet.test_fuzz import overwrite
+
+both_modes = pytest.mark.parametrize("house", BURSTS, indirect=True)
+
+
+@pytest.fixture
+def house(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[House]:
+    made = House(tmp_path, getattr(request, "param", "bursts"), sanitize=False)
+    made.say("tick", 200)
+    yield made
+    made.close()
+
+
+def teach_steadily(house: House, minutes: int) -> float:
+    """Give board 0 a label of the first three classes every 30 s, and return the number of its bursts."""
+    rounds = house.costs(0).rounds
+    for number in range(2 * minutes):
+        house.say("add", 0, number % 3, house.make(number % 3).hex())
+        house.run(30_000)
+    return (house.costs(0).rounds - rounds) / ROUNDS
+
+
+@pytest.mark.long(after=1)
+@both_modes
+def test_steady_labels_end_with_a_burst_per_hour_but_a_new_class_and_an_undo_act_at_once(house: House) -> None:
+    house.build("fleet.keep=40")
+    house.on(0, 1)
+    assert teach_steadily(house, 8) >= 14 and not any("spaced" in line for line in house.logs[0])
+    teach_steadily(house, 240)
+    assert teach_steadily(house, 180) == pytest.approx(3, abs=1)
+    assert sum("up to 60 minutes" in line for line in house.logs[0]) == 1
+    teach(house, 0, [3], 8)
+    house.run(MINUTE_MS)
+    assert_all_know(house, [0, 1])
+    assert teach_steadily(house, 5) == 0
+    weights = house.state(1).weights
+    assert house.say("undo", 0) == ["0"]
+    rounds = house.costs(0).rounds
+    house.run(30_000)
+    assert house.costs(0).rounds == rounds + ROUNDS and house.state(1).weights != weights
+
+
+def test_the_last_lessons_are_trained_on_and_a_rest_ends_the_spacing(house: House) -> None:
+    house.on(0)
+    teach_steadily(house, 90)
+    rounds = house.costs(0).rounds
+    house.run(60 * MINUTE_MS)
+    assert house.costs(0).rounds == rounds + ROUNDS
+    house.run(24 * 60 * MINUTE_MS)
+    assert teach_steadily(house, 4) == 8
+
+
+@pytest.mark.parametrize("maturity", [2**30 - 5, 2**31 - 5, 2**32 - 1])
+def test_a_fleet_goes_on_learning_at_any_maturity(house: House, maturity: int) -> None:
+    house.on(0, 1)
+    teach(house, 0, [0, 1])
+    house.run(MINUTE_MS)
+    record = [record for record in house.records(0) if record.kind == BURSTS_RECORD][-1]
+    overwrite(house, 0, record, struct.pack("<I", maturity) + record.data[4:])
+    house.on(0)
+    for label in 2, 3:
+        teach(house, 0, [label])
+        house.run(MINUTE_MS)
+    assert_all_know(house, [0, 1])
+    assert house.state(1).trouble == Trouble(0)
+
+
+def weight_norms(house: House, bursts: int) -> list[float]:
+    norms = []
+    for number in range(bursts):
+        house.say("add", 0, number % 2, house.make(number % 2).hex())
+        house.run(30_000)
+        norms.append(float(np.linalg.norm(np.frombuffer(house.state(0).weights, np.float32))))
+        house.on(0)  # A restart ends the spacing.
+    return norms
+
+
+def test_old_weights_shrink_by_a_fifth_in_each_burst(house: House) -> None:
+    """The learning rate is too small to change them."""
+    house.build("fleet.keep=4", "train.lr=1e-9", "schedule.policy=constant")
+    house.on(0)
+    teach(house, 0, [0, 1], 2)
+    norms = np.array(weight_norms(house, 20))
+    assert norms[1:12] / norms[:11] == pytest.approx(1, abs=0.01)
+    assert norms[-3:] / norms[-4:-1] == pytest.approx(0.8, abs=0.01)
+
+
+def test_the_classes_of_a_lost_teacher_do_not_fade(house: House) -> None:
+    house.build("fleet.keep=8")
+    house.on(0, 1)
+    teach(house, 0, [0, 1], 4)
+    teach(house, 1, [2, 3], 2)
+    house.run(MINUTE_MS)
+    house.say("off", 1)
+    weight_norms(house, 60)
+    assert known(house, 0) == set(CLASSES)
