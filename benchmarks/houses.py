@@ -52,6 +52,7 @@ class Setting:
     houses: int
     draws: int
     hours: int
+    labels: int
     learners: Sequence[str]
     overrides: Sequence[str]
 
@@ -331,7 +332,7 @@ def wrong_labels(setting: Setting) -> Iterator[str]:
 
 def _learn_noisily(setting: Setting, learner: str, draw: int, every_s: int) -> tuple[float, int]:
     """Return the untaught board's accuracy, and the bursts. Restarts end the spacing, or 300 bursts would take days."""
-    made = _steady(setting, draw, 0.1, every_s, labels=330)
+    made = _steady(setting, draw, 0.1, every_s, setting.labels)
     made.test(made.last_s + 120, [3])
     end_s = made.steps[-1].at_s + 10
     with open_house(made, learner, setting.overrides) as house:
@@ -360,13 +361,14 @@ def main() -> None:
     parser.add_argument("--houses", type=int, default=200)
     parser.add_argument("--draws", type=int, default=3)
     parser.add_argument("--hours", type=int, default=8, help="of flash-life")
+    parser.add_argument("--labels", type=int, default=330, help="per teacher in wrong-labels, each worth a burst")
     parser.add_argument("--learners", nargs="+", choices=LEARNERS, default=["means", "hidden"], help="of the last two")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="an option of the fleet file")
     parser.add_argument("--features", type=Path, help="a folder that keeps the features between runs")
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as work:
         task = read_task(arguments.data, "digits", arguments.features or Path(work)) if arguments.data else clusters()
-    setting = Setting(task, arguments.houses, arguments.draws, arguments.hours, arguments.learners, arguments.set)
+    setting = Setting(task, arguments.houses, arguments.draws, arguments.hours, arguments.labels, arguments.learners, arguments.set)
     for name in arguments.cases:
         began_s = time.monotonic()
         print(f"{name}: {CASES[name].__doc__}", flush=True)
