@@ -102,6 +102,15 @@ uint32_t gs_around_count_present(const gs_around_t *around)
     return count;
 }
 
+uint64_t gs_around_roster(const gs_around_t *around)
+{
+    uint64_t roster = 0;
+    for (uint32_t i = 0; i < around->count; ++i) {
+        roster |= (uint64_t)around->others[i].is_here << around->others[i].id % 64;
+    }
+    return roster;
+}
+
 bool gs_around_note_start(gs_around_t *around, uint16_t id, uint8_t start)
 {
     gs_other_t *other = find(around, id);
@@ -128,14 +137,14 @@ void gs_around_lose_silent(gs_around_t *around, uint32_t now_ms, uint32_t silent
     }
 }
 
-/* Write all that are here, and `own`, in the order of the ring. */
-static uint32_t list_ring(const gs_around_t *around, uint16_t own, uint64_t among, uint16_t ring[GS_AROUND_MAX + 1])
+/* Write the others and `own` in the order of the ring; returns how many they are. */
+static uint32_t list_ring(const uint16_t *others, uint32_t others_count, uint16_t own, uint16_t ring[GS_AROUND_MAX + 1])
 {
     uint32_t count = 0;
     ring[count++] = own;
-    for (uint32_t i = 0; i < around->count; ++i) {
-        if (around->others[i].is_here && around->others[i].id != own && among >> around->others[i].id % 64 & 1) {
-            ring[count++] = around->others[i].id;
+    for (uint32_t i = 0; i < others_count; ++i) {
+        if (others[i] != own) {
+            ring[count++] = others[i];
         }
     }
     for (uint32_t i = 1; i < count; ++i) {
@@ -163,13 +172,21 @@ static void sort(uint16_t *ids, uint32_t count)
 
 uint32_t gs_around_choose(const gs_around_t *around, uint16_t own, uint32_t most, uint16_t *ids)
 {
-    return gs_around_choose_among(around, own, UINT64_MAX, most, ids);
+    uint16_t present[GS_AROUND_MAX] = {0};
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < around->count; ++i) {
+        if (around->others[i].is_here) {
+            present[count++] = around->others[i].id;
+        }
+    }
+    return gs_around_choose_among(present, count, own, most, ids);
 }
 
-uint32_t gs_around_choose_among(const gs_around_t *around, uint16_t own, uint64_t among, uint32_t most, uint16_t *ids)
+uint32_t gs_around_choose_among(const uint16_t *others, uint32_t others_count, uint16_t own, uint32_t most,
+                                uint16_t *ids)
 {
     uint16_t ring[GS_AROUND_MAX + 1];
-    const uint32_t count = list_ring(around, own, among, ring);
+    const uint32_t count = list_ring(others, others_count, own, ring);
     const bool all = count <= GS_AROUND_ALL && count - 1 <= most;
     uint32_t place = 0;
     uint32_t chosen = 0;

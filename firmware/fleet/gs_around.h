@@ -45,12 +45,16 @@ void gs_around_lose_silent(gs_around_t *around, uint32_t now_ms, uint32_t silent
    neighbours; more stand on a ring, by a hash of their numbers, and each has `most / 2` to either side. */
 uint32_t gs_around_choose(const gs_around_t *around, uint16_t own, uint32_t most, uint16_t *ids);
 
-/* The same, but only of the boards whose number modulo 64 is a bit of `among`. */
-uint32_t gs_around_choose_among(const gs_around_t *around, uint16_t own, uint64_t among, uint32_t most, uint16_t *ids);
+/* The same, but of at most GS_AROUND_MAX other boards, whether or not they are present. */
+uint32_t gs_around_choose_among(const uint16_t *others, uint32_t others_count, uint16_t own, uint32_t most,
+                                uint16_t *ids);
 
 /* Whether a board is present. */
 bool gs_around_has(const gs_around_t *around, uint16_t id);
+
+/* The boards that are present: their number, and a bit for each one's number modulo 64. */
 uint32_t gs_around_count_present(const gs_around_t *around);
+uint64_t gs_around_roster(const gs_around_t *around);
 
 /* Whether a data frame of a known board came before; note one that was taken. */
 bool gs_around_is_new(const gs_around_t *around, uint16_t id, uint32_t seq);

@@ -13,6 +13,7 @@
 #define BURSTS_SOLO_MS 250u       /* likewise, if a single teacher has nobody to wait for */
 #define BURSTS_LEADER_MS 10000u /* for which boards wait for the leader's result, rather than fetch one after another */
 #define BURSTS_REPEATS 3u       /* at most, for the same news */
+#define BURSTS_SILENCE_MIN 3u   /* rounds without a peer's weights, before it can count as missed */
 #define BURSTS_UNFINISHED 3u    /* starts, after which a board takes itself to be in a restart loop */
 #define BURSTS_PROBATION_MS 15000u
 #define BURSTS_PROBATION_DOUBLINGS 8u
@@ -216,7 +217,7 @@ static void bursts_publish(gs_fleet_t *fleet, const gs_tally_t *before, bool is_
     }
     if (is_overdue || draft->withdrawals != before->withdrawals || 2u * draft->count >= 3u * before->count) {
         bursts_disturb(fleet);
-        (void)gs_tallies_accept(&bursts->tallies, true);
+        gs_tallies_publish(&bursts->tallies);
         bursts->news_ms = is_overdue ? bursts->news_ms : gs_fleet_now(fleet);
     } else if (!bursts->is_withholding) {
         bursts->is_withholding = true;
@@ -240,6 +241,7 @@ static void bursts_count_samples(gs_fleet_t *fleet)
     bursts->lessons = 0;
     memset(bursts->classes, 0, sizeof bursts->classes);
     for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        gs_heirs_settle(fleet, label);
         const gs_tally_t *before = gs_tallies_count(&bursts->tallies, label);
         bursts->samples += draft->count;
         bursts->lessons += draft->lessons;
@@ -274,30 +276,53 @@ static bool bursts_can_teach(const gs_fleet_t *fleet)
 }
 
 /* Whether the weights lack something that this board could add. */
-static bool bursts_is_wanted(const gs_fleet_t *fleet)
+static bool bursts_is_left_out(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const gs_result_t *result = &bursts->stored.result;
-    const bool is_same_news = bursts->training == bursts_news(fleet);
-    if (!bursts_can_teach(fleet) ||
-        (is_same_news && (gs_bursts_is_member(bursts) || bursts->repeats >= BURSTS_REPEATS))) {
-        return false;
-    }
-    return bursts->stored.trained != bursts_news(fleet) || result->digest != bursts->tallies.census.digest ||
-           !(result->roster & gs_roster_of(fleet->id));
+    return bursts_can_teach(fleet) &&
+           (bursts->stored.trained != bursts_news(fleet) || result->digest != bursts->tallies.census.digest ||
+            !(result->roster & gs_roster_of(fleet->id)));
 }
 
-/* A round lasts long enough for all who take part to send their messages over one radio channel. */
+static bool bursts_has_given_up(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    return bursts->training == bursts_news(fleet) && bursts->repeats >= BURSTS_REPEATS;
+}
+
+static bool bursts_is_wanted(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool is_under_way = bursts->training == bursts_news(fleet) && gs_bursts_is_member(bursts);
+    return bursts_is_left_out(fleet) && !is_under_way && !bursts_has_given_up(fleet);
+}
+
+/* Report a board that has tried in vain, once no better result can be expected. */
+static void bursts_show_failure(gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool has_failed = bursts_is_left_out(fleet) && bursts_has_given_up(fleet);
+    if (bursts->phase == GS_BURST_RESTING && !gs_bursts_expects_better(fleet, &bursts->stored.result) &&
+        has_failed != ((fleet->shown.trouble & GS_TROUBLE_UNMERGED) != 0)) {
+        gs_fleet_set_trouble(fleet, GS_TROUBLE_UNMERGED, has_failed);
+    }
+}
+
+/* A round lasts long enough for all who take part to send their messages over one radio channel, once for each hop. */
 static uint16_t bursts_period_ms(const gs_fleet_t *fleet)
 {
-    const uint64_t teachers =
-        fleet->fleet.links ? UINT64_MAX : gs_bursts_of(fleet)->tallies.census.boards | gs_bursts_of(fleet)->call.roster;
-    uint32_t senders = 1;
-    for (uint32_t i = 0; i < fleet->around.count; ++i) {
-        senders += fleet->around.others[i].is_here && teachers & gs_roster_of(fleet->around.others[i].id);
+    uint16_t teachers[GS_AROUND_MAX];
+    const uint32_t others = gs_routes_list_teachers(fleet, teachers);
+    if (others == 0) {
+        return BURSTS_SOLO_MS;
     }
-    const uint32_t air_ms = gs_min_u32(senders * fleet->config->bursts.air_ms, GS_BURST_PERIOD_MS_MAX);
-    return (uint16_t)(senders == 1 ? BURSTS_SOLO_MS : air_ms > BURSTS_PERIOD_MS ? air_ms : BURSTS_PERIOD_MS);
+    uint32_t hops = 0;
+    for (uint32_t i = 0; i < others; ++i) {
+        hops += gs_routes_hops(fleet, teachers[i]);
+    }
+    const uint32_t air_ms = gs_min_u32((hops + hops / others) * fleet->config->bursts.air_ms, GS_BURST_PERIOD_MS_MAX);
+    return (uint16_t)(air_ms > BURSTS_PERIOD_MS ? air_ms : BURSTS_PERIOD_MS);
 }
 
 static void bursts_consider_calling(gs_fleet_t *fleet)
@@ -317,7 +342,8 @@ static void bursts_consider_calling(gs_fleet_t *fleet)
     /* Only a member cuts a burst short, and only once in a row, so that steady lessons cannot keep results from coming. */
     const bool is_time = call->is_on || gs_bursts_is_member(bursts)
                              ? is_calm && bursts->phase == GS_BURST_TRAINING && !call->has_cut_short
-                             : is_calm || gs_fleet_since(fleet, bursts->content_ms) >= BURSTS_PATIENCE_MS;
+                             : is_calm || gs_fleet_since(fleet, bursts->content_ms) >=
+                                              gs_gossip_stretch(fleet->gossip, BURSTS_PATIENCE_MS);
     const bool is_waiting =
         bursts->training == bursts_news(fleet) && gs_bursts_expects_better(fleet, &bursts->stored.result);
     if (is_time && !is_waiting && bursts->phase != GS_BURST_FETCHING) {
@@ -327,6 +353,7 @@ static void bursts_consider_calling(gs_fleet_t *fleet)
                             .period_ms = bursts_period_ms(fleet),
                             .is_on = true,
                             .has_cut_short = call->is_on};
+        gs_fleet_greet(fleet);
     }
 }
 
@@ -347,12 +374,15 @@ bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result
 }
 
 /* Teachers reach each other directly, unless `links` says who hears whom. Then the untaught boards between them relay. A board
-   whose weights are older than the last burst catches up first, since it would pull the others back. */
+   whose weights are older than the last burst catches up first, since it would pull the others back. Weights that
+   were trained from the same means are close enough. */
 static bool bursts_can_join(const gs_fleet_t *fleet)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool is_close =
+        fleet->config->bursts.has_means && bursts->stored.result.basis == bursts->tallies.census.basis;
     const bool is_behind =
-        bursts->phase == GS_BURST_FETCHING && bursts->handover.result.burst != bursts->stored.result.burst;
+        bursts->phase == GS_BURST_FETCHING && !is_close && bursts->handover.result.burst != bursts->stored.result.burst;
     return (bursts_can_teach(fleet) || fleet->fleet.links) && !is_behind &&
            !bursts_has_reached(fleet, (fleet->config->bursts.rounds + 3) / 4);
 }
@@ -405,6 +435,7 @@ static uint32_t bursts_begin_training(gs_fleet_t *fleet)
                                    .basis = census->basis,
                                    .burst = bursts->joined};
     bursts->phase = GS_BURST_TRAINING;
+    bursts->attendance = (gs_attendance_t){0};
     while (bursts->step < fleet->config->bursts.rounds / 4 && bursts_has_reached(fleet, bursts->step + 1)) {
         ++bursts->step;
     }
@@ -438,20 +469,49 @@ static gs_plan_t bursts_plan(const gs_fleet_t *fleet, uint32_t flags)
     return plan;
 }
 
+/* Tell the node its peers. Returns the boards with which this one can exchange weights, directly or through those peers. */
+static uint64_t bursts_choose_peers(gs_fleet_t *fleet)
+{
+    uint16_t ids[GS_FLEET_PEERS_MAX];
+    if (fleet->fleet.links) {
+        gs_fleet_set_peers(fleet, ids, gs_fleet_neighbours(fleet, ids));
+        return UINT64_MAX;
+    }
+    uint16_t teachers[GS_AROUND_MAX];
+    const uint32_t count = gs_routes_list_teachers(fleet, teachers);
+    gs_fleet_set_peers(fleet, ids, gs_around_choose_among(teachers, count, fleet->id, fleet->fleet.peers, ids));
+    uint64_t reached = gs_roster_of(fleet->id);
+    for (uint32_t i = 0; i < count; ++i) {
+        reached |= gs_roster_of(teachers[i]);
+    }
+    return reached;
+}
+
+/* A member is missed if this board goes without its weights for a third of a burst. Only the rounds count in which it was
+   sent some or was out of all reach, since a policy need not serve each peer in each round. */
+static void bursts_take_attendance(gs_fleet_t *fleet, uint64_t reached)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_attendance_t *attendance = &bursts->attendance;
+    const uint32_t third = gs_min_u32((fleet->config->bursts.rounds + GS_BURST_SHARING_ROUNDS + 2) / 3, UINT8_MAX);
+    const uint64_t awaited = attendance->served | (bursts->call.roster & ~reached);
+    for (uint16_t board = 0; board < 64; ++board) {
+        if (awaited & gs_roster_of(board) && ++attendance->silences[board] >= third &&
+            attendance->silences[board] >= BURSTS_SILENCE_MIN) {
+            attendance->missed |= gs_roster_of(board);
+        }
+    }
+    attendance->served = 0;
+}
+
 static void bursts_begin_round(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    uint16_t ids[GS_FLEET_PEERS_MAX];
-    uint32_t count = gs_fleet_neighbours(fleet, ids);
-    if (!fleet->fleet.links) {
-        const uint64_t teachers =
-            bursts->call.roster | bursts->tallies.census.boards; /* The roster may be under way. */
-        count = gs_around_choose_among(&fleet->around, fleet->id, teachers, fleet->fleet.peers, ids);
-    }
-    gs_fleet_set_peers(fleet, ids, count);
+    bursts_take_attendance(fleet, bursts_choose_peers(fleet));
     fleet->is_new = false; /* A member has caught up. */
     const gs_plan_t plan = bursts_plan(fleet, bursts->step == 0 ? bursts_begin_training(fleet) : 0);
-    bursts->making.roster = bursts->call.is_ambiguous ? gs_roster_of(fleet->id) : bursts->call.roster;
+    bursts->making.roster =
+        (bursts->call.is_ambiguous ? 0 : bursts->call.roster & ~bursts->attendance.missed) | gs_roster_of(fleet->id);
     ++bursts->step;
     bursts_note_means(fleet);
     (void)gs_network_begin_round(fleet, &plan);
@@ -468,7 +528,9 @@ static void bursts_commit(gs_fleet_t *fleet, bool has_finished)
     record.result = bursts->making;
     record.result.crc = gs_answers_crc(fleet);
     if (has_finished) {
-        record.trained = bursts->training;
+        const bool has_missed = bursts->attendance.missed & bursts->call.roster;
+        record.trained =
+            has_missed ? ~bursts->training : bursts->training; /* Any other value asks for another burst. */
         record.unfinished = 0;
     }
     gs_bursts_store(fleet, &record);
@@ -512,6 +574,7 @@ static void bursts_between_rounds(gs_fleet_t *fleet)
         gs_fleet_since(fleet, bursts->opened_ms) >= bursts_probation_ms(bursts)) {
         bursts_count_samples(fleet);
         bursts_consider_calling(fleet);
+        bursts_show_failure(fleet);
     }
     if (fleet->config->bursts.has_means && bursts->reported != bursts->tallies.census.digest) {
         bursts->reported = bursts->tallies.census.digest;

@@ -1,8 +1,10 @@
-/* The pacer of a network that learns in bursts (SPEC.md 16). It has three files:
+/* The pacer of a network that learns in bursts (SPEC.md 16). It has five files:
 
    - gs_bursts.c publishes this board's tallies, calls a burst when the weights are older than the tallies, and runs its rounds.
    - gs_bursts_radio.c encrypts all messages, and exchanges notices and tallies with the boards that gossip names.
    - gs_bursts_handover.c fetches the weights of a neighbour that has a better result.
+   - gs_bursts_routes.c carries the frames of a round to teachers that are out of reach.
+   - gs_bursts_heirs.c deals with the lessons of a board that is replaced or forgotten.
 
    No step depends on a particular message. Each compares states and repeats until they are equal, so a lost frame, a restart
    and an absence are all repaired in the same way. */
@@ -116,12 +118,49 @@ typedef struct {
     uint8_t tries;   /* since the last piece came */
 } gs_handover_t;
 
+#define GS_ROUTES_MAX 32u
+#define GS_ROUTES_GREETING_BYTES (8u + 4u * (1u + GS_ROUTES_MAX)) /* at most */
+#define GS_ROUTES_TAILS 4u
+#define GS_RELAY_BYTES (GS_HEADER_BYTES + 1u + GS_TAG_BYTES) /* that a frame gains when it is passed on */
+
+/* The way to a teacher. */
+typedef struct {
+    uint32_t burst; /* for which it was found */
+    uint16_t teacher;
+    uint16_t via; /* the next board */
+    uint8_t hops;
+} gs_route_t;
+
+/* The end of a long frame that was passed on, which waits for the rest. */
+typedef struct {
+    uint32_t seq;
+    uint16_t origin;
+    uint8_t len;
+    uint8_t bytes[GS_RELAY_BYTES];
+} gs_tail_t;
+
+typedef struct {
+    gs_route_t each[GS_ROUTES_MAX];
+    uint32_t count;
+    gs_tail_t tails[GS_ROUTES_TAILS];
+    uint32_t tails_taken;
+} gs_routes_t;
+
+/* Whose weights a member has gone without in its present burst. All sets are rosters. */
+typedef struct {
+    uint64_t served; /* in the present round */
+    uint64_t missed;
+    uint8_t silences[64]; /* rounds in which a peer was served, since its own weights last came */
+} gs_attendance_t;
+
 typedef struct {
     gs_bursts_record_t stored;
     gs_tallies_t tallies;
     gs_call_t call;
     gs_bursts_radio_t radio;
     gs_handover_t handover;
+    gs_routes_t routes;
+    gs_attendance_t attendance;
 
     /* This board's samples. */
     uint8_t classes[GS_CLASS_SET_BYTES];
@@ -203,6 +242,10 @@ void gs_bursts_open_topic(gs_fleet_t *fleet);
 /* Report this board's state to gossip. */
 void gs_bursts_report(gs_fleet_t *fleet);
 
+/* These are as in gs_learner_t. A greeting has the newest call, so that all boards in reach can join at once, and the routes. */
+size_t gs_bursts_greet(gs_fleet_t *fleet, uint8_t *out);
+void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
+
 /* --- gs_bursts_handover.c --------------------------------------------------------------------------------------- */
 
 /* A neighbour has these weights; fetch them if they are the best so far. */
@@ -213,5 +256,32 @@ bool gs_handover_hear(gs_fleet_t *fleet, uint16_t from, const uint8_t *message, 
 
 /* While fetching: ask for pieces. Returns the weights once they are complete and sound, and NULL otherwise. */
 const float *gs_handover_work(gs_fleet_t *fleet);
+
+/* --- gs_bursts_routes.c ----------------------------------------------------------------------------------------- */
+
+/* Write the routes for a greeting, and return their bytes. Take those of a board that knows of the same burst. */
+size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out);
+void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
+
+/* Write the other teachers that are present or to which there is a way; returns how many. */
+uint32_t gs_routes_list_teachers(const gs_fleet_t *fleet, uint16_t ids[GS_AROUND_MAX]);
+
+/* Return the length of the way to a teacher. Without one, frames go to it directly. */
+uint32_t gs_routes_hops(const gs_fleet_t *fleet, uint16_t teacher);
+
+/* Send a frame along its way, and return the bytes that this took. It overwrites the radio's `sealed` and `heard`. */
+size_t gs_routes_send(gs_fleet_t *fleet, const uint8_t *frame, size_t len);
+
+/* Take a frame of the type RELAYED. If it completes a frame for this board, that is in the radio's `sealed`, and this returns
+   its bytes. Otherwise it returns 0. */
+size_t gs_routes_hear_part(gs_fleet_t *fleet, const gs_frame_t *part);
+
+/* --- gs_bursts_heirs.c ------------------------------------------------------------------------------------------ */
+
+/* Withdraw all that a board and its predecessors were taught. */
+void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board);
+
+/* Before this board counts its samples of a class: deal with a tally under its number that another board has written. */
+void gs_heirs_settle(gs_fleet_t *fleet, uint32_t label);
 
 #endif

@@ -77,15 +77,22 @@ static void radio_send_sealed(gs_fleet_t *fleet, gs_frame_t frame)
     frame.payload = radio->sealed;
     if (frame.len > 0) {
         const size_t len = gs_wire_pack(&frame, &fleet->key, radio->message);
-        radio->sent_bytes += (uint32_t)len;
-        fleet->port.send(fleet->port.ctx, radio->message, len);
+        if (frame.type == GS_MESSAGE_BURST) { /* These go only to boards in reach. */
+            fleet->port.send(fleet->port.ctx, radio->message, len);
+            radio->sent_bytes += (uint32_t)len;
+        } else {
+            radio->sent_bytes += (uint32_t)gs_routes_send(fleet, radio->message, len);
+        }
     }
 }
 
 void gs_bursts_send_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
 {
     gs_frame_t frame;
-    if (gs_wire_parse(&frame, bytes, len, NULL) == 0) {
+    if (bytes[1] == GS_MESSAGE_RESUME) {
+        (void)gs_routes_send(fleet, bytes, len);
+    } else if (gs_wire_parse(&frame, bytes, len, NULL) == 0) {
+        gs_bursts_of(fleet)->attendance.served |= gs_roster_of(frame.dst);
         radio_send_sealed(fleet, frame);
     }
 }
@@ -210,6 +217,12 @@ static uint32_t radio_state_of(const gs_fleet_t *fleet, const uint8_t *notice)
     return gs_crc32(0, notice + from, radio_notice_bytes(fleet->config) - from);
 }
 
+static uint32_t radio_call_age_ms(const gs_fleet_t *fleet)
+{
+    const gs_call_t *call = &gs_bursts_of(fleet)->call;
+    return call->is_on ? gs_fleet_since(fleet, call->called_ms) : GS_BURST_OVER;
+}
+
 /* Write this board's notice into `message`; returns its state. */
 static uint32_t radio_write_notice(gs_fleet_t *fleet, bool asks)
 {
@@ -219,7 +232,7 @@ static uint32_t radio_write_notice(gs_fleet_t *fleet, bool asks)
     const radio_notice_t notice = {.kind = GS_BURST_NOTICE,
                                    .asks = asks,
                                    .period_ms = call->period_ms,
-                                   .age_ms = call->is_on ? gs_fleet_since(fleet, call->called_ms) : GS_BURST_OVER,
+                                   .age_ms = radio_call_age_ms(fleet),
                                    .number = call->number,
                                    .leader = call->leader,
                                    .roster = call->roster,
@@ -265,17 +278,27 @@ void gs_bursts_report(gs_fleet_t *fleet)
     }
 }
 
+static bool radio_is_valid_call(uint32_t number, uint32_t period_ms)
+{
+    return number <= INT32_MAX && period_ms <= GS_BURST_PERIOD_MS_MAX && (number == 0 || period_ms > 0);
+}
+
+static void radio_take_newer_call(gs_fleet_t *fleet, uint32_t number, uint32_t age_ms, uint16_t period_ms)
+{
+    gs_call_t *call = &gs_bursts_of(fleet)->call;
+    if (number > call->number) {
+        *call = (gs_call_t){.number = number,
+                            .called_ms = gs_fleet_now(fleet) - (age_ms < INT32_MAX ? age_ms : INT32_MAX),
+                            .period_ms = period_ms,
+                            .is_on = age_ms != GS_BURST_OVER,
+                            .has_cut_short = call->is_on};
+    }
+}
+
 static void radio_merge_call(gs_fleet_t *fleet, const radio_notice_t *notice, const uint8_t *classes)
 {
     gs_call_t *call = &gs_bursts_of(fleet)->call;
-    if (notice->number > call->number) {
-        *call =
-            (gs_call_t){.number = notice->number,
-                        .called_ms = gs_fleet_now(fleet) - (notice->age_ms < INT32_MAX ? notice->age_ms : INT32_MAX),
-                        .period_ms = notice->period_ms,
-                        .is_on = notice->age_ms != GS_BURST_OVER,
-                        .has_cut_short = call->is_on};
-    }
+    radio_take_newer_call(fleet, notice->number, notice->age_ms, notice->period_ms);
     if (notice->number == call->number) {
         const uint32_t age_ms = gs_fleet_since(fleet, call->called_ms);
         const uint32_t apart_ms = age_ms > notice->age_ms ? age_ms - notice->age_ms : notice->age_ms - age_ms;
@@ -312,10 +335,11 @@ static void radio_compare_digests(gs_fleet_t *fleet, uint16_t from, const uint8_
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint32_t classes = fleet->config->model.classes;
+    const bool has_other_teachers = bursts->tallies.census.boards & ~gs_roster_of(fleet->id);
     for (uint32_t i = 0, sent = 0; i < classes && sent < RADIO_LISTS; ++i) {
         const uint32_t label = bursts->radio.next_label++ % classes;
         const uint32_t digest = gs_load_u32(digests + sizeof(uint32_t) * label);
-        if (digest != bursts->tallies.digests[label]) {
+        if (has_other_teachers && digest != bursts->tallies.digests[label]) {
             bursts->news_ms =
                 gs_fleet_now(fleet); /* A burst before the tallies have spread would have to be repeated. */
         }
@@ -333,8 +357,7 @@ static bool radio_hear_notice(gs_fleet_t *fleet, uint16_t from, const uint8_t *m
         return false;
     }
     memcpy(&notice, message, sizeof notice);
-    if (notice.number > INT32_MAX || notice.result.maturity > INT32_MAX || notice.period_ms > GS_BURST_PERIOD_MS_MAX ||
-        (notice.number > 0 && notice.period_ms == 0)) {
+    if (!radio_is_valid_call(notice.number, notice.period_ms) || notice.result.maturity > INT32_MAX) {
         return false;
     }
     radio_merge_call(fleet, &notice, message + sizeof notice + sizeof(uint32_t) * fleet->config->model.classes);
@@ -347,6 +370,41 @@ static bool radio_hear_notice(gs_fleet_t *fleet, uint16_t from, const uint8_t *m
         radio_send_notice(fleet, from, false);
     }
     return true;
+}
+
+/* --- greetings -------------------------------------------------------------------------------------------------- */
+
+#define RADIO_CALL_BYTES 12u /* u32 number, age and period */
+_Static_assert(RADIO_CALL_BYTES + GS_ROUTES_GREETING_BYTES <= GS_GREETING_BYTES, "the call and all routes fit");
+
+size_t gs_bursts_greet(gs_fleet_t *fleet, uint8_t *out)
+{
+    const gs_call_t *call = &gs_bursts_of(fleet)->call;
+    if (fleet->config->policy == GS_POLICY_LOCAL) {
+        return 0;
+    }
+    gs_store_u32(out, call->number);
+    gs_store_u32(out + 4, radio_call_age_ms(fleet));
+    gs_store_u32(out + 8, call->period_ms);
+    return RADIO_CALL_BYTES + gs_routes_greet(fleet, out + RADIO_CALL_BYTES);
+}
+
+/* A call that is over comes only by a notice, which also has its leader. */
+void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)
+{
+    if (len < RADIO_CALL_BYTES || fleet->config->policy == GS_POLICY_LOCAL || fleet->gossip->host.is_confined) {
+        return;
+    }
+    const uint32_t number = gs_load_u32(data);
+    const uint32_t age_ms = gs_load_u32(data + 4);
+    const uint32_t period_ms = gs_load_u32(data + 8);
+    const gs_call_t *call = &gs_bursts_of(fleet)->call;
+    if (radio_is_valid_call(number, period_ms) && age_ms != GS_BURST_OVER) {
+        radio_take_newer_call(fleet, number, age_ms, (uint16_t)period_ms);
+    }
+    if (number == call->number) {
+        gs_routes_hear_greeting(fleet, from, data + RADIO_CALL_BYTES, len - RADIO_CALL_BYTES);
+    }
 }
 
 /* --- frames ----------------------------------------------------------------------------------------------------- */
@@ -371,10 +429,24 @@ static bool radio_hear_message(gs_fleet_t *fleet, const gs_frame_t *frame)
     }
 }
 
-bool gs_bursts_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+/* Give a decrypted frame of a round to the node. */
+static bool radio_hear_weights(gs_fleet_t *fleet, const gs_frame_t *frame)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    gs_bursts_radio_t *radio = &bursts->radio;
+    uint8_t *packed = bursts->radio.message;
+    if (bursts->phase != GS_BURST_TRAINING ||
+        !gs_network_hear(fleet, packed, gs_wire_pack(frame, &fleet->key, packed))) {
+        return false;
+    }
+    if (frame->fragment + 1 == frame->fragments) {
+        bursts->attendance.silences[frame->src % 64] = 0;
+    }
+    return true;
+}
+
+static bool radio_hear_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+{
+    gs_bursts_radio_t *radio = &gs_bursts_of(fleet)->radio;
     gs_frame_t frame;
     if (bytes[1] == GS_MESSAGE_RESUME) {
         return gs_network_hear(fleet, bytes, len);
@@ -387,8 +459,7 @@ bool gs_bursts_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
                                        gs_bursts_room(fleet->config));
     frame.payload = radio->heard;
     if (frame.type == GS_MESSAGE_SEGMENT && frame.len > 0) {
-        return bursts->phase == GS_BURST_TRAINING &&
-               gs_network_hear(fleet, radio->message, gs_wire_pack(&frame, &fleet->key, radio->message));
+        return radio_hear_weights(fleet, &frame);
     }
     if (frame.type != GS_MESSAGE_BURST || !radio_hear_message(fleet, &frame)) {
         gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE, true);
@@ -396,6 +467,32 @@ bool gs_bursts_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
     }
     (void)gs_around_hear(&fleet->around, frame.src, gs_fleet_now(fleet)); /* Its HERE may have been lost. */
     return true;
+}
+
+/* A frame that was passed on does not show that its sender is in reach. */
+static void radio_hear_relayed(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+{
+    if (len < GS_HEADER_BYTES || (bytes[1] != GS_MESSAGE_SEGMENT && bytes[1] != GS_MESSAGE_RESUME)) {
+        return;
+    }
+    const uint16_t origin = gs_load_u16(bytes + 4);
+    const bool is_in_reach = gs_around_has(&fleet->around, origin);
+    (void)radio_hear_frame(fleet, bytes, len);
+    if (!is_in_reach) {
+        gs_around_lose(&fleet->around, origin);
+    }
+}
+
+bool gs_bursts_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+{
+    gs_frame_t part;
+    if (bytes[1] != GS_MESSAGE_RELAYED) {
+        return radio_hear_frame(fleet, bytes, len);
+    }
+    if (gs_wire_parse(&part, bytes, len, &fleet->key) == 0 && part.dst == fleet->id) {
+        radio_hear_relayed(fleet, gs_bursts_of(fleet)->radio.sealed, gs_routes_hear_part(fleet, &part));
+    }
+    return false; /* It may be a replay, so it shows nothing about where its sender is. */
 }
 
 #endif

@@ -4,7 +4,8 @@
 #include "gs_fleet_internal.h"
 #include "gs_outputs.h"
 
-/* The words of HERE. The start's nonce follows, and then what the board has of: its release, the digests, and a cue. */
+/* The words of HERE. The start's nonce follows, and then what the board has of: its release, the digests, the learner's
+   words, and a cue. */
 enum { FORMAT, IMAGE_CRC, ROUNDS, SAMPLES, TROUBLE, ASK_SEQ, HERE_WORDS };
 #define HERE_BYTES (4u * HERE_WORDS + GS_NONCE_BYTES)
 #define HERE_DIGESTS_AT (GS_HERE_RELEASE_AT + 4u)
@@ -43,7 +44,7 @@ static size_t write_digests(const gs_fleet_t *fleet, uint8_t *payload)
 static size_t send_here(void *ctx)
 {
     gs_fleet_t *fleet = ctx;
-    uint8_t payload[HERE_DIGESTS_END + CUE_BYTES];
+    uint8_t payload[HERE_DIGESTS_END + GS_GREETING_BYTES + CUE_BYTES];
     const uint16_t cue_ms = gs_signals_cue_ms(fleet);
     gs_store_u32(payload + 4 * FORMAT, GS_FLEET_VERSION);
     gs_store_u32(payload + 4 * IMAGE_CRC, fleet->config->image_crc);
@@ -53,6 +54,9 @@ static size_t send_here(void *ctx)
     gs_store_u32(payload + 4 * ASK_SEQ, fleet->ask_seq);
     memcpy(payload + 4 * HERE_WORDS, fleet->port.nonce, GS_NONCE_BYTES);
     size_t len = write_digests(fleet, payload);
+    if (len == HERE_DIGESTS_END && fleet->learner->greet) {
+        len += fleet->learner->greet(fleet, payload + len);
+    }
     if (cue_ms) {
         gs_store_u16(payload + len, cue_ms);
         len += CUE_BYTES;
@@ -134,6 +138,10 @@ static void hear_digests(gs_fleet_t *fleet, const gs_frame_t *here)
         const uint32_t digest =
             here->len >= HERE_DIGESTS_END ? gs_load_u32(here->payload + HERE_DIGESTS_AT + 4 * topic) : 0;
         gs_gossip_hear_digest(fleet->gossip, topic, here->src, digest);
+    }
+    if (here->len > HERE_DIGESTS_END && fleet->learner->hear_greeting) {
+        const size_t len = (here->len - HERE_DIGESTS_END) / 4 * 4;
+        fleet->learner->hear_greeting(fleet, here->src, here->payload + HERE_DIGESTS_END, len);
     }
 }
 

@@ -105,9 +105,16 @@ static void tell_resume(gs_fleet_t *fleet, uint16_t board)
         uint8_t payload[4];
         uint8_t packed[GS_HEADER_BYTES + sizeof payload + GS_TAG_BYTES];
         /* Firmware that does not know the type drops this round as stale, without reporting a trouble. */
-        const gs_frame_t way = {.type = GS_MESSAGE_RESUME, .src = fleet->id, .dst = board, .round = UINT32_MAX};
+        const gs_frame_t frame = {.type = GS_MESSAGE_RESUME,
+                                  .src = fleet->id,
+                                  .dst = board,
+                                  .round = UINT32_MAX,
+                                  .seq = ++fleet->published,
+                                  .fragments = 1,
+                                  .len = sizeof payload,
+                                  .payload = payload};
         gs_store_u32(payload, greatest);
-        gs_seal_send(fleet, way, payload, sizeof payload, packed);
+        pacer_of(fleet->config)->send(fleet, packed, gs_wire_pack(&frame, &fleet->key, packed));
     }
 }
 
@@ -306,6 +313,26 @@ static void store_samples(gs_fleet_t *fleet, const gs_wish_t *wish, gs_sample_t 
     }
 }
 
+void gs_network_remove_sample(gs_fleet_t *fleet, uint32_t place)
+{
+    gs_keep_t *keep = &fleet->keep;
+    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_remove(keep, place) != GS_OK);
+    gs_notes_add_sample(fleet, keep->count);
+    if (place < keep->count) {
+        gs_notes_add_sample(fleet, place);
+    }
+    fleet->samples = keep->count;
+}
+
+void gs_network_remove_class(gs_fleet_t *fleet, uint32_t label)
+{
+    for (uint32_t place = fleet->keep.count; place-- > 0;) {
+        if (fleet->keep.labels[place] == label) {
+            gs_network_remove_sample(fleet, place);
+        }
+    }
+}
+
 /* Take the first of what was said since; returns whether there was anything. */
 static bool take_wish(gs_fleet_t *fleet)
 {
@@ -316,8 +343,10 @@ static bool take_wish(gs_fleet_t *fleet)
     }
     const gs_wish_t *wish = &fleet->wishes[fleet->wishes_first];
     const bool is_wanted = pacer_of(fleet->config)->see_wish(fleet, wish);
-    if (wish->label == GS_WISH_REMOVAL) {
+    if (wish->label == GS_WISH_REMOVAL && wish->number == GS_WISH_UNDO) {
         gs_undo_last_lesson(fleet);
+    } else if (wish->label == GS_WISH_REMOVAL) { /* Only a network in bursts takes such a wish. */
+        gs_heirs_forget(fleet, (uint16_t)wish->number);
     } else if (is_wanted) {
         gs_undo_see(fleet, wish);
         store_samples(fleet, wish, sample);
@@ -516,6 +545,11 @@ static float network_guess(const gs_fleet_t *fleet, const uint8_t *features, gos
     return 1.0f - guess->distance;
 }
 
+static gossamer_err_t network_forget(gs_fleet_t *fleet, uint16_t board)
+{
+    return gs_fleet_wish_removal(fleet, board);
+}
+
 static const gs_learner_t network_in_bursts = {.bytes = network_bytes,
                                                .open = network_open,
                                                .work = network_work,
@@ -523,6 +557,9 @@ static const gs_learner_t network_in_bursts = {.bytes = network_bytes,
                                                .hear = network_hear,
                                                .meet = network_meet,
                                                .seal = gs_bursts_seal_note,
+                                               .greet = gs_bursts_greet,
+                                               .hear_greeting = gs_bursts_hear_greeting,
+                                               .forget = network_forget,
                                                .undo = gs_fleet_wish_undo,
                                                .check_view = gs_bursts_check_view,
                                                .takes_copies = true,

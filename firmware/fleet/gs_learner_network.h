@@ -19,7 +19,7 @@ typedef struct {
     /* Start, once the samples and weights have been read. */
     void (*open)(gs_fleet_t *fleet);
 
-    /* The first two are as in gs_learner_t. `send` passes on a data frame of the node. */
+    /* The first two are as in gs_learner_t. `send` passes on a data frame of the node, or RESUME. */
     bool (*hear)(gs_fleet_t *fleet, const uint8_t *frame, size_t len);
     void (*meet)(gs_fleet_t *fleet, uint16_t board);
     void (*send)(gs_fleet_t *fleet, const uint8_t *frame, size_t len);
@@ -83,6 +83,10 @@ bool gs_network_begin_round(gs_fleet_t *fleet, const gs_plan_t *plan);
 
 /* Commit a round that only replaces the weights. */
 void gs_network_adopt(gs_fleet_t *fleet, const float *weights);
+
+/* Remove this board's samples of a class, or the one at a place. */
+void gs_network_remove_class(gs_fleet_t *fleet, uint32_t label);
+void gs_network_remove_sample(gs_fleet_t *fleet, uint32_t place);
 
 /* Write a record if it differs from `held`, and then copy it there. Until then, the log still needs the old one. */
 void gs_network_store(gs_fleet_t *fleet, uint8_t kind, void *held, const void *data, size_t len);

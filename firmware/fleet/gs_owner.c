@@ -131,6 +131,10 @@ static void log_troubles(const gs_fleet_t *fleet, uint32_t before, uint32_t now)
          "another board has different shared outputs, so some commands do not reach their pins; give all boards the "
          "same fleet.actions",
          "the boards' shared outputs no longer differ"},
+        {GS_TROUBLE_UNMERGED,
+         "three bursts could not merge the weights of all teachers, so classes may be missing; bring the teachers into "
+         "reach or put an updated board between them, and teach once more",
+         "the weights of all teachers are merged again"},
         {GS_TROUBLE_NONSENSE,
          "a neighbour's messages are invalid and ignored; give all boards the same image, or lower train.lr if weights "
          "grow",

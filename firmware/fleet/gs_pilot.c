@@ -7,7 +7,9 @@
 #define GS_PARTS
 #include "gs_bursts.c"
 #include "gs_bursts_handover.c"
+#include "gs_bursts_heirs.c"
 #include "gs_bursts_radio.c"
+#include "gs_bursts_routes.c"
 #include "gs_coach.c"
 #include "gs_periodic.c"
 #include "gs_tallies.c"

@@ -113,12 +113,18 @@ static uint32_t tally_weight(const gs_tallies_t *tallies, const gs_tally_t *tall
     return tally->count < most ? tally->count : most;
 }
 
+/* Return the board that has a tally's samples, as a roster. */
+static uint64_t tally_holder(const gs_tally_t *tally)
+{
+    return tally->count > 0 && tally->mark != GS_TALLY_INHERITED ? gs_roster_of(tally->board) : 0;
+}
+
 uint32_t gs_tallies_samples(const gs_tallies_t *tallies, uint32_t label, uint64_t roster)
 {
     uint32_t samples = 0;
     for (uint32_t slot = 0; slot < tallies->fleet->config->bursts.teachers; ++slot) {
         const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
-        samples += roster & gs_roster_of(tally->board) ? tally_weight(tallies, tally) : 0;
+        samples += roster == UINT64_MAX || roster & tally_holder(tally) ? tally_weight(tallies, tally) : 0;
     }
     return samples;
 }
@@ -134,7 +140,7 @@ static void tallies_take_census(gs_tallies_t *tallies)
             const gs_tally_t *tally = gs_tallies_at(tallies, label, slot);
             tallies->digests[label] += tally->crc;
             census.basis += config->bursts.has_means ? tally->withdrawals : 0u;
-            census.boards |= tally->count ? gs_roster_of(tally->board) : 0;
+            census.boards |= tally_holder(tally);
         }
         census.digest += tallies->digests[label];
         census.basis += samples ? tally_key(tallies, label) : 0;
@@ -161,6 +167,30 @@ bool gs_tallies_accept(gs_tallies_t *tallies, bool stores)
     gs_fleet_leave(fleet);
     tallies_take_census(tallies);
     return true;
+}
+
+const gs_tally_t *gs_tallies_of(const gs_tallies_t *tallies, uint32_t label, uint16_t board)
+{
+    static const gs_tally_t none = {0};
+    const gs_tally_t *slot = gs_tallies_slot_for(tallies, label, board);
+    return slot && slot->board == board ? slot : &none;
+}
+
+const gs_tally_t *gs_tallies_draft_next(gs_tallies_t *tallies, uint32_t label, uint16_t board)
+{
+    const gs_tally_t *before = gs_tallies_of(tallies, label, board);
+    memset(tallies->draft, 0, tallies->tally_bytes);
+    *tallies->draft = (gs_tally_t){.key = tally_key(tallies, label),
+                                   .board = board,
+                                   .version = before->version + 1,
+                                   .withdrawals = before->withdrawals};
+    return before;
+}
+
+void gs_tallies_publish(gs_tallies_t *tallies)
+{
+    tallies->draft->crc = tally_draft_crc(tallies);
+    (void)gs_tallies_accept(tallies, true);
 }
 
 /* --- this board's samples --------------------------------------------------------------------------------------- */
@@ -205,17 +235,11 @@ static void tally_choose_signatures(gs_tally_t *tally, const gs_keep_t *keep, ui
 
 const gs_tally_t *gs_tallies_count(gs_tallies_t *tallies, uint32_t label)
 {
-    static const gs_tally_t none = {0};
     const gs_fleet_t *fleet = tallies->fleet;
     const gs_keep_t *keep = &fleet->keep;
-    const gs_tally_t *slot = gs_tallies_slot_for(tallies, label, fleet->id);
-    const gs_tally_t *before = slot && slot->board == fleet->id ? slot : &none;
-    gs_tally_t *draft = memset(tallies->draft, 0, tallies->tally_bytes);
-    *draft = (gs_tally_t){.key = tally_key(tallies, label),
-                          .is_local = 1,
-                          .board = fleet->id,
-                          .version = before->version + 1,
-                          .withdrawals = before->withdrawals};
+    const gs_tally_t *before = gs_tallies_draft_next(tallies, label, fleet->id);
+    gs_tally_t *draft = tallies->draft;
+    draft->is_local = 1;
     for (uint32_t place = 0; place < keep->count; ++place) {
         if (tally_counts(keep, place, label)) {
             ++draft->count;
@@ -229,7 +253,6 @@ const gs_tally_t *gs_tallies_count(gs_tallies_t *tallies, uint32_t label)
         tally_find_mean(draft, keep, label);
         tally_choose_signatures(draft, keep, label, tally_signatures_max(fleet->config, &fleet->learning));
     }
-    draft->crc = tally_draft_crc(tallies);
     return before;
 }
 

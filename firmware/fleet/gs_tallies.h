@@ -7,12 +7,15 @@
 
 #include "gs_learner_network.h"
 
+/* The marks of a tally. Firmware before release 0.11.0 passes them on without looking at them. */
+enum { GS_TALLY_INHERITED = 1, GS_TALLY_FORGOTTEN };
+
 /* As it lies in memory, in flash and in messages. */
 typedef struct {
     uint32_t key;     /* of its class and of the features' meaning */
     uint32_t crc;     /* of all from `board` on */
     uint8_t is_local; /* It was counted from the samples in this flash. 0 in messages. */
-    uint8_t unused;
+    uint8_t mark;     /* 0 or GS_TALLY_... */
     uint16_t board;
     uint32_t version; /* 0: the slot is free */
     uint32_t lessons; /* a checksum of the labelled samples' numbers */
@@ -66,9 +69,17 @@ static inline bool gs_tally_is_newer(const gs_tally_t *tally, uint32_t version, 
 /* Make a record or a message the draft; returns false if it is no valid tally of this image. */
 bool gs_tallies_read(gs_tallies_t *tallies, const uint8_t *data, size_t len);
 
-/* Make the draft the next version of this board's tally of a class. Returns the version before, which is all zeros if there
-   is none. */
+/* Return a board's tally of a class, which is all zeros if there is none. */
+const gs_tally_t *gs_tallies_of(const gs_tallies_t *tallies, uint32_t label, uint16_t board);
+
+/* Make the draft the next version of that tally, without samples. Returns the version before. */
+const gs_tally_t *gs_tallies_draft_next(gs_tallies_t *tallies, uint32_t label, uint16_t board);
+
+/* Likewise for this board, with its samples. */
 const gs_tally_t *gs_tallies_count(gs_tallies_t *tallies, uint32_t label);
+
+/* Give a draft that this board has made its CRC, and accept it. */
+void gs_tallies_publish(gs_tallies_t *tallies);
 
 /* Whether the draft's class has room for a tally of this board. */
 bool gs_tallies_has_room(const gs_tallies_t *tallies);
@@ -79,7 +90,7 @@ bool gs_tallies_accept(gs_tallies_t *tallies, bool stores);
 /* Whether the table holds exactly this record. */
 bool gs_tallies_has(const gs_tallies_t *tallies, const uint8_t *data, size_t len);
 
-/* The samples of a class that the boards of a roster have. */
+/* The samples of a class that the boards of a roster have. Inherited ones count only for the roster of all boards. */
 uint32_t gs_tallies_samples(const gs_tallies_t *tallies, uint32_t label, uint64_t roster);
 
 /* Give the coach each class's count and mean over all boards. */

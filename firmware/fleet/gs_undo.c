@@ -70,14 +70,10 @@ static gs_span_t undo_last_span(const gs_undo_t *undo, const gs_keep_t *keep)
 
 static void undo_remove_samples(gs_fleet_t *fleet, gs_span_t span, uint8_t label)
 {
-    gs_keep_t *keep = &fleet->keep;
+    const gs_keep_t *keep = &fleet->keep;
     for (uint32_t place = keep->count; place-- > 0;) {
         if (undo_is_lesson_in(keep, place, span) && keep->labels[place] == label) {
-            gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_remove(keep, place) != GS_OK);
-            gs_notes_add_sample(fleet, keep->count);
-            if (place < keep->count) {
-                gs_notes_add_sample(fleet, place);
-            }
+            gs_network_remove_sample(fleet, place);
         }
     }
 }

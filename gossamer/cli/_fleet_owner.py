@@ -308,9 +308,9 @@ def answer_boards(
 def forget_board(folder: Path, board: int, broker: str, name: str | None, timeout_s: float) -> None:
     """Withdraw everything that a board was taught, on all boards. Raises RunError."""
     built = FleetFolder.read(folder)
-    if not built.fleet.learner.shares_samples:
+    if not built.fleet.can_forget_others:
         what = f"the learner '{built.fleet.kind.name.lower()}' cannot forget a board"
-        raise RunError(what, str(folder), 'only a fleet with kind = "examples" under [model] can')
+        raise RunError(what, str(folder), 'only a fleet with kind = "examples", means or bursts under [model] can')
     if board >= built.boards:
         raise RunError(f"there is no board {board}", str(folder), f"choose one of 0 to {built.boards - 1}")
     asker, begun_s = Forgetter(_checked_key(built), board), time.monotonic()

@@ -6,6 +6,7 @@ import hmac
 import struct
 import zlib
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from types import MappingProxyType
 
@@ -16,7 +17,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet, boards_block, choose_roles, class_crc
 from gossamer.fleet._building.actions import actions_block
 from gossamer.fleet._building.bursts import bursts_block, check_roles
-from gossamer.fleet._building.fit import board_sizes, check_backbone
+from gossamer.fleet._building.fit import board_sizes, check_backbone, fits_as_well
 from gossamer.fleet._building.front import front_block, front_tables, meaning_of_block
 from gossamer.fleet._building.given_examples import command_rules, given_rows
 from gossamer.fleet._building.recordings import measure_scaling as measure_scaling
@@ -105,6 +106,9 @@ def build_fleet_image(
     if rules := command_rules(fleet).pack():
         behind += pack_block(Block.COMMANDS, rules)
 
+    if fleet.has_default_momentum:
+        fleet = _with_momentum_that_fits(fleet, behind)
+
     def image_with(roles: Roles) -> bytes:
         return build_node_image(fleet, behind=behind + roles.block(), given=given)
 
@@ -114,6 +118,15 @@ def build_fleet_image(
     roles = choose_roles(fleet.rules, lambda trial: board_sizes(image_with(trial), 0)[0] + backbone_bytes)
     check_roles(fleet, roles)
     return image_with(roles)
+
+
+def _with_momentum_that_fits(fleet: Fleet, behind: bytes) -> Fleet:
+    """Return the fleet without its default momentum if that copy of the weights could keep it from fitting a board."""
+    policy = fleet.rules.policy.model_copy(update={"merge_momentum": 0.0})
+    plain = replace(fleet, rules=fleet.rules.model_copy(update={"policy": policy}))
+    if fleet.rules.boards.groups:
+        return plain
+    return fleet if fits_as_well(fleet, build_node_image(fleet, behind), build_node_image(plain, behind)) else plain
 
 
 def build_node_image(fleet: Fleet, behind: bytes = b"", seed: int | None = None, given: F32 | None = None) -> bytes:

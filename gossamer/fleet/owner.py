@@ -41,6 +41,7 @@ TROUBLES: Final = {
     Trouble.CIPHER: "cannot encrypt, so it shares nothing",
     Trouble.STRANGER: "hears another fleet",
     Trouble.ACTIONS: "another board has different shared outputs",
+    Trouble.UNMERGED: "cannot merge its weights with all teachers",
     Trouble.NONSENSE: "a neighbour sends nonsense",
     Trouble.RATE: "audio at a wrong sample rate",
     Trouble.CLIPPED: "clipped audio",

@@ -128,7 +128,7 @@ class Watcher:
     def requests(self) -> Iterator[tuple[int, str]]:
         """Yield what was asked on the live page: a board that is there, and the text for its topic `label`."""
         for board, what in self.statuses.requests():
-            others = self.there if self._folder.fleet.learner.shares_samples else ()  # any of them can forget it
+            others = self.there if self._folder.fleet.can_forget_others else ()  # any of them can forget it
             carrier = board if board in self.there else min(others, default=None)
             if carrier is None or (what == "undo" and carrier != board):
                 self._tell(board, "is offline, so the request is dropped")

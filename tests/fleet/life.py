@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from gossamer.spec.constants import Trouble
-from tests.fleet.sharing import ASIDE, BURSTS, ERASED, RANDOM, SECTOR_BYTES, House
+from tests.fleet.sharing import ASIDE, BURSTS, ERASED, RANDOM, SECTOR_BYTES, House, random_reach
 
 CLASSES = ["a", "b", "c", "d"]
 WRAP_MS = 2**32
@@ -64,6 +64,10 @@ class Life:
         self.release = self._build(CLASSES)
         self.boards = [Board(self.release) for _ in range(self.draw.choice([2, 3, 3, 4, 7]))]
         self.numbers = range(len(self.boards))
+        self.reach = [set(self.numbers) - {number} for number in self.numbers]
+        if learner != "network":  # Periodic rounds need `links` where boards do not all hear each other.
+            self.reach = random_reach(random.Random(f"house {seed}"), len(self.boards))
+        self.house.confine(self.reach)
         self.lessons: dict[bytes, Lesson] = {}
         self.withdrawn: list[Lesson] = []  # they must be gone, unless the news of that is destroyed before it spreads
         self.corrected: list[tuple[Lesson, set[str]]] = []  # likewise; with both labels
@@ -374,9 +378,10 @@ class Life:
             assert rounds > 0 and self.house.costs(number)[::2] == (rounds, writes)
 
     def _check_heard(self) -> None:
-        """Every board is present for all, is heard by its neighbours once it has something to say, and then rests."""
+        """Every board is present for all in reach, is heard by its neighbours once it has something to say, and then rests."""
         for number in self.numbers:
-            assert self.house.present(number) == set(self.numbers) - {number}
+            assert self.house.present(number) == self.reach[number]
+            self.house.heard(number)
             for label in range(2 * self.has_classes):
                 features = self.house.make(label)
                 self.lessons[features] = Lesson(number, {self.release.classes[label]})
@@ -386,12 +391,15 @@ class Life:
         if self.house.learner in BURSTS:
             self._check_result()
             return
-        for number in self.numbers:
-            self.house.heard(number)
+        taught_by = [self.house.heard(number) for number in self.numbers]
         data_frames, heres = self.house.traffic(60_000)
         heard = [self.house.heard(number) for number in self.numbers]
         neighbours = min(len(self.boards) - 1, 4) * self.has_classes
-        assert [len(boards) for boards in heard] == [neighbours] * len(heard), heard
+        if self.is_shared:  # At rest, the greetings show that the ledgers are equal.
+            assert data_frames == 0
+            assert all(len(by) >= min(len(near), 4) for by, near in zip(taught_by, self.reach, strict=True)), taught_by
+        else:
+            assert [len(boards) for boards in heard] == [neighbours] * len(heard), heard
         assert heres <= 2 * len(self.boards) and data_frames <= 7 * neighbours * len(self.boards)
         for number in self.numbers:
             assert not self.house.state(number).trouble & ~(Trouble.FULL | Trouble.STRANGER)

@@ -56,7 +56,8 @@ static frame_t *caught[CAUGHT];
 static uint32_t caught_count;
 static uint32_t now_ms, loss, duplication, delay_ms, data_frames, heres, state = 1;
 static uint32_t tick_ms = 10, samples_bytes = SAMPLES_BYTES, boards_count;
-static uint32_t tapped_type; /* Frames of this type are logged. */
+static uint32_t tapped_type;  /* Frames of this type are logged. */
+static uint32_t dropped_type; /* Those of this type are lost. */
 static jmp_buf power_cut;
 
 static uint32_t draw(uint32_t n)
@@ -177,7 +178,7 @@ static void on_send(void *ctx, const uint8_t *bytes, size_t len)
         puts("");
     }
     heres += bytes[1] == GS_MESSAGE_HELLO;
-    for (uint32_t to = 0; to < boards_count; ++to) {
+    for (uint32_t to = 0; to < boards_count && bytes[1] != dropped_type; ++to) {
         const bool is_meant = bytes[1] == GS_MESSAGE_HELLO ? &boards[to] != from : gs_load_u16(bytes + 6) == to;
         const bool is_too_far = to < 32 && from->unheard >> to & 1;
         if (!is_meant || is_too_far || !boards[to].is_on || boards[to].group != from->group || draw(100) < loss) {
@@ -323,7 +324,7 @@ static void attack(board_t *board)
         } else if (how == 8) {
             payload[draw(frame.len + 1) % FRAME_BYTES] = (uint8_t)draw(256);
         } else {
-            frame.type = (uint8_t)(GS_DATA_TYPE_MIN + draw(4));
+            frame.type = (uint8_t)(GS_DATA_TYPE_MIN + draw(GS_MESSAGE_RELAYED + 1 - GS_DATA_TYPE_MIN));
             frame.fragments = (uint16_t)draw(4);
             frame.fragment = (uint16_t)draw(3);
         }
@@ -502,6 +503,8 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         board->unheard = b;
     } else if (!strcmp(verb, "tap")) {
         tapped_type = a;
+    } else if (!strcmp(verb, "drop")) {
+        dropped_type = a;
     } else if (!strcmp(verb, "deliver")) {
         uint8_t bytes[FRAME_BYTES];
         deliver(board, bytes, read_hex(rest, bytes));

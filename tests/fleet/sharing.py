@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import random
 import re
 import subprocess
 import zlib
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from functools import cache
 from pathlib import Path
 from typing import NamedTuple
@@ -53,6 +54,23 @@ def _program(sanitize: bool) -> Path:
     folders = [f"-I{HERE.parent}", *(f"-I{FIRMWARE / name}" for name in ("fleet", "fleet/include", "port/bare"))]
     sources = [*core_sources(), *parts, FIRMWARE / "port/bare/gs_flash.c", HERE / "sharing.c"]
     return executable("sharing", sources, (*(CHECKED if sanitize else FAST), *folders))
+
+
+def random_reach(draw: random.Random, boards: int) -> list[set[int]]:
+    """Return who hears whom in a connected house. Its rooms are joined by single links, which a ring may leave out."""
+    order = draw.sample(range(boards), boards)
+    reach: list[set[int]] = [set() for _ in order]
+    room: list[int] = []
+    for at, board in enumerate(order):
+        if room and draw.random() < 0.25:
+            room, others = [], [draw.choice(order[:at])]
+        else:
+            others = list(room)
+        for other in others:
+            reach[board].add(other)
+            reach[other].add(board)
+        room.append(board)
+    return reach
 
 
 class State(NamedTuple):
@@ -117,6 +135,11 @@ class House:
     def on(self, *boards: int) -> None:
         for board in boards:
             self.say("on", board, self._image)
+
+    def confine(self, reach: Sequence[Collection[int]]) -> None:
+        """Let the frames of each board reach only the given ones."""
+        for board, others in enumerate(reach):
+            self.say("unheard", board, sum(1 << other for other in range(len(reach)) if other not in others))
 
     def run(self, ms: int) -> int:
         """Let time pass; return how many data frames were sent so far."""

@@ -6,10 +6,11 @@ import numpy as np
 import pytest
 
 from gossamer.errors import GossamerError
-from gossamer.experiment import load_fleet
+from gossamer.experiment import BLOCK_BYTES_WITH_WIFI, load_fleet
 from gossamer.fleet._building.bursts import burst_cautions
 from gossamer.fleet._building.fit import board_sizes
 from gossamer.fleet.image import build_fleet_image, fleet_words
+from gossamer.spec.image import parse_image
 from tests.fleet.sharing import LEARNERS
 from tests.messages import mentions
 
@@ -32,6 +33,22 @@ def test_an_existing_file_gets_a_hint_but_neither_bursts_nor_means(load):
     assert image_of(load("model.bursts=false")) == image_of(load())
     assert not load("schedule.policy=adastair").bursts.has_means
     assert len({fleet_words(image_of(fleet))["model"] for fleet in (load(), load(BURSTS), load(MEANS))}) == 3
+
+
+def test_hidden_layers_get_merge_momentum_where_it_fits(load):
+    def momentum(hidden, *overrides):
+        image = image_of(load(BURSTS, f"model.layers=[12, {hidden}, 4]", *overrides))
+        return parse_image(image).config["merge_momentum"], board_sizes(image)[0]
+
+    assert momentum(8)[0] == pytest.approx(0.4)
+    assert momentum(8, "policy.merge_momentum=0")[0] == momentum(8, "policy.name=gist")[0] == 0
+    assert load(BURSTS).rules.policy.merge_momentum == load(MEANS).rules.policy.merge_momentum == 0
+    tight = next(
+        hidden
+        for hidden in range(100, 600, 10)
+        if momentum(hidden, "policy.merge_momentum=0.4")[1] > BLOCK_BYTES_WITH_WIFI
+    )
+    assert momentum(tight)[0] == 0 and momentum(tight)[1] <= BLOCK_BYTES_WITH_WIFI
 
 
 def test_named_tables_have_the_defaults_of_an_experiment(load):

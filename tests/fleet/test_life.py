@@ -19,7 +19,7 @@ def test_a_whole_life(learner: str, seed: int, tmp_path: Path) -> None:
     try:
         life.live(200)
     except AssertionError as error:
-        error.add_note(f"{len(life.boards)} boards, keep {life.keep}: {', '.join(life.story)}")
+        error.add_note(f"{len(life.boards)} boards that reach {life.reach}, keep {life.keep}: {', '.join(life.story)}")
         raise
     finally:
         life.house.close()

@@ -209,6 +209,17 @@ def test_a_frame_has_the_specified_bytes_and_a_damaged_one_is_ignored(home: Home
     assert home.levels(0) == "01"
 
 
+def test_mangled_frames_leave_the_boards_able_to_switch(home: Home) -> None:
+    home.start(0, 1)
+    for label in [ON, RING, OFF] * 5:
+        home.hear(0, label, 300)
+        home.say("attack", 1, 200)
+    home.say("off", 1)
+    home.start(0, 1)
+    home.hear(0, ON)
+    assert home.levels(1).endswith("01")
+
+
 @pytest.mark.parametrize("others", [(), (BELL, 'pin = 4, on = "b", off = "a"')])
 def test_boards_with_different_actions_say_so_and_still_share_the_rest(home: Home, others: tuple[str, ...]) -> None:
     home.start(0)

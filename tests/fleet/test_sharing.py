@@ -44,7 +44,7 @@ def test_a_fleet_has_the_bits_of_one_board_that_was_taught_everything_in_another
     house.agree([0, 1, 2, 9], taught)
     assert [house.show(2, house.make(label)).label for label in range(4)] == [0, 1, 2, 3]
     before = house.run(0)
-    assert house.run(60_000) - before <= 2 * 6  # at rest, a summary and its answer per neighbour and minute
+    assert house.run(60_000) - before == 0  # At rest, the greetings show that the ledgers are equal.
 
 
 @pytest.mark.parametrize("seed", range(6))

@@ -489,7 +489,7 @@ def forget_fleet(
 ) -> None:
     """Remove one board's samples from the whole fleet.
 
-    This works for fleets with model.kind = "examples", whose boards share their samples.
+    This works for fleets with model.kind = "examples", and for those that learn in bursts.
     """
     from gossamer.cli._fleet_owner import forget_board
 

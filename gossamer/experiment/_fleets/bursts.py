@@ -30,6 +30,7 @@ _GIST: Final = {"name": "gist", "segments": 4, "sends": 4, "threshold": 1, "spre
 _ADASTAIR: Final = {"policy": "adastair", "milestones": [0.5, 0.75], "stair_factor": 4}
 _RATE_WITH_MEANS: Final = 0.5
 _RATE_FROM_RANDOM: Final = 0.1
+_MERGE_MOMENTUM: Final = 0.4
 PERIODIC_SCHEDULES: Final = ("constant", "plateau")
 _TALLIES_BYTES: Final = 10_240  # By default, the tallies take this much RAM, but have room for _TEACHERS_MIN.
 _TEACHERS_MIN: Final = 8
@@ -90,6 +91,17 @@ def add_burst_defaults(tables: Tables, names_policy: bool) -> bool:
         tables["train"].setdefault("lr", _RATE_WITH_MEANS if has_means else _RATE_FROM_RANDOM)
     tables["fleet"].setdefault("held_out", 0.0)
     tables["link"].setdefault("reassembly", 4)
+    return True
+
+
+def add_merge_momentum(tables: Tables, names_policy: bool) -> bool:
+    """Give the default policy of a fleet with bursts its momentum if there are hidden layers, and tell whether it did."""
+    model, policy = tables["model"], tables["policy"]
+    layers = model.get("layers")
+    has_hidden = isinstance(layers, list) and len(layers) > 2 and all(isinstance(width, int) for width in layers)
+    if not has_hidden or names_policy or "weights" in model or {"merge_momentum", "robust"} & policy.keys():
+        return False
+    policy["merge_momentum"] = _MERGE_MOMENTUM
     return True
 
 

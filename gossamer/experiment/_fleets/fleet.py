@@ -23,6 +23,7 @@ from gossamer.experiment._fleets.bursts import (
     PERIODIC_SCHEDULES,
     Bursts,
     add_burst_defaults,
+    add_merge_momentum,
     check_bursts,
     check_rules_with_means,
 )
@@ -79,6 +80,12 @@ class Fleet:
     kind: Learner = Learner.NETWORK
     bursts: Bursts | None = None
     declines_bursts: bool = False  # The file says `bursts = false`.
+    has_default_momentum: bool = False  # The image leaves `policy.merge_momentum` out where it does not fit.
+
+    @property
+    def can_forget_others(self) -> bool:
+        """Whether any board can withdraw what another one was taught."""
+        return self.learner.shares_samples or self.bursts is not None
 
     @property
     def has_means(self) -> bool:
@@ -164,7 +171,9 @@ class FleetLoader(OtherLoader):
         _add_defaults(tables)
         self._override(tables, overrides)
         _add_normal_defaults(tables)
-        has_bursts = add_burst_defaults(tables, names_policy or ("policy", "name") in self._set)
+        names_policy |= ("policy", "name") in self._set
+        has_bursts = add_burst_defaults(tables, names_policy)
+        has_default_momentum = has_bursts and add_merge_momentum(tables, names_policy)
         self._choose_schedule(tables, has_bursts)
         self._drop_unknown(tables)
         for finding in drop_misplaced(tables.get("fleet"), FleetSection.model_fields):
@@ -195,6 +204,7 @@ class FleetLoader(OtherLoader):
             config.model.number,
             Bursts.of(config),
             declines_bursts=tables["model"].get("bursts") is False,
+            has_default_momentum=has_default_momentum,
         )
 
     def written(self, overrides: Sequence[str]) -> dict[str, Any]:

@@ -67,7 +67,9 @@ def _lessons_added(before: Status, now: Status) -> int:
 
 def requests_of(fleet: Fleet) -> list[str]:
     """Return what the boards of a fleet take on their topic `label`, besides labels."""
-    return list(fleet.learner.requests) if fleet.own.home == "teach" else []
+    if fleet.own.home != "teach":
+        return []
+    return [*fleet.learner.requests, "forget"] if fleet.bursts else list(fleet.learner.requests)
 
 
 class Statuses:

@@ -81,6 +81,25 @@ def check_backbone(fleet: Fleet) -> tuple[int, int]:
     return exported.arena_bytes, exported.constant_bytes
 
 
+def fits_as_well(fleet: Fleet, image: bytes, smaller: bytes) -> bool:
+    """Tell whether an image stays within each limit of RAM and flash that a smaller one stays within.
+
+    Without a C compiler, that is unknown, and the answer is no.
+    """
+    try:
+        heap_bytes, checkpoint_bytes = board_sizes(image)
+        less_heap_bytes, less_checkpoint_bytes = board_sizes(smaller)
+    except BuildError:
+        return False
+    arena_bytes = check_backbone(fleet)[0]
+    limits = [BLOCK_BYTES_WITH_WIFI, FREE_RAM_BYTES]
+    if fleet.own.front.picture is not None:
+        limits += [BLOCK_BYTES_WITH_CAMERA, _LEAST_PSRAM_BYTES]
+    if less_checkpoint_bytes <= _CHECKPOINT_BYTES_MAX < checkpoint_bytes:
+        return False
+    return not any(less_heap_bytes <= limit - arena_bytes < heap_bytes for limit in limits)
+
+
 def check_fit(fleet: Fleet, image: bytes, count: int = 0, room_bytes: int = BLOCK_BYTES_WITH_WIFI) -> Fit:
     """Check the RAM and flash of a fleet's `count` boards. Raises RunError if they do not fit.
 

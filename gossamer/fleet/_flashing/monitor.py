@@ -28,7 +28,7 @@ class Keyboard:
         self._classes, self._register = fleet.own.classes, register
         self._lessons = self._classes[:1] if fleet.learner.learns_normal else self._classes
         self._can_undo = "undo" in fleet.learner.requests
-        self._can_forget = fleet.learner.shares_samples or fleet.learner.learns_normal
+        self._can_forget = fleet.can_forget_others or fleet.learner.learns_normal
         self._numbers: dict[Port, int] = {}  # as boards have announced them
         self._unfinished: dict[Port, bytes] = {}
         self._chosen: str | None = None

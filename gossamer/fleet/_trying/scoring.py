@@ -144,6 +144,7 @@ def explain_troubles(fleet: Fleet, troubles: int) -> tuple[str, ...]:
         Trouble.SATURATED: "the sensor saturated, and nothing was learned from that time; record with a wider range",
         Trouble.STUCK: "the sensor was stuck at one value, and nothing was learned from that time; check the recording",
         Trouble.MOVED: "the sensor turned or fell off, and nothing was learned from that time; keep it in one position",
+        Trouble.UNMERGED: "its weights could not be merged with those of all teachers; bring the teachers into reach",
         Trouble.RULES: "its rules failed, so it stopped learning; its log names the file and line",
     }
     return tuple(note for trouble, note in notes.items() if troubles & trouble)

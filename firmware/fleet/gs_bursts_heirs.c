@@ -1,0 +1,105 @@
+/* What becomes of the lessons of a board that is replaced or forgotten (SPEC.md 16.9). */
+#include "gs_bursts.h"
+
+#ifdef GS_PARTS /* a part of gs_pilot.c */
+
+#define HEIRS_VERSIONS_AHEAD \
+    65536u /* A forgotten tally also beats the later ones that the forgetting board has not seen. */
+
+/* The tallies of a board's predecessors are kept under this number, as those of an absent teacher. */
+static uint16_t heirs_predecessors_of(uint16_t board)
+{
+    return (uint16_t)~board;
+}
+
+/* --- replacing a board ------------------------------------------------------------------------------------------ */
+
+/* Add a predecessor's tally to those of earlier ones. Its checksum shows whether a start before this one has done so. */
+static void heirs_keep_tally(gs_fleet_t *fleet, uint32_t label, const gs_tally_t *left)
+{
+    gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
+    const gs_tally_t *earlier = gs_tallies_draft_next(tallies, label, heirs_predecessors_of(fleet->id));
+    gs_tally_t *draft = tallies->draft;
+    if (earlier->lessons == left->crc) {
+        return;
+    }
+    const uint32_t count = (uint32_t)earlier->count + left->count;
+    memcpy(draft->mean, left->mean, tallies->tally_bytes - sizeof *draft);
+    for (uint32_t i = 0; fleet->config->bursts.has_means && earlier->count > 0 && i < fleet->config->row_bytes; ++i) {
+        const uint32_t sum = (uint32_t)earlier->count * earlier->mean[i] + (uint32_t)left->count * left->mean[i];
+        draft->mean[i] = (uint8_t)((count / 2 + sum) / count);
+    }
+    draft->mark = GS_TALLY_INHERITED;
+    draft->lessons = left->crc;
+    draft->count = (uint16_t)gs_min_u32(count, fleet->config->shard_max);
+    draft->signatures = left->signatures;
+    gs_tallies_publish(tallies);
+}
+
+static void heirs_inherit(gs_fleet_t *fleet, uint32_t label)
+{
+    gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
+    const gs_tally_t *left = gs_tallies_count(tallies, label);
+    const uint8_t withdrawals = left->withdrawals;
+    if (tallies->draft->count < left->count) {
+        heirs_keep_tally(fleet, label, left);
+        (void)gs_tallies_count(tallies, label);
+    }
+    tallies->draft->withdrawals = withdrawals; /* The smaller count takes nothing back. */
+    gs_tallies_publish(tallies);
+}
+
+/* --- forgetting a board ----------------------------------------------------------------------------------------- */
+
+/* Returns how many samples are withdrawn. */
+static uint32_t heirs_forget_tally(gs_tallies_t *tallies, uint32_t label, uint16_t board)
+{
+    const gs_tally_t *before = gs_tallies_draft_next(tallies, label, board);
+    const uint32_t count = before->count;
+    if (count > 0) {
+        tallies->draft->mark = GS_TALLY_FORGOTTEN;
+        tallies->draft->version = gs_min_u32(before->version + HEIRS_VERSIONS_AHEAD, INT32_MAX);
+        ++tallies->draft->withdrawals;
+        gs_tallies_publish(tallies);
+    }
+    return count;
+}
+
+/* The tally goes last, so that a board finishes this after a power cut. */
+static void heirs_obey_forgetting(gs_fleet_t *fleet, uint32_t label)
+{
+    gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
+    gs_network_remove_class(fleet, label);
+    if (gs_tallies_count(tallies, label)->version > 0) {
+        gs_tallies_publish(tallies);
+    }
+}
+
+void gs_heirs_forget(gs_fleet_t *fleet, uint16_t board)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    uint32_t words[] = {board, 0};
+    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
+        words[1] += heirs_forget_tally(&bursts->tallies, label, board);
+        words[1] += heirs_forget_tally(&bursts->tallies, label, heirs_predecessors_of(board));
+        if (board == fleet->id) { /* at once, so that the next lessons stay */
+            heirs_obey_forgetting(fleet, label);
+        }
+    }
+    gs_owner_log(fleet, "board # is forgotten; samples withdrawn: #", words[0], words[1]);
+    gs_notes_tell(fleet, GS_NOTE_FORGOTTEN, words, sizeof words);
+}
+
+/* --- this board's tallies from elsewhere ------------------------------------------------------------------------ */
+
+void gs_heirs_settle(gs_fleet_t *fleet, uint32_t label)
+{
+    const gs_tally_t *own = gs_tallies_of(&gs_bursts_of(fleet)->tallies, label, fleet->id);
+    if (own->mark == GS_TALLY_FORGOTTEN) {
+        heirs_obey_forgetting(fleet, label);
+    } else if (!own->is_local && own->count > 0 && fleet->keep.count > 0) {
+        heirs_inherit(fleet, label);
+    }
+}
+
+#endif

@@ -1,0 +1,164 @@
+"""Teachers that are out of each other's reach, replaced or forgotten (SPEC.md 16.5, 16.8 and 16.9)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from gossamer.spec.constants import MessageType, Trouble
+from tests.builds import both_builds
+from tests.fleet.sharing import House
+from tests.fleet.test_bursts import MINUTE_MS, ROUNDS, assert_all_know, known, teach
+from tests.messages import mentions
+
+pytestmark = both_builds
+
+CORRIDOR = [{1}, {0, 2}, {1, 3}, {2}]
+ONE_WAY = [{1, 2}, {0, 2, 3}, {0, 1, 3}, {0, 1, 2}]  # Board 3 does not hear board 0.
+with_means = pytest.mark.parametrize("house", ["means"], indirect=True)
+
+
+@pytest.fixture
+def house(request: pytest.FixtureRequest, sanitize: bool, tmp_path: Path) -> Iterator[House]:
+    made = House(tmp_path, getattr(request, "param", "bursts"), sanitize=sanitize)
+    made.say("tick", 100)
+    yield made
+    made.close()
+
+
+def teach_halves(house: House, first: int, second: int) -> None:
+    house.run(3000)
+    teach(house, first, [0, 1], 5)
+    teach(house, second, [2, 3], 5)
+
+
+def weights(house: House, board: int) -> np.ndarray:
+    return np.frombuffer(house.state(board).weights, np.float32)
+
+
+@pytest.mark.parametrize("hidden", [8, 64], ids=["whole", "in-parts"])
+@pytest.mark.parametrize("reach", [CORRIDOR, ONE_WAY], ids=["corridor", "one-way"])
+def test_teachers_out_of_reach_share_one_burst_through_boards_that_do_not_train(
+    house: House, reach: list[set[int]], hidden: int
+) -> None:
+    house.build(f"model.layers=[12, {hidden}, 4]", "policy.bits=32")
+    house.confine(reach)
+    house.on(*range(4))
+    teach_halves(house, 0, 3)
+    house.run(2 * MINUTE_MS)
+    assert_all_know(house, range(4))
+    assert [house.costs(board).rounds for board in range(4)] == [ROUNDS + 1, 1, 1, ROUNDS]
+    assert [house.present(board) for board in (0, 3)] == [{b for b in range(4) if a in reach[b]} for a in (0, 3)]
+
+
+def test_a_burst_is_repeated_if_an_outage_kept_its_weights_apart(house: House) -> None:
+    house.on(0, 1)
+    teach_halves(house, 0, 1)
+    house.run(18_000)
+    assert 0 < house.costs(0).rounds < 4
+    house.say("group", 1, 1)
+    house.run(17_000)
+    house.say("group", 1, 0)
+    house.run(MINUTE_MS)
+    assert_all_know(house, [0, 1])
+    assert house.costs(1).rounds >= 2 * ROUNDS and not house.state(1).trouble
+
+
+def test_a_board_says_so_if_three_bursts_cannot_merge_and_recovers_with_the_next_lesson(house: House) -> None:
+    house.say("drop", int(MessageType.SEGMENT))
+    house.on(0, 1)
+    teach_halves(house, 0, 1)
+    house.run(4 * MINUTE_MS)
+    for board in 0, 1:
+        assert house.state(board).trouble == Trouble.UNMERGED and house.costs(board).rounds // ROUNDS == 3
+        assert mentions(house.logs[board], "could not merge", "teach once more")
+    house.say("drop", 0)
+    teach(house, 0, [0], 1)
+    house.run(MINUTE_MS)
+    assert_all_know(house, [0, 1])
+    assert not house.state(0).trouble and not house.state(1).trouble
+
+
+def test_a_policy_that_serves_one_peer_at_random_needs_no_repeat(house: House) -> None:
+    house.build("policy.sends=1", "policy.spread=uniform_with_replacement")
+    house.on(*range(4))
+    house.run(3000)
+    for board in range(4):
+        teach(house, board)
+    house.run(2 * MINUTE_MS)
+    assert [house.costs(board).rounds // ROUNDS for board in range(4)] == [1] * 4
+
+
+def test_mangled_parts_do_no_harm(house: House) -> None:
+    house.build("model.layers=[12, 64, 4]", "policy.bits=32")
+    house.confine(CORRIDOR)
+    house.on(*range(4))
+    teach_halves(house, 0, 3)
+    house.run(14_000)
+    samples = house.samples(0)[0]
+    for turn in range(20):
+        house.run(500)
+        house.say("attack", turn % 2, 100)
+    assert house.samples(0)[0] == samples
+
+
+@with_means
+def test_a_lesson_on_a_replaced_board_keeps_what_its_predecessors_taught(house: House) -> None:
+    house.on(0, 1)
+    teach(house, 0, count=12)
+    house.run(MINUTE_MS)
+    before = weights(house, 1)
+    for label in 1, 2:
+        house.say("erase", 0)
+        house.on(0)
+        house.run(10_000)
+        teach(house, 0, [label], 1)
+        house.run(MINUTE_MS)
+        assert 0 < np.linalg.norm(weights(house, 1)[:48] - before[:48]) < 0.15 * np.linalg.norm(before[:48])
+    assert house.say("forget", 1, 0) == ["0"]
+    house.run(MINUTE_MS)
+    assert "board 0 is forgotten; samples withdrawn: 50" in house.logs[1]
+    assert known(house, 1) == set()
+
+
+@with_means
+@pytest.mark.parametrize("asked", [0, 2])
+def test_a_forgotten_teacher_leaves_the_means_and_the_weights_and_can_be_taught_again(house: House, asked: int) -> None:
+    house.on(0, 1, 2)
+    teach(house, 1)
+    house.run(MINUTE_MS)
+    before = weights(house, 2)
+    for label in [0, 1, 2, 3] * 9:
+        house.say("add", 0, label, house.make(3 - label).hex())
+        house.run(100)
+    house.run(MINUTE_MS)
+    assert known(house, 2) == set()
+    house.say("group", 0, 1)
+    assert house.say("forget", asked, 0) == ["0"]
+    house.run(5000)
+    house.on(asked)
+    house.say("group", 0, 0)
+    house.run(2 * MINUTE_MS)
+    assert house.state(0).samples == 0
+    assert np.linalg.norm(weights(house, 2) - before) < 0.05 * np.linalg.norm(before)
+    teach(house, 0)
+    house.run(MINUTE_MS)
+    assert house.state(0).samples == 12
+    assert_all_know(house, range(3))
+
+
+def test_without_means_the_other_teachers_train_over_a_forgotten_one(house: House) -> None:
+    house.on(0, 1)
+    teach(house, 1)
+    for label in [0, 1, 2, 3] * 9:
+        house.say("add", 0, label, house.make(3 - label).hex())
+        house.run(100)
+    house.run(MINUTE_MS)
+    assert known(house, 1) == set()
+    assert house.say("forget", 1, 0) == ["0"]
+    house.run(MINUTE_MS)
+    assert house.state(0).samples == 0
+    assert_all_know(house, [0, 1])
