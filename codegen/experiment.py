@@ -226,3 +226,5 @@ def _flags(job: Job) -> Iterator[str]:
         yield f"-DGS_ONLY_PERCEPTRON={int(is_perceptron)}"
     if "rules_hash" not in job.config:
         yield "-DGS_WITHOUT_RULES"
+    if "frames" not in job.config:
+        yield "-DGS_WITHOUT_SLICES"

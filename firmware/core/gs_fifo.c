@@ -92,7 +92,7 @@ static bool is_lent_small(const gs_config_t *config, const gs_segment_t *segment
 bool gs_lend_is_small(const gs_node_t *node, const uint8_t *payload, size_t len)
 {
     gs_segment_t segment;
-    if (node->config.independent_frames) {
+    if (gs_config_has_slices(&node->config)) {
         return gs_reader_are_slices_small(node, payload, len);
     }
     return !gs_segment_parse(node, payload, len, &segment) &&
@@ -274,7 +274,7 @@ bool gs_fifo_get_slice(const gs_node_t *node, uint32_t number, uint32_t fragment
 void gs_fifo_get(const gs_node_t *node, uint32_t number, gs_segment_t *segment)
 {
     const uint32_t place = place_of(node, number);
-    if (!node->config.independent_frames) {
+    if (!gs_config_has_slices(&node->config)) {
         (void)gs_segment_parse(node, message_at(node, place), node->fifo_lens[place], segment);
         return;
     }

@@ -14,7 +14,7 @@ typedef struct {
 /* Whether places have names. They need none if every message arrives in one piece. */
 static inline bool gs_fifo_has_names(const gs_config_t *config, const gs_facts_t *facts)
 {
-    return config->independent_frames && facts->message_bytes > gs_slice_room(config);
+    return gs_config_has_slices(config) && facts->message_bytes > gs_slice_room(config);
 }
 
 /* Bytes at node->fifo_lens: the lengths of the messages, then their names. */

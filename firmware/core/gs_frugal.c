@@ -42,7 +42,7 @@ static uint32_t whole_bytes(const gs_config_t *config)
 
 static uint32_t whole_fragments(const gs_config_t *config)
 {
-    if (config->independent_frames) {
+    if (gs_config_has_slices(config)) {
         return (config->model.parameters + gs_slice_values(config) - 1) / gs_slice_values(config);
     }
     return (whole_bytes(config) + frame_room(config) - 1) / frame_room(config);
@@ -244,7 +244,7 @@ static bool take_fragment(gs_node_t *node, stream_t *stream, const gs_frame_t *f
 {
     const gs_config_t *config = &node->config;
     span_t span;
-    if (config->independent_frames) {
+    if (gs_config_has_slices(config)) {
         return take_slice(node, stream, frame);
     }
     if (!is_cut_as_ours(config, frame) || (frame->fragment == 0 && !open_stream(node, stream, frame))) {

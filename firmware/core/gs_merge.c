@@ -125,7 +125,7 @@ static void approach(gs_node_t *node)
 
 static uint32_t stretch_of(const gs_node_t *node)
 {
-    const bool is_range = node->facts.coding == GS_CODING_RANGE && !node->config.independent_frames;
+    const bool is_range = node->facts.coding == GS_CODING_RANGE && !gs_config_has_slices(&node->config);
     return GS_LANES > 1 && is_range ? STRETCH : node->config.model.parameters;
 }
 
@@ -157,7 +157,7 @@ static bool counts_in(const gs_node_t *node, const band_t *band, uint32_t number
     if (!(node->fifo_weights[number] > 0.0f)) {
         return false;
     }
-    if (node->config.independent_frames) {
+    if (gs_config_has_slices(&node->config)) {
         return gs_fifo_get_slice(node, number, band->fragment, segment);
     }
     gs_fifo_get(node, number, segment);
@@ -246,7 +246,7 @@ static void merge_band(gs_node_t *node, const band_t *band, float own)
 void gs_merge_whole(gs_node_t *node, float own)
 {
     const uint32_t parameters = node->config.model.parameters;
-    const uint32_t full = node->config.independent_frames ? gs_slice_values(&node->config) : parameters;
+    const uint32_t full = gs_config_has_slices(&node->config) ? gs_slice_values(&node->config) : parameters;
     for (band_t band = {0}; band.first < parameters; ++band.fragment, band.first += full) {
         band.count = gs_min_u32(full, parameters - band.first);
         merge_band(node, &band, own);
@@ -326,7 +326,7 @@ static void reject_waiting(gs_node_t *node)
 
 void gs_merge_commit(gs_node_t *node)
 {
-    if (node->config.independent_frames) {
+    if (gs_config_has_slices(&node->config)) {
         reject_waiting(node);
     }
     const uint32_t waiting = node->state->fifo_count;

@@ -22,7 +22,7 @@ static bool next_slice(const gs_node_t *node, gs_reader_t *reader)
 void gs_reader_open(const gs_node_t *node, gs_reader_t *reader, const uint8_t *message, size_t len)
 {
     reader->rest = message;
-    reader->rest_bytes = node->config.independent_frames ? (uint32_t)len : 0;
+    reader->rest_bytes = gs_config_has_slices(&node->config) ? (uint32_t)len : 0;
     reader->done = 0;
     reader->statistics = (gs_statistics_t){0};
     if (!next_slice(node, reader)) {
@@ -175,8 +175,8 @@ bool gs_reader_accepts(const gs_node_t *node, const uint8_t *message, size_t len
     if (!gs_reader_is_weight(reader.segment.weight)) {
         return false;
     }
-    if (config->independent_frames ? gs_reader_are_slices_small(node, message, len)
-                                   : gs_reader_is_small(config, &reader.segment, count)) {
+    if (gs_config_has_slices(config) ? gs_reader_are_slices_small(node, message, len)
+                                     : gs_reader_is_small(config, &reader.segment, count)) {
         return true;
     }
     float squares = 0.0f;
@@ -185,7 +185,7 @@ bool gs_reader_accepts(const gs_node_t *node, const uint8_t *message, size_t len
     } else {
         do {
             squares = add_squares_of(config, &reader.segment,
-                                     config->independent_frames ? reader.segment.fields : count, squares);
+                                     gs_config_has_slices(config) ? reader.segment.fields : count, squares);
         } while (next_slice(node, &reader));
     }
     return gs_sqrtf(squares) <= config->max_norm; /* false for NaN; infinity is above any bound */

@@ -80,7 +80,7 @@ float gs_rules_read(gs_rules_node_t *view, uint32_t message, float *out, uint32_
     gs_run_t run;
     float buffer[GS_RUN];
     gs_fifo_read(node, message, &reader);
-    if (node->config.independent_frames && node->facts.coding == GS_CODING_RANGE) {
+    if (gs_config_has_slices(&node->config) && node->facts.coding == GS_CODING_RANGE) {
         /* The rules expect the whole range. Where a slice is missing, they read what the node itself has. */
         const gs_range_t part = gs_segment_range(node, reader.segment.part);
         for (uint32_t c = part.first; c < part.end; ++c) {

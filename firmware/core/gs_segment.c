@@ -73,7 +73,7 @@ size_t gs_segment_encode(gs_node_t *node, uint32_t part, const gs_walk_t *coordi
                          uint32_t listed, float weight)
 {
     const gs_config_t *config = &node->config;
-    if (config->independent_frames) {
+    if (gs_config_has_slices(config)) {
         return gs_slice_encode(node, part, list, listed, weight);
     }
     uint8_t *out = node->message;

@@ -19,7 +19,7 @@ static inline uint32_t gs_slice_room(const gs_config_t *config)
 /* Whether slices hold running statistics that are wider than their other values. */
 static inline bool gs_slice_has_statistics(const gs_config_t *config)
 {
-    return config->independent_frames && config->model.batchwise && config->bits < GS_STATISTIC_BITS;
+    return gs_config_has_slices(config) && config->model.batchwise && config->bits < GS_STATISTIC_BITS;
 }
 
 /* The values in a full slice that has neither an index nor such statistics. */

@@ -77,9 +77,15 @@ def all_rounds(place: EmuPlace, first: int, end: int) -> list[list[Row]]:
     return [place.round(number) for number in range(first, end)]
 
 
-@pytest.mark.parametrize(("policy", "bits"), [("gist", 8), ("segmented_gossip", 4)])
-def test_equal_to_the_simulation(policy: str, bits: int, tmp_path: Path) -> None:
-    job = prepare(short(policy, bits), tmp_path)
+@pytest.mark.parametrize(
+    ("policy", "bits", "frames"), [("gist", 8, "joined"), ("segmented_gossip", 4, "joined"), ("gist", 8, "independent")]
+)
+def test_equal_to_the_simulation(policy: str, bits: int, frames: str, tmp_path: Path) -> None:
+    tables = short(policy, bits)
+    if frames == "independent":
+        tables["policy"]["frames"] = frames
+        tables["link"] = {"mtu_bytes": 128, "loss": 0.2}
+    job = prepare(tables, tmp_path)
     expected = run(job, "numpy", tmp_path)
     with started(job, tmp_path) as place:
         assert first_difference(expected, all_rounds(place, 0, 3)) is None
