@@ -99,6 +99,16 @@ def test_checkpoints_of_c_keep_the_statistics_of_a_batch_normalization() -> None
     assert np.array_equal(read_run(Path("normalized/cut")).tensor_crcs, read_run(Path("whole")).tensor_crcs)
 
 
+def test_checkpoints_of_c_keep_the_slices_that_wait() -> None:
+    needs("host")
+    unpack("cut-sliced")
+    assert main(["run", "sliced/tiny.toml", "--on", "host", "--out", "sliced/cut", "--resume"]) == 0
+    events = [json.loads(line) for line in Path("sliced/cut/events.jsonl").read_text().splitlines()]
+    assert {"event": "resumed", "round": 3}.items() <= events[-2].items(), "it goes on from its checkpoint"
+    uninterrupted = [2421102090, 3993781746, 3371583498]  # The numpy engine of 0.11.0 ended with these.
+    assert read_run(Path("sliced/cut")).columns["weights_crc"][-1].tolist() == uninterrupted
+
+
 @pytest.mark.long(after=1)
 @pytest.mark.parametrize("cut", ["states/format-1", "states/format-2"])
 def test_messages_that_wait_in_a_saved_state_are_merged(cut: str) -> None:
