@@ -373,8 +373,7 @@ bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result
            gs_fleet_since(fleet, call->called_ms) < length_ms + gs_gossip_stretch(fleet->gossip, BURSTS_LEADER_MS);
 }
 
-/* Teachers reach each other directly, unless `links` says who hears whom. Then the untaught boards between them relay. A board
-   whose weights are older than the last burst catches up first, since it would pull the others back. Weights that
+/* A board whose weights are older than the last burst catches up first, since it would pull the others back. Weights that
    were trained from the same means are close enough. */
 static bool bursts_can_join(const gs_fleet_t *fleet)
 {
@@ -383,7 +382,7 @@ static bool bursts_can_join(const gs_fleet_t *fleet)
         fleet->config->bursts.has_means && bursts->stored.result.basis == bursts->tallies.census.basis;
     const bool is_behind =
         bursts->phase == GS_BURST_FETCHING && !is_close && bursts->handover.result.burst != bursts->stored.result.burst;
-    return (bursts_can_teach(fleet) || fleet->fleet.links) && !is_behind &&
+    return (bursts_can_teach(fleet) || gs_routes_are_links(fleet)) && !is_behind &&
            !bursts_has_reached(fleet, (fleet->config->bursts.rounds + 3) / 4);
 }
 
@@ -473,7 +472,7 @@ static gs_plan_t bursts_plan(const gs_fleet_t *fleet, uint32_t flags)
 static uint64_t bursts_choose_peers(gs_fleet_t *fleet)
 {
     uint16_t ids[GS_FLEET_PEERS_MAX];
-    if (fleet->fleet.links) {
+    if (gs_routes_are_links(fleet)) {
         gs_fleet_set_peers(fleet, ids, gs_fleet_neighbours(fleet, ids));
         return UINT64_MAX;
     }
@@ -485,6 +484,18 @@ static uint64_t bursts_choose_peers(gs_fleet_t *fleet)
         reached |= gs_roster_of(teachers[i]);
     }
     return reached;
+}
+
+/* Whether the last round sent weights to some of its peers, but not to all. */
+static bool bursts_has_skipped_peer(const gs_fleet_t *fleet)
+{
+    const uint64_t served = gs_bursts_of(fleet)->attendance.served;
+    for (uint32_t place = 0; served && place < fleet->peers_count; ++place) {
+        if (!(served & gs_roster_of(fleet->peers[1 + place]))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* A member is missed if this board goes without its weights for a third of a burst. Only the rounds count in which it was
@@ -504,14 +515,36 @@ static void bursts_take_attendance(gs_fleet_t *fleet, uint64_t reached)
     attendance->served = 0;
 }
 
+/* Under a sparse policy, a peer can be silent for long by chance. Once it has been heard, any other one speaks for it. */
+void gs_bursts_count_present(gs_attendance_t *attendance, uint16_t from)
+{
+    attendance->heard |= gs_roster_of(from);
+    const uint64_t present = attendance->is_sparse ? attendance->heard : gs_roster_of(from);
+    for (uint16_t board = 0; board < 64; ++board) {
+        if (present & gs_roster_of(board)) {
+            attendance->silences[board] = 0;
+        }
+    }
+}
+
+/* Return the members whose weights this board lacks. Older firmware passes no frames on, but merges for its neighbours, so
+   beside it one member that is heard well has to speak for the others. */
+static uint64_t bursts_missed(const gs_fleet_t *fleet)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const bool has_heard_well = bursts->attendance.heard & ~bursts->attendance.missed;
+    return has_heard_well && gs_routes_has_older(fleet) ? 0 : bursts->attendance.missed & bursts->call.roster;
+}
+
 static void bursts_begin_round(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    bursts->attendance.is_sparse |= bursts_has_skipped_peer(fleet);
     bursts_take_attendance(fleet, bursts_choose_peers(fleet));
     fleet->is_new = false; /* A member has caught up. */
     const gs_plan_t plan = bursts_plan(fleet, bursts->step == 0 ? bursts_begin_training(fleet) : 0);
     bursts->making.roster =
-        (bursts->call.is_ambiguous ? 0 : bursts->call.roster & ~bursts->attendance.missed) | gs_roster_of(fleet->id);
+        (bursts->call.is_ambiguous ? 0 : bursts->call.roster & ~bursts_missed(fleet)) | gs_roster_of(fleet->id);
     ++bursts->step;
     bursts_note_means(fleet);
     (void)gs_network_begin_round(fleet, &plan);
@@ -528,7 +561,8 @@ static void bursts_commit(gs_fleet_t *fleet, bool has_finished)
     record.result = bursts->making;
     record.result.crc = gs_answers_crc(fleet);
     if (has_finished) {
-        const bool has_missed = bursts->attendance.missed & bursts->call.roster;
+        bursts->routes.shunned = bursts_missed(fleet);
+        const bool has_missed = bursts->routes.shunned != 0;
         record.trained =
             has_missed ? ~bursts->training : bursts->training; /* Any other value asks for another burst. */
         record.unfinished = 0;

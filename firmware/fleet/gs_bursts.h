@@ -118,8 +118,8 @@ typedef struct {
     uint8_t tries;   /* since the last piece came */
 } gs_handover_t;
 
-#define GS_ROUTES_MAX 32u
-#define GS_ROUTES_GREETING_BYTES (8u + 4u * (1u + GS_ROUTES_MAX)) /* at most */
+#define GS_ROUTES_MAX 31u
+#define GS_ROUTES_GREETING_BYTES (8u + 4u * (2u + GS_ROUTES_MAX)) /* at most */
 #define GS_ROUTES_TAILS 4u
 #define GS_RELAY_BYTES (GS_HEADER_BYTES + 1u + GS_TAG_BYTES) /* that a frame gains when it is passed on */
 
@@ -144,13 +144,18 @@ typedef struct {
     uint32_t count;
     gs_tail_t tails[GS_ROUTES_TAILS];
     uint32_t tails_taken;
+    uint64_t shunned; /* The last burst missed these teachers, so the next one tries another way than the direct one. */
+    uint32_t older_ms;  /* when a board with older firmware last greeted, */
+    bool has_met_older; /* if one has */
 } gs_routes_t;
 
 /* Whose weights a member has gone without in its present burst. All sets are rosters. */
 typedef struct {
     uint64_t served; /* in the present round */
+    uint64_t heard;
     uint64_t missed;
     uint8_t silences[64]; /* rounds in which a peer was served, since its own weights last came */
+    bool is_sparse;       /* The policy has left a peer out of a round. */
 } gs_attendance_t;
 
 typedef struct {
@@ -220,6 +225,9 @@ static inline uint32_t gs_bursts_room(const gs_config_t *config)
 /* Whether a result is of the last burst, whose leader's better one can still be expected. */
 bool gs_bursts_expects_better(const gs_fleet_t *fleet, const gs_result_t *result);
 
+/* A message of weights has come from a board. */
+void gs_bursts_count_present(gs_attendance_t *attendance, uint16_t from);
+
 void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record);
 uint32_t gs_bursts_check_view(const gs_fleet_t *fleet, const uint8_t *features);
 
@@ -262,6 +270,16 @@ const float *gs_handover_work(gs_fleet_t *fleet);
 /* Write the routes for a greeting, and return their bytes. Take those of a board that knows of the same burst. */
 size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out);
 void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len);
+
+/* A board has greeted without routes, so its firmware passes no frames on. */
+void gs_routes_meet_older(gs_fleet_t *fleet);
+
+/* Whether the fleet has such a board. */
+bool gs_routes_has_older(const gs_fleet_t *fleet);
+
+/* Whether the peers of a burst are the linked boards, so that untaught ones relay by merging. Older firmware does that
+   wherever there are links, and so must all boards of its fleet. Links also serve if the routes do not fit. */
+bool gs_routes_are_links(const gs_fleet_t *fleet);
 
 /* Write the other teachers that are present or to which there is a way; returns how many. */
 uint32_t gs_routes_list_teachers(const gs_fleet_t *fleet, uint16_t ids[GS_AROUND_MAX]);

@@ -392,7 +392,12 @@ size_t gs_bursts_greet(gs_fleet_t *fleet, uint8_t *out)
 /* A call that is over comes only by a notice, which also has its leader. */
 void gs_bursts_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *data, size_t len)
 {
-    if (len < RADIO_CALL_BYTES || fleet->config->policy == GS_POLICY_LOCAL || fleet->gossip->host.is_confined) {
+    if (fleet->config->policy == GS_POLICY_LOCAL ||
+        (fleet->gossip->host.is_confined && !gs_fleet_is_neighbour(fleet, from))) {
+        return;
+    }
+    if (len < RADIO_CALL_BYTES) {
+        gs_routes_meet_older(fleet);
         return;
     }
     const uint32_t number = gs_load_u32(data);
@@ -439,7 +444,7 @@ static bool radio_hear_weights(gs_fleet_t *fleet, const gs_frame_t *frame)
         return false;
     }
     if (frame->fragment + 1 == frame->fragments) {
-        bursts->attendance.silences[frame->src % 64] = 0;
+        gs_bursts_count_present(&bursts->attendance, frame->src);
     }
     return true;
 }

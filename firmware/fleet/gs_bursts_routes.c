@@ -13,6 +13,7 @@
 #define ROUTES_HEAD_BYTES 8u /* in a greeting: the u64 roster of the boards that the sender hears */
 #define ROUTES_ITEM_BYTES 4u /* u16 teacher, u16 hops */
 #define ROUTES_HOPS_MAX 32u
+#define ROUTES_OLDER GS_COORDINATOR /* A route to this number tells that the fleet has a board with older firmware. */
 
 /* --- finding ways ----------------------------------------------------------------------------------------------- */
 
@@ -39,6 +40,35 @@ static gs_route_t *routes_find_place(gs_routes_t *routes, uint32_t burst)
     return oldest;
 }
 
+void gs_routes_meet_older(gs_fleet_t *fleet)
+{
+    gs_routes_t *routes = &gs_bursts_of(fleet)->routes;
+    if (!routes->has_met_older) {
+        routes->has_met_older = true;
+        gs_gossip_restart_greetings(fleet->gossip);
+    }
+    routes->older_ms = gs_fleet_now(fleet);
+}
+
+static bool routes_is_beside_older(const gs_fleet_t *fleet)
+{
+    const gs_routes_t *routes = &gs_bursts_of(fleet)->routes;
+    return routes->has_met_older && gs_fleet_since(fleet, routes->older_ms) < GS_GONE_MS;
+}
+
+/* The news of older firmware counts for one more burst, in which it comes again. */
+bool gs_routes_has_older(const gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    const gs_route_t *older = routes_find(&bursts->routes, ROUTES_OLDER);
+    return routes_is_beside_older(fleet) || (older && older->burst + 1 >= bursts->call.number);
+}
+
+bool gs_routes_are_links(const gs_fleet_t *fleet)
+{
+    return fleet->fleet.links && (gs_routes_has_older(fleet) || gs_bursts_of(fleet)->routes.count == GS_ROUTES_MAX);
+}
+
 static size_t routes_write_item(uint8_t *out, uint16_t teacher, uint16_t hops)
 {
     gs_store_u16(out, teacher);
@@ -49,14 +79,14 @@ static size_t routes_write_item(uint8_t *out, uint16_t teacher, uint16_t hops)
 size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    if (fleet->fleet.links) {
-        return 0;
-    }
     const uint64_t heard = gs_around_roster(&fleet->around);
     size_t len = ROUTES_HEAD_BYTES;
     memcpy(out, &heard, sizeof heard);
     if (bursts->samples > 0) {
         len += routes_write_item(out + len, fleet->id, 0);
+    }
+    if (routes_is_beside_older(fleet)) {
+        len += routes_write_item(out + len, ROUTES_OLDER, 0);
     }
     for (const gs_route_t *route = bursts->routes.each; route < bursts->routes.each + bursts->routes.count; ++route) {
         if (route->burst == bursts->call.number) {
@@ -84,7 +114,7 @@ void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
 {
     const uint32_t burst = gs_bursts_of(fleet)->call.number;
     uint64_t heard;
-    if (fleet->fleet.links || len < ROUTES_HEAD_BYTES) {
+    if (len < ROUTES_HEAD_BYTES) {
         return;
     }
     memcpy(&heard, data, sizeof heard);
@@ -92,7 +122,8 @@ void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
          at += ROUTES_ITEM_BYTES) {
         const uint16_t teacher = gs_load_u16(data + at);
         const uint16_t hops = gs_load_u16(data + at + 2);
-        if (teacher != fleet->id && hops < ROUTES_HOPS_MAX) {
+        const bool is_shunned = teacher == from && gs_bursts_of(fleet)->routes.shunned & gs_roster_of(from);
+        if (teacher != fleet->id && hops < ROUTES_HOPS_MAX && !is_shunned) {
             routes_consider(fleet,
                             (gs_route_t){.burst = burst, .teacher = teacher, .via = from, .hops = (uint8_t)(hops + 1)});
         }
@@ -102,30 +133,39 @@ void gs_routes_hear_greeting(gs_fleet_t *fleet, uint16_t from, const uint8_t *da
 uint32_t gs_routes_hops(const gs_fleet_t *fleet, uint16_t teacher)
 {
     const gs_route_t *route = routes_find(&gs_bursts_of(fleet)->routes, teacher);
-    return route ? route->hops : 1;
+    return route && !gs_routes_are_links(fleet) ? route->hops : 1;
 }
 
 /* A route shows a teacher even if the tallies have no room for it. */
 static bool routes_is_to_teacher(const gs_burst_state_t *bursts, const gs_route_t *route)
 {
-    return route && (route->burst == bursts->call.number || bursts->call.roster & gs_roster_of(route->teacher));
+    return route->teacher != ROUTES_OLDER &&
+           (route->burst == bursts->call.number || bursts->call.roster & gs_roster_of(route->teacher));
+}
+
+/* Whether a board takes part in bursts, and can be sent frames even without a route. */
+static bool routes_is_teacher_in_reach(const gs_fleet_t *fleet, uint16_t board)
+{
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    if (fleet->fleet.links) {
+        return gs_routes_are_links(fleet) && gs_around_has(&fleet->around, board);
+    }
+    const uint64_t teachers = bursts->call.roster | bursts->tallies.census.boards; /* The roster may be under way. */
+    return teachers & gs_roster_of(board) && gs_around_has(&fleet->around, board);
 }
 
 uint32_t gs_routes_list_teachers(const gs_fleet_t *fleet, uint16_t ids[GS_AROUND_MAX])
 {
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    /* The roster may be under way. With links, every board relays. */
-    const uint64_t known = fleet->fleet.links ? UINT64_MAX : bursts->call.roster | bursts->tallies.census.boards;
+    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
     uint32_t count = 0;
-    for (const gs_other_t *other = fleet->around.others; other < fleet->around.others + fleet->around.count; ++other) {
-        if (other->is_here && (known & gs_roster_of(other->id) ||
-                               routes_is_to_teacher(bursts, routes_find(&bursts->routes, other->id)))) {
-            ids[count++] = other->id;
+    for (uint32_t i = 0; i < fleet->around.count; ++i) {
+        if (routes_is_teacher_in_reach(fleet, fleet->around.others[i].id)) {
+            ids[count++] = fleet->around.others[i].id;
         }
     }
     for (const gs_route_t *route = bursts->routes.each; route < bursts->routes.each + bursts->routes.count; ++route) {
         if (count < GS_AROUND_MAX && routes_is_to_teacher(bursts, route) &&
-            !gs_around_has(&fleet->around, route->teacher)) {
+            !routes_is_teacher_in_reach(fleet, route->teacher)) {
             ids[count++] = route->teacher;
         }
     }

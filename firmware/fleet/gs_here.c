@@ -139,9 +139,9 @@ static void hear_digests(gs_fleet_t *fleet, const gs_frame_t *here)
             here->len >= HERE_DIGESTS_END ? gs_load_u32(here->payload + HERE_DIGESTS_AT + 4 * topic) : 0;
         gs_gossip_hear_digest(fleet->gossip, topic, here->src, digest);
     }
-    if (here->len > HERE_DIGESTS_END && fleet->learner->hear_greeting) {
-        const size_t len = (here->len - HERE_DIGESTS_END) / 4 * 4;
-        fleet->learner->hear_greeting(fleet, here->src, here->payload + HERE_DIGESTS_END, len);
+    if (fleet->learner->hear_greeting) {
+        const size_t at = here->len < HERE_DIGESTS_END ? here->len : HERE_DIGESTS_END;
+        fleet->learner->hear_greeting(fleet, here->src, here->payload + at, (here->len - at) / 4 * 4);
     }
 }
 

@@ -333,7 +333,7 @@ class Life:
             lesson.names, lesson.may_go = names, True  # the others may have only the first label, or only its removal
 
     def _look(self) -> None:
-        """Each ledger and burst keeps its invariants, and no sample has vanished from the whole fleet without a reason."""
+        """Ledgers and bursts keep their invariants, and no sample has vanished from the fleet without a reason."""
         for number, board in enumerate(self.boards):
             assert board.may_be_damaged or not self.house.damage_reports(number), (
                 "a report of damage that there was not"
@@ -378,7 +378,7 @@ class Life:
             assert rounds > 0 and self.house.costs(number)[::2] == (rounds, writes)
 
     def _check_heard(self) -> None:
-        """Every board is present for all in reach, is heard by its neighbours once it has something to say, and then rests."""
+        """Every board is present for all in reach, is heard once it has something to say, and then rests."""
         for number in self.numbers:
             assert self.house.present(number) == self.reach[number]
             self.house.heard(number)

@@ -54,10 +54,21 @@ def test_teachers_out_of_reach_share_one_burst_through_boards_that_do_not_train(
     assert [house.present(board) for board in (0, 3)] == [{b for b in range(4) if a in reach[b]} for a in (0, 3)]
 
 
+def test_frames_are_passed_on_along_links_and_nowhere_else(house: House) -> None:
+    house.build("fleet.links=[[0, 1], [1, 2], [2, 3]]")
+    house.on(*range(4))
+    teach_halves(house, 0, 3)
+    house.say("tap", int(MessageType.SEGMENT))
+    house.run(MINUTE_MS)
+    assert_all_know(house, range(4))
+    assert [house.costs(board).rounds for board in (1, 2)] == [1, 1]
+    assert not any(line.startswith("frame ") for board in range(4) for line in house.logs[board])
+
+
 def test_a_burst_is_repeated_if_an_outage_kept_its_weights_apart(house: House) -> None:
     house.on(0, 1)
     teach_halves(house, 0, 1)
-    house.run(18_000)
+    house.run(13_000)
     assert 0 < house.costs(0).rounds < 4
     house.say("group", 1, 1)
     house.run(17_000)
@@ -80,6 +91,15 @@ def test_a_board_says_so_if_three_bursts_cannot_merge_and_recovers_with_the_next
     house.run(MINUTE_MS)
     assert_all_know(house, [0, 1])
     assert not house.state(0).trouble and not house.state(1).trouble
+
+
+def test_a_link_that_carries_only_greetings_is_avoided_in_the_second_burst(house: House) -> None:
+    house.say("drop", int(MessageType.SEGMENT))
+    house.on(0, 1, 2)
+    teach_halves(house, 0, 1)
+    house.run(2 * MINUTE_MS)
+    assert_all_know(house, range(3))
+    assert house.costs(1).rounds // ROUNDS == 2 and not house.state(1).trouble
 
 
 def test_a_policy_that_serves_one_peer_at_random_needs_no_repeat(house: House) -> None:
@@ -122,6 +142,17 @@ def test_a_lesson_on_a_replaced_board_keeps_what_its_predecessors_taught(house: 
     house.run(MINUTE_MS)
     assert "board 0 is forgotten; samples withdrawn: 50" in house.logs[1]
     assert known(house, 1) == set()
+
+
+@with_means
+def test_the_marked_tallies_that_version_0_11_stored_keep_their_meaning(house: House) -> None:
+    """Board 0 has inherited the classes 0 and 1, and has forgotten board 1, which taught class 2."""
+    house.on(0)
+    house.say("erase", 0)
+    house.say("load", 0, (Path(__file__).parents[1] / "stored/tallies-marked-1.bin").read_bytes().hex())
+    house.on(0)
+    house.run(MINUTE_MS)
+    assert (house.state(0).samples, known(house, 0)) == (1, {0, 1, 3})
 
 
 @with_means

@@ -155,6 +155,16 @@ class TestBesideTheNewestRelease:
         assert shaken_ms and all(93_000 < ms < 95_000 for ms in shaken_ms)
         assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 3
 
+    def test_with_links_the_board_between_two_teachers_merges_their_weights(
+        self, released: Path, old: set[int], tmp_path: Path
+    ) -> None:
+        file = write_fleet(tmp_path / "fleet", 60, (0, 2), boards=3, lessons=4)
+        with Mixed(released, old, file, tmp_path / "run", "model.bursts=true", "fleet.links=[[0, 1], [1, 2]]") as air:
+            air.step_ms = 100
+            air.wait(110)
+            assert all(air.merged(board) > 0 for board in range(3)) and len(air.solutions()) == 1
+            assert [here.trouble for here in air.heres.values()] == [0, 0, 0]
+
     def test_the_distance_to_a_teacher_grows_with_each_board(
         self, released: Path, old: set[int], tmp_path: Path
     ) -> None:

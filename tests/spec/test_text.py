@@ -17,7 +17,7 @@ TABLE = [
     if re.match(r"\| \d", line)
 ]
 C = "\n".join(
-    path.read_text("utf-8") for room in ("core", "fleet") for path in sorted((ROOT / "firmware" / room).glob("*.[ch]"))
+    path.read_text("utf-8") for room in ("core", "fleet") for path in sorted((ROOT / "firmware" / room).rglob("*.[ch]"))
 )
 
 

@@ -248,9 +248,12 @@ void gs_gossip_restart_greetings(gs_gossip_t *gossip)
 
 static void gossip_send_greeting(gs_gossip_t *gossip)
 {
-    const uint32_t interval_ms = gs_trickle_interval_ms(&gossip->greeting, gossip_greeting_pace(gossip));
+    const gs_trickle_pace_t pace = gossip_greeting_pace(gossip);
+    const uint32_t interval_ms = gs_trickle_interval_ms(&gossip->greeting, pace);
+    const bool has_grown = interval_ms == pace.longest_ms;
     gossip->is_greeting = interval_ms < GS_GOSSIP_REST_MS;
-    gs_trickle_tick(&gossip->greeting, gossip_draw_time(gossip, interval_ms));
+    gs_trickle_tick(&gossip->greeting,
+                    has_grown ? gossip_now(gossip) + interval_ms : gossip_draw_time(gossip, interval_ms));
     gs_airtime_spend(&gossip->airtime, 1, gossip->host.greet(gossip->host.ctx));
 }
 

@@ -95,7 +95,7 @@ def add_burst_defaults(tables: Tables, names_policy: bool) -> bool:
 
 
 def add_merge_momentum(tables: Tables, names_policy: bool) -> bool:
-    """Give the default policy of a fleet with bursts its momentum if there are hidden layers, and tell whether it did."""
+    """Give the default policy of bursts a momentum if there are hidden layers, and return whether it got one."""
     model, policy = tables["model"], tables["policy"]
     layers = model.get("layers")
     has_hidden = isinstance(layers, list) and len(layers) > 2 and all(isinstance(width, int) for width in layers)
