@@ -1,4 +1,4 @@
-/* What lets a program teach a fleet for years (SPEC.md 16.8): its bursts become rare, and old weights fade.
+/* What lets a program teach a fleet for years (SPEC.md 16.10): its bursts become rare, and old weights fade.
 
    Each burst adds to a board's strain, which wears off slowly. The first bursts may follow each other at once. Further ones
    wait, and the wait doubles with every second burst, until the flash is written at a pace that it can keep up. */

@@ -1,79 +1,71 @@
-"""Train one dense layer towards the discriminant of the classes' means (SPEC.md 16.3).
-
-C is the number of classes, F that of features, and B that of the samples in a batch.
-"""
+"""Train one dense layer from the classes' means (SPEC.md 16.3); the C is firmware/fleet/gs_coach.c."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import dataclass
-from functools import cached_property, reduce
-from typing import Any, Final, Self
+from functools import cached_property
+from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-_F32 = NDArray[np.float32]
-_PRIOR: Final = np.float32(50)  # The rows are drawn to their anchors as if by so many samples.
-_STEP: Final = np.float32(1 / 32)  # One step of a feature's byte is this share of its spread.
-_MARGIN: Final = np.float32(32)  # A class without samples loses by this much.
+from gossamer.spec._learners import F32, U8
+from gossamer.spec.nn import ordered_sum
+
+_PRIOR: Final = np.float32(50)  # made-up samples
+_SPREAD: Final = np.float32(32)  # of a feature, in steps of its byte
+_MARGIN: Final = np.float32(32)  # by which a class without samples loses
 
 
-def _add_up(terms: Iterable[Any], start: float = 0) -> Any:
-    """Add scalars or arrays in their order, in binary32."""
-    return reduce(np.add, terms, np.float32(start))
+def _dots(a: F32, b: F32) -> F32:
+    """Return the sums of the products along the last axis, in order."""
+    return ordered_sum(np.moveaxis(a * b, -1, 0))
 
 
 @dataclass(frozen=True)
-class ClassMeans:
-    """The weight [C] and the mean [C, F] of each class, over the samples of all boards."""
+class Means:
+    """The weight [classes] and the mean [classes, features] of each class over the whole fleet."""
 
-    counts: NDArray[np.int64]
-    means: NDArray[np.int64]
-
-    @classmethod
-    def pool(cls, classes: int, features: int, tallies: Iterable[tuple[int, int, bytes]]) -> Self:
-        """Combine tallies, each given as its label, its weight and its mean."""
-        counts = np.zeros((classes, 1), np.int64)
-        totals = np.zeros((classes, features), np.int64)
-        for label, weight, mean in tallies:
-            counts[label] += weight
-            totals[label] += weight * np.frombuffer(mean, np.uint8).astype(np.int64)
-        return cls(counts[:, 0], np.where(counts > 0, (counts // 2 + totals) // np.maximum(counts, 1), 128))
+    counts: NDArray[np.uint32]
+    means: U8
 
     @cached_property
     def _samples(self) -> np.float32:
-        return np.float32(max(reduce(np.add, self.counts), 1))
+        return np.float32(max(1, sum(self.counts.tolist())))
 
     @cached_property
-    def _centre(self) -> _F32:
+    def _centre(self) -> F32:
         weighted = self.counts.astype(np.float32)[:, None] * self.means.astype(np.float32)
-        return np.asarray(_add_up(weighted) / self._samples)
+        return np.asarray(ordered_sum(weighted) / self._samples, np.float32)
 
-    @cached_property
-    def anchors(self) -> _F32:
-        """The rows [C, F] of the classifier that chooses the nearest mean. Training starts from them."""
-        apart = (self.means.astype(np.float32) - self._centre) * _STEP
-        return np.where(self.counts[:, None] > 0, apart, np.float32(0))
+    def anchors(self) -> F32:
+        """Return the rows [classes, features] that choose the nearest mean, from which training starts."""
+        return np.where(self.counts[:, None] > 0, (self.means - self._centre) / _SPREAD, np.float32(0))
 
-    def objective(self, rows: _F32, x: _F32, labels: NDArray[np.uint8], attendance: float) -> tuple[np.float32, _F32]:
-        """Return the loss and the gradient [C, F] of rows [C, F], for samples [B, F]. The biases have no gradient."""
+    def gradient(self, rows: F32, x: F32, labels: U8, attendance: float) -> tuple[np.float32, F32]:
+        """Return the loss of a batch x [samples, features], and its gradient by the rows."""
         prior = _PRIOR * np.float32(len(x)) / self._samples
-        centred = x - (self.means[labels] - 128).astype(np.float32) * _STEP
-        residuals = np.where(self.counts[labels, None] > 0, centred, np.float32(0))
-        curvature = _add_up(_add_up((residuals * residuals).T), float(prior))
-        scores = _add_up(residuals.T[:, :, None] * rows.T[:, None, :])  # [B, C]
-        apart = rows - self.anchors
-        gradient = _add_up(scores[:, :, None] * residuals[:, None, :]) + prior * apart
-        loss = _add_up([*(scores * scores).ravel(), *(prior * apart * apart).ravel()])
-        return loss / np.float32(len(x) * rows.size), gradient * (np.float32(attendance) / curvature)
+        curvature, loss, gradient = prior, np.float32(0), np.zeros_like(rows)
+        for sample, label in zip(x, labels, strict=True):
+            mean = (self.means[label].astype(np.float32) - np.float32(128)) / _SPREAD
+            residual = sample - mean if self.counts[label] else np.zeros_like(sample)
+            curvature = curvature + np.float32(_dots(residual, residual))
+            scores = _dots(rows, residual)
+            gradient = gradient + scores[:, None] * residual
+            for score in scores:
+                loss = loss + score * score
+        apart = rows - self.anchors()
+        for term in (prior * apart * apart).ravel():
+            loss = loss + term
+        factor = np.float32(attendance) / curvature
+        return loss / np.float32(len(x) * rows.size), (gradient + prior * apart) * factor
 
-    def classifier(self, rows: _F32 | None) -> _F32:
-        """Return the weights [C * F + C] that answer: from trained rows [C, F], or the nearest mean without them."""
-        layer = self.anchors.copy() if rows is None else (self._samples + _PRIOR) / _PRIOR * rows
-        biases = _add_up((layer * ((self.means - 256).astype(np.float32) + self._centre)).T) / np.float32(-64)
-        last = max(np.flatnonzero(self.counts), default=0)
-        is_absent = (self.counts == 0) & (np.arange(len(layer)) != last)
-        layer[is_absent] = layer[last]
-        biases[is_absent] = biases[last] - _MARGIN
-        return np.concatenate([layer.ravel(), biases])
+    def classifier(self, rows: F32 | None) -> tuple[F32, F32]:
+        """Return the rows and biases that answer: from trained rows, or without them as the nearest mean."""
+        layer = self.anchors() if rows is None else (self._samples + _PRIOR) / _PRIOR * rows
+        biases = _dots(layer, (self.means.astype(np.float32) - np.float32(256)) + self._centre) / np.float32(-64)
+        last = np.flatnonzero(self.counts).max(initial=0)
+        absent = (self.counts == 0) & (np.arange(len(self.counts)) != last)
+        layer[absent] = layer[last]
+        biases[absent] = biases[last] - _MARGIN
+        return layer, biases

@@ -1,4 +1,4 @@
-"""A program can teach a fleet that learns in bursts for years (SPEC.md 16.8)."""
+"""A program can teach a fleet that learns in bursts for years (SPEC.md 16.10)."""
 
 from __future__ import annotations
 

@@ -73,7 +73,7 @@ def steady_years(fleet: Fleet, image: bytes, boards: int) -> tuple[float, float]
     assert fleet.bursts is not None
     rounds = fleet.bursts.rounds + BURST_SHARING_ROUNDS
     air_ms = struct.unpack_from("<I", parse_image(image).blocks[Block.BURSTS], 4)[0]
-    pace_s = min(max(0.512 * rounds * air_ms, 3600), 86_400)  # SPEC.md 16.8
+    pace_s = min(max(0.512 * rounds * air_ms, 3600), 86_400)  # SPEC.md 16.10
     journal_bytes_s = _journal_bytes_s(fleet, image, boards, rounds / pace_s, 1 / _STEADY_S)
     # A board stores each of its samples and every teacher's new tally. Each turn of its log copies what it keeps.
     teachers = min(boards, fleet.bursts.teachers)
