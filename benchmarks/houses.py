@@ -368,7 +368,9 @@ def main() -> None:
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as work:
         task = read_task(arguments.data, "digits", arguments.features or Path(work)) if arguments.data else clusters()
-    setting = Setting(task, arguments.houses, arguments.draws, arguments.hours, arguments.labels, arguments.learners, arguments.set)
+    setting = Setting(
+        task, arguments.houses, arguments.draws, arguments.hours, arguments.labels, arguments.learners, arguments.set
+    )
     for name in arguments.cases:
         began_s = time.monotonic()
         print(f"{name}: {CASES[name].__doc__}", flush=True)
