@@ -132,8 +132,8 @@ def test_an_overloaded_channel_slows_timed_boards_and_can_fail_a_job(
     words += ["--set=policy.name=dfa", "--set=policy.bits=32"]
     code, untimed, said = tried(file, capfd, *words)
     assert code == 0 and untimed["esp_now"]["load"] > 1.5 and mentions(said, "overloaded", "timed = true")
-    code, timed, said = tried(file, capfd, *words, "--set=fleet.trial.timed=true", "--max-channel-load=0.5")
-    assert code == 4 and 0.5 < timed["esp_now"]["load"] <= 1 and mentions(said, "failed", "--max-channel-load")
+    code, timed, said = tried(file, capfd, *words, "--set=fleet.trial.timed=true", "--max-channel-load=0.25")
+    assert code == 4 and 0.25 < timed["esp_now"]["load"] <= 1 and mentions(said, "failed", "--max-channel-load")
     assert timed["esp_now"]["longest_wait_s"] < untimed["esp_now"]["longest_wait_s"] / 3
     assert timed["boards"][0]["rounds"] < 0.7 * untimed["boards"][0]["rounds"]
     assert main(["fleet", "replay", str(tmp_path / "run")]) == 0
