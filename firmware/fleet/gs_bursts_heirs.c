@@ -3,8 +3,8 @@
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 
-#define HEIRS_VERSIONS_AHEAD \
-    65536u /* A forgotten tally also beats the later ones that the forgetting board has not seen. */
+/* A forgotten tally also beats the later ones that the forgetting board has not seen. */
+#define HEIRS_VERSIONS_AHEAD 65536u
 
 /* The tallies of a board's predecessors are kept under this number, as those of an absent teacher. */
 static uint16_t heirs_predecessors_of(uint16_t board)

@@ -21,8 +21,9 @@
 #include "gs_trickle.h"
 
 #define GS_GOSSIP_CONTACTS GS_AROUND_MAX
-#define GS_GOSSIP_REST_MS \
-    60000u /* A board greets this often by itself, so gossip asks only for greetings in between. */
+
+/* A board greets this often by itself, so gossip asks only for greetings in between. */
+#define GS_GOSSIP_REST_MS 60000u
 
 /* A topic's number is also the place of its digest in the greeting. */
 typedef enum { GS_TOPIC_LEARNER, GS_TOPIC_OUTPUTS, GS_TOPICS } gs_topic_number_t;
@@ -36,8 +37,7 @@ typedef struct {
     uint32_t check_ms;      /* in which each board is told once without a reason */
     uint32_t greeting_ms;   /* the longest interval between greetings; 0 if boards need not have equal states */
     uint8_t blind_tells;    /* If the message gets no answer, it is sent this often. Otherwise this is 0. */
-    bool
-        is_command; /* Changes are urgent, and all boards in reach are met and checked, which keeps their clocks known. */
+    bool is_command;        /* Changes are urgent, and all boards in reach are met and checked. */
 } gs_topic_kind_t;
 
 /* Why a board has to be told, from the least important reason to the most important one. */
