@@ -73,6 +73,8 @@ class Dataset:
     objects: Objects | None = None  # in the images; a detector's grid makes targets of them
     axes: tuple[int, ...] = ()  # of one sample, where it came as an array
     board_scaling: NDArray[np.float32] | None = None  # The mean and gain, [2, d], with which a fleet's boards made `x`.
+    is_log: bool = False  # The rows seem to be in the order of time.
+    before_test: NDArray[np.bool_] | None = None  # [n]: the stretch before the test set, if that is a log's last part
 
     def samples(self, which: NDArray[np.int64]) -> tuple[NDArray[Any], NDArray[Any]]:
         """Return the features of some samples, and what a model is to learn of them."""

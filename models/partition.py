@@ -49,6 +49,11 @@ def split(seed: int, samples: int, fraction: float) -> tuple[Indices, Indices]:
     return order[:held_back], order[held_back:]
 
 
+def in_random_order(seed: int, tests: Indices) -> Indices:
+    """Return given test samples in shuffled order."""
+    return _shuffled(seed, _Purpose.TEST, 0, tests)
+
+
 def validation_count(samples: int, tests: int) -> int:
     """Return how many of the samples take the place of the test samples: as many as those, but at most half."""
     return min(tests, samples // 2)

@@ -33,6 +33,7 @@ from gossamer.job import Job
 from gossamer.models import partition
 from gossamer.models._dataset import Dataset, is_transposed
 from gossamer.models._empty_nodes import check_empty_nodes, empty_node_warnings
+from gossamer.models._file_notes import file_notes
 from gossamer.models._fleet_data import read_fleet_data
 from gossamer.models._for_task import fitted_words, for_task, needs_detection, object_misfits, task_misfits
 from gossamer.models._local_tests import local_tests
@@ -220,6 +221,7 @@ def deal(experiment: Experiment, dataset: Dataset | None = None, reading: int = 
     if dataset is None:
         raise ExperimentError(problems)
     dataset = _noting_own_split(experiment.data, for_task(experiment, dataset))
+    dataset = replace(dataset, notes=(*dataset.notes, *file_notes(experiment, dataset)))
     problems += _misfits(experiment, dataset, known_damaged=bool(problems))
     if problems:
         raise ExperimentError(problems)
@@ -228,7 +230,7 @@ def deal(experiment: Experiment, dataset: Dataset | None = None, reading: int = 
     common, rest = partition.split_common(experiment.experiment.seed, dataset.y, rest, data.common_validation or 0)
     shards = [rest[own] for own in _shares(experiment, dataset, rest)]
     short = [] if data.partition == "nodes" else partition.short(shards)
-    if short and (not data.fill or data.owners is not None):
+    if short and (not data.fill or data.owners is not None or data.is_by_file):
         raise ExperimentError([_too_few(experiment, shards, short)])
     if short:
         shards = partition.filled(shards)
@@ -245,7 +247,8 @@ def deal(experiment: Experiment, dataset: Dataset | None = None, reading: int = 
 
 def _noting_own_split(data: DataSection, dataset: Dataset) -> Dataset:
     """Note a `test_fraction` that has no effect, where only the content of the files shows it."""
-    if dataset.test is None or data.test_fraction == DataSection.model_fields["test_fraction"].default:
+    is_own = dataset.test is not None and dataset.before_test is None
+    if not is_own or data.test_fraction == DataSection.model_fields["test_fraction"].default:
         return dataset
     return replace(dataset, notes=(*dataset.notes, "has test samples of its own, so data.test_fraction has no effect"))
 
@@ -268,12 +271,18 @@ def _load(experiment: Experiment, reading: int) -> tuple[Dataset | None, list[Pr
         return read_boxes(data, experiment.network.input, reading)
     held_back = data.test_fraction if data.split is None else 0.5
     room = None if data.samples_per_node else Room(int(nodes * _SHARD_MAX / (1 - held_back)), nodes)
-    return read(data, reading, room, experiment.network.objective) if data.set is None else (load(data.set), [])
+    if data.set is not None:
+        return load(data.set), []
+    return read(data, reading, room, experiment.network.objective, experiment.network.input.numbers)
 
 
 def _split(experiment: Experiment, dataset: Dataset) -> tuple[partition.Indices, partition.Indices]:
     """Return the indices of the samples that are held back, and of the rest."""
     seed, data = experiment.experiment.seed, experiment.data
+    if dataset.test is not None and dataset.before_test is not None:
+        scored = dataset.test if data.score_on == "test" else dataset.before_test
+        # They are shuffled, so that `test_max` takes samples from all files.
+        return partition.in_random_order(seed, np.flatnonzero(scored)), np.flatnonzero(~dataset.test & ~scored)
     if dataset.test is not None:
         test, rest = np.flatnonzero(dataset.test), np.flatnonzero(~dataset.test)
     else:
@@ -353,6 +362,8 @@ def _shares(experiment: Experiment, dataset: Dataset, rest: partition.Indices) -
             return partition.quantity(seed, y, nodes, data.alpha)
         case "groups":
             assert dataset.groups is not None  # the experiment's checks see to it
+            if data.is_by_file:
+                return [np.flatnonzero(dataset.groups[rest] % nodes == node) for node in range(nodes)]
             return partition.groups(seed, dataset.groups[rest], nodes)
         case "nodes":
             assert dataset.groups is not None

@@ -10,6 +10,7 @@ from gossamer.experiment._data import (
     CLASS_PARTITIONS,
     COSTS_CORRECTED,
     FREE_CORRECTED,
+    HEADERS_CORRECTED,
     METHODS_CORRECTED,
     READING,
     VIRTUAL_CHECKED,
@@ -18,6 +19,7 @@ from gossamer.experiment._data import (
     digest,
     has_digest,
 )
+from gossamer.experiment._data import complete as complete_data
 from gossamer.experiment._dump import as_toml, as_toml_line, dump
 from gossamer.experiment._energy import milliamperes
 from gossamer.experiment._experiment_file import load_data, load_experiment, place_problems
@@ -34,12 +36,14 @@ from gossamer.experiment._free_checks import FREE_POLICIES
 from gossamer.experiment._idle import idle_in_fleet, idle_options, shared_idle_options
 from gossamer.experiment._layers import LayerSection
 from gossamer.experiment._learning import choose_roles, describe_choices, describe_untrained, why_not_frugal
+from gossamer.experiment._limits import FILE_BYTES_MAX
 from gossamer.experiment._load import OtherLoader, Tables, frozen_tables
 from gossamer.experiment._locate import line_of, locate
 from gossamer.experiment._metrics import MetricsSection
 from gossamer.experiment._model import Experiment, ranges
 from gossamer.experiment._network import MisfitError, network
 from gossamer.experiment._own_rules import TAGS, as_recorded, names_rules, split, told_apart
+from gossamer.experiment._patterns import folder_numbers, matching
 from gossamer.experiment._policies import PolicySection, RulesPolicy
 from gossamer.experiment._radio import FieldSection, RadioSection, TimedAbsence
 from gossamer.experiment._room import (

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import re
 from collections.abc import Iterator
 from fractions import Fraction
@@ -16,8 +17,9 @@ from gossamer.errors import Problem
 from gossamer.experiment._annotations import BOX_FORMATS, list_images
 from gossamer.experiment._editors import checked_as
 from gossamer.experiment._explain import Finding
-from gossamer.experiment._section import Section
-from gossamer.files import sorted_paths
+from gossamer.experiment._limits import FILE_BYTES_MAX
+from gossamer.experiment._patterns import folder_numbers, matching, unpaired
+from gossamer.experiment._section import NodeId, Section
 
 Word = Annotated[str, Field(min_length=1)]
 Files = Annotated[tuple[Word, ...], Field(min_length=1)]
@@ -28,24 +30,27 @@ PARTITION_OPTIONS: Final[dict[str, frozenset[str]]] = {
     "labels": frozenset({"labels_per_node", "label_step", "samples_per_node"}),
     "shards": frozenset({"shards_per_node"}),
     "quantity": frozenset({"alpha"}),
-    "groups": frozenset({"group"}),
-    "nodes": frozenset({"group"}),
+    "groups": frozenset({"group", "file_groups"}),
+    "nodes": frozenset({"group", "file_groups"}),
 }
 CLASS_PARTITIONS: Final = ("dirichlet", "labels", "shards")
 
 _CIFAR_PAGE: Final = "https://www.cs.toronto.edu/~kriz/cifar.html"
 _NAMED: Final = 6  # files, at most
+_NAMED_LETTERS: Final = 60
 READING: Final = 5  # how an experiment and its files are read; a run notes it, and goes on as it began
 FREE_CORRECTED: Final = 3  # from this reading on, free-running senders wait for their links, and dpsgd is convex
 METHODS_CORRECTED: Final = 3  # from this reading on, the shipped methods are free of what `_results/corrected.py` lists
 COSTS_CORRECTED: Final = 4  # from this reading on, the cost model is free of the faults in `timing/_earlier.py`
 VIRTUAL_CHECKED: Final = 4  # from this reading on, virtual boards refuse what does not fit real ones
 STATISTICS_APART: Final = 5  # from this reading on, running statistics stay out of scales and norms (SPEC.md 6.17)
+HEADERS_CORRECTED: Final = 5  # from this reading on, a first row with a date or with fractions is a sample
 WHITE_BACKGROUND: Final = 3  # from this reading on, the transparent parts of pictures are white
 
-_TABLE: Final = frozenset({"label", "features", "classes", "split", "scaling"})
+_TABLE: Final = frozenset({"label", "features", "classes", "split", "scaling", "hold_out"})
 FORMAT_OPTIONS: Final[dict[str, frozenset[str]]] = {
-    "csv": _TABLE | {"decimal", "test_file"},
+    "csv": _TABLE | {"decimal", "test_file", "labels_file", "test_labels_file"},
+    "c": (_TABLE - {"split"}) | {"test_file"},
     "parquet": _TABLE | {"test_file"},
     "leaf": frozenset({"classes", "scaling", "test_file"}),
     "npz": _TABLE | {"test_file"},
@@ -58,6 +63,8 @@ FORMAT_OPTIONS: Final[dict[str, frozenset[str]]] = {
 _SEVERAL: Final = FORMAT_OPTIONS.keys() - {"idx", "fleet"}  # formats that may have several files
 _SUFFIXES: Final = {
     ".csv": "csv",
+    ".tsv": "csv",
+    **dict.fromkeys((".h", ".hpp", ".c", ".cc", ".cpp"), "c"),
     ".parquet": "parquet",
     ".npz": "npz",
     ".idx": "idx",
@@ -100,6 +107,13 @@ def _label(given: Any) -> Any:
     return names[0] if len(names) == 1 else given
 
 
+def _label_files(given: Any) -> Any:
+    names = _one_or_more(given)
+    if given is not None and not (names and all(isinstance(name, str) and name for name in names)):
+        raise ValueError("not a file name; give one name or a list of names")
+    return given
+
+
 class DataSection(Section):
     """The samples, and how they are split among the nodes. Give either `set` or `file`."""
 
@@ -109,17 +123,30 @@ class DataSection(Section):
     """Your data file, relative to the experiment file. Except for IDX, it can be a list or a pattern with `*`.
     A fleet file gives each node the samples of one board, and the tables that the experiment leaves out."""
     format: Literal[
-        "auto", "csv", "parquet", "leaf", "npz", "idx", "cifar10", "cifar100", "coco", "yolo", "edge_impulse", "fleet"
+        "auto",
+        "csv",
+        "parquet",
+        "c",
+        "leaf",
+        "npz",
+        "idx",
+        "cifar10",
+        "cifar100",
+        "coco",
+        "yolo",
+        "edge_impulse",
+        "fleet",
     ] = "auto"
     """Format of the files. `auto` detects it from their names."""
     test_file: _OneOrMore = None
     """Files with the test samples. They replace `test_fraction`."""
-    labels_file: Word | None = None
-    """File with the labels. Only for IDX."""
-    test_labels_file: Word | None = None
-    """File with the labels of `test_file`. Only for IDX."""
+    labels_file: Annotated[Word | Files | None, BeforeValidator(_label_files)] = None
+    """File with the labels, for IDX and CSV. For CSV, it can be a list or a pattern, with one file for each `file`."""
+    test_labels_file: Annotated[Word | Files | None, BeforeValidator(_label_files)] = None
+    """The same for `test_file`."""
     label: Annotated[Word | Files | None, BeforeValidator(_label)] = None
-    """Column or array with the labels, or a list for several targets. The default is `label`, or `y` for `.npz`."""
+    """Column or array with the labels, or a list for several targets or for one column per class.
+    The default is `label`, or `y` for `.npz`."""
     features: Annotated[tuple[Word, ...], Field(min_length=1)] | None = None
     """Columns with the features, or one array of an `.npz` file. The default is all other columns, or `x`."""
     classes: Annotated[tuple[Word, ...], Field(min_length=1, max_length=256)] | None = None
@@ -137,7 +164,7 @@ class DataSection(Section):
 
     partition: Literal["iid", "dirichlet", "labels", "shards", "quantity", "groups", "nodes"] = "iid"
     """How the samples are split among the nodes: evenly (`iid`), with skewed classes (`dirichlet`, `labels`, `shards`),
-    in unequal amounts (`quantity`), or by the column `group` (`groups`, `nodes`)."""
+    in unequal amounts (`quantity`), or by the column `group` or else by file (`groups`, `nodes`)."""
     alpha: Annotated[float, Field(gt=0)] = 0.5
     """Dirichlet concentration for the partitions `dirichlet` and `quantity`. Lower values give more skew."""
     labels_per_node: Annotated[int, Field(ge=1, le=256)] = 2
@@ -151,10 +178,16 @@ class DataSection(Section):
     """Number of slices of the class-sorted samples per node. Only for the partition `shards`."""
     group: Word | None = None
     """Column or array that gives each sample's owner (partition `groups`) or node (partition `nodes`)."""
+    file_groups: tuple[NodeId, ...] | None = None
+    """Without `group`, the group number of each `file`. By default, each file is a group, or each folder if the files
+    are in several."""
     fill: bool = True
     """If a node gets fewer than two samples, move samples to it from the largest nodes. If false, this is an error."""
     test_fraction: Annotated[float, Field(gt=0, lt=1)] = 0.2
     """Fraction of the samples that is held out for testing."""
+    hold_out: Literal["random", "last"] | None = None
+    """Whether the test samples are drawn at random, which is the default, or are the last part of each file and group.
+    Choose `last` for a log in the order of time."""
     test_max: Annotated[int, Field(ge=1)] | None = None
     """Maximum number of test samples. By default, all nodes together evaluate at most 20 million per round."""
     validation: Annotated[float, Field(ge=0, lt=1)] = 0.2
@@ -172,16 +205,23 @@ class DataSection(Section):
     def called(self) -> str:
         """Name the samples shortly."""
         names = [Path(path).name for path in self.files]
-        shown = names if len(names) <= _NAMED else [names[0], f"{len(names) - 1} more files"]
+        if len(set(names)) < len(names):
+            names = ["/".join(Path(path).parts[-2:]) for path in self.files]
+        shown = (
+            names
+            if len(names) < 3 or (len(names) <= _NAMED and len("".join(names)) <= _NAMED_LETTERS)
+            else [names[0], f"{len(names) - 1} more files"]
+        )
         return self.set if self.set is not None else ", ".join(shown)
 
     @property
     def files(self) -> tuple[str, ...]:
         """Return the files of features, those to test with, and those of their labels."""
-        return (*(self.file or ()), *(self.test_file or ()), *self.label_files.values())
+        labels = [path for paths in self.label_files.values() for path in _one_or_more(paths)]
+        return (*(self.file or ()), *(self.test_file or ()), *labels)
 
     @property
-    def label_files(self) -> dict[str, str]:
+    def label_files(self) -> dict[str, str | tuple[str, ...]]:
         """Return the files of labels that are given, by option."""
         return {key: path for key in ("labels_file", "test_labels_file") if (path := getattr(self, key)) is not None}
 
@@ -198,6 +238,21 @@ class DataSection(Section):
         """Name the column or array that says whose a sample is, if samples are dealt by it."""
         group = {"leaf": "user", "fleet": "board"}.get(self.kind or "", self.group)
         return group if "group" in PARTITION_OPTIONS[self.partition] else None
+
+    @property
+    def has_rows(self) -> bool:
+        """Tell whether the files are tables or arrays with one sample per row."""
+        return self.file is not None and "label" in FORMAT_OPTIONS.get(self.kind or "", ())
+
+    @property
+    def is_by_file(self) -> bool:
+        """Tell whether the files are the groups that the partition deals."""
+        return self.has_rows and self.group is None and "group" in PARTITION_OPTIONS[self.partition]
+
+    @property
+    def groups_of_files(self) -> tuple[int, ...]:
+        """Return the group of each `file`, for a partition by file."""
+        return self.file_groups or tuple(range(len(self.file or ())))
 
     @property
     def deals_classes(self) -> bool:
@@ -218,7 +273,9 @@ class DataSection(Section):
         if self.kind == "fleet":
             unused |= _FROM_TRACES
         if self.split is not None or self.test_file is not None:
-            unused |= {"test_fraction", "test_seed"}
+            unused |= {"test_fraction", "test_seed", "hold_out"}
+        if self.hold_out == "last":
+            unused |= {"test_seed"}
         return tuple(sorted(unused))
 
 
@@ -261,7 +318,9 @@ def _check_unused(data: DataSection) -> Iterator[Finding]:
             yield ("data", key), "has no effect together with data.common_validation", "remove one of the two"
         elif key == "fill":
             yield ("data", key), "has no effect when the data is partitioned by group", "remove it"
-        elif key in ("test_fraction", "test_seed"):
+        elif key == "test_seed" and data.hold_out == "last":
+            yield ("data", key), "has no effect together with data.hold_out = 'last'", "remove it"
+        elif key in ("test_fraction", "test_seed", "hold_out") and (data.split or data.test_file):
             yield (
                 ("data", key),
                 f"has no effect together with data.{'split' if data.split else 'test_file'}",
@@ -286,12 +345,17 @@ def _check_files(data: DataSection) -> Iterator[Finding]:
         if data.file is None or "label" not in FORMAT_OPTIONS.get(data.kind or "csv", ()):
             mend = "give a .csv, .parquet or .npz file with a column or array that assigns each sample to a group"
             yield ("data", "partition"), f"is {data.partition!r}, but this data has no groups", mend
-        elif data.group is None:
-            yield ("data", "group"), "is missing", "name the column or array that assigns each sample to a group"
+        elif data.group is None and len(data.file) == 1 and "*" not in data.file[0]:
+            mend = "name the column or array that assigns each sample to a group, or give one file per group"
+            yield ("data", "group"), "is missing", mend
+    if data.file_groups is not None and "file_groups" not in data.unused() and not data.is_by_file:
+        yield ("data", "file_groups"), "has no effect, because the samples name their groups", "remove it"
     if data.file is None:
         return
     if data.kind is None:
-        mend = "name it here: csv, parquet, leaf, npz, idx, cifar10, cifar100, coco, yolo or edge_impulse"
+        mend = "name it here: csv, parquet, c, leaf, npz, idx, cifar10, cifar100, coco, yolo or edge_impulse"
+        if not Path(data.file[0]).suffix:
+            mend += f'; for a folder, give a pattern such as "{data.file[0].rstrip("/")}/*.csv"'
         yield ("data", "format"), f"the format of {data.called} cannot be inferred from its name", mend
     if data.kind == "idx":
         yield from _check_idx(data)
@@ -320,7 +384,7 @@ def _check_fleet(data: DataSection) -> Iterator[Finding]:
 def _check_idx(data: DataSection) -> Iterator[Finding]:
     for images_key, labels_key in (("file", "labels_file"), ("test_file", "test_labels_file")):
         images = getattr(data, images_key) or ()
-        if len(images) > 1:
+        if len(images) > 1 or isinstance(getattr(data, labels_key), tuple):
             mend = f"give one IDX file of images, and its labels as data.{labels_key}"
             yield ("data", images_key), f"has {len(images)} files", mend
         elif images and labels_key not in data.label_files:
@@ -337,9 +401,9 @@ def complete(data: DataSection, folder: Path) -> tuple[DataSection, list[Problem
     """Make paths absolute and note the digest of the files; a digest that is given is left for the reader to check."""
     if data.file is None:
         return data, []
-    update: dict[str, Any] = {"file": _found(folder, data.file, data.kind)}
+    update: dict[str, Any] = {"file": _found(folder, data.file, data)}
     if data.test_file is not None:
-        update["test_file"] = _found(folder, data.test_file, data.kind)
+        update["test_file"] = _found(folder, data.test_file, data)
         if both := sorted(set(update["file"]) & set(update["test_file"])):
             return data, [
                 Problem(
@@ -349,7 +413,13 @@ def complete(data: DataSection, folder: Path) -> tuple[DataSection, list[Problem
                     "use separate files for training and testing",
                 )
             ]
-    update |= {key: str((folder / path).resolve()) for key, path in data.label_files.items()}
+    for key, names in data.label_files.items():
+        found = _found(folder, _one_or_more(names), data)
+        update[key] = found[0] if len(found) == 1 else found
+    if data.is_by_file and data.file_groups is None:  # They are noted, because copies may lie in other folders.
+        update["file_groups"] = folder_numbers(_matches(folder, data.file, data)) or tuple(range(len(update["file"])))
+    if problems := list(_mismatches(data, data.model_copy(update=update), folder)):
+        return data, problems
     if data.label is None and "label" in FORMAT_OPTIONS.get(data.kind or "", ()):
         update["label"] = "y" if data.kind == "npz" else "label"
     data = data.model_copy(update=update)
@@ -371,13 +441,41 @@ def complete(data: DataSection, folder: Path) -> tuple[DataSection, list[Problem
         return data, [Problem(str(error.filename), "", f"cannot be read: {error.strerror}", mend)]
 
 
-def _found(folder: Path, names: tuple[str, ...], kind: str | None) -> tuple[str, ...]:
-    """Return absolute paths; where a format has several files, a name with `*` stands for all that match, sorted."""
-    paths: list[Path] = []
-    for path in (folder / name for name in names):
-        is_pattern = kind in _SEVERAL and "*" in path.name and not path.exists()
-        paths += (sorted_paths(path.parent.glob(path.name.replace("**", "*"))) if is_pattern else []) or [path]
-    return tuple(str(path.resolve()) for path in paths)
+def _matches(folder: Path, names: tuple[str, ...], data: DataSection) -> list[Path]:
+    """Where a format has several files, a name with `*` stands for all that match, sorted."""
+    if data.kind not in _SEVERAL:
+        return [folder / name for name in names]
+    return [
+        path for name in names for path in matching(folder, name, by_number=data.is_by_file or bool(data.labels_file))
+    ]
+
+
+def _found(folder: Path, names: tuple[str, ...], data: DataSection) -> tuple[str, ...]:
+    return tuple(str(path.resolve()) for path in _matches(folder, names, data))
+
+
+def _mismatches(given: DataSection, found: DataSection, folder: Path) -> Iterator[Problem]:
+    """Yield the lists that do not fit the files that were found, and the files that are too large to be read."""
+    for path in map(Path, found.files):
+        if path.is_file() and (size := path.stat().st_size) > FILE_BYTES_MAX:
+            mend = "use fewer samples, or split it into several files"
+            yield Problem(str(path), "", f"has {size:,} bytes, but the limit is {FILE_BYTES_MAX:,}", mend)
+    if not all(map(os.path.exists, found.files)):
+        return  # The caller names the missing file.
+    if found.is_by_file and len(found.file or ()) == 1:
+        yield Problem("", "data.file", "matches only one file", "give one file per group, or name a data.group")
+    if found.file_groups is not None and len(found.file_groups) != len(found.file or ()):
+        what = f"has {len(found.file_groups)} entries for {len(found.file or ())} files"
+        yield Problem("", "data.file_groups", what, "give one per file, or remove it")
+    if found.kind != "csv" or not found.label_files:
+        return
+    for key, labels_key in (("file", "labels_file"), ("test_file", "test_labels_file")):
+        files, labels = (_one_or_more(getattr(found, name)) or () for name in (key, labels_key))
+        mend = f"give one file of labels for each data.{key}, in the same order"
+        if len(files) != len(labels):
+            yield Problem("", f"data.{labels_key}", f"names {len(labels)} files, and data.{key} {len(files)}", mend)
+        elif files and (alone := unpaired(folder, getattr(given, key), _one_or_more(getattr(given, labels_key)))):
+            yield Problem(str(alone), "", f"has no partner in data.{key} and data.{labels_key}", mend)
 
 
 def has_digest(files: tuple[str, ...], sha256: str) -> bool:

@@ -11,6 +11,7 @@ from gossamer.experiment._checks import check
 from gossamer.experiment._data import DataSection
 from gossamer.experiment._fleets.as_data import add_fleet_defaults, named_fleet, sampled_digest
 from gossamer.experiment._graphs import misfits as graph_misfits
+from gossamer.experiment._limits import check_links
 from gossamer.experiment._load import OtherLoader, Tables
 from gossamer.experiment._lost_nodes import forget_written_default
 from gossamer.experiment._model import Experiment
@@ -65,7 +66,8 @@ class _Loader(OtherLoader):
             sections = self._read_rules(sections)
         experiment = Experiment.model_validate(self._check_all(sections))
         if self._run_files:
-            for finding in (*graph_misfits(experiment), *misplanned(experiment)):
+            too_large = list(check_links(experiment.topology, experiment.experiment.nodes, experiment.plan().policy))
+            for finding in too_large or (*graph_misfits(experiment), *misplanned(experiment)):
                 self._note(*finding)
         if self._problems:
             raise ExperimentError(dict.fromkeys(self._problems))

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from gossamer.errors import Problem
+from gossamer.experiment._limits import read_text
 from gossamer.experiment._topologies import FileTopology
 
 
@@ -30,7 +31,7 @@ def read_links(
 ) -> tuple[tuple[tuple[int, int], ...], list[Problem]]:
     """Return the links and what is wrong with the file, by line."""
     try:
-        text = path.read_text("utf-8-sig")
+        text = read_text(path)
     except (OSError, UnicodeDecodeError) as error:
         reason = getattr(error, "strerror", None) or "not a UTF-8 text"
         return (), [Problem(shown, "", f"cannot be read: {reason}", "topology.path is relative to the experiment file")]

@@ -16,6 +16,7 @@ from pydantic import ValidationError
 
 from gossamer.errors import Problem
 from gossamer.experiment._explain import explain, explain_unknown
+from gossamer.experiment._limits import read_text
 from gossamer.experiment._locate import line_of, locate
 from gossamer.experiment._radio import TimedAbsence
 
@@ -26,7 +27,7 @@ _Item = tuple[int, Any]  # line, what stands there
 def read_trace(path: Path, nodes: int, shown: str) -> tuple[tuple[TimedAbsence, ...], list[Problem]]:
     """Return the absences, in the file's order, and what is wrong with the file, by line."""
     try:
-        text = path.read_text("utf-8-sig")
+        text = read_text(path)
     except (OSError, UnicodeDecodeError) as error:
         reason = getattr(error, "strerror", None) or "not a UTF-8 text"
         return (), [Problem(shown, "", f"cannot be read: {reason}", "churn.trace is relative to the experiment file")]

@@ -13,17 +13,27 @@ from gossamer.models.files._blocks import BLOCK_ROWS, Block, Cells, RaggedError,
 from gossamer.models.files._bytes import BYTES_MAX, open_unpacked, read_bytes
 from gossamer.models.files._check import check
 from gossamer.models.files._cifar import read_cifar
-from gossamer.models.files._csv import read_csv
+from gossamer.models.files._dates import (
+    day_order,
+    is_ambiguous,
+    is_date,
+    is_moment,
+    is_time_of_day,
+    seconds_of_day,
+    unix_time,
+)
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._images import read_idx
+from gossamer.models.files._layout import with_file_groups, with_newest_held_out
 from gossamer.models.files._leaf import read_leaf
 from gossamer.models.files._npz import read_npz
 from gossamer.models.files._numerals import MISSING, Mark, is_number, marks, number, numbers
-from gossamer.models.files._parquet import parquet_table, read_parquet
+from gossamer.models.files._parquet import parquet_table
 from gossamer.models.files._pictures import WHITENED, PictureError, as_shown, is_picture, opened_picture, pixels_of
 from gossamer.models.files._raw import NAMELESS, Labels, Raw, folded, meant
 from gossamer.models.files._several import read_several
 from gossamer.models.files._sheet import Row, Sheet, find_sheet
+from gossamer.models.files._tables import read_tables
 from gossamer.models.files._text import Text, find_text
 from gossamer.spec import TaskDefinition
 
@@ -47,7 +57,11 @@ class Room:
 
 
 def read(
-    data: DataSection, reading: int = READING, room: Room | None = None, task: TaskDefinition | None = None
+    data: DataSection,
+    reading: int = READING,
+    room: Room | None = None,
+    task: TaskDefinition | None = None,
+    inputs: int | None = None,
 ) -> tuple[Dataset | None, list[Problem]]:
     """Read the files of [data] and check every sample.
 
@@ -55,6 +69,7 @@ def read(
     the first line, bytes are divided by 255. Below 3, transparent pictures keep their hidden colours.
     `room` is what the nodes hold: a table with many more lines is not read.
     `task` says what the labels are; without one, they are classes.
+    `inputs` is the number of features that the model takes, which decides whether an ID is one of them.
 
     Returns: the data set and everything that is wrong with the files. Where something is, the data set serves only to
     be held against a model; there is none if too little could be read for that.
@@ -65,7 +80,14 @@ def read(
         contents = read_bytes(data.files, data.sha256, findings)
         if room is not None and data.kind == "csv":
             room.check(contents[0], findings)
-        raw = _parse(data, contents, findings, reading, labels)
+        if data.kind in ("csv", "parquet", "c"):
+            raw = read_tables(contents, data, findings, reading, labels, inputs)
+        else:
+            raw = _parse(data, contents, findings, labels)
+        if data.is_by_file:
+            raw = with_file_groups(raw, data)
+        if data.hold_out == "last":
+            raw = with_newest_held_out(raw, data, findings)
         dataset = check(raw, data, findings, reading, None if len(raw.y) or labels is Labels.CLASSES else task)
     except UnreadableError:
         is_for_partition = task is not None and not task.has_targets and labels is Labels.CLASSES
@@ -84,16 +106,10 @@ def _labels(data: DataSection, task: TaskDefinition | None) -> Labels:
     return Labels.CLASSES if data.deals_classes else Labels.UNUSED
 
 
-def _parse(data: DataSection, contents: Sequence[bytes], findings: Findings, reading: int, labels: Labels) -> Raw:
+def _parse(data: DataSection, contents: Sequence[bytes], findings: Findings, labels: Labels) -> Raw:
     match data.kind:
-        case "csv":
-            return read_several(contents, data, findings, lambda one: read_csv(one, data, findings, reading, labels))
         case "npz":
             return read_several(contents, data, findings, lambda one: read_npz(one, data, findings, labels))
-        case "parquet":
-            return read_several(
-                contents, data, findings, lambda one: read_parquet(one, data, findings, reading, labels)
-            )
         case "leaf":
             return read_several(contents, data, findings, lambda one: read_leaf(one, data, findings, labels))
         case "idx":

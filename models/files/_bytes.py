@@ -5,15 +5,18 @@ from __future__ import annotations
 import gzip
 import hashlib
 import io
+import os
 import zlib
 from collections.abc import Sequence
 from pathlib import Path
 from typing import IO, Final, cast
 
-from gossamer.experiment import has_digest
+from gossamer.experiment import FILE_BYTES_MAX, has_digest
 from gossamer.models.files._findings import Findings, UnreadableError
 
-BYTES_MAX: Final = 1 << 31  # of a file, unpacked
+BYTES_MAX: Final = FILE_BYTES_MAX
+_PIECE_BYTES: Final = 1 << 20
+_HELD_BYTES: Final = 1 << 27  # A longer stream is measured before it is kept in memory.
 _GZIP: Final = b"\x1f\x8b"
 
 
@@ -25,8 +28,7 @@ def read_bytes(files: Sequence[str], sha256: str | None, findings: Findings) -> 
     contents, total = [], hashlib.sha256()
     for file in files:
         try:
-            with Path(file).open("rb") as stream:
-                content = stream.read(BYTES_MAX + 1)
+            content = _bounded(file, findings)
         except OSError as error:
             findings.say(
                 f"{Path(file).name} cannot be read: {error.strerror}", "data.file is relative to the experiment file"
@@ -50,12 +52,36 @@ def open_unpacked(path: Path) -> IO[bytes]:
     return cast("IO[bytes]", gzip.open(path)) if is_packed else path.open("rb")
 
 
+def _bounded(file: str, findings: Findings) -> bytes:
+    """Return a file's bytes, or nothing if they are too many. Raises: OSError."""
+    with Path(file).open("rb") as stream:
+        size = os.fstat(stream.fileno()).st_size
+        return _too_large(file, findings) if size > BYTES_MAX else stream.read(size)
+
+
 def _unpacked(file: str, content: bytes, findings: Findings) -> bytes:
-    if content[:2] == _GZIP:
-        try:
-            content = gzip.GzipFile(fileobj=io.BytesIO(content)).read(BYTES_MAX + 1)
-        except (OSError, EOFError, zlib.error) as error:
-            findings.say(f"{Path(file).name} is damaged: {error}", "unpack it by hand, or download it again")
-    if len(content) > BYTES_MAX:
-        findings.say(f"{Path(file).name} has over {BYTES_MAX:,} bytes", "use fewer samples")
-    return content
+    if content[:2] != _GZIP:
+        return content
+    stated_bytes = int.from_bytes(content[-4:], "little")  # This is modulo 4 GiB, and garbage in a truncated file.
+    try:
+        with gzip.GzipFile(fileobj=io.BytesIO(content)) as stream:
+            pieces, size = [], 0
+            while piece := stream.read(_PIECE_BYTES):
+                size += len(piece)
+                if size <= _HELD_BYTES:
+                    pieces.append(piece)
+                if size > BYTES_MAX or (size > _HELD_BYTES and stated_bytes > BYTES_MAX):
+                    return _too_large(file, findings)
+            if size <= _HELD_BYTES:
+                return b"".join(pieces)
+            pieces.clear()
+            stream.rewind()
+            return stream.read(size)
+    except (OSError, EOFError, zlib.error) as error:
+        findings.say(f"{Path(file).name} is damaged: {error}", "unpack it by hand, or download it again")
+        return content
+
+
+def _too_large(file: str, findings: Findings) -> bytes:
+    findings.say(f"{Path(file).name} has over {BYTES_MAX:,} bytes", "use fewer samples, or split it into several files")
+    return b""

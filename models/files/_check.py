@@ -12,9 +12,10 @@ from numpy.typing import NDArray
 from gossamer.experiment import READING, DataSection
 from gossamer.models._dataset import Column, Dataset, Scaling, frozen, global_moments
 from gossamer.models.files._findings import Findings, UnreadableError
-from gossamer.models.files._labels import as_word, read_labels
+from gossamer.models.files._labels import CLASSES_MAX, as_word, read_labels
+from gossamer.models.files._logs import has_alike_neighbours
 from gossamer.models.files._raw import Raw
-from gossamer.models.files._suspects import warn_of_answers, without_counts
+from gossamer.models.files._suspects import is_clock, warn_of_answers, without_counts
 from gossamer.models.files._targets import read_targets
 from gossamer.spec import TaskDefinition
 
@@ -48,8 +49,8 @@ def check(
     x = finite_features(raw, findings)
     y, names = (np.zeros(count, np.uint8), ()) if task else read_labels(raw, data, findings)
     targets, target_names = read_targets(raw, task, findings) if task and raw.targets else (None, ())
-    if is_table and not findings and not task:
-        warn_of_answers(raw, x, y, findings)
+    if is_table and not findings:
+        warn_of_answers(raw, x, None if task else y, findings)
     test = _parts(raw.parts, data, findings) if raw.parts is not None and len(raw.parts) == count else None
     groups = _groups(raw.groups, data, findings) if raw.groups is not None and len(raw.groups) == count else None
     features, scale, scaling = _scaled(x, raw, _scaling_of(x, data, task), test, findings)
@@ -73,14 +74,23 @@ def check(
             test=test,
             groups=groups,
             class_names=names,
-            notes=tuple(findings.notes),
+            notes=tuple(dict.fromkeys(findings.notes)),
             columns=_facts(raw, x, names, data),
             targets=targets,
             target_names=target_names,
             scaling=scaling,
             axes=raw.axes,
+            is_log=is_table and test is None and not findings and _is_log(raw, x, y, groups),
+            before_test=raw.before_test,
         )
     )
+
+
+def _is_log(raw: Raw, x: NDArray[Any], y: NDArray[np.uint8], groups: NDArray[np.int64] | None) -> bool:
+    if any(raw.directions) or any(is_clock(raw, place) for place in range(x.shape[1])):
+        return True
+    owners = raw.file_numbers if groups is None else groups
+    return has_alike_neighbours(x, owners * CLASSES_MAX + y)
 
 
 def finite_features(raw: Raw, findings: Findings) -> NDArray[Any]:
@@ -203,8 +213,8 @@ def _facts(raw: Raw, x: NDArray[Any], classes: Sequence[str], data: DataSection)
     labels += [
         Column(repr(name), "numbers", f"{y.min():g} to {y.max():g}", "target") for name, y in raw.targets.items()
     ]
-    others = [Column(repr(data.split), "", "", "split")] if raw.parts is not None else []
-    others += [Column(repr(data.group), "", "", "group")] if raw.groups is not None else []
+    others = [Column(repr(data.split), "", "", "split")] if raw.parts is not None and data.split else []
+    others += [Column(repr(data.group), "", "", "group")] if raw.groups is not None and not data.is_by_file else []
     return (*features, *labels, *others, *(Column(repr(name), "", "", f"left out: {why}") for name, why in raw.left))
 
 

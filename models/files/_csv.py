@@ -6,15 +6,17 @@ import csv
 import io
 from array import array
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.experiment import READING, DataSection
+from gossamer.experiment import HEADERS_CORRECTED, READING, DataSection
+from gossamer.models.files._dates import is_moment, time_direction
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._numerals import MISSING, Mark, number, numbers
-from gossamer.models.files._raw import Columns, Labels, Raw, label_names
+from gossamer.models.files._raw import Columns, Labels, Raw, find_column, label_names
 from gossamer.models.files._sheet import Sheet, find_sheet, plain_sheet
 from gossamer.models.files._text import find_text
 
@@ -32,18 +34,29 @@ def read_csv(
     if all(chunk.isspace() for chunk in text.chunks()):
         findings.say("is empty", "write the column names in the first line, and one sample in each further line")
         raise UnreadableError
-    wanted = {*label_names(data), data.split, data.group, *(data.features or ())}
+    wanted = {
+        *(() if labels is Labels.ELSEWHERE else label_names(data)),
+        data.split,
+        data.group,
+        *(data.features or ()),
+    }
     try:
         if reading == 1:
             sheet = plain_sheet(text)
         else:
-            sheet = find_sheet(text, frozenset(name.casefold() for name in wanted if name))
+            sheet = find_sheet(
+                text, frozenset(name.casefold() for name in wanted if name), reading >= HEADERS_CORRECTED
+            )
         if not any(sheet.names):
             findings.say("has no line of column names", "write the column names in the first line")
             raise UnreadableError
         for note in sheet.notes:
             findings.note(note)
-        columns = Columns.of(sheet.names, data, findings, sheet.words(), every=reading == 1, labels=labels)
+        words = sheet.words()
+        dates = [name for name in words if sheet.head[name] and is_moment(sheet.head[name][0])]
+        if labels is Labels.CLASSES and _may_end_with_classes(sheet, data, words, dates):
+            labels = Labels.ELSEWHERE
+        columns = Columns.of(sheet.names, data, findings, words, every=reading == 1, labels=labels, dates=dates)
         mark = "." if reading == 1 else _mark(sheet, columns, data, findings)
         table = _Table(sheet, columns, mark, findings)
         for line, cells in sheet.rows():
@@ -51,7 +64,26 @@ def read_csv(
     except csv.Error as error:
         findings.say(f"{error}", 'close every quote, and write a quote in a cell as ""')
         raise UnreadableError from error
-    return table.end(guessed=data.features is None)
+    direction = time_direction([sheet.head[name] for name in dates])
+    return replace(table.end(guessed=data.features is None), directions=(direction,))
+
+
+def _may_end_with_classes(sheet: Sheet, data: DataSection, words: Sequence[str], dates: Sequence[str]) -> bool:
+    """Tell whether a table has no column of labels, but its first rows end in a single 1 among zeros."""
+    if label_names(data) != ("label",) or data.features or find_column("label", sheet.names):
+        return False
+    if len(words) == 1 and not dates and any(sheet.head[words[0]]):
+        return False  # This column is taken for the labels.
+    columns = [cells for name, cells in sheet.head.items() if name not in (*words, data.split, data.group)]
+    ones = np.zeros(min(map(len, columns), default=0))
+    for count, cells in enumerate(reversed(columns[1:]), 1):
+        marks = np.array([number(cell.replace(",", "."), ".") for cell in cells[: len(ones)]], np.float64)
+        if not np.isin(marks[~np.isnan(marks)], (0, 1)).all():
+            return False
+        ones += marks
+        if count > 1 and (ones[~np.isnan(ones)] == 1).all():
+            return True
+    return False
 
 
 def _mark(sheet: Sheet, columns: Columns, data: DataSection, findings: Findings) -> Mark:

@@ -24,7 +24,8 @@ _NUMBER: Final = re.compile(r"[+-]?\d*[.,]?\d+(?:[eE][+-]?\d+)?", re.ASCII)
 def read_labels(raw: Raw, data: DataSection, findings: Findings) -> tuple[NDArray[np.uint8], tuple[str, ...]]:
     """Return labels [n] and the names of the classes, in order; note whatever is no label."""
     column = f"label {data.label!r}" if data.label is not None else "label"
-    read = _plain if data.classes is None else as_word
+    stated = data.classes or raw.class_names
+    read = as_word if stated else _plain
     values = [None if value is None or value != value else read(value) for value in raw.y]
     findings.at(column, _rows(values, {None}), "no value", "fill in or leave out these samples")
     held = {value for value in values if value is not None}
@@ -34,8 +35,8 @@ def read_labels(raw: Raw, data: DataSection, findings: Findings) -> tuple[NDArra
         if wrong := held - set(names):
             what = f"allowed 0 .. {raw.classes - 1}; did you name the right column?"
             findings.say(f"has a label {max(wrong, key=str)}", what)
-    elif data.classes is not None:
-        names = [as_word(name) for name in data.classes]
+    elif stated:
+        names = [as_word(name) for name in stated]
         findings.at(column, _rows(values, held - set(names)), "none of data.classes", f"it names {_shown(names)}")
     else:
         names = _ordered(held, column, values, findings)

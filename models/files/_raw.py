@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from difflib import get_close_matches
@@ -10,6 +11,7 @@ from enum import Enum, auto
 from typing import Any, Final
 from unicodedata import normalize
 
+import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.experiment import DataSection
@@ -26,6 +28,7 @@ class Labels(Enum):
     CLASSES = auto()
     NUMBERS = auto()  # the targets of another task
     UNUSED = auto()  # nothing that is needed; the default column may be missing
+    ELSEWHERE = auto()  # columns of another file
 
 
 def label_names(data: DataSection) -> tuple[str, ...]:
@@ -55,6 +58,15 @@ class Raw:
     nested: bool = False  # features are pixels or elements of lists, not columns of their own
     target_axes: tuple[int, ...] = ()  # of one sample's targets, before they were flattened
     axes: tuple[int, ...] = ()  # of one sample's features, likewise
+    class_names: tuple[str, ...] = ()  # in order, if the labels had one column per class
+    files: NDArray[np.int64] | None = None  # [n]: the number of each row's file, if there are several
+    directions: tuple[int, ...] = ()  # by file: 1 if its dates run forwards, -1 if backwards, and otherwise 0
+    before_test: NDArray[np.bool_] | None = None  # as in `Dataset`
+
+    @property
+    def file_numbers(self) -> NDArray[np.int64]:
+        """Return the number of each row's file."""
+        return np.zeros(len(self.x), np.int64) if self.files is None else self.files
 
 
 @dataclass(frozen=True)
@@ -87,31 +99,37 @@ class Columns:
         words: Sequence[str] = (),
         every: bool = False,
         labels: Labels = Labels.CLASSES,
+        dates: Sequence[str] = (),
     ) -> Columns:
         """Choose among the columns of a table, of which `words` hold no numbers; `every` takes those without a name.
 
+        `dates` are those of the words that hold dates or times. Several columns of labels become targets.
         Names are taken whatever their case. Raises: UnreadableError where one is missing or stands there twice.
         """
-        for name in sorted({name for name in names if name and names.count(name) > 1}):
-            findings.say(f"column {name!r} appears {names.count(name)} times", "give each column a unique name")
+        for name, count in sorted(Counter(names).items()):
+            if name and count > 1:
+                findings.say(f"column {name!r} appears {count} times", "give each column a unique name")
+        texts = [name for name in words if name not in dates]
 
         def column_of(option: str, asked: str | None) -> str | None:
-            found = None if asked is None else _find(asked, names)
+            found = None if asked is None else find_column(asked, names)
             if asked is None or found is not None or (option, asked, labels) == ("label", _LABEL, Labels.UNUSED):
                 return found
-            is_guess = len(words) == 1 and (asked == _LABEL or "".join(names).isdecimal())
+            is_guess = len(texts) == 1 and not isinstance(data.label, tuple)
+            is_guess = is_guess and (asked == _LABEL or "".join(names).isdecimal())
             if (option, labels) == ("label", Labels.CLASSES) and is_guess:
                 findings.note(
-                    f"there is no column {asked!r}, so the labels are taken from the text column {words[0]!r}"
+                    f"there is no column {asked!r}, so the labels are taken from the text column {texts[0]!r}"
                 )
-                return words[0]
+                return texts[0]
             findings.say(f"there is no column {asked!r}, which data.{option} names", meant(asked, names))
             return None
 
-        answers = [found for asked in label_names(data) if (found := column_of("label", asked)) is not None]
+        wanted = () if labels is Labels.ELSEWHERE else label_names(data)
+        answers = [found for asked in wanted if (found := column_of("label", asked)) is not None]
         part, group = column_of("split", data.split), column_of("group", data.owners)
         taken = (*answers, part, group)
-        chosen = [_find(name, names) for name in data.features or ()]
+        chosen = [find_column(name, names) for name in data.features or ()]
         for asked, column in zip(data.features or (), chosen, strict=True):
             if column is None:
                 findings.say(f"there is no column {asked!r}, which data.features names", meant(asked, names))
@@ -134,11 +152,12 @@ class Columns:
         ]
         unused = tuple((name, why) for name, why in left if why)
         unused += tuple((name, "the task has no labels") for name in answers if labels is Labels.UNUSED)
-        label = answers[0] if labels is Labels.CLASSES else None
-        return cls(tuple(features), label, part, group, unused, tuple(answers) if labels is Labels.NUMBERS else ())
+        if labels is Labels.CLASSES and len(answers) == 1:
+            return cls(tuple(features), answers[0], part, group, unused)
+        return cls(tuple(features), None, part, group, unused, () if labels is Labels.UNUSED else tuple(answers))
 
 
-def _find(asked: str, names: Sequence[str]) -> str | None:
+def find_column(asked: str, names: Sequence[str]) -> str | None:
     """Return the column of this name; else the only one that differs in case or spaces alone."""
     if asked in names:
         return asked
@@ -158,6 +177,11 @@ def _reason(name: str, data: DataSection, words: Sequence[str]) -> str:
     if NAMELESS.fullmatch(name):
         return "has no name, like the row index that pandas saves"
     return _WORDS if name in words else ""
+
+
+def bare(column: str) -> str:
+    """Return a column's name as the file has it: `column 'x'` is how findings call it."""
+    return column.removeprefix("column ").strip("'")
 
 
 def meant(name: str, names: Sequence[str]) -> str:

@@ -32,6 +32,10 @@ def read_several(
                 f"has different features or targets from {Path(first).name}", "give files with the same columns"
             )
         _check_counts(raws[-1], findings)
+        if (raws[-1].parts is None) != (raws[0].parts is None):
+            findings.say(
+                f"only one of this file and {Path(first).name} has test samples", "give them in all or in none"
+            )
         if data.kind == "csv":  # Only now can a missing value be named by its file and line.
             finite_features(raws[-1], findings)
         if findings:
@@ -50,6 +54,8 @@ def read_several(
         y=chained("y") or [],
         parts=chained("parts") if data.test_file is None else held_back,
         groups=chained("groups"),
+        files=np.repeat(np.arange(len(raws)), counts),
+        directions=tuple(raw.directions[0] if raw.directions else 0 for raw in raws),
         targets={name: np.concatenate([raw.targets[name] for raw in raws]) for name in raws[0].targets},
     )
 
@@ -63,4 +69,5 @@ def _check_counts(raw: Raw, findings: Findings) -> None:
 
 
 def _layout(raw: Raw) -> object:
-    return list(raw.columns), raw.axes, {name: values.shape[1:] for name, values in raw.targets.items()}
+    targets = {name: values.shape[1:] for name, values in raw.targets.items()}
+    return list(raw.columns), raw.axes, targets, raw.class_names

@@ -11,9 +11,11 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from itertools import islice, pairwise
 from typing import Final
 
+from gossamer.models.files._dates import is_moment
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._numerals import MISSING, Mark, is_number, marks
 from gossamer.models.files._text import Text
@@ -42,13 +44,16 @@ class Sheet:
     notes: tuple[str, ...]
     units: tuple[str, ...] = ()  # the row of units, if there is one
 
+    @cached_property
+    def head(self) -> dict[str, list[str]]:
+        """Return the first cells of each column; nothing if there are no rows. Raises: csv.Error."""
+        rows = [cells for _, cells in islice(self.rows(), _LOOKED_AT)]
+        names = self.names if rows else ()
+        return {name: [row[place] for row in rows if place < len(row)] for place, name in enumerate(names)}
+
     def words(self) -> tuple[str, ...]:
         """Name the columns that begin with words, or hold nothing there. Raises: csv.Error."""
-        head = [cells for _, cells in islice(self.rows(), _LOOKED_AT)]
-        if not head:
-            return ()
-        columns = {name: [row[place] for row in head if place < len(row)] for place, name in enumerate(self.names)}
-        return tuple(name for name, cells in columns.items() if not _is_numeric(cells))
+        return tuple(name for name, cells in self.head.items() if not _is_numeric(cells))
 
     def rows(self) -> Iterator[Row]:
         """Yield every row of cells that may be a sample. Raises: csv.Error."""
@@ -95,9 +100,10 @@ def _quoted(chunks: Iterator[str]) -> Iterator[str]:
         is_open ^= len(parts) % 2 == 0
 
 
-def find_sheet(text: Text, wanted: frozenset[str]) -> Sheet:
+def find_sheet(text: Text, wanted: frozenset[str], knows_samples: bool = True) -> Sheet:
     """Look at the beginning of a text and tell how to read it; `wanted` are names of columns that are asked for.
 
+    Without `knows_samples`, a first row with a date or with fractions may be taken for names, as earlier releases did.
     Raises: csv.Error.
     """
     with text.open() as stream:
@@ -118,8 +124,11 @@ def find_sheet(text: Text, wanted: frozenset[str]) -> Sheet:
     names = [cell.strip() for cell in header]
     names[0] = names[0].removeprefix("#").strip()  # as numpy saves them
     below = [cells for _, cells in body[1:]]
-    if _is_header(names, below, wanted):
-        if all(map(is_number, names)) and not _is_header(names, below, frozenset()):
+    is_sample = knows_samples and _is_sample(names, below)
+    if is_sample:  # A column's number may also be among the values. Only a column's name must be found here.
+        is_sample = not wanted & {name.casefold() for name in names} or _are_numbers_of(wanted, names)
+    if not is_sample and _is_header(names, below, wanted):
+        if _is_sample(names, below) or (all(map(is_number, names)) and not _is_header(names, below, frozenset())):
             notes.append(f"the numbers in line {body[0][0]} name the columns; if they are a sample, add names")
         skipped.add(body[0][0])
         if len(body) > 2 and _is_units(body[1][1], [cells for _, cells in body[2:]]):
@@ -196,6 +205,26 @@ def _captions(rows: Sequence[Sequence[str]], wanted: frozenset[str]) -> int:
         if all(names):
             break
     return 0
+
+
+def _is_sample(first: Sequence[str], body: Sequence[Sequence[str]]) -> bool:
+    """Tell whether a first row cannot be names: it is like the rows below, and has a date or numbers of all sorts."""
+    has_proof = False
+    for place, cell in enumerate(first):
+        below = [row[place].strip() for row in body if len(row) > place]
+        if below and is_moment(cell) and is_moment(below[0]):
+            has_proof = True
+        elif not is_number(cell) and cell not in below and not (has_proof and cell.lower() in MISSING):
+            return has_proof and not _is_numeric(below) and place == len(first) - 1  # a label that is rare
+    has_fraction = any(is_number(cell) and not cell.isdecimal() for cell in first)
+    return has_proof or (has_fraction and {"0", "1"} <= set(first) and first[-1] in ("0", "1"))
+
+
+def _are_numbers_of(wanted: frozenset[str], first: Sequence[str]) -> bool:
+    """Tell whether all names that are asked for can be the numbers of columns that hold no dates."""
+    return all(
+        name.isdecimal() and 0 < int(name) <= len(first) and not is_moment(first[int(name) - 1]) for name in wanted
+    )
 
 
 def _is_header(names: Sequence[str], body: Sequence[Sequence[str]], wanted: frozenset[str]) -> bool:

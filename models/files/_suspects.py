@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from typing import Any, Final
 
@@ -9,9 +10,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.models.files._findings import Findings
-from gossamer.models.files._raw import Raw
+from gossamer.models.files._raw import Raw, bare
 
 _ROWS_MIN: Final = 10  # fewer may count by chance
+_TIME: Final = re.compile(
+    r"(?:unix|epoch|up)?[ _]?time(?:stamp)?(?:[ _(\[].*)?|date|ms|millis|seconds|epoch|ts", re.IGNORECASE
+)
 
 
 def without_counts(raw: Raw, findings: Findings) -> Raw:
@@ -29,22 +33,62 @@ def without_counts(raw: Raw, findings: Findings) -> Raw:
             findings.note(f"{raw.columns[place]} is a row counter, so a model may learn the file's order from it")
     if not raw.guessed:
         return raw
-    kept = [place for place in range(raw.x.shape[1]) if place not in counts]
-    left = tuple((_bare(raw.columns[place]), "is a row counter") for place in counts)
+    return _without(raw, counts, "is a row counter")
+
+
+def without_ids(raw: Raw, inputs: int, findings: Findings) -> Raw:
+    """Leave out the columns that look like an ID or a time, if the model has inputs for exactly the others."""
+    if len(raw.x) < _ROWS_MIN or raw.x.shape[1] <= inputs:
+        return raw
+    counts = [place for place in range(raw.x.shape[1]) if _counts(raw.x[:, place])]  # `without_counts` takes these.
+    ids = [
+        place
+        for place in range(raw.x.shape[1])
+        if place not in counts and (_is_id(raw.x[:, place], raw.file_numbers) or is_clock(raw, place))
+    ]
+    if raw.x.shape[1] - len(counts) - len(ids) != inputs:
+        return raw
+    for place in ids:
+        findings.note(f"{raw.columns[place]} looks like an ID or a time, and the model has no input for it: left out")
+    return _without(raw, ids, "looks like an ID or a time")
+
+
+def is_clock(raw: Raw, place: int) -> bool:
+    """Tell whether a feature is named like a time, and never falls within a file."""
+    if not _TIME.fullmatch(bare(raw.columns[place])):
+        return False
+    steps = np.diff(raw.x[:, place].astype(np.float64))[np.diff(raw.file_numbers) == 0]
+    return bool((steps >= 0).all() and steps.any())
+
+
+def _is_id(values: NDArray[Any], files: NDArray[np.int64]) -> bool:
+    """Tell whether a column has a different integer in every row of a file."""
+    if (
+        values[0] != np.floor(values[0])
+        or (values != np.floor(values)).any()
+        or len(values) < _ROWS_MIN * (files[-1] + 1)
+    ):
+        return False
+    return all(len(np.unique(own)) == len(own) for own in np.split(values, np.flatnonzero(np.diff(files)) + 1))
+
+
+def _without(raw: Raw, places: list[int], why: str) -> Raw:
+    kept = [place for place in range(raw.x.shape[1]) if place not in places]
+    left = tuple((bare(raw.columns[place]), why) for place in places)
     return replace(raw, x=raw.x[:, kept], columns=[raw.columns[place] for place in kept], left=(*raw.left, *left))
 
 
-def warn_of_answers(raw: Raw, x: NDArray[Any], y: NDArray[np.uint8], findings: Findings) -> None:
-    """Note the columns that look like an id, and those that hold the label."""
+def warn_of_answers(raw: Raw, x: NDArray[Any], y: NDArray[np.uint8] | None, findings: Findings) -> None:
+    """Note the columns that look like an id, and those that hold the class `y`, if the task has classes."""
     if len(x) < _ROWS_MIN:
         return
     for place, name in enumerate(raw.columns):
         values = x[:, place]
-        if values[0] != np.floor(values[0]) and values[-1] != np.floor(values[-1]):
+        if _is_id(values, raw.file_numbers) and not _counts(values):
+            findings.note(f"{name} has a different integer in every row; if it is an ID, leave it out")
+        if y is None or (values[0] != np.floor(values[0]) and values[-1] != np.floor(values[-1])):
             continue  # most columns of fractions, at no cost
         held, numbers = np.unique(values, return_inverse=True)
-        if len(held) == len(values) and (held == np.floor(held)).all() and not _counts(values):
-            findings.note(f"{name} has a different integer in every row; if it is an ID, leave it out")
         pairs = len(np.unique(numbers.astype(np.int64) * 256 + y))
         if 1 < len(held) == len(np.unique(y)) == pairs:
             findings.note(f"{name} determines the label of every row; if it is derived from the label, leave it out")
@@ -52,8 +96,3 @@ def warn_of_answers(raw: Raw, x: NDArray[Any], y: NDArray[np.uint8], findings: F
 
 def _counts(values: NDArray[Any]) -> bool:
     return bool(values[0] == np.floor(values[0]) and (np.diff(values.astype(np.float64)) == 1).all())
-
-
-def _bare(column: str) -> str:
-    """Return a column's name as the file has it: `column 'x'` is how findings call it."""
-    return column.removeprefix("column ").strip("'")

@@ -402,7 +402,7 @@ def test_bad_cifar(own: Callable[..., Experiment], tmp_path: Path) -> None:
             "data.format: the format of x.jpg cannot be inferred from its name; name it here: csv, parquet",
         ),
         (('file = "x.idx"',), "data.labels_file: is missing; IDX files come in pairs"),
-        (('file = "x.csv"', 'labels_file = "y"'), "data.labels_file: format 'csv' has no such option"),
+        (('file = "x.npz"', 'labels_file = "y"'), "data.labels_file: format 'npz' has no such option"),
         (
             ('file = "x.csv"', 'split = "a"', "test_fraction = 0.1"),
             "data.test_fraction: has no effect together with data.split",

@@ -134,7 +134,10 @@ def _travelling(experiment: Experiment) -> tuple[Experiment, dict[str, str], lis
     if data.kind == "fleet":
         raise RunError("a cluster cannot be given a fleet's project and traces", "data.file", "run it on this machine")
     if data.file is not None:
-        labels = {key: take(path) for key, path in data.label_files.items()}
+        labels = {
+            key: take(paths) if isinstance(paths, str) else tuple(map(take, paths))
+            for key, paths in data.label_files.items()
+        }
         tests = data.test_file and tuple(map(take, data.test_file))
         data = data.model_copy(update={"file": tuple(map(take, data.file)), "test_file": tests, **labels})
     model = model.model_copy(update={key: take(path) for key, path in model.files.items()})
