@@ -93,8 +93,10 @@ static void play(void *arg)
 /* Take readings at the pace of the sensor's own clock. */
 static void drain(void)
 {
-    static int16_t readings[DRAIN_VALUES];
-    const size_t most = DRAIN_VALUES / fleet.fleet.channels;
+    static int16_t narrow[DRAIN_VALUES];
+    int16_t *const wide = gs_sense_wide_reading(&fleet.sense);
+    int16_t *const readings = wide ? wide : narrow;
+    const size_t most = wide ? 1 : DRAIN_VALUES / fleet.fleet.channels;
     const uint32_t idle_max = DRAIN_IDLE_MAX + 1000000u / DRAIN_US / fleet.fleet.rate_hz;
     for (uint32_t idle = 0;; ++idle) {
         int count;
@@ -112,7 +114,9 @@ static void drain(void)
 static void sense(void *arg)
 {
     const uint32_t rate_hz = fleet.fleet.rate_hz;
-    int16_t channels[GS_FLEET_CHANNELS_MAX] = {0};
+    int16_t narrow[GS_FLEET_CHANNELS_MAX] = {0};
+    int16_t *const wide = gs_sense_wide_reading(&fleet.sense);
+    int16_t *const channels = wide ? wide : narrow;
     gossamer_guess_t guess;
     (void)arg;
     while (!gs_os_open_sensor(app)) {

@@ -63,7 +63,8 @@ static bool read_hold(gs_fleet_config_t *fleet, const gs_config_t *config)
 
 static void check_shape(const gs_fleet_config_t *fleet, const gs_front_plan_t *plan, gs_words_t *reader)
 {
-    if (fleet->channels > GS_FLEET_CHANNELS_MAX && !plan->look) {
+    const uint32_t channels_max = fleet->front == GS_FRONT_RAW ? GS_FLEET_RAW_CHANNELS_MAX : GS_FLEET_CHANNELS_MAX;
+    if (fleet->channels > channels_max && !plan->look) {
         gs_words_refuse(reader, GS_FLEET_CHANNELS);
     }
     if (fleet->rate_hz > RATE_HZ_MAX && !plan->streams) {

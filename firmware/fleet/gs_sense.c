@@ -17,11 +17,24 @@ static size_t past_windows(const gs_fleet_config_t *form)
     return form->mean_of > 1 ? form->mean_of : 0;
 }
 
+/* The ring is followed by room for one reading, if that is too wide for a task's stack. */
+static uint32_t all_rows(const gs_fleet_config_t *form, const gs_front_plan_t *plan)
+{
+    const bool is_wide = !plan->look && form->channels > GS_FLEET_CHANNELS_MAX;
+    return ring_rows(form, plan) + (is_wide ? 1u : 0u);
+}
+
+int16_t *gs_sense_wide_reading(const gs_sense_t *sense)
+{
+    const uint32_t rows = ring_rows(sense->form, &sense->plan);
+    return all_rows(sense->form, &sense->plan) > rows ? sense->readings + rows * sense->form->channels : NULL;
+}
+
 size_t gs_sense_bytes(const gs_fleet_config_t *form)
 {
     const gs_front_plan_t plan = gs_front_get(form->front)->plan(form);
     return sizeof(float) * (plan.room_floats + past_windows(form)) +
-           sizeof(int16_t) * ring_rows(form, &plan) * form->channels +
+           sizeof(int16_t) * all_rows(form, &plan) * form->channels +
            (1 + past_windows(form)) * gs_fleet_window_bytes(form);
 }
 
@@ -30,7 +43,7 @@ void gs_sense_open(gs_sense_t *sense, const gs_fleet_config_t *form, void *memor
     *sense = (gs_sense_t){.form = form, .plan = gs_front_get(form->front)->plan(form), .room = memory};
     sense->past_lively = sense->room + sense->plan.room_floats;
     sense->readings = (void *)(sense->past_lively + past_windows(form));
-    sense->features = (void *)(sense->readings + ring_rows(form, &sense->plan) * form->channels);
+    sense->features = (void *)(sense->readings + all_rows(form, &sense->plan) * form->channels);
     sense->past = sense->features + gs_fleet_window_bytes(form);
 }
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from gossamer.experiment import Fleet, TracesSection
 from gossamer.fleet._traces.board import Trace as Trace
 from gossamer.fleet._traces.board import trace_of as trace_of
+from gossamer.fleet._traces.by_row import at_own_times
 from gossamer.fleet._traces.folders import list_recordings
 from gossamer.fleet._traces.formats import split_name
 from gossamer.fleet._traces.media import is_media, read_media
@@ -50,6 +51,8 @@ def read_fleet_trace(fleet: Fleet, path: Path, *, any_rate: bool = False) -> Tra
 def _read(path: Path, wanted: Wanted) -> Trace:
     recording = read_recording(path, replace(wanted, is_lenient=True))
     _warn(path, recording.notes, 4)
+    if recording.is_by_row and wanted.row_front:
+        return at_own_times(split_name(path)[0], recording.rows, wanted.row_front, str(path))
     return trace_of(split_name(path)[0], recording.rows)
 
 

@@ -173,7 +173,7 @@ REFUSED: dict[str, tuple[str | bytes, ...]] = {
     "is sampled at 50 Hz, but fleet.front.rate_hz is 100": (timed("t_ms", lambda ms: 2 * ms),),
     "'time' goes up by 1 per row": (timed("time", lambda ms: ms // 10),),
     "have about the time of the one before": (timed("t_ms", lambda ms: ms // 50 * 50),),
-    "time is '01/02/2026 10:00'": (timed("time", lambda ms: "01/02/2026 10:00"),),
+    "time is '13/13/2026 10:00'": (timed("time", lambda ms: "13/13/2026 10:00"),),
     "has no time column": (table(HEAD[1:], lambda row: row[1:]),),
     r"has 2 channels \(x, y\)": (table(["t_ms", "x", "y", "GPIO0", "truth"]),),
     r"has 4 channels .*fleet.traces.channels = \[": (table([*HEAD, "temp"], lambda row: [*row, "21"]),),

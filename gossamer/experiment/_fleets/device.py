@@ -14,6 +14,7 @@ from gossamer.experiment._section import Section
 AdcInputs = Literal["A0-A1", "A0-A3", "A1-A3", "A2-A3", "A0", "A1", "A2", "A3"]  # This is the order of the field MUX.
 _Byte = Annotated[int, Field(ge=0, le=255)]
 _Counts = Annotated[float, Field(ge=1, le=1e6)]
+_I2C_CHANNELS_MAX: Final = 64
 _KEY: Final = ("fleet", "device")
 _MOTION_OPTIONS: Final = ("address", "counts_per_g", "counts_per_dps")
 _OPTIONS: Final = {
@@ -95,5 +96,11 @@ def check_device(device: DeviceSection, sense: Sense, channels: int, names_board
         yield (*_KEY, "kind"), f"has 3 or 6 channels, but fleet.front has {channels}", 'name your sensor, or "none"'
     elif kind == "ads1115" and not len(set(device.inputs)) == len(device.inputs) == channels:
         yield (*_KEY, "inputs"), f"must name {channels} different inputs", "give one per channel of fleet.front"
+    elif kind == "i2c" and channels > _I2C_CHANNELS_MAX:
+        yield (
+            (*_KEY, "kind"),
+            f"has at most {_I2C_CHANNELS_MAX} channels, but fleet.front has {channels}",
+            'set it to "none"',
+        )
     elif kind == "i2c" and device.address is None:
         yield _KEY, "has no address", "add the sensor's 7-bit I2C address"

@@ -22,6 +22,7 @@ STORED_BACKBONE: Final = "backbone.tflite"  # in the folder of a fleet
 SPEECH_MODELS: Final = ("english_1", "english_2", "english_3")
 _BUILT_IN: Final = bundled("models") / "speech"
 _MEAN_OF_MAX: Final = 64
+_STEP_MAX: Final = 1024
 _MAKE: Final = "`gossamer fleet backbone` makes one"
 _KINDS: Final = {kind.name.lower(): front_class(kind) for kind in Front}
 # A dump names the file's content, so that a copy equals the original and an edited file does not.
@@ -64,7 +65,8 @@ class FrontSection(_Registered):
     channels: Annotated[int, Field(ge=1)]
     """Number of values per reading. It is 1 for sound; `model` takes it from the backbone where it can."""
     rate_hz: Annotated[int, Field(ge=1)]
-    """Readings per second. It is 8000 for sound, and defaults to 1 for pictures."""
+    """Readings per second. It is 8000 for sound, and defaults to 1 for pictures. For `raw` with `window = 1`, it can
+    be a fraction: 0.1 stands for one reading per second, with a ten times longer `step`."""
     window: Annotated[int, Field(ge=1)]
     """Readings per window. It defaults to 10240 for sound; `model` takes it from the backbone where it can."""
     step: Annotated[int, Field(ge=1)]
@@ -117,7 +119,16 @@ def _class_of(table: Any) -> type[FrontEnd] | None:
 
 def _with_defaults(table: Any, *, is_event: bool) -> Any:
     front = _class_of(table)
-    return table if front is None else {**front.defaults(table, is_event), **table}
+    return table if front is None else _with_whole_rate({**front.defaults(table, is_event), **table})
+
+
+def _with_whole_rate(table: dict[str, Any]) -> dict[str, Any]:
+    """Express single readings that are seconds apart by the step, because an image holds a whole rate."""
+    rate_hz, step = table.get("rate_hz"), table.get("step", 1)
+    is_single = (table["kind"], table.get("window")) == ("raw", 1) and isinstance(step, int)
+    if is_single and isinstance(rate_hz, float) and 0 < step / _STEP_MAX <= rate_hz < 1:
+        return table | {"rate_hz": 1, "step": round(step / rate_hz)}
+    return table
 
 
 def complete_front(fleet: Any, folder: Path, *, is_stored: bool) -> list[Finding]:
@@ -151,6 +162,11 @@ def complete_front(fleet: Any, folder: Path, *, is_stored: bool) -> list[Finding
     elif name is not None:
         return [(key, f"does not apply to the front end '{kind}'", 'remove it, or choose "words" or "model"')]
     fleet["front"] = _with_defaults(table, is_event=fleet.get("labels", "event") == "event")
+    if isinstance(rate_hz := fleet["front"].get("rate_hz"), float) and 0 < rate_hz < 1:
+        fix = f"below 1, it needs the front end 'raw' with window = 1, and a sample at least every {_STEP_MAX} s"
+        return [
+            (("fleet", "front", "rate_hz"), f"is {rate_hz:g}", f"{fix}; slower tables can be played at rate_hz = 1")
+        ]
     return []
 
 

@@ -39,11 +39,23 @@ class TracesSection(Section):
     """Decimal separator. `auto` detects it from the numbers."""
     files: _Name | None = None
     """Pattern for the names of the files to read, such as `"Accelerometer.csv"`. By default, all are read."""
+    label: Texts = ()
+    """Column with the labels, if it has another name than `label`. For a table of samples, it can be a list with one
+    column per class."""
+    truth: _Name | None = None
+    """Column with the true classes, if it has another name than `truth`."""
+    test_file: _Name | None = None
+    """For tables of samples: name or pattern of the files, within the folder, on which all boards are tested."""
+    labels_file: _Name | None = None
+    """For tables of samples: name or pattern of the files that hold the labels of `files`."""
+    test_labels_file: _Name | None = None
+    """The same for `test_file`."""
     rows: dict[_Name, str | int] | None = None
     """Read only the rows with these values in these columns, such as `{ Sensor = "A" }` for a file in which several
     sensors take turns. By default, all are read."""
     boards: Annotated[int, Field(ge=1, le=1000)] = 4
-    """Number of boards among which recordings that are sorted by class are split."""
+    """Number of boards among which recordings that are sorted by class are split. If it is set, a single table of
+    samples is split too."""
     teach: Count = 1
     """For the front end `levels` and traces without labels: which run of the appliance, such as a wash, is taught."""
     labels_per_class: Count | None = None

@@ -27,7 +27,8 @@ def cautions(fleet: Fleet, image: bytes, boards: int) -> Iterator[str]:
         )
     yield from _picture_cautions(fleet)
     own = fleet.own
-    if own.front.kind == "raw" and own.front.rate_hz == 1 and own.labels == "state":
+    is_table = own.front.window == 1 and own.front.channels > 1
+    if own.front.kind == "raw" and own.front.rate_hz == 1 and own.labels == "state" and not is_table:
         options = 'front = { kind = "levels" }, nearest = true and hold_s = 300'
         yield f"hint: for a power meter or another slow sensor, {options} work better"
     if fleet.learner.learns_normal and own.front.kind == "motion":

@@ -16,6 +16,7 @@ from gossamer.experiment import Fleet
 from gossamer.files import sorted_paths
 from gossamer.fleet._building.front import front_features, without_darkness
 from gossamer.fleet._building.voices import lacks_recordings, synthetic_traces
+from gossamer.fleet._traces.by_row import SampleTable, at_own_times, deal_rows, needs_dealing
 from gossamer.fleet._traces.columns import Reference
 from gossamer.fleet._traces.folders import Listing, is_held_out, list_recordings
 from gossamer.fleet._traces.formats import split_name
@@ -23,7 +24,8 @@ from gossamer.fleet._traces.lessons import Clip, deal_clips
 from gossamer.fleet._traces.media import is_media, list_media, read_media
 from gossamer.fleet._traces.notes import say_once
 from gossamer.fleet._traces.reading import Recording, Wanted, read_recording
-from gossamer.fleet._traces.rows import Spool, spans
+from gossamer.fleet._traces.rows import Rows, Spool, spans
+from gossamer.fleet._traces.sample_files import SampleFiles, names_sample_files, read_sample_files
 from gossamer.fleet.trace import Trace, trace_of
 from gossamer.spec.constants import SIGNATURE_BYTES
 
@@ -54,6 +56,54 @@ class TraceReader:
         self._folder, self._spare = Path(), set[Path]()  # of the last listing
         self.notes: list[tuple[Path, str]] = []
         self.with_labels: list[Path] = []  # files with a column for labels, the truth or a pin
+        self._tables: dict[Path, SampleTable] = {}  # of the files in which each row is a sample
+        self._tests: Rows | None = None
+
+    def read_folder(
+        self, folder: Path, known: Mapping[Path, Trace], *, with_labels: bool = True
+    ) -> tuple[Listing, dict[Path, Trace]]:
+        """List and read a folder, except for the `known` traces. Raises RunError.
+
+        If the fleet takes rows as samples, files that are no traces are read as the tables of an experiment.
+        """
+        self._tables, self._tests, notes = {}, None, len(self.notes)
+        if names_sample_files(self._wanted.options):
+            return self._as_samples(folder, read_sample_files(self._fleet, folder))
+        try:
+            listing = self.listing(folder)
+            new = self.read((path for path in listing.files if path not in known), with_labels=with_labels)
+            return listing, {path: known[path] for path in listing.files if path in known} | new
+        except RunError as error:
+            if self._wanted.row_front is None or self._wanted.options.rows or self._wanted.options.truth:
+                raise
+            del self.notes[notes:]
+            return self._as_samples(folder, read_sample_files(self._fleet, folder, error))
+
+    def _as_samples(self, folder: Path, found: SampleFiles) -> tuple[Listing, dict[Path, Trace]]:
+        self._tables, self._tests = found.tables, found.tests
+        self.notes += [(folder, note) for note in found.notes]
+        traces = {
+            path: replace(trace_of(path.stem, table.rows), is_by_row=True) for path, table in found.tables.items()
+        }
+        return Listing(list(traces)), traces
+
+    def played(self, files: Mapping[Path, Trace], folder: Path, say: Say, *, tests: bool) -> Mapping[Path, Trace]:
+        """Return the boards' traces for the files of the last folder, of which some may be tables of samples.
+
+        Without `tests`, none of their rows is held out.
+        """
+        if not self._tables:
+            return files
+        if tests and len(self._tables) == len(files) and needs_dealing(self._tables.values(), self._tests):
+            traces, told = deal_rows(self._fleet, self._tables, self._tests, str(folder))
+            say(told)
+            return traces
+        say("each row is a sample, and a label names only its own row")
+        front = self._fleet.own.front
+        own = {
+            path: at_own_times(files[path].name, table.rows, front, str(path)) for path, table in self._tables.items()
+        }
+        return {**files, **own}
 
     def listing(self, folder: Path) -> Listing:
         if self._wanted.is_slow and folder.is_file():  # an export, as it was downloaded
@@ -83,7 +133,10 @@ class TraceReader:
     def _trace(self, path: Path, with_labels: bool) -> Trace:
         if not is_media(path):
             recording = self._read(path)
-            return replace(trace_of(split_name(path)[0], recording.rows), began_s=recording.began_s)
+            if recording.is_by_row:
+                self._tables[path] = SampleTable(recording.rows, is_log=recording.layout.time is not None)
+            trace = trace_of(split_name(path)[0], recording.rows)
+            return replace(trace, began_s=recording.began_s, is_by_row=recording.is_by_row)
         trace, notes = read_media(self._fleet, path, with_labels=with_labels)
         self.notes += [(path, note) for note in notes]
         return trace
@@ -136,8 +189,7 @@ def read_recordings(fleet: Fleet, folder: Path | None, say: Say, *, with_scaling
     is_home = folder.resolve() == home.resolve()
     needs_scaling = with_scaling and not is_home and fleet.own.front.definition.scaling() is None
     scaling = _for_scaling(fleet, reader, {}) if needs_scaling else {}
-    listing = reader.listing(folder)
-    files = reader.read(listing.files)
+    listing, files = reader.read_folder(folder, {})
     scaling = files if is_home else scaling
     with_labels = [path for path in reader.with_labels if path in files]
     if not listing.classes or (listing.is_by_name and with_labels):
@@ -145,7 +197,7 @@ def read_recordings(fleet: Fleet, folder: Path | None, say: Say, *, with_scaling
             what = "its files go to the boards with their numbers in order (2.csv before 10.csv); check fleet.links"
             reader.notes.append((folder, what))
         reader.warn(say)
-        return Recordings(files, scaling)
+        return Recordings(reader.played(files, folder, say, tests=with_scaling), scaling)
     reader.notes += [
         (path, "its labels, truth and pins are not used, because the whole file belongs to one class")
         for path in with_labels
@@ -175,10 +227,8 @@ def _for_scaling(fleet: Fleet, reader: TraceReader, read: Mapping[Path, Trace]) 
         what = "does not exist, so the scaling is measured on synthetic voices"
         reader.notes.append((folder, f"{what}; import real sound with `gossamer fleet traces RECORDINGS`"))
         return _read_voices(fleet)
-    paths = reader.listing(folder).files
-    known = {path: read[path] for path in paths if path in read}
     # Lessons may bring other classes than these traces have, and the scaling does not depend on labels.
-    return known | reader.read((path for path in paths if path not in read), with_labels=not fleet.own.lessons)
+    return reader.read_folder(folder, read, with_labels=not fleet.own.lessons)[1]
 
 
 def measure_scaling(fleet: Fleet, read: Mapping[Path, Trace], say: Say = to_stderr) -> tuple[F32, F32]:
@@ -235,9 +285,9 @@ def _batches(fleet: Fleet, traces: Sequence[Trace]) -> Iterator[NDArray[np.int16
 def _windows(fleet: Fleet, traces: Sequence[Trace]) -> Iterator[NDArray[np.int16]]:
     """Yield all windows of tables, and an even sample of those of sound and pictures, which cost far more each."""
     front = fleet.own.front
-    if all(trace.said_ms is None for trace in traces):
+    if all(trace.is_table for trace in traces):
         for trace in traces:
-            yield from trace.window_batches(front.rate_hz, front.window, front.step)
+            yield from trace.window_batches(front.rate_hz, front.window, 1 if trace.is_by_row else front.step)
         return
     starts = [trace.window_starts(front.window, front.step) for trace in traces]
     total = sum(map(len, starts))

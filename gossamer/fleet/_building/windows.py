@@ -37,7 +37,7 @@ class Windows:
     def __init__(self, fleet: Fleet, trace: Trace) -> None:
         self._own, self._trace = fleet.own, trace
         front, rows = fleet.own.front, np.flatnonzero(trace.is_read)
-        is_table = trace.said_ms is None
+        is_table = trace.is_table
         breaks = is_gap(np.diff(trace.ms[rows].astype(np.int64)), front.rate_hz) if is_table else np.diff(rows) > 1
         edges = np.concatenate([[0], np.flatnonzero(breaks) + 1, [len(rows)]]) * trace.block
         self._readings = trace.readings[rows].reshape(len(rows) * trace.block, front.channels)

@@ -268,7 +268,7 @@ class Cutter:
     def _rows(self, name: str, content: bytes | None, path: Path, *, has_no_time: bool = False) -> Rows:
         """Read a table in counts and at the fleet's rate; `content` is for one that is not a file on disk."""
         assert self._target.fleet is not None
-        wanted = Wanted.of(self._target.fleet)
+        wanted = replace(Wanted.of(self._target.fleet), row_front=None)
         if has_no_time:
             stated = {"rate_hz": wanted.options.rate_hz or wanted.rate_hz, "channels": (), "time": None, "decimal": "."}
             wanted = replace(wanted, options=wanted.options.model_copy(update=stated | {"rows": None}))

@@ -10,6 +10,7 @@ reading   all of that for one file
 rates     the sample rate, and resampling
 history   Home Assistant's export, and readings that last until the next
 lessons   the boards' traces from recordings that are sorted by class
+by_row    the boards' traces from tables in which each row is a sample; `sample_files` reads them as [data] does
 media     which files are traces of sound or pictures
 sounds    a trace of sound; `audio` decodes it, `tracks` reads its labels
 pictures  a trace of pictures, and their decoding

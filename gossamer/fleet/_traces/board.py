@@ -40,6 +40,12 @@ class Trace:
     said_ms: NDArray[np.uint32] | None = None
     began_s: float | None = None  # the Unix time of 0 ms, if the file tells it
     frame: NDArray[np.uint8] | None = None  # The whole first picture, if the readings show only a region of each.
+    is_by_row: bool = False  # It was made of a table of samples, and each label names one of them.
+
+    @property
+    def is_table(self) -> bool:
+        """Tell whether the readings are a table's, and not sound or pictures."""
+        return self.said_ms is None or self.is_by_row
 
     def pack(self) -> bytes:
         """Return the bytes that a board on this PC reads (firmware/port/pc/gs_trace.c)."""
@@ -69,7 +75,7 @@ class Trace:
 
     def window_batches(self, rate_hz: int, window: int, step: int) -> Iterator[NDArray[np.int16]]:
         """Yield the windows of `windows` in batches of bounded size."""
-        if self.said_ms is not None:
+        if not self.is_table:
             yield from self.windows_at(self.window_starts(window, step), window)
             return
         ms, readings = np.zeros(0, np.int64), self.readings[:0]

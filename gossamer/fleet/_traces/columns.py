@@ -14,7 +14,20 @@ import numpy as np
 from gossamer.errors import RunError
 from gossamer.experiment import TracesSection
 from gossamer.fleet._traces.rows import PINS
-from gossamer.models.files import NAMELESS, Block, Cells, Findings, Table, folded, is_number, meant, numbers
+from gossamer.models.files import (
+    NAMELESS,
+    Block,
+    Cells,
+    Findings,
+    Table,
+    folded,
+    is_date,
+    is_moment,
+    is_number,
+    is_time_of_day,
+    meant,
+    numbers,
+)
 
 _UNITS: Final = {
     "ms": ("ms", "msec", "millis", "milliseconds"),
@@ -31,6 +44,10 @@ _AXIS: Final = re.compile(r"(.*?)([xyz])")
 _ACCELEROMETER: Final = re.compile(r"acc|vib|^a?$")
 _SENSOR_LOGGER: Final = "seconds_elapsed"
 HEADER_WORDS: Final = frozenset({"ms", "time", "timestamp", "label", "truth"})
+
+
+class ColumnsError(RunError):
+    """A table does not have the columns of a trace."""
 
 
 @dataclass(frozen=True)
@@ -75,6 +92,7 @@ class Layout:
     label: Column | None
     truth: Column | None
     is_named: bool
+    date: Column | None = None  # This is set if `time` holds only the time of day.
 
 
 @dataclass(frozen=True)
@@ -98,16 +116,22 @@ def find_layout(
     if len(set(named)) < len(named):
         raise RunError("fleet.traces.channels names one column twice", where, "name each channel once")
     rest = [column for column in columns if column not in named]
+    stated = {"label": options.label[0] if options.label else None, "truth": options.truth}
+    by_key = {key: named_column(name, rest, key, where) for key, name in stated.items() if name}
+    rest = [column for column in rest if column not in by_key.values()]
     time = named_column(options.time, rest, "time", where) if options.time else _time(rest, count - len(named))
+    time, date = _with_date(time, rest, head, may_find=not options.rate_hz)
+    if time and date:
+        findings.note(f"the dates in {date} are joined with the times in {time}")
     pins = {column: int(pin[1]) for column in rest if (pin := _PIN.fullmatch(column.key))}
-    said = [column for column in rest if column.key in ("label", "truth")]
+    said = [column for column in rest if column.key in ("label", "truth") and column.key not in by_key]
     roles = [*(f"gpio{pin}" for pin in pins.values()), *(column.key for column in said)]
     roles += [column.key for column in rest if time and (column.key, column.unit) == (time.key, time.unit)]
     if twice := next((role for role in roles if roles.count(role) > 1), None):
         raise RunError(f"has {roles.count(twice)} columns {twice!r}", where, "keep one of them")
     if (highest := max(pins.values(), default=0)) >= PINS:
         raise RunError(f"has a column gpio{highest}", where, f"allowed gpio0 .. gpio{PINS - 1}")
-    rest = [column for column in rest if column != time and column not in pins and column not in said]
+    rest = [column for column in rest if column not in (time, date) and column not in pins and column not in said]
     selecting = [column for name in options.rows or () for column in alike(name, columns)]
     rest = [column for column in rest if column not in selecting]
     channels = named or _channels(rest, head, count, reference, findings)
@@ -116,9 +140,9 @@ def find_layout(
         channels = _matched(channels, reference, findings) if reference else _ordered(channels, is_sorted, findings)
     if reference:
         _check_units(channels, reference, where)
-    by_key = {column.key: column for column in said}
+    by_key |= {column.key: column for column in said}
     by_pin = {pin: column for column, pin in pins.items()}
-    return Layout(time, tuple(channels), by_pin, by_key.get("label"), by_key.get("truth"), table.is_named)
+    return Layout(time, tuple(channels), by_pin, by_key.get("label"), by_key.get("truth"), table.is_named, date)
 
 
 def _split_unit(name: str) -> tuple[str, str]:
@@ -163,6 +187,19 @@ def _time(columns: Sequence[Column], channels: int) -> Column | None:
     return min(found, key=lambda column: (column.name != "ms", len(column.key) < 2, not column.time_unit), default=None)
 
 
+def _with_date(
+    time: Column | None, columns: Sequence[Column], head: Block, may_find: bool
+) -> tuple[Column | None, Column | None]:
+    """Return the time column, which its cells may reveal if no name does, and the column of its dates, if any."""
+    texts = {column: cell for column in columns if isinstance(cell := head.columns[column.place][0], str)}
+    dates = [column for column, cell in texts.items() if is_date(cell)]
+    if (time is None and may_find) or time in dates:
+        time = next((column for column, cell in texts.items() if is_moment(cell) and column not in dates), time)
+    if time is None and may_find and dates:
+        return dates[0], None
+    return time, dates[0] if dates and time in texts and is_time_of_day(texts[time]) else None
+
+
 def _channels(
     rest: Sequence[Column], head: Block, count: int, reference: Reference | None, findings: Findings
 ) -> list[Column]:
@@ -188,7 +225,7 @@ def _channels(
             fix = f"choose them, such as fleet.traces.channels = {_toml(_likely_channels(found, head, count))}"
             if found[0].name.isdecimal() or found[0].place == 0 and len(found) == count + 1:
                 fix = f'if the first is the time, set fleet.traces.time = "{found[0].name}"; otherwise {fix}'
-        raise RunError(f"has {len(found)} channels ({_listed(found)}); the fleet has {count}", findings.where, fix)
+        raise ColumnsError(f"has {len(found)} channels ({_listed(found)}); the fleet has {count}", findings.where, fix)
     return found
 
 

@@ -15,9 +15,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet, TracesSection
+from gossamer.experiment import Fleet, FrontSection, TracesSection
+from gossamer.fleet._traces.by_row import is_by_row, takes_rows
 from gossamer.fleet._traces.cells import Page
-from gossamer.fleet._traces.columns import HEADER_WORDS, Layout, Reference, find_layout
+from gossamer.fleet._traces.columns import HEADER_WORDS, ColumnsError, Layout, Reference, find_layout
 from gossamer.fleet._traces.counts import Counts
 from gossamer.fleet._traces.formats import is_imported, open_table
 from gossamer.fleet._traces.history import HISTORY_TAIL_MS, history_table, is_history
@@ -26,8 +27,10 @@ from gossamer.fleet._traces.interleaved import check_one_sensor, select_rows
 from gossamer.fleet._traces.plain import plain_layout, plain_table
 from gossamer.fleet._traces.rates import F64, Rate, measure_rate, resample
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, Rows, Spool, blank_rows, is_gap, spans
-from gossamer.fleet._traces.times import MS_PER, Clock
+from gossamer.fleet._traces.sample_files import names_sample_files
+from gossamer.fleet._traces.times import MS_PER, Clock, Dates
 from gossamer.models.files import Findings, RaggedError, UnreadableError
+from gossamer.words import counted
 
 _SLOWEST: Final = 0.9  # of the fleet's rate; a slower recording lacks frequencies that boards will see
 _SLOWEST_UPSAMPLED: Final = 0.045
@@ -52,6 +55,7 @@ class Wanted:
     is_lenient: bool = False
     is_slow: bool = False  # a reading lasts until the next
     upsamples: bool = False  # A slower recording is still of use, because the features need no scaling.
+    row_front: FrontSection | None = None  # This is the front end, if it takes each row as a sample.
 
     @classmethod
     def of(cls, fleet: Fleet) -> Wanted:
@@ -61,7 +65,13 @@ class Wanted:
             if (count := len(getattr(options, option))) not in (0, front.channels, *allowed):
                 what = f"fleet.traces.{option} has {count} entries, but fleet.front.channels is {front.channels}"
                 raise RunError(what, str(fleet.path), "write one per channel")
+        if names_sample_files(options) and not takes_rows(front):
+            what = (
+                "fleet.traces names test files, files of labels or several label columns, which need tables of samples"
+            )
+            raise RunError(what, str(fleet.path), "remove them, or use the front end 'raw' with window = 1")
         wanted = cls(front.channels, fleet.own.truths, options, front.rate_hz, front.window)
+        wanted = replace(wanted, row_front=front if takes_rows(front) else None)
         return replace(wanted, is_slow=front.definition.is_slow, upsamples=front.kind == "vibration")
 
 
@@ -73,6 +83,7 @@ class Recording:
     layout: Layout
     notes: list[str]
     began_s: float | None = None  # the Unix time of a history's first row
+    is_by_row: bool = False  # Each row is a sample, and is yet to be played as one (by_row.py).
 
 
 def read_recording(path: Path, wanted: Wanted, reference: Reference | None = None) -> Recording:
@@ -81,7 +92,7 @@ def read_recording(path: Path, wanted: Wanted, reference: Reference | None = Non
         wanted = replace(wanted, options=TracesSection())
     options = wanted.options
     is_stated = options.channels or options.time or options.time_unit or options.rate_hz or options.rows
-    plain = plain_layout(path) if wanted.is_lenient and not is_stated else None
+    plain = plain_layout(path) if wanted.is_lenient and not (is_stated or options.label or options.truth) else None
     wanted = replace(wanted, is_lenient=plain is not None and len(plain.channels) == wanted.channels)
     try:
         found = _read(path, wanted, reference, None)
@@ -130,12 +141,17 @@ def _read(path: Path, wanted: Wanted, reference: Reference | None, plain: Layout
             check_one_sensor(table, Page(str(path), head, mark), layout, findings)
         clock = None
         if layout.time:
-            clock = Clock(layout.time, Page(str(path), head, mark), options.time_unit, wanted.rate_hz)
+            dates = Dates.of(table, Page(str(path), head, mark), layout.time, layout.date, findings)
+            clock = Clock(layout.time, Page(str(path), head, mark), options.time_unit, wanted.rate_hz, dates)
         else:
             _note_rising(Page(str(path), head, mark), layout, findings)
         pages = (Page(str(path), block, mark) for block in chain([head], blocks))
         rows, times_ms = _convert(pages, layout, clock, wanted, findings)
-    if wanted.rate_hz is not None and (wanted.is_slow or (is_export and wanted.rate_hz == 1)):
+    by_row = wanted.row_front is not None and not is_export and is_by_row(rows, wanted.row_front)
+    if by_row:
+        if lost := np.count_nonzero(~rows["is_read"] & (rows["said"] != NOBODY)):
+            findings.note(f"the labels of {counted(int(lost), 'row')} are not used, because a reading is missing")
+    elif wanted.rate_hz is not None and (wanted.is_slow or (is_export and wanted.rate_hz == 1)):
         rows = hold_readings(rows, wanted.rate_hz, HISTORY_TAIL_MS if is_export else 0)
     elif wanted.rate_hz is not None:
         try:
@@ -148,7 +164,7 @@ def _read(path: Path, wanted: Wanted, reference: Reference | None, plain: Layout
         rows = _labels_after_readings(rows, wanted.rate_hz)
     if clock and wanted.is_lenient:
         rows = _from_start(rows, round(clock.first), findings)
-    return Recording(rows, layout, findings.notes, clock.first if clock and is_export else None)
+    return Recording(rows, layout, findings.notes, clock.first if clock and is_export else None, by_row)
 
 
 def _from_start(rows: Rows, start_ms: int, findings: Findings) -> Rows:
@@ -202,7 +218,7 @@ def _convert(
     given_hz = wanted.options.rate_hz or 0.0
     if clock is None and not given_hz:
         fix = "name it in fleet.traces.time, or state the rate at which the rows were recorded in fleet.traces.rate_hz"
-        raise RunError("has no time column, such as ms or time", findings.where, fix)
+        raise ColumnsError("has no time column, such as ms or time", findings.where, fix)
     may_round = wanted.rate_hz is None or wanted.is_lenient
     counts = Counts(layout.channels, wanted.options.counts_per_unit, may_round)
     spool, times = Spool(blank_rows(0, wanted.channels).dtype), Spool(np.float64)

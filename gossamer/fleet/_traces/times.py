@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import math
-import re
-from datetime import UTC, datetime
+from dataclasses import dataclass
 from typing import Final
 
 import numpy as np
@@ -14,20 +13,42 @@ from gossamer.errors import RunError
 from gossamer.fleet._traces.cells import Page
 from gossamer.fleet._traces.columns import Column
 from gossamer.fleet._traces.rows import MS_MAX
-from gossamer.models.files import is_number
+from gossamer.models.files import Findings, Table, day_order, is_ambiguous, is_number, seconds_of_day, unix_time
 
 MS_PER: Final = {"s": 1000.0, "ms": 1.0, "us": 1e-3, "ns": 1e-6}
-_TIME_OF_DAY: Final = re.compile(r"(\d{1,2}):(\d\d):(\d\d(?:[.,]\d+)?)")
 _DAY_S: Final = 86_400
 _RATIO_MAX: Final = 8  # between the fleet's rate and a file's, for a unit to be inferred; units are 1,000 apart
 _FORMS: Final = "write a number, or a time such as 2026-03-01T10:00:00.010 or 10:00:00.010"
 
 
+@dataclass(frozen=True)
+class Dates:
+    """Hold the column of dates beside the time, if there is one, and how a date such as 01/02/2026 is read."""
+
+    column: Column | None
+    is_day_first: bool
+
+    @classmethod
+    def of(cls, table: Table, head: Page, time: Column, date: Column | None, findings: Findings) -> Dates:
+        """Find the order of day and month, which may take all rows of the table."""
+        place = (date or time).place
+        if not is_ambiguous(str(head.block.columns[place][0])):
+            return cls(date, is_day_first=True)
+        is_day_first, is_guess = day_order(str(cell) for block in table.blocks() for cell in block.columns[place])
+        if is_guess:
+            order = "day before the month" if is_day_first else "month before the day"
+            findings.note(f"its dates are read with the {order}; if that is wrong, write them as 2026-03-01")
+        return cls(date, is_day_first)
+
+
 class Clock:
     """Convert a time column block by block. `is_inferred` tells that neither the file nor the fleet states `unit`."""
 
-    def __init__(self, column: Column, head: Page, unit: str | None, rate_hz: int | None) -> None:
+    def __init__(
+        self, column: Column, head: Page, unit: str | None, rate_hz: int | None, dates: Dates | None = None
+    ) -> None:
         """Find out from the first rows how the column is written. Raises RunError."""
+        self._dates = dates or Dates(None, is_day_first=True)
         cells = head.block.columns[column.place]
         self._column = column
         self._is_text = not isinstance(cells, np.ndarray) and not any(map(is_number, cells[:20]))
@@ -58,7 +79,10 @@ class Clock:
     def _values(self, page: Page) -> NDArray[np.float64]:
         if self._is_text:
             cells = page.block.columns[self._column.place]
-            times = np.array([self._seconds(str(cell).strip()) for cell in cells])
+            if (date := self._dates.column) is None:
+                times = np.array([self._seconds(str(cell)) for cell in cells])
+            else:
+                times = self._midnights(page, date) + np.array([seconds_of_day(str(cell)) for cell in cells])
         else:
             times = page.numbers(self._column, _FORMS)
         if not np.isfinite(times).all():
@@ -67,18 +91,21 @@ class Clock:
             raise page.wrong(row, f"{self._column} is {cell!r}", _FORMS)
         return times
 
+    def _midnights(self, page: Page, date: Column) -> NDArray[np.float64]:
+        cells = [str(cell) for cell in page.block.columns[date.place]]
+        days = {cell: unix_time(cell, self._dates.is_day_first) for cell in dict.fromkeys(cells)}
+        if wrong := [cell for cell, seconds in days.items() if math.isnan(seconds)]:
+            raise page.wrong(cells.index(wrong[0]), f"{date} is {wrong[0]!r}", "write a date such as 2026-03-01")
+        return np.array([days[cell] for cell in cells])
+
     def _seconds(self, cell: str) -> float:
-        """Read ISO 8601 or a time of day, which may pass midnight; NaN for anything else."""
-        if found := _TIME_OF_DAY.fullmatch(cell):
-            seconds = 3600 * int(found[1]) + 60 * int(found[2]) + float(found[3].replace(",", "."))
-            self._day_s += _DAY_S * (seconds < self._of_day_s - _DAY_S / 2)
-            self._of_day_s = seconds
-            return self._day_s + seconds
-        try:
-            time = datetime.fromisoformat(cell)
-        except ValueError:
-            return math.nan
-        return (time if time.tzinfo else time.replace(tzinfo=UTC)).timestamp()
+        """Read a date with a time, or a time of day, which may pass midnight; NaN for anything else."""
+        # With a single colon, a time without a date may also be minutes and seconds.
+        if cell.count(":") < 2 or math.isnan(seconds := seconds_of_day(cell)):
+            return unix_time(cell, self._dates.is_day_first)
+        self._day_s += _DAY_S * (seconds < self._of_day_s - _DAY_S / 2)
+        self._of_day_s = seconds
+        return self._day_s + seconds
 
 
 def _infer_unit(times: NDArray[np.float64], rate_hz: int | None, name: str, where: str) -> str:

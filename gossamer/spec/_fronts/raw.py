@@ -2,14 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Final
+
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.spec._fronts import F32, FrontEnd, remove_mean
+from gossamer.spec._fronts import F32, Backbone, FrontEnd, remove_mean
+
+_CHANNELS_MAX: Final = 1024  # A reading may be a whole row of a table.
 
 
 class Raw(FrontEnd):
     """Use the readings themselves as features, channel by channel."""
+
+    @classmethod
+    def limits(cls, backbone: Backbone | None) -> Mapping[str, int]:
+        return {**super().limits(backbone), "channels": _CHANNELS_MAX}
 
     @property
     def features(self) -> int:

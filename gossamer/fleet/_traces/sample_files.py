@@ -1,0 +1,171 @@
+"""Read a folder of tables as an experiment reads them, for a fleet whose boards take one row as a sample."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.errors import Problem, RunError
+from gossamer.experiment import DataSection, Fleet, TracesSection, as_toml_line, complete_data, matching
+from gossamer.fleet._traces.by_row import SampleTable
+from gossamer.fleet._traces.cells import find_class
+from gossamer.fleet._traces.columns import ColumnsError
+from gossamer.fleet._traces.folders import in_order
+from gossamer.fleet._traces.rows import Rows, blank_rows
+from gossamer.models import Dataset
+from gossamer.models.files import read
+
+_COUNTS_MAX: Final = 32767
+_SPREAD_MIN: Final = 8  # A column with a smaller deviation in counts loses much of its signal to rounding.
+_FILE_OPTIONS: Final = ("test_file", "labels_file", "test_labels_file")
+_OWN_NAMES: Final = {"data.features": "fleet.traces.channels", "data.file": "fleet.traces.files"} | {
+    f"data.{key}": f"fleet.traces.{key}" for key in ("label", "decimal", *_FILE_OPTIONS)
+}
+
+
+@dataclass(frozen=True)
+class SampleFiles:
+    """Hold each board's samples, the test samples if the files mark any, and what was done with the files."""
+
+    tables: dict[Path, SampleTable]
+    tests: Rows | None
+    notes: tuple[str, ...]
+
+
+def names_sample_files(options: TracesSection) -> bool:
+    """Tell whether the options describe files that only this module reads."""
+    return len(options.label) > 1 or any(getattr(options, key) for key in _FILE_OPTIONS)
+
+
+def read_sample_files(fleet: Fleet, folder: Path, as_traces: RunError | None = None) -> SampleFiles:
+    """Read the tables of a folder; `as_traces` is why they could not be read as traces. Raises RunError."""
+    try:
+        data, dataset = _read(fleet, folder)
+    except RunError as error:
+        raise (_more_telling(as_traces, error, folder) if as_traces else error) from None
+    return _as_samples(fleet, folder, data, dataset)
+
+
+def _more_telling(as_traces: RunError, as_samples: RunError, folder: Path) -> RunError:
+    """Choose between the errors of both readings. Files that have a trace's columns were meant as traces."""
+    if not isinstance(as_traces, ColumnsError) or as_samples.where == str(folder) or "no value" in as_samples.what:
+        return as_traces
+    if "there is no column 'label'" in as_samples.what:
+        fix = f"{as_traces.mend}; if each row is a sample, name the column of its class in fleet.traces.label"
+        return RunError(as_traces.what, as_traces.where, fix)
+    return as_samples
+
+
+def _read(fleet: Fleet, folder: Path) -> tuple[DataSection, Dataset]:
+    """Read the tables without scaling them. Raises RunError."""
+    options, channels = fleet.own.traces, fleet.own.front.channels
+    named = {key: _found(folder, pattern, key) for key in _FILE_OPTIONS if (pattern := getattr(options, key))}
+    others = {path for paths in named.values() for path in paths}
+    files = _found(folder, options.files, "files", others)
+    given: dict[str, Any] = {key: tuple(map(str, paths)) for key, paths in ({"file": files} | named).items()}
+    given |= {"label": options.label or None, "features": options.channels or None, "decimal": options.decimal}
+    data = DataSection(**given, scaling="none", partition="groups" if len(files) > 1 else "iid")
+    data, problems = complete_data(data if data.kind else data.model_copy(update={"format": "csv"}), Path())
+    dataset, problems = (None, problems) if problems else read(data, inputs=channels)
+    if problems or dataset is None:
+        raise _in_own_words(problems[0], folder)
+    if (width := dataset.x.shape[1]) != channels:
+        fix = f"set fleet.front.channels = {width}, or choose columns with fleet.traces.channels"
+        raise RunError(f"has {width} features; the fleet has {channels} channels", str(files[0]), fix)
+    return data, dataset
+
+
+def _as_samples(fleet: Fleet, folder: Path, data: DataSection, dataset: Dataset) -> SampleFiles:
+    """Convert the samples to a board's counts and classes. Raises RunError."""
+    rows, notes = blank_rows(len(dataset.x), dataset.x.shape[1]), [_reworded(note) for note in dataset.notes]
+    rows["readings"] = _counts(dataset.x.astype(np.float64), fleet.own.traces.counts_per_unit, str(folder), notes)
+    rows["said"] = _classes(dataset.class_names, fleet.own.classes, str(folder))[dataset.y]
+    rows["is_read"] = True
+    is_test = np.zeros(len(rows), np.bool_) if dataset.test is None else dataset.test
+    groups = np.zeros(len(rows), np.int64) if dataset.groups is None else dataset.groups
+    first_files = {
+        group: Path(path) for group, path in reversed(list(zip(data.groups_of_files, data.file or (), strict=True)))
+    }
+    tables = {
+        path: SampleTable(rows[(groups == group) & ~is_test], dataset.is_log)
+        for group, path in sorted(first_files.items())
+    }
+    return SampleFiles(tables, rows[is_test] if is_test.any() else None, tuple(notes))
+
+
+def _found(folder: Path, pattern: str | None, option: str, others: set[Path] | None = None) -> list[Path]:
+    """Return the files that match in a folder, or else in its folders. Without a pattern, all tables match."""
+
+    def within(parent: Path) -> list[Path]:
+        paths = in_order(path for path in parent.iterdir() if path.is_file() and path not in (others or ()))
+        if pattern is None:
+            return [path for path in paths if DataSection(file=(path.name,)).kind in ("csv", "parquet", "c")]
+        return [path for path in paths if fnmatchcase(path.name.casefold(), pattern.casefold())]
+
+    try:
+        if pattern is not None and "/" in pattern:
+            found = [path for path in matching(folder, pattern, by_number=True) if path.is_file()]
+        else:
+            inner = in_order(path for path in folder.iterdir() if path.is_dir())
+            found = within(folder) or [path for parent in inner for path in within(parent)]
+    except OSError as error:
+        raise RunError(f"cannot be read: {error.strerror}", str(folder)) from error
+    if not found:
+        what = f"has no files named {pattern}" if pattern else "has no tables"
+        raise RunError(what, str(folder), f"correct fleet.scaling or fleet.traces.{option}")
+    return found
+
+
+def _reworded(text: str) -> str:
+    """Name the options of [data] as a fleet file has them."""
+    for name, own in _OWN_NAMES.items():
+        text = text.replace(name, own)
+    return text
+
+
+def _in_own_words(problem: Problem, folder: Path) -> RunError:
+    what = f"{problem.key}: {problem.what}" if problem.key else problem.what
+    return RunError(_reworded(what), problem.where or str(folder), _reworded(problem.mend) if problem.mend else None)
+
+
+def _classes(names: Sequence[str], classes: Sequence[str], where: str) -> NDArray[np.uint8]:
+    """Return the fleet's class for each of the table's, which may also be its number. Raises RunError."""
+    places = [find_class(name, classes) for name in names]
+    if None in places and all(name.isdecimal() and int(name) < len(classes) for name in names):
+        places = [int(name) for name in names]
+    if None in places:
+        what = f"has the class {names[places.index(None)]!r}, which is not in fleet.classes"
+        raise RunError(what, where, f"write classes = {as_toml_line(tuple(names))}")
+    return np.array(places, np.uint8)
+
+
+def _counts(values: NDArray[np.float64], factors: Sequence[float], where: str, notes: list[str]) -> NDArray[np.int16]:
+    """Convert readings [n, channels] to what a board's driver returns. Raises RunError."""
+    scaled = values * np.array(factors or (1.0,))
+    counts: NDArray[np.float64] = np.rint(scaled)
+    is_beyond = (counts > _COUNTS_MAX) | (counts < -_COUNTS_MAX - 1)
+    is_rounded = np.abs(counts - scaled).max(axis=0) > 1e-3
+    if is_beyond.any() or (is_rounded.any() and not factors):
+        what = "has readings beyond 16 bits" if is_beyond.any() else "has fractions, but a board reads whole counts"
+        raise RunError(what, where, f"{_advice(values)}, and multiply by the same in the application")
+    if is_coarse := int((is_rounded & (counts.std(axis=0) < _SPREAD_MIN) & (np.ptp(values, axis=0) > 0)).sum()):
+        notes.append(
+            f"in {is_coarse} of its columns, rounding to counts leaves little of the signal; {_advice(values)}"
+        )
+    return counts.astype(np.int16)
+
+
+def _advice(values: NDArray[np.float64]) -> str:
+    """Suggest powers of ten that fit the readings into 16 bits, and only one if that resolves every column."""
+    factors = [10.0 ** math.floor(math.log10(_COUNTS_MAX / (peak or 1))) for peak in np.abs(values).max(axis=0)]
+    spread = values.std(axis=0)
+    if (spread[spread > 0] * min(factors) >= _SPREAD_MIN).all():
+        return f"set fleet.traces.counts_per_unit = {min(factors):g}"
+    return f"set fleet.traces.counts_per_unit = [{', '.join(f'{factor:g}' for factor in factors)}]"
