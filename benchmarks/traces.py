@@ -19,6 +19,7 @@ from gossamer.experiment import load_fleet
 from gossamer.fleet._building.recordings import measure_scaling, read_recordings
 from gossamer.fleet._trying.scoring import Answers, judge_boards
 from gossamer.fleet.boards import Event
+from gossamer.spec import UNKNOWN
 
 FLEET = """
 name = "long"
@@ -61,7 +62,8 @@ def measure(hours: float) -> None:
         marks.append(time.process_time())
         answers, end_ms = Answers(), int(trace.ms[-1])
         for ms in range(STEP_MS, end_ms, STEP_MS):
-            answers.append(Event(0, "W", ms, (int(ms % 10_000 < 1500), 1.0, 1)))
+            label = int(ms % 10_000 < 1500)
+            answers.append(Event(0, "W", ms, (label, 1.0, 1), (0.0, label, UNKNOWN)))
         judge_boards(fleet, [trace], [answers], end_ms, 0.8)
         marks.append(time.process_time())
     peak_mb = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / (1e6 if sys.platform == "darwin" else 1e3)
