@@ -157,3 +157,11 @@ def test_any_front_end_takes_labels_and_truth_from_columns_with_other_names(tmp_
 def test_dates_that_can_be_read_in_two_ways_get_a_warning(tmp_path):
     [trace], said = read(tmp_path, {"0.csv": "time,x,y,z\n01/02/2026 10:00,1,2,3\n01/03/2026 10:00,4,5,6\n"})
     assert trace.ms.tolist() == [0, 86_400_000] and "month before the day" in said
+
+
+def test_tables_of_another_folder_get_the_column_order_of_the_scaling(tmp_path):
+    fleet = load_fleet(write_files(tmp_path, {"0.csv": table("{x},{label}", "x,y,z,label\n")}, FLEET))
+    (tmp_path / "later").mkdir()
+    (tmp_path / "later/0.csv").write_text("z,x,y,label\n" + "3,1,2,a\n3,1,2,b\n" * 2)
+    [trace] = read_recordings(fleet, tmp_path / "later", print).values()
+    assert trace.readings[trace.is_read].tolist() == [[1, 2, 3]] * 4

@@ -17,7 +17,7 @@ from gossamer.files import sorted_paths
 from gossamer.fleet._building.front import front_features, without_darkness
 from gossamer.fleet._building.voices import lacks_recordings, synthetic_traces
 from gossamer.fleet._traces.by_row import SampleTable, at_own_times, deal_rows, needs_dealing
-from gossamer.fleet._traces.columns import Reference
+from gossamer.fleet._traces.columns import Reference, column_of
 from gossamer.fleet._traces.folders import Listing, is_held_out, list_recordings
 from gossamer.fleet._traces.formats import split_name
 from gossamer.fleet._traces.lessons import Clip, deal_clips
@@ -68,7 +68,7 @@ class TraceReader:
         """
         self._tables, self._tests, notes = {}, None, len(self.notes)
         if names_sample_files(self._wanted.options):
-            return self._as_samples(folder, read_sample_files(self._fleet, folder))
+            return self._as_samples(folder, read_sample_files(self._fleet, folder, self._reference))
         try:
             listing = self.listing(folder)
             new = self.read((path for path in listing.files if path not in known), with_labels=with_labels)
@@ -77,10 +77,13 @@ class TraceReader:
             if self._wanted.row_front is None or self._wanted.options.rows or self._wanted.options.truth:
                 raise
             del self.notes[notes:]
-            return self._as_samples(folder, read_sample_files(self._fleet, folder, error))
+            return self._as_samples(folder, read_sample_files(self._fleet, folder, self._reference, error))
 
     def _as_samples(self, folder: Path, found: SampleFiles) -> tuple[Listing, dict[Path, Trace]]:
         self._tables, self._tests = found.tables, found.tests
+        if self._reference is None and found.channels:
+            columns = tuple(column_of(place, name) for place, name in enumerate(found.channels))
+            self._reference = Reference(next(iter(found.tables)).name, columns)
         self.notes += [(folder, note) for note in found.notes]
         traces = {
             path: replace(trace_of(path.stem, table.rows), is_by_row=True) for path, table in found.tables.items()

@@ -48,6 +48,8 @@ def is_by_row(rows: Rows, front: FrontSection) -> bool:
     is_labelled = rows["said"][is_read] != NOBODY
     if 2 * np.count_nonzero(is_labelled[1:] & is_labelled[:-1]) >= np.count_nonzero(is_labelled) > 0:
         return True
+    if (rows["said"][~is_read] != NOBODY).any():
+        return False  # Labels in rows of their own reach back to the readings.
     apart_ms = np.diff(rows["ms"][is_read].astype(np.int64))
     return front.step > 1 and len(apart_ms) > 0 and bool(np.median(apart_ms) * front.rate_hz > 2500)
 

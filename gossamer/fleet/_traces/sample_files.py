@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any, Final
@@ -16,11 +16,11 @@ from gossamer.errors import Problem, RunError
 from gossamer.experiment import DataSection, Fleet, TracesSection, as_toml_line, complete_data, matching
 from gossamer.fleet._traces.by_row import SampleTable
 from gossamer.fleet._traces.cells import find_class
-from gossamer.fleet._traces.columns import ColumnsError
+from gossamer.fleet._traces.columns import ColumnsError, Reference
 from gossamer.fleet._traces.folders import in_order
 from gossamer.fleet._traces.rows import Rows, blank_rows
 from gossamer.models import Dataset
-from gossamer.models.files import read
+from gossamer.models.files import bare, read
 
 _COUNTS_MAX: Final = 32767
 _SPREAD_MIN: Final = 8  # A column with a smaller deviation in counts loses much of its signal to rounding.
@@ -37,6 +37,7 @@ class SampleFiles:
     tables: dict[Path, SampleTable]
     tests: Rows | None
     notes: tuple[str, ...]
+    channels: tuple[str, ...]  # It is empty if the columns have no names.
 
 
 def names_sample_files(options: TracesSection) -> bool:
@@ -44,13 +45,22 @@ def names_sample_files(options: TracesSection) -> bool:
     return len(options.label) > 1 or any(getattr(options, key) for key in _FILE_OPTIONS)
 
 
-def read_sample_files(fleet: Fleet, folder: Path, as_traces: RunError | None = None) -> SampleFiles:
-    """Read the tables of a folder; `as_traces` is why they could not be read as traces. Raises RunError."""
+def read_sample_files(
+    fleet: Fleet, folder: Path, reference: Reference | None, as_traces: RunError | None = None
+) -> SampleFiles:
+    """Read the tables of a folder, with their columns in the order of `reference` if they have its names.
+
+    `as_traces` is the reason why they could not be read as traces. Raises RunError.
+    """
     try:
         data, dataset = _read(fleet, folder)
     except RunError as error:
         raise (_more_telling(as_traces, error, folder) if as_traces else error) from None
-    return _as_samples(fleet, folder, data, dataset)
+    names = [bare(column.name) for column in dataset.columns if column.use == "feature"]
+    order = [column.name for column in reference.channels] if reference else names
+    if sorted(order) == sorted(names):
+        dataset, names = replace(dataset, x=dataset.x[:, list(map(names.index, order))]), order
+    return _as_samples(fleet, folder, data, dataset, () if "".join(names).isdecimal() else tuple(names))
 
 
 def _more_telling(as_traces: RunError, as_samples: RunError, folder: Path) -> RunError:
@@ -82,7 +92,7 @@ def _read(fleet: Fleet, folder: Path) -> tuple[DataSection, Dataset]:
     return data, dataset
 
 
-def _as_samples(fleet: Fleet, folder: Path, data: DataSection, dataset: Dataset) -> SampleFiles:
+def _as_samples(fleet: Fleet, folder: Path, data: DataSection, dataset: Dataset, names: tuple[str, ...]) -> SampleFiles:
     """Convert the samples to a board's counts and classes. Raises RunError."""
     rows, notes = blank_rows(len(dataset.x), dataset.x.shape[1]), [_reworded(note) for note in dataset.notes]
     rows["readings"] = _counts(dataset.x.astype(np.float64), fleet.own.traces.counts_per_unit, str(folder), notes)
@@ -97,7 +107,7 @@ def _as_samples(fleet: Fleet, folder: Path, data: DataSection, dataset: Dataset)
         path: SampleTable(rows[(groups == group) & ~is_test], dataset.is_log)
         for group, path in sorted(first_files.items())
     }
-    return SampleFiles(tables, rows[is_test] if is_test.any() else None, tuple(notes))
+    return SampleFiles(tables, rows[is_test] if is_test.any() else None, tuple(notes), names)
 
 
 def _found(folder: Path, pattern: str | None, option: str, others: set[Path] | None = None) -> list[Path]:
