@@ -2,7 +2,7 @@
 
 Run: python benchmarks/lost_frames.py [--seeds 5] [EXPERIMENT ...]
 
-Without a file, it runs a perceptron with dpsgd and a MobileNet with Gist on the digits. Each experiment runs with joined
+Without a file, it runs a perceptron with dpsgd and a MobileNet with Gist on the digits. Each runs with joined
 and with independent frames, without loss and with a fifth of the frames lost. Times are the processor times of the
 rounds on one thread, and are only compared within this run.
 """

@@ -1,70 +1,9 @@
 #include "gs_segment.h"
 
-#include "gs_inline.h"
-#include "gs_liar.h"
+#include "gs_outgoing.h"
 #include "gs_slice.h"
 
-/* Walk the coordinates of a part that is a range or a mask. */
-static void walk_without_index(const gs_node_t *node, const gs_segment_t *segment, gs_walk_t *walk)
-{
-    const gs_config_t *config = &node->config;
-    if (segment->coding == GS_CODING_RANGE) {
-        const gs_range_t range = gs_segment_range(node, segment->part);
-        gs_walk_range(walk, range.first, range.end);
-        return;
-    }
-    gs_rng_t rng;
-    gs_rng_init(&rng, config->seed, GS_STREAM_MASK, node->round, 0);
-    gs_walk_mask(walk, config->model.parameters, &rng, config->ratio24);
-}
-
 /* --- writing ---------------------------------------------------------------------------------------------------- */
-
-/* What an honest node quantizes and sends of the coordinates of a run. */
-GS_INLINE void honest_values(const gs_node_t *node, const gs_run_t *run, const bool adjacent, float *restrict plain)
-{
-    const size_t start = gs_run_start(run, adjacent);
-    const float *w = node->w + start;
-    const float *told = node->gap ? node->reference + start : NULL;
-    const float *rest = node->residual ? node->residual + start : NULL;
-    for (uint32_t i = 0; i < run->count; ++i) {
-        const size_t c = gs_run_at(run, adjacent, i);
-        plain[i] = told ? w[c] - told[c] : rest ? w[c] + rest[c] : w[c];
-    }
-}
-
-/* What is quantized and sent of them. */
-static void values_to_send(const gs_node_t *node, const gs_run_t *run, float *plain)
-{
-    if (GS_LANES > 1 && run->adjacent) {
-        honest_values(node, run, true, plain);
-    } else {
-        honest_values(node, run, run->adjacent, plain);
-    }
-    for (uint32_t i = 0; node->lies && i < run->count; ++i) {
-        const size_t c = gs_run_start(run, run->adjacent) + gs_run_at(run, run->adjacent, i);
-        plain[i] = gs_liar_value(node, (uint32_t)c, plain[i]);
-    }
-}
-
-/* Keep what a receiver read of them, and what quantization took from it. */
-static void remember(gs_node_t *node, const gs_run_t *run, const float *plain, const float *values)
-{
-    const float share = node->facts.copy_share * (float)node->state->peers;
-    for (uint32_t i = 0; i < run->count; ++i) {
-        const size_t c = gs_run_start(run, run->adjacent) + gs_run_at(run, run->adjacent, i);
-        if (node->residual) {
-            const float rest = plain[i] - values[i];
-            node->residual[c] = gs_is_finite(rest) ? rest : 0.0f;
-        }
-        if (node->gap) {
-            node->reference[c] = node->reference[c] + values[i];
-            node->gap[c] = node->gap[c] - share * values[i];
-        } else if (node->reference) {
-            node->reference[c] = values[i];
-        }
-    }
-}
 
 #define GS_PARTS
 #include "gs_slice.c"
@@ -88,7 +27,7 @@ size_t gs_segment_encode(gs_node_t *node, uint32_t part, const gs_walk_t *coordi
     gs_run_t run;
     float plain[GS_RUN];
     for (gs_walk_t walk = *coordinates; gs_walk_run(&walk, &run);) {
-        values_to_send(node, &run, plain);
+        gs_outgoing_values(node, &run, plain);
         gs_quant_see(&range, plain, run.count, config->bits);
     }
     if (range.count == 0) {
@@ -100,12 +39,12 @@ size_t gs_segment_encode(gs_node_t *node, uint32_t part, const gs_walk_t *coordi
     memset(values, 0, values_bytes);
     uint32_t done = 0;
     for (gs_walk_t walk = *coordinates; gs_walk_run(&walk, &run); done += run.count) {
-        values_to_send(node, &run, plain);
+        gs_outgoing_values(node, &run, plain);
         gs_quant_store(values, done, plain, run.count, scale, config->bits);
         if (node->residual || node->reference) {
             float received[GS_RUN];
             gs_quant_load(values, done, received, run.count, scale, config->bits);
-            remember(node, &run, plain, received);
+            gs_outgoing_remember(node, &run, plain, received);
         }
     }
     out[0] = coding;
@@ -162,7 +101,7 @@ void gs_segment_walk(const gs_node_t *node, const gs_segment_t *segment, gs_walk
 {
     const gs_config_t *config = &node->config;
     if (segment->coding == GS_CODING_RANGE || segment->coding == GS_CODING_MASK) {
-        walk_without_index(node, segment, walk);
+        gs_segment_walk_unindexed(node, segment, walk);
     } else {
         gs_walk_index(walk, &config->model, config->unit, segment->coding, segment->index, segment->index_bytes);
     }

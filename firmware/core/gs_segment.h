@@ -43,6 +43,20 @@ static inline gs_range_t gs_segment_range(const gs_node_t *node, uint32_t part)
     return (gs_range_t){(uint32_t)(part * parameters / parts), (uint32_t)((part + 1u) * parameters / parts)};
 }
 
+/* Walk the coordinates of a part that is a range or a mask. */
+static inline void gs_segment_walk_unindexed(const gs_node_t *node, const gs_segment_t *segment, gs_walk_t *walk)
+{
+    const gs_config_t *config = &node->config;
+    if (segment->coding == GS_CODING_RANGE) {
+        const gs_range_t range = gs_segment_range(node, segment->part);
+        gs_walk_range(walk, range.first, range.end);
+        return;
+    }
+    gs_rng_t rng;
+    gs_rng_init(&rng, config->seed, GS_STREAM_MASK, node->round, 0);
+    gs_walk_mask(walk, config->model.parameters, &rng, config->ratio24);
+}
+
 /* Walk the coordinates of a whole segment. */
 void gs_segment_walk(const gs_node_t *node, const gs_segment_t *segment, gs_walk_t *walk);
 

@@ -1,5 +1,6 @@
 #include "gs_slice.h"
 
+#include "gs_outgoing.h"
 #include "gs_statistics.h"
 
 #ifdef GS_PARTS /* a part of gs_segment.c */
@@ -141,7 +142,7 @@ static void see_run(const gs_node_t *node, cutter_t *cutter, const gs_run_t *run
 {
     float plain[GS_RUN];
     uint32_t count = run->count;
-    values_to_send(node, run, plain);
+    gs_outgoing_values(node, run, plain);
     if (gs_slice_has_statistics(&node->config)) {
         count = 0;
         for (uint32_t i = 0; i < run->count; ++i) {
@@ -207,10 +208,10 @@ static void store_values(gs_node_t *node, cutter_t *cutter, gs_walk_t *walk, uin
         float plain[GS_RUN];
         float received[GS_RUN];
         run.count = gs_min_u32(run.count, count);
-        values_to_send(node, &run, plain);
+        gs_outgoing_values(node, &run, plain);
         done = store_run(&node->config, cutter, &run, plain, scale, fields, done, remembers ? received : NULL);
         if (remembers) {
-            remember(node, &run, plain, received);
+            gs_outgoing_remember(node, &run, plain, received);
         }
     }
 }
@@ -346,7 +347,7 @@ void gs_slice_walk(const gs_node_t *node, const gs_segment_t *slice, gs_walk_t *
         gs_walk_units(walk, &config->model, config->unit, &gaps);
         gs_walk_skip(walk, slice->skip);
     } else {
-        walk_without_index(node, slice, walk);
+        gs_segment_walk_unindexed(node, slice, walk);
         (void)gs_walk_within(walk, slice->first, UINT32_MAX);
     }
 }
