@@ -163,7 +163,11 @@ def check_windows(reference: Future[None]) -> None:
 
 @contextmanager
 def compiling(compiler: tuple[str, ...], asked: Path) -> Iterator[None]:
-    """Answer the requests of wine_bridge.c meanwhile."""
+    """Answer the requests of wine_bridge.c meanwhile.
+
+    Only the bridge moves or removes a request. Wine looks a file up again after renaming it, and reports a lack of
+    memory if it is gone by then.
+    """
     ended = threading.Event()
 
     def here(word: str) -> str:
@@ -172,15 +176,22 @@ def compiling(compiler: tuple[str, ...], asked: Path) -> Iterator[None]:
         )
 
     def answer(request: Path) -> None:
-        folder, *words = map(here, request.read_text("utf-16-le").split("\0")[:-1])
-        done = subprocess.run([*compiler, *words], cwd=folder, input=b"", capture_output=True, check=False)
-        request.write_bytes(bytes([done.returncode % 256]) + done.stdout + b"\0" + done.stderr)
-        request.rename(request.with_suffix(".done"))
+        try:
+            folder, *words = map(here, request.read_text("utf-16-le").split("\0")[:-1])
+            done = subprocess.run([*compiler, *words], cwd=folder, input=b"", capture_output=True, check=False)
+            reply = bytes([done.returncode % 256]) + done.stdout + b"\0" + done.stderr
+        except (OSError, ValueError) as error:  # Without an answer, the bridge would wait for ever.
+            reply = f"\1\0check_systems.py: cannot run the compiler: {error}\n".encode()
+        partial = request.with_suffix(".answer")
+        partial.write_bytes(reply)
+        partial.rename(request.with_suffix(".done"))
 
     def serve() -> None:
+        taken: set[Path] = set()
         while not ended.wait(0.02):
-            for request in asked.glob("*.request"):
-                pool.submit(answer, request.rename(request.with_suffix(".taken")))
+            for request in set(asked.glob("*.request")) - taken:
+                taken.add(request)
+                pool.submit(answer, request)
 
     with ThreadPoolExecutor(8) as pool:
         pool.submit(serve)
