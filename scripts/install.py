@@ -45,6 +45,7 @@ IRRELEVANT: Final = {
     "disable-pip-version-check",
     "no-input",
     "progress-bar",
+    "quiet",
     "require-virtualenv",
     "retries",
     "root-user-action",
@@ -53,7 +54,9 @@ IRRELEVANT: Final = {
 
 def pip_settings() -> dict[str, str]:
     """Return the settings that `pip install` takes from its files and from the environment."""
-    lines = subprocess.run([*PIP, "config", "list"], stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
+    audible = os.environ | {"PIP_QUIET": "0"}  # A quiet pip lists nothing. This also overrides its files.
+    listing = subprocess.run([*PIP, "config", "list"], env=audible, stdout=subprocess.PIPE, text=True, check=True)
+    lines = listing.stdout.splitlines()
     settings = {}
     for section in ("global.", "install.", ":env:."):  # Later sections override earlier ones.
         for name, _, quoted in (line.partition("=") for line in lines):
@@ -64,8 +67,6 @@ def pip_settings() -> dict[str, str]:
 
 def uv_variables(settings: Mapping[str, str]) -> dict[str, str] | None:
     """Return the variables that give uv these settings of pip, or None if only pip can follow them."""
-    if "disable-pip-version-check" not in settings:
-        return None  # With `quiet`, pip lists nothing, not even this setting, which `main` adds.
     variables = {"UV_NO_CONFIG": "1", "UV_INDEX_STRATEGY": "unsafe-best-match"}  # The latter is pip's strategy.
     for name, value in settings.items():
         if name in EQUIVALENTS:

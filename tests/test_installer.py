@@ -94,7 +94,7 @@ def test_uv_follows_pips_constraints(install, tmp_path):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("variable", ["INSTALLER=pip", "PIP_PRE=1", "PIP_QUIET=1", "UV_LINK_MODE=invalid"])
+@pytest.mark.parametrize("variable", ["INSTALLER=pip", "PIP_PRE=1", "UV_LINK_MODE=invalid"])
 def test_pip_installs_where_uv_must_not_or_cannot(variable, install):
     assert install(**dict([variable.split("=")])) == ("probe-3", "pip")
 
@@ -121,6 +121,15 @@ def test_a_users_constraint_beats_the_tested_version_with_a_notice(install, tmp_
     (tmp_path / "mine.txt").write_text("probe<2\n")
     assert install("probe==2", PIP_CONSTRAINT=(tmp_path / "mine.txt").as_uri()) == ("probe-1", "uv")
     assert mentions(capfd.readouterr().out, "tested versions could not be installed", "untested")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("source", ["variable", "file"])
+def test_a_quiet_pip_keeps_a_users_constraint(source, install, tmp_path):
+    (tmp_path / "mine.txt").write_text("probe<2\n")
+    (tmp_path / "pip.conf").write_text("[global]\nquiet = 2\n")
+    quiet = {"PIP_QUIET": "1"} if source == "variable" else {"PIP_CONFIG_FILE": str(tmp_path / "pip.conf")}
+    assert install("probe==2", PIP_CONSTRAINT=(tmp_path / "mine.txt").as_uri(), **quiet) == ("probe-1", "uv")
 
 
 @pytest.mark.parametrize("python", ["3.11", "3.12", "3.13", "3.14"])
