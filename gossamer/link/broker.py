@@ -106,6 +106,7 @@ class LocalBroker:
             "allow_anonymous true",
             "persistence false",
             "max_queued_messages 0",  # a full queue would drop frames silently
+            "set_tcp_nodelay true",  # Otherwise every question and answer waits 40 ms.
             "log_dest stdout",
             "log_type error",
             "log_type warning",

@@ -28,6 +28,7 @@ import json
 import os
 import queue
 import secrets
+import socket
 import struct
 import time
 from collections import deque
@@ -100,6 +101,7 @@ class Client:
         # Brokers need not take more than 23 letters and digits (MQTT 3.1.1, 3.1.3.1).
         name = f"gs{''.join(filter(str.isalnum, end))[:11]}{secrets.token_hex(5)}"
         self._mqtt = client = mqtt.Client(CallbackAPIVersion.VERSION2, client_id=name, protocol=mqtt.MQTTv311)
+        client.on_socket_open = _send_without_delay
         client.on_connect = self._connected
         client.on_disconnect = self._disconnected
         client.on_subscribe = self._subscribed
@@ -265,6 +267,12 @@ class Client:
         except Exception as error:  # an exception would end paho's thread, silently
             self._inbox.put(error)
         self.on_arrival()
+
+
+def _send_without_delay(client: Any, userdata: Any, connection: Any) -> None:
+    """Turn off Nagle's algorithm, which holds a frame back for 40 ms after the acknowledgement of the last answer."""
+    with suppress(OSError):
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
 
 class End:

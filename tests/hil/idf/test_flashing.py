@@ -57,7 +57,8 @@ def test_an_experiment_on_boards_has_the_bits_of_the_simulation(
     monkeypatch.setattr("gossamer.toolchain.find", Mock())
     monkeypatch.setattr("gossamer.runs.bench._fits_bare_metal", lambda job: False)
     policy = {"name": "gist", "threshold": 1, "bits": 8}
-    small_job(Path(), nodes=2, policy=policy, schedule={"policy": "adastair"}, link={"mtu_bytes": 256})
+    data = {"samples_per_node": 40}
+    small_job(Path(), nodes=2, data=data, policy=policy, schedule={"policy": "adastair"}, link={"mtu_bytes": 256})
     simulated = gossamer.run("small.toml", engine="numpy", out="sim", show=False)
     chips = desk.chip(1), desk.chip(2, has_bridge=bool(options))
     with desk.plugged(*chips):

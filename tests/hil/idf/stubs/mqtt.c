@@ -7,6 +7,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -23,6 +25,7 @@
 #define PIECE 200 /* bytes of an event, so that most messages take several */
 #define AGAIN_MS 1000u
 #define SLEEP_MS 1000
+#define HEAD_START_MS 50u /* The client's task has the higher priority, so events can come before its start returns. */
 
 enum { CONNECT = 1, CONNACK, PUBLISH, PUBACK, SUBSCRIBE = 8, SUBACK, PINGREQ = 12, DISCONNECT = 14 };
 
@@ -223,6 +226,7 @@ static bool open_line(esp_mqtt_client_handle_t client)
     client->line = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     const bool is_open = client->line >= 0 && connect(client->line, found->ai_addr, found->ai_addrlen) == 0;
     freeaddrinfo(found);
+    (void)setsockopt(client->line, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)); /* A packet is two writes here. */
     return is_open;
 }
 
@@ -355,7 +359,11 @@ esp_err_t esp_mqtt_client_register_event(esp_mqtt_client_handle_t client, esp_mq
 
 esp_err_t esp_mqtt_client_start(esp_mqtt_client_handle_t client)
 {
-    return pthread_create(&client->task, NULL, run, client) == 0 ? ESP_OK : ESP_FAIL;
+    if (pthread_create(&client->task, NULL, run, client) != 0) {
+        return ESP_FAIL;
+    }
+    vTaskDelay(pdMS_TO_TICKS(HEAD_START_MS));
+    return ESP_OK;
 }
 
 esp_err_t esp_mqtt_client_stop(esp_mqtt_client_handle_t client)

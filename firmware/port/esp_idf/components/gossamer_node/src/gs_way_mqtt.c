@@ -111,11 +111,11 @@ static void on_data(const esp_mqtt_event_t *event)
 }
 
 /* Both topics at once, so that there is one answer. Called in the node's task, too. */
-static void subscribe(void)
+static void subscribe(esp_mqtt_client_handle_t through)
 {
     const esp_mqtt_topic_t topics[] = {{.filter = their_ctl_topic, .qos = QOS}, {.filter = in_topic, .qos = QOS}};
     atomic_store(&deaf, false); /* before: the answer may be here at once */
-    if (esp_mqtt_client_subscribe_multiple(client, topics, 2) < 0) {
+    if (esp_mqtt_client_subscribe_multiple(through, topics, 2) < 0) {
         atomic_store(&deaf, true);
     }
 }
@@ -141,7 +141,7 @@ static void on_event(void *arg, esp_event_base_t base, int32_t id, void *data)
     switch ((esp_mqtt_event_id_t)id) {
     case MQTT_EVENT_CONNECTED:
         ESP_LOGI("gossamer", "broker: connected");
-        subscribe();
+        subscribe(event->client); /* `client` is not set until the start of this task has returned. */
         break;
     case MQTT_EVENT_SUBSCRIBED:
         on_subscribed(event->error_handle);
@@ -282,7 +282,7 @@ void gs_way_idle(void)
     const TickType_t now = xTaskGetTickCount();
     if (atomic_load(&deaf) && now - asked >= pdMS_TO_TICKS(ASK_AGAIN_MS)) {
         asked = now;
-        subscribe();
+        subscribe(client);
     }
     if (atomic_exchange(&missed, false)) {
         say_what_we_have(true);
