@@ -4,20 +4,41 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
 from typing import Any, Final
 
 from gossamer.broker import Address
+from gossamer.experiment import RouteSection
+from gossamer.hil._pacing import BROKER_WINDOW_FRAMES, board_patience
 from gossamer.hil.bench import Port
 from gossamer.hil.locks import Locks
-from gossamer.link import Carrier
+from gossamer.job import Job
+from gossamer.link import Carrier, Patience
 from gossamer.link.lines import Lines
 from gossamer.link.remote_place import RemotePlace
+from gossamer.place import Tell, tell_nobody
 
 IDF_CLOCK_MHZ: Final = 240  # as sdkconfig.defaults sets it
 
 
 class NetworkedPlace(RemotePlace):
     """Drive boards that somebody flashed and switched on. They keep their checkpoints in their flash."""
+
+    window_frames = BROKER_WINDOW_FRAMES
+
+    def __init__(
+        self,
+        job: Job,
+        run_dir: Path,
+        route: RouteSection,
+        key: bytes,
+        patience: Patience | None = None,
+        tell: Tell = tell_nobody,
+        address: Address | None = None,
+    ) -> None:
+        patience = patience or replace(board_patience(job), timeout_s=route.patience_s)
+        super().__init__(job, run_dir, route, key, patience, tell, address)
 
     @property
     def facts(self) -> dict[str, Any]:

@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer.errors import NodeLostError, RunError
+from gossamer.hil._pacing import board_patience, line_window_frames
 from gossamer.hil.bench import Bench, Contents, Port
 from gossamer.hil.hear import HELLO_S, hear
 from gossamer.job import Job
-from gossamer.link import Patience
 from gossamer.link.lines import Line, NodeLog
 from gossamer.link.routed_place import RoutedPlace
 from gossamer.native import rules_sources
@@ -42,7 +42,8 @@ class HilPlace(RoutedPlace):
         tell: Tell = tell_nobody,
     ) -> None:
         options = job.experiment.hil
-        super().__init__(job, run_dir, options, Patience(options.patience_s / TRIES, TRIES), tell)
+        super().__init__(job, run_dir, options, board_patience(job, TRIES), tell)
+        self.window_frames = line_window_frames(int(job.config["mtu"]))
         self._bench = bench
         self._closing.callback(bench.close)
         self._wanted = dict(wanted or {})

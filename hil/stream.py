@@ -85,10 +85,14 @@ class SerialStream:
 
     def reset(self) -> bool:
         """Let the board start anew by its control lines (EN at RTS, IO0 at DTR); return whether the port has some."""
-        if not self._set_line(self._port, "rts", True):
+        if not self._set_rts(True):
             return False
         time.sleep(_RESET_S)
-        return self._set_line(self._port, "rts", False)
+        return self._set_rts(False)
+
+    def _set_rts(self, up: bool) -> bool:
+        """Set RTS, and write DTR again, since Windows' usbser.sys passes RTS on only then."""
+        return self._set_line(self._port, "rts", up) and self._set_line(self._port, "dtr", False)
 
     @staticmethod
     def _set_line(port: Any, line: str, up: bool) -> bool:

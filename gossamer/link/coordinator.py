@@ -8,9 +8,9 @@ from __future__ import annotations
 import struct
 import time
 import zlib
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 import numpy as np
@@ -45,12 +45,20 @@ Revive = Callable[[int, NodeLostError, int], bool]
 Crcs = tuple[int, list[int]]  # of a node's weights, and of each tensor
 
 _PROVISION_HEADER_BYTES = 8
-_PROGRESS_S: Final = 10.0  # between lines about shards under way
+_PROGRESS_S: Final = 10.0  # between lines about shards or messages under way
 _ABSENT: dict[str, Any] = {
     name: float("nan") if kind == "f" else 0
     for name, kind in METRIC_WORDS.items()
     if name not in ("round", "weights_crc")
 }
+
+
+@dataclass
+class _Delivery:
+    """The data frames for one node, and for each whether the node will count it as received."""
+
+    frames: list[bytes] = field(default_factory=list)
+    counts: list[bool] = field(default_factory=list)
 
 
 class Coordinator:
@@ -60,6 +68,7 @@ class Coordinator:
     until it says HELLO again, or `rejoin` is called. `absences` are those times, to hand to a later run: one with the
     end `FOREVER` lasts. With `revive`, a node that is lost in a round is brought back, if that returns True, and does
     its part of the round again, to the same bits; it is given the node, its loss, and how often the round lost it.
+    With `window_frames`, a node gets only so many data frames before it has confirmed them.
     """
 
     def __init__(
@@ -73,14 +82,15 @@ class Coordinator:
         absences: Iterable[Absence] = (),
         revive: Revive | None = None,
         say: Say = say_nothing,
+        window_frames: int | None = None,
     ) -> None:
+        self._window_frames = window_frames
         self.absences = list(absences)
         self._on_lost = on_lost
         self._revive = revive
         self._fallen: dict[int, NodeLostError] = {}  # nodes that this round lost, to be revived
         self._falls: Counter[int] = Counter()  # how often it lost each
-        self._delivered: list[dict[int, list[bytes]]] = []  # what it delivered so far, by node
-        self._due: list[Counter[int]] = []  # how many frames of it each node ought to take
+        self._delivered: list[dict[int, _Delivery]] = []  # what it delivered so far, by node
         self._job = job
         self._settings = settings = Settings.from_words(job.config)
         told = on_lost and self._lost
@@ -308,7 +318,6 @@ class Coordinator:
         self._fallen.clear()
         self._falls.clear()
         self._delivered.clear()
-        self._due.clear()
 
     def _ask_done(self, question: MessageType, present: Sequence[int], phase: int) -> None:
         self._put(question, present, phase)
@@ -336,14 +345,20 @@ class Coordinator:
             nothing = dict.fromkeys(nodes, b"")
             answers = self._dialogue.ask(MessageType.COMMIT, nothing, MessageType.METRICS, Metrics.parse)
             for node, report in answers.items():
-                if self._has_all(node, int(report.words["frames_received"]), len(self._due)):
+                if self._has_all(node, int(report.words["frames_received"]), len(self._delivered)):
                     reports[node] = report
             nodes = self._bring_back()
         return reports
 
     def _has_all(self, node: int, frames: int, deliveries: int) -> bool:
         """Tell whether a node took what was delivered to it so often; lose it if not."""
-        due = sum(delivery[node] for delivery in self._due[:deliveries])
+        return self._has_taken(node, frames, self._due(node, deliveries))
+
+    def _due(self, node: int, deliveries: int) -> int:
+        """Count the frames that a node ought to take of the round's first deliveries."""
+        return sum(sum(delivery[node].counts) for delivery in self._delivered[:deliveries] if node in delivery)
+
+    def _has_taken(self, node: int, frames: int, due: int) -> bool:
         if frames < due:
             self._blame_line(node, f"{due - frames} of the {due} data frames for it did not arrive")
         return frames >= due
@@ -381,9 +396,9 @@ class Coordinator:
             return
         self._tell_peers(number, [node])
         self._put(MessageType.ROUND, [node], 0)
-        for part, frames in enumerate(self._delivered):
+        for part, delivery in enumerate(self._delivered):
             self._dialogue.take_data(node)  # the others have it already
-            self._dialogue.deliver(node, frames.get(node, []))
+            self._hand_over(part, delivery.keys() & {node})
             if part == 0 and self._settings.pulls_parts:
                 self._put(MessageType.SYNC, [node], 1)
 
@@ -440,24 +455,59 @@ class Coordinator:
         return np.repeat(order, np.where(gone, 0, copies)[order]), corrupted
 
     def _deliver(self, here: NDArray[np.bool_], lost: NDArray[np.int64]) -> None:
-        by_node: dict[int, list[bytes]] = {}
-        due: Counter[int] = Counter()
+        by_node: defaultdict[int, _Delivery] = defaultdict(_Delivery)
         following: dict[tuple[int, int, int], int] = {}  # by destination, source and first seq: the next fragment
         for frame, node, whole in self._through(here, lost):
-            by_node.setdefault(node, []).append(frame)
             head = Header.of(frame)
             message = node, head.src, head.seq - head.fragment
             expected = following.get(message, 0)
             is_slice = self._settings.independent_frames and head.type == MessageType.SEGMENT
             # A node drops the second copy of a frame, and fragments after a gap unless they are slices (SPEC.md 9.3).
-            if whole and (head.fragment == expected or (is_slice and head.fragment > expected)):
+            counts = whole and (head.fragment == expected or (is_slice and head.fragment > expected))
+            if counts:
                 following[message] = head.fragment + 1
-                due[node] += 1
+            by_node[node].frames.append(frame)
+            by_node[node].counts.append(counts)
         by_node.pop(SERVER, None)
-        self._delivered.append(by_node)
-        self._due.append(due)
-        for node, own in by_node.items():
-            self._dialogue.deliver(node, own)
+        self._delivered.append(dict(by_node))
+        self._hand_over(len(self._delivered) - 1, by_node)
+
+    def _hand_over(self, part: int, nodes: Iterable[int]) -> None:
+        """Send nodes their frames of a delivery, a window at a time. The round's next question confirms the last."""
+        delivery, window = self._delivered[part], self._window_frames
+        if window is None:
+            for node in nodes:
+                self._dialogue.deliver(node, delivery[node].frames)
+            return
+        taken = {node: self._due(node, part) for node in nodes}
+        most = max((len(delivery[node].frames) for node in taken), default=0)
+        said_s = self._clock_s()
+        for at in range(0, most, window):
+            due = {}
+            for node in sorted(taken.keys() - self._dialogue.gone):
+                own = delivery[node]
+                self._dialogue.deliver(node, own.frames[at : at + window])
+                if at + window < len(own.frames):
+                    due[node] = taken[node] + sum(own.counts[at : at + window])
+            taken = self._confirm(taken, due)
+            if self._clock_s() - said_s >= _PROGRESS_S and taken:
+                said_s = self._clock_s()
+                self._say(f"round {self._dialogue.round}: nodes have {at + window:,} of {most:,} frames of their peers")
+
+    def _confirm(self, before: dict[int, int], due: dict[int, int]) -> dict[int, int]:
+        """Wait until nodes have emptied their buffers; return the frames that each has taken, and lose those with fewer.
+
+        Every release of the firmware answers a repeated ROUND with that number (SPEC.md 10).
+        """
+
+        def is_current(node: int, done: Done) -> bool:
+            may_be_old = node in self._dialogue.asked_twice and done.frames_received <= before[node] < due[node]
+            return done.phase == 0 and not may_be_old
+
+        nothing = dict.fromkeys(due, b"")
+        answers = self._dialogue.ask(MessageType.ROUND, nothing, MessageType.DONE, Done.parse, is_current, False)
+        counts = {node: done.frames_received for node, done in answers.items()}
+        return {node: count for node, count in counts.items() if self._has_taken(node, count, due[node])}
 
     def _row(self, node: int, report: Metrics | None, lost: int) -> Row:
         if report is None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -38,6 +39,8 @@ _CONTROL_MESSAGE_BYTES_MAX = 4096  # of what nodes say; the longest is METRICS o
 _FLOOD_BYTES_MIN = 1 << 24
 _NAMED = 4  # silent nodes that an error describes
 _QUIET_S = 30.0  # until it is said what is waited for; then after twice that, and so on
+_LATE_S = 0.25  # A deadline that is noticed later than this shows that this process, or its broker, was held up.
+_CATCH_UP_S = 2.0  # the least time to read what has come meanwhile
 _OTHER_RULES = CORE_ERRORS["RULES"][0]
 _ARENA = CORE_ERRORS["ARENA"][0]
 _MENDS = {
@@ -81,11 +84,12 @@ class Patience:
 
     A question is put `tries` times, `timeout_s` apart; every answer of any node begins the time anew, so that a slow
     crowd is not taken for a silent one. A message without an answer (WELCOME, PEERS, STOP) is sent `tries` times at
-    once.
+    once. A node that sends data is not silent, and neither is one in the first `work_s` of a step of a round.
     """
 
     timeout_s: float = 120.0
     tries: int = 1  # more for transports that lose frames
+    work_s: float = 0.0
 
 
 class Dialogue:
@@ -118,6 +122,8 @@ class Dialogue:
         self.round = 0
         self.data: list[bytes] = []
         self.heard = [0] * settings.nodes  # data frames of this round, by node
+        self.data_heard_s: dict[int, float] = {}  # by node: when its last data frame came
+        self.asked_twice: set[int] = set()  # nodes that may answer a question of this round twice
         self.dropped: Counter[str] = Counter()
         self._settings = settings
         self._transport = transport
@@ -226,6 +232,7 @@ class Dialogue:
         """Take this round's data frames from now on."""
         self.round = number
         self.data.clear()
+        self.asked_twice.clear()
         self._data_bytes = [0] * len(self._data_bytes)
         self.heard = [0] * len(self.heard)
 
@@ -285,12 +292,18 @@ class Dialogue:
         answers: dict[int, Answer] = {}
         in_round = answer in _OF_A_ROUND
         began_s = self._clock_s()
-        tries, deadline_s, quiet_s = 1, began_s + self._patience.timeout_s, began_s + _QUIET_S
+        timeout_s = self._patience.timeout_s
+        work_s = self._patience.work_s if is_work and in_round else 0.0
+        deadline_s, quiet_s = began_s + work_s + timeout_s, began_s + _QUIET_S
+        repeats: dict[int, list[float]] = {}  # by node: when the question was put again
+        has_caught_up = False
         while waiting:
             now_s = self._clock_s()
             if now_s >= quiet_s:
                 self._say_waiting(answer, sorted(waiting), now_s - began_s)
                 quiet_s = now_s + (now_s - began_s)
+            if now_s > deadline_s + _LATE_S and not has_caught_up:
+                has_caught_up, deadline_s = True, now_s + min(max(now_s - deadline_s, _CATCH_UP_S), timeout_s)
             # The clock is asked, too: noise can keep a line busy for ever.
             wait_s = min(deadline_s, quiet_s) - now_s
             try:
@@ -315,21 +328,55 @@ class Dialogue:
                     answers[node] = parsed
                     waiting.discard(node)
                     if is_work:
-                        deadline_s = self._clock_s() + self._patience.timeout_s
+                        deadline_s = max(deadline_s, self._clock_s() + timeout_s)
             waiting -= self.gone
             is_time_to_say = quiet_s < deadline_s and self._clock_s() - now_s > wait_s / 2  # else nothing will come
-            if waiting and not came and not is_time_to_say:
-                if tries >= self._patience.tries:
-                    self.lose(self._silence(answer, sorted(waiting)))
-                    break
-                tries, deadline_s = tries + 1, self._clock_s() + self._patience.timeout_s
-                put(sorted(waiting))
+            is_late = self._clock_s() > deadline_s + _LATE_S and not has_caught_up
+            if waiting and not came and not is_time_to_say and not is_late:
+                has_caught_up = False
+                deadline_s = self._chase(answer, waiting, repeats, put, work_s, self._clock_s() >= deadline_s)
         return answers
+
+    def _chase(
+        self,
+        answer: MessageType,
+        waiting: set[int],
+        repeats: dict[int, list[float]],
+        put: Callable[[Sequence[int]], None],
+        work_s: float,
+        is_due: bool,
+    ) -> float:
+        """Ask silent nodes again, or take them out of `waiting` as lost; return when to look at the others.
+
+        Unless the deadline `is_due`, the transport has said that nothing will come, so that all nodes are silent.
+        """
+        now_s, timeout_s = self._clock_s(), self._patience.timeout_s
+        deadline_s = now_s + timeout_s
+        again, lost = [], []
+        for node in sorted(waiting):
+            heard_s = self.data_heard_s.get(node, -math.inf)
+            times_s = repeats[node] = [time_s for time_s in repeats.get(node, ()) if time_s >= heard_s]
+            due_s = max([heard_s, *times_s]) + timeout_s
+            if is_due and due_s > now_s:
+                deadline_s = min(deadline_s, due_s)
+            elif len(times_s) + 1 < self._patience.tries:
+                times_s.append(now_s)
+                again.append(node)
+            else:
+                lost.append(node)
+        if lost:
+            waiting.difference_update(lost)
+            self.lose(self._silence(answer, lost, work_s))
+        self.asked_twice.update(again)
+        put(again)
+        return deadline_s
 
     def _say_waiting(self, answer: MessageType, waiting: Sequence[int], waited_s: float) -> None:
         named = ", ".join(map(str, waiting[:_NAMED])) + (", ..." if len(waiting) > _NAMED else "")
         what = f"{answer.name} of {len(waiting)} of {self._settings.nodes} nodes"
-        self._say(f"waiting for {what} for {waited_s:.0f} s: node {named}")
+        data_bytes = sum(self._data_bytes[node] for node in waiting) if answer is MessageType.DONE else 0
+        sent = f"; they have sent {data_bytes // 1000:,} KB in this round" if data_bytes else ""
+        self._say(f"waiting for {what} for {waited_s:.0f} s: node {named}{sent}")
 
     def _control(self, came: Sequence[tuple[int, bytes]]) -> Iterator[tuple[int, Frame, bytes]]:
         """Put data frames aside; yield the complete control messages. An ERROR is raised."""
@@ -394,6 +441,8 @@ class Dialogue:
                 return
             self.data.append(data)
             self.heard[node] += 1
+            if not self._is_in_process:
+                self.data_heard_s[node] = self._clock_s()
 
     def _fail(self, node: int, round_: int, message: bytes) -> None:
         failure = Failure.parse(message)
@@ -403,9 +452,11 @@ class Dialogue:
             raise error
         self.lose(NodeLostError([node], error.what, error.where, error.mend))
 
-    def _silence(self, answer: MessageType, silent: Sequence[int]) -> NodeLostError:
+    def _silence(self, answer: MessageType, silent: Sequence[int], work_s: float) -> NodeLostError:
         patience = self._patience
         waited = f"{patience.timeout_s:g} s" + (f", asked {patience.tries} times" if patience.tries > 1 else "")
+        if work_s >= 1:
+            waited += f", beyond {work_s:.0f} s for computing"
         heard = {node: f"{_name(type_)} of round {round_}" for node, (type_, round_) in self._heard.items()}
         last = "; ".join(f"node {node}: {heard.get(node, 'nothing, ever')}" for node in silent[:_NAMED])
         noise = ", ".join(f"{count} {reason}" for reason, count in sorted(self.dropped.items()))
@@ -415,7 +466,7 @@ class Dialogue:
             f"of {last}" + ("; ..." if len(silent) > _NAMED else "") + f"; frames dropped: {noise or 'none'}",
             f"node {', '.join(map(str, silent[:_NAMED]))}, round {self.round}",
             "check the nodes' own output (last heard a HELLO: the node restarted; dropped by tag: it has a different "
-            "run key; dropped by replay: the HELLO came from an earlier start); "
+            "run key; dropped by replay: the HELLO came from an earlier start); if they are only slow, raise patience_s; "
             "--resume continues from the last committed round",
         )
 

@@ -70,7 +70,8 @@ class FreeCoordinator(Coordinator):
         nodes = job.experiment.experiment.nodes
         self._rounds = job.experiment.experiment.rounds
         self._clock_s = clock_s
-        self._patience_s = (patience or Patience()).timeout_s
+        patience = patience or Patience()
+        self._patience_s = patience.work_s + patience.tries * patience.timeout_s  # Nothing is asked twice here.
         self._poll_s = max(1.0, self._patience_s / _POLLS)
         self._medium = medium or medium_of(job)
         self._journal = journal
@@ -215,6 +216,7 @@ class FreeCoordinator(Coordinator):
         self._looked_s = now_s = self._clock_s()
         for node in self._running():
             at = self._done[node]
+            self._heard_s[node] = max(self._heard_s[node], self._dialogue.data_heard_s.get(node, 0.0))
             if node in self._sharing:
                 self._heard_s[node] = now_s  # it waits, not we
             elif at < self._rounds and now_s - self._heard_s[node] > self._patience_s:

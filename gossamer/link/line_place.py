@@ -46,6 +46,7 @@ class LinePlace(ABC):
     revives = False
     last_words_s: float | None = None  # to hear nodes out that were told to stop; else as long as to stop them
     starters = 1  # nodes that can be started at once
+    window_frames: int | None = None  # that a node can buffer, unless its line makes the sender wait
 
     def __init__(self, job: Job, run_dir: Path, patience: Patience | None = None, tell: Tell = tell_nobody) -> None:
         check_real_time(job.experiment)
@@ -142,6 +143,7 @@ class LinePlace(ABC):
                 absences=absences,
                 revive=self._revive if self.revives else None,
                 say=self._say,
+                window_frames=self.window_frames,
             )
         rounds = self._coordinator.start(committed)
         if rounds:

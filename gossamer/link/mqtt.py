@@ -18,7 +18,9 @@ boards sends {"restart": true} on its ctl topic, which ends any run that they ar
 ctl/change, a gateway disconnects the previous coordinator's nodes, which restart.
 
 A node with its own connection starts a new session with every HELLO until it hears from the coordinator, and accepts
-any number at the start of a session. Messages to an earlier session are not retransmitted.
+any number at the start of a session. Messages to an earlier session are not retransmitted. Such a node
+keeps few messages, so it asks with {"receipt": true} on its ctl topic before it runs out of places. The receipt is a
+message with the number 0, which holds the session and the number of the node's newest message instead of a frame.
 """
 
 from __future__ import annotations
@@ -29,6 +31,7 @@ import os
 import queue
 import secrets
 import socket
+import ssl
 import struct
 import time
 from collections import deque
@@ -51,6 +54,7 @@ _KEEPALIVE_S: Final = 20
 _LAST_WORDS_S: Final = 5.0
 _PROBE_S: Final = 10.0
 _BROKER_PATIENCE_S: Final = 120.0  # with one that is away
+_RECONNECT_S: Final = 20.0  # for nodes to find a broker that has returned, and to resend what it lost
 _GATEWAY_PATIENCE_S: Final = 60.0  # A gateway answers at once, however busy its nodes are.
 _GATEWAY: Final = "gateway"  # The name of its end.
 _POLL_S: Final = 0.5
@@ -61,6 +65,7 @@ _QUIET_MOST_S: Final = 60.0
 _REACH_MEND: Final = (
     "start it, or name another; a Mosquitto without a `listener` in its file accepts only local clients"
 )
+_OTHER_HOST: Final = (62, 64)  # OpenSSL's X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH
 _ACL_MEND: Final = "its ACL must allow these topics"
 
 
@@ -203,13 +208,21 @@ class Client:
             try:
                 self._mqtt.connect(self.address.host, self.address.port, _KEEPALIVE_S)
                 break
+            except ssl.SSLCertVerificationError as error:
+                raise _untrusted(error, where) from error
             except OSError as error:
                 if time.monotonic() > end_s:
                     raise RunError(f"the broker cannot be reached: {error}", where, mend) from error
                 time.sleep(_POLL_S)
         self._mqtt.loop_start()
         end_s = time.monotonic() + _CONNECT_S
+        is_plain = not self.address.tls
         while not self.connections and self._refused is None and time.monotonic() < end_s:
+            if is_plain and self.away_since_s is not None:  # It hung up without an answer.
+                is_plain = False
+                if _speaks_tls(self.address):
+                    self.close()
+                    raise RunError("the broker expects TLS on this port", where, "begin its address with mqtts://")
             time.sleep(0.01)
         if not self.connections:
             self.close()
@@ -267,6 +280,26 @@ class Client:
         except Exception as error:  # an exception would end paho's thread, silently
             self._inbox.put(error)
         self.on_arrival()
+
+
+def _untrusted(error: ssl.SSLCertVerificationError, where: str) -> RunError:
+    """Explain why a broker's certificate was refused."""
+    what = f"the broker's certificate is not trusted: {error.verify_message}"
+    if error.verify_code in _OTHER_HOST:
+        return RunError(what, where, "use the name or address that the certificate was made for")
+    if ca_file := os.environ.get(CA_FILE_VARIABLE):
+        return RunError(what, where, f"check that it is valid, and signed by {ca_file} ({CA_FILE_VARIABLE})")
+    return RunError(what, where, f"set {CA_FILE_VARIABLE} to the PEM file of the authority that signed it")
+
+
+def _speaks_tls(address: Address) -> bool:
+    """Tell whether a port answers a TLS handshake with a certificate. Nothing else is sent."""
+    try:
+        with socket.create_connection((address.host, address.port), _PROBE_S) as connection:
+            ssl.create_default_context().wrap_socket(connection, server_hostname=address.host).close()
+    except OSError as error:
+        return isinstance(error, ssl.SSLCertVerificationError)
+    return True
 
 
 def _send_without_delay(client: Any, userdata: Any, connection: Any) -> None:
@@ -396,6 +429,10 @@ class End:
             words = json.loads(payload)
             if "lost" in words and self._lost is not None:
                 self._lost(int(words["lost"]), str(words["why"]))
+            if "receipt" in words:
+                for node in self._nodes_of(end):
+                    receipt = _ENVELOPE.pack(self._session, 0) + _ENVELOPE.pack(*self._got.get(node, (0, 0)))
+                    self.client.publish(f"node/{node}/{self._sends}", receipt)
             if "have" in words:
                 have = {int(node): (int(session), int(number)) for node, (session, number) in words["have"].items()}
                 self._asked_s = None
@@ -486,6 +523,8 @@ class MqttCarrier:
             self._watch_broker()
             if self._ended:
                 raise self._ended.popleft()
+            if self._told_away and timeout_s > 0:  # No node is to blame, and the client gives up by itself.
+                deadline_s = max(deadline_s, time.monotonic() + _RECONNECT_S)
             left_s = min(_POLL_S, deadline_s - time.monotonic())
             if left_s <= 0:
                 return ()

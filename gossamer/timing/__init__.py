@@ -25,6 +25,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.timing._network import Counts
     from gossamer.timing._oversize import parts_if_large
     from gossamer.timing._power import Currents
+    from gossamer.timing._silence import longest_work_s
     from gossamer.timing._tuned import TUNED, board_table
     from gossamer.timing._workload import Workload
 

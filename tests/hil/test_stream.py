@@ -9,6 +9,7 @@ import threading
 import time
 import tty
 from collections.abc import Callable, Iterator
+from itertools import groupby
 from pathlib import Path
 from typing import Any
 
@@ -80,8 +81,19 @@ def test_opening_a_port_resets_nothing_and_a_reset_starts_the_program(
     monkeypatch.setattr(serial.Serial, "_update_rts_state", setter("rts"))
     stream = SerialStream(str(plug.path), 115200)
     assert seen == ["io0", "run"]
-    assert stream.reset() and seen[2:] == ["reset", "run"]
+    assert stream.reset() and [state for state, _ in groupby(seen[2:])] == ["reset", "run"]
     stream.close()
+
+
+def test_a_reset_works_with_the_usb_driver_of_windows(plug: Plug, monkeypatch: pytest.MonkeyPatch) -> None:
+    """usbser.sys passes RTS on only when DTR is written (https://github.com/espressif/esptool/issues/290)."""
+    passed_on: list[tuple[bool, bool]] = []
+    monkeypatch.setattr(serial.Serial, "_update_rts_state", lambda port: None)
+    monkeypatch.setattr(serial.Serial, "_update_dtr_state", lambda port: passed_on.append((port.rts, port.dtr)))
+    stream = SerialStream(str(plug.path), 115200)
+    assert stream.reset()
+    stream.close()
+    assert passed_on == [(False, False), (True, False), (False, False)]
 
 
 @pytest.mark.parametrize("number", ["", "34:85:18:AA:BB:CC"])

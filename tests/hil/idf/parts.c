@@ -61,7 +61,6 @@ static void test_what_goes(void)
     static const uint8_t frame[] = "a frame";
     gs_numbers_t numbers;
     size_t len;
-    uint32_t first, count;
     gs_numbers_init(&numbers, 7, (uint8_t *)kept, MTU, KEPT);
     for (uint8_t hello = 0; hello < 10; ++hello) { /* nobody hears: each begins anew */
         const uint8_t *message = gs_numbers_wrap(&numbers, frame, sizeof frame, &len);
@@ -73,11 +72,14 @@ static void test_what_goes(void)
         const uint8_t *message = gs_numbers_wrap(&numbers, frame, number, &len);
         CHECK(message[0] == 17 && message[4] == number);
     }
-    CHECK(gs_numbers_missing(&numbers, (gs_mark_t){17, 4}, &first, &count) && count == 0);
-    CHECK(gs_numbers_missing(&numbers, (gs_mark_t){17, 9}, &first, &count) && count == 0);
-    CHECK(gs_numbers_missing(&numbers, (gs_mark_t){17, 1}, &first, &count) && first == 2 && count == 3);
-    CHECK(!gs_numbers_missing(&numbers, (gs_mark_t){16, 4}, &first, &count) &&
-          count == 4); /* number 1 is kept no more */
+    gs_numbers_confirm(&numbers, (gs_mark_t){16, 4}); /* of another session */
+    gs_numbers_confirm(&numbers, (gs_mark_t){17, 9}); /* never sent */
+    CHECK(numbers.confirmed == 0);
+    gs_numbers_confirm(&numbers, (gs_mark_t){17, 1});
+    CHECK(numbers.confirmed == 1 && gs_numbers_is_full(&numbers));
+    gs_numbers_confirm(&numbers, (gs_mark_t){17, 2});
+    gs_numbers_confirm(&numbers, (gs_mark_t){17, 1}); /* late */
+    CHECK(numbers.confirmed == 2 && !gs_numbers_is_full(&numbers));
     for (uint32_t number = 2; number <= 4; ++number) {
         const uint8_t *message = gs_numbers_kept(&numbers, number, &len);
         CHECK(len == 8 + number && message[4] == number && message[0] == 17);

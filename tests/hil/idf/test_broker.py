@@ -142,8 +142,10 @@ def test_who_has_no_password_or_another_authority(broker: Broker, monkeypatch: p
     with pytest.raises(RunError, match="refuses the connection: Not authorized"):
         Client(address, "a", "b", probe_bytes=100)
     monkeypatch.delenv(CA_FILE_VARIABLE)
-    with pytest.raises(RunError, match="cannot be reached: .*certificate"):
+    with pytest.raises(RunError, match=f"certificate is not trusted: .*set {CA_FILE_VARIABLE}"):
         Client(address, "a", "b", probe_bytes=100)
+    with pytest.raises(RunError, match="expects TLS.*mqtts://"):
+        Client(Address.parse(f"mqtt://127.0.0.1:{broker.port}"), "a", "b", probe_bytes=100)
 
 
 def test_a_run_leaves_no_secret_behind(

@@ -77,12 +77,15 @@ static bool take(size_t size, uint32_t caps)
 
 bool stub_take_ram(size_t bytes)
 {
-    const size_t piece = 1000;
-    size_t taken = 0;
-    while (taken < bytes && take(piece, MALLOC_CAP_INTERNAL)) {
-        taken += piece;
+    const bool fits = heap_caps_get_free_size(MALLOC_CAP_INTERNAL) >= bytes;
+    pthread_mutex_lock(&lock);
+    for (size_t i = PSRAM; fits && i-- > 0;) { /* Small allocations fill the small blocks. */
+        const size_t piece = bytes < blocks[i] ? bytes : blocks[i];
+        blocks[i] -= piece;
+        bytes -= piece;
     }
-    return taken >= bytes;
+    pthread_mutex_unlock(&lock);
+    return fits;
 }
 
 void *heap_caps_malloc(size_t size, uint32_t caps)

@@ -3,7 +3,9 @@
    What ESP-IDF's does and the port must bear is here, too: events come in the client's own task, which holds the lock that
    publishing needs; long messages come in pieces, the topic with the first; a refused subscription is an answer as any
    other, but for its error; what was not acknowledged is sent again after a second, and after every reconnection; what was
-   only enqueued leaves when the client's task wakes, one message each time: when something comes, or after a second. */
+   only enqueued leaves when the client's task wakes, one message each time: when something comes, or after a second.
+
+   The outbox needs free RAM. With mqtts://, TLS takes its memory too, but nothing is encrypted. */
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -17,14 +19,18 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "esp_heap_caps.h"
 #include "esp_log.h"
 #include "freertos/FreeRTOS.h"
 #include "freertos/task.h"
 #include "mqtt_client.h"
+#include "stub.h"
 
 #define PIECE 200 /* bytes of an event, so that most messages take several */
 #define AGAIN_MS 1000u
 #define SLEEP_MS 1000
+#define TLS_BYTES 28000u    /* measured on the whole-chip emulator */
+#define SENDING_BYTES 5760u /* lwIP's default send buffer */
 #define HEAD_START_MS 50u /* The client's task has the higher priority, so events can come before its start returns. */
 
 enum { CONNECT = 1, CONNACK, PUBLISH, PUBACK, SUBSCRIBE = 8, SUBACK, PINGREQ = 12, DISCONNECT = 14 };
@@ -342,8 +348,10 @@ esp_mqtt_client_handle_t esp_mqtt_client_init(const esp_mqtt_client_config_t *co
     pthread_mutexattr_init(&recursive);
     pthread_mutexattr_settype(&recursive, PTHREAD_MUTEX_RECURSIVE);
     pthread_mutex_init(&client->lock, &recursive);
-    if (sscanf(config->broker.address.uri, "mqtt://%127[^:/]:%7[0-9]", client->host, client->port) != 2) {
-        free(client); /* TLS is not for a stub */
+    char scheme[6];
+    if (sscanf(config->broker.address.uri, "%5[mqts]://%127[^:/]:%7[0-9]", scheme, client->host, client->port) != 3 ||
+        (strcmp(scheme, "mqtts") == 0 && !stub_take_ram(TLS_BYTES))) {
+        free(client);
         return NULL;
     }
     return client;
@@ -413,6 +421,9 @@ int esp_mqtt_client_subscribe_single(esp_mqtt_client_handle_t client, const char
 static int keep(esp_mqtt_client_handle_t client, const char *topic, const char *data, int len, item_t **kept)
 {
     const size_t bytes = 2 + strlen(topic) + 2 + (size_t)len;
+    if (client->outbox_bytes + bytes + SENDING_BYTES > heap_caps_get_free_size(MALLOC_CAP_8BIT)) {
+        return -1; /* "Memory exhausted" */
+    }
     int id = -2;
     if (client->outbox_bytes + bytes <= client->config.outbox.limit) {
         item_t *item = calloc(1, sizeof *item + bytes);

@@ -71,12 +71,17 @@ gs_numbers_take_t gs_numbers_take(gs_numbers_t *numbers, const uint8_t *message,
     return GS_NUMBERS_FRAME;
 }
 
-bool gs_numbers_missing(const gs_numbers_t *numbers, gs_mark_t has, uint32_t *first, uint32_t *count)
+void gs_numbers_confirm(gs_numbers_t *numbers, gs_mark_t has)
 {
-    const uint32_t newest = has.session == numbers->sent.session ? has.number : 0;
-    *first = newest + 1;
-    *count = newest < numbers->sent.number ? numbers->sent.number - newest : 0;
-    return *count <= numbers->places;
+    if (numbers->heard && has.session == numbers->sent.session && has.number > numbers->confirmed &&
+        has.number <= numbers->sent.number) {
+        numbers->confirmed = has.number;
+    }
+}
+
+bool gs_numbers_is_full(const gs_numbers_t *numbers)
+{
+    return numbers->heard && numbers->sent.number - numbers->confirmed >= numbers->places;
 }
 
 const uint8_t *gs_numbers_kept(const gs_numbers_t *numbers, uint32_t number, size_t *len)

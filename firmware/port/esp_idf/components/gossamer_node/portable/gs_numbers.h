@@ -1,7 +1,7 @@
 /* Numbers on MQTT messages (gossamer/link/mqtt.py): what hides that a broker gives a message twice, or loses it.
 
    A message is one frame behind the session of its sender and a number that counts up from 1, both u32, little-endian.
-   This is a node's end: it sends on one topic and hears one. The messages it sent last are kept, to be given again.
+   This is a node's end: it sends on one topic and hears one. A message is kept until the other end has confirmed it.
 
    Until the coordinator is heard, every message begins a new session: a node may say HELLO for hours before anybody
    listens, and nobody shall ask for all of it. For the same reason the first message of a session is taken whatever its
@@ -24,6 +24,7 @@ typedef struct {
 typedef struct {
     gs_mark_t sent; /* the newest */
     gs_mark_t got;  /* the newest of the other end */
+    uint32_t confirmed; /* the newest of our numbers that the other end is known to have */
     bool heard;
     bool asked; /* for what is missing before a message that came too early */
     uint8_t *kept;
@@ -50,9 +51,11 @@ typedef enum {
 
 gs_numbers_take_t gs_numbers_take(gs_numbers_t *numbers, const uint8_t *message, size_t len);
 
-/* The number of the first message that an end lacks which has `has`; *count is how many, 0: none.
-   False: it is kept no more. */
-bool gs_numbers_missing(const gs_numbers_t *numbers, gs_mark_t has, uint32_t *first, uint32_t *count);
+/* Note that the other end has our messages up to `has`. A mark that is out of date changes nothing. */
+void gs_numbers_confirm(gs_numbers_t *numbers, gs_mark_t has);
+
+/* Whether the next message would take the place of one that is not confirmed. */
+bool gs_numbers_is_full(const gs_numbers_t *numbers);
 
 /* A message that is kept, by its number. */
 const uint8_t *gs_numbers_kept(const gs_numbers_t *numbers, uint32_t number, size_t *len);

@@ -1,7 +1,10 @@
 /* Frames over MQTT, as gossamer/link/mqtt.py has them: this board is the end of one node.
 
    The client's own task receives; what it must not do is wait for the node's task, which may be waiting for the client:
-   where the inbox stays full, a message is dropped, and asked for again by its number. */
+   where the inbox stays full, a message is dropped, and asked for again by its number.
+
+   The node sends no further ahead of the coordinator's receipts than it keeps messages. So whatever a broker loses can be
+   sent again, and a pause anywhere only makes the node wait. */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +13,9 @@
 #include "esp_log.h"
 #include "esp_random.h"
 #include "freertos/FreeRTOS.h"
+#include "freertos/queue.h"
 #include "freertos/task.h"
+#include "gs_bytes.h"
 #include "gs_client.h"
 #include "gs_ctl.h"
 #include "gs_numbers.h"
@@ -27,6 +32,12 @@
 #define BUSY_MS 200u    /* that the client's task waits for a place of the inbox */
 #define LAST_WORDS_MS 5000u
 #define ASK_AGAIN_MS 3000u /* between two attempts at a subscription that was not taken */
+#define RECEIPT_BYTES (GS_ENVELOPE_BYTES + 8u)
+#define RECEIPTS 4u          /* that may wait for the node's task */
+#define RESEND_MS 2000u      /* without a receipt; then twice as long, and so on */
+#define RESEND_MOST_MS 8000u /* well below the coordinator's patience */
+#define STARVED_MS 10000u    /* of failures to send, until a lack of memory is reported */
+#define SENDING_BYTES 17300u /* of heap that sending was measured to take */
 
 static esp_mqtt_client_handle_t client;
 static gs_numbers_t numbers; /* of the node's task alone */
@@ -37,6 +48,9 @@ static char own_ctl_topic[TOPIC_BYTES];
 static char their_ctl_topic[TOPIC_BYTES];
 static atomic_bool missed; /* something was dropped here */
 static atomic_bool deaf;   /* the broker has not taken our subscription */
+static atomic_bool is_sending; /* the node's task needs the client, and frees no place of the inbox until then */
+static atomic_bool is_dismissed; /* a new coordinator has come */
+static QueueHandle_t receipts;   /* of gs_mark_t; a node that is sending does not read its inbox */
 
 /* --- in the client's task --------------------------------------------------------------------------------------- */
 
@@ -62,7 +76,7 @@ static void begin_message(const esp_mqtt_event_t *event)
     if (coming.is_words) {
         gs_ctl_begin(&coming.words, own);
     } else if (!event->retain && is_topic(event, in_topic) && total <= gs_inbox_place_bytes()) {
-        coming.bytes = gs_inbox_claim(BUSY_MS);
+        coming.bytes = gs_inbox_claim(atomic_load(&is_sending) ? 0 : BUSY_MS);
         if (!coming.bytes) {
             atomic_store(&missed, true);
         }
@@ -79,9 +93,11 @@ static void post(const gs_item_t *item)
 static void end_message(uint32_t total)
 {
     if (coming.is_words && coming.words.restart) {
+        atomic_store(&is_dismissed, true);
         post(&(gs_item_t){.kind = GS_ITEM_RESTART});
     } else if (coming.is_words && coming.words.has_have) {
         const gs_item_t item = {.kind = GS_ITEM_WORDS, .mark = coming.words.mark, .ask = coming.words.ask};
+        (void)xQueueSend(receipts, &item.mark, 0);
         post(&item);
     } else if (coming.bytes) {
         const gs_item_t item = {.kind = GS_ITEM_MESSAGE, .bytes = coming.bytes, .len = total};
@@ -91,10 +107,23 @@ static void end_message(uint32_t total)
     coming.is_words = false;
 }
 
+/* Pass a receipt on to the node's task; false: the message is none. One that finds no room is asked for again. */
+static bool take_receipt(const esp_mqtt_event_t *event)
+{
+    const uint8_t *bytes = (const uint8_t *)event->data;
+    if (event->retain || !is_topic(event, in_topic) || event->total_data_len != (int)RECEIPT_BYTES ||
+        event->data_len != (int)RECEIPT_BYTES || gs_load_u32(bytes + 4) != 0) {
+        return false;
+    }
+    const gs_mark_t mark = {gs_load_u32(bytes + GS_ENVELOPE_BYTES), gs_load_u32(bytes + GS_ENVELOPE_BYTES + 4)};
+    (void)xQueueSend(receipts, &mark, 0);
+    return true;
+}
+
 static void on_data(const esp_mqtt_event_t *event)
 {
     const int end = event->current_data_offset + event->data_len;
-    if (event->current_data_offset < 0 || event->data_len < 0 || end > event->total_data_len) {
+    if (event->current_data_offset < 0 || event->data_len < 0 || end > event->total_data_len || take_receipt(event)) {
         return;
     }
     if (event->current_data_offset == 0) {
@@ -180,7 +209,8 @@ void gs_way_open(const gs_settings_t *settings, uint32_t node, uint32_t mtu)
     const uint32_t messages = CONFIG_GOSSAMER_KEPT_MESSAGES;
     const int buffer_bytes = (int)(gs_way_message_bytes(mtu) + TOPIC_BYTES) + GS_CLIENT_HEAD_BYTES;
     uint8_t *kept = heap_caps_malloc(gs_numbers_bytes(mtu, messages), MALLOC_CAP_8BIT);
-    if (!kept) {
+    receipts = xQueueCreate(RECEIPTS, sizeof(gs_mark_t));
+    if (!kept || !receipts) {
         gs_refuse("there is not enough memory for the messages to keep", "choose fewer GOSSAMER_KEPT_MESSAGES");
     }
     gs_numbers_init(&numbers, esp_random(), kept, mtu, messages);
@@ -192,14 +222,39 @@ void gs_way_open(const gs_settings_t *settings, uint32_t node, uint32_t mtu)
     client = gs_client_start(settings, node, buffer_bytes, NULL, on_event);
 }
 
+/* A message without acknowledgement needs no place in the outbox, so it can still leave. */
+static void report_starvation(void)
+{
+    const size_t free_bytes = heap_caps_get_free_size(MALLOC_CAP_INTERNAL | MALLOC_CAP_8BIT);
+    if (free_bytes >= SENDING_BYTES) {
+        return;
+    }
+    char why[144];
+    char text[sizeof why + 32];
+    (void)snprintf(why, sizeof why,
+                   "it has run out of memory for sending, with %u bytes free; choose a smaller model, shard or FIFO, or "
+                   "a module with PSRAM",
+                   (unsigned)free_bytes);
+    ESP_LOGE("gossamer", "%s", why);
+    const int len = snprintf(text, sizeof text, "{\"lost\": %u, \"why\": \"%s\"}", (unsigned)own, why);
+    (void)esp_mqtt_client_publish(client, own_ctl_topic, text, len, 0, 0);
+}
+
 /* Send a message from this task: what is only enqueued lies until the client's task wakes, up to a second, and leaves
    one by one. Waits while the outbox is full, as long as the broker is away. What could not be sent may be in the outbox
    all the same, and go twice: numbers tell. */
 static void publish(const char *topic, const uint8_t *message, size_t len)
 {
+    uint32_t waited_ms = 0;
+    atomic_store(&is_sending, true);
     while (esp_mqtt_client_publish(client, topic, (const char *)message, (int)len, QOS, 0) < 0) {
         vTaskDelay(pdMS_TO_TICKS(FULL_MS));
+        waited_ms += FULL_MS;
+        if (waited_ms % STARVED_MS == 0) {
+            report_starvation();
+        }
     }
+    atomic_store(&is_sending, false);
 }
 
 static void say_what_we_have(bool ask)
@@ -210,29 +265,73 @@ static void say_what_we_have(bool ask)
     publish(own_ctl_topic, (const uint8_t *)text, len);
 }
 
-static void give_again(gs_mark_t has)
+static void ask_for_receipt(void)
 {
-    uint32_t first;
-    uint32_t count;
+    static const char text[] = "{\"receipt\": true}";
+    publish(own_ctl_topic, (const uint8_t *)text, sizeof text - 1);
+}
+
+/* Read all receipts, waiting so long for the first. */
+static void read_receipts(uint32_t timeout_ms)
+{
+    for (gs_mark_t mark; xQueueReceive(receipts, &mark, pdMS_TO_TICKS(timeout_ms)) == pdTRUE; timeout_ms = 0) {
+        gs_numbers_confirm(&numbers, mark);
+    }
+}
+
+static void resend_unconfirmed(void)
+{
     if (!numbers.heard) {
         return; /* HELLO is said again anyway */
     }
-    if (!gs_numbers_missing(&numbers, has, &first, &count)) {
-        ESP_LOGE("gossamer", "the broker lost more messages than are kept; starting again");
+    for (uint32_t number = numbers.confirmed + 1; number <= numbers.sent.number; ++number) {
+        size_t len;
+        const uint8_t *message = gs_numbers_kept(&numbers, number, &len);
+        publish(out_topic, message, len);
+    }
+}
+
+static void restart_if_dismissed(void)
+{
+    if (atomic_exchange(&is_dismissed, false) && numbers.heard) {
+        ESP_LOGW("gossamer", "a new coordinator has come; starting again");
         gs_restart();
     }
-    for (uint32_t i = 0; i < count; ++i) {
-        size_t len;
-        const uint8_t *message = gs_numbers_kept(&numbers, first + i, &len);
-        publish(out_topic, message, len);
+}
+
+/* Wait until there is a place to keep another message. */
+static void await_place(void)
+{
+    uint32_t pause_ms = RESEND_MS;
+    TickType_t since = xTaskGetTickCount();
+    read_receipts(0);
+    while (gs_numbers_is_full(&numbers)) {
+        restart_if_dismissed();
+        gs_way_idle();
+        if (xTaskGetTickCount() - since >= pdMS_TO_TICKS(pause_ms)) {
+            if (esp_mqtt_client_get_outbox_size(client) == 0) { /* Otherwise the client is still sending them. */
+                resend_unconfirmed();
+                ask_for_receipt();
+                pause_ms = 2 * pause_ms < RESEND_MOST_MS ? 2 * pause_ms : RESEND_MOST_MS;
+            }
+            since = xTaskGetTickCount();
+        }
+        read_receipts(FULL_MS);
     }
 }
 
 void gs_way_send(const uint8_t *frame, size_t len)
 {
+    if (!numbers.heard) {
+        atomic_store(&is_dismissed, false); /* There is no run to leave yet. */
+    }
+    await_place();
     size_t message_len;
     const uint8_t *message = gs_numbers_wrap(&numbers, frame, len, &message_len);
     publish(out_topic, message, message_len);
+    if (numbers.sent.number % (numbers.places / 2) == 0) { /* early, so that the receipt comes before it is needed */
+        ask_for_receipt();
+    }
 }
 
 static const uint8_t *take_message(const gs_item_t *item, size_t *len)
@@ -256,16 +355,15 @@ const uint8_t *gs_way_take(const gs_item_t *item, size_t *len)
     case GS_ITEM_MESSAGE:
         return take_message(item, len);
     case GS_ITEM_WORDS:
-        give_again(item->mark);
+        read_receipts(0);
+        gs_numbers_confirm(&numbers, item->mark);
+        resend_unconfirmed();
         if (item->ask) {
             say_what_we_have(false);
         }
         break;
     case GS_ITEM_RESTART:
-        if (numbers.heard) {
-            ESP_LOGW("gossamer", "a new coordinator has come; starting again");
-            gs_restart();
-        }
+        restart_if_dismissed();
         break;
     case GS_ITEM_CONNECTED: /* what the broker held when it went is gone */
         say_what_we_have(true);

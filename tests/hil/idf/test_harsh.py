@@ -1,0 +1,168 @@
+"""Nodes of the ESP-IDF port finish their run despite pauses, a full USB buffer and a restarted broker, or say why not."""
+
+# ruff: noqa: F811
+
+from __future__ import annotations
+
+import os
+import random
+import signal
+import threading
+import time
+from collections.abc import Callable
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+
+import gossamer
+from gossamer.errors import RunError
+from gossamer.hil.networked import NetworkedPlace
+from gossamer.job import Job
+from gossamer.link.mqtt import Client, MqttCarrier
+from gossamer.spec.constants import MessageType
+from tests.conformance.test_equal import first_difference, run
+from tests.hil.idf import test_flashing
+from tests.hil.idf.desk import Desk, desk  # noqa: F401
+from tests.hil.idf.nodes import Board
+from tests.hil.idf.test_run import KEY, RUN, network
+from tests.link.test_mqtt import needs_mosquitto
+from tests.link_fakes import small_job
+from tests.messages import mentions
+
+pytestmark = pytest.mark.long
+SCHEDULES = int(os.environ.get("GOSSAMER_TEST_SCHEDULES", "6"))
+
+
+def talkative_job(folder: Path, nodes: int = 2) -> Job:
+    """Each node sends each peer 108 frames in a round, and keeps only 32."""
+    return small_job(
+        folder,
+        nodes=nodes,
+        rounds=2,
+        data={"samples_per_node": 20, "test_max": 20},
+        model={"layers": [64, 80, 10]},
+        policy={"bits": 32},
+        link={"mtu_bytes": 256},
+    )
+
+
+def place_at(job: Job, folder: Path, address: object) -> NetworkedPlace:
+    hil = job.experiment.hil.model_copy(update={"backend": "remote", "broker": str(address), "run": RUN})
+    return NetworkedPlace(job, folder, hil, KEY)
+
+
+def carrier_of(place: NetworkedPlace) -> MqttCarrier:
+    assert isinstance(place._carrier, MqttCarrier)
+    return place._carrier
+
+
+def on_each_frame(client: Client, hear: Callable[[MessageType], None]) -> None:
+    """Call a function before the coordinator reads a frame of a node."""
+    take = client.take
+
+    def watched(timeout_s: float) -> tuple[str, bytes] | None:
+        message = take(timeout_s)
+        if message is not None and message[0].endswith("/out"):
+            hear(MessageType(message[1][9]))
+        return message
+
+    client.take = watched  # type: ignore[method-assign]
+
+
+@needs_mosquitto
+def test_a_late_acknowledgement_restarts_no_node(mqtt_node: Path, tmp_path: Path) -> None:
+    """What the coordinator had before a round reaches a node after its last frame."""
+    job = talkative_job(tmp_path)
+    with network(job, tmp_path, mqtt_node) as (_, _, broker), place_at(job, tmp_path, broker.address) as place:
+        place.start(0)
+        end = carrier_of(place)._end
+        late = {"have": {str(node): got for node, got in end._got.items()}, "ask": True}
+        marks = [late]
+        on_each_frame(end.client, lambda kind: end._tell(marks.pop()) if marks and kind is MessageType.DONE else None)
+        rows = [place.round(0), place.round(1)]
+    assert first_difference(run(job, "numpy", tmp_path / "sim"), rows) is None
+
+
+def pause(board: Board, time_s: float) -> threading.Timer:
+    assert board.process is not None
+    board.process.send_signal(signal.SIGSTOP)
+    waking = threading.Timer(time_s, board.process.send_signal, [signal.SIGCONT])
+    waking.start()
+    return waking
+
+
+@needs_mosquitto
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, SCHEDULES))])
+def test_random_trouble_at_a_broker(seed: int, mqtt_node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Pauses are a hundredth of up to 30 s, and so is the time after which the coordinator compares what it has."""
+    monkeypatch.setattr("gossamer.link.mqtt._QUIET_S", 0.02)
+    monkeypatch.setattr("gossamer.link.mqtt._QUIET_MOST_S", 0.6)
+    chance = random.Random(seed)
+    troubles = ["board pauses", "PC pauses", "PC reconnects", "broker restarts"]
+    troubles += chance.choices(troubles, k=2) + (["board resets"] if seed % 4 == 3 else [])
+    schedule = dict(zip(chance.sample(range(400), len(troubles)), troubles, strict=True))  # by frames that came before
+    frames = iter(range(1 << 30))
+    timers = []
+    job = talkative_job(tmp_path)
+
+    def make_trouble(kind: MessageType) -> None:
+        board = chance.choice(nodes)
+        match schedule.pop(next(frames), None):
+            case "board pauses":
+                timers.append(pause(board, chance.uniform(0, 0.3)))
+            case "PC pauses":
+                time.sleep(chance.uniform(0, 0.3))
+            case "PC reconnects":
+                if connection := client._mqtt.socket():
+                    connection.shutdown(2)
+            case "broker restarts":
+                broker._process.kill()
+                broker._process.wait()
+                broker.revive()
+            case "board resets":
+                board.cut()
+                board.start()
+
+    with network(job, tmp_path, mqtt_node) as (_, nodes, broker), place_at(job, tmp_path, broker.address) as place:
+        place.start(0)
+        client = carrier_of(place)._end.client
+        on_each_frame(client, make_trouble)
+        try:
+            rows = [place.round(0), place.round(1)]
+        except RunError as error:
+            assert "board resets" in troubles and "it restarted" in error.what
+            return
+        finally:
+            for timer in timers:
+                timer.join()
+    assert not schedule and first_difference(run(job, "numpy", tmp_path / "sim"), rows) is None
+
+
+@needs_mosquitto
+def test_a_node_that_runs_out_of_memory_says_so(
+    mqtt_node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The nodes have the memory to send HELLO, but not a full frame."""
+    job = small_job(tmp_path, nodes=2, data={"samples_per_node": 20}, policy={"bits": 32})
+    parts = gossamer.native.memory_plan(job.image, 0)
+    buffers_bytes, wifi_bytes, sending_bytes = 4 * 1032 + 32 * 1036, 50_000, 5760
+    taken_bytes = sum(parts.values()) - parts["node"] + buffers_bytes + wifi_bytes + sending_bytes
+    monkeypatch.setenv("STUB_RAM", str(taken_bytes + 800))
+    with network(job, tmp_path, mqtt_node) as (_, _, broker), pytest.raises(RunError) as caught:
+        with place_at(job, tmp_path, broker.address) as place:
+            place.start(0)
+            place.round(0)
+    assert mentions(caught.value.what, "run out of memory", "smaller model")
+
+
+def test_a_usb_port_gets_no_more_than_its_buffer_holds(
+    desk: Desk, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("gossamer.toolchain.find", Mock())
+    monkeypatch.setattr("gossamer.runs.bench._fits_bare_metal", lambda job: False)
+    talkative_job(Path())
+    gossamer.run("small.toml", engine="numpy", out="sim", show=False)
+    with desk.plugged(desk.chip(1, has_bridge=False), desk.chip(2, has_bridge=False)):
+        said = test_flashing.run(capfd, "--equal-to", "sim")
+    assert "did not arrive" not in said
