@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+import sys
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
 from gossamer.cli._printing import print_table, warn
-from gossamer.experiment import MAPPED_FLASH_BYTES, READING, Experiment, Placement, ranges
+from gossamer.experiment import MAPPED_FLASH_BYTES, READING, Experiment, Placement, Profile, ranges
 from gossamer.job import Job
-from gossamer.runs import check_profiles, jobs
+from gossamer.runs import check_profiles, jobs, room_notes
 from gossamer.runs.progress import building
 from gossamer.spec.constants import SEGMENT_HEADER_BYTES
 
@@ -69,10 +70,12 @@ def print_size(path: Path, overrides: Sequence[str]) -> None:
     if job.placements:
         print_groups(job)
         check_profiles(job)
+        _print_room(job, job.placements.values())
         return
     with building("building the firmware core to compute the sizes"):
         parts = node_parts(job.image, "GS_LANES=1")
     total = sum(parts.values())
+    _print_room(job, [Placement(Profile(), parts, len(job.image))])
     if not job.experiment.network.frozen:
         _print_parts([parts])
         print(f"{total:>9,}  {_verdict(total)}")
@@ -86,6 +89,12 @@ def print_size(path: Path, overrides: Sequence[str]) -> None:
     saved = sum(whole.values()) - total
     print(f"{total:>9,} {sum(whole.values()):>9,}  {_verdict(total)}")
     print(f"{saved:>9,}  saved by freezing layers; their {4 * _frozen(job):,} bytes are read from the image")
+
+
+def _print_room(job: Job, placements: Iterable[Placement]) -> None:
+    """Note on the error stream, which leaves the table to scripts, where a network stack changes the placement."""
+    for note in dict.fromkeys(note for placement in placements for note in room_notes(job, placement)):
+        print(f"note: {note}", file=sys.stderr)
 
 
 def _verdict(total: int) -> str:

@@ -54,6 +54,9 @@ from gossamer.experiment._room import (
     FREE_FLASH_BYTES_WITH_WIFI,
     FREE_RAM_BYTES,
     FREE_RAM_BYTES_WITH_WIFI,
+    NodeBuffers,
+    NodeLink,
+    node_room_bytes,
 )
 from gossamer.experiment._rules_needs import chooses_steps, drains, metrics_of, reads_charge
 from gossamer.experiment._rules_plan import rules_warnings

@@ -127,6 +127,10 @@ class Placement:
         """Tell whether the flash is large enough as well."""
         return self.fits_memory and self.flash_bytes <= min(self.profile.flash_bytes, MAPPED_FLASH_BYTES)
 
+    def within(self, room_bytes: int) -> Placement:
+        """Return the placement on the same board if the firmware leaves only so much of the internal RAM."""
+        return replace(self, profile=replace(self.profile, stated_ram_bytes=min(room_bytes, self.profile.ram_bytes)))
+
     def misfit(self) -> tuple[str, str] | None:
         """Return what is too small and how to mend it, or None if the node fits."""
         if self.fits:

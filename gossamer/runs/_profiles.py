@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
+from typing import get_args
 
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import (
-    BLOCK_BYTES,
-    BLOCK_BYTES_WITH_WIFI,
     MODULES,
+    NodeLink,
     Partitions,
     Placement,
     Profile,
+    node_room_bytes,
     why_not_frugal,
 )
 from gossamer.job import Job
@@ -75,15 +76,28 @@ def write_module_files(job: Job, out: Path) -> Iterator[Path | str]:
             yield out / file
         defaults = f'-D SDKCONFIG_DEFAULTS="sdkconfig.defaults;sdkconfig.{name}"'
         yield f"for {name}, copy both into the project, and run: idf.py {build_options(profile)} {defaults} flash"
-        if not profile.psram_bytes and (most := max(it.least_ram_bytes for it in placements)) > BLOCK_BYTES_WITH_WIFI:
-            yield f"warning: a node on {name} needs {most:,} bytes of RAM, and {_shortage(most)}"
+        largest = max(placements, key=lambda it: it.least_ram_bytes)
+        for link in get_args(NodeLink):  # from the one that leaves the most
+            room_bytes = node_room_bytes(link, job.experiment.link.mtu_bytes)
+            if not largest.within(room_bytes).fits_memory:
+                what = f"a node on {name} needs {largest.least_ram_bytes:,} bytes of RAM"
+                mend = f"choose a module with PSRAM, or state ram = {room_bytes}"
+                yield f"warning: {what}, and with {link} only about {room_bytes:,} are free; {mend}"
+                break
 
 
-def _shortage(ram_bytes: int) -> str:
-    mend = f"choose a module with PSRAM, or state ram = {BLOCK_BYTES_WITH_WIFI}"
-    if ram_bytes > BLOCK_BYTES:
-        return f"even without Wi-Fi only about {BLOCK_BYTES:,} are free in one piece; {mend}"
-    return f"with Wi-Fi only about {BLOCK_BYTES_WITH_WIFI:,} are free in one piece; use the serial line, {mend}"
+def room_notes(job: Job, placement: Placement) -> Iterator[str]:
+    """Describe each link beside which an ESP-IDF node cannot have the internal RAM that its placement assumes."""
+    for link in get_args(NodeLink):
+        room_bytes = node_room_bytes(link, job.experiment.link.mtu_bytes)
+        tight = placement.within(room_bytes)
+        if placement.ram_bytes <= room_bytes and placement.fits_memory:
+            continue
+        if not tight.fits_memory:
+            outcome = f"needs {'more ' if placement.profile.psram_bytes else ''}PSRAM"
+        else:
+            outcome = "uses its PSRAM" if tight.psram_bytes else "keeps its samples in flash"
+        yield f"with {link}, ESP-IDF leaves about {room_bytes:,} bytes of RAM, so a node on {placement.profile} {outcome}"
 
 
 def _shared_partitions(placements: list[Placement]) -> Partitions:

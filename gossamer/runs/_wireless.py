@@ -79,7 +79,7 @@ class WirelessBench:
         assert network is not None
         network = network.with_logins(range(job.experiment.experiment.nodes), self._ask)
         with closing(UsbBench(paths, list(wanted.values()))) as bench:
-            nodes = plan_nodes(job, bench, wanted, dialog, uses_wifi=True)
+            nodes = plan_nodes(job, bench, wanted, dialog, uses_wifi=True, uses_tls=parse_broker(self._broker).tls)
             key = given_key() if is_key_given() else new_key(job.image)
             write_nodes(nodes, bench, job.image, key, replace(network, run=self._run_name(key)), dialog)
         self._await_nodes(key, "check that the broker's access list lets boards publish and subscribe")

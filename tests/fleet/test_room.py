@@ -39,7 +39,7 @@ def test_such_a_release_is_still_sent(tmp_path: Path) -> None:
     assert review(store, *store.releases.values()).kept == ["samples"]
 
 
-@pytest.mark.parametrize(("units", "limit"), [(100, None), (160, "180,000"), (225, "260,000")])
+@pytest.mark.parametrize(("units", "limit"), [(90, None), (135, "149,000"), (160, "177,000"), (225, "260,000")])
 def test_a_node_above_the_largest_block_gets_a_warning(units: int, limit: str | None, tmp_path: Path) -> None:
     job = small_job(tmp_path, nodes=2, model={"layers": [64, units, 10]}, boards={"module": "n4", "frugal": False})
     warnings = [line for line in map(str, write_module_files(job, tmp_path)) if line.startswith("warning")]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -12,14 +13,14 @@ from typing import Final, Literal
 from gossamer.cache import building, forget_unused, make_cache_folder, reuse
 from gossamer.errors import RunError
 from gossamer.experiment import (
-    BLOCK_BYTES,
-    BLOCK_BYTES_WITH_WIFI,
     FREE_RAM_BYTES,
-    FREE_RAM_BYTES_WITH_WIFI,
     MIB,
+    NodeBuffers,
+    NodeLink,
     Partitions,
     Placement,
     Profile,
+    node_room_bytes,
 )
 from gossamer.files import write_changed
 from gossamer.fleet._flashing.contents import Board
@@ -48,6 +49,7 @@ class NodeVariant:
     profile: Profile
     partitions: Partitions
     connection: Connection
+    room_bytes: int  # of the internal RAM
 
     def __str__(self) -> str:
         return f"{self.profile} over {self.connection}"
@@ -71,6 +73,7 @@ class NodeVariant:
     def _files(self, job: Job) -> dict[str, bytes]:
         files = module_files(self.profile, self.partitions)
         options = [(_PORT / name).read_bytes() for name in _DEFAULTS[self.connection]]
+        options.append(f"CONFIG_GOSSAMER_NODE_RAM_BYTES={self.room_bytes}\n".encode())
         options += [files.pop(f"sdkconfig.{self.profile.hardware}"), *_users_options()]
         lines = [
             "cmake_minimum_required(VERSION 3.16)",
@@ -94,45 +97,54 @@ def _users_options() -> list[bytes]:
         raise RunError(what, _OPTIONS_VARIABLE, "correct or unset it") from error
 
 
-def variant_for(job: Job, node: int, board: Board, connection: Connection, say: Callable[[str], None]) -> NodeVariant:
+def _users_buffers() -> NodeBuffers:
+    pattern = r"^CONFIG_GOSSAMER_(INBOX|KEPT_MESSAGES|OUTBOX_KB)=(\d+)"
+    found = re.findall(pattern, b"\n".join(_users_options()).decode(errors="replace"), re.MULTILINE)
+    return NodeBuffers(**{name.lower(): int(value) for name, value in found})
+
+
+def variant_for(
+    job: Job, node: int, board: Board, connection: Connection, say: Callable[[str], None], *, uses_tls: bool = False
+) -> NodeVariant:
     """Choose the program for a node's module in [[boards]], or else for the module that its board reports.
 
     Raises RunError if the node does not fit the board.
     """
+    link: NodeLink = "a serial line" if connection != "Wi-Fi" else "MQTT with TLS" if uses_tls else "MQTT"
+    room_bytes = node_room_bytes(link, job.experiment.link.mtu_bytes, _users_buffers())
     group = job.experiment.boards.group_of(node)
     if group is None:
-        placement = _placement_on(board, memory_plan(job.image, node), len(job.image))
-        needed_bytes = sum(placement.parts.values())  # Only a declared module keeps the samples in flash.
+        whole = _placement_on(board, memory_plan(job.image, node), len(job.image), room_bytes)
     else:
-        placement = job.placements[group]
-        check_module(board.port, placement.profile, {"flash_mb": board.flash_mb, "psram_mb": board.psram_mb})
-        needed_bytes = placement.least_ram_bytes
-    profile = placement.profile
-    if profile.psram_bytes:
-        usual_bytes = most_bytes = profile.free_psram_bytes + placement.parts["node"]
-    elif connection == "Wi-Fi":
-        usual_bytes, most_bytes = BLOCK_BYTES_WITH_WIFI, FREE_RAM_BYTES_WITH_WIFI
-    else:
-        usual_bytes, most_bytes = BLOCK_BYTES, FREE_RAM_BYTES
-    variant = NodeVariant(profile, placement.partitions, connection)
-    what = f"node {node} needs {needed_bytes:,} bytes of RAM, and {variant} leaves about {usual_bytes:,}"
-    fix = "use a module with more PSRAM, or a smaller model, shard or FIFO (see `gossamer experiment size`)"
-    if group is None and placement.least_ram_bytes <= usual_bytes:
-        fix = f'set boards.module = "{profile.hardware}", which lets nodes keep their samples in flash'
-    if needed_bytes > most_bytes:
-        raise RunError(what, str(board), fix)
+        whole = job.placements[group]
+        check_module(board.port, whole.profile, {"flash_mb": board.flash_mb, "psram_mb": board.psram_mb})
+    placement = whole.within(room_bytes)
+    if not placement.fits_memory:
+        what = (
+            f"node {node} needs {whole.least_ram_bytes:,} bytes of RAM even with its samples in flash, and "
+            f"{whole.profile} with {link} leaves about {placement.profile.memory_bytes:,}"
+        )
+        largest = sorted(whole.parts.keys() - {"shard", "node"}, key=lambda name: -whole.parts[name])[:3]
+        sizes = "; ".join(f"{name}: {whole.parts[name]:,}" for name in largest)
+        fix = f"use a module with {'more ' if whole.profile.psram_bytes else ''}PSRAM, or a smaller model, batch or FIFO"
+        fix += f" (its largest parts are {sizes})"
+        # The room beside a serial line is only an estimate, so a node that may still fit is tried.
+        if connection == "Wi-Fi" or not whole.fits_memory or whole.least_ram_bytes > FREE_RAM_BYTES:
+            raise RunError(what, str(board), fix)
+        say(f"warning: {what}; if it does not start, {fix}")
+        placement = whole
     if misfit := placement.misfit():
         raise RunError(misfit[0], str(board), misfit[1])
-    if needed_bytes > usual_bytes:
-        say(f"warning: {what}; if it does not start, {fix}")
-    return variant
+    return NodeVariant(whole.profile, placement.partitions, connection, room_bytes)
 
 
-def _placement_on(board: Board, parts: Mapping[str, int], image_bytes: int) -> Placement:
+def _placement_on(board: Board, parts: Mapping[str, int], image_bytes: int, room_bytes: int) -> Placement:
     """Use all of a board's PSRAM but the least flash that suffices, so that different boards can share a program."""
     psram_mb = board.psram_mb or 0
     profile = Profile(psram_bytes=psram_mb * MIB, psram_mode="octal" if psram_mb >= 8 else "quad")
-    while not Placement(profile, parts, image_bytes).fits and profile.flash_bytes < (board.flash_mb or 0) * MIB:
+    while profile.flash_bytes < (board.flash_mb or 0) * MIB:
+        if Placement(profile, parts, image_bytes).within(room_bytes).flash_bytes <= profile.flash_bytes:
+            break
         profile = replace(profile, flash_bytes=2 * profile.flash_bytes)
     if board.flash_mb and board.flash_mb * MIB < profile.flash_bytes:
         raise RunError(f"has {board.flash_mb} MB of flash, but a node needs 4 MB", str(board), "use a board with more")

@@ -56,7 +56,7 @@ class NodeBoard:
 
 
 def plan_nodes(
-    job: Job, bench: UsbBench, wanted: Mapping[int, str], dialog: Dialog, *, uses_wifi: bool
+    job: Job, bench: UsbBench, wanted: Mapping[int, str], dialog: Dialog, *, uses_wifi: bool, uses_tls: bool = False
 ) -> list[NodeBoard]:
     """Read the boards, ask for the owner's consent, and build their programs. Raises RunError, OSError."""
     idf = find_idf()
@@ -65,7 +65,7 @@ def plan_nodes(
     for node, board in enumerate(boards):
         dialog.say(f"node {node}  {board}")
         cable: Connection = "USB" if as_mac(board.port.serial) == board.mac else "UART"
-        variants.append(variant_for(job, node, board, "Wi-Fi" if uses_wifi else cable, dialog.say))
+        variants.append(variant_for(job, node, board, "Wi-Fi" if uses_wifi else cable, dialog.say, uses_tls=uses_tls))
     if concerns := [concern for board in boards if (concern := _concern(board))]:
         dialog.confirm(concerns)
     if idf.needs_download:

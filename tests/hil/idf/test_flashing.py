@@ -5,6 +5,7 @@
 from __future__ import annotations
 
 import io
+import re
 import socket
 from collections.abc import Sequence
 from functools import cache
@@ -207,6 +208,29 @@ def test_without_a_declared_module_the_board_decides(tmp_path: Path) -> None:
     assert "SPIRAM_MODE_OCT=y" in options(8) and "SPIRAM_MODE_QUAD=y" in options(2)
     with pytest.raises(RunError, match="node 0 needs .* PSRAM"):
         options(0)
+
+
+@pytest.mark.parametrize(("uses_tls", "hidden"), [(False, 160), (True, 135)])
+def test_a_node_that_leaves_the_network_too_little_is_refused(uses_tls: bool, hidden: int, tmp_path: Path) -> None:
+    """On the whole chip, a node of 178,000 bytes connected with TLS, and then had no memory to send."""
+    job = small_job(tmp_path, nodes=2, model={"layers": [64, hidden, 10]})
+    board = Board(Port("port"), "", "", 16, 0, {}, {}, {})
+    variant_for(job, 0, board, "Wi-Fi" if uses_tls else "UART", pytest.fail)
+    with pytest.raises(RunError, match="node 0 needs .* samples in flash.*PSRAM.*weights"):
+        variant_for(job, 0, board, "Wi-Fi", print, uses_tls=uses_tls)
+
+
+@long
+def test_samples_move_to_flash_where_the_network_needs_their_ram(desk: Desk, capfd: Capture) -> None:
+    small_job(Path(), nodes=2, rounds=1, model={"layers": [64, 125, 10]})
+    assert main(["experiment", "size", "small.toml"]) == 0
+    notes = capfd.readouterr().err.splitlines()
+    assert len(notes) == 2 and mentions(notes[0], "177,000", "samples in flash") and mentions(notes[1], "TLS", "PSRAM")
+    gossamer.run("small.toml", engine="numpy", out="sim", show=False)
+    chips = desk.chip(1), desk.chip(2)
+    with desk.plugged(*chips):
+        run(capfd, *WIRELESS, "--equal-to", "sim")
+    assert all(re.search(r"0 in PSRAM, [1-9]\d+ in flash", chip.said) for chip in chips)
 
 
 def test_where_each_board_has_a_login_this_machine_is_the_coordinator(

@@ -147,12 +147,25 @@ static void load_experiment(gs_config_t *config, const gs_identity_t *identity, 
     }
 }
 
+/* Read the node's profile, within the RAM that the build allows. False: neither the image nor the build sets a limit. */
+static bool find_profile(const gs_config_t *config, uint16_t id, gs_profile_t *profile)
+{
+    const size_t allowed_bytes = CONFIG_GOSSAMER_NODE_RAM_BYTES;
+    if (gs_heap_profile(config, id, profile)) {
+        profile->ram_bytes = allowed_bytes && allowed_bytes < profile->ram_bytes ? allowed_bytes : profile->ram_bytes;
+        return true;
+    }
+    *profile = (gs_profile_t){.ram_bytes = allowed_bytes, .psram_bytes = heap_caps_get_free_size(MALLOC_CAP_SPIRAM)};
+    gs_heap_limit(profile);
+    return allowed_bytes != 0;
+}
+
 /* Place the node's memory as its profile has it, if it has one, and set the port's part of that. */
 static gs_placement_t follow_profile(const gs_config_t *config, uint16_t id, gs_port_t *port)
 {
     gs_profile_t profile;
     gs_placement_t placement = {.arena_bytes = gs_node_arena_bytes(config, NULL, NULL)};
-    if (!gs_heap_profile(config, id, &profile)) {
+    if (!find_profile(config, id, &profile)) {
         return placement;
     }
     profile.shard_bytes = gs_store_shard_bytes();

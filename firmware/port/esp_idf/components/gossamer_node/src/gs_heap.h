@@ -81,6 +81,17 @@ static inline void gs_heap_require_psram(size_t declared_bytes)
     }
 }
 
+/* Lower a profile's RAM to what is free. */
+static inline void gs_heap_limit(gs_profile_t *profile)
+{
+    const size_t free_bytes = heap_caps_get_free_size(GS_HEAP_INTERNAL);
+    const size_t spare_bytes = free_bytes > GS_HEAP_RESERVE_BYTES ? free_bytes - GS_HEAP_RESERVE_BYTES : 0;
+    /* The allocator rounds requests up. */
+    const size_t block_bytes = heap_caps_get_largest_free_block(GS_HEAP_INTERNAL) / 16 * 15;
+    const size_t room_bytes = spare_bytes < block_bytes ? spare_bytes : block_bytes;
+    profile->ram_bytes = room_bytes < profile->ram_bytes ? room_bytes : profile->ram_bytes;
+}
+
 /* Read a board's profile, check its PSRAM, and lower its RAM to what is free. False: the image declares none. */
 static inline bool gs_heap_profile(const gs_config_t *config, uint16_t id, gs_profile_t *profile)
 {
@@ -88,12 +99,7 @@ static inline bool gs_heap_profile(const gs_config_t *config, uint16_t id, gs_pr
         return false;
     }
     gs_heap_require_psram(profile->psram_bytes);
-    const size_t free_bytes = heap_caps_get_free_size(GS_HEAP_INTERNAL);
-    const size_t spare_bytes = free_bytes > GS_HEAP_RESERVE_BYTES ? free_bytes - GS_HEAP_RESERVE_BYTES : 0;
-    /* The allocator rounds requests up. */
-    const size_t block_bytes = heap_caps_get_largest_free_block(GS_HEAP_INTERNAL) / 16 * 15;
-    const size_t room_bytes = spare_bytes < block_bytes ? spare_bytes : block_bytes;
-    profile->ram_bytes = room_bytes < profile->ram_bytes ? room_bytes : profile->ram_bytes;
+    gs_heap_limit(profile);
     return true;
 }
 

@@ -42,4 +42,8 @@
 #endif
 #endif
 
+#ifndef CONFIG_GOSSAMER_NODE_RAM_BYTES
+#define CONFIG_GOSSAMER_NODE_RAM_BYTES 0
+#endif
+
 #endif
