@@ -84,7 +84,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        version: [v5.3.4, v6.0.2] # the oldest and the newest supported
+        version: [v5.3.4, v5.5.4, v6.0.2] # the oldest, the recommended and the newest
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     container: espressif/idf:${{ matrix.version }}
@@ -98,8 +98,10 @@ jobs:
           /usr/bin/python3 -m venv /tmp/uv && /tmp/uv/bin/pip install uv
           /tmp/uv/bin/uv venv --python 3.12 /tmp/venv
           /tmp/uv/bin/uv pip install --python /tmp/venv --editable '.[hil]' pytest pytest-xdist hypothesis
-      - name: Link every starter
-        run: test -f "$IDF_PATH/export.sh" && /tmp/venv/bin/python -m pytest tests/fleet/test_idf_builds.py
+      - name: Find ESP-IDF and its emulator, without which the tests would skip
+        run: /tmp/venv/bin/python -c 'from gossamer.fleet import find_chip_tools; find_chip_tools()'
+      - name: Link every starter, a test build, a fleet at a broker and an experiment's node
+        run: /tmp/venv/bin/python -m pytest tests/fleet/test_idf_builds.py
       - name: Boot a starter in Espressif's QEMU
         run: /tmp/venv/bin/python -m pytest tests/fleet/test_chip_real.py
 

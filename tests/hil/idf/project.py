@@ -19,13 +19,15 @@ CORE: Final = (*core_sources(), FIRMWARE / "core" / "gs_gist.c")  # packages tak
 NODE: Final = PROJECT / "components" / "gossamer_node"
 PORTABLE: Final = NODE / "portable"
 FLEET: Final = PROJECT / "components" / "gossamer_fleet"
-# What ESP-IDF 5.3 to 6 compile components with (CMakeLists.txt there); its toolchain is a gcc as well.
+# What ESP-IDF 5.3 to 5.5 compile components with (CMakeLists.txt there); its toolchain is a gcc as well.
 IDF_FLAGS: Final = (
     *("-std=gnu17", "-ffunction-sections", "-fdata-sections", "-fno-jump-tables", "-fno-tree-switch-conversion"),
     *("-Wall", "-Werror=all", "-Wno-error=unused-function", "-Wno-error=unused-variable", "-Wwrite-strings"),
     *("-Wno-error=unused-but-set-variable", "-Wno-error=deprecated-declarations", "-Wextra", "-Wno-unused-parameter"),
     *("-Wno-sign-compare", "-Wno-enum-conversion"),
 )
+# ESP-IDF 6 has C23, which gcc before 14 knows only by this name, and makes every warning an error.
+IDF_6_FLAGS: Final = (*IDF_FLAGS, "-std=gnu2x", "-Werror")
 WARNINGS: Final = ("-std=gnu11", "-Wall", "-Wextra", "-Wconversion", "-Wshadow", "-Wpedantic", "-Werror")
 FOLDERS: Final = tuple(
     f"-I{folder}"

@@ -19,6 +19,8 @@ from tests.hil.idf.nodes import EXPERIMENT_AT, FLASH_BYTES, IDENTITY_AT
 from tests.hil.idf.project import (
     CORE,
     ETHERNET,
+    FLEET_FOLDERS,
+    IDF_6_FLAGS,
     IDF_FLAGS,
     NODE,
     PROJECT,
@@ -26,6 +28,7 @@ from tests.hil.idf.project import (
     SERIAL,
     STUBS,
     command,
+    fleet_sources,
     kconfig,
     sources,
 )
@@ -78,13 +81,20 @@ def test_every_configuration_compiles(compiler: str, name: str, tmp_path: Path) 
     subprocess.run(words, check=True, timeout=120)
 
 
-@pytest.mark.parametrize("level", ["-Os", "-O2", "-O3"])
+@pytest.mark.parametrize(("version", "level"), [(5, "-Os"), (5, "-O2"), (5, "-O3"), (6, "-O2")])
 @pytest.mark.parametrize("name", ["wifi, all", "serial, air"])
-def test_esp_idf_would_not_stop_at_a_warning(name: str, level: str, tmp_path: Path) -> None:
+def test_esp_idf_would_not_stop_at_a_warning(name: str, version: int, level: str, tmp_path: Path) -> None:
     """A compiler finds some faults only while it optimizes."""
     changes, flags = CONFIGURATIONS[name]
-    words = command(tmp_path, changes, "gcc", *flags, level, warnings=IDF_FLAGS)
+    words = command(tmp_path, changes, "gcc", *flags, level, warnings=IDF_6_FLAGS if version == 6 else IDF_FLAGS)
     done = subprocess.run([*words, "-c", *sources()], cwd=tmp_path, capture_output=True, text=True, timeout=120)
+    assert (done.returncode, done.stderr) == (0, "")
+
+
+def test_the_core_and_the_fleet_are_valid_c23(tmp_path: Path) -> None:
+    """C23 has new keywords, and an empty list of parameters means none."""
+    words = command(tmp_path, {}, "gcc", *FLEET_FOLDERS, "-fsyntax-only", warnings=IDF_6_FLAGS)
+    done = subprocess.run([*words, *CORE, *fleet_sources()], capture_output=True, text=True, timeout=120)
     assert (done.returncode, done.stderr) == (0, "")
 
 
