@@ -140,6 +140,7 @@ class Dialogue:
         self._say = say
         self._seq = np.zeros(settings.nodes, np.uint32)
         self._sessions = Sessions(settings.nodes, self.key)
+        self._welcomed_at: dict[int, int] = {}  # by node: the rounds that its WELCOME named
         self._flood_bytes = _flood_bytes(settings)
         self._data_bytes = [0] * settings.nodes  # of this round
         self._heard: dict[int, tuple[int, int]] = {}  # by node: type and round of its last control message
@@ -154,6 +155,7 @@ class Dialogue:
 
     def welcome(self, node: int, rounds: int) -> None:
         """Answer a node's HELLO: it continues from so many rounds."""
+        self._welcomed_at[node] = rounds
         self.tell(node, MessageType.WELCOME, Welcome(rounds, *self._sessions.welcome(node)).pack())
 
     def ask(
@@ -316,6 +318,9 @@ class Dialogue:
                 if MessageType.HELLO == frame.type != answer and not self._sessions.is_welcome(node):
                     self.returned[node] = message
                     self.lose(NodeLostError([node], "it restarted", f"node {node}, round {self.round}"))
+                elif MessageType.HELLO == frame.type != answer and node in waiting:  # Its WELCOME may have been lost.
+                    self.welcome(node, self._welcomed_at[node])
+                    put([node])
                 late = in_round and frame.round != self.round
                 if frame.type != answer or late or node not in waiting:
                     continue

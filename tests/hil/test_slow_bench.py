@@ -24,8 +24,8 @@ SLOW = Cable(10 / 2400, 4096)  # A small model takes as long here as one of 48 t
 Experiment = tuple[Job, list[list[Row]]]
 
 
-def simulated(folder: Path, policy: str = "dpsgd", **sections: dict[str, object]) -> Experiment:
-    options = {"name": policy, "bits": 32, **POLICIES[policy]}
+def simulated(folder: Path, policy: str, frames: str = "joined", **sections: dict[str, object]) -> Experiment:
+    options = {"name": policy, "bits": 32, "frames": frames, **POLICIES[policy]}
     job = small_job(folder, nodes=3, rounds=2, data=FEW, model={"layers": [64, 40, 10]}, policy=options, **sections)
     return job, run(job, "numpy", folder)
 
@@ -33,7 +33,8 @@ def simulated(folder: Path, policy: str = "dpsgd", **sections: dict[str, object]
 @pytest.fixture(scope="module")
 def experiments(tmp_path_factory: pytest.TempPathFactory) -> list[Experiment]:
     plain = [simulated(tmp_path_factory.mktemp(policy), policy) for policy in POLICIES]
-    return [*plain, simulated(tmp_path_factory.mktemp("lossy"), link={"loss": 0.1, "duplication": 0.1, "corruption": 0.1})]
+    link: dict[str, object] = {"loss": 0.1, "duplication": 0.1, "corruption": 0.1}
+    return plain + [simulated(tmp_path_factory.mktemp(it), "dpsgd", it, link=link) for it in ("joined", "independent")]
 
 
 @pytest.mark.parametrize("cable", [UART, USB], ids=["uart", "usb"])

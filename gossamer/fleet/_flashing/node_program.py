@@ -126,7 +126,9 @@ def variant_for(
         )
         largest = sorted(whole.parts.keys() - {"shard", "node"}, key=lambda name: -whole.parts[name])[:3]
         sizes = "; ".join(f"{name}: {whole.parts[name]:,}" for name in largest)
-        fix = f"use a module with {'more ' if whole.profile.psram_bytes else ''}PSRAM, or a smaller model, batch or FIFO"
+        fix = (
+            f"use a module with {'more ' if whole.profile.psram_bytes else ''}PSRAM, or a smaller model, batch or FIFO"
+        )
         fix += f" (its largest parts are {sizes})"
         # The room beside a serial line is only an estimate, so a node that may still fit is tried.
         if connection == "Wi-Fi" or not whole.fits_memory or whole.least_ram_bytes > FREE_RAM_BYTES:

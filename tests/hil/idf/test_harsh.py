@@ -84,6 +84,23 @@ def test_a_late_acknowledgement_restarts_no_node(mqtt_node: Path, tmp_path: Path
     assert first_difference(run(job, "numpy", tmp_path / "sim"), rows) is None
 
 
+@needs_mosquitto
+def test_a_lost_welcome_is_sent_again(mqtt_node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Until a node has heard the coordinator, the numbers of messages do not reveal a loss."""
+    publish, lost = Client.publish, set()
+
+    def lossy(client: Client, topic: str, payload: bytes) -> None:
+        if topic.endswith("/in") and payload[9] == MessageType.WELCOME and topic not in lost:
+            lost.add(topic)
+        else:
+            publish(client, topic, payload)
+
+    monkeypatch.setattr(Client, "publish", lossy)
+    job = small_job(tmp_path, nodes=2, data={"samples_per_node": 20}, hil={"patience_s": 20})
+    with network(job, tmp_path, mqtt_node) as (_, _, broker), place_at(job, tmp_path, broker.address) as place:
+        assert place.start(0) == 0 and len(lost) == 2
+
+
 def pause(board: Board, time_s: float) -> threading.Timer:
     assert board.process is not None
     board.process.send_signal(signal.SIGSTOP)
@@ -94,7 +111,9 @@ def pause(board: Board, time_s: float) -> threading.Timer:
 
 @needs_mosquitto
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, SCHEDULES))])
-def test_random_trouble_at_a_broker(seed: int, mqtt_node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_random_trouble_at_a_broker(
+    seed: int, mqtt_node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Pauses are a hundredth of up to 30 s, and so is the time after which the coordinator compares what it has."""
     monkeypatch.setattr("gossamer.link.mqtt._QUIET_S", 0.02)
     monkeypatch.setattr("gossamer.link.mqtt._QUIET_MOST_S", 0.6)

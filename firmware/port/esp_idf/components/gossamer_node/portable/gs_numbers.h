@@ -22,8 +22,8 @@ typedef struct {
 } gs_mark_t;
 
 typedef struct {
-    gs_mark_t sent; /* the newest */
-    gs_mark_t got;  /* the newest of the other end */
+    gs_mark_t sent;     /* the newest */
+    gs_mark_t got;      /* the newest of the other end */
     uint32_t confirmed; /* the newest of our numbers that the other end is known to have */
     bool heard;
     bool asked; /* for what is missing before a message that came too early */

@@ -46,9 +46,9 @@ static char out_topic[TOPIC_BYTES];
 static char in_topic[TOPIC_BYTES];
 static char own_ctl_topic[TOPIC_BYTES];
 static char their_ctl_topic[TOPIC_BYTES];
-static atomic_bool missed; /* something was dropped here */
-static atomic_bool deaf;   /* the broker has not taken our subscription */
-static atomic_bool is_sending; /* the node's task needs the client, and frees no place of the inbox until then */
+static atomic_bool missed;       /* something was dropped here */
+static atomic_bool deaf;         /* the broker has not taken our subscription */
+static atomic_bool is_sending;   /* the node's task needs the client, and frees no place of the inbox until then */
 static atomic_bool is_dismissed; /* a new coordinator has come */
 static QueueHandle_t receipts;   /* of gs_mark_t; a node that is sending does not read its inbox */
 
@@ -231,10 +231,11 @@ static void report_starvation(void)
     }
     char why[144];
     char text[sizeof why + 32];
-    (void)snprintf(why, sizeof why,
-                   "it has run out of memory for sending, with %u bytes free; choose a smaller model, shard or FIFO, or "
-                   "a module with PSRAM",
-                   (unsigned)free_bytes);
+    (void)snprintf(
+        why, sizeof why,
+        "it has run out of memory for sending, with %u bytes free; choose a smaller model, shard or FIFO, or "
+        "a module with PSRAM",
+        (unsigned)free_bytes);
     ESP_LOGE("gossamer", "%s", why);
     const int len = snprintf(text, sizeof text, "{\"lost\": %u, \"why\": \"%s\"}", (unsigned)own, why);
     (void)esp_mqtt_client_publish(client, own_ctl_topic, text, len, 0, 0);
