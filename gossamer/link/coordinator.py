@@ -495,7 +495,7 @@ class Coordinator:
                 self._say(f"round {self._dialogue.round}: nodes have {at + window:,} of {most:,} frames of their peers")
 
     def _confirm(self, before: dict[int, int], due: dict[int, int]) -> dict[int, int]:
-        """Wait until nodes have emptied their buffers; return the frames that each has taken, and lose those with fewer.
+        """Wait until nodes have emptied their buffers; return what each has taken, and lose those that lack frames.
 
         Every release of the firmware answers a repeated ROUND with that number (SPEC.md 10).
         """

@@ -471,8 +471,8 @@ class Dialogue:
             f"of {last}" + ("; ..." if len(silent) > _NAMED else "") + f"; frames dropped: {noise or 'none'}",
             f"node {', '.join(map(str, silent[:_NAMED]))}, round {self.round}",
             "check the nodes' own output (last heard a HELLO: the node restarted; dropped by tag: it has a different "
-            "run key; dropped by replay: the HELLO came from an earlier start); if they are only slow, raise patience_s; "
-            "--resume continues from the last committed round",
+            "run key; dropped by replay: the HELLO came from an earlier start); "
+            "if they are only slow, raise patience_s; --resume continues from the last committed round",
         )
 
 

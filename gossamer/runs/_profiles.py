@@ -97,7 +97,8 @@ def room_notes(job: Job, placement: Placement) -> Iterator[str]:
             outcome = f"needs {'more ' if placement.profile.psram_bytes else ''}PSRAM"
         else:
             outcome = "uses its PSRAM" if tight.psram_bytes else "keeps its samples in flash"
-        yield f"with {link}, ESP-IDF leaves about {room_bytes:,} bytes of RAM, so a node on {placement.profile} {outcome}"
+        room = f"with {link}, ESP-IDF leaves about {room_bytes:,} bytes of RAM"
+        yield f"{room}, so a node on {placement.profile} {outcome}"
 
 
 def _shared_partitions(placements: list[Placement]) -> Partitions:

@@ -1,4 +1,4 @@
-"""Boards on slow serial lines in virtual time. Each runs the firmware's core, behind a buffer that drops what overflows."""
+"""Boards on slow serial lines in virtual time. Each runs the firmware's core, behind a buffer that can overflow."""
 
 from __future__ import annotations
 

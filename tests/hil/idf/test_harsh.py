@@ -1,4 +1,4 @@
-"""Nodes of the ESP-IDF port finish their run despite pauses, a full USB buffer and a restarted broker, or say why not."""
+"""Nodes of the ESP-IDF port finish despite pauses, a full USB buffer and a restarted broker, or say why not."""
 
 # ruff: noqa: F811
 
@@ -7,6 +7,7 @@ from __future__ import annotations
 import os
 import random
 import signal
+import socket
 import threading
 import time
 from collections.abc import Callable
@@ -134,7 +135,7 @@ def test_random_trouble_at_a_broker(
                 time.sleep(chance.uniform(0, 0.3))
             case "PC reconnects":
                 if connection := client._mqtt.socket():
-                    connection.shutdown(2)
+                    connection.shutdown(socket.SHUT_RDWR)
             case "broker restarts":
                 broker._process.kill()
                 broker._process.wait()
