@@ -398,7 +398,7 @@ class Coordinator:
         self._put(MessageType.ROUND, [node], 0)
         for part, delivery in enumerate(self._delivered):
             self._dialogue.take_data(node)  # the others have it already
-            self._hand_over(part, delivery.keys() & {node})
+            self._send_delivery(part, delivery.keys() & {node})
             if part == 0 and self._settings.pulls_parts:
                 self._put(MessageType.SYNC, [node], 1)
 
@@ -470,9 +470,9 @@ class Coordinator:
             by_node[node].counts.append(counts)
         by_node.pop(SERVER, None)
         self._delivered.append(dict(by_node))
-        self._hand_over(len(self._delivered) - 1, by_node)
+        self._send_delivery(len(self._delivered) - 1, by_node)
 
-    def _hand_over(self, part: int, nodes: Iterable[int]) -> None:
+    def _send_delivery(self, part: int, nodes: Iterable[int]) -> None:
         """Send nodes their frames of a delivery, a window at a time. The round's next question confirms the last."""
         delivery, window = self._delivered[part], self._window_frames
         if window is None:
