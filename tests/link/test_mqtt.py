@@ -454,7 +454,7 @@ def test_tls_with_a_certificate_of_ones_own(tmp_path: Path, monkeypatch: pytest.
     files = (f"certfile {certificate}", f"keyfile {key}")
     with mosquitto(tmp_path, "allow_anonymous true", *files) as plain:
         address = Address.parse(f"mqtts://127.0.0.1:{plain.port}")
-        with pytest.raises(RunError, match="cannot be reached: .*certificate"):
+        with pytest.raises(RunError, match="certificate is not trusted"):
             Client(address, "a", "b", probe_bytes=PROBE)
         monkeypatch.setenv(mqtt.CA_FILE_VARIABLE, str(certificate))
         Client(address, "a", "b", probe_bytes=PROBE).close()
