@@ -23,7 +23,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._inspection import host, oracle, source
     from gossamer.codegen._inspection._judge_limits import clear_unwritten, undefined_results
     from gossamer.codegen._inspection._original import compare_with_original
-    from gossamer.codegen._inspection.accuracy import compare_bits, read_samples
+    from gossamer.codegen._inspection.accuracy import compare_bits, read_arrays, read_samples
     from gossamer.codegen._inspection.accuracy import quantize as quantize_input
     from gossamer.codegen._inspection.check import Outcome as CheckOutcome
     from gossamer.codegen._inspection.check import calls_functions, checked_inputs, judged_bytes, random_inputs
@@ -55,8 +55,8 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.codegen._quantization._quantizer import fitted, to_int8
     from gossamer.codegen._quantization._unsigned import is_unsigned, to_signed
     from gossamer.codegen._quantization._verdict import Verdict
-    from gossamer.codegen._quantization.from_job import accuracies, graph_of
-    from gossamer.codegen._quantization.quantize import of_bytes, quantize_by_ranges
+    from gossamer.codegen._quantization.from_job import accuracies, calibration_samples, graph_of
+    from gossamer.codegen._quantization.quantize import float_graph, of_bytes, quantize_by_ranges
     from gossamer.codegen._quantization.quantize_file import quantize_on, quantized_samples, real_outputs
     from gossamer.codegen._quantization.quantize_model import measure_ranges
     from gossamer.codegen._tools._generated import keep as keep_generated

@@ -20,10 +20,12 @@ from gossamer._results.extra_columns import ExtraColumns, Values, extra_of
 from gossamer._results.recorded import (
     EXPERIMENT,
     METRICS,
+    MODEL,
     Recorded,
     read_info,
     read_recorded_experiment,
     recorded_reading,
+    way_to_weights,
 )
 from gossamer.errors import RunError
 from gossamer.place import Row
@@ -68,8 +70,7 @@ class Run(Recorded):
     def _chosen_weights(self, node: int | Literal["mean"] | None) -> NDArray[np.float32]:
         weights = None if self.of_fleet else self.weights()
         if weights is None:
-            mend = "finish the run with --on sim, which gives the same results, or enable any option of [metrics]"
-            raise RunError("keeps no weights to predict with", str(self.folder), mend)
+            raise RunError("keeps no weights to predict with", str(self.folder), way_to_weights(self))
         if node == "mean":
             weights = weights.mean(axis=1, dtype=np.float64).astype(np.float32)
         elif isinstance(node, int | np.integer):
@@ -80,9 +81,9 @@ class Run(Recorded):
 
     @cached_property
     def _predictor(self) -> Predictor:
-        from gossamer.models import Predictor
+        from gossamer.models import Predictor, kept_job
 
-        return Predictor(self.experiment, recorded_reading(self.folder))
+        return Predictor(kept_job(self.folder / MODEL, self.experiment, recorded_reading(self.folder)))
 
     def _repr_html_(self) -> str:
         """Show the run's page in a notebook."""

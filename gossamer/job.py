@@ -10,11 +10,16 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._interface import Interface
 from gossamer.experiment import READING, Experiment, Placement
 from gossamer.spec import Roles, TaskDefinition
 from gossamer.spec.local import epoch_steps
 from gossamer.spec.nn import Model
 from gossamer.spec.plan import Plan
+
+
+def _undescribed() -> Interface:
+    raise ValueError("the job was not made from a data set")
 
 
 @dataclass(frozen=True)
@@ -42,6 +47,7 @@ class Job:
     placements: Mapping[int, Placement] = field(default_factory=dict)  # for each group of [[boards]] that has nodes
     recorded_warnings: tuple[str, ...] = ()  # the same as `warnings`, which a run's record keeps
     reading: int = READING  # an older one computes as the version did that recorded a run
+    interface: Callable[[], Interface] = _undescribed  # returns what the model's inputs and outputs mean
 
     @cached_property
     def local_steps(self) -> NDArray[np.int64]:

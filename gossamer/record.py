@@ -1,15 +1,16 @@
 """Keep a run in a folder, so that no committed round is lost and an interrupted run continues.
 
-experiment.toml   the experiment, every default written out
+experiment.toml   the experiment, every default written out, with relative paths
 run.json          place, engine, versions, times, facts, warnings, references
 metrics.jsonl     one row a node a round (`gossamer.place.Row` and the round); NaN is null
 events.jsonl      what happened when
 weights.npy       the last round's weights, [P, N] float32; if the run finished or its rules failed, and they are known
+model.npz         what the model's inputs and outputs mean, its frozen parameters, and a few samples for exports
 workload.json     what each node's units of work cost on a board, from which seconds and joules are modelled
 state/            belongs to the place
 lock              held by the process that writes here
 report.html       written by `gossamer report`
-given/            of an experiment written in Python: the same as files, for the command line
+given/            copies of small data files and first weights; an experiment written in Python, as files
 """
 
 from __future__ import annotations
@@ -43,6 +44,7 @@ from gossamer._results.recorded import (
     GIVEN,
     LOCK,
     METRICS,
+    MODEL,
     RUN,
     STATE,
     WEIGHTS,
@@ -61,8 +63,8 @@ from gossamer._results.recorded import (
 from gossamer._results.references import stored_references
 from gossamer._system import system
 from gossamer.errors import GossamerError, RunError, close_it
-from gossamer.experiment import READING, Experiment
-from gossamer.files import write_whole
+from gossamer.experiment import ORIGIN, READING, Experiment, with_kept_files
+from gossamer.files import whole_file, write_whole
 from gossamer.place import Row
 from gossamer.spec.constants import WIRE_VERSION
 from gossamer.timing import Workload
@@ -129,7 +131,14 @@ class Recorder:
         }
         resolved = experiment.resolved()
         with _locking(folder) as lock:
-            _write_whole(folder / EXPERIMENT, resolved.kept_in(folder).dumps())
+            if place == FLEET:
+                kept = resolved.kept_in(folder)
+            else:
+                with _writing(folder / GIVEN):
+                    kept, is_whole = with_kept_files(resolved, folder)
+                if not is_whole:
+                    info[ORIGIN] = folder.resolve().as_posix()
+            _write_whole(folder / EXPERIMENT, kept.dumps())
             recorder = cls(folder, resolved, info, 0, lock)
             recorder._save_info()
         return recorder
@@ -260,6 +269,11 @@ class Recorder:
             with _writing(self.folder / WORKLOAD):
                 write_whole(self.folder / WORKLOAD, json.dumps(workload.stored()) + "\n")
 
+    def keep_model(self, content: bytes) -> None:
+        """Keep what predictions, exports and fleets need beside the weights."""
+        with _writing(self.folder / MODEL), whole_file(self.folder / MODEL) as partial:
+            partial.write_bytes(content)
+
     def keep(self, weights: NDArray[np.float32]) -> None:
         """Keep the weights [P, N] of the last committed round."""
         with _writing(self.folder / WEIGHTS):
@@ -310,7 +324,7 @@ def check_free(folder: Path) -> None:
 def _is_free(folder: Path) -> bool:
     if not folder.exists():
         return True
-    own = {EXPERIMENT, RUN, METRICS, EVENTS, LOCK, STATE, WEIGHTS, WORKLOAD, "nodes", GIVEN}
+    own = {EXPERIMENT, RUN, METRICS, EVENTS, LOCK, STATE, WEIGHTS, WORKLOAD, MODEL, "nodes", GIVEN}
     own |= _rule_copies(folder)
     metrics = folder / METRICS
     return (

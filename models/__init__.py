@@ -8,12 +8,14 @@ from gossamer.models.data import DATA_SETS, load
 from gossamer.models.prepare import Dealt, deal, file_problems, prepare
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
+    from gossamer.models._describing import as_read, interface_of, model_inputs
     from gossamer.models._frameworks import keras, keras_layers, pytorch
     from gossamer.models._frameworks.keras import ConversionError, convert
     from gossamer.models._frameworks.steps import NormMode, Taken
     from gossamer.models._frameworks.torch_export import TorchModel, as_array, is_exportable
     from gossamer.models._inference import Inference, Samples
-    from gossamer.models._predicting import Predictor, feature_names
+    from gossamer.models._kept import dump_kept, kept_job
+    from gossamer.models._predicting import Predictor
 
 share_lazily(globals())
 

@@ -27,7 +27,7 @@ class Inference:
         self.job = job
         settings = Settings.from_words(job.config)
         self._model, self._task = settings.model, settings.model.objective
-        self._network = nn.Network(settings.model, settings.model.start(settings.seed, settings.init, job.given)[1])
+        self.network = nn.Network(settings.model, settings.model.start(settings.seed, settings.init, job.given)[1])
 
     @cached_property
     def test(self) -> Samples:
@@ -46,7 +46,7 @@ class Inference:
 
     def with_frozen(self, weights: F32) -> F32:
         """Return the values of all layers' parameters, given the P that are not frozen."""
-        return self._model.joined(weights, self._network.frozen)
+        return self._model.joined(weights, self.network.frozen)
 
     def outputs(self, x: ArrayLike, weights: ArrayLike) -> F32:
         """Return the last layer's outputs, [n, C] or [M, n, C]."""
@@ -58,7 +58,7 @@ class Inference:
                 models = slice(first, first + _MODELS_AT_ONCE)
                 some = np.ascontiguousarray(flat[:, models])
                 for place in blocks(features.shape[1], widest * some.shape[1]):
-                    found[models, place] = nn.forward(self._network, some, features[:, place]).T
+                    found[models, place] = nn.forward(self.network, some, features[:, place]).T
         return found if np.ndim(weights) == 2 else found[0]
 
     def predict(self, x: ArrayLike, weights: ArrayLike) -> NDArray[Any]:
@@ -72,7 +72,7 @@ class Inference:
         features, flat = self._features(x), self._flat(weights)
         targets, counts = self._targets(y, features.shape[1]), np.full(flat.shape[1], features.shape[1])
         with np.errstate(all="ignore"):
-            found = nn.measure(self._network, flat, lambda at: (features[:, at], targets[..., at, :]), counts)
+            found = nn.measure(self.network, flat, lambda at: (features[:, at], targets[..., at, :]), counts)
             losses = np.where(counts > 0, found.loss.astype(np.float64), np.nan)
             scores = found.correct / counts if self._task.has_classes else found.score.astype(np.float64)
         return (losses, scores) if np.ndim(weights) == 2 else (float(losses[0]), float(scores[0]))
@@ -87,7 +87,7 @@ class Inference:
                 at = slice(first, first + _GRADIENT_BATCH)
                 batch = features[:, at]
                 batch = np.broadcast_to(batch, (*batch.shape[:2], flat.shape[1]))
-                _, gradient = nn.gradient(self._network, flat, batch, targets[..., at, :])
+                _, gradient = nn.gradient(self.network, flat, batch, targets[..., at, :])
                 total += gradient.astype(np.float64) * batch.shape[1]
             return np.asarray(total / count, np.float32).reshape(np.shape(weights))
 

@@ -32,6 +32,7 @@ from gossamer.experiment import (
 from gossamer.job import Job
 from gossamer.models import partition
 from gossamer.models._dataset import Dataset, is_transposed
+from gossamer.models._describing import interface_of
 from gossamer.models._empty_nodes import check_empty_nodes, empty_node_warnings
 from gossamer.models._file_notes import file_notes
 from gossamer.models._fleet_data import read_fleet_data
@@ -176,6 +177,7 @@ def job_of(experiment: Experiment, dealt: Dealt, reading: int = READING) -> Job:
         placements=placements,
         recorded_warnings=warnings,
         reading=reading,
+        interface=partial(interface_of, experiment, dataset),
     )
 
 

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.errors import ExperimentError, GossamerError
+from gossamer.errors import ExperimentError
 from tests.messages import mentions
 
 pytestmark = pytest.mark.long
@@ -68,8 +68,6 @@ def test_a_detector_sees_pixels_from_0_to_1_whatever_their_type(tmp_path: Path) 
     of_bytes = detect(tmp_path / "bytes", PIXELS)
     assert np.array_equal(detect(tmp_path / "whole", PIXELS.astype(float)).weights(0), of_bytes.weights(0))
     assert np.allclose(detect(tmp_path / "fractions", PIXELS / 255).weights(0), of_bytes.weights(0), atol=1e-4)
-    with pytest.raises(GossamerError, match="then its .tflite"):
-        gs.export(of_bytes, out=tmp_path / "c", camera="0..1")
 
 
 @pytest.mark.parametrize("order", [(0, 3, 1, 2), (0, 2, 1, 3)])

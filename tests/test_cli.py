@@ -63,6 +63,8 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
         test_x=np.zeros((2, 1)),
         test_y=np.arange(2),
     )
+    models.dump_kept = lambda job: b""  # type: ignore[attr-defined]
+    monkeypatch.setattr("gossamer.runs.running._recovered_weights", lambda *_: None)  # Fake nodes have none.
     twin_sim.open_place = result.open_place  # type: ignore[attr-defined]
     twin_sim.build_core = lambda where: None  # type: ignore[attr-defined]
     for name, fake in (("models", models), ("twin_sim", twin_sim)):
@@ -165,7 +167,7 @@ def test_a_run_leaves_its_record_and_a_report(places: Places, capsys: pytest.Cap
     out, err = capsys.readouterr()
     assert places.opened == [("sim", "numpy", Path("a"), 2)]
     assert {p.name for p in Path("a").iterdir()} == {
-        "experiment.toml", "run.json", "metrics.jsonl", "events.jsonl", "state", "report.html", "lock",
+        "experiment.toml", "run.json", "metrics.jsonl", "model.npz", "events.jsonl", "state", "report.html", "lock",
     }  # fmt: skip
     assert "20 rounds of 6 nodes" in out and "record: a\nreport: a/report.html" in out
     assert len(err.splitlines()) == 10 and err.splitlines()[-1].startswith("20 of 20 rounds  loss ")

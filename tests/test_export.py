@@ -89,7 +89,8 @@ def test_a_run_is_quantized(run: gs.Run) -> None:
         (TREES, "--ram-limit 4k", "--ram-limit"),
         (TREES, "--cut list", "--cut"),
         (EXPERIMENT, "--check", "--check"),
-        (SAMPLES, "--with-core", "--with-core"),
+        (SAMPLES, "--votes", "--votes"),
+        (SAMPLES, "--node best", "--node"),
         (SAMPLES, "--set train.lr=1", "--set"),
     ],
 )

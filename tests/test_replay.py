@@ -52,6 +52,7 @@ def test_rules_that_send_by_what_they_heard_are_replayed(tmp_path):
 @pytest.mark.parametrize("rounds", [20, 7])
 def test_a_free_run_is_quantized_also_if_it_was_interrupted(run, rounds, tmp_path):
     change_lines(run / "metrics.jsonl", lambda lines: lines[: 6 * rounds])
+    (run / "weights.npy").unlink()  # Only a finished run has them.
     assert main(["quantize-run", str(run), "--name", "free", "--node", "2", "-o", str(tmp_path / "model")]) == 0
     assert (tmp_path / "model/free.tflite").exists()
 

@@ -97,7 +97,8 @@ def test_corrected_rules_go_on_from_the_last_whole_round(how: str, capsys: pytes
     assert main([*command, "--out", "a", "--resume"]) == 2 and options in capsys.readouterr().err
     assert main([*command, "--out", "b", *shlex.split(options)]) == 0
     after = gs.load("b")
-    assert after.rounds == 5 - failed.rounds and Path(after.experiment.model.node_weights).samefile("a/weights.npy")
+    assert after.rounds == 5 - failed.rounds
+    assert np.array_equal(np.load(after.experiment.model.node_weights), failed.weights())
     assert after.score[0].mean() < failed.score[0].mean() / 2
 
 

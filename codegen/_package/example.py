@@ -137,6 +137,8 @@ class _Example:
         """Return the whole program, with the platform's own beginning and end."""
         name = self.name
         headers = [f"{name}.h", f"{name}_io.h", *([f"{name}_camera.h"] if self.finds_boxes else [])]
+        if self.sample.readings is not None:
+            headers.append(f"{name}_scaling.h")
         includes = "".join(f'#include "{header}"\n' for header in headers) + '\n#include "stored_sample.h"\n'
         if self.uses_heap:
             memory = f'#ifdef ESP_PLATFORM\n#include "esp_heap_caps.h"\n#endif\n\n{_ALLOCATE}'
@@ -185,7 +187,9 @@ class _Example:
         if self.program.layout.state_bytes:
             yield f"{name}_reset({self.memories}); /* needed before each separate window, but not within a stream */"
         for end, tensor in self.inputs.items():
-            if is_stored_as_reals(tensor):
+            if self.sample.readings is not None:
+                yield f"{name}_scale_input(sample_{end}, {end}); /* Give it your own readings here. */"
+            elif is_stored_as_reals(tensor):
                 loop = f"for (size_t i = 0; i < {self.macro}_{end.upper()}_COUNT; ++i)"
                 yield from _block(loop, [f"{name}_set_{end}({end}, i, sample_{end}[i]);"])
             else:

@@ -90,6 +90,8 @@ def _component(contents: Contents, symbol: str) -> dict[str, str]:
     program = contents.largest
     name = program.settings.name
     needs_psram = program.settings.psram or (program.ends is not None and program.ends.size_bytes > _FREE_RAM_BYTES)
+    include = "-iquote" if name in LIBRARY_HEADERS else "-I"
+    libraries = " -lm" if b"<math.h>" in contents.headers.get(f"{name}_scaling.h", b"") else ""
     usage = """\
 Run the example on a board with `idf.py -C example flash monitor`, or on this computer with `make -C example`.
 For another chip than the ESP32-S3, first run `idf.py -C example set-target CHIP`.
@@ -97,7 +99,7 @@ For another chip than the ESP32-S3, first run `idf.py -C example set-target CHIP
 To use the model in your own project, copy this folder into its `components` folder.
 """
     return {
-        "README.md": _readme(program, usage),
+        "README.md": _readme(contents, usage),
         "idf_component.yml": f'version: "1.0.0"\ndescription: {_sentence(name)}\ndependencies:\n  idf: ">=5.0"\n',
         "CMakeLists.txt": f"""\
 idf_component_register(SRC_DIRS "src/{name}" INCLUDE_DIRS "src")
@@ -122,7 +124,7 @@ idf_component_register(SRCS "main.c" PRIV_REQUIRES ${{model}} esp_timer{" esp_ps
 # Builds the example for this computer, and runs it. idf.py does not use this file.
 .PHONY: run
 run:
-\t$(CC) -O2 {"-iquote" if name in LIBRARY_HEADERS else "-I"}../src main/main.c ../src/{name}/*.c -o {name}_example
+\t$(CC) -O2 {include}../src main/main.c ../src/{name}/*.c -o {name}_example{libraries}
 \t./{name}_example
 """,
         "example/main/main.c": c_program(program, contents.classes, contents.sample),
@@ -190,7 +192,7 @@ For PlatformIO, copy this folder into your project's `lib`. There, the same sett
 `build_flags = -DARDUINO_USB_CDC_ON_BOOT=1`.
 """
     return {
-        "README.md": _readme(program, usage),
+        "README.md": _readme(contents, usage),
         "library.properties": "".join(f"{key}={value}\n" for key, value in properties.items()),
         "library.json": json.dumps(manifest, indent=2) + "\n",
         "examples/RunSample/RunSample.ino": sketch(program, contents.classes, contents.sample),
@@ -202,8 +204,11 @@ def _sentence(name: str) -> str:
     return f"The neural network {name}, compiled to C by Gossamer."
 
 
-def _readme(program: Program, usage: str) -> str:
-    name = program.settings.name
+def _readme(contents: Contents, usage: str) -> str:
+    name = contents.largest.settings.name
+    scaling = ""
+    if f"{name}_scaling.h" in contents.headers:
+        scaling = f"Fill the input with `{name}_scale_input` of `{name}_scaling.h`, which takes your order and units.\n"
     return f"""\
 # {name}
 
@@ -211,5 +216,5 @@ def _readme(program: Program, usage: str) -> str:
 
 {usage}
 `{name}.h` declares `{name}_invoke`, and `{name}_io.h` converts its inputs and outputs from and to real numbers.
-Do not edit `src`. Export into this folder again to update it; your changes to the example are kept.
+{scaling}Do not edit `src`. Export into this folder again to update it; your changes to the example are kept.
 """

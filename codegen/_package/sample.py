@@ -32,14 +32,16 @@ class Sample:
     inputs: list[Array]
     crc: int
     is_random: bool
+    readings: Array | None = None  # The only input before NAME_scale_input, if the example begins there.
 
 
-def choose_sample(program: Program, graph: Graph, data: Path | None) -> Sample:
+def choose_sample(program: Program, graph: Graph, data: Path | None, readings: Array | None = None) -> Sample:
     """Run the first sample of a file, or a random one, through the portable C. Raises ModelError, BuildError."""
     portable = compile_graph(graph, Settings("sampled", program.settings.weight_bits), program.file)
     inputs = checked_inputs(portable.graph, 1)[0] if data is None else _first_of(data, portable.graph)
     (model,) = host.build([portable], ("-O1",))  # One invocation takes less time than optimizing would.
-    return Sample(inputs, zlib.crc32(b"".join(output.tobytes() for output in model.invoke(inputs))), data is None)
+    crc = zlib.crc32(b"".join(output.tobytes() for output in model.invoke(inputs)))
+    return Sample(inputs, crc, data is None, readings if is_stored_as_reals(portable.graph.inputs[0]) else None)
 
 
 def _first_of(data: Path, graph: Graph) -> list[Array]:
@@ -69,11 +71,16 @@ def sample_header(program: Program, sample: Sample) -> str:
     """Return the C that defines the sample."""
     name = program.settings.name
     origin = "random; export with --data to store a real one" if sample.is_random else "the first of the given ones"
+    if sample.readings is not None:
+        origin = "one sample, in the order and units of the training data"
     lines = [GENERATED_BANNER, f"   The example's input is {origin}. */", f'#include "{name}_io.h"', ""]
     lines += [
         "/* The CRC-32 of the outputs, as computed during the export. */",
         f"#define SAMPLE_CRC {sample.crc:#010x}u",
     ]
+    if sample.readings is not None:
+        numbers = _literals.wrapped([decimal(value) for value in sample.readings])
+        return "\n".join([*lines, "", f"static const float sample_in[{sample.readings.size}] = {{", *numbers, "};", ""])
     for (end, tensor), values in zip(named_ends(program.graph)[0].items(), sample.inputs, strict=True):
         lines += _array(name, end, tensor, values.reshape(tensor.shape))
     return "\n".join([*lines, ""])

@@ -21,12 +21,16 @@ Array = NDArray[Any]
 _CERTAIN: Final = 64.0  # a logit
 
 
-def graph_of(job: Job, flat: F32, node: int, name: str) -> Graph:
-    """Quantize the model with the weights `flat` [P] of a node; its shard calibrates. Raises ModelError."""
-    shard = job.shards[node][0]
-    if len(shard) < 2:  # Such a node has learned from the samples of the others.
-        shard = np.concatenate([x for x, _ in job.shards])
-    samples = _real(job, shard)
+def calibration_samples(job: Job, node: int | None) -> tuple[Array, Array]:
+    """Return the shard of a node. Without a node, or if it has learned only from the others, return all shards."""
+    if node is not None and len(job.shards[node][0]) >= 2:
+        return job.shards[node]
+    return np.concatenate([x for x, _ in job.shards]), np.concatenate([y for _, y in job.shards])
+
+
+def graph_of(job: Job, flat: F32, node: int | None, name: str) -> Graph:
+    """Quantize the model with the weights `flat` [P], on the `calibration_samples` of a node. Raises ModelError."""
+    samples = _real(job, calibration_samples(job, node)[0])
     given = None
     if job.config["feature_type"] == FeatureType.U8:
         given = of_bytes(float(job.config["feature_scale"]), float(job.config["feature_offset"]))

@@ -70,6 +70,11 @@ def quantize_by_ranges(
     return _quantized(network, flat, list(ranges), name, input_quantization)
 
 
+def float_graph(network: Network, flat: F32, name: str) -> Graph:
+    """Return the float32 graph of a network with the weights `flat` [P]. Raises ModelError."""
+    return _Builder(network, flat, name).graph()
+
+
 def of_bytes(scale: float, offset: float) -> Quantization | None:
     """Return the quantization that turns a byte feature b into the int8 b - 128, or None where there is none.
 

@@ -1,41 +1,37 @@
-"""Write the scaling of a run's features as a C header: the exported model reads scaled features, as the nodes did."""
+"""Write NAME_scaling.h, which takes a sample in the user's order and units to the input of a trained model."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import textwrap
+from collections.abc import Iterator
 
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer._interface import Interface
 from gossamer.codegen import real
-from gossamer.experiment import Experiment
 from gossamer.formats import GENERATED_BANNER
-from gossamer.models import Scaling, feature_names
-from gossamer.models.prepare import deal
+from gossamer.spec.nn import F32
 
 
-def scaling_header(name: str, experiment: Experiment, reading: int) -> bytes | None:
-    """Return NAME_scaling.h, or None if the data were not scaled. Raises GossamerError."""
-    dataset = deal(experiment, reading=reading).dataset
-    return None if dataset.scaling is None else header_of(name, dataset.scaling, feature_names(experiment, dataset))
-
-
-def header_of(name: str, scaling: Scaling, features: Sequence[str]) -> bytes:
-    """Return NAME_scaling.h for a scaling; `features` are the names of its columns, if they have any."""
+def header_of(name: str, interface: Interface) -> bytes:
+    """Return NAME_scaling.h."""
     macro = name.upper()
+    shape = "".join(f"[{size}]" for size in interface.shape)
     lines = [
         f"{GENERATED_BANNER} */",
         f"#ifndef {macro}_SCALING_H",
         f"#define {macro}_SCALING_H",
         "",
-        *(["#include <math.h>", ""] if scaling.by_sample else []),
-        f'#include "{name}.h"',
+        *(["#include <math.h>", ""] if interface.by_sample else []),
+        f'#include "{name}_io.h"',
         "",
-        "/* Scale features in the data's own units as they were scaled for training, and quantize them for",
-        f"   {name}_invoke. Both arrays have {macro}_IN_COUNT elements. */",
-        f"static inline void {name}_scale_input(const float *features, int8_t *in)",
+        *_feature_list(interface),
+        f"/* Fill the input of {name}_invoke from a sample in the order and units of the training data: an array",
+        f"   float{shape}, which has {macro}_IN_COUNT elements. */",
+        f"static inline void {name}_scale_input(const float *features, {name}_in_t *in)",
         "{",
-        *(_by_sample(macro) if scaling.by_sample else _by_column(macro, scaling, features)),
-        f"        const float above = scaled / {macro}_IN_SCALE + (float){macro}_IN_ZERO_POINT + 128.5f;",
-        "        in[i] = (int8_t)((above >= 255.0f ? 255 : above > 0.0f ? (int32_t)above : 0) - 128);",
-        "    }",
+        *_body(name, interface),
         "}",
         "",
         "#endif",
@@ -43,31 +39,67 @@ def header_of(name: str, scaling: Scaling, features: Sequence[str]) -> bytes:
     return "".join(f"{line}\n" for line in lines).encode()
 
 
-def _by_column(macro: str, scaling: Scaling, features: Sequence[str]) -> list[str]:
-    """Return C that opens a loop over the features, and computes `scaled` from a table."""
-    notes = [f" /* {feature.replace('*', '_')} */" for feature in features] or [""] * len(scaling.shift)
-    rows = zip(scaling.shift.tolist(), scaling.divisor.tolist(), notes, strict=True)
-    return [
-        f"    static const float shift_and_divisor[{macro}_IN_COUNT][2] = {{",
-        *(f"        {{{real(shift)}, {real(divisor)}}},{note}" for shift, divisor, note in rows),
-        "    };",
-        f"    for (uint32_t i = 0; i < {macro}_IN_COUNT; i++) {{",
-        "        const float scaled = (features[i] - shift_and_divisor[i][0]) / shift_and_divisor[i][1];",
-    ]
+def scaled_as_in_c(interface: Interface, sample: F32) -> F32:
+    """Return the real numbers that NAME_scale_input makes of a flat sample, with the same roundings."""
+    values = sample[interface.positions]
+    centre, unit = (np.asarray(part, np.float32) for part in interface.affine())
+    if interface.by_sample:
+        mean = squares = np.float32(0)
+        for count, value in enumerate(sample, 1):
+            step = value - mean
+            mean += step / np.float32(count)
+            squares += step * (value - mean)
+        centre, unit = np.asarray(mean), np.sqrt(squares / np.float32(len(sample)) if squares > 0 else np.float32(1))
+    return (values - centre) / unit
 
 
-def _by_sample(macro: str) -> list[str]:
-    """Return C that opens a loop over the features, and computes `scaled` from their own mean and variance."""
-    loop = f"    for (uint32_t i = 0; i < {macro}_IN_COUNT; i++) {{"
-    return [
-        "    float mean = 0.0f;",
-        "    float squares = 0.0f;",
-        loop,
-        "        const float step = features[i] - mean;",
-        "        mean += step / (float)(i + 1);",
-        "        squares += step * (features[i] - mean);",
-        "    }",
-        f"    const float deviation = squares > 0.0f ? sqrtf(squares / (float){macro}_IN_COUNT) : 1.0f;",
-        loop,
-        "        const float scaled = (features[i] - mean) / deviation;",
-    ]
+def _feature_list(interface: Interface) -> Iterator[str]:
+    if interface.features:
+        yield "/* The features are, in this order: */"
+        yield from (f"/* {feature.replace('*', '_')} */" for feature in interface.features)
+        yield ""
+
+
+def _body(name: str, interface: Interface) -> Iterator[str]:
+    count = f"{name.upper()}_IN_COUNT"
+    loop = f"    for (uint32_t i = 0; i < {count}; i++) {{"
+    centre, unit = interface.affine()
+    position = _position(interface.positions)
+    if position is None:
+        position = "positions[i]"
+        yield from _table("uint32_t positions", map(str, interface.order))
+    value = f"features[{position}]"
+    if interface.by_sample:
+        yield "    float mean = 0.0f;"
+        yield "    float squares = 0.0f;"
+        yield loop
+        yield "        const float step = features[i] - mean;"
+        yield "        mean += step / (float)(i + 1);"
+        yield "        squares += step * (features[i] - mean);"
+        yield "    }"
+        yield f"    const float deviation = squares > 0.0f ? sqrtf(squares / (float){count}) : 1.0f;"
+        value = f"({value} - mean) / deviation"
+    elif np.ptp(centre) or np.ptp(unit):
+        yield from _table("float shifts", map(real, centre.tolist()))
+        yield from _table("float divisors", map(real, unit.tolist()))
+        value = f"({value} - shifts[i]) / divisors[i]"
+    elif centre[0] != 0 or unit[0] != 1:
+        value = f"({value} - {real(float(centre[0]))}) / {real(float(unit[0]))}"
+    yield loop
+    yield f"        {name}_set_in(in, i, {value});"
+    yield "    }"
+
+
+def _position(positions: NDArray[np.int64]) -> str | None:
+    """Return C for the position of input i in the sample, if nothing moves or only the channels go last."""
+    count = len(positions)
+    length = int(positions[1]) if count > 1 else 1  # of one channel
+    if length and count % length == 0 and np.array_equal(positions, np.arange(count).reshape(-1, length).T.ravel()):
+        return "i" if length == 1 else f"i % {count // length}u * {length}u + i / {count // length}u"
+    return None
+
+
+def _table(declaration: str, values: Iterator[str]) -> Iterator[str]:
+    yield f"    static const {declaration}[] = {{"
+    yield from (f"        {line}" for line in textwrap.wrap(", ".join(values), 108, break_on_hyphens=False))
+    yield "    };"

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from gossamer._exporting.common import Listener, PlanPage, Written, number_of_bytes
 from gossamer._exporting.packaging import Packaging
 from gossamer._exporting.rewriting import Part, Rewrite, rewrite
+from gossamer._exporting.trained import Trained
 from gossamer.codegen import (
     WEIGHTS_SUFFIX,
     Camera,
@@ -91,6 +92,7 @@ class ModelRequest:
     pin: tuple[str, ...] = ()
     package: str | None = None
     labels: Path | None = None
+    trained: Trained | None = None  # It is set if `model` is the temporary file of a run's model.
 
 
 @dataclass(frozen=True)
@@ -104,20 +106,33 @@ class _Compiled:
     rewritten: Part | None = None
 
 
-def export_model(request: ModelRequest, listener: Listener) -> Written:
-    """Write a model as C, say what it takes, and check it if that is asked for. Raises GossamerError."""
+def check_request(request: ModelRequest) -> Settings:
+    """Return the compiler's settings. Raises GossamerError for what is wrong without regard to model and samples."""
     settings = _settings(request)
-    packaging = None
-    if request.package is not None:
-        data = request.data or (None if request.stream else request.quantize)  # A stream takes no whole windows.
-        packaging = Packaging(Package(request.package), request.name, request.out, data)
+    if (packaging := _packaging(request)) is not None:
         packaging.check()
-    if request.data is not None and request.weight_bits != 8:
-        read_samples(request.data)  # say what is wrong with it before anything is written
     if request.labels is not None:
         read_labels(request.labels)
     if request.check or request.layers:
         find_checkers(settings.target)
+    return settings
+
+
+def _packaging(request: ModelRequest) -> Packaging | None:
+    if request.package is None:
+        return None
+    package, trained = Package(request.package), request.trained
+    if trained is not None and trained.sample_file is not None:
+        return Packaging(package, request.name, request.out, trained.sample_file, trained.readings)
+    data = request.data or (None if request.stream else request.quantize)  # A stream takes no whole windows.
+    return Packaging(package, request.name, request.out, data)
+
+
+def export_model(request: ModelRequest, listener: Listener) -> Written:
+    """Write a model as C, say what it takes, and check it if that is asked for. Raises GossamerError."""
+    settings, packaging = check_request(request), _packaging(request)
+    if request.data is not None and request.weight_bits != 8:
+        read_samples(request.data)  # say what is wrong with it before anything is written
     board = _board(request)
     parts = _compile(request, settings, listener)
     camera = None if request.camera is None else camera_of(parts[0].program, request.camera, request.boxes)
@@ -129,6 +144,10 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
         classes = replace(classes, are_values=is_given or kinds in (["regression"], ["reconstruction"]))
     others = {part.model.name: part.rewritten.content for part in parts if part.rewritten}
     others |= camera.files if camera else {}
+    if request.trained is not None:
+        others |= request.trained.headers(parts[0].program, listener.note)
+        if not parts[0].rewritten:
+            others[request.model.name] = request.model.read_bytes()
     for part in parts:
         others |= conversions(part.program, classes if part is parts[-1] else None)
     last_lines: list[str] = []
@@ -141,6 +160,8 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
         _report(part, request, files, listener)
         if camera:
             _report_camera(camera, request.out / "src" if packaging else request.out, listener)
+        if request.trained is not None and part is parts[0]:
+            _report_trained(request.trained, part.program, files, listener)
         if part.plan is not None:
             files.append(part.plan.path)
         if request.check or request.layers:
@@ -164,6 +185,7 @@ def export_model(request: ModelRequest, listener: Listener) -> Written:
     warnings = list(verdict.warnings) if verdict else []
     for part in parts:
         warnings += usage_warnings(part.program, request.camera, was_quantized=request.quantize is not None)
+    warnings += _scaling_warnings(request) if request.trained is None else request.trained.warnings
     for warning in warnings:  # last, where they are seen
         listener.warn(warning)
     return Written(
@@ -254,6 +276,8 @@ def _write(parts: Sequence[_Compiled], request: ModelRequest, beside: Mapping[st
 def _report(part: _Compiled, request: ModelRequest, written: Sequence[Path], listener: Listener) -> None:
     """Say what a part takes, and write its plan."""
     model, program, settings = part.model, part.program, part.program.settings
+    if request.trained is not None and not part.rewritten:
+        listener.say(f"wrote {request.out / model.name}")
     for line in (
         *((f"wrote {model}", *part.rewritten.lines) if part.rewritten else ()),
         *([f"wrote {request.out}, the {title_of(Package(request.package), settings.name)}"] if request.package else ()),
@@ -267,6 +291,25 @@ def _report(part: _Compiled, request: ModelRequest, written: Sequence[Path], lis
     if request.weight_bits != 8:
         for line in compare_bits(model, settings, request.data):
             listener.say(line)
+
+
+def _report_trained(trained: Trained, program: Program, written: Sequence[Path], listener: Listener) -> None:
+    name = program.settings.name
+    for line in trained.lines:
+        listener.say(line)
+    for header in (path for path in written if path.name == f"{name}_scaling.h"):
+        listener.say(f"{name}_scale_input in {header} fills the input from a sample in your own order and units")
+
+
+def _scaling_warnings(request: ModelRequest) -> Iterator[str]:
+    """Warn if a model came from a run or a search with its scaling, which its file does not hold."""
+    header = request.model.with_name(f"{request.model.stem}_scaling.h")
+    is_beside = header.resolve() == (request.out / f"{request.name}_scaling.h").resolve()
+    if request.camera is None and header.is_file() and not is_beside:
+        yield (
+            f"the model's input must be filled by {header}, which this export lacks; copy it and keep the name "
+            f"{request.model.stem}, or give the run's folder with these options"
+        )
 
 
 def _report_camera(camera: Camera, folder: Path, listener: Listener) -> None:
@@ -361,11 +404,6 @@ def find_checkers(target: Target) -> None:
         from gossamer import toolchain
 
         toolchain.find()
-
-
-def check_model(model: Path, settings: Settings, listener: Listener, samples: int = 100, layers: bool = False) -> bool:
-    """Compare the C with tflite-micro, say the outcome and return whether it is equal."""
-    return _check(model, settings, listener, samples, layers, None)[0]
 
 
 def _check(

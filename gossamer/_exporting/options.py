@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from enum import StrEnum
 from numbers import Integral, Real
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from gossamer._exporting._names import name_warnings
 from gossamer._exporting.common import Listener, Written
@@ -33,10 +34,11 @@ _FILES: Final = ("with_core", "weights_file", "camera", "boxes", "package", "lab
 _CHIP: Final = ("fast_bytes", "cores", "sdkconfig")
 _REWRITING: Final = ("constant", "shape", "cut", "integer_ends", "split", "stream", "stream_rows")
 _QUANTIZING: Final = ("quantize", "precision", "pin", "min_snr")
+_NETWORK: Final = (*_SHARED, "weights", *_QUANTIZING, "ram_limit", "psram", "layers", *_FILES, *_REWRITING, *_CHIP)
 _TAKES: Final = {
-    Kind.NETWORK: (*_SHARED, "weights", *_QUANTIZING, "ram_limit", "psram", "layers", *_FILES, *_REWRITING, *_CHIP),
+    Kind.NETWORK: _NETWORK,
     Kind.TREES: (*_SHARED, "input", "layout", "votes"),
-    Kind.RUN: ("name", "target", "check", "node"),
+    Kind.RUN: (*_NETWORK, "node"),
     Kind.EXPERIMENT: ("set",),
 }
 _DEFAULTS: Final[dict[str, Any]] = {"name": "model", "target": "portable", "check": False}
@@ -72,8 +74,6 @@ def checked(kind: Kind, options: Mapping[str, Any], spell: Callable[[str], str] 
             continue
         if key not in _TAKES[kind]:
             fix = f"its options are {', '.join(map(spell, _TAKES[kind]))}"
-            if kind is Kind.RUN and key in _TAKES[Kind.NETWORK]:
-                fix = "export the run without it, then its .tflite with it"
             raise GossamerError(f"does not apply to {kind}", spell(key), fix)
         if fix := _fix_for(key, value):
             raise GossamerError(f"{value!r} is not allowed", spell(key), fix)
@@ -95,6 +95,8 @@ def _fix_for(key: str, value: Any) -> str:
         return 'give a dictionary, as in pin={"stem": "int16"}'
     if key == "min_snr" and (value is True or not (isinstance(value, Real) and 0 <= float(value) <= 100)):
         return "give a number of dB from 0 to 100, such as 20"
+    if key == "node" and not re.fullmatch(r"-?\d{1,9}|mean", str(value)):
+        return "give the number of a node, or mean"
     if key == "stream_rows" and not isinstance(value, Integral):
         return "give a whole number"
     if key in ("integer_ends", "split", "stream", "weights_file") and value is not True:
@@ -117,10 +119,6 @@ def _export(kind: Kind, source: Any, out: Path, options: dict[str, Any], listene
         from gossamer._exporting.experiments import export_experiment
 
         return export_experiment(source, options.get("set", ()), out, listener)
-    if kind is Kind.RUN:
-        from gossamer._exporting.runs import quantize_run
-
-        return quantize_run(source, out, **{"node": None, **options}, listener=listener)
     if kind is Kind.TREES:
         from gossamer._exporting.forests import ForestRequest, export_forest
 
@@ -130,4 +128,15 @@ def _export(kind: Kind, source: Any, out: Path, options: dict[str, Any], listene
     bits, cut = int(options.pop("weights", 8)), tuple(options.pop("cut", ()))
     options["pin"] = tuple(options.get("pin", ()))
     options["fixed"] = Fixed.parse(options.pop("constant", ()), options.pop("shape", ()))
-    return export_model(ModelRequest(source, out, weight_bits=bits, cut=cut, **options), listener)
+    node = node_of(options.pop("node", None))
+    request = ModelRequest(source, out, weight_bits=bits, cut=cut, **options)
+    if kind is Kind.RUN:
+        from gossamer._exporting.runs import export_run
+
+        return export_run(request, node, listener)
+    return export_model(request, listener)
+
+
+def node_of(value: Any) -> int | Literal["mean"] | None:
+    """Return a checked value of the option `node`, which the command line gives as text."""
+    return value if value is None or value == "mean" else int(value)

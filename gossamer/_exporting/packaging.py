@@ -17,7 +17,7 @@ from gossamer.codegen import (
     write_package,
     written_before,
 )
-from gossamer.codegen.ir import Graph, ModelError
+from gossamer.codegen.ir import Array, Graph, ModelError
 from gossamer.codegen.program import Program, Target, compile_graph
 
 
@@ -29,6 +29,7 @@ class Packaging:
     name: str
     out: Path
     data: Path | None
+    readings: Array | None = None  # That sample in the user's order and units, for NAME_scale_input.
 
     def check(self) -> None:
         """Raise GossamerError if the name or the folder does not suit, before any work is done."""
@@ -51,7 +52,7 @@ class Packaging:
         if other := _for_other_target(program, graph, note):
             programs[other.settings.target] = other
         headers = {name: data for name, data in others.items() if name.endswith(".h")}
-        contents = Contents(programs, headers, classes, choose_sample(program, graph, self.data))
+        contents = Contents(programs, headers, classes, choose_sample(program, graph, self.data, self.readings))
         files = package_files(self.package, contents) | {name: others[name] for name in others.keys() - headers.keys()}
         written = write_package(self.out, title_of(self.package, self.name), files, note)
         return written, list(self._report(other))

@@ -1,101 +1,309 @@
-"""Export what a node or a board learned in a recorded run, as an int8 model."""
+"""Export what a node or a board learned in a recorded run, with all options of a model file."""
 
 from __future__ import annotations
 
-import tempfile
+import json
 from collections import Counter
-from dataclasses import replace
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
 from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final, Literal
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._exporting._scaling import scaling_header
+from gossamer._exporting._scaling import scaled_as_in_c
 from gossamer._exporting.common import Listener, Written
-from gossamer._exporting.networks import account, check_model, find_checkers
-from gossamer.codegen import accuracies, conversions, graph_of, quantize_by_ranges
-from gossamer.codegen import write_tflite as write
-from gossamer.codegen.export import check_name, write_program
-from gossamer.codegen.program import Settings, Target, compile_graph
-from gossamer.errors import RunError
+from gossamer._exporting.networks import ModelRequest, check_request, export_model
+from gossamer._exporting.trained import Trained
+from gossamer._interface import Interface
+from gossamer._results.recorded import MODEL
+from gossamer.codegen import (
+    Precision,
+    accuracies,
+    calibration_samples,
+    float_graph,
+    graph_of,
+    quantize_by_ranges,
+    read_arrays,
+    write_tflite,
+)
+from gossamer.codegen.ir import Graph
+from gossamer.codegen.program import Settings, compile_graph
+from gossamer.errors import ExperimentError, GossamerError, RunError
+from gossamer.fleet import BYTES_PER_UNIT, WEIGHTS_FILE, Given
 from gossamer.fleet.fetch import calibration, read_fetched
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
+from gossamer.fleet.image import scaling_of
 from gossamer.fleet.recall import recall
 from gossamer.job import Job
+from gossamer.models import Inference, kept_job, model_inputs
 from gossamer.record import Run, read_run, recorded_reading
+from gossamer.runs import recover_weights
 from gossamer.runs.jobs import prepare
 from gossamer.spec import learner_named
 from gossamer.spec.constants import LayerKind
-from gossamer.spec.nn import Network
-from gossamer.twin_sim import open_place
-from gossamer.twin_sim.replay import replay
+from gossamer.spec.nn import F32, Network
 from gossamer.words import counted
 
+Node = int | Literal["mean"] | None
+_Samples = dict[str, NDArray[Any]]  # x as the model reads it, [n, d], and perhaps y
+_LOSS_NOTICED: Final = 0.02  # An export warns if int8 loses more accuracy.
+_JUDGED_MOST: Final = 1000
 
-def quantize_run(
-    folder: Path, out: Path, name: str, node: int | None, check: bool, target: str, listener: Listener
-) -> Written:
-    """Write a node's trained model as int8 .tflite and C, and check it if that is asked for. Raises GossamerError."""
-    check_name(name)
-    if check:
-        find_checkers(Target(target))
+
+@dataclass(frozen=True, eq=False)
+class _Learned:
+    """A trained model. A fleet has no samples."""
+
+    network: Network
+    flat: F32
+    quantized: Graph
+    interface: Interface | None
+    classes: tuple[str, ...]
+    job: Job | None = None
+    training: _Samples | None = None
+    test: _Samples | None = None
+
+
+def export_run(request: ModelRequest, node: Node, listener: Listener) -> Written:
+    """Write the model of the run in the folder `request.model` as int8 .tflite and C. Raises GossamerError.
+
+    The files of `request.data` and `request.quantize` hold samples in the form and units of the training data.
+    """
+    folder = request.model
+    is_tuned = bool(request.quantize or request.precision or request.pin) or request.min_snr is not None
+    check_request(replace(request, quantize=folder if is_tuned else None))
     run = read_run(folder)
-    job = None
-    if run.of_fleet:
-        flat, ranges = _of_board(run, node, listener)
-        graph = quantize_by_ranges(Network(run.experiment.network), flat, ranges, name)
-    else:
-        job, flat = _trained(run, node or 0, listener)
-        graph = graph_of(job, flat, node or 0, name)
-    model = out / f"{name}.tflite"
-    others = {model.name: write(graph)}
-    settings = Settings(name=name)
-    program = compile_graph(graph, settings, str(model))
-    told = ["its input is a window's features, each byte minus 128; accuracy is not measured: a fleet has no test set"]
-    if job is not None:
-        before, after = accuracies(job, flat, program)  # of the portable C, whose bits all targets have
-        metric = job.task.metric
-        scores = [f"{score:.2%}" if metric.is_fraction else metric.show(score) for score in (before, after)]
-        told = [f"{metric.label} on {len(job.test_y):,} test samples: float {scores[0]}, int8 {scores[1]}"]
-        if (header := scaling_header(name, job.experiment, recorded_reading(folder))) is not None:
-            others[f"{name}_scaling.h"] = header
-            told += [f"the model reads scaled features; {name}_scale_input in {out / name}_scaling.h scales yours"]
-        told += [job.task.meaning] if job.task.meaning else []
-    if any(layer.kind is LayerKind.NORM for layer in run.experiment.network.layers):
-        told += ["its normalization layers run in float32; a model without them is about twice as fast on the chip"]
-    if Target(target) is not settings.target:
-        settings = replace(settings, target=Target(target))
-        program = compile_graph(graph, settings, str(model))
-    files = write_program(program, out, others=others | conversions(program))
-    for line in (f"wrote {model}", *account(out, program, files), *told):
-        listener.say(line)
-    equal = not check or check_model(model, settings, listener)
-    return Written(tuple(files), program.arena.peak_bytes, program.flash_bytes, equal)
+    learned = (_of_board if run.of_fleet else _of_node)(run, node, request.name, listener)
+    if request.camera is not None and learned.interface is not None:
+        _check_camera(learned.interface)
+    if not is_tuned and request.package is not None and request.weight_bits == 8 and _needs_more_bits(learned):
+        listener.note("int8 loses accuracy, so this is --precision auto; give --precision int8 to keep it")
+        request, is_tuned = replace(request, precision=Precision.AUTO), True
+    graph = float_graph(learned.network, learned.flat, request.name) if is_tuned else learned.quantized
+    with _model_file(graph, folder) as model:
+        request = _with_samples(replace(request, model=model), learned, is_tuned)
+        return export_model(_with_labels(request, learned), listener)
 
 
-def _of_board(run: Run, node: int | None, listener: Listener) -> tuple[NDArray[np.float32], NDArray[np.float32]]:
-    """Return weights and ranges of a fleet's board: as they were fetched, or by its journal. Raises RunError."""
+def _needs_more_bits(learned: _Learned) -> bool:
+    """Tell whether int8 costs a classifier accuracy on its training samples. A package hides the types of its ends."""
+    job = learned.job
+    if job is None or not job.task.has_classes:
+        return False
+    x, y = calibration_samples(job, None)
+    step = -(-len(y) // _JUDGED_MOST)
+    before, after = _scores(learned, replace(job, test_x=x[::step], test_y=y[::step]))
+    return before - after > _LOSS_NOTICED / 2
+
+
+def _scores(learned: _Learned, job: Job) -> tuple[float, float]:
+    """Return the metric of the float model, and of the int8 model's portable C, whose bits all targets have."""
+    name = learned.quantized.name
+    return accuracies(job, learned.flat, compile_graph(learned.quantized, Settings(name=name), name))
+
+
+@contextmanager
+def run_model_file(folder: Path, node: Node, listener: Listener) -> Iterator[Path]:
+    """Yield a temporary file with the int8 model of a run. Raises GossamerError."""
+    run = read_run(folder)
+    learned = (_of_board if run.of_fleet else _of_node)(run, node, "model", listener)
+    with _model_file(learned.quantized, folder) as model:
+        yield model
+
+
+@contextmanager
+def _model_file(graph: Graph, folder: Path) -> Iterator[Path]:
+    """Yield a graph's file in a temporary folder, in whose place errors name the run."""
+    with TemporaryDirectory(prefix="gossamer-") as scratch:
+        model = Path(scratch, f"{graph.name}.tflite")
+        model.write_bytes(write_tflite(graph))
+        try:
+            yield model
+        except GossamerError as error:
+            if error.where is not None and error.where.startswith(scratch):
+                error.where = error.where.replace(str(model), str(folder)).replace(scratch, str(folder))
+            raise
+
+
+def _check_camera(interface: Interface) -> None:
+    if interface.by_sample or any(np.ptp(part) for part in interface.affine()):
+        what = "scales all pixels alike, but the run scaled each pixel or picture by itself"
+        raise GossamerError(what, "--camera", 'train it with data.scaling = "bytes"')
+
+
+# --- what goes with the model -----------------------------------------------------------------------------------------
+
+
+def _with_labels(request: ModelRequest, learned: _Learned) -> ModelRequest:
+    """Name the classes, unless the user does or the exported part does not tell them apart."""
+    task = learned.network.model.objective
+    has_classes = task.has_classes or (task.has_grid and request.boxes is not None)
+    if request.labels is not None or not (has_classes and learned.classes) or (request.cut and not request.split):
+        return request
+    labels = request.model.with_name("labels.json")
+    labels.write_text(json.dumps(learned.classes), "utf-8", newline="\n")
+    return replace(request, labels=labels)
+
+
+def _with_samples(request: ModelRequest, learned: _Learned, is_tuned: bool) -> ModelRequest:
+    """Give the options that need samples those of the run, or the user's as the model reads them."""
+    interface = learned.interface
+
+    def saved(name: str, samples: _Samples | None) -> Path | None:
+        if samples is None:
+            return None
+        path = request.model.with_name(f"{name}.npz")
+        np.savez(path, **samples)  # type: ignore[arg-type]
+        return path
+
+    test = learned.test if request.data is None else _read_samples(request.data, learned)
+    training = learned.training if request.quantize is None else _read_samples(request.quantize, learned)
+    measures_bits = request.weight_bits != 8 and not (request.cut or request.stream)
+    has_data = request.data is not None or (measures_bits and learned.network.model.objective.has_classes)
+    sample, readings = None, None
+    if test is not None and request.package is not None and not request.stream:
+        first = test["x"][0]
+        if interface is not None:
+            readings = _in_user_units(interface, first)
+            first = scaled_as_in_c(interface, readings)
+        sample = saved("sample", {"x": first[None]})
+    return replace(
+        request,
+        data=saved("data", test) if has_data else None,
+        quantize=saved("quantize", training) if is_tuned else None,
+        trained=Trained(interface, *_report(learned, is_tuned), sample, readings),
+    )
+
+
+def _read_samples(path: Path, learned: _Learned) -> _Samples:
+    """Read samples in the form of the training data. Their labels may be the classes' names. Raises GossamerError."""
+    mend = "save it as numpy.savez(FILE, x=samples, y=labels)"
+    arrays = read_arrays(path, mend)
+    if not arrays.get("x", np.zeros(0)).size:
+        raise GossamerError("has no samples x", str(path), mend)
+    samples = {"x": arrays["x"]}
+    if learned.interface is not None:
+        samples["x"] = model_inputs(learned.interface, learned.network.model.input, arrays["x"], str(path))
+    if "y" in arrays and learned.network.model.objective.has_classes:
+        numbers = {name: number for number, name in enumerate(learned.classes)}
+        names = arrays["y"].astype(str).ravel().tolist()
+        is_named = set(names) <= numbers.keys()
+        if not is_named and arrays["y"].dtype.kind in "US":
+            unknown = next(name for name in names if name not in numbers)
+            raise GossamerError(f"has the class {unknown!r}", str(path), f"the run knows {', '.join(numbers)}")
+        samples["y"] = np.array([numbers[name] for name in names]) if is_named else arrays["y"]
+    return samples
+
+
+def _in_user_units(interface: Interface, read: F32) -> F32:
+    """Return the sample from which a model's input came."""
+    centre, unit = interface.affine()
+    values = (centre + unit * read)[np.argsort(interface.positions)]
+    return np.asarray(np.rint(values) if interface.has_bytes else values, np.float32)
+
+
+def _report(learned: _Learned, is_tuned: bool) -> tuple[list[str], list[str]]:
+    """Return the lines of the report, and the warnings."""
+    job, lines, warnings = learned.job, [], []
+    if job is None:
+        lines += [
+            "its input is a window's features, each byte minus 128; accuracy is not measured: a fleet has no test set"
+        ]
+    elif not is_tuned:  # The quantizer of model files has a report of its own.
+        metric, scores = job.task.metric, _scores(learned, job)
+        before, after = (f"{score:.2%}" if metric.is_fraction else metric.show(score) for score in scores)
+        lines += [f"{metric.label} on {len(job.test_y):,} test samples: float {before}, int8 {after}"]
+        if job.task.has_classes and scores[0] - scores[1] > max(_LOSS_NOTICED, 2 / len(job.test_y)):
+            warnings += [f"int8 lowers the accuracy from {before} to {after}; use --precision auto"]
+    if job is not None and job.task.meaning:
+        lines += [job.task.meaning]
+    if any(layer.kind is LayerKind.NORM for layer in learned.network.model.layers):
+        lines += ["its normalization layers run in float32; a model without them is about twice as fast on the chip"]
+    return lines, warnings
+
+
+# --- the weights of fleets --------------------------------------------------------------------------------------------
+
+
+def _of_board(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
+    """Return the model of a fleet's board: as it was fetched, or by its journal. Raises RunError."""
     folder = FleetFolder.read(run.folder) if is_fleet_folder(run.folder) else None
     if (folder.fleet.learner if folder else learner_named(run.info["facts"].get("learner"))).learns_normal:
         fix = "a board keeps samples of its own machine and no model; `gossamer fleet fetch` prints their limit"
         raise RunError("belongs to an anomaly detection fleet, which has nothing to export", str(run.folder), fix)
+    if node == "mean":
+        what = "belongs to a fleet, whose boards each calibrate only their own weights"
+        raise RunError(what, str(run.folder), "give the number of a board")
     if folder is None or not folder.has_journals:
-        return read_fetched(run, node)
-    node, learned = min(recall(folder, [] if node is None else [node], listener.note).items())
-    listener.say(f"{run.folder}: board {node} after {counted(learned.rounds, 'round')}, computed from its journal")
-    return learned.weights, calibration(run, node, Counter(learned.labels).values(), learned.ranges)
+        flat, ranges = read_fetched(run, node)
+    else:
+        board, own = min(recall(folder, [] if node is None else [node], listener.note).items())
+        listener.say(f"{run.folder}: board {board} after {counted(own.rounds, 'round')}, computed from its journal")
+        flat, ranges = own.weights, calibration(run, board, Counter(own.labels).values(), own.ranges)
+    interface = None
+    if folder is not None:
+        interface = _of_features(scaling_of(folder.image), folder.fleet.own.classes)
+    elif (run.folder / WEIGHTS_FILE).is_file():
+        given = Given.read(run.folder / WEIGHTS_FILE)
+        interface = _of_features(given.scaling, given.classes)
+    network = Network(run.experiment.network)
+    quantized = quantize_by_ranges(network, flat, ranges, name)
+    return _Learned(network, flat, quantized, interface, interface.classes if interface else ())
 
 
-def _trained(run: Run, node: int, listener: Listener) -> tuple[Job, NDArray[np.float32]]:
-    """Return the job of an experiment's run, and a node's last weights [P]. Raises RunError."""
-    if not 0 <= node < run.nodes:
-        raise RunError(f"there is no node {node}", str(run.folder), f"choose one of 0 to {run.nodes - 1}")
+def _of_features(scaling: F32, classes: tuple[str, ...]) -> Interface:
+    """Describe a model that reads the features of a front end, which boards scale by this mean and gain."""
+    mean, gain = scaling.astype(np.float64)
+    return Interface((len(mean),), classes=classes, shift=mean, divisor=BYTES_PER_UNIT / gain)
+
+
+# --- the weights of experiments ---------------------------------------------------------------------------------------
+
+
+def _of_node(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
+    """Return the last model of a node of an experiment, or that of all nodes' mean weights. Raises GossamerError."""
+    number = None if node == "mean" else node or 0
+    if number is not None and not 0 <= number < run.nodes:
+        raise RunError(f"there is no node {node}", str(run.folder), f"choose one of 0 to {run.nodes - 1}, or mean")
     if not run.rounds:
         raise RunError("no round was recorded", str(run.folder), "continue it with gossamer run --resume")
-    job = prepare(run.folder / "experiment.toml", [], listener.warn, reading=recorded_reading(run.folder))
-    flat = _last_weights(run, job, listener)[:, node]
-    _warn_of_divergence(run, node, listener)
-    return job, flat
+    weights = run.weights()
+    job = _job_of(run, listener, needs_data=weights is None)
+    if weights is None:
+        listener.say(f"{run.folder}: computing {counted(run.rounds, 'round')} again to recover the weights")
+        weights = recover_weights(run, job)
+    if number is None:
+        flat = weights.mean(axis=1, dtype=np.float64).astype(np.float32)
+    else:
+        flat = weights[:, number]
+        _warn_of_divergence(run, number, listener)
+    shard = number if len(job.shards) == run.nodes else None
+    inference, interface = Inference(job), job.interface()
+    task = job.task
+    classes = interface.classes or (tuple(map(str, range(task.outputs))) if task.has_classes else ())
+    if interface.board_scaling is not None:
+        interface = _of_features(interface.board_scaling, classes)
+    x, y = calibration_samples(job, shard)
+    training, test = {"x": inference.as_seen(x)}, {"x": inference.test[0]}
+    if task.has_classes:
+        training["y"], test["y"] = y, job.test_y
+    known = interface if interface.prescaled_set is None else None
+    return _Learned(inference.network, flat, graph_of(job, flat, shard, name), known, classes, job, training, test)
+
+
+def _job_of(run: Run, listener: Listener, *, needs_data: bool) -> Job:
+    """Return a run's job with its data or, if they are gone, with the samples that it kept. Raises GossamerError."""
+    try:
+        return prepare(run.folder / "experiment.toml", [], listener.warn, reading=recorded_reading(run.folder))
+    except ExperimentError as error:
+        if needs_data or not (run.folder / MODEL).is_file():
+            raise
+        listener.note(f"{error.problems[0]}; calibrating and testing on the samples in {run.folder / MODEL} instead")
+        return kept_job(run.folder / MODEL, run.experiment, recorded_reading(run.folder))
 
 
 def _warn_of_divergence(run: Run, node: int, listener: Listener) -> None:
@@ -103,29 +311,3 @@ def _warn_of_divergence(run: Run, node: int, listener: Listener) -> None:
     if rounds:
         what = f"node {node} diverged in {rounds} of {counted(run.rounds, 'round')}, and learned nothing in them"
         listener.note(f"{what}: choose another --node, or run it again with a lower train.lr")
-
-
-def _last_weights(run: Run, job: Job, listener: Listener) -> NDArray[np.float32]:
-    """Return the weights [P, N] after the last recorded round.
-
-    Where the place could not tell them (a process, a board) the simulator computes them again: the same bits, which
-    the recorded CRCs prove. Raises RunError if they do not.
-    """
-    kept = run.weights()
-    if kept is not None:
-        return kept
-    listener.say(f"{run.folder}: computing {counted(run.rounds, 'round')} again to recover the weights")
-    weights = replay(run, job).weights if run.in_real_time else _simulated(job, run.rounds)
-    if weights is None or not run.is_last(weights):
-        replaying = "gossamer experiment replay names the first difference"
-        mend = replaying if run.in_real_time else "compare it with a run on sim"
-        raise RunError("the simulator's final weights differ from the recorded ones", str(run.folder), mend)
-    return weights
-
-
-def _simulated(job: Job, rounds: int) -> NDArray[np.float32] | None:
-    with tempfile.TemporaryDirectory() as state, open_place(job, "sim", "numpy", Path(state), None) as place:
-        place.start(0)
-        for number in range(rounds):
-            place.round(number)
-        return place.weights()

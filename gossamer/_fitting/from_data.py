@@ -19,7 +19,7 @@ from gossamer._fitting.space import Architecture
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import DataSection, Experiment, OtherLoader, Tables
 from gossamer.fleet import Given
-from gossamer.models import Dataset, feature_names, files, partition
+from gossamer.models import Dataset, files, interface_of, partition
 from gossamer.runs.watching import Watcher
 from gossamer.spec.nn import I64, Shape
 
@@ -105,11 +105,12 @@ def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wat
         fix = 'scale them, such as with --set data.scaling="standard"'
         watcher.warn(f"{dataset.name}: features reach {largest:.3g}, but training expects values near 1; {fix}")
     experiment = _experiment(data, features, dataset.classes)
+    interface = interface_of(experiment, dataset)
     given, beside = None, {}
     with suppress(RunError):  # a set whose scaling is not recorded
-        given = Given.of_experiment(experiment, dataset, np.zeros(0, np.float32))
+        given = Given.of_experiment(experiment, interface, np.zeros(0, np.float32))
     if dataset.scaling is not None:
-        beside["model_scaling.h"] = header_of("model", dataset.scaling, feature_names(experiment, dataset))
+        beside["model_scaling.h"] = header_of("model", interface)
     return Problem(
         name=_option(tables, "experiment", "name") or source.name.partition(".")[0],
         linear=Architecture(shape, dataset.classes),

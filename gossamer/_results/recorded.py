@@ -39,6 +39,7 @@ FLEET: Final = "fleet"  # as a run's place
 EXPERIMENT, RUN, METRICS, EVENTS = "experiment.toml", "run.json", "metrics.jsonl", "events.jsonl"
 LOCK, STATE, WEIGHTS = "lock", "state", "weights.npy"
 WORKLOAD: Final = "workload.json"
+MODEL: Final = "model.npz"
 _PLACES: Final = (("data", "file"), ("data", "test_file"), ("data", "labels_file"), ("data", "test_labels_file"))
 _GIVE: Final = "give the folder that `gossamer run` wrote"
 _NEEDED: Final[dict[str, type | tuple[type, ...]]] = {  # of run.json
@@ -279,8 +280,7 @@ class Recorded:
             raise RunError(f"there is no node {node}", str(self.folder), f"choose one of 0 to {self.nodes - 1}")
         known = self.weights()
         if known is None:
-            mend = "finish the run with --on sim, which gives identical weights and keeps them"
-            raise RunError(f"a run on {self.info['place']} keeps no weights", str(self.folder), mend)
+            raise RunError("keeps no weights", str(self.folder), way_to_weights(self))
         return known[:, node]
 
     def is_last(self, weights: NDArray[np.float32]) -> bool:
@@ -293,6 +293,14 @@ class Recorded:
     def bytes_sent(self) -> int:
         """The total number of data bytes that all nodes sent."""
         return int(self.columns["bytes_sent"].sum())
+
+
+def way_to_weights(run: Recorded) -> str:
+    """Say how to get the weights of a run that has none: it is unfinished, older than 0.11, or has lost nodes."""
+    if run.of_fleet or run.info["facts"].get("lost"):
+        return "run an experiment --on sim, which keeps them"
+    file, folder = quoted(run.folder / EXPERIMENT), quoted(run.folder)
+    return f"complete it with `gossamer run {file} --on {run.info['place']} --out {folder} --resume`"
 
 
 def last_scores_of(run: Recorded) -> dict[int, float]:
@@ -375,7 +383,18 @@ def different_keys(a: Experiment, b: Experiment) -> dict[str, tuple[Any, Any]]:
         for e in (a, b)
     ]
     keys = sorted(flat[0].keys() | flat[1].keys())
-    return {key: (flat[0].get(key), flat[1].get(key)) for key in keys if flat[0].get(key) != flat[1].get(key)}
+    pairs = {key: (flat[0].get(key), flat[1].get(key)) for key in keys}
+    return {key: pair for key, pair in pairs.items() if pair[0] != pair[1] and not _are_copies(key, *pair)}
+
+
+def _are_copies(key: str, first: Any, second: Any) -> bool:
+    """Tell whether an option names two files of weights with the same bytes."""
+    if key not in ("model.weights", "model.node_weights") or first is None or second is None:
+        return False
+    try:
+        return Path(first).read_bytes() == Path(second).read_bytes()
+    except OSError:
+        return False
 
 
 def round_ends(path: Path, nodes: int, check: bool = False, start: int = 0) -> list[int]:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import asdict
 from enum import Enum
 from pathlib import Path
 from typing import Any, Final
 
 from gossamer._exporting.common import Listener, Written
-from gossamer._exporting.options import Kind, checked, export_source, kind_of
+from gossamer._exporting.options import Kind, checked, export_source, kind_of, node_of
 from gossamer.cli._printing import note, print_table, warn
 from gossamer.errors import GossamerError
 
@@ -31,7 +32,8 @@ def export(
     if given.get("cut") == ["list"]:
         from gossamer._exporting.rewriting import list_cuts
 
-        print(*list_cuts(source, given.get("constant", ()), given.get("shape", ()), note), sep="\n")
+        with _model_file(kind, source, given.get("node")) as model:
+            print(*list_cuts(model, given.get("constant", ()), given.get("shape", ()), note), sep="\n")
         return True
     if not as_json:
         return _has_passed(export_source(kind, source, out, given, CONSOLE))
@@ -41,6 +43,14 @@ def export(
         written = export_source(kind, source, out, given, CONSOLE)
     print_object(asdict(written) | {"equal": written.equal if given.keys() & {"check", "layers"} else None})
     return _has_passed(written)
+
+
+def _model_file(kind: Kind, source: Path, node: str | None) -> AbstractContextManager[Path]:
+    if kind is not Kind.RUN:
+        return nullcontext(source)
+    from gossamer._exporting.runs import run_model_file
+
+    return run_model_file(source, node_of(node), CONSOLE)
 
 
 def _has_passed(written: Written) -> bool:

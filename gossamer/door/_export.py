@@ -60,7 +60,7 @@ class _Options(TypedDict, total=False):
     input: str
     layout: str
     votes: bool
-    node: int | None
+    node: int | Literal["mean"] | None
     set: Mapping[str, Any] | None
 
 

@@ -32,6 +32,7 @@ from gossamer.experiment import (
     dump,
     load_experiment,
     names_rules,
+    with_overrides,
 )
 from gossamer.record import GIVEN, check_free, different_keys, is_run, recorded_reading
 from gossamer.runs.running import RunRequest, folder_of
@@ -92,9 +93,14 @@ def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator
         asked = replace(request, experiment=path, overrides=overrides(options, made))
         load_experiment(path, asked.overrides)  # what is wrong is told before a folder is made
         folder = folder_of(asked)
+        if files.file is None and options:  # The file must be the experiment that runs.
+            named = {key: _rules_name(value) if isinstance(value, type) else value for key, value in options.items()}
+            files.sections = with_overrides(path, overrides(named))
+            files.write(made)
         if request.resume and is_run(folder):
             if _changed_file(files, folder / GIVEN) and (reading := recorded_reading(folder)) < READING:
-                files = as_files(experiment, given, reading)  # it decoded the pictures of a data set in another way
+                # That version decoded the pictures of a data set in another way.
+                files = replace(as_files(experiment, given, reading), sections=files.sections)
                 files.write(made)
             _check_same(files, path, folder / GIVEN)
         else:

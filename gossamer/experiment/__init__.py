@@ -65,8 +65,10 @@ from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSe
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.experiment._data import STATISTICS_APART
+    from gossamer.experiment._experiment_file import with_overrides
     from gossamer.experiment._fleets.as_data import fleet_tables, load_sampled_fleet, read_fleet, sampled_digest
     from gossamer.experiment._fleets.board import CODECS, BoardKind, RegisterValue, Sense
+    from gossamer.experiment._fleets.converting import ConversionError, Rewriter, network_of
     from gossamer.experiment._fleets.device import AdcInputs, DeviceSection
     from gossamer.experiment._fleets.front import SPEECH_MODELS
     from gossamer.experiment._fleets.inputs import inputs_digest
@@ -79,7 +81,9 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     )
     from gossamer.experiment._fleets.pins import free_pins
     from gossamer.experiment._fleets.typed import can_be_typed, text_encoder
+    from gossamer.experiment._fleets.weights import layer_options
     from gossamer.experiment._frames import can_have_independent_frames, has_independent_frames, statistics_fault
+    from gossamer.experiment._kept_files import ORIGIN, with_kept_files
     from gossamer.experiment._named_files import named_files, with_files
     from gossamer.experiment._placement import (
         ACTIVATIONS,

@@ -11,6 +11,7 @@ from gossamer.experiment._checks import check
 from gossamer.experiment._data import DataSection
 from gossamer.experiment._fleets.as_data import add_fleet_defaults, named_fleet, sampled_digest
 from gossamer.experiment._graphs import misfits as graph_misfits
+from gossamer.experiment._kept_files import find_moved_files
 from gossamer.experiment._limits import check_links
 from gossamer.experiment._load import OtherLoader, Tables
 from gossamer.experiment._lost_nodes import forget_written_default
@@ -51,7 +52,23 @@ def place_problems(error: ExperimentError, path: Path | str, overrides: Sequence
     return ExperimentError(problem if problem.where else loader.place(problem) for problem in error.problems)
 
 
+def with_overrides(path: Path, overrides: Sequence[str]) -> Tables:
+    """Return the tables of a valid experiment file as they would be with the overrides written into it."""
+    return _Loader(path).written(overrides)
+
+
 class _Loader(OtherLoader):
+    def _read(self) -> Tables:
+        tables = super()._read()
+        find_moved_files(tables, self._path)
+        return tables
+
+    def written(self, overrides: Sequence[str]) -> Tables:
+        tables = self._read()
+        self._add_fleet_defaults(tables, overrides)
+        self._override(tables, overrides)
+        return tables
+
     def load(self, overrides: Sequence[str]) -> Experiment:
         tables = self._read()
         for other, command in _OTHER_FILES.items():

@@ -14,7 +14,7 @@ from gossamer.experiment._model import Experiment
 from gossamer.experiment._own_rules import names_rules, split
 
 # By section. Graphs and traces of absences are not among them, since loading an experiment puts their contents into it.
-_PATHS: Final = {"data": ("file", "test_file", "labels_file", "test_labels_file"), "model": ("weights", "node_weights")}
+PATHS: Final = {"data": ("file", "test_file", "labels_file", "test_labels_file"), "model": ("weights", "node_weights")}
 _SOURCES: Final = {"policy": "name", "schedule": "policy", "metrics": "callback"}  # FILE.py:NAME
 
 
@@ -43,8 +43,8 @@ def _listed(kind: str, files: tuple[str, ...], test_files: tuple[str, ...], sha2
 
 def with_files(experiment: Experiment, moved: Callable[[str], str]) -> Experiment:
     """Return the same experiment with `moved(path)` for each path that it has."""
-    changes: dict[str, dict[str, Any]] = {name: {} for name in (*_PATHS, *_SOURCES)}
-    for name, keys in _PATHS.items():
+    changes: dict[str, dict[str, Any]] = {name: {} for name in (*PATHS, *_SOURCES)}
+    for name, keys in PATHS.items():
         for key in keys:
             if (value := getattr(getattr(experiment, name), key)) is not None:
                 changes[name][key] = moved(value) if isinstance(value, str) else tuple(map(moved, value))

@@ -19,6 +19,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.runs._judging.verdict import Check, Verdict, describe_verdict, junit_cases
     from gossamer.runs._profiles import check_profiles, room_notes, write_module_files
     from gossamer.runs._ray import RayWorkers
+    from gossamer.runs._recovering import recover_weights
     from gossamer.runs._teacher import ModelTeacher, require_asking
     from gossamer.runs.trying import _read_scene as read_scene
 

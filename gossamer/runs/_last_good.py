@@ -12,12 +12,11 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from gossamer import twin_sim
 from gossamer._results.recorded import way_on
 from gossamer.errors import CoreError, GossamerError, NodeLostError
 from gossamer.job import Job
 from gossamer.record import Recorder
-from gossamer.spec.nn import F32
+from gossamer.runs._recovering import weights_after
 from gossamer.words import counted
 
 
@@ -35,20 +34,9 @@ def keeping_last_good(
             say(f"the rules failed; recovering the weights after {counted(recorder.committed, 'round')}")
             with suppress(GossamerError), TemporaryDirectory(prefix="gossamer-") as empty:
                 state = recorder.folder if where == "sim" else Path(empty)
-                weights = _weights_after(job, recorder.committed, engine, state)
+                weights = weights_after(job, recorder.committed, engine, state)
                 if weights is not None and recorder.reader().read().is_last(weights):
                     recorder.keep(weights)
         mend = way_on(recorder.folder, job.experiment, recorder.committed) or "start a new run with another --out"
         error.mend = f"correct it, then {mend}"
         raise
-
-
-def _weights_after(job: Job, rounds: int, engine: str, folder: Path) -> F32 | None:
-    """Simulate up to a round, from the state in a folder if it has one."""
-    from gossamer.twin_sim.events import EventPlace
-
-    with twin_sim.open_place(job, "sim", engine, folder) as place:
-        kept = place.keep_weights(lambda number: number == rounds - 1) if isinstance(place, EventPlace) else None
-        for number in range(place.start(rounds), rounds):
-            place.round(number)
-        return kept(rounds - 1) if kept else place.weights()

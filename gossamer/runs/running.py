@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -27,6 +27,7 @@ from gossamer.report import accuracy_text, cost_lines, write_report
 from gossamer.runs._judging.runs import check_nodes, lost_nodes
 from gossamer.runs._last_good import keeping_last_good
 from gossamer.runs._profiles import check_profiles, place_misfits
+from gossamer.runs._recovering import recover_weights
 from gossamer.runs._stopping import has_reached
 from gossamer.runs.driving import Progress, Stop, drive
 from gossamer.runs.jobs import load, prepare
@@ -110,6 +111,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                 recorder.note_references({"constant": constant})
             workload = Workload.of(job)
             recorder.note_workload(workload)
+            _keep_model(job, recorder)
             reader = recorder.reader()  # for the live page and the report
             if request.live:
                 from gossamer.live import LiveRun, LiveServer
@@ -143,9 +145,11 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                 )
                 watcher.conclude(f"interrupted after {_rounds(recorder)}; {how}")
                 return Ending(folder, finished=False, may_lose=True)
-            if weights is not None:
-                recorder.keep(weights)
             with stop.aborting(), recorder.untimed():
+                if weights is None:
+                    weights = _recovered_weights(job, reader.read(), watcher)
+                if weights is not None:
+                    recorder.keep(weights)
                 _score_absent_nodes(job, recorder, weights, watcher)
                 if request.references:
                     _add_references(job, recorder, request.threads, watcher)
@@ -155,6 +159,25 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     if tracker is not None:
         watcher.conclude(f"tracked: {tracker.run(run)} at {tracker.uri}")
     return Ending(folder, finished=True, may_lose=experiment.may_lose_nodes(request.on), run=run)
+
+
+def _keep_model(job: Job, recorder: Recorder) -> None:
+    from gossamer import models
+
+    recorder.keep_model(models.dump_kept(job))
+
+
+def _recovered_weights(job: Job, run: Run, watcher: Watcher) -> F32 | None:
+    """Return the last weights where the place did not tell them. The run has succeeded even if they stay unknown."""
+    with suppress(RunError):  # A damaged file is replaced.
+        if (kept := run.weights()) is not None:
+            return kept
+    try:
+        with watcher.building("computing the final weights, and checking them against the nodes' CRCs"):
+            return recover_weights(run, job)
+    except (GossamerError, OSError) as error:
+        watcher.say(f"note: the run keeps no weights: {error}")
+        return None
 
 
 def _score_absent_nodes(job: Job, recorder: Recorder, weights: F32 | None, watcher: Watcher) -> None:

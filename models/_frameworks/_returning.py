@@ -10,7 +10,7 @@ from typing import Any
 
 import numpy as np
 
-from gossamer._given_form import GivenForm
+from gossamer._interface import Interface
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment
 from gossamer.models._frameworks import keras, keras_layers, pytorch
@@ -18,12 +18,12 @@ from gossamer.models._frameworks.steps import F32, Held, NormMode, Step, Taken
 from gossamer.spec.nn import Model
 
 
-def load_into(model: Any, experiment: Experiment, form: GivenForm | None, values: F32) -> None:
+def load_into(model: Any, experiment: Experiment, interface: Interface, values: F32) -> None:
     """Give a Keras or PyTorch model the values of all parameters of an experiment's model. Raises GossamerError."""
     if not (keras.is_model(model) or pytorch.is_model(model)):
         raise GossamerError(f"is {type(model).__name__}", "model", "give a PyTorch module or a Keras model")
     reasons = []
-    for taking in _takings(model, experiment, form):
+    for taking in _takings(model, experiment, interface):
         try:
             taken = taking()
         except GossamerError as error:
@@ -41,7 +41,7 @@ def load_into(model: Any, experiment: Experiment, form: GivenForm | None, values
     )
 
 
-def _takings(model: Any, experiment: Experiment, form: GivenForm | None) -> Iterator[Callable[[], Taken]]:
+def _takings(model: Any, experiment: Experiment, interface: Interface) -> Iterator[Callable[[], Taken]]:
     """Yield the ways in which the model may have been taken over, the likeliest first; a run does not record which."""
     task, (height, width, channels) = experiment.train.task or "classification", experiment.network.input
     tables = (layer for layer in experiment.model.all_layers if not isinstance(layer, int))
@@ -52,8 +52,8 @@ def _takings(model: Any, experiment: Experiment, form: GivenForm | None) -> Iter
         return
     for mode in modes:
         take = partial(pytorch.take, model, task=task, batch_norm=mode, check=False)
-        if form is not None and form.order:
-            yield partial(take, form.shape, may_rearrange=True)
+        if interface.order:
+            yield partial(take, list(interface.shape), may_rearrange=True)
             continue
         yield partial(take, (channels, height, width), may_rearrange=False)
         for shape in ((height, width, channels), (height, width), (width, channels), (height * width * channels,)):

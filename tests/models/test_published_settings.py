@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import struct
-import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -11,11 +10,10 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models, native
-from gossamer._exporting._scaling import scaling_header
+from gossamer import models
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.experiment import READING, dump, load_experiment
+from gossamer.experiment import dump, load_experiment
 from gossamer.job import Job
 from tests.conformance.test_equal import first_difference, run
 from tests.messages import mentions
@@ -100,20 +98,6 @@ def test_idx_test_files_have_no_part_in_a_global_scaling() -> None:
 def test_floats_are_scaled_together_or_by_sample(scaling: str, axis: int | None) -> None:
     dataset = models.deal(prepared(data={"scaling": scaling}).experiment).dataset
     assert np.allclose(dataset.x, (X - X.mean(axis, keepdims=True)) / X.std(axis, keepdims=True), atol=1e-6)
-
-
-@pytest.mark.long
-def test_exported_c_scales_each_sample() -> None:
-    Path("scaling.h").write_bytes(scaling_header("n", prepared(data={"scaling": "sample"}).experiment, READING))
-    Path("n.h").write_text(
-        "#include <stdint.h>\n#define N_IN_COUNT 3\n#define N_IN_SCALE 0.01f\n#define N_IN_ZERO_POINT 0\n"
-    )
-    Path("main.c").write_text(
-        '#include "scaling.h"\nint main(void) { int8_t in[3]; n_scale_input((const float[]){10, 30, 20}, in);\n'
-        "return in[0] != -122 || in[1] != 122 || in[2] != 0; }\n"  # The root of 3 / 2 is 1.22.
-    )
-    subprocess.run([*native.find_compiler().command, "main.c", "-o", "main", "-lm"], check=True)
-    assert subprocess.run(["./main"], check=False).returncode == 0
 
 
 def test_shards_of_a_fixed_size_overlap() -> None:

@@ -84,11 +84,14 @@ def test_a_run_becomes_a_model(tmp_path: Path, on: str, capsys: pytest.CaptureFi
     run, out = tmp_path / "run", tmp_path / "out"
     words = ["--set", "experiment.rounds=3", "--set", "experiment.nodes=6"]
     assert main(["run", str(ROOT / "examples/digits_gist.toml"), *words, "--on", on, "--out", str(run)]) == 0
+    if on == "host":
+        (run / "weights.npy").unlink()  # Before 0.11, such a run had none.
     assert main(["quantize-run", str(run), "-o", str(out), "--name", "digits", "--node", "2", "--check"]) == 0
     said = capsys.readouterr().out
     assert "equal to tflite-micro: 100 inputs" in said and "int8 " in said
     assert ("computing 3 rounds again" in said) == (on == "host")
-    assert {path.name for path in out.iterdir()} == {"digits.tflite", "digits.c", "digits.h", "digits_io.h"}
+    endings = (".tflite", ".c", ".h", "_io.h", "_scaling.h")
+    assert {path.name for path in out.iterdir()} == {f"digits{ending}" for ending in endings}
     last = json.loads((run / "metrics.jsonl").read_text().splitlines()[-4])
     assert f"float {last['test_correct'] / last['test_count']:.2%}" in said  # node 2 of 6
 

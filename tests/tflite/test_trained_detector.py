@@ -50,5 +50,5 @@ def test_the_example_learns_and_keeps_its_f1_in_int8(tmp_path: Path) -> None:
     before, after = map(float, re.findall(r"float ([\d.]+)%, int8 ([\d.]+)%", report)[0])
     assert before == pytest.approx(100 * run.final_score[0], abs=0.01) and abs(after - before) < 1.5
     assert "normalization layers run in float32" in report
-    boxes = gs.export(tmp_path / "c" / "shapes.tflite", out=tmp_path / "main", camera="0..1", boxes="fomo")
+    boxes = gs.export(run, out=tmp_path / "main", camera="0..1", boxes="fomo")
     assert "3 classes" in boxes.report

@@ -20,9 +20,11 @@ from gossamer.cli._options import (
 )
 
 Node = Annotated[
-    int | None,
+    str | None,
     typer.Option(
-        help="Runs only: the node whose weights are exported, and whose data calibrates them [default: the first].",
+        metavar="N|mean",
+        help="Runs only: the node whose weights are exported, and whose data calibrates them, or the mean of all nodes"
+        " [default: the first].",
         show_default=False,
     ),
 ]
@@ -315,8 +317,9 @@ def quantize_run(
     target: ModelTarget = Target.PORTABLE,
 ) -> None:
     """Export a node's trained model, as `gossamer codegen RUN` does."""
-    from gossamer._exporting.runs import quantize_run as quantize
+    from gossamer._exporting.options import Kind, checked, export_source
     from gossamer.cli._codegen import CONSOLE
 
-    if not quantize(run, out, name, node, check_, target.value, CONSOLE).equal:
+    given = checked(Kind.RUN, {"name": name, "node": node, "check": check_, "target": target.value}, "--{}".format)
+    if not export_source(Kind.RUN, run, out, given, CONSOLE).equal:
         raise typer.Exit(PARTED_EXIT)

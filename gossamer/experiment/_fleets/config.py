@@ -259,6 +259,9 @@ class FleetModel(Section):
     weights: Annotated[str, Field(min_length=1)] | None = None
     """Trained weights that all boards start from: the folder of a run, a search or another fleet, or a `weights.npz`,
     relative to the fleet file. They bring their layers and feature scaling along."""
+    order: Literal["by_channel", "by_reading"] | None = None
+    """How a window was laid out in the samples that `weights` were trained on, if their shape does not show it:
+    `by_channel` is x0 x1 ... y0 y1 ..., and `by_reading` is x0 y0 x1 y1 .... Only for the front end `raw`."""
     bursts: bool = False
     """Train in a burst of rounds after each lesson, encrypt the weights, and stay silent otherwise. `means`, and any
     schedule but `constant` and `plateau`, switch this on. The defaults are then Gist, AdaStair, a higher `train.lr`
@@ -431,6 +434,8 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
     if not isinstance(model, FleetModel):
         return found
     found += _check_learner(fleet, model)
+    if model.order is not None and (model.weights is None or front.kind != "raw"):
+        found.append((("model", "order"), "applies only to model.weights with the front end 'raw'", "remove it"))
     layers = list(model.layers or ()) if learner_class(model.number).trains else []
     if len(layers) > 1 and all(isinstance(width, int) for width in layers):
         wanted = [front.features, *layers[1:-1], classes]

@@ -79,6 +79,7 @@ class Fleet:
     kind: Learner = Learner.NETWORK
     bursts: Bursts | None = None
     declines_bursts: bool = False  # The file says `bursts = false`.
+    order: str | None = None  # The option `model.order`.
 
     @property
     def has_means(self) -> bool:
@@ -195,6 +196,7 @@ class FleetLoader(OtherLoader):
             config.model.number,
             Bursts.of(config),
             declines_bursts=tables["model"].get("bursts") is False,
+            order=config.model.order,
         )
 
     def written(self, overrides: Sequence[str]) -> dict[str, Any]:
@@ -245,7 +247,8 @@ class FleetLoader(OtherLoader):
             return []
         if not isinstance(name := model.get("weights"), str):
             return []
-        if (found := layers_of(self._path.parent / name)) is None:
+        front = tables["fleet"].get("front") if isinstance(tables.get("fleet"), dict) else None
+        if (found := layers_of(self._path.parent / name, front, model.get("order"))) is None:
             what = "holds no weights" if (self._path.parent / name).exists() else "does not exist"
             self._note(("model", "weights"), f"{name} {what}", SOURCES)
             raise ExperimentError(self._problems)

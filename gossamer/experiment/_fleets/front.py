@@ -90,6 +90,13 @@ class FrontSection(_Registered):
         given = {name: getattr(self, name) for name in front_options(self.number) if getattr(self, name) is not None}
         return front_class(self.number)(self.channels, self.window, step=self.step, rate_hz=self.rate_hz, **given)
 
+    def meaning(self) -> dict[str, Any]:
+        """Return the options that decide what the features mean. A backbone is identified by its content."""
+        options = {name: value for name, value in self.model_dump(exclude={"file"}).items() if value}
+        if not self.is_sound and self.mean_of == 1:
+            del options["step"]
+        return options | ({"file": f"CRC {self.file.crc:08x}"} if self.file else {})
+
     @property
     def features(self) -> int:
         """Return how many features a window has."""

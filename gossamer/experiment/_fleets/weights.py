@@ -5,25 +5,54 @@ from __future__ import annotations
 import json
 import tomllib
 import zipfile
+from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
 
+from gossamer.experiment._architectures import ARCHITECTURE_OPTIONS
+from gossamer.experiment._data import DataSection
+from gossamer.experiment._fleets.converting import ConversionError, Rewriter
+from gossamer.experiment._load import frozen_tables
+from gossamer.experiment._network import MisfitError
+
 WEIGHTS_FILE: Final = "weights.npz"
 SOURCES: Final = "name a folder of `gossamer run`, `fit`, `fleet try`, `fleet watch` or `fleet fetch`"
 
 
-def layers_of(source: Path) -> dict[str, Any] | None:
-    """Return `layers`, and `input` if it is set, of a weights file or a run; None if they cannot be read."""
+def layer_options(model: Mapping[str, Any]) -> dict[str, Any]:
+    """Return those options of a table [model] that describe the layers."""
+    return {key: model[key] for key in ("layers", "input", "architecture", *ARCHITECTURE_OPTIONS) if key in model}
+
+
+def layers_of(source: Path, front: Any, order: Any) -> dict[str, Any] | None:
+    """Return `layers`, and `input` if it is set, with which boards run a weights file or a run; None if it has none.
+
+    `front` and `order` are `fleet.front` and `model.order` as the fleet file has them, which may be wrong.
+    """
+    try:
+        model, has_front = _read(source)
+        rewriter = Rewriter(model)
+    except (OSError, EOFError, ValueError, TypeError, KeyError, MisfitError, zipfile.BadZipFile):
+        return None
+    rewriter.fold()
+    if not has_front and order != "by_channel" and isinstance(front, dict) and front.get("kind") == "raw":
+        channels, window = front.get("channels"), front.get("window")
+        if isinstance(channels, int) and isinstance(window, int) and rewriter.slides_over_readings(channels, window):
+            with suppress(ConversionError):  # Reading the weights reports it.
+                rewriter.read_by_channel()
+    return rewriter.model
+
+
+def _read(source: Path) -> tuple[dict[str, Any], bool]:
+    """Return the options of the layers, and whether they were trained on the features of a fleet."""
     folder = source.parent if source.suffix == ".npy" else source
     file = folder / WEIGHTS_FILE if folder.is_dir() else folder
-    try:
-        if file.is_file():
-            with file.open("rb") as stream, np.lib.npyio.NpzFile(stream, allow_pickle=False) as archive:
-                model = json.loads(str(archive["about"]))["model"]
-        else:
-            model = tomllib.loads((folder / "experiment.toml").read_text("utf-8"))["model"]
-        return {"layers": model["layers"]} | ({"input": model["input"]} if "input" in model else {})
-    except (OSError, EOFError, ValueError, TypeError, KeyError, zipfile.BadZipFile):
-        return None
+    if file.is_file():
+        with file.open("rb") as stream, np.lib.npyio.NpzFile(stream, allow_pickle=False) as archive:
+            about = json.loads(str(archive["about"]))
+        return layer_options(about["model"]), about["front"] is not None
+    tables = tomllib.loads((folder / "experiment.toml").read_text("utf-8"))
+    return layer_options(tables["model"]), DataSection(**frozen_tables(tables["data"])).kind == "fleet"

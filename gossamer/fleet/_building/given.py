@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -9,23 +10,24 @@ from typing import Final
 
 import numpy as np
 
-from gossamer._results.recorded import is_run, recorded_reading
+from gossamer._results.recorded import MODEL, is_run, recorded_reading, way_to_weights
 from gossamer.errors import RunError
 from gossamer.experiment import SOURCES, Fleet, as_toml_line
+from gossamer.fleet._building.adapting import INPUT_RMS, adapted, root_mean_square
 from gossamer.fleet._building.recorded_lessons import with_lessons
-from gossamer.fleet._building.recordings import _LEAST_SPREAD, Say, measure_scaling, to_stderr
+from gossamer.fleet._building.recordings import _LEAST_SPREAD, Say, channel_names, measure_scaling, to_stderr
 from gossamer.fleet._building.weights_file import BYTES_PER_UNIT, F32, WEIGHTS_FILE, Given, front_of, mean_of
 from gossamer.fleet.folder import FleetFolder, is_fleet_folder
-from gossamer.fleet.image import FEATURE_OFFSET, build_fleet_image, scaling_of
+from gossamer.fleet.image import build_fleet_image, scaling_of
 from gossamer.fleet.recall import recall
 from gossamer.fleet.trace import Trace
 from gossamer.record import read_run
 from gossamer.spec.image import parse_image
 from gossamer.spec.nn import Model
 
-# Standardized inputs have a root mean square of 1. Far below it they vanish in rounding, and far above it they clip.
-_INPUT_RMS: Final = (0.1, 2.5)
 _RATE_MAX: Final = 0.1
+_NODES_COMPARED: Final = 16
+_MEAN_LOSS_MOST: Final = 0.02  # The accuracy that a run's mean weights may lose against its typical node.
 
 
 def source_of(fleet: Fleet) -> Path | None:
@@ -38,9 +40,14 @@ def image_of(fleet: Fleet, read: Mapping[Path, Trace], scaling: F32 | None = Non
     """Return a fleet's image. Given weights bring their own scaling, which replaces `scaling`. Raises RunError."""
     if (given := read_given(fleet)) is None:
         return with_lessons(fleet, build_fleet_image(fleet, read, scaling), say)
+    for note in given.notes:
+        say(f"model.weights: {note}")
+    scaling = given.scaling
     if given.front is None or (fleet.path.parent / fleet.own.scaling).exists():
-        _check_units(fleet, given, measure_scaling(fleet, read))
-    return build_fleet_image(fleet, read, given.scaling, given.weights)
+        measured = measure_scaling(fleet, read)
+        _check_columns(fleet, given)
+        scaling = _checked_scaling(fleet, given, measured)
+    return build_fleet_image(fleet, read, scaling, given.weights)
 
 
 def read_given(fleet: Fleet) -> Given | None:
@@ -49,6 +56,8 @@ def read_given(fleet: Fleet) -> Given | None:
         return None
     try:
         given = _read(path)
+        if np.isfinite(given.weights).all() and np.isfinite(given.scaling).all():
+            given = adapted(fleet, given)
     except RunError as error:
         what = f"model.weights: {error.where or path} {error.what}"
         raise RunError(what, str(fleet.path), error.mend or SOURCES) from error
@@ -83,7 +92,8 @@ def given_for(folder: FleetFolder, fleet: Fleet) -> F32 | None:
         given = read_given(replace(fleet, path=Path(fleet.path.name)))  # typed on the command line, so relative to here
     elif (given := given_in(folder)) is not None:
         check_given(fleet, given)
-    if given is not None and not np.array_equal(given.scaling, scaling_of(folder.image)):
+    recorded = scaling_of(folder.image)
+    if given is not None and not any(np.array_equal(own, recorded) for own in _in_counts(fleet, given)):
         raise _refusal(fleet, "has another scaling than the recorded samples", "compare it with `gossamer fleet try`")
     return None if given is None else given.weights
 
@@ -112,16 +122,47 @@ def _shape(model: Model) -> object:
     return model.input, [replace(layer, frozen=False, rate24=0) for layer in model.layers]
 
 
-def _check_units(fleet: Fleet, given: Given, measured: tuple[F32, F32]) -> None:
-    """Raise RunError if the weights' scaling would clip most of what the fleet's traces hold, or round it away."""
-    (mean, gain), (own_mean, own_gain) = given.scaling, measured
+def _in_counts(fleet: Fleet, given: Given) -> list[F32]:
+    """Return the weights' scaling as it is and, if they may have been trained in the traces' units, for counts."""
+    front, factors = fleet.own.front, fleet.own.traces.counts_per_unit
+    if given.front is not None or front.kind != "raw" or not factors:
+        return [given.scaling]
+    counts = np.resize(factors, front.channels).repeat(front.window)
+    return [given.scaling, (given.scaling * np.array([counts, 1 / counts])).astype(np.float32)]
+
+
+def _checked_scaling(fleet: Fleet, given: Given, measured: tuple[F32, F32]) -> F32:
+    """Return the scaling under which the fleet's traces look like the training samples.
+
+    Raises: RunError if it would clip most of what the traces hold, or round it away.
+    """
+    own_mean, own_gain = measured
     spread = np.maximum(BYTES_PER_UNIT / own_gain - _LEAST_SPREAD, 0)
-    sizes = np.minimum(np.hypot(own_mean - mean, spread) * np.abs(gain) / BYTES_PER_UNIT, -FEATURE_OFFSET)
-    rms, (least, most) = float(np.sqrt(np.mean(sizes**2))), _INPUT_RMS
-    if not least <= rms <= most:
-        effect = "are clipped" if rms > most else "vanish in rounding"
+    usual = 1.0 if given.samples is None else root_mean_square(given.samples)
+
+    def size_under(scaling: F32) -> float:
+        mean, gain = scaling
+        return root_mean_square(np.hypot(own_mean - mean, spread) * gain / BYTES_PER_UNIT)
+
+    least, most = INPUT_RMS
+    fitting = [scaling for scaling in _in_counts(fleet, given) if least <= size_under(scaling) <= most]
+    if not fitting:
+        effect = "are clipped" if size_under(given.scaling) > most else "vanish in rounding"
         what = f"was trained with another scaling, under which the features of {fleet.own.scaling} {effect}"
         raise _refusal(fleet, what, "check that the sensor and the units are those of the training data")
+    return min(fitting, key=lambda scaling: abs(math.log(size_under(scaling) / usual)))
+
+
+def _check_columns(fleet: Fleet, given: Given) -> None:
+    """Raise RunError if the traces have the columns of the training table in another order."""
+    front = fleet.own.front
+    trained = () if given.interface is None else given.interface.features
+    if front.kind != "raw" or len(trained) != front.channels:
+        return
+    own = fleet.own.traces.channels or channel_names(fleet)
+    if own != trained and sorted(own) == sorted(trained):
+        fix = f"write channels = {as_toml_line(trained)} under [fleet.traces], and let boards read them in that order"
+        raise _refusal(fleet, f"was trained with another order of the columns {', '.join(own)}", fix)
 
 
 def _refusal(fleet: Fleet, what: str, fix: str) -> RunError:
@@ -156,22 +197,30 @@ def _of_fleet(folder: FleetFolder) -> Given:
 
 
 def _of_run(folder: Path) -> Given:
-    """Return the mean of the nodes' last weights, with the frozen layers in their places."""
-    from gossamer.models.prepare import deal, job_of, load_weights  # only this source needs the data sets
+    """Return the mean of the nodes' last weights or, if that has lost what they learned, those of the best node."""
+    from gossamer.models import Inference, kept_job  # Only this source needs the package.
+    from gossamer.models.prepare import load_weights
 
     run = read_run(folder)
     if run.of_fleet:
         raise RunError("does not record the scaling of its boards", None, "run `gossamer fleet fetch` again")
-    if run.weights() is None:
-        raise RunError("keeps no weights", None, "finish the run with --on sim, which gives the same results")
-    experiment, model = run.experiment, run.experiment.network
+    if (weights := run.weights()) is None:
+        raise RunError("keeps no weights", None, way_to_weights(run))
     try:
-        trained = load_weights(folder / "weights.npy", model.parameters)
+        trained = load_weights(folder / "weights.npy", run.experiment.network.parameters)
     except ValueError as error:
         raise RunError("holds NaN or infinity", None, "train again with a lower train.lr") from error
-    dealt = deal(experiment, reading=recorded_reading(folder))
-    frozen = np.zeros(0, np.float32)
-    if model.frozen:
-        _, frozen = model.start(experiment.experiment.seed, experiment.init, job_of(experiment, dealt).given)
-    weights = model.joined(trained, frozen)
-    return Given.of_experiment(experiment, dealt.dataset, weights)
+    job = kept_job(folder / MODEL, run.experiment, recorded_reading(folder))
+    inference = Inference(job)
+    given = Given.of_experiment(run.experiment, job.interface(), inference.with_frozen(trained))
+    x, y = inference.shards[0]
+    nodes = np.arange(run.nodes)[:: -(-run.nodes // _NODES_COMPARED)]
+    _, (of_mean, *of_nodes) = inference.evaluate(x, y, np.column_stack([trained, weights[:, nodes]]))
+    if of_mean < np.median(of_nodes) - _MEAN_LOSS_MOST:
+        node = nodes[np.argmax(of_nodes)]
+        note = (
+            f"boards start from node {node}, which gets {max(of_nodes):.1%} of the training samples right; "
+            f"the nodes differ so much that the mean of their weights gets {of_mean:.1%}"
+        )
+        given = replace(given, weights=inference.with_frozen(weights[:, node]), notes=(note,))
+    return replace(given, samples=x)

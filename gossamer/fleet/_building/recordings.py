@@ -108,6 +108,10 @@ class TraceReader:
         }
         return {**files, **own}
 
+    @property
+    def channel_names(self) -> tuple[str, ...]:
+        return () if self._reference is None else tuple(column.name for column in self._reference.channels)
+
     def listing(self, folder: Path) -> Listing:
         if self._wanted.is_slow and folder.is_file():  # an export, as it was downloaded
             self._folder, self._spare = folder.parent, set()
@@ -265,6 +269,13 @@ def measure_scaling(fleet: Fleet, read: Mapping[Path, Trace], say: Say = to_stde
         centre[-SIGNATURE_BYTES:] = 128
         gain[-SIGNATURE_BYTES:] = 1
     return centre, gain
+
+
+def channel_names(fleet: Fleet) -> tuple[str, ...]:
+    """Return the names of the channels in the first trace of `fleet.scaling`, if it has any. Raises RunError."""
+    reader = TraceReader(fleet)
+    reader.read(reader.listing(fleet.path.parent / fleet.own.scaling).files[:1])
+    return reader.channel_names
 
 
 def scaling_for_spread(mean: NDArray[np.float64], spread: NDArray[np.float64]) -> tuple[F32, F32]:

@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 
 from gossamer.errors import RunError
-from gossamer.experiment import Fleet, as_toml_line
+from gossamer.experiment import Fleet, Rewriter, as_toml_line
 from gossamer.fleet._building.sdkconfig import RADIO, RadioOptions, read_radio_options
 from gossamer.fleet._building.weights_file import WEIGHTS_FILE, Given, front_of
 from gossamer.spec.constants import CONFIG_WORDS, VOTERS_MAX, Answer, Block
@@ -49,6 +49,11 @@ def check_meaning(fleet: Fleet, model: Given, where: str | None = None) -> None:
     """Raise RunError unless a model was trained on the fleet's features, and has its classes in the same order."""
     if model.scaling.shape[1] != fleet.own.front.features or model.front not in (None, front_of(fleet)):
         raise RunError("was trained with another fleet.front", where, "run `gossamer fit` on this fleet file")
+    front = fleet.own.front
+    is_raw = model.front is None and front.kind == "raw"
+    if is_raw and Rewriter(model.model).slides_over_readings(front.channels, front.window):
+        what = "takes a window reading after reading, but boards give it channel after channel"
+        raise RunError(what, where, "run `gossamer fit` on this fleet file")
     if model.classes != fleet.own.classes:
         what = f"has the classes {as_toml_line(model.classes)}, but the fleet has {as_toml_line(fleet.own.classes)}"
         raise RunError(what, where, "run `gossamer fit` on this fleet file")

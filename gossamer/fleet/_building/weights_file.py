@@ -7,29 +7,18 @@ import json
 import zipfile
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import Any, Final, Self
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._interface import Interface
 from gossamer.errors import RunError
 from gossamer.experiment import WEIGHTS_FILE as WEIGHTS_FILE
-from gossamer.experiment import (
-    Experiment,
-    Fleet,
-    MisfitError,
-    ModelSection,
-    TrainSection,
-    frozen_tables,
-    load_sampled_fleet,
-    network,
-)
+from gossamer.experiment import Experiment, Fleet, MisfitError, layer_options, network_of
 from gossamer.formats import check_format
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import Model, ordered_sum
-
-if TYPE_CHECKING:
-    from gossamer.models import Dataset
 
 F32 = NDArray[np.float32]
 FORMAT: Final = 1
@@ -45,6 +34,9 @@ class Given:
     model: dict[str, Any]  # `layers` and, if it is set, `input`, as in the table [model]
     classes: tuple[str, ...]
     front: dict[str, Any] | None  # from `front_of`; None if the weights were trained on a table
+    interface: Interface | None = None  # This and `samples` come from a run; a weights file has neither.
+    samples: F32 | None = None  # Some of the training samples as the model reads them, [n, features].
+    notes: tuple[str, ...] = ()  # What the owner should know about how the weights were chosen.
 
     @classmethod
     def of_fleet(cls, fleet: Fleet, scaling: F32, weights: F32) -> Self:
@@ -52,31 +44,27 @@ class Given:
         return cls(weights, scaling, _model_of(fleet.rules), fleet.own.classes, front_of(fleet))
 
     @classmethod
-    def of_experiment(cls, experiment: Experiment, dataset: Dataset, weights: F32) -> Self:
-        """Describe the weights of all layers, trained on a data set. Raises RunError if boards cannot use them."""
+    def of_experiment(cls, experiment: Experiment, interface: Interface, weights: F32) -> Self:
+        """Describe the weights of all layers of an experiment's model. Raises RunError if boards cannot use them."""
         if experiment.network.task is not Task.CLASSIFICATION:
             raise RunError(f"was trained for the task {experiment.train.task}, but fleets classify")
-        if dataset.scaling is not None and dataset.scaling.by_sample:
-            raise RunError("was trained with data.scaling = 'sample', but fleets scale each feature by itself")
-        if dataset.board_scaling is not None:
-            front = front_of(load_sampled_fleet(Path(experiment.data.files[0])))
-            return cls(weights, dataset.board_scaling, _model_of(experiment), dataset.class_names, front)
-        width = dataset.x.shape[1]
-        if dataset.scaling is not None:
-            shift, divisor = dataset.scaling.shift, dataset.scaling.divisor
-        elif experiment.data.set is not None and dataset.x.dtype != np.uint8:
-            raise RunError(f"was trained on the set {dataset.name!r}, whose built-in scaling is not recorded")
-        else:
-            shift, divisor = np.zeros(width), np.ones(width)
-        shift = shift - divisor * dataset.feature_offset / dataset.feature_scale
-        scaling = np.array([shift, BYTES_PER_UNIT * dataset.feature_scale / divisor], np.float32)
-        classes = dataset.class_names or tuple(map(str, range(dataset.classes)))
-        return cls(weights, scaling, _model_of(experiment), classes, None)
+        if interface.by_sample:
+            what = "was trained with data.scaling = 'sample', but fleets scale each feature by itself"
+            raise RunError(what, None, 'train it with data.scaling = "standard"')
+        if interface.prescaled_set is not None:
+            what = f"was trained on the set {interface.prescaled_set!r}, whose built-in scaling is not recorded"
+            raise RunError(what, None, "train it on a file of your own")
+        classes = interface.classes or tuple(map(str, range(experiment.network.classes)))
+        if interface.board_scaling is not None:
+            return cls(weights, interface.board_scaling, _model_of(experiment), classes, dict(interface.front or {}))
+        centre, unit = interface.affine()
+        scaling = np.array([centre, BYTES_PER_UNIT / unit], np.float32)
+        return cls(weights, scaling, _model_of(experiment), classes, None, interface)
 
     @property
     def network(self) -> Model:
         """The layers, none of them frozen. Raises ValueError, MisfitError."""
-        return network(ModelSection(**frozen_tables(self.model)), TrainSection(batch=1, local_steps=1, lr=1.0))
+        return network_of(self.model)
 
     def dumps(self) -> bytes:
         """Return the contents of a weights file. Equal values give equal bytes."""
@@ -106,11 +94,7 @@ class Given:
 
 def front_of(fleet: Fleet) -> dict[str, Any]:
     """Return the options that decide what a fleet's features mean. A backbone is identified by its content."""
-    front = fleet.own.front
-    options = {name: value for name, value in front.model_dump(exclude={"file"}).items() if value}
-    if not front.is_sound and front.mean_of == 1:
-        del options["step"]
-    return options | ({"file": f"CRC {front.file.crc:08x}"} if front.file else {})
+    return fleet.own.front.meaning()
 
 
 def mean_of(weights: list[F32]) -> F32:
@@ -120,6 +104,5 @@ def mean_of(weights: list[F32]) -> F32:
 
 
 def _model_of(experiment: Experiment) -> dict[str, Any]:
-    values = experiment.values()["model"]
-    model: dict[str, Any] = json.loads(json.dumps({key: values[key] for key in ("input", "layers") if key in values}))
+    model: dict[str, Any] = json.loads(json.dumps(layer_options(experiment.values()["model"])))
     return model

@@ -1,0 +1,42 @@
+"""Compute the last weights of a run whose nodes keep them to themselves, as processes, emulators and boards do.
+
+The simulator gives the same bits, and the CRCs that the nodes reported prove it.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from gossamer import native, twin_sim
+from gossamer.errors import RunError
+from gossamer.job import Job
+from gossamer.record import Run
+from gossamer.spec.nn import F32
+
+
+def recover_weights(run: Run, job: Job) -> F32:
+    """Return the weights [P, N] after the last recorded round. Raises GossamerError."""
+    if run.in_real_time:
+        from gossamer.twin_sim.replay import replay
+
+        weights = replay(run, job).weights
+        mend = "gossamer experiment replay names the first difference"
+    else:
+        with TemporaryDirectory(prefix="gossamer-") as empty:
+            weights = weights_after(job, run.rounds, "native" if native.available() else "numpy", Path(empty))
+        mend = "compare it with a run on sim"
+    if weights is None or not run.is_last(weights):
+        raise RunError("the simulator's final weights differ from the recorded ones", str(run.folder), mend)
+    return weights
+
+
+def weights_after(job: Job, rounds: int, engine: str, folder: Path) -> F32 | None:
+    """Simulate up to a round, from the state in a folder if it has one."""
+    from gossamer.twin_sim.events import EventPlace
+
+    with twin_sim.open_place(job, "sim", engine, folder) as place:
+        kept = place.keep_weights(lambda number: number == rounds - 1) if isinstance(place, EventPlace) else None
+        for number in range(place.start(rounds), rounds):
+            place.round(number)
+        return kept(rounds - 1) if kept else place.weights()
