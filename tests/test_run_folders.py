@@ -169,3 +169,16 @@ def test_exporting_only_the_file_of_a_run_warns_of_its_scaling() -> None:
     assert not gs.export(run(), out="c", with_core=True).warnings and Path("c/gs_q8.h").is_file()
     (warning,) = gs.export("c/model.tflite", out="d").warnings
     assert "model_scaling.h" in warning
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize("names", [("b/log.csv", "a/log.csv"), ("10.csv", "2.csv")], ids=["folders", "files"])
+def test_copies_keep_each_boards_samples_with_its_node(names: tuple[str, str]) -> None:
+    header, *rows = Path("project/rooms.csv").read_text().splitlines(keepends=True)
+    for name, own in zip(names, (rows[:40], rows[40:]), strict=True):
+        (file := Path("project/boards", name)).parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(header + "".join(own))
+    first = run(set={"data.file": "boards/" + "*/" * names[0].count("/") + "*.csv", "data.partition": "nodes"})
+    shutil.move("project/run", "moved")
+    shutil.rmtree("project")
+    assert crcs(run("moved/experiment.toml", "again")) == crcs(first)
