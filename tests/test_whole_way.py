@@ -136,7 +136,7 @@ def follow(model: Any, outputs_of: Any, kind: str, *, channels_first: bool) -> N
         "data": {"x": x[~is_test], "y": y[~is_test], "test": (test_x, test_y)},
         "model": model,
         "train": {"batch": 16, "local_steps": 30, "optimizer": "adam", "lr": 3e-4 if kind == "perceptron" else 5e-3},
-        "policy": {"name": "dpsgd", "max_norm": 1e9},
+        "policy": {"name": "dpsgd"},
         "topology": {"kind": "full"},
     }
     run = gs.run(experiment, out="run", show=False)

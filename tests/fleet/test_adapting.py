@@ -155,11 +155,15 @@ def test_a_model_that_answers_questions_must_take_the_boards_order() -> None:
         check_meaning(load_fleet("f.toml"), model)
 
 
-def test_columns_in_another_order_are_refused() -> None:
+@pytest.mark.parametrize("has_times", [True, False])
+def test_columns_in_another_order_are_refused(has_times: bool) -> None:
     rows = (f"{x},{y},{z},{label}\n" for (x, y, z), label in zip(X[:, 0], Y, strict=True))
     Path("table.csv").write_text("x,y,z,label\n" + "".join(rows))
     train([CHANNELS, 2], file="table.csv", scaling="standard")
     write_fleet(X[:, 0, ::-1], "z,y,x", window=1)
+    if not has_times:
+        rows = (f"{z},{y},{x},{label}\n" for (x, y, z), label in zip(X[:, 0], Y, strict=True))
+        Path("traces/0.csv").write_text("z,y,x,label\n" + "".join(rows))
     with pytest.raises(GossamerError) as refused:
         image_of(load_fleet("f.toml"), {})
     assert mentions(str(refused.value), 'channels = ["x", "y", "z"]')

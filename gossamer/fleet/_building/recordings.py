@@ -272,9 +272,9 @@ def measure_scaling(fleet: Fleet, read: Mapping[Path, Trace], say: Say = to_stde
 
 
 def channel_names(fleet: Fleet) -> tuple[str, ...]:
-    """Return the names of the channels in the first trace of `fleet.scaling`, if it has any. Raises RunError."""
+    """Return the names of the channels in the traces of `fleet.scaling`, if they have any. Raises RunError."""
     reader = TraceReader(fleet)
-    reader.read(reader.listing(fleet.path.parent / fleet.own.scaling).files[:1])
+    reader.read_folder(fleet.path.parent / fleet.own.scaling, {})
     return reader.channel_names
 
 
