@@ -7,7 +7,7 @@ from pathlib import Path
 
 from gossamer.cli._printing import print_table
 from gossamer.errors import GossamerError
-from gossamer.experiment import assumed_by, split
+from gossamer.experiment import as_toml, assumed_by, declared_defaults, split
 from gossamer.rules import Program, load
 from gossamer.rules.methods import METHODS, source_of
 
@@ -23,6 +23,8 @@ def show_method(name: str) -> None:
     print(f"{_summary(program)}\n\n{ast.get_docstring(ast.parse(program.text))}\n")
     print(f"file: {program.path}\nassumes: {', '.join(assumed_by(program)) or 'nothing'}\n")
     print(f'[policy]\nname = "{name}"')
+    for key, value in declared_defaults(program).items():
+        print(f"{key} = {as_toml(value)}")
     for option in program.options:
         print(f"{option.name} = {str(option.value).lower()}")
 

@@ -42,7 +42,7 @@ from gossamer.experiment._locate import line_of, locate
 from gossamer.experiment._metrics import MetricsSection
 from gossamer.experiment._model import Experiment, ranges
 from gossamer.experiment._network import MisfitError, network
-from gossamer.experiment._own_rules import TAGS, as_recorded, names_rules, split, told_apart
+from gossamer.experiment._own_rules import TAGS, as_recorded, declared_defaults, names_rules, split, told_apart
 from gossamer.experiment._patterns import folder_numbers, matching
 from gossamer.experiment._policies import PolicySection, RulesPolicy
 from gossamer.experiment._radio import FieldSection, RadioSection, TimedAbsence

@@ -169,6 +169,12 @@ def _full_precision(e: Setup) -> Breach:
     return (f"policy.bits is {e.policy.bits}", "set it to 32, or use beer") if e.policy.bits < 32 else None
 
 
+def _several_classes(e: Setup) -> Breach:
+    if e.data.partition == "labels" and e.data.labels_per_node == 1:
+        return "data.labels_per_node is 1", "choose gist with a head, as in `gossamer new`"
+    return None
+
+
 def _liars(e: Setup) -> Breach:
     return None if e.faults.liars else ("faults.liars is 0", "raise it, or no node attacks")
 
@@ -277,6 +283,7 @@ ASSUMPTIONS: Final = {
     "plain SGD": _Assumption("plain SGD", _plain_sgd),
     "one step": _Assumption("one local step per round", _one_step),
     "32 bits": _Assumption("unquantized messages", _full_precision),
+    "several classes": _Assumption("that each node has samples of several classes", _several_classes),
     "liars": _Assumption("attackers", _liars, on_boards="no board lies"),
     "honest majority": _Assumption("at least 2 * suspects + 2 neighbours", _honest_majority),
     "few liars": _Assumption("at most policy.suspects liars and some honest nodes among the neighbours", _few_liars),

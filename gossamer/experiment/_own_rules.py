@@ -25,6 +25,11 @@ if TYPE_CHECKING:
 
 TAGS: Final[dict[str, str]] = {"policy": "name", "schedule": "policy"}  # the key that names the class, by section
 WORKED_OUT: Final = ("hash", "everybody", "asks")  # what a class says itself, written out
+# The common options for which a class may have its own defaults, with their values.
+_CLASS_DEFAULTS: Final[Mapping[str, tuple[int | str, ...]]] = {
+    "bits": (32, 16, 8, 4, 2, 1),
+    "frames": ("joined", "independent"),
+}
 
 
 def names_rules(value: Any) -> bool:
@@ -199,8 +204,34 @@ def complete(name: str, section: OwnRules, folder: Path, rounds: int) -> tuple[O
     if section.hash not in (None, digest):
         what = f"is {section.hash}, but {short(source)} is {digest} now: the file has changed since"
         wrong.append(((name, "hash"), what, "remove the key to accept the changed file"))
-    known = {"everybody": program.everybody, "asks": program.asks} if name == "policy" else {}
+    known: dict[str, Any] = {"everybody": program.everybody, "asks": program.asks} if name == "policy" else {}
+    if name == "policy":
+        defaults, faults = _policy_defaults(section, program)
+        known |= defaults
+        wrong += faults
     return section.model_copy(update={tag: source, "hash": digest, **known, **own, **section.own}), wrong
+
+
+def declared_defaults(program: Program) -> dict[str, Any]:
+    """Return a class's `policy_defaults`. It is empty if that name is anything but a tuple of pairs."""
+    declared = getattr(program.read.cls, "policy_defaults", ())
+    if isinstance(declared, tuple) and all(isinstance(pair, tuple) and len(pair) == 2 for pair in declared):
+        return {str(key): value for key, value in declared}
+    return {}
+
+
+def _policy_defaults(section: OwnRules, program: Program) -> tuple[dict[str, Any], list[Finding]]:
+    """Return the class's defaults for the common options that the experiment leaves unset, and their faults."""
+    defaults = {}
+    wrong: list[Finding] = []
+    for key, value in declared_defaults(program).items():
+        allowed = _CLASS_DEFAULTS.get(key, ())
+        if not any(value == choice and type(value) is type(choice) for choice in allowed):
+            fix = f"allowed {', '.join(map(repr, allowed))}" if allowed else f"it can set {' and '.join(_CLASS_DEFAULTS)}"
+            wrong.append((("policy", "name"), f"{program.name}'s policy_defaults sets {key} to {value!r}", fix))
+        elif key not in section.model_fields_set:
+            defaults[key] = value
+    return defaults, wrong
 
 
 def _advice_on_baselines(source: str, key: str) -> str | None:

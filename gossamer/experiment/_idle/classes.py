@@ -129,6 +129,11 @@ def _in_tinygist_sdfa(e: Setup) -> Iterator[Idle]:
         yield from if_given(e, "policy", "reshuffle", "with a single segment", "raise policy.segments")
 
 
+def _in_steady(e: Setup) -> Iterator[Idle]:
+    if e.own_values("policy")["gain"] == 0:
+        yield from if_given(e, "policy", "fade", "with gain = 0, since the drift stays 0", "raise policy.gain")
+
+
 _IN_METHODS: Final[dict[str, Callable[[Setup], Iterator[Idle]]]] = {
     "alie": _in_attacks,
     "ipm": _in_attacks,
@@ -141,4 +146,5 @@ _IN_METHODS: Final[dict[str, Callable[[Setup], Iterator[Idle]]]] = {
     "dp_gaussian": _in_dp_gaussian,
     "pens": _in_pens,
     "tinygist_sdfa": _in_tinygist_sdfa,
+    "steady": _in_steady,
 }

@@ -1,4 +1,4 @@
-"""Published methods as rule files, which experiments select by name (docs/experiments/methods.md).
+"""Published methods and Steady as rule files, which experiments select by name (docs/experiments/methods.md).
 
 Each file imports only `gossamer.rules`, so that the copy in a run's folder, or a user's own, is complete.
 """

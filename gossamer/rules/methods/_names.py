@@ -34,6 +34,7 @@ METHODS: Final[Mapping[str, str]] = {
     "alie": "byzantine.py:Alie",
     "ipm": "byzantine.py:Ipm",
     "dp_gaussian": "dp_gaussian.py:DpGaussian",
+    "steady": "steady.py:Steady",
 }
 """The file and class of each name."""
 

@@ -1,0 +1,93 @@
+"""Steady, Gossamer's own method for nodes with different classes on a lossy radio (docs/results/claims.md).
+
+In each round a node sends a few pieces of its weights, each to one peer, which moves halfway towards them. If merges
+keep pulling a weight the same way, the node's own samples are pulling it the other way. The node adds up this drift
+and subtracts it from its gradients. The drift is never sent, so there is no state that a lost frame could put out of
+step, and it fades, so that the node forgets the pulls which lost frames left unbalanced.
+
+The correction is the control variate of SCAFFOLD (Karimireddy et al., ICML 2020, arXiv:1910.06378). It is learned from
+the averaging step as in ProxSkip (Mishchenko et al., ICML 2022, arXiv:2202.09357). Sending pieces to different peers
+follows segmented gossip (Hu et al., 2019, arXiv:1908.07782). None of their proofs covers this combination.
+"""
+
+from gossamer.rules import Rules, below, f32, kept, mul_div, option, scratch, sqrt, u32
+
+GOLDEN = 2654435769  # This is 2^32 divided by the golden ratio. Its multiples spread evenly over the u32 values.
+STAGGER = 77  # Successive pieces start this far apart in the sequence of receivers.
+SENDERS_MAX = 8  # The queue has room for all that this many peers send in a round.
+
+
+class Steady(Rules):
+    """Steady: pieces of the model go to one peer each, and nodes correct the drift that their merges reveal."""
+
+    assumes = ("plain SGD", "several classes")
+    policy_defaults = (("bits", 8), ("frames", "independent"))
+    pieces = option(u32, 8, low=2, high=1000)  # The model is cut into this many equal ranges.
+    sends = option(u32, 3, low=1, high=1000)  # The pieces sent per round, besides the last one.
+    gain = option(f32, 0.25, low=0.0, high=1.0)  # The share of a merge's pull that is added to the drift.
+    fade = option(f32, 0.05, low=0.0, high=1.0)  # The share of the drift that is forgotten in each round.
+    bound = option(f32, 0.7, low=0.001)  # The largest norm of a corrected gradient.
+    parts = "pieces"
+    drift = kept(f32, 0.0, "parameters")
+    values = scratch(f32, "parameters")
+    merged = scratch(f32, "pieces")  # How many copies of each piece were merged in this round.
+
+    def most_messages(self):
+        return (self.sends + 1) * min(self.peers, SENDERS_MAX)
+
+    def see_gradient(self):
+        squares = 0.0
+        for i in range(self.parameters):
+            self.gradient[i] -= self.drift[i]
+            squares += self.gradient[i] * self.gradient[i]
+        norm = sqrt(squares)
+        if norm > self.bound:
+            factor = self.bound / norm
+            for i in range(self.parameters):
+                self.gradient[i] *= factor
+
+    def share(self):
+        last = self.pieces - 1
+        for k in range(self.sends):
+            count = self.round * self.sends + k
+            self.send_piece(count % last, count // last)
+        # The last piece holds the output layer, in which nodes with different classes disagree fastest.
+        self.send_piece(last, self.round)
+
+    def send_piece(self, piece: u32, turn: u32):
+        # On a full graph all nodes send a piece equally far around the circle of ids, so each receives it once.
+        successor = 0
+        for place in range(self.peers):
+            successor += u32(self.peer(place) < self.node)
+        distance = below((turn + 1 + STAGGER * piece) * GOLDEN, self.peers)
+        self.pack_part(piece, f32(piece))  # The weight field tells the receiver which piece this is.
+        self.send((successor + distance) % self.peers)
+
+    def merge(self):
+        for i in range(self.parameters):
+            self.drift[i] *= 1.0 - self.fade
+        stride = self.rate * f32(self.local_steps)  # A constant gradient of 1 moves a weight this far in a round.
+        to_drift = 0.0
+        if stride > 0.0:
+            to_drift = self.gain / stride
+        for m in range(self.messages):
+            piece = u32(self.read(m, self.values))
+            self.merged[piece] += 1.0
+            share = 1.0 / (1.0 + self.merged[piece])  # This gives the mean of the own piece and those received.
+            for i in range(self.edge(piece), self.edge(piece + 1)):
+                pull = share * (self.values[i] - self.w[i])
+                self.w[i] += pull
+                self.drift[i] += to_drift * pull
+        self.clear_drift_of_statistics()
+
+    def clear_drift_of_statistics(self):
+        # Running means and variances have no gradient to correct, and their size would dominate the norm.
+        for layer in range(self.layers):
+            if self.is_batch_norm(layer) == 1:
+                first = self.layer_start(layer)
+                for k in range(self.bias_start(layer) - first):
+                    if k % 3 != 0:
+                        self.drift[first + k] = 0.0
+
+    def edge(self, piece: u32) -> u32:
+        return mul_div(piece, self.parameters, self.pieces)
