@@ -22,7 +22,7 @@ class Steady(Rules):
 
     assumes = ("plain SGD", "several classes")
     policy_defaults = (("bits", 8), ("frames", "independent"))
-    pieces = option(u32, 8, low=2, high=1000)  # The model is cut into this many equal ranges.
+    pieces = option(u32, 8, low=2, high=64)  # The model is cut into this many equal ranges.
     sends = option(u32, 3, low=1, high=1000)  # The pieces sent per round, besides the last one.
     gain = option(f32, 0.25, low=0.0, high=1.0)  # The share of a merge's pull that is added to the drift.
     fade = option(f32, 0.05, low=0.0, high=1.0)  # The share of the drift that is forgotten in each round.
