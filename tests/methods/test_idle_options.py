@@ -53,7 +53,8 @@ CHANGED: Options = {
     **{"suspects": 2, "radius": 0.01, "keep": 2, "bound": 0.01, "noise": 0.5, "by_success": True, "reshuffle": False},
     **{"pieces": 3, "gain": 0.6, "fade": 0.5},
 }
-NOT_TRIED = {"name", "hash", "everybody", "asks", "fifo"}  # Gossamer fills these in.
+# Gossamer fills these in, except `frames`, which changes the traffic even where it leaves the weights alone.
+NOT_TRIED = {"name", "hash", "everybody", "asks", "fifo", "frames"}
 COMMON = [name for name in RulesPolicy.model_fields if name not in NOT_TRIED]
 SITUATIONS: list[Options] = [
     {},
