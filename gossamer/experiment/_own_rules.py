@@ -227,7 +227,7 @@ def _policy_defaults(section: OwnRules, program: Program) -> tuple[dict[str, Any
     for key, value in declared_defaults(program).items():
         allowed = _CLASS_DEFAULTS.get(key, ())
         if not any(value == choice and type(value) is type(choice) for choice in allowed):
-            fix = f"allowed {', '.join(map(repr, allowed))}" if allowed else f"it can set {' and '.join(_CLASS_DEFAULTS)}"
+            fix = f"allowed {', '.join(map(repr, allowed))}" if allowed else "it can set only bits and frames"
             wrong.append((("policy", "name"), f"{program.name}'s policy_defaults sets {key} to {value!r}", fix))
         elif key not in section.model_fields_set:
             defaults[key] = value
