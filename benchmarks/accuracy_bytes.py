@@ -15,7 +15,7 @@ from statistics import fmean
 
 RESULTS = Path(__file__).parents[1] / "studies/results"
 WIDTH, LEFT, RIGHT, TOP, BOTTOM = 430, 50, 410, 40, 270  # These are the pixels of one panel and of its plot.
-PERCENTS = (75, 80, 85, 90, 95)
+PERCENTS = (80, 85, 90, 95)
 GIST_COLOUR = "#b45309"
 TUNED = {
     "steady": ("Steady", "#1d4ed8"),
@@ -23,6 +23,7 @@ TUNED = {
     "gist": ("Gist, tuned", GIST_COLOUR),
     "gist_few_bytes": ("Gist, few bytes", GIST_COLOUR),
 }
+LABEL_PLACES = {"Steady": ("end", -9, 4), "Gist, published": ("middle", 0, -10)}  # Others stand to the right.
 
 
 @dataclass(frozen=True)
@@ -89,9 +90,8 @@ def draw_methods(panel: Panel) -> Iterator[str]:
             yield f'<path d="M{x},{y}L{lossy_x},{lossy_y}" stroke="{colour}" opacity="0.4"/>'
             yield f'<circle cx="{lossy_x}" cy="{lossy_y}" r="4" fill="#fff" stroke="{colour}" stroke-width="1.5"/>'
         yield f'<circle cx="{x}" cy="{y}" r="4.5" fill="{colour}"/>'
-        is_on_left = case == "steady" or source == study
-        anchor, label_x = ("end", x - 9) if is_on_left else ("start", x + 9)
-        yield f'<text x="{label_x:.1f}" y="{y + 4:.1f}" text-anchor="{anchor}" fill="{colour}">{label}</text>'
+        anchor, right, down = LABEL_PLACES.get(label, ("start", 9, 4))
+        yield f'<text x="{x + right:.1f}" y="{y + down:.1f}" text-anchor="{anchor}" fill="{colour}">{label}</text>'
 
 
 def draw() -> str:
