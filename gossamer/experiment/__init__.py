@@ -42,7 +42,7 @@ from gossamer.experiment._locate import line_of, locate
 from gossamer.experiment._metrics import MetricsSection
 from gossamer.experiment._model import Experiment, ranges
 from gossamer.experiment._network import MisfitError, network
-from gossamer.experiment._own_rules import TAGS, as_recorded, names_rules, split, told_apart
+from gossamer.experiment._own_rules import TAGS, as_recorded, declared_defaults, names_rules, split, told_apart
 from gossamer.experiment._patterns import folder_numbers, matching
 from gossamer.experiment._policies import PolicySection, RulesPolicy
 from gossamer.experiment._radio import FieldSection, RadioSection, TimedAbsence
@@ -54,6 +54,9 @@ from gossamer.experiment._room import (
     FREE_FLASH_BYTES_WITH_WIFI,
     FREE_RAM_BYTES,
     FREE_RAM_BYTES_WITH_WIFI,
+    NodeBuffers,
+    NodeLink,
+    node_room_bytes,
 )
 from gossamer.experiment._rules_needs import chooses_steps, drains, metrics_of, reads_charge
 from gossamer.experiment._rules_plan import rules_warnings
@@ -62,8 +65,10 @@ from gossamer.experiment._sections import ExperimentSection, FaultEvent, ModelSe
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.experiment._data import STATISTICS_APART
+    from gossamer.experiment._experiment_file import with_overrides
     from gossamer.experiment._fleets.as_data import fleet_tables, load_sampled_fleet, read_fleet, sampled_digest
     from gossamer.experiment._fleets.board import CODECS, BoardKind, RegisterValue, Sense
+    from gossamer.experiment._fleets.converting import ConversionError, Rewriter, network_of
     from gossamer.experiment._fleets.device import AdcInputs, DeviceSection
     from gossamer.experiment._fleets.front import SPEECH_MODELS
     from gossamer.experiment._fleets.inputs import inputs_digest
@@ -76,7 +81,9 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     )
     from gossamer.experiment._fleets.pins import free_pins
     from gossamer.experiment._fleets.typed import can_be_typed, text_encoder
+    from gossamer.experiment._fleets.weights import layer_options
     from gossamer.experiment._frames import can_have_independent_frames, has_independent_frames, statistics_fault
+    from gossamer.experiment._kept_files import ORIGIN, with_kept_files
     from gossamer.experiment._named_files import named_files, with_files
     from gossamer.experiment._placement import (
         ACTIVATIONS,

@@ -137,6 +137,7 @@ def test_an_overloaded_channel_slows_timed_boards_and_can_fail_a_job(
     assert timed["esp_now"]["longest_wait_s"] < untimed["esp_now"]["longest_wait_s"] / 3
     assert timed["boards"][0]["rounds"] < 0.7 * untimed["boards"][0]["rounds"]
     assert main(["fleet", "replay", str(tmp_path / "run")]) == 0
+    capfd.readouterr()
     code, _, said = tried(file, capfd, *words, "--set=fleet.trial.reach=[[0,3]]")
     assert code == 2 and mentions(said, "board 3", "0 to 2")
 

@@ -81,6 +81,7 @@ class Fleet:
     kind: Learner = Learner.NETWORK
     bursts: Bursts | None = None
     declines_bursts: bool = False  # The file says `bursts = false`.
+    order: str | None = None  # The option `model.order`.
     has_default_momentum: bool = False  # The image leaves `policy.merge_momentum` out where it does not fit.
 
     @property
@@ -207,6 +208,7 @@ class FleetLoader(OtherLoader):
             Bursts.of(config),
             declines_bursts=tables["model"].get("bursts") is False,
             has_default_momentum=has_default_momentum,
+            order=config.model.order,
         )
 
     def written(self, overrides: Sequence[str]) -> dict[str, Any]:
@@ -257,7 +259,8 @@ class FleetLoader(OtherLoader):
             return []
         if not isinstance(name := model.get("weights"), str):
             return []
-        if (found := layers_of(self._path.parent / name)) is None:
+        front = tables["fleet"].get("front") if isinstance(tables.get("fleet"), dict) else None
+        if (found := layers_of(self._path.parent / name, front, model.get("order"))) is None:
             what = "holds no weights" if (self._path.parent / name).exists() else "does not exist"
             self._note(("model", "weights"), f"{name} {what}", SOURCES)
             raise ExperimentError(self._problems)
