@@ -12,7 +12,7 @@ from typing import Final
 from gossamer._system import system
 from gossamer.air.shaping import LinkModel
 from gossamer.errors import RunError, need_linux
-from gossamer.experiment import Fleet, load_fleet
+from gossamer.experiment import Fleet, has_independent_frames, load_fleet
 from gossamer.fleet import (
     Answerer,
     ChipAir,
@@ -361,7 +361,9 @@ def _model_radio(fleet: Fleet, app: Path, boards: int, unheard: set[tuple[int, i
     options, link = read_radio_options(app), fleet.rules.link
     assert link.reassembly is not None  # a fleet's has a default
     if fits_radio(link.mtu_bytes):
-        return RadioModel(options, boards, link.mtu_bytes, link.reassembly, unheard)
+        return RadioModel(
+            options, boards, link.mtu_bytes, link.reassembly, unheard, has_independent_frames(fleet.rules)
+        )
     if options.is_on:
         raise RunError(f"link.mtu_bytes is {link.mtu_bytes}, too long for ESP-NOW", str(fleet.path), "lower it")
     return None

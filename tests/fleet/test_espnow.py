@@ -30,8 +30,11 @@ def message(src: int, frames: int, first_seq: int = 1, ms: int = 0) -> list[Work
     return [Work(ms, pack_frame(frame, KEY)) for frame in cut]
 
 
-def modelled(*work: list[Work], inbox: int = 12, open_frames: int = 4, reassembly: int = 2) -> RadioReport:
-    model = RadioModel(RadioOptions(True, inbox, open_frames, Path("sdkconfig")), len(work), MTU, reassembly)
+def modelled(
+    *work: list[Work], inbox: int = 12, open_frames: int = 4, reassembly: int = 2, has_slices: bool = False
+) -> RadioReport:
+    options = RadioOptions(True, inbox, open_frames, Path("sdkconfig"))
+    model = RadioModel(options, len(work), MTU, reassembly, has_slices=has_slices)
     model.step(dict(enumerate(work)))
     return model.report()
 
@@ -136,3 +139,10 @@ def test_try_shows_a_loss_and_its_fix_works(on: str, tmp_path: Path, capfd: pyte
         assert not predicted["applied"] and predicted["lost"][INBOX] > 0 and "would be lost" in said
         fixed, _, weights = tried("fixed", radio + found["fix"].split()[1])
         assert fixed["fix"] is None and weights == whole != lossy
+
+
+def test_independent_frames_need_no_place_for_reassembly() -> None:
+    work = [], message(1, 3), message(2, 3)
+    assert lost(modelled(*work, inbox=99, reassembly=1)) == {"link.reassembly": 1}
+    report = modelled(*work, inbox=99, reassembly=1, has_slices=True)
+    assert (report.messages, lost(report)) == (6, {})

@@ -17,7 +17,7 @@ import pytest
 from gossamer._system import IS_LINUX, IS_WINDOWS, quoted, system
 from gossamer.cli import main
 from gossamer.experiment._annotations._yolo import _images_in
-from gossamer.experiment._data import _found
+from gossamer.experiment._data import DataSection, _found
 from gossamer.files import bundled, write_together, write_whole
 from gossamer.native import FIRMWARE, shared_library
 from gossamer.runs.cores import on_cores
@@ -131,7 +131,7 @@ def test_the_live_page_is_served_until_ctrl_c(tmp_path, monkeypatch, ctrl_c):
 def test_files_are_read_in_the_same_order_whatever_their_case(tmp_path):
     for name in "apple.png", "Zebra.png":
         (tmp_path / name).touch()
-    for found in _found(tmp_path, ("*.png",), "parquet"), _images_in(tmp_path):
+    for found in _found(tmp_path, ("*.png",), DataSection(file=("*.png",), format="parquet")), _images_in(tmp_path):
         assert [Path(path).name for path in found] == ["Zebra.png", "apple.png"]
 
 

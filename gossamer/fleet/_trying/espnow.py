@@ -100,7 +100,8 @@ def fits_radio(mtu_bytes: int) -> bool:
 class RadioModel:
     """Run the model with a project's buffers, and with unlimited ones to find the sizes that it needs.
 
-    `unheard` has the pairs of a sender and a board that does not hear it, and may change between steps.
+    `unheard` has the pairs of a sender and a board that does not hear it, and may change between steps. With
+    `has_slices`, the fleet's frames are independent, so each frame of a SEGMENT counts as a message of its own.
     """
 
     def __init__(
@@ -110,14 +111,16 @@ class RadioModel:
         mtu_bytes: int,
         reassembly: int,
         unheard: Container[tuple[int, int]] = (),
+        has_slices: bool = False,
     ) -> None:
+        self._head_of: Callable[[bytes], Header] = _head_of_slice if has_slices else Header.of
         self.options = options
         self._unheard = unheard
         self._sizes = {INBOX: options.inbox, OPEN_FRAMES: options.open_frames, REASSEMBLY: reassembly}
         self._places_per_frame: int = _firmware()[1].gs_receiver_places(1, mtu_bytes)
         places = _firmware()[1].gs_receiver_places(options.inbox, mtu_bytes)
-        self._real = _Simulation(boards, mtu_bytes, places, options.open_frames, reassembly, unheard)
-        self._ideal = _Simulation(boards, mtu_bytes, math.inf, boards, _REASSEMBLY_MAX, unheard)
+        self._real = _Simulation(boards, mtu_bytes, places, options.open_frames, reassembly, unheard, self._head_of)
+        self._ideal = _Simulation(boards, mtu_bytes, math.inf, boards, _REASSEMBLY_MAX, unheard, self._head_of)
         self._under_way: dict[MessageName, list[bytes]] = {}  # The frames of messages that the radio does not spoil.
         self._messages = 0
         self._lost: Counter[str] = Counter()
@@ -160,7 +163,7 @@ class RadioModel:
     def _add_messages(self, work: Mapping[int, Sequence[Work]]) -> None:
         spoiled = set()
         for done in itertools.chain.from_iterable(work.values()):
-            if done.frame and (head := Header.of(done.frame)).type >= DATA_TYPE_MIN and head.dst in work:
+            if done.frame and (head := self._head_of(done.frame)).type >= DATA_TYPE_MIN and head.dst in work:
                 if head.fragment == 0:
                     self._under_way[_name_of(head)] = []
                     self._messages += _is_reported(head)
@@ -192,6 +195,11 @@ def is_on_air(head: Header) -> bool:
 def _is_reported(head: Header) -> bool:
     """TEACHERS can be lost too, but it is repeated, so the report leaves it out."""
     return head.type != MessageType.TEACHERS
+
+
+def _head_of_slice(frame: bytes) -> Header:
+    head = Header.of(frame)
+    return head._replace(fragment=0, fragments=1) if head.type == MessageType.SEGMENT else head
 
 
 def _name_of(head: Header) -> MessageName:
@@ -233,7 +241,9 @@ class _Simulation:
         open_frames: int,
         reassembly: int,
         unheard: Container[tuple[int, int]],
+        head_of: Callable[[bytes], Header],
     ) -> None:
+        self._head_of = head_of
         ffi, self._lib = _firmware()
         receivers = [self._lib.gs_receiver_new(mtu_bytes, open_frames) for _ in range(boards)]
         if not all(receivers):
@@ -318,7 +328,7 @@ class _Simulation:
             if self._is_timed and work.flash_us:  # The board itself has paused, so the piece's next work is later.
                 board.piece_ms = work.ms + math.ceil(work.flash_us / 1000)
             self._occupy(board, work.flash_us + self._lib.gs_receiver_note(board.receiver, work.piece_bytes, 0))
-        elif is_on_air(head := Header.of(work.frame)):
+        elif is_on_air(head := self._head_of(work.frame)):
             board.frames_sent = (board.frames_sent + 1) % 2**16
             count = self._lib.gs_receiver_fragments(head.frame_bytes)
             board.sending += (_Fragment(head, board.frames_sent, at, at + 1 == count, work) for at in range(count))
