@@ -1,5 +1,6 @@
 /* What becomes of the lessons of a board that is replaced or forgotten (SPEC.md 16.9). */
 #include "gs_bursts.h"
+#include "gs_node_internal.h"
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 
@@ -41,6 +42,9 @@ static void heirs_inherit(gs_fleet_t *fleet, uint32_t label)
     gs_tallies_t *tallies = &gs_bursts_of(fleet)->tallies;
     const gs_tally_t *left = gs_tallies_count(tallies, label);
     const uint8_t withdrawals = left->withdrawals;
+    if (tallies->draft->count == 0 && !gs_tallies_slot_for(tallies, label, heirs_predecessors_of(fleet->id))) {
+        return; /* The class has no room for the predecessors, so the old tally stays until there is a new one. */
+    }
     if (tallies->draft->count < left->count) {
         heirs_keep_tally(fleet, label, left);
         (void)gs_tallies_count(tallies, label);
@@ -96,6 +100,8 @@ void gs_heirs_settle(gs_fleet_t *fleet, uint32_t label)
 {
     const gs_tally_t *own = gs_tallies_of(&gs_bursts_of(fleet)->tallies, label, fleet->id);
     if (own->mark == GS_TALLY_FORGOTTEN) {
+        gs_owner_log(fleet, "another board has forgotten this one, so any samples of the @ class are removed",
+                     label + 1, 0);
         heirs_obey_forgetting(fleet, label);
     } else if (!own->is_local && own->count > 0 && fleet->keep.count > 0) {
         heirs_inherit(fleet, label);

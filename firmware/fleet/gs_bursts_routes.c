@@ -78,14 +78,15 @@ static size_t routes_write_item(uint8_t *out, uint16_t teacher, uint16_t hops)
 
 size_t gs_routes_greet(gs_fleet_t *fleet, uint8_t *out)
 {
-    const gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
     const uint64_t heard = gs_around_roster(&fleet->around);
     size_t len = ROUTES_HEAD_BYTES;
     memcpy(out, &heard, sizeof heard);
     if (bursts->samples > 0) {
         len += routes_write_item(out + len, fleet->id, 0);
     }
-    if (routes_is_beside_older(fleet)) {
+    bursts->routes.has_met_older = routes_is_beside_older(fleet); /* Otherwise it would return when the clock wraps. */
+    if (bursts->routes.has_met_older) {
         len += routes_write_item(out + len, ROUTES_OLDER, 0);
     }
     for (const gs_route_t *route = bursts->routes.each; route < bursts->routes.each + bursts->routes.count; ++route) {

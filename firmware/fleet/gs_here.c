@@ -55,7 +55,9 @@ static size_t send_here(void *ctx)
     memcpy(payload + 4 * HERE_WORDS, fleet->port.nonce, GS_NONCE_BYTES);
     size_t len = write_digests(fleet, payload);
     if (len == HERE_DIGESTS_END && fleet->learner->greet) {
-        len += fleet->learner->greet(fleet, payload + len);
+        const size_t room = (gs_wire_room(fleet->config->mtu, true) - HERE_DIGESTS_END - CUE_BYTES) / 4 * 4;
+        const size_t bytes = fleet->learner->greet(fleet, payload + len);
+        len += bytes < room ? bytes : room; /* With small frames, the last of a long list of routes are left out. */
     }
     if (cue_ms) {
         gs_store_u16(payload + len, cue_ms);

@@ -1,4 +1,5 @@
 #include "gs_bursts.h"
+#include "gs_node_internal.h"
 
 #ifdef GS_PARTS /* a part of gs_pilot.c */
 

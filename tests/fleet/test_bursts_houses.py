@@ -145,6 +145,20 @@ def test_a_lesson_on_a_replaced_board_keeps_what_its_predecessors_taught(house: 
 
 
 @with_means
+def test_a_replaced_board_keeps_the_tallies_of_classes_that_have_no_room_for_predecessors(house: House) -> None:
+    house.build("model.teachers=1")
+    house.on(0, 1)
+    teach(house, 0)
+    house.run(MINUTE_MS)
+    house.say("erase", 0)
+    house.on(0)
+    house.run(10_000)
+    teach(house, 0, [1])
+    house.run(MINUTE_MS)
+    assert known(house, 1) == {0, 1, 2, 3}
+
+
+@with_means
 def test_the_marked_tallies_that_version_0_11_stored_keep_their_meaning(house: House) -> None:
     """Board 0 has inherited the classes 0 and 1, and has forgotten board 1, which taught class 2."""
     house.on(0)
