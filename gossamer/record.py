@@ -324,8 +324,10 @@ def check_free(folder: Path) -> None:
 def _is_free(folder: Path) -> bool:
     if not folder.exists():
         return True
-    own = {EXPERIMENT, RUN, METRICS, EVENTS, LOCK, STATE, WEIGHTS, WORKLOAD, MODEL, "nodes", GIVEN}
+    own = {EXPERIMENT, RUN, METRICS, EVENTS, LOCK, STATE, WEIGHTS, WORKLOAD, "nodes", GIVEN}
     own |= _rule_copies(folder)
+    if (folder / RUN).exists():  # Users have files of this name, too.
+        own.add(MODEL)
     metrics = folder / METRICS
     return (
         folder.is_dir()

@@ -13,14 +13,16 @@ from gossamer.files import sorted_paths
 def matching(folder: Path, name: str, *, by_number: bool = False) -> list[Path]:
     """Return the files that a name stands for, or the name itself if there are none. Any part of it may have a `*`.
 
-    They are sorted by their letters, or with `by_number` so that `2.csv` comes before `10.csv`.
+    A folder `**` stands for any depth. The files are sorted by their letters, or with `by_number` so that `2.csv` comes
+    before `10.csv`.
     """
     path, parts = folder / name, Path(name).parts
     first = next((place for place, part in enumerate(parts) if "*" in part), None)
     if first is None or path.exists():
         return [path]
     base = folder.joinpath(*parts[:first])
-    found = base.glob(re.sub(r"\*+", "*", "/".join(parts[first:])))
+    folders = [part if part == "**" else re.sub(r"\*+", "*", part) for part in parts[first:-1]]
+    found = base.glob("/".join([*folders, re.sub(r"\*+", "*", parts[-1])]))
     paths = sorted_paths(path for path in found if path.is_file() and not _is_hidden(path.relative_to(base)))
     return (sorted(paths, key=_with_padded_numbers) if by_number else paths) or [path]
 

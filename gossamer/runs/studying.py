@@ -14,7 +14,17 @@ from gossamer._measuring.place import callbacks_of, measured
 from gossamer._results.constant import constant_score
 from gossamer.air import Channel
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError, close_it
-from gossamer.experiment import BOX_FORMATS, COSTS_CORRECTED, WHITE_BACKGROUND, Experiment, idle_options, rules_warnings
+from gossamer.experiment import (
+    BOX_FORMATS,
+    COSTS_CORRECTED,
+    HEADERS_CORRECTED,
+    READING,
+    WHITE_BACKGROUND,
+    Experiment,
+    idle_options,
+    load_fleet,
+    rules_warnings,
+)
 from gossamer.place import tell_nobody
 from gossamer.processors import processors
 from gossamer.report import write_page
@@ -103,7 +113,7 @@ def run_study(request: StudyRequest, watcher: Watcher) -> StudyEnding:
 
 
 def _known(study: Study, cache: Cache, watcher: Watcher) -> list[Outcome | None]:
-    """Load what was found before, except by versions that read the trial's pictures wrongly or left nodes untested."""
+    """Load what was found before, except by versions that had a fault which affects the trial."""
     outcomes = [cache.load(trial) for trial in study.trials]
     for number, (trial, outcome) in enumerate(zip(study.trials, outcomes, strict=True)):
         # The radio is no part of a lockstep trial's digest, so a cached one would escape the refusal.
@@ -111,18 +121,7 @@ def _known(study: Study, cache: Cache, watcher: Watcher) -> list[Outcome | None]
             outcomes[number] = None
         elif outcome and outcome.is_outdated(trial.experiment):
             outcomes[number] = None
-    is_affected: dict[object, bool] = {}  # by the samples, which are read only once
-    for number, (trial, outcome) in enumerate(zip(study.trials, outcomes, strict=True)):
-        data = trial.experiment.data
-        if outcome is None or outcome.reading >= WHITE_BACKGROUND or data.kind not in ("parquet", *BOX_FORMATS):
-            continue
-        if (samples := (data.file, data.test_file, data.features)) not in is_affected:
-            is_affected[samples] = _has_transparency(trial.experiment)
-        if is_affected[samples]:
-            cache.forget(trial)
-            outcomes[number] = None
-    if any(is_affected.values()):
-        watcher.say("note: runs that saw the hidden colours of transparent pictures are repeated")
+    _forget_misread(study, outcomes, cache, watcher)
     outcomes = [outcome and _with_cost(trial, outcome) for trial, outcome in zip(study.trials, outcomes, strict=True)]
     simulated = (outcome for trial, outcome in zip(study.trials, outcomes, strict=True) if trial.place == "sim")
     if unpriced := sum(outcome is not None and outcome.usage is None for outcome in simulated):
@@ -146,14 +145,41 @@ def _with_cost(trial: Trial, outcome: Outcome) -> Outcome:
     return replace(outcome, usage=Usage.of_totals(job, outcome.bytes_sent, outcome.traffic)).priced(trial.experiment)
 
 
-def _has_transparency(experiment: Experiment) -> bool:
+def _forget_misread(study: Study, outcomes: list[Outcome | None], cache: Cache, watcher: Watcher) -> None:
+    """Remove the outcomes of trials whose data an earlier version read wrongly."""
+    faults: dict[object, str | None] = {}  # by the samples, which are read only once
+    for number, (trial, outcome) in enumerate(zip(study.trials, outcomes, strict=True)):
+        if outcome is None:
+            continue
+        data = trial.experiment.data
+        if (samples := (data.file, data.test_file, data.features, data.label, outcome.reading)) not in faults:
+            faults[samples] = _misreading(trial.experiment, outcome.reading)
+        if faults[samples]:
+            cache.forget(trial)
+            outcomes[number] = None
+    for fault in sorted(set(filter(None, faults.values()))):
+        watcher.say(f"note: runs that {fault} are repeated")
+
+
+def _misreading(experiment: Experiment, reading: int) -> str | None:
+    """Say what a version with this reading did wrong with an experiment's data, if anything."""
     from gossamer import models
     from gossamer.models.files import WHITENED
 
+    data = experiment.data
     try:
-        return any(WHITENED in note for note in models.deal(experiment).dataset.notes)
+        if reading < WHITE_BACKGROUND and data.kind in ("parquet", *BOX_FORMATS):
+            is_affected = any(WHITENED in note for note in models.deal(experiment).dataset.notes)
+            return "saw the hidden colours of transparent pictures" if is_affected else None
+        if 1 < reading < HEADERS_CORRECTED and data.kind == "csv":
+            then, now = (len(models.deal(experiment, reading=one).dataset.x) for one in (reading, READING))
+            return "took a table's first sample for its header" if then != now else None
+        if reading < HEADERS_CORRECTED and data.kind == "fleet":
+            front = load_fleet(Path(data.files[0])).own.front
+            return "may have given rows the labels of others" if (front.kind, front.window) == ("raw", 1) else None
     except GossamerError:  # the results can be summed up without the data, or the packages that read it
-        return False
+        pass
+    return None
 
 
 def kept_in(study: Study, out: Path | None, cache: Path | None) -> tuple[Path, Cache]:

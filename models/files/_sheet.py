@@ -125,8 +125,9 @@ def find_sheet(text: Text, wanted: frozenset[str], knows_samples: bool = True) -
     names[0] = names[0].removeprefix("#").strip()  # as numpy saves them
     below = [cells for _, cells in body[1:]]
     is_sample = knows_samples and _is_sample(names, below)
-    if is_sample:  # A column's number may also be among the values. Only a column's name must be found here.
-        is_sample = not wanted & {name.casefold() for name in names} or _are_numbers_of(wanted, names)
+    if is_sample:  # Columns may be named by these cells. If only some are, the others' numbers match by chance.
+        found = wanted & {name.casefold() for name in names}
+        is_sample = not found or (found != wanted and _are_numbers_of(wanted, names))
     if not is_sample and _is_header(names, below, wanted):
         if _is_sample(names, below) or (all(map(is_number, names)) and not _is_header(names, below, frozenset())):
             notes.append(f"the numbers in line {body[0][0]} name the columns; if they are a sample, add names")

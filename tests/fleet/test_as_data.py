@@ -308,3 +308,9 @@ def test_a_wrong_study_of_a_fleet_is_refused_before_it_runs(more: str, key: str)
     write_study("levels.toml", more)
     with pytest.raises(ExperimentError, match=key):
         gs.study("study.toml", show=False)
+
+
+def test_an_experiment_does_not_get_the_momentum_that_boards_have_by_default() -> None:
+    Path("levels.toml").write_text(FLEET.replace("[12, 2]", "[12, 8, 2]"))
+    assert load_fleet("levels.toml").rules.policy.merge_momentum > 0
+    assert experiment().policy.merge_momentum == 0

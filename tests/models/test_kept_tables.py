@@ -12,6 +12,7 @@ import pytest
 from gossamer import models
 from gossamer.errors import ExperimentError
 from gossamer.experiment import Experiment, dump, load_experiment, with_files
+from gossamer.experiment._patterns import matching
 from gossamer.models.files._dates import day_order, seconds_of_day, unix_time
 from tests.messages import mentions
 
@@ -220,3 +221,16 @@ def test_dates_and_times():
     assert seconds_of_day("12:00:01,5 am") == 1.5
     assert day_order(["12/01/2026", "13/01/2026"]) == (True, False)
     assert day_order(["01/02/2026 23:00", "01/03/2026 01:00"]) == (False, True)
+
+
+def test_a_column_that_is_named_by_a_cell_of_the_first_row_stays_the_label(tmp_path):
+    text = "1.513,0,1\n" + table("{noise},{board},{label}", header="")
+    assert models.deal(experiment(tmp_path, {"t.csv": text}, label="1")).dataset.y.tolist() == CLASSES
+
+
+def test_two_stars_stand_for_folders_of_any_depth(tmp_path):
+    names = ["d/top.csv", "d/x/1.csv", "d/y/deep/2.csv"]
+    for name in names:
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).touch()
+    assert matching(tmp_path, "d/**/*.csv") == [tmp_path / name for name in names]

@@ -115,6 +115,8 @@ def add_fleet_defaults(tables: Tables, path: Path, *, may_run: bool) -> None:
         tables["experiment"]["rounds"] = fleet.bursts.rounds if fleet.bursts else FleetModel().burst_rounds
     inherited = _learning_tables(fleet.rules)
     inherited["model"].pop("weights", None)
+    if fleet.has_default_momentum:  # Boards get it only where it fits, and experiments keep the bits that they had.
+        del inherited["policy"]["merge_momentum"]
     if not fleet.bursts:  # `plateau` counts the rounds of a board's whole life.
         del inherited["schedule"]
     for name, table in inherited.items():
