@@ -149,3 +149,11 @@ def test_the_share_of_messages_that_arrived_and_its_remedy(fault: dict[str, Any]
 
 def test_a_few_absences_do_not_look_like_broken_messages(tmp_path: Path) -> None:
     assert run(tmp_path, ABSENT | {"link.mtu_bytes": 64}).warnings == []
+
+
+def test_a_test_set_of_one_class_is_warned_of(tmp_path: Path) -> None:
+    rows = (f"{k % 7},{int(k >= 60)},{'test' if k >= 80 else 'train'}" for k in range(110))
+    (tmp_path / "sorted.csv").write_text("level,label,part\n" + "\n".join(rows))
+    data = {"file": str(tmp_path / "sorted.csv"), "split": "part"}
+    done = run(tmp_path / "run", {"experiment.rounds": 20, "train.local_steps": 5}, data=data, model=[1, 2])
+    assert any("same class" in warning for warning in done.warnings)

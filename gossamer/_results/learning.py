@@ -37,6 +37,9 @@ def learning_warnings(
     if constant is None or samples < _FEWEST_SAMPLES or _is_short(experiment, len(scores)) or _is_personal(experiment):
         return []
     metric = experiment.network.objective.metric
+    if experiment.network.objective.has_classes and constant == 1:
+        fix = "test on other samples, such as a random share or a data.test_file"
+        return [f"all test samples have the same class, so the {metric.label} says little; {fix}"]
     means = node_means(standing_scores(scores))
     measured = np.flatnonzero(~np.isnan(means))
     if not len(measured) or np.isinf(scores[measured[-1]]).any():  # An overflow has a warning of its own.

@@ -22,7 +22,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._building.front import front_sources, runnable_front
     from gossamer.fleet._building.given import check_output, describe_start, given_for, image_of
     from gossamer.fleet._building.project import OUT, link_project
-    from gossamer.fleet._building.recorded_lessons import lesson_warnings
+    from gossamer.fleet._building.recorded_lessons import IDLE_APP, lesson_warnings
     from gossamer.fleet._building.recordings import (
         Recordings,
         TraceReader,
@@ -66,6 +66,7 @@ if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
     from gossamer.fleet._releases.signing import HEAD_BYTES
     from gossamer.fleet._releases.store import Store
     from gossamer.fleet._traces.audio import AUDIO, is_silent, read_audio
+    from gossamer.fleet._traces.by_row import takes_rows
     from gossamer.fleet._traces.entries import Entry
     from gossamer.fleet._traces.folders import in_order, is_held_out
     from gossamer.fleet._traces.pictures import INDEX, PICTURES, Shape, read_picture

@@ -6,14 +6,18 @@ import errno
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from itertools import combinations
 from pathlib import Path
 from typing import Final
+
+import numpy as np
 
 from gossamer._system import system
 from gossamer.air.shaping import LinkModel
 from gossamer.errors import RunError, need_linux
 from gossamer.experiment import Fleet, has_independent_frames, load_fleet
 from gossamer.fleet import (
+    IDLE_APP,
     Answerer,
     ChipAir,
     ChipProgram,
@@ -52,6 +56,7 @@ from gossamer.fleet import (
     read_recordings,
     rules_sources,
     settle_bits,
+    takes_rows,
     teach_run,
     write_guesses,
     write_review,
@@ -66,6 +71,7 @@ from gossamer.keys import new_secret
 from gossamer.link.processes import files_for
 from gossamer.native import BuildError
 from gossamer.runs._asking import Asked, Questions, load_teacher
+from gossamer.spec.topology import components
 from gossamer.twin_emu import Costs, EmulatedAir, board_image
 from gossamer.words import counted
 
@@ -313,7 +319,7 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
             say(_SLOW_BACKBONE)
     if fleet.own.trial.timed and (request.emulate or request.chip):
         say(_NOT_TIMED)
-    unheard = _unheard_pairs(fleet, len(traces))
+    unheard = _unheard_pairs(fleet, len(traces), say)
     radio = _model_radio(fleet, app, len(traces), unheard)
     teacher, lines = load_teacher(request.teacher, fleet, image, read_radio_options(app))
     for line in lines or describe_asking(fleet, image, len(traces), app):
@@ -326,6 +332,9 @@ def _prepare(request: TryRequest, say: Callable[[str], None]) -> _Setup:
 def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -> tuple[Path, bytes, list[Trace], bool]:
     """Return the application, the image, each board's trace, and whether those are synthetic. Raises GossamerError."""
     app = request.app or fleet.path.parent / "main"
+    if request.app is None and not app.exists() and takes_rows(fleet.own.front) and not request.chip:
+        say(f"there is no folder {app}, so the boards run an application that only takes the rows")
+        app = IDLE_APP
     check_backbone(fleet)
     if request.idle_boards is not None and fleet.own.front.definition.scaling() is not None:
         read = Recordings({}, {})  # Neither the boards nor the scaling need any.
@@ -347,13 +356,18 @@ def _read_scene(request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -
     return app, image, traces, read.is_synthetic and request.idle_boards is None
 
 
-def _unheard_pairs(fleet: Fleet, boards: int) -> set[tuple[int, int]]:
+def _unheard_pairs(fleet: Fleet, boards: int, say: Callable[[str], None]) -> set[tuple[int, int]]:
     """Return the pairs of a sender and a board that does not hear it. Raises RunError if a pair names no board."""
     trial = fleet.own.trial
     if (last := max(map(max, (*(trial.reach or ()), *trial.one_way)), default=0)) >= boards:
         what = f"fleet.trial names board {last}, but the boards are 0 to {boards - 1}"
         raise RunError(what, str(fleet.path), "remove the pair, or add boards")
-    return trial.unheard(boards)
+    unheard = trial.unheard(boards)
+    both_ways = [pair for pair in combinations(range(boards), 2) if unheard.isdisjoint({pair, pair[::-1]})]
+    if unheard and len(groups := components(np.array(both_ways, np.int64).reshape(-1, 2), boards)) > 1:
+        what = f"no link that works in both directions joins the boards {' and '.join(map(str, groups))}"
+        say(f"warning: fleet.trial: {what}, so they cannot learn from each other; add a pair to reach")
+    return unheard
 
 
 def _model_radio(fleet: Fleet, app: Path, boards: int, unheard: set[tuple[int, int]]) -> RadioModel | None:

@@ -165,3 +165,22 @@ def test_tables_of_another_folder_get_the_column_order_of_the_scaling(tmp_path):
     (tmp_path / "later/0.csv").write_text("z,x,y,label\n" + "3,1,2,a\n3,1,2,b\n" * 2)
     [trace] = read_recordings(fleet, tmp_path / "later", print).values()
     assert trace.readings[trace.is_read].tolist() == [[1, 2, 3]] * 4
+
+
+@pytest.mark.parametrize("marks", [("1", "0"), ("True", "False")])
+def test_columns_that_are_named_after_the_classes_are_labels_whatever_channels_are_chosen(tmp_path, marks):
+    rows = [
+        f"{1000 * row},{row},5,7," + ",".join(marks[label != place] for place in range(3))
+        for row, label in enumerate(CLASSES)
+    ]
+    text = "\n".join(["ms,x,y,z,a,b,c", *rows]) + "\n"
+    (trace,), _ = read(tmp_path, {"0.csv": text}, 'fleet.traces.channels=["z", "y", "x"]')
+    taught_rows = trace.readings[trace.is_read][:24, 2]
+    assert trace.said[trace.said != NOBODY].tolist() == [CLASSES[row] for row in taught_rows]
+
+
+def test_boards_that_take_rows_need_no_application_and_a_split_fleet_is_warned_of(tmp_path, capfd):
+    text = table("{x},{label}", "x,y,z,label\n")
+    file = write_files(tmp_path, {"0.csv": text, "1.csv": text}, FLEET)
+    assert main(["fleet", "try", str(file), "-o", str(tmp_path / "out"), "--set=fleet.trial.one_way=[[0, 1]]"]) == 0
+    assert mentions("".join(capfd.readouterr()), "only takes the rows", "both directions", "[0] and [1]")

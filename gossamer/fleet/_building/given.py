@@ -162,6 +162,8 @@ def _check_columns(fleet: Fleet, given: Given) -> None:
     own = fleet.own.traces.channels or channel_names(fleet)
     if own != trained and sorted(own) == sorted(trained):
         fix = f"write channels = {as_toml_line(trained)} under [fleet.traces], and let boards read them in that order"
+        if fleet.own.traces.counts_per_unit is not None:
+            fix += "; a list in counts_per_unit needs that order too"
         raise _refusal(fleet, f"was trained with another order of the columns {', '.join(own)}", fix)
 
 

@@ -25,7 +25,7 @@ from gossamer.fleet._traces.media import is_media, list_media, read_media
 from gossamer.fleet._traces.notes import say_once
 from gossamer.fleet._traces.reading import Recording, Wanted, read_recording
 from gossamer.fleet._traces.rows import Rows, Spool, spans
-from gossamer.fleet._traces.sample_files import SampleFiles, names_sample_files, read_sample_files
+from gossamer.fleet._traces.sample_files import SampleFiles, has_class_columns, names_sample_files, read_sample_files
 from gossamer.fleet.trace import Trace, trace_of
 from gossamer.spec.constants import SIGNATURE_BYTES
 
@@ -72,12 +72,17 @@ class TraceReader:
         try:
             listing = self.listing(folder)
             new = self.read((path for path in listing.files if path not in known), with_labels=with_labels)
-            return listing, {path: known[path] for path in listing.files if path in known} | new
         except RunError as error:
             if self._wanted.row_front is None or self._wanted.options.rows or self._wanted.options.truth:
                 raise
             del self.notes[notes:]
             return self._as_samples(folder, read_sample_files(self._fleet, folder, self._reference, error))
+        classes = self._fleet.own.classes
+        is_unlabelled = bool(new) and len(new) == len(listing.files) and new.keys().isdisjoint(self.with_labels)
+        if self._wanted.row_front and is_unlabelled and all(has_class_columns(path, classes) for path in new):
+            del self.notes[notes:]
+            return self._as_samples(folder, read_sample_files(self._fleet, folder, self._reference, label=classes))
+        return listing, {path: known[path] for path in listing.files if path in known} | new
 
     def _as_samples(self, folder: Path, found: SampleFiles) -> tuple[Listing, dict[Path, Trace]]:
         self._tables, self._tests = found.tables, found.tests

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
@@ -22,6 +23,7 @@ from gossamer.fleet._traces.rows import Rows, blank_rows
 from gossamer.models import Dataset
 from gossamer.models.files import bare, read
 
+_HEADER_LETTERS: Final = 1 << 16
 _COUNTS_MAX: Final = 32767
 _SPREAD_MIN: Final = 8  # A column with a smaller deviation in counts loses much of its signal to rounding.
 _FILE_OPTIONS: Final = ("test_file", "labels_file", "test_labels_file")
@@ -45,15 +47,27 @@ def names_sample_files(options: TracesSection) -> bool:
     return len(options.label) > 1 or any(getattr(options, key) for key in _FILE_OPTIONS)
 
 
+def has_class_columns(path: Path, classes: Sequence[str]) -> bool:
+    """Tell whether a table's first line names a column after each class."""
+    with path.open(encoding="utf-8-sig", errors="replace") as file:
+        cells = re.split(r"[,;\t]", file.readline(_HEADER_LETTERS))
+    return set(classes) <= {cell.strip().strip('"') for cell in cells}
+
+
 def read_sample_files(
-    fleet: Fleet, folder: Path, reference: Reference | None, as_traces: RunError | None = None
+    fleet: Fleet,
+    folder: Path,
+    reference: Reference | None,
+    as_traces: RunError | None = None,
+    label: tuple[str, ...] = (),
 ) -> SampleFiles:
     """Read the tables of a folder, with their columns in the order of `reference` if they have its names.
 
-    `as_traces` is the reason why they could not be read as traces. Raises RunError.
+    `as_traces` is the reason why they could not be read as traces, and `label` replaces `fleet.traces.label`.
+    Raises RunError.
     """
     try:
-        data, dataset = _read(fleet, folder)
+        data, dataset = _read(fleet, folder, label or fleet.own.traces.label)
     except RunError as error:
         raise (_more_telling(as_traces, error, folder) if as_traces else error) from None
     names = [bare(column.name) for column in dataset.columns if column.use == "feature"]
@@ -73,14 +87,14 @@ def _more_telling(as_traces: RunError, as_samples: RunError, folder: Path) -> Ru
     return as_samples
 
 
-def _read(fleet: Fleet, folder: Path) -> tuple[DataSection, Dataset]:
+def _read(fleet: Fleet, folder: Path, label: tuple[str, ...]) -> tuple[DataSection, Dataset]:
     """Read the tables without scaling them. Raises RunError."""
     options, channels = fleet.own.traces, fleet.own.front.channels
     named = {key: _found(folder, pattern, key) for key in _FILE_OPTIONS if (pattern := getattr(options, key))}
     others = {path for paths in named.values() for path in paths}
     files = _found(folder, options.files, "files", others)
     given: dict[str, Any] = {key: tuple(map(str, paths)) for key, paths in ({"file": files} | named).items()}
-    given |= {"label": options.label or None, "features": options.channels or None, "decimal": options.decimal}
+    given |= {"label": label or None, "features": options.channels or None, "decimal": options.decimal}
     data = DataSection(**given, scaling="none", partition="groups" if len(files) > 1 else "iid")
     data, problems = complete_data(data if data.kind else data.model_copy(update={"format": "csv"}), Path())
     dataset, problems = (None, problems) if problems else read(data, inputs=channels)
