@@ -6,6 +6,8 @@
 #include "model/gs_timed_journal.h"
 #include "rtos/gs_turns.h"
 
+#ifdef GS_PARTS /* a part of main.c */
+
 #define BLAME_US 100000u /* A driver notices within this time after a pause that its buffer has overflowed. */
 
 static bool is_timed;
@@ -89,3 +91,5 @@ void gs_pauses_await_radio(void)
         gs_tasks_sleep_until_us(radio_free_us + 1);
     }
 }
+
+#endif

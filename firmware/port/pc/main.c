@@ -659,3 +659,6 @@ int main(int count, char **words)
     gs_rtos_start_service(run_app, "main", CONFIG_ESP_MAIN_TASK_STACK_SIZE, NULL, 1, 0);
     gs_tasks_end();
 }
+
+#define GS_PARTS
+#include "gs_pauses.c"
