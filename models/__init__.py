@@ -3,12 +3,12 @@
 from typing import TYPE_CHECKING
 
 from gossamer._lazy import share_lazily
-from gossamer.models._dataset import Column, Dataset, Scaling
+from gossamer.models._dataset import Column, Dataset
 from gossamer.models.data import DATA_SETS, load
 from gossamer.models.prepare import Dealt, deal, file_problems, prepare
 
 if TYPE_CHECKING:  # shared with Gossamer's other packages; not supported API
-    from gossamer.models._describing import as_read, interface_of, model_inputs
+    from gossamer.models._describing import interface_of, model_inputs
     from gossamer.models._frameworks import keras, keras_layers, pytorch
     from gossamer.models._frameworks.keras import ConversionError, convert
     from gossamer.models._frameworks.steps import NormMode, Taken

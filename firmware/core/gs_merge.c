@@ -70,7 +70,13 @@ static void add_message(gs_node_t *node, gs_reader_t *reader, float weight, floa
 {
     gs_run_t run;
     float buffer[GS_RUN];
-    for (const float *values; (values = gs_reader_run(node, reader, &run, buffer)) != NULL;) {
+    const bool has_slices = gs_config_has_slices(&node->config);
+    for (;;) {
+        const float *values =
+            has_slices ? gs_reader_run(node, reader, &run, buffer) : gs_reader_run_within(node, reader, &run, buffer);
+        if (!values) {
+            return;
+        }
         if (GS_LANES > 1 && run.adjacent) {
             add_run(node, &run, true, values, weight, own);
         } else {

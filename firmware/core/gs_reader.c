@@ -71,15 +71,10 @@ const float *gs_reader_run(const gs_node_t *node, gs_reader_t *reader, gs_run_t 
         }
         return run->count ? buffer : NULL;
     }
-    while (reader->done == reader->segment.fields || !gs_walk_run(&reader->walk, run)) {
-        if (!next_slice(node, reader)) {
-            return NULL;
-        }
+    const float *values;
+    while (!(values = gs_reader_run_within(node, reader, run, buffer)) && next_slice(node, reader)) {
     }
-    const uint32_t from = reader->done;
-    run->count = gs_min_u32(run->count, reader->segment.fields - from);
-    reader->done += run->count;
-    return gs_segment_floats(&reader->segment, from, buffer, run->count, node->config.bits);
+    return values;
 }
 
 /* --- the norm --------------------------------------------------------------------------------------------------- */

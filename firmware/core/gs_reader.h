@@ -2,6 +2,7 @@
 #ifndef GS_READER_H
 #define GS_READER_H
 
+#include "gs_inline.h"
 #include "gs_slice.h"
 #include "gs_statistics.h"
 
@@ -19,6 +20,19 @@ void gs_reader_open(const gs_node_t *node, gs_reader_t *reader, const uint8_t *m
 
 /* Take the next coordinates. Returns their values, which may be in `buffer`, or NULL if none are left. */
 const float *gs_reader_run(const gs_node_t *node, gs_reader_t *reader, gs_run_t *run, float buffer[GS_RUN]);
+
+/* The same within the present segment, which has no wide statistics. A whole SEGMENT needs no more than this. */
+GS_INLINE const float *gs_reader_run_within(const gs_node_t *node, gs_reader_t *reader, gs_run_t *run,
+                                            float buffer[GS_RUN])
+{
+    const uint32_t from = reader->done;
+    if (from == reader->segment.fields || !gs_walk_run(&reader->walk, run)) {
+        return NULL;
+    }
+    run->count = gs_min_u32(run->count, reader->segment.fields - from);
+    reader->done = from + run->count;
+    return gs_segment_floats(&reader->segment, from, buffer, run->count, node->config.bits);
+}
 
 /* Take the next coordinate and its value; returns false if none is left. */
 bool gs_reader_next(const gs_node_t *node, gs_reader_t *reader, uint32_t *c, float *value);

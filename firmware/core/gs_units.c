@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "gs_inline.h"
 #include "gs_math.h"
 
 enum { WALK_RANGE, WALK_MASK, WALK_LIST, WALK_INDEX };
@@ -338,7 +339,7 @@ void gs_walk_units(gs_walk_t *walk, const gs_model_t *model, uint32_t kind, cons
     walk->index = *index;
 }
 
-static bool next_unit(gs_walk_t *walk)
+GS_INLINE bool next_unit(gs_walk_t *walk)
 {
     uint32_t number;
     if (walk->source == WALK_LIST) {

@@ -47,7 +47,6 @@ from gossamer.experiment._patterns import folder_numbers, matching
 from gossamer.experiment._policies import PolicySection, RulesPolicy
 from gossamer.experiment._radio import FieldSection, RadioSection, TimedAbsence
 from gossamer.experiment._room import (
-    BLOCK_BYTES,
     BLOCK_BYTES_WITH_CAMERA,
     BLOCK_BYTES_WITH_WIFI,
     FREE_FLASH_BYTES,

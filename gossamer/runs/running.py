@@ -162,9 +162,9 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
 
 
 def _keep_model(job: Job, recorder: Recorder) -> None:
-    from gossamer import models
+    from gossamer.models import dump_kept
 
-    recorder.keep_model(models.dump_kept(job))
+    recorder.keep_model(dump_kept(job))
 
 
 def _recovered_weights(job: Job, run: Run, watcher: Watcher) -> F32 | None:

@@ -1,6 +1,6 @@
 """The steps of the tutorials that need boards, as printed.
 
-The knock sensor's main.c and the firmware run on stubs, from what was flashed. The boards of `words` are only flashed.
+The knock sensor's program and the firmware run on stubs, from what was flashed. The boards of `words` are only flashed.
 """
 
 from __future__ import annotations
@@ -123,7 +123,9 @@ def test_one_command_flashes_four_boards_and_the_keyboard_teaches_them(
     devices = str(FIRMWARE / "port/pc/gs_trace.c")
     quickly = "-O0", "-g0", "-fno-sanitize=all"  # test_idf.py runs the same firmware under sanitizers
     cipher = "-DGS_HAS_PSA", "-lmbedcrypto"
-    program = build(tmp_path, SERIAL | RADIO, Path("doors/main/main.c"), *drivers, devices, pins, *quickly, *cipher)
+    program = build(
+        tmp_path, SERIAL | RADIO, *sorted(Path("doors/main").glob("*.c")), *drivers, devices, pins, *quickly, *cipher
+    )
     doors = [Door(tmp_path, program, name) for name in range(4)]
     list_on_usb(monkeypatch, *doors)
     with plugged(*doors), ExitStack() as stack:

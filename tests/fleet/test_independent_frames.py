@@ -59,7 +59,7 @@ def test_a_neighbour_with_joined_frames_is_reported_with_the_fix(tmp_path):
 @pytest.mark.long
 @needs_emulator
 def test_emulated_boards_have_the_same_bits(tmp_path):
-    file, run = write_fleet(tmp_path, 60, labelled=(0, 1), lessons=4), tmp_path / "run"
+    file, run = write_fleet(tmp_path, 110, labelled=(0, 1), lessons=4), tmp_path / "run"
     options = INDEPENDENT, "model.bursts=true", "model.layers=[17, 64, 2]", "link.mtu_bytes=710", "link.loss=0.2"
     command = ["fleet", "try", str(file), "--app", str(tmp_path / "main.c"), "-o", str(run), "--on=emu"]
     assert main([*command, *(f"--set={option}" for option in options)]) == 0

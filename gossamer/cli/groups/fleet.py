@@ -116,9 +116,9 @@ def try_fleet(
     min_accuracy: FleetAccuracy = None,
     min_found: MinFound = None,
     max_false_alarms: MaxFalseAlarms = None,
+    junit: Junit = None,
     max_channel_load: MaxChannelLoad = None,
     max_gaps: MaxGaps = None,
-    junit: Junit = None,
     logs: Annotated[
         bool, typer.Option("--logs", help="Print what the boards do and log, also in a terminal, instead of progress.")
     ] = False,
