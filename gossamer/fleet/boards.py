@@ -163,8 +163,8 @@ class Board:
     on_slow: Callable[[], None] = lambda: None  # It is called when a task has computed for long.
     waiting_since_ms: set[int] = field(default_factory=set)  # When the callbacks that are waiting were called.
     device_messages: list[Message] = field(default_factory=list)  # They wait here for the audit of its driver.
-    gaps: int = 0  # Writes to flash have cost it readings so often, or would have if it were timed.
     has_device: bool = True  # Its simulated device is neither unplugged nor stalled.
+    gaps: int = 0  # Writes to flash have cost it readings so often, or would have if it were timed.
 
     def say(self, messages: Sequence[Message]) -> None:
         """Write to its line; if its program has ended, `hear` says so."""

@@ -124,7 +124,15 @@ def test_one_command_flashes_four_boards_and_the_keyboard_teaches_them(
     quickly = "-O0", "-g0", "-fno-sanitize=all"  # test_idf.py runs the same firmware under sanitizers
     cipher = "-DGS_HAS_PSA", "-lmbedcrypto"
     program = build(
-        tmp_path, SERIAL | RADIO, *sorted(Path("doors/main").glob("*.c")), *drivers, devices, pins, *quickly, *cipher
+        tmp_path,
+        SERIAL | RADIO,
+        Path("doors/main/main.c"),
+        "doors/main/sensor.c",
+        *drivers,
+        devices,
+        pins,
+        *quickly,
+        *cipher,
     )
     doors = [Door(tmp_path, program, name) for name in range(4)]
     list_on_usb(monkeypatch, *doors)

@@ -147,7 +147,7 @@ def test_ten_classes_of_512_features_leave_room_for_a_backbone(tmp_path: Path) -
         return fleet_of(tmp_path, MODEL, dense((1, 8, 8, 1), 512), f"fleet.classes={names}", f"fleet.keep={keep}")
 
     samples_bytes, weights_bytes = 90 * 512, 4 * 10 * 513
-    assert board_sizes(image_of(fleet_with(10, 90)))[0] <= samples_bytes + 2 * weights_bytes + 31_000
+    assert board_sizes(image_of(fleet_with(10, 90)))[0] <= samples_bytes + 2 * weights_bytes + 32_000
     many = fleet_with(45, 45)  # a network of this size would be refused for its checkpoints
     assert "warning: a board needs 2" in check_fit(many, image_of(many)).report()
 

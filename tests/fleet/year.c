@@ -31,6 +31,7 @@ typedef struct {
     uint32_t starts;
     bool is_on;
     uint32_t committed;       /* rounds since the start of the program */
+    uint64_t committed_ms;    /* when the last one was */
     uint32_t unheard[BOARDS]; /* own rounds since a frame of each was taken */
     frame_t old;              /* that was taken once */
     uint32_t old_saved_ms; /* of the checkpoint before it */
@@ -119,7 +120,10 @@ static void on_round(void *ctx, uint32_t round, float accuracy)
     (void)round;
     (void)accuracy;
     ++board->committed;
-    for (uint32_t i = 0; i < BOARDS; ++i) {
+    /* Extra rounds for a newcomer come every minute, and a dozen of them fit between two rounds of a neighbour. */
+    const bool is_extra = now_ms - board->committed_ms <= MINUTE_MS;
+    board->committed_ms = now_ms;
+    for (uint32_t i = 0; !is_extra && i < BOARDS; ++i) {
         ++board->unheard[i];
     }
 }
