@@ -48,13 +48,14 @@ def doors(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return project
 
 
-def test_the_sensor_starter_spells_out_the_defaults_of_bursts(door_file: Path) -> None:
+def test_the_sensor_starter_spells_out_the_defaults_of_bursts_and_has_independent_frames(door_file: Path) -> None:
     written = load_fleet(door_file)
     text, removed = re.subn(r"(?ms)^\[(policy|schedule)\].*?\n\n", "", door_file.read_text())
     door_file.write_text(text)
     scaling = np.ones((2, 33), np.float32)
     assert removed == 2 and (written.rules.policy.name, written.rules.schedule.policy) == ("gist", "adastair")
-    assert build_fleet_image(written, scaling=scaling) == build_fleet_image(load_fleet(door_file), scaling=scaling)
+    by_default = load_fleet(door_file, ["policy.frames=independent"])
+    assert build_fleet_image(written, scaling=scaling) == build_fleet_image(by_default, scaling=scaling)
 
 
 def test_gist_needs_held_out_samples_only_without_bursts(door_file: Path) -> None:
