@@ -6,11 +6,8 @@ import errno
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from itertools import combinations
 from pathlib import Path
 from typing import Final
-
-import numpy as np
 
 from gossamer._system import system
 from gossamer.air.shaping import LinkModel
@@ -71,7 +68,6 @@ from gossamer.keys import new_secret
 from gossamer.link.processes import files_for
 from gossamer.native import BuildError
 from gossamer.runs._asking import Asked, Questions, load_teacher
-from gossamer.spec.topology import components
 from gossamer.twin_emu import Costs, EmulatedAir, board_image
 from gossamer.words import counted
 
@@ -363,8 +359,7 @@ def _unheard_pairs(fleet: Fleet, boards: int, say: Callable[[str], None]) -> set
         what = f"fleet.trial names board {last}, but the boards are 0 to {boards - 1}"
         raise RunError(what, str(fleet.path), "remove the pair, or add boards")
     unheard = trial.unheard(boards)
-    both_ways = [pair for pair in combinations(range(boards), 2) if unheard.isdisjoint({pair, pair[::-1]})]
-    if unheard and len(groups := components(np.array(both_ways, np.int64).reshape(-1, 2), boards)) > 1:
+    if unheard and len(groups := trial.groups(boards)) > 1:
         what = f"no link that works in both directions joins the boards {' and '.join(map(str, groups))}"
         say(f"warning: fleet.trial: {what}, so they cannot learn from each other; add a pair to reach")
     return unheard

@@ -95,6 +95,12 @@ def test_the_options_say_who_hears_whom(tmp_path: Path) -> None:
             unheard(table)
 
 
+def test_only_links_in_both_directions_join_boards_into_a_group(tmp_path: Path) -> None:
+    file = write_fleet(tmp_path, 1, ())
+    for table, groups in ("one_way=[[0,1]]", [[0, 1, 2]]), ("reach=[[0,1]],one_way=[[1,2]]", [[0, 1], [2]]):
+        assert load_fleet(file, [f"fleet.trial={{{table}}}"]).own.trial.groups(3) == groups
+
+
 def senders_heard(fleet: RunningFleet, board: int) -> set[int]:
     return {Header.of(frame).src for frame in notes_of(fleet.folder / str(board), Note.FRAME)}
 

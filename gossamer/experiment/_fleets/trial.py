@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import combinations
 from typing import Annotated
 
+import numpy as np
 from pydantic import Field
 
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._section import Section
 from gossamer.experiment._topologies import Link
+from gossamer.spec.topology import components
 
 _Pairs = Annotated[tuple[Link, ...], Field(max_length=65535)]
 
@@ -30,6 +33,12 @@ class TrialSection(Section):
         pairs = {(sender, other) for sender in range(boards) for other in range(boards) if sender != other}
         heard = pairs if self.reach is None else {*self.reach, *(pair[::-1] for pair in self.reach)}
         return (pairs - heard - set(self.one_way)) | {pair[::-1] for pair in self.one_way}
+
+    def groups(self, boards: int) -> list[list[int]]:
+        """Return the groups of boards that are joined by links that work in both directions."""
+        unheard = self.unheard(boards)
+        both_ways = [pair for pair in combinations(range(boards), 2) if unheard.isdisjoint({pair, pair[::-1]})]
+        return components(np.array(both_ways, np.int64).reshape(-1, 2), boards)
 
 
 def check_trial(trial: TrialSection) -> Iterator[Finding]:
