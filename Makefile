@@ -56,7 +56,7 @@ demo-emu: # of demo, where there is an emulator
 	gossamer run $(DIGITS) $(FEWER) --on sim --engine numpy --out runs/demo-emu-sim </dev/null
 	gossamer compare runs/demo-emu-sim runs/demo-emu-host runs/demo-emu </dev/null
 	@python -c 'import tflite_micro' 2>/dev/null || python scripts/install.py --tested -e '.[check]' </dev/null || true
-	gossamer codegen runs/demo-model/digits.tflite -o runs/demo-model-esp32s3 --name digits --target esp32s3 \
+	gossamer codegen runs/demo-sim -o runs/demo-model-esp32s3 --name digits --target esp32s3 \
 		--check --samples 5 </dev/null
 
 test: setup-dev ## Run the quick tests
