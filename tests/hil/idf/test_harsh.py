@@ -21,7 +21,7 @@ from gossamer.errors import RunError
 from gossamer.hil.networked import NetworkedPlace
 from gossamer.job import Job
 from gossamer.link.mqtt import Client, MqttCarrier
-from gossamer.spec.constants import MessageType
+from gossamer.spec.constants import DATA_TYPE_MIN, MessageType
 from tests.conformance.test_equal import first_difference, run
 from tests.hil.idf import test_flashing
 from tests.hil.idf.desk import Desk, desk  # noqa: F401
@@ -100,6 +100,53 @@ def test_a_lost_welcome_is_sent_again(mqtt_node: Path, tmp_path: Path, monkeypat
     job = small_job(tmp_path, nodes=2, data={"samples_per_node": 20}, hil={"patience_s": 20})
     with network(job, tmp_path, mqtt_node) as (_, _, broker), place_at(job, tmp_path, broker.address) as place:
         assert place.start(0) == 0 and len(lost) == 2
+
+
+@needs_mosquitto
+def test_repeated_frames_do_not_hold_up_a_receipt(mqtt_node: Path, tmp_path: Path) -> None:
+    """Each report of a gap makes the coordinator resend all that follows, so copies can arrive while a node sends."""
+    job = talkative_job(tmp_path)
+    with network(job, tmp_path, mqtt_node) as (_, _, broker), place_at(job, tmp_path, broker.address) as place:
+        place.start(0)
+        end = carrier_of(place)._end
+        copies = [end._kept[0][-1][1]] * 1000
+
+        def repeat(kind: MessageType) -> None:
+            while copies and kind >= DATA_TYPE_MIN:
+                time.sleep(0.5 if len(copies) == 1000 else 0)  # The node fills its window meanwhile, and waits.
+                end.client.publish("node/0/in", copies.pop())
+
+        on_each_frame(end.client, repeat)
+        rows = [place.round(0), place.round(1)]
+    assert not copies and first_difference(run(job, "numpy", tmp_path / "sim"), rows) is None
+
+
+@needs_mosquitto
+def test_a_node_that_waits_for_a_receipt_starts_no_storm_of_questions(mqtt_node: Path, tmp_path: Path) -> None:
+    """A frame is lost, and the coordinator's reports fill the inbox, which a node does not read while it sends."""
+    job = talkative_job(tmp_path)
+    questions, lost = [], []
+    with network(job, tmp_path, mqtt_node) as (_, _, broker), place_at(job, tmp_path, broker.address) as place:
+        place.start(0)
+        end = carrier_of(place)._end
+        take = end.client.take
+
+        def lossy(timeout_s: float) -> tuple[str, bytes] | None:
+            message = take(timeout_s)
+            topic, payload = message or ("", b"")
+            if topic == "ctl/node-0" and b'"ask": true' in payload:
+                questions.append(payload)
+            if topic == "node/0/out" and payload[9] >= DATA_TYPE_MIN and not lost:
+                lost.append(payload[:8])
+                for _ in range(30):
+                    end._say_what_we_have(ask=False)
+                return None
+            return message
+
+        end.client.take = lossy  # type: ignore[method-assign]
+        rows = [place.round(0), place.round(1)]
+    assert lost and len(questions) < 30
+    assert first_difference(run(job, "numpy", tmp_path / "sim"), rows) is None
 
 
 def pause(board: Board, time_s: float) -> threading.Timer:

@@ -247,7 +247,7 @@ static void report_starvation(void)
 static void publish(const char *topic, const uint8_t *message, size_t len)
 {
     uint32_t waited_ms = 0;
-    atomic_store(&is_sending, true);
+    const bool was_sending = atomic_exchange(&is_sending, true);
     while (esp_mqtt_client_publish(client, topic, (const char *)message, (int)len, QOS, 0) < 0) {
         vTaskDelay(pdMS_TO_TICKS(FULL_MS));
         waited_ms += FULL_MS;
@@ -255,7 +255,7 @@ static void publish(const char *topic, const uint8_t *message, size_t len)
             report_starvation();
         }
     }
-    atomic_store(&is_sending, false);
+    atomic_store(&is_sending, was_sending);
 }
 
 static void say_what_we_have(bool ask)
@@ -300,15 +300,27 @@ static void restart_if_dismissed(void)
     }
 }
 
-/* Wait until there is a place to keep another message. */
+static void subscribe_if_deaf(void)
+{
+    static TickType_t asked;
+    const TickType_t now = xTaskGetTickCount();
+    if (atomic_load(&deaf) && now - asked >= pdMS_TO_TICKS(ASK_AGAIN_MS)) {
+        asked = now;
+        subscribe(client);
+    }
+}
+
+/* Wait until there is a place to keep another message. The inbox is not read meanwhile, so what it drops is not asked
+   for yet: the answer would be dropped too, and those questions would keep the outbox from ever being empty. */
 static void await_place(void)
 {
     uint32_t pause_ms = RESEND_MS;
     TickType_t since = xTaskGetTickCount();
+    atomic_store(&is_sending, true); /* Otherwise each message ahead of the receipt would delay it by BUSY_MS. */
     read_receipts(0);
     while (gs_numbers_is_full(&numbers)) {
         restart_if_dismissed();
-        gs_way_idle();
+        subscribe_if_deaf();
         if (xTaskGetTickCount() - since >= pdMS_TO_TICKS(pause_ms)) {
             if (esp_mqtt_client_get_outbox_size(client) == 0) { /* Otherwise the client is still sending them. */
                 resend_unconfirmed();
@@ -319,6 +331,7 @@ static void await_place(void)
         }
         read_receipts(FULL_MS);
     }
+    atomic_store(&is_sending, false);
 }
 
 void gs_way_send(const uint8_t *frame, size_t len)
@@ -377,12 +390,7 @@ const uint8_t *gs_way_take(const gs_item_t *item, size_t *len)
 
 void gs_way_idle(void)
 {
-    static TickType_t asked;
-    const TickType_t now = xTaskGetTickCount();
-    if (atomic_load(&deaf) && now - asked >= pdMS_TO_TICKS(ASK_AGAIN_MS)) {
-        asked = now;
-        subscribe(client);
-    }
+    subscribe_if_deaf();
     if (atomic_exchange(&missed, false)) {
         say_what_we_have(true);
     }
