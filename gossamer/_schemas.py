@@ -113,10 +113,18 @@ def _fleet() -> Schema:
     tables["policy"] = {"description": tables["policy"]["description"], **_choice("name", allowed)}
     # A fleet that learns what is normal needs neither classes nor a model.
     tables["fleet"]["required"].remove("classes")
+    # One with `features` needs neither a front end nor a model.
+    tables["fleet"]["required"].remove("front")
+    tables["fleet"] |= {"if": {"required": ["features"]}, "else": {"required": ["front"]}}
+    has_features = {"properties": {"fleet": {"required": ["features"]}}}
     return root | {
         "required": ["name", "fleet"],
         "if": {"properties": {"fleet": {"required": ["learn_normal_s"]}}},
-        "else": {"required": ["model"], "properties": {"fleet": {"required": ["classes"]}}},
+        "else": {
+            "properties": {"fleet": {"required": ["classes"]}},
+            "if": has_features,
+            "else": {"required": ["model"]},
+        },
     }
 
 
@@ -124,7 +132,7 @@ def _front() -> Schema:
     """Describe `fleet.front`, whose class has the options of all front ends at once."""
     common = {name: field for name, field in FrontSection.model_fields.items() if name in FrontSection.__annotations__}
     variants = []
-    for kind in Front:
+    for kind in (kind for kind in Front if kind is not Front.ROWS):  # `fleet.features` selects that one.
         cls, types = front_class(kind), get_type_hints(front_class(kind))
         properties: Schema = {"kind": {"const": kind.name.lower()}}
         for name, field in common.items():

@@ -8,6 +8,7 @@
 #include "gs_crc.h"
 #include "gs_interest.h"
 #include "gs_os.h"
+#include "gs_row.h"
 
 #define GS_PARTS
 #include "gs_release_halves.c"
@@ -19,8 +20,10 @@
 #define UNFED_S 60u
 #define DRAIN_US 20000u /* between two visits of a sensor's FIFO */
 #define DRAIN_VALUES 128u
-#define DRAIN_IDLE_MAX 50u   /* After so many visits without a reading, the sensor has stopped. */
-#define PULSE_WAIT_MS 60000u /* the longest sleep between two looks at the pulses */
+#define DRAIN_IDLE_MAX 50u        /* After so many visits without a reading, the sensor has stopped. */
+#define PULSE_WAIT_MS 60000u      /* the longest sleep between two looks at the pulses */
+#define ROW_PATIENCE_US 30000000u /* for the start of the board, or for room in its queue */
+#define ROW_POLL_US 10000u
 
 /* Where the build has no rules of an author. A linker takes nothing from a library for a weak symbol, so a build that has them
    in one defines GS_HAS_RULES. */
@@ -37,6 +40,8 @@ static const gossamer_app_t *app;
 static atomic_bool runs;         /* all is open */
 static atomic_bool knows_region; /* the application has asked for it */
 static _Atomic uint32_t fed_s;   /* when the application last fed the board */
+static uint64_t started_us;
+static atomic_bool had_early_row; /* before gossamer_start, when there is no log yet */
 
 static void on_round(void *ctx, uint32_t round, float accuracy)
 {
@@ -175,6 +180,9 @@ static const char *refusal(void)
         return "`read` cannot deliver sound or pictures; leave it NULL, and call gossamer_feed or "
                "gossamer_feed_picture";
     }
+    if ((app->read || app->read_block) && fleet.rows) {
+        return "a fleet with fleet.features has no sensor; leave `read` NULL, and call gossamer_add_row";
+    }
     return gs_front_refusal(&fleet.fleet, fleet.port.backbone);
 }
 
@@ -228,6 +236,9 @@ static void learn(void *arg)
     while (!runs) {
         gs_os_sleep_until_us(gs_os_now_us() + FOR_GOOD_US);
     }
+    if (had_early_row) {
+        gs_fleet_log(&fleet, "rows that came before gossamer_start were refused; call it first");
+    }
     fed_s = now_s();
     if (gs_os_has_sensor(app) || app->read_block) {
         gs_os_start(board.play ? play : sense, false);
@@ -259,6 +270,7 @@ static void learn(void *arg)
 
 void gossamer_start(const gossamer_app_t *given)
 {
+    started_us = gs_os_now_us();
     app = given;
     gs_os_start(learn, true);
 }
@@ -393,8 +405,11 @@ gossamer_err_t gossamer_add(const uint8_t *features, uint8_t label)
     if (!runs) {
         return GOSSAMER_BUSY;
     }
-    gs_os_on_add(features, fleet.config->row_bytes, label);
-    return gs_fleet_add(&fleet, features, label);
+    const gossamer_err_t err = gs_fleet_add(&fleet, features, label);
+    if (err == GOSSAMER_OK) {
+        gs_os_on_add(features, fleet.config->row_bytes, label);
+    }
+    return err;
 }
 
 gossamer_err_t gossamer_predict(const uint8_t *features, gossamer_guess_t *guess)
@@ -404,4 +419,52 @@ gossamer_err_t gossamer_predict(const uint8_t *features, gossamer_guess_t *guess
     }
     gs_fleet_guess(&fleet, features, guess);
     return GOSSAMER_OK;
+}
+
+/* Wait for a board that is starting. One that cannot start says why in its log, and then delays no further call. */
+static gossamer_err_t await_rows(void)
+{
+    static atomic_bool has_refused;
+    if (!app) {
+        had_early_row = true;
+        return GOSSAMER_BUSY;
+    }
+    while (!runs && gs_os_now_us() - started_us < ROW_PATIENCE_US) {
+        gs_os_sleep_until_us(gs_os_now_us() + ROW_POLL_US);
+    }
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    if (!fleet.rows && !has_refused) {
+        has_refused = true;
+        gs_fleet_log(&fleet,
+                     "rows are refused, because this fleet has a front end; replace fleet.front by fleet.features");
+    }
+    return fleet.rows ? GOSSAMER_OK : GOSSAMER_NO_USE;
+}
+
+gossamer_err_t gossamer_add_row(const float *row, size_t count, uint8_t label)
+{
+    gossamer_err_t err = await_rows();
+    if (err) {
+        return err;
+    }
+    const uint64_t until_us = gs_os_now_us() + ROW_PATIENCE_US;
+    while ((err = gs_row_add(&fleet, row, count, label, gs_os_on_add)) == GOSSAMER_BUSY) {
+        if (gs_os_now_us() >= until_us) {
+            gs_fleet_log(&fleet,
+                         "a row is lost, because the board has stored none for 30 s; add no rows in on_round, and "
+                         "let other tasks sleep now and then");
+            break;
+        }
+        gs_os_sleep_until_us(gs_os_now_us() + ROW_POLL_US);
+    }
+    return err;
+}
+
+gossamer_err_t gossamer_predict_row(const float *row, size_t count, gossamer_guess_t *guess)
+{
+    const gossamer_err_t err = await_rows();
+    *guess = (gossamer_guess_t){.label = GOSSAMER_UNKNOWN, .likeliest = GOSSAMER_UNKNOWN, .event = GOSSAMER_UNKNOWN};
+    return err ? err : gs_row_predict(&fleet, row, count, guess);
 }

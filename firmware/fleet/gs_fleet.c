@@ -50,6 +50,15 @@ uint32_t gs_fleet_wish(gs_fleet_t *fleet, gs_wish_t wish, const uint8_t *feature
     return wish.number;
 }
 
+bool gs_fleet_wish_lesson(gs_fleet_t *fleet, const uint8_t *features, uint8_t label)
+{
+    if (fleet->wishes_count == GS_FLEET_WISHES) {
+        return false;
+    }
+    ++fleet->lesson;
+    return gs_fleet_wish(fleet, (gs_wish_t){.label = label}, features) != 0;
+}
+
 gossamer_err_t gs_fleet_add(gs_fleet_t *fleet, const uint8_t *features, uint8_t label)
 {
     if (label >= fleet->config->model.classes) {
@@ -59,10 +68,9 @@ gossamer_err_t gs_fleet_add(gs_fleet_t *fleet, const uint8_t *features, uint8_t 
         return GOSSAMER_NO_USE; /* only what is normal can be taught */
     }
     gs_fleet_enter(fleet);
-    ++fleet->lesson;
-    const uint32_t number = gs_fleet_wish(fleet, (gs_wish_t){.label = label}, features);
+    const bool is_queued = gs_fleet_wish_lesson(fleet, features, label);
     gs_fleet_leave(fleet);
-    return number ? GOSSAMER_OK : GOSSAMER_BUSY;
+    return is_queued ? GOSSAMER_OK : GOSSAMER_BUSY;
 }
 
 /* The windows of a stream overlap almost wholly, so only one in so many may become a sample of a state. */
@@ -304,7 +312,7 @@ static void note_silence(gs_fleet_t *fleet, bool is_silent)
         fleet->trouble &= ~GS_TROUBLE_SENSOR;
     } else if (!fleet->is_silent) {
         fleet->silent_ms = now_ms;
-    } else if (now_ms - fleet->silent_ms >= SILENT_MS) {
+    } else if (now_ms - fleet->silent_ms >= SILENT_MS && !fleet->rows) {
         fleet->trouble |= GS_TROUBLE_SENSOR;
     }
     fleet->is_silent = is_silent;

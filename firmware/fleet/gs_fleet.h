@@ -83,6 +83,7 @@ typedef struct {
 
 typedef struct gs_asking gs_asking_t;
 typedef struct gs_fleet_outputs gs_fleet_outputs_t;
+typedef struct gs_row_state gs_row_state_t;
 
 struct gs_fleet {
     const gs_config_t *config; /* the node's */
@@ -170,6 +171,7 @@ struct gs_fleet {
     uint32_t other_actions_ms;   /* when a board with other shared outputs was last heard */
 
     gs_gossip_t *gossip;
+    gs_row_state_t *rows; /* NULL unless the front end is `rows` */
 };
 
 /* Bytes of memory that a board needs beside its gs_fleet_t. 0: the image is of no fleet; *bad_word as gs_fleet_config_load. */
@@ -211,6 +213,9 @@ uint32_t gs_fleet_end_pulses(gs_fleet_t *fleet);
 
 /* Behind the guard: queue a sample for the learning task, a new one if its number is 0. Returns its number; 0: no room. */
 uint32_t gs_fleet_wish(gs_fleet_t *fleet, gs_wish_t wish, const uint8_t *features);
+
+/* Behind the guard: queue a sample that is a lesson by itself. Returns whether there was room. */
+bool gs_fleet_wish_lesson(gs_fleet_t *fleet, const uint8_t *features, uint8_t label);
 
 /* Behind the guard: queue the corrections that have waited for room, the oldest window first. */
 void gs_fleet_queue_corrections(gs_fleet_t *fleet);

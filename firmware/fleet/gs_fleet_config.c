@@ -63,8 +63,9 @@ static bool read_hold(gs_fleet_config_t *fleet, const gs_config_t *config)
 
 static void check_shape(const gs_fleet_config_t *fleet, const gs_front_plan_t *plan, gs_words_t *reader)
 {
-    const uint32_t channels_max = fleet->front == GS_FRONT_RAW ? GS_FLEET_RAW_CHANNELS_MAX : GS_FLEET_CHANNELS_MAX;
-    if (fleet->channels > channels_max && !plan->look) {
+    const bool is_wide = fleet->front == GS_FRONT_RAW || plan->is_rows;
+    const uint32_t channels_max = is_wide ? GS_FLEET_RAW_CHANNELS_MAX : GS_FLEET_CHANNELS_MAX;
+    if ((plan->is_rows ? plan->features : fleet->channels) > channels_max && !plan->look) {
         gs_words_refuse(reader, GS_FLEET_CHANNELS);
     }
     if (fleet->rate_hz > RATE_HZ_MAX && !plan->streams) {

@@ -6,7 +6,7 @@
 #include "include/gs_backbone.h"
 
 #define GS_FLEET_PEERS_MAX 64u
-#define GS_FLEET_CHANNELS_MAX 64u /* of readings other than pictures and those of the front end RAW */
+#define GS_FLEET_CHANNELS_MAX 64u /* of readings other than pictures and those of the front ends RAW and ROWS */
 #define GS_FLEET_RAW_CHANNELS_MAX 1024u
 
 typedef struct {

@@ -50,6 +50,9 @@ void gs_fleet_end_wish(gs_fleet_t *fleet);
 /* Return the log in which the learner stores its samples. */
 const gs_log_t *gs_fleet_samples_log(const gs_fleet_t *fleet);
 
+/* Count the samples of this board that have the label and the features of this one. */
+uint32_t gs_fleet_count_copies(const gs_fleet_t *fleet, const gs_sample_t *sample);
+
 /* Between two pieces of the learner's work: add a record to that log, and return whether it is stored. */
 bool gs_fleet_store_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
 

@@ -53,6 +53,7 @@ void gs_front_transform(const float *cosine, const float *sine, uint32_t count, 
 #include "gs_front_model.c"
 #include "gs_front_motion.c"
 #include "gs_front_raw.c"
+#include "gs_front_rows.c"
 #include "gs_front_vibration.c"
 #include "gs_front_words.c"
 

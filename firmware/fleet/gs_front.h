@@ -31,6 +31,7 @@ typedef struct {
        sides. The width is 0 if the image names no such part. */
     uint32_t region[4];
     bool checks_range; /* The board notices readings that saturate or stick (gs_readings.h). */
+    bool is_rows;      /* The application computes the features, and the board has no sensor (gs_row.h). */
 } gs_front_plan_t;
 
 typedef struct {

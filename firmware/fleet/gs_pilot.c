@@ -3,6 +3,7 @@
 #include "gs_fleet_internal.h"
 #include "gs_nn.h"
 #include "gs_outputs.h"
+#include "gs_row.h"
 
 #define GS_PARTS
 #include "gs_bursts.c"
@@ -12,6 +13,7 @@
 #include "gs_bursts_routes.c"
 #include "gs_coach.c"
 #include "gs_periodic.c"
+#include "gs_row.c"
 #include "gs_spacing.c"
 #include "gs_tallies.c"
 #include "gs_undo.c"
@@ -26,7 +28,17 @@ static const gs_learner_t *const learners[] = {GS_EACH_LEARNER(LEARNER_ENTRY)};
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
 
-enum { PART_LEARNER, PART_SENSING, PART_ROOM, PART_WISHED, PART_ASKING, PART_OUTPUTS, PART_GOSSIP, BOARD_PARTS };
+enum {
+    PART_LEARNER,
+    PART_SENSING,
+    PART_ROOM,
+    PART_WISHED,
+    PART_ASKING,
+    PART_OUTPUTS,
+    PART_GOSSIP,
+    PART_ROWS,
+    BOARD_PARTS
+};
 
 static const gs_learner_t *learner_of(const gs_learning_t *learning, const gs_config_t *config)
 {
@@ -51,6 +63,7 @@ static size_t list_parts(const gs_config_t *config, const gs_fleet_config_t *fle
     (void)gs_asking_bytes(config, &parts[PART_ASKING]);
     parts[PART_OUTPUTS] = gs_outputs_bytes(config);
     parts[PART_GOSSIP] = sizeof(gs_gossip_t);
+    parts[PART_ROWS] = gs_row_bytes(config, fleet);
     return gs_parts_align(parts, BOARD_PARTS);
 }
 
@@ -148,6 +161,7 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
     fleet->state = at[PART_LEARNER];
     fleet->room = at[PART_ROOM];
     fleet->wished = at[PART_WISHED];
+    fleet->rows = parts[PART_ROWS] ? at[PART_ROWS] : NULL;
     fleet->guess = fleet->percent = -1;
     fleet->asked_for = GS_ASK_CHAPTER;
     gs_fleet_open_gossip(fleet, at[PART_GOSSIP]);
@@ -164,7 +178,7 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
 
 /* --- for learners ----------------------------------------------------------------------------------------------- */
 
-bool gs_fleet_first_wish(gs_fleet_t *fleet, gs_sample_t *sample)
+static bool peek_wish(gs_fleet_t *fleet, gs_sample_t *sample)
 {
     gs_fleet_enter(fleet);
     const bool any = fleet->wishes_count > 0;
@@ -175,8 +189,29 @@ bool gs_fleet_first_wish(gs_fleet_t *fleet, gs_sample_t *sample)
     return any;
 }
 
+static bool is_row(const gs_fleet_t *fleet, const gs_sample_t *sample)
+{
+    return fleet->rows && sample->label != GS_WISH_REMOVAL;
+}
+
+bool gs_fleet_first_wish(gs_fleet_t *fleet, gs_sample_t *sample)
+{
+    /* The application may refill the queue meanwhile, so a piece of work passes over one queue of repeats at most. */
+    for (uint32_t passed = 0; passed < GS_FLEET_WISHES && peek_wish(fleet, sample); ++passed) {
+        if (!is_row(fleet, sample) || gs_row_admit(fleet, sample)) {
+            return true;
+        }
+        gs_fleet_end_wish(fleet);
+    }
+    return false;
+}
+
 void gs_fleet_end_wish(gs_fleet_t *fleet)
 {
+    gs_sample_t sample;
+    if (fleet->rows && peek_wish(fleet, &sample) && is_row(fleet, &sample)) {
+        gs_row_note(fleet, &sample);
+    }
     gs_fleet_enter(fleet);
     fleet->wishes_first = (fleet->wishes_first + 1) % GS_FLEET_WISHES;
     --fleet->wishes_count;
@@ -215,6 +250,23 @@ static gs_ledger_t *ledger_of(const gs_fleet_t *fleet)
 const gs_log_t *gs_fleet_samples_log(const gs_fleet_t *fleet)
 {
     return ledger_of(fleet) ? &ledger_of(fleet)->log : &fleet->keep.log;
+}
+
+uint32_t gs_fleet_count_copies(const gs_fleet_t *fleet, const gs_sample_t *sample)
+{
+    const gs_ledger_t *ledger = ledger_of(fleet);
+    const size_t bytes = fleet->config->row_bytes;
+    uint32_t copies = 0;
+    for (uint32_t i = 0; ledger && i < ledger->count; ++i) {
+        const gs_entry_t *entry = &ledger->entries[ledger->order[i]];
+        copies += ledger->sources[entry->source].board == fleet->id && entry->label == sample->label &&
+                  memcmp(gs_ledger_features(ledger, ledger->order[i]), sample->features, bytes) == 0;
+    }
+    for (uint32_t place = 0; !ledger && place < fleet->keep.count; ++place) {
+        copies += fleet->keep.labels[place] == sample->label &&
+                  memcmp(fleet->keep.features + place * bytes, sample->features, bytes) == 0;
+    }
+    return copies;
 }
 
 bool gs_fleet_store_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)

@@ -85,7 +85,7 @@ class Bench:
             clock.doubts.append(SYNTHETIC_VOICES)
         if place == "hil":
             clock.doubts.append(ABOVE_DRIVER)
-        elif not clock.trying.fleet.own.device.is_simulated:
+        elif not (clock.trying.fleet.own.device.is_simulated or clock.trying.fleet.own.features):
             clock.doubts.append(describe_driver(clock.trying.fleet))
         self._clocks.append(clock)
         return RunningFleet(clock, self._locate)

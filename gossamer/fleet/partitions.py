@@ -82,7 +82,7 @@ def build_folder(
     before, scaling = _read_if_fleet(out), None
     fleet, warnings = settle_bits(fleet, before)
     yield from warnings
-    is_measured = fleet.own.front.definition.scaling() is None
+    is_measured = fleet.own.front.definition.scaling() is None and not fleet.own.ranges
     if (weights := fleet.rules.model.weights) is not None:
         if rescale:
             fix = "leave it out, or remove model.weights"

@@ -66,7 +66,7 @@ typedef enum {
     GOSSAMER_BUSY,      /* the board has not started yet, or too many requests are waiting: try again later */
     GOSSAMER_NO_SAMPLE, /* the board has no complete window from that time span */
     GOSSAMER_BAD_LABEL, /* the fleet file has no such class */
-    GOSSAMER_BAD_INPUT, /* the readings or the picture do not match the front end */
+    GOSSAMER_BAD_INPUT, /* the readings, the picture or the row do not match the fleet file */
     GOSSAMER_NO_USE,    /* the learner does not support the call, or data is fed although `read` is set */
     GOSSAMER_REFUSED,   /* the lesson is silent, dark or at a wrong sample rate, and was not stored; see the log */
 } gossamer_err_t;
@@ -126,7 +126,7 @@ gossamer_err_t gossamer_feed_picture(const uint8_t *pixels, size_t bytes);
    picture's size. Without a region, this returns `GOSSAMER_NO_USE`; with one, pictures are refused until it is called. */
 gossamer_err_t gossamer_region(uint16_t frame_width, uint16_t frame_height, uint32_t region[4]);
 
-/* Remove the samples of this board's last lesson, which is one call of `gossamer_label` or `gossamer_add`, from all
+/* Remove the samples of this board's last lesson, which is one call of `gossamer_label`, `gossamer_add_row` or `gossamer_add`, from all
    boards. Call it again for the one before. The log says what was removed. A network trains on without the samples, but
    its weights may keep a trace of them. An anomaly detector returns `GOSSAMER_NO_USE`. */
 gossamer_err_t gossamer_undo(void);
@@ -139,10 +139,20 @@ gossamer_err_t gossamer_forget(uint16_t board);
    `learn_normal_s`. */
 gossamer_err_t gossamer_normal(uint32_t for_ms);
 
-/* Store a labelled sample whose features you computed yourself. `features` has the bytes that the model reads. */
+/* Teach a row of `count` features in your own units, in a fleet with `features` in its file. The call waits until the
+   board has started and has room, so a loop loses no row; do not call it in `on_round`. A row that the board still has from
+   before its last start is not stored again. A value beyond the scaling is clipped. The log explains any error. */
+gossamer_err_t gossamer_add_row(const float *row, size_t count, uint8_t label);
+
+/* Predict the class of such a row. The label is GOSSAMER_UNKNOWN after an error, and until the board has learned something. */
+gossamer_err_t gossamer_predict_row(const float *row, size_t count, gossamer_guess_t *guess);
+
+/* Store a labelled sample that is already scaled, without waiting. Each feature is one byte: 128 + 32 * (value - mean) /
+   spread, rounded and limited to 0..255, where the spread is the feature's standard deviation. Bytes that span 0..255
+   learn badly. `gossamer_add_row` does this scaling for you. */
 gossamer_err_t gossamer_add(const uint8_t *features, uint8_t label);
 
-/* Predict the class of features that you computed yourself. `features` is as for `gossamer_add`. */
+/* Predict the class of a sample that is scaled as for `gossamer_add`. */
 gossamer_err_t gossamer_predict(const uint8_t *features, gossamer_guess_t *guess);
 
 #ifdef __cplusplus

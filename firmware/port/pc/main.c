@@ -460,6 +460,7 @@ bool gs_os_open(gs_os_board_t *board)
         !gs_fleet_config_load(&form, &config,
                               &bad_word)) { /* otherwise the fleet refuses the image, and reads nothing */
         plan = gs_front_get(form.front)->plan(&form);
+        period_ms = plan.is_rows ? 1 + 1000 / form.rate_hz : period_ms; /* A call with a row may have slept already. */
         kept_bytes = checkpoints_bytes(&config, board->id);
         gives_cues = (plan.is_sound || plan.look) && gs_config_block(&config, GS_BLOCK_ACTIONS, &len);
         shares_outputs = gs_actions_are_shared(&config);
@@ -600,6 +601,7 @@ void gs_os_on_add(const uint8_t *features, size_t len, uint8_t label)
     memcpy(sample + 1, features, len);
     tell_call(GS_CALL_ADD, sample, 1 + len);
     free(sample);
+    gs_line_send_label(label, GOSSAMER_OK, 0);
 }
 
 void gs_os_on_window(const gossamer_guess_t *guess)

@@ -20,7 +20,7 @@ from gossamer.rules.methods import METHODS, source_of
 _LEARNING: Final = ("model", "train", "schedule", "policy")
 # These options of [fleet] decide which samples a board stores.
 _SAMPLING: Final = (
-    *("classes", "front", "scaling", "traces", "labels", "background"),
+    *("classes", "front", "features", "ranges", "scaling", "traces", "labels", "background"),
     *("keep", "round_every_s", "board", "device"),
 )
 

@@ -101,9 +101,15 @@ class FleetSection(LearnerOptions):
     """English words that must be said before each command, such as `"hey jarvis"`, or a list of alternatives. The LED
     then shows when to speak."""
     front: FrontSection
+    features: int | tuple[Annotated[str, Field(min_length=1)], ...] | None = None
+    """In place of `front`, for an application that computes rows of features itself: their number, or their names in
+    the tables. Without `[model]`, such a fleet trains one hidden layer in bursts."""
+    ranges: tuple[tuple[float, float], ...] = ()
+    """The least and the greatest usual value of each of the `features`, such as `[[0, 40], [900, 1100]]`, or one pair
+    for all. They replace the scaling that is measured on tables."""
     scaling: Annotated[str, Field(min_length=1)] = "traces"
-    """Folder of traces, relative to the fleet file. The first build computes the feature scaling from them, unless the
-    speech model brings its own."""
+    """Folder of traces, or of the tables for `features`, relative to the fleet file. The first build computes the
+    feature scaling from them, unless the speech model brings its own."""
     traces: TracesSection = TracesSection()
     labels: Literal["event", "state"] = "event"
     """Whether a label applies to the most active window in its time span (`event`) or to all windows (`state`)."""

@@ -16,7 +16,7 @@ from gossamer.experiment._boards import BoardGroup, BoardsSection
 from gossamer.experiment._checks import check_success
 from gossamer.experiment._dump import as_toml_line
 from gossamer.experiment._energy import FleetEnergy, PowerTable
-from gossamer.experiment._explain import Key, explain_unknown
+from gossamer.experiment._explain import Finding, Key, explain_unknown
 from gossamer.experiment._fleets.actions import ActionSection, check_shared_outputs, drop_misplaced
 from gossamer.experiment._fleets.ask import AskSection
 from gossamer.experiment._fleets.bursts import (
@@ -42,6 +42,7 @@ from gossamer.experiment._fleets.config import FleetSection as FleetSection
 from gossamer.experiment._fleets.device import DeviceSection
 from gossamer.experiment._fleets.front import FrontSection, complete_front
 from gossamer.experiment._fleets.named_boards import complete_boards
+from gossamer.experiment._fleets.rows import check_rows, complete_rows
 from gossamer.experiment._fleets.traces import TracesSection
 from gossamer.experiment._fleets.trial import TrialSection
 from gossamer.experiment._fleets.typed import check_typed
@@ -174,6 +175,7 @@ class FleetLoader(OtherLoader):
         _add_defaults(tables)
         self._override(tables, overrides)
         _add_normal_defaults(tables)
+        self._stop_at(complete_rows(tables))
         names_policy |= ("policy", "name") in self._set
         has_bursts = add_burst_defaults(tables, names_policy)
         has_default_momentum = has_bursts and add_merge_momentum(tables, names_policy)
@@ -247,9 +249,13 @@ class FleetLoader(OtherLoader):
 
     def _complete_front(self, tables: Tables) -> None:
         """Read the backbone, if there is one. Raises ExperimentError, as the other checks depend on it."""
-        if findings := complete_front(tables.get("fleet"), self._path.parent, is_stored=not self._run_files):
-            for finding in findings:
-                self._note(*finding)
+        self._stop_at(complete_front(tables.get("fleet"), self._path.parent, is_stored=not self._run_files))
+
+    def _stop_at(self, findings: Sequence[Finding]) -> None:
+        """Raise ExperimentError if there are any findings."""
+        for finding in findings:
+            self._note(*finding)
+        if findings:
             raise ExperimentError(self._problems)
 
     def _complete_layers(self, tables: Tables) -> list[str]:
@@ -354,7 +360,7 @@ class FleetLoader(OtherLoader):
         """Check the sections that are valid by themselves."""
         fleet, schedule, link = (sections[name] for name in ("fleet", "schedule", "link"))
         if isinstance(fleet, FleetSection):
-            findings = check_fleet(fleet, sections["model"])
+            findings = [*check_rows(fleet)] or check_fleet(fleet, sections["model"])
             if isinstance(link, FleetLink):
                 findings += check_shared_outputs(len(fleet.shared_actions), link.mtu_bytes)
             if not findings and self._run_files:  # A stored fleet has its prototypes in its image.

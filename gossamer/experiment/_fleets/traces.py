@@ -56,6 +56,8 @@ class TracesSection(Section):
     boards: Annotated[int, Field(ge=1, le=1000)] = 4
     """Number of boards among which recordings that are sorted by class are split. If it is set, a single table of
     samples is split too."""
+    untaught: Annotated[int, Field(ge=0, le=1000)] = 0
+    """With `fleet.features`: number of further boards that get no rows to learn from, and are only tested."""
     teach: Count = 1
     """For the front end `levels` and traces without labels: which run of the appliance, such as a wash, is taught."""
     labels_per_class: Count | None = None

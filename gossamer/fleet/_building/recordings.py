@@ -15,6 +15,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Fleet
 from gossamer.files import sorted_paths
 from gossamer.fleet._building.front import front_features, without_darkness
+from gossamer.fleet._building.row_tables import row_scaling, row_traces
 from gossamer.fleet._building.voices import lacks_recordings, synthetic_traces
 from gossamer.fleet._traces.by_row import SampleTable, at_own_times, deal_rows, needs_dealing
 from gossamer.fleet._traces.columns import Reference, column_of
@@ -67,7 +68,7 @@ class TraceReader:
         If the fleet takes rows as samples, files that are no traces are read as the tables of an experiment.
         """
         self._tables, self._tests, notes = {}, None, len(self.notes)
-        if names_sample_files(self._wanted.options):
+        if self._fleet.own.features or names_sample_files(self._wanted.options):
             return self._as_samples(folder, read_sample_files(self._fleet, folder, self._reference))
         try:
             listing = self.listing(folder)
@@ -189,6 +190,8 @@ def to_stderr(text: str) -> None:
 
 def read_recordings(fleet: Fleet, folder: Path | None, say: Say, *, with_scaling: bool = True) -> Recordings:
     """Return one trace per board from a folder, by default `fleet.scaling`; `say` gets warnings. Raises RunError."""
+    if fleet.own.features:
+        return Recordings(row_traces(fleet, folder, say), {})
     reader, home = TraceReader(fleet), fleet.path.parent / fleet.own.scaling
     if folder is None and lacks_recordings(fleet):
         words = "which say the typed commands" if fleet.own.commands.names else "with a made-up word for each class"
@@ -251,6 +254,8 @@ def measure_scaling(fleet: Fleet, read: Mapping[Path, Trace], say: Say = to_stde
     front, folder = fleet.own.front, fleet.path.parent / fleet.own.scaling
     if (fixed := front.definition.scaling()) is not None:
         return fixed[0], fixed[1]
+    if fleet.own.features:
+        return row_scaling(fleet, (lambda warning: None) if isinstance(read, Recordings) else say)
     if isinstance(read, Recordings):
         traces = read.scaling
     else:

@@ -46,7 +46,7 @@ def must_show_source(fleet: Fleet, app: Path) -> bool:
     C files outside an ESP-IDF project only serve to try a learner. A project may compute its own features, or feed
     a sensor's readings after an event that never happens here.
     """
-    if not (app / "CMakeLists.txt").exists():
+    if fleet.own.features or not (app / "CMakeLists.txt").exists():
         return False
     calls = "add|predict|feed" if fleet.own.sense == "sensor" else "add|predict"
     files = [*app.rglob("*.c*"), *app.parent.glob("components/**/*.c*")]

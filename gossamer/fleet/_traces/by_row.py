@@ -39,7 +39,7 @@ class SampleTable:
 
 def takes_rows(front: FrontSection) -> bool:
     """Tell whether one reading is a whole sample for this front end."""
-    return front.kind == "raw" and front.span == 1
+    return front.kind in ("raw", "rows") and front.span == 1
 
 
 def is_by_row(rows: Rows, front: FrontSection) -> bool:
@@ -95,14 +95,19 @@ def deal_rows(
     if len(taught) == 1 and "boards" in options.model_fields_set:
         [(path, rows)] = taught.items()
         taught = {path.parent / str(board): rows[board :: options.boards] for board in range(options.boards)}
+    is_undivided = len(taught) == 1
     if options.labels_per_class:
         taught = {path: rows[_at_most(rows["said"], options.labels_per_class)] for path, rows in taught.items()}
+    teachers, names = len(taught), _names(list(taught))
+    for number in range(options.untaught if taught else options.boards):
+        names.append(f"untaught-{number + 1}" if teachers else str(number))
+        taught[Path(where) / names[-1]] = tests[:0]
     asked = tests[_evenly(len(tests), _TESTS_MAX)]
     asked["truth"], asked["said"] = asked["said"], NOBODY
     row_ticks, most = _row_ticks(front), max(map(len, taught.values()))
     first_test = most * row_ticks + _SETTLE_MS * front.rate_hz // 1000
     traces = {}
-    for (path, rows), name in zip(taught.items(), _names(list(taught)), strict=True):
+    for (path, rows), name in zip(taught.items(), names, strict=True):
         own = np.concatenate([rows, asked], dtype=rows.dtype)
         own["truth"][: len(rows)] = rows["said"]
         # A board with fewer rows gets them at longer intervals, so that all boards finish together.
@@ -113,9 +118,9 @@ def deal_rows(
     part = f"{len(asked):,} rows" if len(asked) == len(tests) else f"{len(asked):,} of {len(tests):,} rows"
     told = (
         f"each row is a sample, played for {row_ticks / front.rate_hz:g} s: "
-        f"{sum(map(len, taught.values())):,} rows teach {counted(len(taught), 'board')}, and {part} ({source}) test all"
+        f"{sum(map(len, taught.values())):,} rows teach {counted(teachers, 'board')}, and {part} ({source}) test all"
     )
-    return traces, told + ("; fleet.traces.boards deals the table to several" if len(taught) == 1 else "")
+    return traces, told + ("; fleet.traces.boards deals the table to several" if is_undivided else "")
 
 
 def _names(paths: Sequence[Path]) -> list[str]:

@@ -27,7 +27,7 @@ from gossamer.fleet._traces.interleaved import check_one_sensor, select_rows
 from gossamer.fleet._traces.plain import plain_layout, plain_table
 from gossamer.fleet._traces.rates import F64, Rate, measure_rate, resample
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, Rows, Spool, blank_rows, is_gap, spans
-from gossamer.fleet._traces.sample_files import names_sample_files
+from gossamer.fleet._traces.sample_files import names_sample_files, wanted_columns
 from gossamer.fleet._traces.times import MS_PER, Clock, Dates
 from gossamer.models.files import Findings, RaggedError, UnreadableError
 from gossamer.words import counted
@@ -61,9 +61,10 @@ class Wanted:
     def of(cls, fleet: Fleet) -> Wanted:
         """Return what a fleet's file asks for. Raises RunError where its options do not fit its front end."""
         front, options = fleet.own.front, fleet.own.traces
+        key, columns = wanted_columns(fleet)
         for option, allowed in (("channels", ()), ("counts_per_unit", (1,))):
-            if (count := len(getattr(options, option))) not in (0, front.channels, *allowed):
-                what = f"fleet.traces.{option} has {count} entries, but fleet.front.channels is {front.channels}"
+            if (count := len(getattr(options, option))) not in (0, columns, *allowed):
+                what = f"fleet.traces.{option} has {count} entries, but {key} is {columns}"
                 raise RunError(what, str(fleet.path), "write one per channel")
         if names_sample_files(options) and not takes_rows(front):
             what = (

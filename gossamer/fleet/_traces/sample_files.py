@@ -22,6 +22,7 @@ from gossamer.fleet._traces.folders import in_order
 from gossamer.fleet._traces.rows import Rows, blank_rows
 from gossamer.models import Dataset
 from gossamer.models.files import bare, read
+from gossamer.spec import row_readings
 
 _HEADER_LETTERS: Final = 1 << 16
 _COUNTS_MAX: Final = 32767
@@ -45,6 +46,12 @@ class SampleFiles:
 def names_sample_files(options: TracesSection) -> bool:
     """Tell whether the options describe files that only this module reads."""
     return len(options.label) > 1 or any(getattr(options, key) for key in _FILE_OPTIONS)
+
+
+def wanted_columns(fleet: Fleet) -> tuple[str, int]:
+    """Return the option that says how many columns of readings or features a table must have, and its value."""
+    front = fleet.own.front
+    return ("fleet.features", front.features) if fleet.own.features else ("fleet.front.channels", front.channels)
 
 
 def has_class_columns(path: Path, classes: Sequence[str]) -> bool:
@@ -89,10 +96,14 @@ def _more_telling(as_traces: RunError, as_samples: RunError, folder: Path) -> Ru
 
 def _read(fleet: Fleet, folder: Path, label: tuple[str, ...]) -> tuple[DataSection, Dataset]:
     """Read the tables without scaling them. Raises RunError."""
-    options, channels = fleet.own.traces, fleet.own.front.channels
+    options = fleet.own.traces
+    option, channels = wanted_columns(fleet)
     named = {key: _found(folder, pattern, key) for key in _FILE_OPTIONS if (pattern := getattr(options, key))}
     others = {path for paths in named.values() for path in paths}
-    files = _found(folder, options.files, "files", others)
+    if only_tests := _has_only_tests(fleet, folder):
+        files = named.pop("test_file")
+    else:
+        files = _found(folder, options.files, "files", others)
     given: dict[str, Any] = {key: tuple(map(str, paths)) for key, paths in ({"file": files} | named).items()}
     given |= {"label": label or None, "features": options.channels or None, "decimal": options.decimal}
     data = DataSection(**given, scaling="none", partition="groups" if len(files) > 1 else "iid")
@@ -101,15 +112,27 @@ def _read(fleet: Fleet, folder: Path, label: tuple[str, ...]) -> tuple[DataSecti
     if problems or dataset is None:
         raise _in_own_words(problems[0], folder)
     if (width := dataset.x.shape[1]) != channels:
-        fix = f"set fleet.front.channels = {width}, or choose columns with fleet.traces.channels"
-        raise RunError(f"has {width} features; the fleet has {channels} channels", str(files[0]), fix)
-    return data, dataset
+        fix = f"set {option} = {width}, or choose columns with fleet.traces.channels"
+        has = f"the fleet has {channels}" if fleet.own.features else f"the fleet has {channels} channels"
+        raise RunError(f"has {width} features; {has}", str(files[0]), fix)
+    return data, replace(dataset, test=np.ones(len(dataset.x), np.bool_)) if only_tests else dataset
+
+
+def _has_only_tests(fleet: Fleet, folder: Path) -> bool:
+    """Tell whether all tables are test files, as for an application that brings its own rows to learn from."""
+    options = fleet.own.traces
+    if not (fleet.own.features and options.test_file) or options.files or options.labels_file:
+        return False
+    return set(_found(folder, None, "files")) <= set(_found(folder, options.test_file, "test_file"))
 
 
 def _as_samples(fleet: Fleet, folder: Path, data: DataSection, dataset: Dataset, names: tuple[str, ...]) -> SampleFiles:
     """Convert the samples to a board's counts and classes. Raises RunError."""
-    rows, notes = blank_rows(len(dataset.x), dataset.x.shape[1]), [_reworded(note) for note in dataset.notes]
-    rows["readings"] = _counts(dataset.x.astype(np.float64), fleet.own.traces.counts_per_unit, str(folder), notes)
+    rows, notes = blank_rows(len(dataset.x), fleet.own.front.channels), [_reworded(note) for note in dataset.notes]
+    if fleet.own.features:
+        rows["readings"] = row_readings(dataset.x.astype(np.float32))
+    else:
+        rows["readings"] = _counts(dataset.x.astype(np.float64), fleet.own.traces.counts_per_unit, str(folder), notes)
     rows["said"] = _classes(dataset.class_names, fleet.own.classes, str(folder))[dataset.y]
     rows["is_read"] = True
     is_test = np.zeros(len(rows), np.bool_) if dataset.test is None else dataset.test
@@ -120,6 +143,7 @@ def _as_samples(fleet: Fleet, folder: Path, data: DataSection, dataset: Dataset,
     tables = {
         path: SampleTable(rows[(groups == group) & ~is_test], dataset.is_log)
         for group, path in sorted(first_files.items())
+        if not is_test.all()
     }
     return SampleFiles(tables, rows[is_test] if is_test.any() else None, tuple(notes), names)
 
@@ -134,7 +158,9 @@ def _found(folder: Path, pattern: str | None, option: str, others: set[Path] | N
         return [path for path in paths if fnmatchcase(path.name.casefold(), pattern.casefold())]
 
     try:
-        if pattern is not None and "/" in pattern:
+        if pattern is None and folder.is_file():
+            found = [folder]
+        elif pattern is not None and "/" in pattern:
             found = [path for path in matching(folder, pattern, by_number=True) if path.is_file()]
         else:
             inner = in_order(path for path in folder.iterdir() if path.is_dir())

@@ -55,7 +55,7 @@ class Narrator:
                 return self._pin_change(event, fleet)
             case Line.TEXT:
                 return in_plain_words(name_ordinals(event.text, classes), classes)
-            case Line.LABEL:
+            case Line.LABEL if event.error or not fleet.own.features:  # A table has too many rows to list.
                 name = classes[event.label] if event.label < len(classes) else event.label
                 return f"label: {name}{_OUTCOMES[event.error]}"
             case Line.WINDOW if fleet.learner.learns_normal and event.reported != UNKNOWN:

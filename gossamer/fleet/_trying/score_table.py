@@ -108,6 +108,8 @@ def _of_faults(cell: Callable[[Faults], str]) -> Callable[[Score], str]:
 
 
 def unit_of(fleet: Fleet) -> str:
+    if fleet.own.features:
+        return "rows"
     return "pictures" if fleet.own.front.picture else "windows"
 
 

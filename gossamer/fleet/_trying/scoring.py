@@ -125,8 +125,11 @@ def judge_boards(
     was_answered = fleet.own.ask is not None and any(score.rounds for score in scores)
     needs_labels = not (fleet.learner.learns_normal or was_answered or fleet.own.commands.names)
     if needs_labels and not any(score.told for score in scores):
+        fix = "add a column label, or gpio0 for the button"
+        if fleet.own.features:
+            fix = "put tables into the folder fleet.scaling, or call gossamer_add_row in main/"
         for score in scores:
-            score.notes += ("got no label, so nothing was learned; add a column label, or gpio0 for the button",)
+            score.notes += (f"got no label, so nothing was learned; {fix}",)
     return scores
 
 
@@ -160,7 +163,11 @@ def _scored_time(
     if taught_ms == 0:
         return 0, "with typed commands alone, as no board is taught", []
     if trace.tested_from_ms:
-        return trace.tested_from_ms, "on the recordings that no board was taught", []
+        return (
+            trace.tested_from_ms,
+            f"on the {'rows' if fleet.own.features else 'recordings'} that no board was taught",
+            [],
+        )
     if fleet.has_distance and taught_ms < end_ms // 2 and (taught_ms < last_ms or not has_truth(trace)):
         return taught_ms, f"after the last label, from {taught_ms / 1000:.0f} s on", []
     if trace.tested_from_ms is None and last_ms <= end_ms // 2:
@@ -295,6 +302,8 @@ def _reasons(fleet: Fleet, trace: Trace, answers: Answers, score: Score, span_ms
         return  # `_short_time` has said why
     if not has_truth(trace) and score.by_limit:
         yield "the trace has neither truth nor labels, so every event that it reports counts as a false alarm"
+    elif not has_truth(trace) and own.features:
+        yield "answers are not scored without a table; name one as fleet.traces.test_file, or set fleet.held_out"
     elif not has_truth(trace):
         yield "answers are not scored, as the trace has no truth; add a column truth"
     elif span_ms[0] >= span_ms[1]:

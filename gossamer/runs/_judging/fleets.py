@@ -69,7 +69,8 @@ def judge_fleet(fleet: Fleet, scores: Sequence[Score], thresholds: Thresholds, s
         checks.append(_check(ratios[name](fleet, scores), flag(name), getattr(thresholds, name), fleet, scores))
     if strain is not None:
         checks += _check_strain(strain, thresholds)
-    checks.append(Check("driver", True, describe_driver(fleet), is_evidence=fleet.own.device.is_simulated))
+    if not fleet.own.features:
+        checks.append(Check("driver", True, describe_driver(fleet), is_evidence=fleet.own.device.is_simulated))
     return Verdict(fleet.name, tuple(checks))
 
 

@@ -27,7 +27,7 @@ set(wrapped
     app_main esp_log_timestamp esp_restart sleep usleep
     gossamer_feed gossamer_feed_picture
     gs_os_open gs_os_start gs_os_sleep_until_us gs_os_rest gs_os_receive gs_os_has_sensor gs_os_open_sensor gs_os_read
-    gs_os_on_label gs_os_on_window gs_os_on_round
+    gs_os_on_label gs_os_on_add gs_os_on_window gs_os_on_round
     gs_settings_load gs_network_listen gs_topics_open
     board_light led_strip_set_pixel led_strip_refresh
     i2c_new_master_bus i2c_master_bus_add_device i2c_master_bus_rm_device i2c_master_bus_reset

@@ -35,6 +35,7 @@ void __real_gs_os_start(void (*run)(void *arg), bool learns);
 bool __real_gs_os_receive(gs_os_item_t *item);
 bool __real_gs_os_read(const gossamer_app_t *app, int16_t *channels);
 void __real_gs_os_on_label(uint8_t label, uint32_t last_ms, gossamer_err_t err);
+void __real_gs_os_on_add(const uint8_t *features, size_t len, uint8_t label);
 void __real_gs_os_on_window(const gossamer_guess_t *guess);
 void __real_gs_os_on_round(uint32_t round, float accuracy);
 void __real_gs_settings_load(gs_settings_t *settings);
@@ -192,6 +193,12 @@ void __wrap_gs_os_on_label(uint8_t label, uint32_t last_ms, gossamer_err_t err)
 {
     gs_line_send_label(label, (uint8_t)err, last_ms);
     __real_gs_os_on_label(label, last_ms, err);
+}
+
+void __wrap_gs_os_on_add(const uint8_t *features, size_t len, uint8_t label)
+{
+    gs_line_send_label(label, GOSSAMER_OK, 0);
+    __real_gs_os_on_add(features, len, label);
 }
 
 void __wrap_gs_os_on_window(const gossamer_guess_t *guess)

@@ -1,0 +1,68 @@
+"""Make the scaling and the traces of a fleet with `fleet.features` from its tables, or from its stated ranges."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.errors import RunError
+from gossamer.experiment import Fleet
+from gossamer.fleet._building.front import front_features
+from gossamer.fleet._traces.board import Trace, trace_of
+from gossamer.fleet._traces.by_row import deal_rows
+from gossamer.fleet._traces.notes import say_once
+from gossamer.fleet._traces.rows import Rows, blank_rows
+from gossamer.fleet._traces.sample_files import SampleFiles, read_sample_files
+from gossamer.spec import F32
+
+_STEPS_PER_SPREAD: Final = 32
+_SPREADS_PER_RANGE: Final = 6  # A byte holds 8, which leaves room for values a little outside the range.
+_SPREAD_MIN: Final = 1e-30  # The gain must be a finite float.
+_WITHOUT_TABLES_MS: Final = 120_000
+
+
+def row_scaling(fleet: Fleet, say: Callable[[str], None]) -> tuple[F32, F32]:
+    """Return the mean and gain of each feature, in the application's units. Raises RunError."""
+    if fleet.own.ranges:
+        low, high = np.broadcast_to(fleet.own.ranges, (fleet.own.front.features, 2)).T
+        return _scaling((low + high) / 2, (high - low) / _SPREADS_PER_RANGE)
+    folder = fleet.path.parent / fleet.own.scaling
+    found = _read(fleet, folder, say)
+    parts: list[Rows | None] = [table.rows for table in found.tables.values()] or [found.tests]
+    readings = np.concatenate([rows["readings"] for rows in parts if rows is not None])
+    values = front_features(fleet.own.front, readings[:, None]).astype(np.float64)
+    mean, spread = values.mean(axis=0), values.std(axis=0)
+    # A column that never changes in the tables may well do so on a board, and only its size hints at its unit.
+    is_constant = values.min(axis=0) == values.max(axis=0)
+    return _scaling(mean, np.where(is_constant, np.where(mean == 0, 1, np.abs(mean)), spread))
+
+
+def _scaling(mean: NDArray[np.float64], spread: NDArray[np.float64]) -> tuple[F32, F32]:
+    return mean.astype(np.float32), (_STEPS_PER_SPREAD / np.maximum(spread, _SPREAD_MIN)).astype(np.float32)
+
+
+def row_traces(fleet: Fleet, folder: Path | None, say: Callable[[str], None]) -> dict[Path, Trace]:
+    """Return what each board is taught and tested on, by default from `fleet.scaling`. Raises RunError."""
+    own, home = fleet.own, fleet.path.parent / fleet.own.scaling
+    if folder is None and own.ranges and "scaling" not in own.model_fields_set and not home.exists():
+        say(f"there are no tables in {home}, so the boards learn only the rows that the application adds")
+        rows = blank_rows(2, own.front.channels)
+        rows["ms"][-1] = _WITHOUT_TABLES_MS
+        return {home / str(board): trace_of(str(board), rows) for board in range(own.traces.boards)}
+    found = _read(fleet, folder or home, say)
+    traces, told = deal_rows(fleet, found.tables, found.tests, str(folder or home))
+    say(told)
+    return traces
+
+
+def _read(fleet: Fleet, folder: Path, say: Callable[[str], None]) -> SampleFiles:
+    if not folder.exists():
+        fix = "put tables of typical rows there, name their folder in fleet.scaling, or state fleet.ranges"
+        raise RunError("does not exist", str(folder), fix)
+    found = read_sample_files(fleet, folder, None)
+    say_once([(folder, note) for note in found.notes], say)
+    return found
