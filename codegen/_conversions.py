@@ -161,16 +161,7 @@ def _label_finder(name: str, labels: tuple[str, ...]) -> Iterator[str]:
     yield f"static inline const char *{name}_label(size_t number)"
     yield "{"
     yield "    static const char *const labels[] = {"
-    yield from (f"        {_string(label)}," for label in labels)
+    yield from (f"        {_literals.c_string(label)}," for label in labels)
     yield "    };"
     yield f'    return number < {name.upper()}_LABEL_COUNT ? labels[number] : "";'
     yield "}"
-
-
-def _string(text: str) -> str:
-    """Write a string literal in ASCII. Question marks are escaped, because two of them may begin a trigraph."""
-    escaped = (
-        f"\\{chr(byte)}" if byte in b'"\\?' else chr(byte) if 32 <= byte < 127 else f"\\{byte:03o}"
-        for byte in text.encode(errors="replace")
-    )
-    return f'"{"".join(escaped)}"'

@@ -56,3 +56,12 @@ def wrapped(parts: list[str]) -> Iterator[str]:
             line = "   "
         line += f" {part},"
     yield line if line.strip() else "    0"
+
+
+def c_string(text: str) -> str:
+    """Write a string literal in ASCII. Question marks are escaped, because two of them may begin a trigraph."""
+    escaped = (
+        f"\\{chr(byte)}" if byte in b'"\\?' else chr(byte) if 32 <= byte < 127 else f"\\{byte:03o}"
+        for byte in text.encode(errors="replace")
+    )
+    return f'"{"".join(escaped)}"'

@@ -42,7 +42,8 @@ def write_library(folder: Path, rules: str | None = None, layers: int = LAYERS_M
 
 def _files(rules: str | None) -> dict[str, bytes]:
     """Return the library's files by their paths within it."""
-    files = {path.relative_to(_OWN).as_posix(): path.read_bytes() for path in sorted(_OWN.rglob("*")) if path.is_file()}
+    own = [_OWN / "library.properties", *sorted((_OWN / "examples").rglob("*.*"))]
+    files = {path.relative_to(_OWN).as_posix(): path.read_bytes() for path in own}
     core = [*core_sources(), FIRMWARE / "core" / "gs_gist.c"]  # or an update would leave an outdated copy of it
     files |= {f"src/{path.name}": _FLAGS.encode() + path.read_bytes() for path in core}
     headers = {path.name: path for folder in ("core", "q8") for path in (FIRMWARE / folder).glob("*.h")}

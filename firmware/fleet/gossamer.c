@@ -42,6 +42,8 @@ static atomic_bool knows_region; /* the application has asked for it */
 static _Atomic uint32_t fed_s;   /* when the application last fed the board */
 static uint64_t started_us;
 static atomic_bool had_early_row; /* before gossamer_start, when there is no log yet */
+static _Atomic uint32_t peers;   /* The learning task copies these two for gossamer_status. */
+static _Atomic uint32_t samples;
 
 static void on_round(void *ctx, uint32_t round, float accuracy)
 {
@@ -186,6 +188,12 @@ static const char *refusal(void)
     return gs_front_refusal(&fleet.fleet, fleet.port.backbone);
 }
 
+static void copy_status(void)
+{
+    atomic_store_explicit(&peers, gs_fleet_count_peers(&fleet), memory_order_relaxed);
+    atomic_store_explicit(&samples, fleet.samples, memory_order_relaxed);
+}
+
 static bool open(void)
 {
     uint32_t bad_word = 0;
@@ -213,6 +221,7 @@ static bool open(void)
         board.port.log(board.port.ctx, refusal() ? refusal() : text);
         gs_os_sleep_until_us(gs_os_now_us() + AGAIN_US);
     }
+    copy_status();
     return true;
 }
 
@@ -263,6 +272,7 @@ static void learn(void *arg)
             }
         }
         watch_feeding();
+        copy_status();
         const bool is_updating = board.releases && work_on_release(board.releases, &fleet);
         gs_os_rest(gs_fleet_work(&fleet) || is_updating);
     }
@@ -296,6 +306,15 @@ gossamer_err_t gossamer_cue(uint32_t for_ms)
 gossamer_light_t gossamer_light(void)
 {
     return runs ? gs_fleet_light(&fleet) : (gossamer_light_t){0};
+}
+
+gossamer_err_t gossamer_status(gossamer_status_t *status)
+{
+    if (!runs) {
+        return GOSSAMER_BUSY;
+    }
+    *status = (gossamer_status_t){.peers = peers, .samples = samples};
+    return GOSSAMER_OK;
 }
 
 uint8_t gossamer_class(const char *name)

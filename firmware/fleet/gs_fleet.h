@@ -233,6 +233,9 @@ bool gs_fleet_on_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
 /* Say soon that this board is there: others can hear it now. */
 void gs_fleet_greet(gs_fleet_t *fleet);
 
+/* Count the other boards that were heard lately. Unlike the choice of neighbours, this changes nothing. */
+uint32_t gs_fleet_count_peers(const gs_fleet_t *fleet);
+
 /* A board has left, as whoever carries the frames knows. */
 void gs_fleet_lose(gs_fleet_t *fleet, uint16_t id);
 

@@ -216,6 +216,17 @@ bool gs_fleet_on_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
     return false;
 }
 
+uint32_t gs_fleet_count_peers(const gs_fleet_t *fleet)
+{
+    const uint32_t now_ms = gs_fleet_now(fleet);
+    uint32_t peers = 0;
+    for (uint32_t i = 0; i < fleet->around.count; ++i) {
+        const gs_other_t *other = &fleet->around.others[i];
+        peers += other->is_here && now_ms - other->heard_ms <= GS_GONE_MS;
+    }
+    return peers;
+}
+
 void gs_fleet_lose(gs_fleet_t *fleet, uint16_t id)
 {
     gs_around_lose(&fleet->around, id);

@@ -195,6 +195,16 @@ def build_partitions(
         print(line)
 
 
+def build_library(
+    file: Path, overrides: Sequence[str], out: Path | None, *, replace: bool, rescale: bool, new_key: bool
+) -> None:
+    """Write a fleet as an Arduino library, and say how to upload it."""
+    from gossamer._exporting import write_fleet_library  # The compiler takes a while to import.
+
+    for line in write_fleet_library(load_fleet(file, overrides), out, replace=replace, rescale=rescale, new_key=new_key):
+        print(line)
+
+
 def print_imported(request: ImportRequest) -> None:
     """Import the recordings, and print what each board gets and what to do next."""
     imported = import_recordings(request, lambda text: print(text, file=sys.stderr))

@@ -94,6 +94,12 @@ typedef struct {
     uint8_t blue;
 } gossamer_light_t;
 
+/* How a board stands in its fleet. */
+typedef struct {
+    uint32_t peers;   /* the other boards of the fleet that it hears */
+    uint32_t samples; /* the samples that it keeps; with `[model] kind = "examples"`, also those of other boards */
+} gossamer_status_t;
+
 /* Start the background tasks that sense, learn and share, without waiting for them to get ready. `app` must stay
    valid. Under ESP-IDF this call borrows the ADC for random numbers, so set up the ADC and Wi-Fi after it. */
 void gossamer_start(const gossamer_app_t *app);
@@ -109,6 +115,9 @@ gossamer_err_t gossamer_cue(uint32_t for_ms);
 
 /* Return what the LED should show now. Call it about every 20 ms, from any task. */
 gossamer_light_t gossamer_light(void);
+
+/* Write the board's status, from any task. This returns `GOSSAMER_BUSY` until the board has started. */
+gossamer_err_t gossamer_status(gossamer_status_t *status);
 
 /* Return the label of the class with a name, such as one that the owner has typed. It is GOSSAMER_UNKNOWN if the board
    has not started, or has no such class that can be taught. */

@@ -49,6 +49,12 @@ class Machine(StrEnum):
     CHIP = "chip"
 
 
+class FleetPackage(StrEnum):
+    """The build systems that a fleet can be packaged for."""
+
+    ARDUINO = "arduino"
+
+
 class Sense(StrEnum):
     """What a backbone reads."""
 
@@ -245,7 +251,13 @@ def build_fleet(
         int | None, typer.Option(min=1, max=65534, help="Number of boards [default: as in the previous build, or 2].")
     ] = None,
     out: Annotated[
-        Path | None, typer.Option("--out", "-o", metavar="DIR", help="Output folder [default: ./out].")
+        Path | None,
+        typer.Option(
+            "--out",
+            "-o",
+            metavar="DIR",
+            help="Output folder [default: ./out; for a library, in the Arduino sketchbook or PlatformIO's lib].",
+        ),
     ] = None,
     flash_mb: Annotated[
         int | None,
@@ -262,13 +274,22 @@ def build_fleet(
     new_key: Annotated[
         bool, typer.Option("--new-key", help="Generate a new key. Boards are locked out until they are flashed again.")
     ] = False,
+    package: Annotated[
+        FleetPackage | None,
+        typer.Option(help="Write an Arduino library with an example sketch, which is the same for every board."),
+    ] = None,
 ) -> None:
     """Write the files to flash onto the boards.
 
     These are the partition table, the fleet's image, and one identity per board.
     """
-    from gossamer.cli._fleet_owner import build_partitions
+    from gossamer.cli._fleet_owner import build_library, build_partitions
 
+    if package is not None:
+        if boards is not None or flash_mb is not None:
+            raise typer.BadParameter("a library suits any number and size of boards; leave out --boards and --flash-mb")
+        build_library(fleet, set_ or [], out, replace=replace, rescale=rescale, new_key=new_key)
+        return
     if flash_mb not in (None, 4, 8):
         raise typer.BadParameter("--flash-mb is 4 or 8")
     build_partitions(fleet, set_ or [], boards, out, flash_mb, replace=replace, rescale=rescale, new_key=new_key)

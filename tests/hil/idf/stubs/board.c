@@ -185,6 +185,9 @@ static void open_flash(void)
         partition->type = strcmp(type, "app") == 0    ? ESP_PARTITION_TYPE_APP
                           : strcmp(type, "data") == 0 ? ESP_PARTITION_TYPE_DATA
                                                       : (esp_partition_type_t)strtol(type, NULL, 0);
+        partition->subtype = (esp_partition_subtype_t)(strcmp(subtype, "fat") == 0      ? 0x81
+                                                       : strcmp(subtype, "spiffs") == 0 ? 0x82
+                                                                                        : strtol(subtype, NULL, 0));
         partition->address = offset;
         partition->size = bytes;
         partition->erase_size = SECTOR;
@@ -196,10 +199,11 @@ static void open_flash(void)
 const esp_partition_t *esp_partition_find_first(esp_partition_type_t type, esp_partition_subtype_t subtype,
                                                 const char *label)
 {
-    (void)subtype;
     pthread_once(&once, open_flash);
     for (size_t i = 0; i < n_partitions; ++i) {
-        if (partitions[i].type == type && strcmp(partitions[i].label, label) == 0) {
+        if ((type == ESP_PARTITION_TYPE_ANY || partitions[i].type == type) &&
+            (subtype == ESP_PARTITION_SUBTYPE_ANY || partitions[i].subtype == subtype) &&
+            (!label || strcmp(partitions[i].label, label) == 0)) {
             return &partitions[i];
         }
     }

@@ -155,9 +155,12 @@ QueueHandle_t xQueueGenericCreate(UBaseType_t uxQueueLength, UBaseType_t uxItemS
 BaseType_t xQueueGenericSend(QueueHandle_t xQueue, const void *const pvItemToQueue, TickType_t xTicksToWait,
                              BaseType_t position)
 {
-    assert(position == queueSEND_TO_BACK);
+    assert(position == queueSEND_TO_BACK || (position == queueOVERWRITE && xQueue->places == 1));
     const struct timespec end = stub_after(xTicksToWait == portMAX_DELAY ? 0 : xTicksToWait);
     pthread_mutex_lock(&xQueue->lock);
+    if (position == queueOVERWRITE) {
+        xQueue->count = 0;
+    }
     while (xQueue->count == xQueue->places && await(&xQueue->change, &xQueue->lock, xTicksToWait, &end)) {
     }
     const bool has_room = xQueue->count < xQueue->places;

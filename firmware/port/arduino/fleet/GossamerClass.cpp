@@ -1,0 +1,399 @@
+#include "GossamerClass.h"
+
+#include <WiFi.h>
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "esp_mac.h"
+#include "freertos/FreeRTOS.h"
+#include "freertos/queue.h"
+#include "gs_sketch.h"
+
+GossamerClass Gossamer;
+
+extern "C" void gs_sketch_write(const char *text, size_t len)
+{
+    Serial.write(reinterpret_cast<const uint8_t *>(text), len);
+}
+
+// Print a line at most every few seconds from each place, because loop() may repeat a mistake without a pause.
+#define COMPLAIN(...) \
+    do { \
+        static Pace pace; \
+        if (pace.is_due()) { \
+            gs_sketch_say(__VA_ARGS__); \
+        } \
+    } while (false)
+
+namespace
+{
+
+constexpr uint32_t COMPLAIN_AGAIN_MS = 5000;
+constexpr uint32_t START_MS = 30000; // Repairing a damaged store erases all of it.
+constexpr uint32_t POLL_MS = 10;
+constexpr uint16_t NUMBER_MAX = 65533;
+
+class Pace
+{
+  public:
+    bool is_due()
+    {
+        const uint32_t now_ms = millis();
+        if (has_spoken_ && now_ms - spoken_ms_ < COMPLAIN_AGAIN_MS) {
+            return false;
+        }
+        has_spoken_ = true;
+        spoken_ms_ = now_ms;
+        return true;
+    }
+
+  private:
+    bool has_spoken_ = false;
+    uint32_t spoken_ms_ = 0;
+};
+
+const gs_sketch_fleet_t &fleet = gs_sketch_fleet;
+const char *obstacle = "the board has not started; call Gossamer.begin() in setup()"; // It is null once it starts.
+gossamer_app_t app;
+bool (*read_sensor)(int16_t *channels);
+QueueHandle_t newest_guess;
+bool has_number;
+uint8_t channel = 1;
+
+// --- classes ---------------------------------------------------------------------------------------------------------
+
+bool has_numbers_as_names()
+{
+    for (uint8_t at = 0; at < fleet.classes_count; ++at) {
+        char *end;
+        (void)strtol(fleet.classes[at], &end, 10);
+        if (*end) {
+            return false;
+        }
+    }
+    return true;
+}
+
+int number_of(uint8_t at)
+{
+    return has_numbers_as_names() ? atoi(fleet.classes[at]) : at;
+}
+
+// Return the position of a class, or GOSSAMER_UNKNOWN after saying that there is no such class.
+uint8_t position_of(const GossamerLabel &label)
+{
+    for (uint8_t at = 0; at < fleet.classes_count; ++at) {
+        if (label.name ? strcmp(label.name, fleet.classes[at]) == 0 : label.number == number_of(at)) {
+            return at;
+        }
+    }
+    const uint8_t last = static_cast<uint8_t>(fleet.classes_count - 1);
+    if (label.name) {
+        COMPLAIN("there is no class \"%.40s\"; use a name from the fleet file's classes, such as \"%s\"", label.name,
+                 fleet.classes[last]);
+    } else {
+        COMPLAIN("there is no class %d; use a number from %d to %d, or add a class to the fleet file", label.number,
+                 number_of(0), number_of(last));
+    }
+    return GOSSAMER_UNKNOWN;
+}
+
+GossamerAnswer answer_of(const gossamer_guess_t &guess)
+{
+    GossamerAnswer answer;
+    if (guess.label < fleet.classes_count && guess.probability > 0) {
+        answer.known = true;
+        answer.name = fleet.classes[guess.label];
+        answer.label = number_of(guess.label);
+        answer.confidence = guess.probability;
+    }
+    return answer;
+}
+
+// --- checks ----------------------------------------------------------------------------------------------------------
+
+bool runs()
+{
+    if (obstacle) {
+        COMPLAIN("%s", obstacle);
+    }
+    return !obstacle;
+}
+
+bool takes_signal()
+{
+    if (fleet.features) {
+        COMPLAIN("this fleet learns rows of features, not a signal; use begin() without a function, teach() and "
+                 "predict()");
+    }
+    return !fleet.features;
+}
+
+bool is_row(const float *row, size_t count)
+{
+    if (!fleet.features) {
+        COMPLAIN("this fleet learns a signal, not rows of features; use feed(), teachLast() and nextAnswer()");
+        return false;
+    }
+    if (!row || count != fleet.features) {
+        COMPLAIN("the row has %u values, but the fleet has %u features; declare it as float row[GOSSAMER_FEATURES]",
+                 row ? static_cast<unsigned>(count) : 0, static_cast<unsigned>(fleet.features));
+        return false;
+    }
+    return true;
+}
+
+// The firmware itself logs why it refuses a value or a lesson.
+bool succeeded(gossamer_err_t err)
+{
+    if (err == GOSSAMER_BUSY) {
+        COMPLAIN("the board is busy or has not started; try again later");
+    } else if (err == GOSSAMER_NO_SAMPLE) {
+        COMPLAIN("there is no complete window of the signal from that time; feed it without gaps, or name more time");
+    } else if (err == GOSSAMER_NO_USE) {
+        COMPLAIN("this fleet's learner does not support the call; see [model] in the fleet file");
+    }
+    return err == GOSSAMER_OK;
+}
+
+// --- the start -------------------------------------------------------------------------------------------------------
+
+void on_joined(arduino_event_id_t)
+{
+    const int joined = WiFi.channel();
+    if (joined != channel) {
+        COMPLAIN("this board has joined a network on channel %d, and hears only boards on that channel; let the others "
+                 "join the same access point, or call Gossamer.setChannel(%d) on them",
+                 joined, joined);
+    }
+}
+
+void on_radio_off(arduino_event_id_t)
+{
+    COMPLAIN("the sketch has switched the Wi-Fi station off, so this board may learn alone until it restarts; keep the "
+             "mode WIFI_STA or WIFI_AP_STA, or set Wi-Fi up before Gossamer.begin()");
+}
+
+// The radio is started through Arduino's own class, which then knows its state when the sketch joins a network.
+const char *start_radio()
+{
+    const bool is_in_use = WiFi.getMode() != WIFI_MODE_NULL;
+    WiFi.setSleep(false); // A station that sleeps misses the other boards' frames.
+    if (!WiFi.enableSTA(true)) {
+        return "Wi-Fi cannot be started; call Gossamer.begin() before the sketch takes much memory";
+    }
+    const bool has_network = WiFi.isConnected() || (WiFi.getMode() & WIFI_MODE_AP);
+    if (!has_network && WiFi.setChannel(channel) != ESP_OK && !is_in_use) { // It also fails while the sketch joins.
+        return "the radio refuses the channel; give Gossamer.setChannel() one from 1 to 11";
+    }
+    WiFi.onEvent(on_joined, ARDUINO_EVENT_WIFI_STA_CONNECTED);
+    WiFi.onEvent(on_radio_off, ARDUINO_EVENT_WIFI_STA_STOP);
+    if (WiFi.isConnected()) {
+        on_joined(ARDUINO_EVENT_WIFI_STA_CONNECTED);
+    }
+    return nullptr;
+}
+
+const char *choose_number()
+{
+    uint8_t mac[6];
+    if (has_number) {
+        return gs_sketch_number > NUMBER_MAX ? "give Gossamer.setNumber() a number below 65534" : nullptr;
+    }
+    if (fleet.needs_numbers || esp_read_mac(mac, ESP_MAC_WIFI_STA) != ESP_OK) {
+        return "this board needs a number, as the fleet file names it; call Gossamer.setNumber() before begin()";
+    }
+    gs_sketch_number = gs_sketch_number_of(mac);
+    return nullptr;
+}
+
+// Returns null, or why the board cannot start.
+const char *prepare()
+{
+    const char *problem = choose_number();
+    problem = problem ? problem : gs_sketch_open_flash();
+    problem = problem ? problem : start_radio();
+    if (!problem && !(newest_guess = xQueueCreate(1, sizeof(gossamer_guess_t)))) {
+        return "there is no free memory; call Gossamer.begin() before the sketch takes much of it";
+    }
+    return problem;
+}
+
+bool on_read(void *, int16_t *channels)
+{
+    return read_sensor(channels);
+}
+
+void on_window(void *, const gossamer_guess_t *guess)
+{
+    if (!fleet.has_events) {
+        (void)xQueueOverwrite(newest_guess, guess);
+    } else if (guess->event != GOSSAMER_UNKNOWN) {
+        gossamer_guess_t event = *guess;
+        event.label = guess->event;
+        (void)xQueueOverwrite(newest_guess, &event);
+    }
+}
+
+// If the learning task cannot start, it repeats the reason by itself.
+bool await_start()
+{
+    gossamer_status_t status;
+    const uint32_t begun_ms = millis();
+    while (gossamer_status(&status) != GOSSAMER_OK) {
+        if (millis() - begun_ms > START_MS) {
+            return false;
+        }
+        delay(POLL_MS);
+    }
+    gs_sketch_say("board %u of the fleet %s runs on channel %d, with %u stored samples", gs_sketch_number, fleet.name,
+                  static_cast<int>(WiFi.channel()), static_cast<unsigned>(status.samples));
+    return true;
+}
+
+bool is_before_begin()
+{
+    if (!obstacle) {
+        COMPLAIN("the number and the channel cannot change while the board runs; set them before Gossamer.begin()");
+    }
+    return obstacle;
+}
+
+gossamer_status_t status_now()
+{
+    gossamer_status_t status = {};
+    (void)(runs() && succeeded(gossamer_status(&status)));
+    return status;
+}
+
+} // namespace
+
+bool GossamerClass::begin()
+{
+    return begin(nullptr);
+}
+
+bool GossamerClass::begin(bool (*read)(int16_t *channels))
+{
+    if (read && !takes_signal()) {
+        return false;
+    }
+    if (obstacle) {
+        if ((obstacle = prepare())) {
+            gs_sketch_say("%s", obstacle);
+            return false;
+        }
+        read_sensor = read;
+        app.read = read ? on_read : nullptr;
+        app.on_window = on_window;
+        gossamer_start(&app);
+    }
+    return await_start();
+}
+
+bool GossamerClass::teach(const float *row, size_t count, GossamerLabel label)
+{
+    const uint8_t at = runs() && is_row(row, count) ? position_of(label) : GOSSAMER_UNKNOWN;
+    return at != GOSSAMER_UNKNOWN && succeeded(gossamer_add_row(row, count, at));
+}
+
+GossamerAnswer GossamerClass::predict(const float *row, size_t count)
+{
+    gossamer_guess_t guess;
+    const bool has_guess = runs() && is_row(row, count) && succeeded(gossamer_predict_row(row, count, &guess));
+    return has_guess ? answer_of(guess) : GossamerAnswer();
+}
+
+bool GossamerClass::readRow(Stream &stream, float *row, size_t count, String &name)
+{
+    (void)runs(); // A serial monitor that was opened late still learns why the board has not started.
+    if (stream.available() <= 0) {
+        return false;
+    }
+    String line = stream.readStringUntil('\n');
+    line.trim();
+    const char *rest = line.c_str();
+    size_t found = 0;
+    for (char *end; found < count; ++found, rest = end + (*end == ',')) {
+        row[found] = strtof(rest, &end);
+        const bool is_number = end != rest;
+        end += strspn(end, " \t");
+        if (!is_number || (*end && *end != ',')) {
+            break;
+        }
+    }
+    if (found < count || strchr(rest, ',')) {
+        if (line.length() > 0) {
+            gs_sketch_say("this line is skipped; send %u numbers with commas between them, and then a class to teach it",
+                          static_cast<unsigned>(count));
+        }
+        return false;
+    }
+    name = rest;
+    name.trim();
+    return true;
+}
+
+bool GossamerClass::feed(const int16_t *readings, size_t count)
+{
+    if (read_sensor) {
+        COMPLAIN("the function that begin() was given already reads the signal; leave out either that or feed()");
+        return false;
+    }
+    return runs() && takes_signal() && succeeded(gossamer_feed(readings, count));
+}
+
+bool GossamerClass::teachLast(uint32_t ms, GossamerLabel label)
+{
+    const uint8_t at = runs() && takes_signal() ? position_of(label) : GOSSAMER_UNKNOWN;
+    return at != GOSSAMER_UNKNOWN && succeeded(gossamer_label(at, ms));
+}
+
+bool GossamerClass::nextAnswer(GossamerAnswer &answer)
+{
+    gossamer_guess_t guess;
+    if (!runs() || !takes_signal() || xQueueReceive(newest_guess, &guess, 0) != pdTRUE) {
+        return false;
+    }
+    answer = answer_of(guess);
+    return true;
+}
+
+bool GossamerClass::undo()
+{
+    if (!runs()) {
+        return false;
+    }
+    const gossamer_err_t err = gossamer_undo();
+    if (err == GOSSAMER_NO_SAMPLE) {
+        COMPLAIN("this board has no lesson to take back");
+        return false;
+    }
+    return succeeded(err);
+}
+
+int GossamerClass::peers()
+{
+    return static_cast<int>(status_now().peers);
+}
+
+int GossamerClass::samples()
+{
+    return static_cast<int>(status_now().samples);
+}
+
+void GossamerClass::setNumber(uint16_t number)
+{
+    if (is_before_begin()) {
+        gs_sketch_number = number;
+        has_number = true;
+    }
+}
+
+void GossamerClass::setChannel(uint8_t chosen)
+{
+    if (is_before_begin()) {
+        channel = chosen;
+    }
+}

@@ -1,0 +1,88 @@
+// A board of a fleet in an Arduino sketch (docs/start/arduino.md). Call it from setup() and loop().
+// A call that fails returns false or an unknown answer, and prints the reason and its fix on Serial.
+#pragma once
+
+#include <Arduino.h>
+
+#include "gossamer.h"
+
+// A class, given by its name or its number. If all classes are named by whole numbers, these are their numbers.
+// Otherwise the numbers are the positions in the fleet file's `classes`, counted from 0.
+struct GossamerLabel {
+    GossamerLabel(const char *text) : name(text ? text : "")
+    {
+    }
+    GossamerLabel(const String &text) : name(text.c_str())
+    {
+    }
+    GossamerLabel(int value) : number(value)
+    {
+    }
+
+    const char *name = nullptr;
+    int number = 0;
+};
+
+struct GossamerAnswer {
+    bool known = false;           // This is false until the board has learned something, and if no class fits.
+    const char *name = "unknown"; // The name of the class.
+    int label = -1;               // Its number, as in GossamerLabel.
+    float confidence = 0;         // Its probability, from 0 to 1.
+};
+
+class GossamerClass
+{
+  public:
+    // Load what the board has learned, switch the radio on, and start to learn and share in the background.
+    bool begin();
+
+    // Do the same in a fleet that reads a sensor. Another task calls `read` at the fleet file's rate. It writes one
+    // value per channel, and returns false if there is no reading.
+    bool begin(bool (*read)(int16_t *channels));
+
+    // Store a row of features with its class.
+    bool teach(const float *row, size_t count, GossamerLabel label);
+    template <size_t N> bool teach(const float (&row)[N], GossamerLabel label)
+    {
+        return teach(row, N, label);
+    }
+
+    // Return the class of a row of features.
+    GossamerAnswer predict(const float *row, size_t count);
+    template <size_t N> GossamerAnswer predict(const float (&row)[N])
+    {
+        return predict(row, N);
+    }
+
+    // Read a line of numbers with commas between them, if one is waiting. `name` gets the class that may follow them.
+    bool readRow(Stream &stream, float *row, size_t count, String &name);
+    template <size_t N> bool readRow(Stream &stream, float (&row)[N], String &name)
+    {
+        return readRow(stream, row, N, name);
+    }
+
+    // Supply `count` readings of a signal, oldest first, in place of a function `read`.
+    bool feed(const int16_t *readings, size_t count);
+
+    // Give a class to the last `ms` milliseconds of the signal.
+    bool teachLast(uint32_t ms, GossamerLabel label);
+
+    // Get the answer to the signal's next window, or to its next event in a fleet of events. Returns false if there is
+    // none yet. Only the newest answer is kept.
+    bool nextAnswer(GossamerAnswer &answer);
+
+    // Take back this board's last lesson. Call it again for the one before.
+    bool undo();
+
+    // Count the other boards that this one hears, and the samples that it keeps.
+    int peers();
+    int samples();
+
+    // Before begin(): replace the number that the board derives from its address. Each board needs its own.
+    void setNumber(uint16_t number);
+
+    // Before begin(): choose the Wi-Fi channel, which is 1 by default. A board that joins a network uses that one's.
+    void setChannel(uint8_t channel);
+};
+
+extern GossamerClass Gossamer;

@@ -1,0 +1,57 @@
+#include "gs_sketch.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "gs_spec.h"
+
+#define PREFIX "Gossamer: "
+#define LINE_BYTES 320u
+#define FNV_OFFSET 2166136261u
+#define FNV_PRIME 16777619u
+
+/* The firmware's messages end in a fix. These fixes suit only an ESP-IDF project, and a sketch gets the second. */
+static const struct {
+    const char *in_project;
+    const char *in_sketch;
+} fixes[] = {
+    {"flash a unique identity", "on one of them, call Gossamer.setNumber() with another number before begin()"},
+    {"flash both from one build", "upload to both with the same library"},
+    {"raise GOSSAMER_INBOX", "if this repeats, choose a smaller model"},
+    {"check the `samples` partition", "see the first message after a restart"},
+    {"check the `checkpoints` partition", "see the first message after a restart"},
+};
+
+uint16_t gs_sketch_number;
+
+/* The hash is FNV-1a, of the address in lower-case hexadecimal digits. */
+uint16_t gs_sketch_number_of(const uint8_t mac[6])
+{
+    uint32_t hash = FNV_OFFSET;
+    for (size_t i = 0; i < 12; ++i) {
+        const unsigned digit = i % 2 ? mac[i / 2] & 15u : mac[i / 2] >> 4;
+        hash = (hash ^ (uint8_t)"0123456789abcdef"[digit]) * FNV_PRIME;
+    }
+    return (uint16_t)(hash % GS_SERVER);
+}
+
+void gs_sketch_say(const char *format, ...)
+{
+    char line[LINE_BYTES] = PREFIX;
+    char *const text = line + strlen(PREFIX);
+    const char *const end = line + sizeof line - 1; /* The last byte is kept for the line's end. */
+    va_list more;
+    va_start(more, format);
+    (void)vsnprintf(text, (size_t)(end - text), format, more);
+    va_end(more);
+    for (size_t i = 0; i < sizeof fixes / sizeof *fixes; ++i) {
+        char *const fix = strstr(text, fixes[i].in_project);
+        if (fix) {
+            (void)snprintf(fix, (size_t)(end - fix), "%s", fixes[i].in_sketch);
+        }
+    }
+    const size_t len = strlen(line);
+    memcpy(line + len, "\r\n", 2);
+    gs_sketch_write(line, len + 2);
+}

@@ -1,0 +1,47 @@
+/* What connects the class of a fleet's Arduino library with the port for ESP-IDF (gs_os_idf.c). */
+#ifndef GS_SKETCH_H
+#define GS_SKETCH_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* The fleet that the library was generated for. */
+typedef struct {
+    const char *name;
+    const char *const *classes;
+    uint8_t classes_count;
+    uint32_t features;  /* The length of a row, or 0 if the fleet reads a signal. */
+    bool has_events;    /* Its labels name events, not states. */
+    bool needs_numbers; /* The fleet file names boards by their numbers. */
+    const uint8_t *image;
+    size_t image_len;
+    const uint8_t *key;
+} gs_sketch_fleet_t;
+
+extern const gs_sketch_fleet_t gs_sketch_fleet;
+
+/* The board's number. It is set before gossamer_start. */
+extern uint16_t gs_sketch_number;
+
+/* Derive a board's number from its address, as the ESPHome component does. */
+uint16_t gs_sketch_number_of(const uint8_t mac[6]);
+
+/* Print a line on Serial. Any task may call this. */
+void gs_sketch_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* Write to Serial in one piece. */
+void gs_sketch_write(const char *text, size_t len);
+
+/* Find or claim the flash for the lessons. Returns NULL, or what is wrong and how to fix it. */
+const char *gs_sketch_open_flash(void);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

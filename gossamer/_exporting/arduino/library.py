@@ -1,0 +1,93 @@
+"""Build a fleet, and install it as an Arduino library."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from gossamer._exporting.arduino.sources import KEY_HEADER, PORT, key_header, needs_numbers, source_files
+from gossamer._exporting.arduino.texts import EXAMPLE, library_texts
+from gossamer.codegen import Package, check_package_names, title_of, write_package, written_before
+from gossamer.errors import RunError
+from gossamer.experiment import Fleet
+from gossamer.files import write_whole
+from gossamer.fleet import check_backbone, linked_folder
+from gossamer.fleet.folder import FleetFolder, read_fleet_key
+from gossamer.fleet.partitions import build_folder
+from gossamer.keys import guarding
+
+_SOURCES: Final = "src/gossamer"
+_PLATFORMIO: Final = "platformio.ini"
+_NAME_LENGTH_MAX: Final = 56
+_SPARE_PROGRAM_BYTES: Final = 100_000  # The default scheme leaves about this much for a backbone and given weights.
+
+
+def write_fleet_library(fleet: Fleet, out: Path | None, *, replace: bool, rescale: bool, new_key: bool) -> Iterator[str]:
+    """Write the library into `out`, or where the user's tools look for it; yield the report.
+
+    The fleet's own folder, beside its file, keeps the key and the scaling from one build to the next.
+    Raises GossamerError, OSError.
+    """
+    if fleet.own.front.picture is not None:
+        fix = "build a fleet with a camera with `gossamer fleet flash`"
+        raise RunError("an Arduino library learns rows and signals, but not pictures", str(fleet.path), fix)
+    name = re.sub(r"\W", "_", fleet.name, flags=re.ASCII)[:_NAME_LENGTH_MAX] + "_fleet"
+    folder = out or _libraries_folder(fleet.path.parent) / name
+    title = title_of(Package.ARDUINO, name)
+    check_package_names(Package.ARDUINO, "fleet", folder)
+    written_before(folder, title)
+
+    built = linked_folder(fleet.path.parent, fleet.path.name)
+    if folder.resolve() == built.resolve():
+        raise RunError("is the fleet's own folder", str(folder), f"name another for the library, such as lib/{name}")
+    yield from build_folder(fleet, built, None, None, replace=replace, rescale=rescale, new_key=new_key, quiet=True)
+    image = FleetFolder.read(built).image
+    files = {path: text.encode() for path, text in library_texts(fleet, name).items()}
+    files |= {f"{_SOURCES}/{file}": text for file, text in source_files(fleet, image).items()}
+    files["extras/partitions.csv"] = (PORT / "partitions.csv").read_bytes()
+    notes: list[str] = []
+    write_package(folder, title, files, notes.append)
+    with guarding(folder / _SOURCES, [KEY_HEADER]):
+        write_whole(folder / _SOURCES / KEY_HEADER, key_header(read_fleet_key(built)), private=True)
+
+    yield from notes
+    yield from _warnings(fleet, image)
+    yield f"wrote the library {folder}"
+    if (folder.parent.parent / _PLATFORMIO).is_file():
+        yield f"copy its examples/{EXAMPLE}/{EXAMPLE}.ino into src, and upload that to every board"
+    else:
+        yield f"in the Arduino IDE, open File > Examples > {name} > {EXAMPLE}, and upload it to every board"
+
+
+def _warnings(fleet: Fleet, image: bytes) -> Iterator[str]:
+    if needs_numbers(fleet):
+        yield "warning: the fleet file names boards by number, so each board's sketch must call Gossamer.setNumber()"
+    if (constant_bytes := len(image) + check_backbone(fleet)[1]) > _SPARE_PROGRAM_BYTES:
+        yield (
+            f"warning: the models take {constant_bytes:,} bytes of flash; if the sketch is too big, choose "
+            "Tools > Partition Scheme > Huge APP"
+        )
+
+
+def _libraries_folder(project: Path) -> Path:
+    """Return `lib` of the PlatformIO project that holds the fleet file or is the working folder, or else Arduino's."""
+    for folder in project, Path():
+        if (folder / _PLATFORMIO).is_file():
+            return folder / "lib"
+    return _sketchbook() / "libraries"
+
+
+def _sketchbook() -> Path:
+    """Return the folder of the user's sketches, as arduino-cli's variable or the IDE's preferences name it."""
+    if named := os.environ.get("ARDUINO_DIRECTORIES_USER"):
+        return Path(named)
+    with suppress(OSError, UnicodeError):
+        preferences = (Path.home() / ".arduinoIDE/arduino-cli.yaml").read_text("utf-8")
+        if found := re.search(r"^ +user: *(.+)", preferences, re.MULTILINE):
+            return Path(found[1].strip().strip("'\""))
+    return Path.home() / ("Arduino" if sys.platform == "linux" else "Documents/Arduino")

@@ -1,0 +1,53 @@
+// What the tests' sketches and the library use of arduino-esp32's header of this name, written anew. Serial is stdin and stdout.
+#pragma once
+
+#include <stdint.h>
+#include <stdio.h>
+
+#include <string>
+
+extern "C" {
+#include "esp_err.h"
+#include "freertos/FreeRTOS.h"
+#include "freertos/queue.h"
+#include "freertos/task.h"
+}
+
+class String
+{
+  public:
+    String(const char *text = "") : text_(text)
+    {
+    }
+    const char *c_str() const
+    {
+        return text_.c_str();
+    }
+    size_t length() const
+    {
+        return text_.size();
+    }
+    void trim();
+
+  private:
+    std::string text_;
+};
+
+class Stream
+{
+  public:
+    void begin(unsigned long baud);
+    int available();
+    String readStringUntil(char end);
+    size_t write(const uint8_t *bytes, size_t len);
+    size_t printf(const char *format, ...) __attribute__((format(printf, 2, 3)));
+};
+
+extern Stream Serial;
+
+unsigned long millis();
+void delay(uint32_t ms);
+uint16_t analogRead(uint8_t pin);
+
+void setup();
+void loop();
