@@ -42,8 +42,6 @@ static atomic_bool knows_region; /* the application has asked for it */
 static _Atomic uint32_t fed_s;   /* when the application last fed the board */
 static uint64_t started_us;
 static atomic_bool had_early_row; /* before gossamer_start, when there is no log yet */
-static _Atomic uint32_t peers;   /* The learning task copies these two for gossamer_status. */
-static _Atomic uint32_t samples;
 
 static void on_round(void *ctx, uint32_t round, float accuracy)
 {
@@ -187,6 +185,10 @@ static const char *refusal(void)
     }
     return gs_front_refusal(&fleet.fleet, fleet.port.backbone);
 }
+
+/* The learning task copies these for gossamer_status. */
+static _Atomic uint32_t peers;
+static _Atomic uint32_t samples;
 
 static void copy_status(void)
 {

@@ -29,7 +29,7 @@ app1, app, ota_1, 0x150000, 0x140000,
 spiffs, data, spiffs, 0x290000, 0x160000,
 coredump, data, coredump, 0x3f0000, 0x10000,
 """
-PATIENCE_S: Final = 180
+PATIENCE_S: Final = 40
 _INCLUDES: Final = tuple(f"-I{folder}" for folder in HEADERS)
 _LINKING: Final = ("-Wl,--gc-sections", "-Wl,--wrap=xTaskCreatePinnedToCore", "-pthread", "-lmbedcrypto")
 _BUILDER_FILES: Final = "/usr/share/arduino-builder"
@@ -123,12 +123,15 @@ class Board:
         until(lambda: text in self.said or not self._runs(), PATIENCE_S)
         assert text in self.said
 
-    def send(self, lines: Sequence[str]) -> list[str]:
-        """Type lines, and return the sketch's answer to each. The library's own messages are left out."""
+    def type(self, lines: Sequence[str]) -> None:
         assert self._process is not None and self._process.stdin is not None
-        before = len(self._answers())
         self._process.stdin.write("".join(f"{line}\r\n" for line in lines).encode())
         self._process.stdin.flush()
+
+    def send(self, lines: Sequence[str]) -> list[str]:
+        """Type lines, and return the sketch's answer to each. The library's own messages are left out."""
+        before = len(self._answers())
+        self.type(lines)
         until(lambda: len(self._answers()) >= before + len(lines) or not self._runs(), PATIENCE_S)
         assert self._runs(), self.said
         return self._answers()[before:]

@@ -132,7 +132,7 @@ def _sketch(fleet: Fleet, name: str) -> str:
         usage = f"{upload} Send the name of a class to teach that the last {_LESSON_MS // 1000} seconds were of it."
         body = (_MICROPHONE if own.front.is_sound else _SENSOR) + _ANSWERING
         return f"{_comment(usage, classes)}#include <{name}.h>\n{body}"
-    usage = f"{upload} Send a row of numbers with commas between them to ask for its class, or end it with one to teach."
+    usage = f"{upload} Send a row of numbers, separated by commas, to ask for its class. Add a class to teach it."
     names = ", ".join(own.features) if isinstance(own.features, tuple) else f"{own.features} numbers"
     return f"{_comment(usage, f'Features: {names}.', classes)}#include <{name}.h>\n{_ROWS}"
 

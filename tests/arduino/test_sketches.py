@@ -1,0 +1,232 @@
+"""Sketches with a fleet's library, built by Arduino's builder for a stand-in core: they learn, and name every fix."""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+from tests.arduino.boards import DEFAULT_SCHEME, FILES, HERE, PATIENCE_S, Board, Build, needs_builder
+from tests.arduino.fleets import PLANTS, write_library
+from tests.link.test_mqtt import until
+
+pytestmark = [pytest.mark.long, needs_builder]
+
+LESSONS = [
+    f"{moisture + step},{15 + 3 * step},{name}"
+    for step in range(6)
+    for moisture, name in ((8, "dry"), (48, "fine"), (88, "wet"))
+]
+QUESTIONS = ["11,22", "51,22", "91,22"]
+# The first bytes that each file system leaves in a partition, by their offset.
+FILE_SYSTEMS = {
+    "LittleFS": (0, b"\x01\0\0\0\xf0\x0f\xff\xf7littlefs"),
+    "SPIFFS": (252, struct.pack("<HH", 0x0549, 0)),
+    "FAT": (4096, b"\xeb\xfe\x90MSDOS5.0"),
+}
+LIGHT = """\
+name = "light"
+model = { kind = "examples" }
+
+[fleet]
+classes = ["dark", "bright"]
+labels = "state"
+front = { kind = "raw", channels = 1, rate_hz = 50, window = 2, step = 2 }
+"""
+NUMBER = 2882171086 % 65534  # ESPHome's fnv1a_32bit_hash("f412fa000001")
+Plug = Callable[..., Board]
+
+
+@pytest.fixture(scope="module")
+def build(tmp_path_factory: pytest.TempPathFactory) -> Build:
+    folder = tmp_path_factory.mktemp("plants")
+    return Build(write_library(folder), folder)
+
+
+@pytest.fixture(scope="module")
+def calls(build: Build) -> Path:
+    return build.link(HERE / "Calls.ino", build.example.with_name("calls"))
+
+
+@pytest.fixture
+def plug(tmp_path: Path) -> Iterator[Plug]:
+    with ExitStack() as stack:
+
+        def plugged(program: Path | None, mac: str = "f412fa000001", scheme: str = DEFAULT_SCHEME) -> Board:
+            board = stack.enter_context(Board(tmp_path, mac, scheme))
+            if program is not None:
+                board.upload(program)
+            return board
+
+        yield plugged
+
+
+def classes(board: Board) -> list[str]:
+    return [answer.split()[0] for answer in board.send(QUESTIONS)]
+
+
+def await_result(board: Board, call: str, result: int) -> None:
+    until(lambda: board.send([call]) == [str(result)], PATIENCE_S)
+
+
+def test_an_untaught_board_learns_from_another_and_both_remember_after_an_upload(build: Build, plug: Plug) -> None:
+    teacher, pupil = plug(build.example), plug(build.example, "f412fa000005")
+    assert classes(pupil) == ["unknown"] * 3
+    assert teacher.send(LESSONS) == [f"taught {line.split(',')[2]}" for line in LESSONS]
+    until(lambda: classes(pupil) == classes(teacher) == ["dry", "fine", "wet"], PATIENCE_S)
+    assert pupil.send(QUESTIONS)[0].endswith("peers: 1")
+
+    teacher.upload(build.example)
+    teacher.wait_for("with 18 stored samples")
+    for board in teacher, pupil:
+        flash = board.flash.read_bytes()
+        assert set(flash[: FILES.start] + flash[FILES.stop :]) == {0xFF}
+
+
+def test_a_line_that_is_no_row_is_skipped(build: Build, plug: Plug) -> None:
+    board = plug(build.example)
+    wrong = ["moisture,celsius,class", "1", "1,,dry", "1,2,3,dry", "1 2", "1,2x,dry"]
+    assert board.send(["\n".join([*wrong, "", " 1e1 , 2 , dry "])]) == ["taught dry"]
+    assert board.said.count("send 2 numbers") == len(wrong)
+
+
+@pytest.mark.parametrize(
+    ("call", "result", "fix"),
+    [
+        ("teach-nan", 0, "2nd value is NaN"),
+        ("predict-nan", 0, "2nd value is NaN"),
+        ("teach-wide", 0, "the row has 3 values, but the fleet has 2"),
+        ("teach-far", 1, "far outside the scaling"),
+        ("teach damp", 0, 'no class "damp"'),
+        ("teach-number 3", 0, "from 0 to 2"),
+        ("teach-number 256", 0, "no class 256"),
+        ("feed", 0, "use begin() without a function"),
+        ("number 7", 1, "before Gossamer.begin()"),
+        ("undo", 1, "no lesson"),
+        ("off", 1, "WIFI_STA"),
+    ],
+)
+def test_a_mistake_prints_its_fix(calls: Path, plug: Plug, call: str, result: int, fix: str) -> None:
+    board = plug(calls)
+    assert board.send(["begin", call]) == ["1", str(result)]
+    board.wait_for(fix)
+
+
+def test_calls_before_begin_do_nothing(calls: Path, plug: Plug) -> None:
+    board = plug(calls)
+    assert board.send(["teach dry", "predict", "undo", "peers", "feed"]) == ["0", "-1", "0", "0", "0"]
+    assert "call Gossamer.begin() in setup()" in board.said
+    assert board.send(["begin", "begin", "samples"]) == ["1", "1", "0"]
+
+
+def test_a_lesson_is_taken_back(calls: Path, plug: Plug) -> None:
+    board = plug(calls)
+    assert board.send(["begin", "teach dry", "teach-number 2"]) == ["1"] * 3
+    await_result(board, "samples", 2)
+    assert board.send(["undo"]) == ["1"]
+    await_result(board, "samples", 1)
+
+
+def test_classes_that_are_named_by_numbers_have_those_numbers(build: Build, plug: Plug, tmp_path: Path) -> None:
+    text = PLANTS.replace('"dry", "fine", "wet"', '"1", "2", "5"') + '[model]\nkind = "examples"\n'
+    board = plug(build.link(HERE / "Calls.ino", tmp_path / "calls", write_library(tmp_path, text)))
+    assert board.send(["begin", "teach-number 0", "teach-number 5", "teach-far"]) == ["1", "0", "1", "0"]
+    assert "from 1 to 5" in board.said
+
+
+@pytest.mark.parametrize("files", ["spiffs, data, spiffs, 0x3d0000, 0x20000,", ""])
+def test_a_scheme_without_room_is_refused(calls: Path, plug: Plug, files: str) -> None:
+    board = plug(calls, scheme=f"app0, app, ota_0, 0x10000, 0x1e0000,\n{files}\n")
+    assert board.send(["begin", "teach dry"]) == ["0", "0"]
+    assert "Tools > Partition Scheme" in board.said and set(board.flash.read_bytes()) == {0xFF}
+
+
+@pytest.mark.parametrize("system", FILE_SYSTEMS)
+def test_files_are_left_alone_and_the_offered_table_has_room_for_both(
+    build: Build, calls: Path, plug: Plug, system: str
+) -> None:
+    offset, data = FILE_SYSTEMS[system]
+    scheme = DEFAULT_SCHEME.replace("data, spiffs", "data, fat") if system == "FAT" else DEFAULT_SCHEME
+    refusing = plug(None, scheme=scheme)
+    working = plug(None, "f412fa000005", (build.library / "extras/partitions.csv").read_text())
+    working.put(0x150000, b"\xe9an earlier program")
+    for board in refusing, working:
+        board.put(FILES.start + offset, data)
+        board.upload(calls)
+    before = refusing.flash.read_bytes()
+    assert refusing.send(["begin", "teach dry"]) == ["0", "0"] and "Erase All Flash" in refusing.said
+    assert working.send(["begin", "teach dry"]) == ["1", "1"]
+    await_result(working, "samples", 1)
+    working.upload(calls)
+    assert working.send(["begin", "samples"]) == ["1", "1"]
+    assert refusing.flash.read_bytes() == before and working.flash.read_bytes()[FILES] == before[FILES]
+
+
+@pytest.mark.parametrize("system", FILE_SYSTEMS)
+def test_a_sketch_that_formats_the_partition_later_keeps_its_files(calls: Path, plug: Plug, system: str) -> None:
+    board = plug(calls)
+    assert board.send(["begin"]) == ["1"]
+    offset, data = FILE_SYSTEMS[system]
+    board.put(FILES.start + offset // 4096 * 4096, b"\xff" * 4096)
+    board.put(FILES.start + offset, data)
+    board.send(["teach dry"])
+    board.wait_for("has formatted the partition")
+    before = board.flash.read_bytes()
+    board.send(["teach wet"])
+    await_result(board, "samples", 2)
+    assert board.flash.read_bytes() == before and "`samples` partition" not in board.said
+
+
+def test_a_claim_that_a_power_cut_interrupted_is_completed(calls: Path, plug: Plug) -> None:
+    board = plug(None)
+    board.put(FILES.start, b"Gossamer les")
+    board.upload(calls)
+    assert board.send(["begin"]) == ["1"]
+
+
+@pytest.mark.parametrize("order", [["join", "begin"], ["begin", "join"]])
+def test_a_sketch_may_join_a_network(calls: Path, plug: Plug, order: list[str]) -> None:
+    board, other = plug(calls), plug(calls, "f412fa000005")
+    assert board.send(order) == ["1", "1"] and "Gossamer.setChannel(6)" in board.said
+    assert other.send(["channel 14", "begin", "channel 6", "begin"]) == ["1", "0", "1", "1"]
+    assert "from 1 to 11" in other.said and "runs on channel 6" in other.said
+    await_result(board, "peers", 1)
+
+
+def test_a_board_with_another_fleet_file_is_reported(build: Build, calls: Path, plug: Plug, tmp_path: Path) -> None:
+    other = write_library(tmp_path, PLANTS.replace('"wet"', '"soaked"'))
+    boards = plug(calls), plug(build.link(HERE / "Calls.ino", tmp_path / "other", other), "f412fa000005")
+    for board in boards:
+        assert board.send(["begin"]) == ["1"]
+    until(lambda: any("upload to both with the same library" in board.said for board in boards), PATIENCE_S)
+    assert [board.send(["peers"]) for board in boards] == [["0"], ["0"]]
+
+
+def test_numbers_come_from_the_address_and_twins_are_reported(calls: Path, plug: Plug) -> None:
+    first, second = plug(calls), plug(calls, "f412fa000005")
+    first.send(["begin"])
+    assert f"board {NUMBER} of the fleet plants" in first.said
+    second.send([f"number {NUMBER}", "begin"])
+    until(lambda: "Gossamer.setNumber() with another number" in first.said + second.said, PATIENCE_S)
+
+
+def test_the_example_for_a_signal_learns_from_its_sensor(build: Build, plug: Plug, tmp_path: Path) -> None:
+    (tmp_path / "traces").mkdir()
+    readings = (f"{20 * row},{3000 if row // 50 % 2 else 100}" for row in range(500))
+    (tmp_path / "traces/0.csv").write_text("\n".join(["ms,light", *readings, ""]))
+    library = write_library(tmp_path, LIGHT)
+    program, board = build.link(library / "examples/Learn/Learn.ino", tmp_path / "learn", library), plug(None)
+    for name, level in ("dark", "100"), ("bright", "3000"):
+        board.upload(program, {"STUB_LEVEL": level})
+        board.wait_for("%)")
+        board.type([name])
+        board.wait_for(f"taught {name}")
+        if name == "dark":  # With one class, there is no answer to wait for.
+            board.wait_for("all samples are of one class")
+    board.wait_for("bright (")
+    board.upload(program, {"STUB_LEVEL": "200"})
+    board.wait_for("dark (")
+    assert "bright (" not in board.said
