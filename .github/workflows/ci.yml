@@ -105,6 +105,26 @@ jobs:
       - name: Boot a starter in Espressif's QEMU
         run: /tmp/venv/bin/python -m pytest tests/fleet/test_chip_real.py
 
+  arduino:
+    name: sketches with arduino-esp32 ${{ matrix.version }}
+    strategy:
+      fail-fast: false
+      matrix:
+        version: [3.1.3, 3.3.2]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.12"
+      - uses: arduino/setup-arduino-cli@v2
+      - run: arduino-cli core update-index && arduino-cli core install esp32:esp32@${{ matrix.version }}
+      - run: pip install --editable '.[hil]' pytest pytest-xdist hypothesis
+      - run: python -m pytest tests/arduino/test_real_core.py
+
   nightly:
     name: nightly ${{ matrix.steps }}
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' || github.ref_type == 'tag'

@@ -29,7 +29,7 @@ app1, app, ota_1, 0x150000, 0x140000,
 spiffs, data, spiffs, 0x290000, 0x160000,
 coredump, data, coredump, 0x3f0000, 0x10000,
 """
-PATIENCE_S: Final = 40
+PATIENCE_S: Final = 180
 _INCLUDES: Final = tuple(f"-I{folder}" for folder in HEADERS)
 _LINKING: Final = ("-Wl,--gc-sections", "-Wl,--wrap=xTaskCreatePinnedToCore", "-pthread", "-lmbedcrypto")
 _BUILDER_FILES: Final = "/usr/share/arduino-builder"

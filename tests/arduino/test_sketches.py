@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.arduino.boards import DEFAULT_SCHEME, FILES, HERE, PATIENCE_S, Board, Build, needs_builder
-from tests.arduino.fleets import PLANTS, write_library
+from tests.arduino.fleets import PLANTS, write_library, write_light_library
 from tests.link.test_mqtt import until
 
 pytestmark = [pytest.mark.long, needs_builder]
@@ -27,15 +27,6 @@ FILE_SYSTEMS = {
     "SPIFFS": (252, struct.pack("<HH", 0x0549, 0)),
     "FAT": (4096, b"\xeb\xfe\x90MSDOS5.0"),
 }
-LIGHT = """\
-name = "light"
-model = { kind = "examples" }
-
-[fleet]
-classes = ["dark", "bright"]
-labels = "state"
-front = { kind = "raw", channels = 1, rate_hz = 50, window = 2, step = 2 }
-"""
 NUMBER = 2882171086 % 65534  # ESPHome's fnv1a_32bit_hash("f412fa000001")
 Plug = Callable[..., Board]
 
@@ -214,10 +205,7 @@ def test_numbers_come_from_the_address_and_twins_are_reported(calls: Path, plug:
 
 
 def test_the_example_for_a_signal_learns_from_its_sensor(build: Build, plug: Plug, tmp_path: Path) -> None:
-    (tmp_path / "traces").mkdir()
-    readings = (f"{20 * row},{3000 if row // 50 % 2 else 100}" for row in range(500))
-    (tmp_path / "traces/0.csv").write_text("\n".join(["ms,light", *readings, ""]))
-    library = write_library(tmp_path, LIGHT)
+    library = write_light_library(tmp_path)
     program, board = build.link(library / "examples/Learn/Learn.ino", tmp_path / "learn", library), plug(None)
     for name, level in ("dark", "100"), ("bright", "3000"):
         board.upload(program, {"STUB_LEVEL": level})

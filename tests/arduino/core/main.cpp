@@ -48,6 +48,11 @@ BaseType_t xPortGetCoreID()
     return LOOP_CORE;
 }
 
+UBaseType_t uxTaskPriorityGet(TaskHandle_t)
+{
+    return gettid() == getpid() ? LOOP_PRIORITY : 0;
+}
+
 __typeof__(xTaskCreatePinnedToCore) __real_xTaskCreatePinnedToCore;
 
 BaseType_t __wrap_xTaskCreatePinnedToCore(TaskFunction_t code, const char *name, uint32_t stack_bytes, void *argument,

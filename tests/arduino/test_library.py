@@ -1,0 +1,103 @@
+"""`gossamer fleet build --package arduino` writes a whole library, keeps the user's files, and hides the key from git."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from gossamer._exporting.arduino.sources import PORT
+from gossamer.cli import main
+from gossamer.fleet.partitions import places_of, table_of
+from gossamer.native import FIRMWARE
+from tests.arduino.fleets import PLANTS, write_library
+
+BUILD = ["fleet", "build", "plants.toml", "--package", "arduino"]
+
+
+@pytest.fixture
+def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(Path, "home", lambda: tmp_path / "home")
+    monkeypatch.delenv("ARDUINO_DIRECTORIES_USER", raising=False)
+    (tmp_path / "plants.toml").write_text(PLANTS)
+    return tmp_path
+
+
+def array_in(file: Path) -> bytes:
+    (numbers,) = re.findall(r"uint8_t \w+\[\] = \{(.*?)\}", file.read_text("utf-8"), re.DOTALL)
+    return bytes(map(int, numbers.split(",")))
+
+
+def test_the_library_has_the_fleet_of_its_folder_and_an_update_keeps_the_key_and_the_sketch(tmp_path: Path) -> None:
+    library = write_library(tmp_path)
+    sketch, sources = library / "examples/Learn/Learn.ino", library / "src/gossamer"
+    key = bytes.fromhex((tmp_path / "out/fleet.key").read_text())
+    assert [path.name for path in library.glob("src/*.*")] == ["plants_fleet.h"]
+    assert len([line for line in sketch.read_text().splitlines() if line]) <= 20
+    assert "Features: moisture, celsius." in sketch.read_text()
+
+    sketch.write_text("mine")
+    write_library(tmp_path, PLANTS + "keep = 100\n", "--replace")
+    assert sketch.read_text() == "mine"
+    assert array_in(sources / "gs_sketch_key.h") == key
+    assert array_in(sources / "gs_sketch_fleet.c") == (tmp_path / "out/experiment.bin").read_bytes()
+
+
+@pytest.mark.long
+@pytest.mark.skipif(not shutil.which("git"), reason="git is not installed")
+def test_git_sees_everything_but_the_key(tmp_path: Path) -> None:
+    library = write_library(tmp_path)
+    subprocess.run(["git", "init", "-q"], cwd=library, check=True)
+    listing = ["git", "ls-files", "--others", "--exclude-standard"]
+    seen = [library / name for name in subprocess.check_output(listing, cwd=library, text=True).splitlines()]
+    secret = library / "src/gossamer/gs_sketch_key.h"
+    assert {path for path in library.rglob("*.*") if path.is_file() and ".git" not in path.parts} - {*seen} == {secret}
+    start = ",".join(map(str, array_in(secret)[:8]))
+    assert start in secret.read_text() and not any(start in path.read_text("utf-8") for path in seen)
+
+
+@pytest.mark.long
+def test_the_library_goes_where_the_users_tools_look(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def is_written_into(pattern: str) -> bool:
+        return main(BUILD) == 0 and any(project.glob(f"{pattern}/plants_fleet/library.properties"))
+
+    assert is_written_into("home/**/Arduino/libraries")
+    (project / "home/.arduinoIDE").mkdir()
+    preferences = f"directories:\n    data: /data\n    user: {project / 'my sketches'}\n"
+    (project / "home/.arduinoIDE/arduino-cli.yaml").write_text(preferences)
+    assert is_written_into("my sketches/libraries")
+    monkeypatch.setenv("ARDUINO_DIRECTORIES_USER", "cli")
+    assert is_written_into("cli/libraries")
+    (project / "platformio.ini").touch()
+    assert is_written_into("lib")
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [("-o mine", "holds other files"), ("-o out", "the fleet's own folder"), ("--boards 3", "leave out --boards")],
+)
+def test_a_refusal_writes_nothing(project: Path, capsys: pytest.CaptureFixture[str], options: str, expected: str) -> None:
+    (project / "mine").mkdir()
+    (project / "mine/notes.txt").touch()
+    assert main([*BUILD, *options.split()]) == 2
+    assert expected in capsys.readouterr().err
+    assert {path.name for path in project.rglob("*")} == {"plants.toml", "mine", "notes.txt"}
+
+
+def test_the_fixes_that_a_sketch_replaces_are_still_in_the_firmware() -> None:
+    replaced = re.findall(r'^    \{"([^"]+)",', (PORT / "gs_sketch.c").read_text("utf-8"), re.MULTILINE)
+    sources = [FIRMWARE / "fleet/gs_owner.c", *FIRMWARE.glob("port/esp_idf/components/*/src/*.c")]
+    text = "".join(path.read_text("utf-8") for path in sources)
+    assert replaced and [fix for fix in replaced if f'{fix}"' not in text] == []
+
+
+def test_a_sketch_has_the_flash_that_the_build_checks_a_fleet_against() -> None:
+    sizes = re.findall(r"#define (\w+)_BYTES (0x\w+)u", (PORT / "gs_sketch_flash.c").read_text("utf-8"))
+    places = places_of(table_of(4))
+    assert {name.lower(): int(size, 16) for name, size in sizes} == {
+        name: places[name][1] for name in ("samples", "checkpoints")
+    }
