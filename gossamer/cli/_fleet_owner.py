@@ -201,7 +201,9 @@ def build_library(
     """Write a fleet as an Arduino library, and say how to upload it."""
     from gossamer._exporting import write_fleet_library  # The compiler takes a while to import.
 
-    for line in write_fleet_library(load_fleet(file, overrides), out, replace=replace, rescale=rescale, new_key=new_key):
+    for line in write_fleet_library(
+        load_fleet(file, overrides), out, replace=replace, rescale=rescale, new_key=new_key
+    ):
         print(line)
 
 

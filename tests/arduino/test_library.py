@@ -80,7 +80,9 @@ def test_the_library_goes_where_the_users_tools_look(project: Path, monkeypatch:
     ("options", "expected"),
     [("-o mine", "holds other files"), ("-o out", "the fleet's own folder"), ("--boards 3", "leave out --boards")],
 )
-def test_a_refusal_writes_nothing(project: Path, capsys: pytest.CaptureFixture[str], options: str, expected: str) -> None:
+def test_a_refusal_writes_nothing(
+    project: Path, capsys: pytest.CaptureFixture[str], options: str, expected: str
+) -> None:
     (project / "mine").mkdir()
     (project / "mine/notes.txt").touch()
     assert main([*BUILD, *options.split()]) == 2

@@ -10,7 +10,10 @@ import pytest
 from tests.arduino.boards import run
 from tests.arduino.fleets import WIDE, WORDS, write_library, write_light_library
 
-pytestmark = [pytest.mark.long, pytest.mark.skipif(not shutil.which("arduino-cli"), reason="arduino-cli is not installed")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.skipif(not shutil.which("arduino-cli"), reason="arduino-cli is not installed"),
+]
 
 
 @pytest.mark.parametrize(

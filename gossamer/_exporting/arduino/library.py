@@ -27,7 +27,9 @@ _NAME_LENGTH_MAX: Final = 56
 _SPARE_PROGRAM_BYTES: Final = 100_000  # The default scheme leaves about this much for a backbone and given weights.
 
 
-def write_fleet_library(fleet: Fleet, out: Path | None, *, replace: bool, rescale: bool, new_key: bool) -> Iterator[str]:
+def write_fleet_library(
+    fleet: Fleet, out: Path | None, *, replace: bool, rescale: bool, new_key: bool
+) -> Iterator[str]:
     """Write the library into `out`, or where the user's tools look for it; yield the report.
 
     The fleet's own folder, beside its file, keeps the key and the scaling from one build to the next.

@@ -325,8 +325,9 @@ bool GossamerClass::readRow(Stream &stream, float *row, size_t count, String &na
     }
     if (found < count || strchr(rest, ',')) {
         if (line.length() > 0) {
-            gs_sketch_say("this line is skipped; send %u numbers with commas between them, and then a class to teach it",
-                          static_cast<unsigned>(count));
+            gs_sketch_say(
+                "this line is skipped; send %u numbers with commas between them, and then a class to teach it",
+                static_cast<unsigned>(count));
         }
         return false;
     }

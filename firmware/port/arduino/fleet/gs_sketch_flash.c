@@ -73,7 +73,8 @@ static const esp_partition_t *find_file_partition(void)
 
 const char *gs_sketch_open_flash(void)
 {
-    const esp_partition_t *own = esp_partition_find_first(ESP_PARTITION_TYPE_ANY, ESP_PARTITION_SUBTYPE_ANY, "gossamer");
+    const esp_partition_t *own =
+        esp_partition_find_first(ESP_PARTITION_TYPE_ANY, ESP_PARTITION_SUBTYPE_ANY, "gossamer");
     if (own && own->size < USED_BYTES) {
         return "the partition `gossamer` is too small; give it at least 0xC2000 bytes in partitions.csv";
     }

@@ -177,9 +177,7 @@ gs_esphome_status_t gs_esphome_status(void)
                                   .resembles = lesson->other,
                                   .lessons = lesson->count};
     gs_around_lose_silent(&fleet.around, given.now_ms(given.ctx), GS_GONE_MS);
-    for (uint32_t i = 0; i < fleet.around.count; ++i) {
-        status.peers += fleet.around.others[i].is_here;
-    }
+    status.peers = gs_fleet_count_peers(&fleet);
     return status;
 }
 
