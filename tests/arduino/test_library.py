@@ -1,4 +1,4 @@
-"""`gossamer fleet build --package arduino` writes a whole library, keeps the user's files, and hides the key from git."""
+"""`gossamer fleet build --package arduino` writes a library, keeps the user's files, and hides the key from git."""
 
 from __future__ import annotations
 
@@ -88,6 +88,16 @@ def test_a_refusal_writes_nothing(
     assert main([*BUILD, *options.split()]) == 2
     assert expected in capsys.readouterr().err
     assert {path.name for path in project.rglob("*")} == {"plants.toml", "mine", "notes.txt"}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("source", ["gs_dense.c", "gs_pilot.c"])
+def test_arduinos_flags_fuse_no_products(tmp_path: Path, source: str) -> None:
+    """Haswell has fused products, as the ESP32-S3 does, and gcc prefers them unless it is told otherwise."""
+    file = write_library(tmp_path) / "src/gossamer" / source
+    words = ["gcc", "-std=gnu17", "-Os", "-march=haswell", f"-I{FIRMWARE / 'port/pc/include'}", "-S", "-o-", file]
+    assembly = subprocess.check_output(words, text=True, timeout=300)
+    assert "mulss" in assembly and "fmadd" not in assembly
 
 
 def test_the_fixes_that_a_sketch_replaces_are_still_in_the_firmware() -> None:

@@ -74,7 +74,7 @@ def _read(paths: Iterable[Path], head: bytes) -> dict[str, bytes]:
 
 
 def _without_parts(files: dict[str, bytes]) -> dict[str, bytes]:
-    """Rename the sources that only compile as parts of others. Arduino would run the compiler twice for each in vain."""
+    """Rename the sources that only compile as parts of others. Arduino would compile each of them in vain."""
     parts = {name for name, text in files.items() if name.endswith(".c") and _PART.search(text)}
 
     def renamed(name: str) -> str:
