@@ -32,6 +32,7 @@ class Line(StrEnum):
     meaning: str
     fields: dict[str, str]
     layout: struct.Struct
+    has_time: bool
 
     def __new__(cls, letter: str, way: Way, meaning: str, fields: str = "") -> Self:
         """Make a member from its row below."""
@@ -42,6 +43,7 @@ class Line(StrEnum):
         kind.meaning = meaning
         kind.fields = {name: form for form, name in (field.split() for field in fields.split(",") if field)}
         kind.layout = struct.Struct("<" + "".join(_FORMATS[form] for form in kind.fields.values()))
+        kind.has_time = way in (Way.TIMED, Way.CALL)
         return kind
 
     WINDOW = (
@@ -132,11 +134,11 @@ class Line(StrEnum):
 
     def pack(self, **values: float) -> tuple[bytes, bytes]:
         """Return a message to a board, given its fields."""
-        return self.code, self.layout.pack(*(values[name] for name in self.fields))
+        return self.code, self.layout.pack(*map(values.__getitem__, self.fields))
 
     def unpack(self, data: bytes) -> tuple[Any, ...]:
         """Return the fields of a message in their order, without its time."""
-        return self.layout.unpack(data[TIME_BYTES:] if self.way in (Way.TIMED, Way.CALL) else data)
+        return self.layout.unpack(data[TIME_BYTES:] if self.has_time else data)
 
 
 PIN_CAUSES: Final = ("start", "class", "pulse_end", "shared")  # These are in the order of gs_pin_cause_t.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import struct
 import subprocess
 import time
@@ -10,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final, Generic, Self, TypeVar, cast, overload
+from typing import Any, BinaryIO, Final, Generic, Self, TypeVar, cast, overload
 
 from gossamer._system import system
 from gossamer.errors import RunError, describe_ending
@@ -26,7 +27,7 @@ from gossamer.fleet._trying.espnow import RadioModel, Work, is_on_air
 from gossamer.fleet._trying.missing_names import build_remedy
 from gossamer.fleet._trying.outputs import shares_outputs
 from gossamer.fleet.folder import JOURNAL
-from gossamer.fleet.journal import append_pieces
+from gossamer.fleet.journal import write_pieces
 from gossamer.fleet.trace import Trace
 from gossamer.keys import keep_out_of_git
 from gossamer.link.lines import NodeLog
@@ -46,7 +47,18 @@ _LAST_TEXTS: Final = 10  # So many lines are passed on from the step in which a 
 _OF_DEVICE: Final = {
     kind.code for kind in (Line.SOURCE, Line.DELIVERY, Line.READINGS, Line.SETTING, Line.DEVICE_TROUBLE)
 }
+_CALLS: Final = {kind.code for kind in Line if kind.way is Way.CALL}
+_OF_PROCESS: Final = {kind.code for kind in (Line.ERROR, Line.CRASH, Line.SLOW, Line.WAITS)}
+_OF_WORK: Final = {kind.code for kind in (Line.SENDS, Line.BUSY, Line.NOTE, Line.FRAME)}
+# The loops over all messages use these, because an attribute of an enumeration is slow to look up.
+_AEAD: Final = Line.AEAD.code
+_BUSY: Final = Line.BUSY.code
+_FRAME: Final = Line.FRAME.code
+_NOTE: Final = Line.NOTE.code
+_SENDS: Final = Line.SENDS.code
+_PAUSE: Final = Line.PAUSE.pack()
 _FIRST_FIELDS: Final = 3
+_THREAD_LOCAL: Final = re.compile(rb"\b(_Thread_local|thread_local|__thread|pthread_self|pthread_setspecific|tss_set)\b")
 _T = TypeVar("_T")
 _HEAD: Final = struct.Struct("<cI")
 _IDF: Final = FIRMWARE / "port/esp_idf/components/gossamer_node/portable"
@@ -134,6 +146,8 @@ def build_board(
     sources = [*core_sources(), *sorted(parts), FIRMWARE / "port/bare/gs_flash.c", _IDF / "gs_identity.c", *own]
     flags = [*FAST, *_FLAGS, *LINE_TABLES, f"-I{pins_folder(kind)}"]
     flags += option_flags(app)
+    if any(_THREAD_LOCAL.search(file.read_bytes()) for file in (*own, *own[0].parent.glob("*.h"))):
+        sources.append(FIRMWARE / "port/pc/threads/gs_threads.c")
     if takes_releases:
         sources.append(FIRMWARE / "port/pc/releases/gs_releases.c")
         flags.append("-lmbedcrypto")
@@ -165,43 +179,55 @@ class Board:
     device_messages: list[Message] = field(default_factory=list)  # They wait here for the audit of its driver.
     has_device: bool = True  # Its simulated device is neither unplugged nor stalled.
     gaps: int = 0  # Writes to flash have cost it readings so often, or would have if it were timed.
+    journal: BinaryIO | None = None  # It is open from the first note until the power is cut.
 
     def say(self, messages: Sequence[Message]) -> None:
         """Write to its line; if its program has ended, `hear` says so."""
         assert self.process is not None and self.process.stdin is not None
         self.waiting_since_ms.clear()  # The next pause reports them again.
-        with suppress(OSError):  # a broken pipe, which Windows calls an invalid argument
-            self.process.stdin.write(b"".join(_HEAD.pack(kind, len(data)) + data for kind, data in messages))
+        try:
+            self.process.stdin.write(b"".join([_HEAD.pack(kind, len(data)) + data for kind, data in messages]))
             self.process.stdin.flush()
+        except OSError:  # a broken pipe, which Windows calls an invalid argument
+            pass
 
     def hear(self) -> Message:
         """Wait for the next message of its line, and be its cipher meanwhile. Raises RunError: it has ended."""
-        while (message := self._read())[0] == Line.AEAD.code:
+        while (message := self._read())[0] == _AEAD:
             job, data = message[1], self._read()[1]
             self.sent_crc = zlib.crc32(job + data, self.sent_crc)
             if not self.is_double:
-                self.say([(Line.AEAD.code, serve(job, data))])
+                self.say([(_AEAD, serve(job, data))])
         return message
 
     def _read(self) -> Message:
         assert self.process is not None and self.process.stdout is not None
-        where = f"board {self.number} ({self.trace.name})"
         head = self.process.stdout.read(_HEAD.size)
         if len(head) < _HEAD.size:
-            raise RunError(f"its program {describe_ending(self.process.wait())}", where, "see its output above")
+            raise RunError(f"its program {describe_ending(self.process.wait())}", self._where, "see its output above")
         kind, length = _HEAD.unpack(head)
         data = self.process.stdout.read(length)
+        if kind not in _OF_PROCESS:
+            return kind, data
         if kind == Line.ERROR.code:
-            raise RunError(data.decode("utf-8", "replace"), where)
+            raise RunError(data.decode("utf-8", "replace"), self._where)
         if kind == Line.CRASH.code:
-            raise crash_error(data, self.process.wait(), Path(cast("list[str]", self.process.args)[0]), where)
+            raise crash_error(data, self.process.wait(), Path(cast("list[str]", self.process.args)[0]), self._where)
         if kind == Line.SLOW.code:
             self.on_slow()
-            return self._read()
-        if kind == Line.WAITS.code:
+        else:
             self.waiting_since_ms.update(Line.WAITS.unpack(data))
-            return self._read()
-        return kind, data
+        return self._read()
+
+    @property
+    def _where(self) -> str:
+        return f"board {self.number} ({self.trace.name})"
+
+    def keep_notes(self, pieces: Iterable[tuple[int, bytes]]) -> None:
+        """Add pieces to its journal, each with its time. Raises OSError."""
+        if self.journal is None:
+            self.journal = (self.folder / JOURNAL).open("ab")
+        write_pieces(self.journal, pieces)
 
     def await_callbacks(self, ms: int) -> None:
         """Run on alone from a time, unrecorded, until the waiting callbacks return. Raises RunError if one does not."""
@@ -209,7 +235,7 @@ class Board:
         while self.process is not None and awaited & self.waiting_since_ms:
             ms += STEP_MS
             self.say([Line.GO.pack(until_ms=ms)])
-            if any(kind == Line.RESET.code for kind, _ in iter(self.hear, Line.PAUSE.pack())):
+            if any(kind == Line.RESET.code for kind, _ in iter(self.hear, _PAUSE)):
                 return
 
     def cut(self) -> None:
@@ -221,7 +247,11 @@ class Board:
                 if stream is not None:
                     with suppress(OSError):  # of what an ended program never read
                         stream.close()
+        if self.journal is not None:
+            with suppress(OSError):  # `keep_notes` has raised this error already.
+                self.journal.close()
         self.process = None
+        self.journal = None
         self.coming.clear()
 
 
@@ -369,56 +399,67 @@ class Air:
 
     def _step(self) -> list[Event]:
         running = [board for board in self.boards if board.process is not None]
-        return self._let_go(running, lambda board: [(Line.FRAME.code, frame) for frame in board.coming], self.owner)
+        return self._let_go(running, lambda board: [(_FRAME, frame) for frame in board.coming], self.owner)
 
     def _let_go(
         self, running: Sequence[Board], given: Callable[[Board], list[Message]], owner: Callable[[int, bytes], object]
     ) -> list[Event]:
         """Give messages to boards, let them go on until now, and carry what they sent."""
+        go = Line.GO.pack(until_ms=self.ms)
         for board in running:
             if board.number in self._silenced:
                 board.coming.clear()
             if board.number in self._senders:
                 board.unsent_inputs.append(Line.SENDING.pack(until_ms=self.ms))
-            board.say([*board.unsent_inputs, *given(board), Line.GO.pack(until_ms=self.ms)])
+            board.say([*board.unsent_inputs, *given(board), go])
             board.coming.clear()
             board.unsent_inputs.clear()
-        said = {board.number: self._collect(board, running) for board in running}
-        fates = {data: self._fate_of(data) for told in said.values() for kind, data in told if kind == Line.FRAME.code}
+        said = self._collect(running)
+        fates = {data: self._fate_of(data) for told in said.values() for kind, data in told if kind == _FRAME}
         are_doubles = any(board is not self.boards[board.number] for board in running)  # they repeat the boards' frames
-        if self.radio is not None and not are_doubles:
-            self._run_radio(self.radio, {number: list(_work_of(told, fates)) for number, told in said.items()})
-        for number, told in said.items() if self.meters and not are_doubles else ():
-            for work in _work_of(told, fates):
-                self.meters[number].count(len(work.frame), work.flash_us)
+        if not are_doubles and (self.radio is not None or self.meters):
+            self._model_work({number: _work_of(told, fates) for number, told in said.items()})
         events = []
         for board in running:
             pieces = []
+            has_reset = False
             for kind, data in said[board.number]:
-                if kind == Line.FRAME.code:
+                if kind == _FRAME:
                     board.sent_crc = zlib.crc32(data, board.sent_crc)
                     if board.number in self._silenced:
                         continue
-                    self._carry(board, data, fates[data], running, is_counted=not are_doubles)
-                    if Header.of(data).dst == COORDINATOR:
+                    head = Header.of(data)
+                    self._carry(board, head, data, fates[data], running, is_counted=not are_doubles)
+                    if head.dst == COORDINATOR:
                         owner(self.ms, data)
-                elif kind == Line.NOTE.code:
+                elif kind == _NOTE:
                     pieces.append((time_of(data), data[TIME_BYTES:]))
-                elif kind == Line.GAP.code:
-                    board.gaps += 1
+                elif kind in _OF_WORK:
+                    continue
                 elif kind in _OF_DEVICE:
                     board.device_messages.append((kind, data))
-                elif KINDS[kind].way is Way.CALL:
+                elif kind in _CALLS:
                     board.calls.append((kind, data))
-                elif kind not in (Line.SENDS.code, Line.BUSY.code, Line.RESET.code):
+                elif kind == Line.GAP.code:
+                    board.gaps += 1
+                elif kind == Line.RESET.code:
+                    has_reset = True
+                else:
                     events.append(event_of(board.number, kind.decode(), data))
             if pieces:
-                append_pieces(board.folder / JOURNAL, pieces)
-            if any(kind == Line.RESET.code for kind, _ in said[board.number]):
+                board.keep_notes(pieces)
+            if has_reset:
                 self.stop(board)
                 self.start(board)
         self._take_from_channel()
         return sorted(events, key=lambda event: event.ms)
+
+    def _model_work(self, work: dict[int, list[Work]]) -> None:
+        for number, own in work.items() if self.meters else ():
+            for done in own:
+                self.meters[number].count(len(done.frame), done.flash_us)
+        if self.radio is not None:
+            self._run_radio(self.radio, work)
 
     @property
     def _timed_radio(self) -> RadioModel | None:
@@ -436,10 +477,9 @@ class Air:
                 self.lost(head.src)
 
     def _carry(
-        self, source: Board, frame: bytes, copies: Sequence[bytes], boards: Sequence[Board], *, is_counted: bool
+        self, source: Board, head: Header, frame: bytes, copies: Sequence[bytes], boards: Sequence[Board], *, is_counted: bool
     ) -> None:
         """Give the boards what arrives of a frame, unless it has to wait for the channel."""
-        head = Header.of(frame)
         if frame in self._dropped or (source.number, head.dst) in self.unheard:
             copies = []
         if not copies and is_counted and head.type not in _OUTSIDE_ROUNDS:
@@ -465,45 +505,53 @@ class Air:
                 self._duplicated.remove(frame)
                 self._hand(number, frame)
 
-    def _collect(self, board: Board, running: Sequence[Board]) -> list[Message]:
-        """Return a board's messages of this step. Raises RunError.
+    def _collect(self, running: Sequence[Board]) -> dict[int, list[Message]]:
+        """Return each board's messages of this step. Raises RunError.
 
-        While it is slow, the others are suspended. They probably run the same endless loop, and would delay the
+        While one is slow, the others are suspended. They probably run the same endless loop, and would delay the
         verdict of its watchdog, which counts processor time.
         """
-        said: list[Message] = []
-        with ExitStack() as suspended:
+        said: dict[int, list[Message]] = {}
+        suspended = ExitStack()
 
-            def suspend_others() -> None:
-                for other in running:
-                    if other is not board and other.process is not None:
-                        suspended.enter_context(system.suspended(other.process))
+        def suspend_others() -> None:
+            for other in running:
+                if other is not board and other.process is not None:
+                    suspended.enter_context(system.suspended(other.process))
 
+        for board in running:
+            told = said.setdefault(board.number, [])
             board.on_slow = suspend_others
             try:
-                said.extend(iter(board.hear, Line.PAUSE.pack()))
+                told.extend(iter(board.hear, _PAUSE))
             except RunError:
-                texts = [data for kind, data in said if kind == Line.TEXT.code]
+                texts = [data for kind, data in told if kind == Line.TEXT.code]
                 self._last_texts = [event_of(board.number, Line.TEXT, data) for data in texts[-_LAST_TEXTS:]]
                 raise
+            finally:
+                suspended.close()
         return said
 
     def _fate_of(self, frame: bytes) -> list[bytes]:
         return self.fate(frame) if Header.of(frame).type >= DATA_TYPE_MIN else [frame]
 
 
-def _work_of(said: Sequence[Message], fates: Mapping[bytes, Sequence[bytes]]) -> Iterator[Work]:
-    """Yield what keeps a board from its inbox. The model itself adds the journal's notes of received frames."""
-    ms = 0
+def _work_of(said: Sequence[Message], fates: Mapping[bytes, Sequence[bytes]]) -> list[Work]:
+    """List what keeps a board from its inbox. The model itself adds the journal's notes of received frames."""
+    work = []
+    sends_ms = 0
     for kind, data in said:
-        if kind in (Line.SENDS.code, Line.BUSY.code, Line.NOTE.code):
-            ms = time_of(data)
-        if kind == Line.FRAME.code:
-            yield Work(ms, data, arrives=data in fates[data])
-        elif kind == Line.BUSY.code:
-            yield Work(ms, flash_us=Line.BUSY.unpack(data)[0])
-        elif kind == Line.NOTE.code and data[TIME_BYTES + 1] != Note.FRAME:
-            yield Work(ms, piece_bytes=len(data) - TIME_BYTES)
+        if kind not in _OF_WORK:
+            continue
+        if kind == _SENDS:
+            sends_ms = time_of(data)
+        elif kind == _FRAME:
+            work.append(Work(sends_ms, data, data in fates[data]))
+        elif kind == _BUSY:
+            work.append(Work(time_of(data), flash_us=Line.BUSY.unpack(data)[0]))
+        elif data[TIME_BYTES + 1] != Note.FRAME:
+            work.append(Work(time_of(data), piece_bytes=len(data) - TIME_BYTES))
+    return work
 
 
 def event_of(board: int, kind: str, data: bytes) -> Event:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from html import escape
 from itertools import zip_longest
 from pathlib import Path
@@ -67,8 +67,8 @@ class Burst:
 
 def write_bursts(folder: Path, bursts: list[Burst]) -> None:
     """Write a run's bursts. Raises OSError."""
-    content = {"format": _FORMAT, "bursts": [asdict(burst) for burst in bursts]}
-    write_whole(folder / _FILE, json.dumps(content, separators=(",", ":")))
+    content = {"format": _FORMAT, "bursts": bursts}
+    write_whole(folder / _FILE, json.dumps(content, separators=(",", ":"), default=vars))
 
 
 def read_bursts(folder: Path) -> list[Burst] | None:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Container, Generator, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import cache, partial
 from itertools import islice
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -16,7 +17,24 @@ from gossamer.models.files._numerals import MISSING, Mark
 from gossamer.models.files._sheet import Row, Sheet
 
 BLOCK_ROWS: Final = 4096
+_DIGITS_AS_ZEROS: Final = bytes.maketrans(b"123456789", b"000000000")
+_TOO_MANY_DIGITS: Final = b"0" * 19  # Such a number may not fit 64 bits.
 Cells = Sequence[str] | NDArray[np.float64]  # of one column: text, or numbers with NaN where one is missing
+
+
+class IntegerCells(Sequence[str]):
+    """A column of whole numbers, whose `values` have been read in bulk. Its text is split only if it is needed."""
+
+    def __init__(self, values: NDArray[np.int64], split: Callable[[], Sequence[Sequence[str]]], place: int) -> None:
+        self.values = values
+        self._split = split
+        self._place = place
+
+    def __len__(self) -> int:
+        return len(self.values)
+
+    def __getitem__(self, index: Any) -> Any:
+        return self._split()[self._place][index]
 
 
 @dataclass(frozen=True)
@@ -89,13 +107,33 @@ def _regular_blocks(sheet: Sheet, lines_read: int) -> Generator[Block, None, int
         remaining = islice(stream, lines_read, None)
         while lines := list(islice(remaining, BLOCK_ROWS)):
             text = "".join(lines).replace("\r\n", "\n")
-            if not regular.fullmatch(text) or header in f"\n{text}":
+            integers = _integers(lines, text, sheet.separator, width)
+            if (integers is None and not regular.fullmatch(text)) or header in f"\n{text}":
                 return lines_read
-            cells = text[:-1].replace("\n", sheet.separator).split(sheet.separator)
+            split = cache(partial(_split, text, sheet.separator, width))
+            columns = split() if integers is None else [IntegerCells(own, split, at) for at, own in enumerate(integers)]
             first = lines_read + 1
             lines_read += len(lines)
-            yield Block(range(first, lines_read + 1), [cells[place::width] for place in range(width)])
+            yield Block(range(first, lines_read + 1), columns)
     return None
+
+
+def _split(text: str, separator: str, width: int) -> Sequence[Sequence[str]]:
+    cells = text[:-1].replace("\n", separator).split(separator)
+    return [cells[place::width] for place in range(width)]
+
+
+def _integers(lines: list[str], text: str, separator: str, width: int) -> NDArray[np.int64] | None:
+    """Return the cells [width, lines] if all are whole numbers, as those of a sensor's log often are."""
+    shapes = text.encode("ascii", "replace").translate(_DIGITS_AS_ZEROS)
+    is_plain = text.endswith("\n") and not shapes.translate(None, f"0-\n{separator}".encode())
+    if not is_plain or b"0" not in shapes or _TOO_MANY_DIGITS in shapes:
+        return None
+    try:
+        values = np.loadtxt(lines, np.int64, comments=None, delimiter=separator, ndmin=2)
+    except ValueError:
+        return None
+    return values.T if values.shape == (len(lines), width) else None
 
 
 def _whole_rows(sheet: Sheet, findings: Findings, words: Container[str]) -> Iterator[Row]:

@@ -41,7 +41,7 @@ static inline void gs_line_tell_uncropped(void)
     gs_line_tell(GS_LINE_UNCROPPED, "", 0);
 }
 
-/* A board has no cipher of its own here. It asks with two messages GS_LINE_AEAD: u8 opens, key, nonce and aad; then the input.
+/* A board without gs_cipher.h asks with two messages GS_LINE_AEAD: u8 opens, key, nonce and aad; then the input.
    One of that kind answers with the output, or with nothing. A double finds the answer among the calls instead.
    Returns the bytes of the output. */
 static inline size_t gs_line_ask_aead(const gs_aead_t *job)

@@ -1,6 +1,5 @@
 #include "gs_tasks.h"
 
-#include <pthread.h>
 #include <setjmp.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,12 +10,13 @@
 
 #define GS_PARTS
 #include "gs_crash.c"
+#include "gs_stacks.c"
 #include "gs_watchdog.c"
 #include "rtos/gs_turns.c"
 
 #define FREE_POLLS 10000u /* So many take no time, between two waits of a task. */
 
-/* A thread outlives its task, and runs a later one in the same place. Place 0 is the process's first thread. */
+/* A stack outlives its task, and runs a later one in the same place. Place 0 is that of `main`. */
 typedef struct {
     struct tskTaskControlBlock control; /* It is the first field, so a handle or a turn points to the whole. */
     void (*run)(void *arg);
@@ -24,17 +24,15 @@ typedef struct {
     uint32_t polls;
     bool dozes;
     bool is_new;
-    pthread_cond_t go;
     jmp_buf beginning;
 } task_t;
 
 static task_t tasks[GS_TASKS_MAX];
-static uint32_t count; /* This many places have a thread. */
+static uint32_t count; /* This many places have a stack. */
 static task_t *current = tasks;
 static uint64_t now_us;
 static uint64_t ahead_us; /* The running task is so far ahead of the others. */
 static uint64_t until_us; /* No task that is due later gets a turn. */
-static pthread_mutex_t processor = PTHREAD_MUTEX_INITIALIZER;
 
 uint64_t gs_tasks_now_us(void)
 {
@@ -48,13 +46,6 @@ void gs_tasks_begin_at_us(uint64_t us)
 }
 
 /* --- waiting ------------------------------------------------------------------------------------------------------ */
-
-static void wait_for_processor(task_t *task)
-{
-    while (current != task) {
-        pthread_cond_wait(&task->go, &processor);
-    }
-}
 
 /* Give the processor to the next task, and return when the caller has it again. */
 static void hand_over(gs_wait_t wait)
@@ -72,10 +63,7 @@ static void hand_over(gs_wait_t wait)
     }
     current = (task_t *)next;
     gs_watchdog_switch((uint32_t)(current - tasks));
-    if (current != caller) {
-        pthread_cond_signal(&current->go);
-    }
-    wait_for_processor(caller);
+    gs_stacks_switch((uint32_t)(current - tasks));
     if (caller->is_new) {
         longjmp(caller->beginning, 1);
     }
@@ -171,11 +159,8 @@ void gs_turn_delete(TaskHandle_t handle)
     }
 }
 
-static void *begin(void *arg)
+static void begin(void)
 {
-    gs_crash_add_stack((uint32_t)((task_t *)arg - tasks));
-    pthread_mutex_lock(&processor);
-    wait_for_processor(arg);
     (void)setjmp(current->beginning);
     current->is_new = false;
     note_wait();
@@ -190,12 +175,7 @@ static void *begin(void *arg)
 static task_t *free_place(void)
 {
     if (count < GS_TASKS_MAX) {
-        pthread_t thread;
-        pthread_cond_init(&tasks[count].go, NULL);
-        if (pthread_create(&thread, NULL, begin, &tasks[count])) {
-            gs_line_fail("cannot create another thread");
-        }
-        pthread_detach(thread);
+        gs_stacks_add(count, begin);
         return &tasks[count++];
     }
     for (task_t *task = tasks + 1; task < tasks + count; ++task) {
@@ -211,9 +191,9 @@ TaskHandle_t gs_turn_start(TaskFunction_t run, const char *name, uint32_t stack_
 {
     (void)stack;
     (void)control;
-    if (count == 0) { /* The process's first thread has the processor. */
-        pthread_mutex_lock(&processor);
-        pthread_cond_init(&tasks[count++].go, NULL);
+    if (count == 0) {
+        gs_stacks_open();
+        count = 1;
         gs_watchdog_start();
         gs_crash_catch();
     }

@@ -1,4 +1,4 @@
-/* Tasks in virtual time: they are threads that take turns as rtos/gs_turns.h describes. So a board does the same
+/* Tasks in virtual time: they take turns as rtos/gs_turns.h describes. So a board does the same
    whenever it runs, however fast this PC is. */
 #ifndef GS_TASKS_H
 #define GS_TASKS_H

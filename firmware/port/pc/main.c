@@ -16,6 +16,7 @@
 #include "../native/gs_aligned.h"
 #include "esp_log.h"
 #include "gs_bytes.h"
+#include "gs_cipher.h"
 #include "gs_console.h"
 #include "gs_identity.h"
 #include "gs_line.h"
@@ -287,6 +288,9 @@ static uint64_t first_go_us(void)
 static bool on_aead(void *ctx, const gs_aead_t *job)
 {
     (void)first_go_us();
+    if (!tells_calls && gs_cipher_is_there()) { /* The twin compares the jobs of a board with those of its double. */
+        return gs_cipher_run(job);
+    }
     const size_t wanted = gs_line_ask_aead(job);
     const uint8_t *data;
     size_t len;
@@ -663,4 +667,5 @@ int main(int count, char **words)
 }
 
 #define GS_PARTS
+#include "gs_cipher.c"
 #include "gs_pauses.c"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -12,9 +13,10 @@ from numpy.typing import NDArray
 from gossamer.errors import RunError
 from gossamer.fleet._traces.columns import Column
 from gossamer.fleet._traces.rows import NOBODY
-from gossamer.models.files import MISSING, Block, Mark, folded, number, numbers
+from gossamer.models.files import MISSING, Block, IntegerCells, Mark, folded, is_number, number, numbers
 
 NO_STATE: Final = ("unavailable", "unknown")  # as Home Assistant has a sensor without a value
+_PLAIN_INTEGER: Final = re.compile("0|-?[1-9][0-9]{0,5}")
 
 
 @dataclass(frozen=True)
@@ -34,6 +36,8 @@ class Page:
         cells = self.block.columns[column.place]
         if isinstance(cells, np.ndarray):
             return cells
+        if isinstance(cells, IntegerCells):
+            return cells.values.astype(np.float64)
         if regular := numbers(cells, self.mark):
             return np.array(regular, np.float64)
         found = [np.nan if cell.strip() in NO_STATE else number(cell, self.mark) for cell in cells]
@@ -45,6 +49,8 @@ class Page:
     def classes(self, column: Column, classes: Sequence[str]) -> NDArray[np.uint8]:
         """Return the classes that a column names by word or number, NOBODY where it names none. Raises RunError."""
         cells = self.block.columns[column.place]
+        if isinstance(cells, IntegerCells) and (found := self._numbered_classes(cells, classes)) is not None:
+            return found
         words = [f"{cell:g}" for cell in cells] if isinstance(cells, np.ndarray) else cells
         places = {}
         for word in dict.fromkeys(words):
@@ -53,6 +59,14 @@ class Page:
                 raise self.wrong(words.index(word), what, f"allowed {', '.join(classes)}, or an empty cell")
             places[word] = place
         return np.frombuffer(bytes(map(places.__getitem__, words)), np.uint8)
+
+    def _numbered_classes(self, cells: IntegerCells, classes: Sequence[str]) -> NDArray[np.uint8] | None:
+        """Look each distinct number up once; None if one names no class, or if its spelling may matter, as in 007."""
+        if any(is_number(name) and not _PLAIN_INTEGER.fullmatch(name) for name in classes):
+            return None
+        values, inverse = np.unique(cells.values, return_inverse=True)
+        places = [self._class(str(value), classes) for value in values.tolist()]
+        return None if None in places else np.array(places, np.uint8)[inverse]
 
     def _class(self, word: str, classes: Sequence[str]) -> int | None:
         word = word if word in classes else word.strip().strip('"')

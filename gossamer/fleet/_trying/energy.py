@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import cache
 from typing import Self
 
 from gossamer.air import Channel
@@ -38,12 +39,12 @@ class Meter:
 
     def __init__(self, over_esp_now: bool) -> None:
         self.radio = RadioSection(kind="esp_now" if over_esp_now else "wifi")
-        self._channel = Channel.of(self.radio)
+        self._transmit_s = cache(Channel.of(self.radio).transmit_s)
         self.airtime_s = self.flash_s = 0.0
         self.sent_bytes = 0
 
     def count(self, frame_bytes: int, flash_us: int) -> None:
         """Count a frame, unless it has no bytes, and a time in the flash."""
-        self.airtime_s += float(self._channel.transmit_s(frame_bytes)) if frame_bytes else 0.0
+        self.airtime_s += float(self._transmit_s(frame_bytes)) if frame_bytes else 0.0
         self.sent_bytes += frame_bytes
         self.flash_s += flash_us / 1e6

@@ -12,8 +12,10 @@ from __future__ import annotations
 import heapq
 import itertools
 import math
+import sys
 from collections import Counter, deque
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from copy import copy
 from dataclasses import dataclass, field
 from functools import cache, partial
 from typing import Any, Final, NamedTuple
@@ -32,6 +34,8 @@ REASSEMBLY: Final = "link.reassembly"
 _REASSEMBLY_MAX: Final = 64
 _LOAD_S: Final = 60  # The channel's load is averaged over so long.
 _LOAD_S_MIN: Final = 10  # In a shorter run, it is averaged over the run, but at least over so long.
+_WAITING_BYTES_MAX: Final = 32 << 20
+_WORK_BYTES: Final = 200  # This is about the memory of a `Work`, apart from its frame.
 
 MessageName = tuple[int, int]  # the sender, and the sequence number of the first frame
 
@@ -120,7 +124,7 @@ class RadioModel:
         self._places_per_frame: int = _firmware()[1].gs_receiver_places(1, mtu_bytes)
         places = _firmware()[1].gs_receiver_places(options.inbox, mtu_bytes)
         self._real = _Simulation(boards, mtu_bytes, places, options.open_frames, reassembly, unheard, self._head_of)
-        self._ideal = _Simulation(boards, mtu_bytes, math.inf, boards, _REASSEMBLY_MAX, unheard, self._head_of)
+        self._ideal = _Unlimited(self._real, boards, mtu_bytes, self._head_of)
         self._under_way: dict[MessageName, list[bytes]] = {}  # The frames of messages that the radio does not spoil.
         self._messages = 0
         self._lost: Counter[str] = Counter()
@@ -133,9 +137,8 @@ class RadioModel:
         if not any(work.values()) and not self._real.has_events and not self._ideal.has_events:
             return set()
         self._add_messages(work)
-        self._ideal.run(work, 1000 * until_ms)
-        self._ideal.arrivals.clear()
         self._real.run(work, 1000 * until_ms)
+        self._ideal.run(work, 1000 * until_ms)
         if until_ms == math.inf:
             self._real.arrivals.clear()
         lost = set()
@@ -257,7 +260,8 @@ class _Simulation:
         self._events: list[tuple[int, int, Callable[[], None]]] = []
         self._order = itertools.count()
         self._now_us = self._free_us = 0
-        self._unheard = unheard
+        self.unheard = unheard
+        self.has_overflowed = False  # The inbox or the open frames have dropped something.
         self._is_timed = False
         self._causes: dict[MessageName, str] = {}  # The buffer that overflowed first, for messages that are under way.
         self.air_us: Counter[int] = Counter()  # By the second.
@@ -340,7 +344,7 @@ class _Simulation:
         self.air_us[self._free_us // 1_000_000 if self._is_timed else fragment.work.ms // 1000] += air_us
         self.longest_wait_us = max(self.longest_wait_us, self._free_us - 1000 * fragment.work.ms)
         for number in self._running if is_broadcast else self._running.keys() & {fragment.head.dst}:
-            is_heard = fragment.work.arrives and (fragment.head.src, number) not in self._unheard
+            is_heard = fragment.work.arrives and (fragment.head.src, number) not in self.unheard
             if is_heard and self._running[number] is not board:
                 self._schedule(self._free_us, partial(self._arrive, self._running[number], fragment))
         self._occupy(board, self._free_us - self._now_us)
@@ -391,8 +395,50 @@ class _Simulation:
         return board.messages.take(frame) is not None
 
     def _blame(self, head: Header, buffer: str) -> None:
+        self.has_overflowed = True
         if head.type >= DATA_TYPE_MIN:  # HERE is repeated, and has sequence numbers of its own
             self._causes.setdefault(_name_of(head), buffer)
 
     def _note_peak(self, buffer: str, used: int) -> None:
-        self.peaks[buffer] = max(self.peaks[buffer], used)
+        if used > self.peaks[buffer]:
+            self.peaks[buffer] = used
+
+
+class _Unlimited:
+    """The simulation with unlimited buffers. It equals the real one until that overflows, so its steps wait till then."""
+
+    def __init__(self, real: _Simulation, boards: int, mtu_bytes: int, head_of: Callable[[bytes], Header]) -> None:
+        self._real = real
+        self._own = _Simulation(boards, mtu_bytes, math.inf, boards, _REASSEMBLY_MAX, (), head_of)
+        self._waiting: list[Callable[[], None]] = []
+        self._waiting_bytes = 0
+
+    @property
+    def has_events(self) -> bool:
+        return not self._waiting and self._own.has_events
+
+    @property
+    def peaks(self) -> Counter[str]:
+        return self._real.peaks if self._waiting else self._own.peaks
+
+    def run(self, work: Mapping[int, Sequence[Work]], until_us: float) -> None:
+        """Follow a step that the real simulation has just made."""
+        self._waiting.append(partial(self._repeat, dict(work), until_us, copy(self._real.unheard)))
+        self._waiting_bytes += sum(_WORK_BYTES + len(done.frame) for own in work.values() for done in own)
+        self._waiting_bytes += _WORK_BYTES * len(work) + sys.getsizeof(self._real.unheard)
+        if self._real.has_overflowed or self._waiting_bytes > _WAITING_BYTES_MAX:
+            for step in self._waiting:
+                step()
+            self._waiting.clear()
+            self._waiting_bytes = 0
+
+    def switch_off(self, board: int) -> None:
+        if self._waiting:
+            self._waiting.append(partial(self._own.switch_off, board))
+        else:
+            self._own.switch_off(board)
+
+    def _repeat(self, work: Mapping[int, Sequence[Work]], until_us: float, unheard: Container[tuple[int, int]]) -> None:
+        self._own.unheard = unheard
+        self._own.run(work, until_us)
+        self._own.arrivals.clear()
