@@ -58,7 +58,9 @@ _NOTE: Final = Line.NOTE.code
 _SENDS: Final = Line.SENDS.code
 _PAUSE: Final = Line.PAUSE.pack()
 _FIRST_FIELDS: Final = 3
-_THREAD_LOCAL: Final = re.compile(rb"\b(_Thread_local|thread_local|__thread|pthread_self|pthread_setspecific|tss_set)\b")
+_THREAD_LOCAL: Final = re.compile(
+    rb"\b(_Thread_local|thread_local|__thread|pthread_self|pthread_setspecific|tss_set)\b"
+)
 _T = TypeVar("_T")
 _HEAD: Final = struct.Struct("<cI")
 _IDF: Final = FIRMWARE / "port/esp_idf/components/gossamer_node/portable"
@@ -226,6 +228,7 @@ class Board:
     def keep_notes(self, pieces: Iterable[tuple[int, bytes]]) -> None:
         """Add pieces to its journal, each with its time. Raises OSError."""
         if self.journal is None:
+            self.folder.mkdir(parents=True, exist_ok=True)  # A double's is not there yet.
             self.journal = (self.folder / JOURNAL).open("ab")
         write_pieces(self.journal, pieces)
 
@@ -477,7 +480,14 @@ class Air:
                 self.lost(head.src)
 
     def _carry(
-        self, source: Board, head: Header, frame: bytes, copies: Sequence[bytes], boards: Sequence[Board], *, is_counted: bool
+        self,
+        source: Board,
+        head: Header,
+        frame: bytes,
+        copies: Sequence[bytes],
+        boards: Sequence[Board],
+        *,
+        is_counted: bool,
     ) -> None:
         """Give the boards what arrives of a frame, unless it has to wait for the channel."""
         if frame in self._dropped or (source.number, head.dst) in self.unheard:

@@ -9,7 +9,16 @@ from pathlib import Path
 from gossamer.errors import Problem
 from gossamer.experiment import READING, DataSection
 from gossamer.models._dataset import Dataset
-from gossamer.models.files._blocks import BLOCK_ROWS, Block, Cells, IntegerCells, RaggedError, Table, in_blocks, sheet_table
+from gossamer.models.files._blocks import (
+    BLOCK_ROWS,
+    Block,
+    Cells,
+    IntegerCells,
+    RaggedError,
+    Table,
+    in_blocks,
+    sheet_table,
+)
 from gossamer.models.files._bytes import BYTES_MAX, open_unpacked, read_bytes
 from gossamer.models.files._check import check
 from gossamer.models.files._cifar import read_cifar

@@ -146,3 +146,17 @@ def test_independent_frames_need_no_place_for_reassembly() -> None:
     assert lost(modelled(*work, inbox=99, reassembly=1)) == {"link.reassembly": 1}
     report = modelled(*work, inbox=99, reassembly=1, has_slices=True)
     assert (report.messages, lost(report)) == (6, {})
+
+
+@pytest.mark.parametrize("waiting_bytes", [0, 1 << 20])
+def test_the_sizes_needed_cover_the_steps_before_and_after_an_overflow(
+    waiting_bytes: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Three senders take turns in the first step. In the second, 20 frames come while the board is stalled."""
+    monkeypatch.setattr("gossamer.fleet._trying.espnow._WAITING_BYTES_MAX", waiting_bytes)
+    model = RadioModel(RadioOptions(True, 12, 4, Path("sdkconfig")), 4, MTU, 4)
+    model.step({0: [], **{board: message(board, 1) for board in (1, 2, 3)}})
+    assert (model.report().needed[OPEN_FRAMES], lost(model.report())) == (3, {})
+    model.step({0: [STALL._replace(ms=5000)], 1: message(1, 20, first_seq=2, ms=5000)})
+    report = model.report()
+    assert (report.needed[OPEN_FRAMES], report.needed[INBOX], lost(report)) == (3, 20, {INBOX: 1})

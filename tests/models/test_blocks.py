@@ -57,3 +57,16 @@ def test_a_last_line_that_ends_in_its_first_cell_is_skipped():
 
 def test_a_single_column_without_a_last_line_end_keeps_its_last_digit():
     assert rows_of(b"x\n" + b"100\n" * LATE + b"1234")[-1] == (LATE + 2, ("1234",))
+
+
+@pytest.mark.parametrize("line", ["7,007,-0", "7,1.5,3", "7,,3", "7,-,3", "7,1-2,3", f"7,{10**19},3", "7,8,٣", ""])
+def test_whole_numbers_are_read_in_bulk_and_keep_their_text(line):
+    lines = [f"{number},-{number % 7},{number % 2}" for number in range(3 * BLOCK_ROWS)]
+    lines[LATE] = line
+    content = "\n".join(["ms,x,label", *lines, ""]).encode()
+    assert rows_of(content) == [(at, tuple(text.split(","))) for at, text in enumerate(lines, 2) if text]
+    findings = Findings("table.csv")
+    table = sheet_table(find_sheet(find_text(lambda: io.BytesIO(content), findings), frozenset()), findings)
+    _, second, third = table.blocks()
+    assert second.columns[1].values.tolist() == [-(number % 7) for number in range(BLOCK_ROWS, 2 * BLOCK_ROWS)]
+    assert hasattr(third.columns[1], "values") == (line == "7,007,-0")

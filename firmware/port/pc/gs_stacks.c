@@ -78,13 +78,17 @@ static void (*switch_stacks)(uint32_t from, uint32_t to) = switch_threads;
 /* --- all stacks in one thread ------------------------------------------------------------------------------------- */
 
 #if defined __GLIBC__ && !defined IS_SANITIZED
+#include <setjmp.h>
 #include <sys/mman.h>
 #include <ucontext.h>
 
 #define STACK_BYTES 0x800000u /* A thread usually has as much. Only the pages that are used take memory. */
 #define GUARD_BYTES 0x100000u /* A task that overflows its stack crashes here. */
 
+/* A context only begins a stack. Later switches are jumps, which need no call of the kernel to set the signal mask. */
 static ucontext_t contexts[GS_TASKS_MAX];
+static sigjmp_buf left_at[GS_TASKS_MAX];
+static bool was_left[GS_TASKS_MAX];
 
 static void add_context(uint32_t stack, void (*begin)(void))
 {
@@ -99,8 +103,14 @@ static void add_context(uint32_t stack, void (*begin)(void))
 
 static void switch_contexts(uint32_t from, uint32_t to)
 {
-    const int error = errno; /* On a board, each task has its own. */
-    swapcontext(&contexts[from], &contexts[to]);
+    const volatile int error = errno; /* On a board, each task has its own. */
+    if (sigsetjmp(left_at[from], 0) == 0) {
+        was_left[from] = true;
+        if (was_left[to]) {
+            siglongjmp(left_at[to], 1);
+        }
+        setcontext(&contexts[to]);
+    }
     errno = error;
 }
 

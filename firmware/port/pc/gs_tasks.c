@@ -1,3 +1,5 @@
+#undef _FORTIFY_SOURCE /* Its `longjmp` takes a jump to another task's stack for a fault. */
+
 #include "gs_tasks.h"
 
 #include <setjmp.h>

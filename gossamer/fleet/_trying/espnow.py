@@ -405,7 +405,7 @@ class _Simulation:
 
 
 class _Unlimited:
-    """The simulation with unlimited buffers. It equals the real one until that overflows, so its steps wait till then."""
+    """The simulation with unlimited buffers. It equals the real one until that overflows, so it waits till then."""
 
     def __init__(self, real: _Simulation, boards: int, mtu_bytes: int, head_of: Callable[[bytes], Header]) -> None:
         self._real = real
